@@ -22,6 +22,7 @@ export {
   executions,
   formerPrecision,
   newestArithmetic,
+  readRunSettings,
   nonfinitePolicies,
   precisions,
 } from './protocol/run-settings.ts';

@@ -85,7 +85,8 @@ const fixedTable = {
   },
   arithmetic: {
     default: newestArithmetic,
-    describe: 'Version of how workers compute. Earlier ones are slower and differ in their last bits; a resumed run keeps its own',
+    describe:
+      'Version of how workers compute. Earlier ones are slower, differ in their last bits, and before 4 compute gradient penalties incompletely; a resumed run keeps its own',
     check: whole(1, newestArithmetic),
   },
   precision: {

@@ -33,7 +33,10 @@ export const errorTable = {
     passing: true,
   },
   refused: { exitCode: 15, meaning: 'the coordinator refused this worker' },
-  'version-mismatch': { exitCode: 16, meaning: 'coordinator and worker speak different protocol versions' },
+  'version-mismatch': {
+    exitCode: 16,
+    meaning: 'coordinator and worker speak different protocol versions, or the worker does not know a setting of the run',
+  },
   'recipe-mismatch': { exitCode: 17, meaning: 'coordinator and worker hold different recipes' },
   'numerics-mismatch': {
     exitCode: 18,

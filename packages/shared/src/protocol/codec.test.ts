@@ -69,7 +69,7 @@ describe('codec', () => {
 
     test(`${type} with a field of another type is refused by field`, () => {
       for (const field of Object.keys(message).filter((key) => key !== 'type')) {
-        const broken = decodeAny(type, encode({ ...message, [field]: { no: Symbol.iterator.toString() } }));
+        const broken = decodeAny(type, encode({ ...message, [field]: field === 'run' ? 'no' : { no: Symbol.iterator.toString() } }));
         assert.equal(broken.ok, false, field);
         assert.match((broken as { reason: string }).reason, new RegExp(field));
       }

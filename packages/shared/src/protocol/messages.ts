@@ -10,14 +10,13 @@ import { manifestSchema } from '../numbers/tensor/manifest.ts';
 import { carrierNames } from './carrier/payload.ts';
 import { contact, maximumMembers, slices } from './mesh-messages.ts';
 import { count, type Fence, fence, flag, listOf, name, networkNames, sentence, sha256 } from './message-fields.ts';
-import { runSettings } from './run-settings.ts';
 import { result, work } from './work-messages.ts';
 
 /**
  * Version of the protocol between coordinator and workers. Rises with any change that an older peer would misread. The codec puts it into
  * every header.
  */
-export const protocolVersion = 11;
+export const protocolVersion = 12;
 
 /** The shared memory that a process writes, for a peer on the same host to open. */
 const region = z.object({ pid: count, descriptor: count, token: z.string().length(32) });
@@ -85,7 +84,8 @@ export type ToCoordinator = z.infer<typeof toCoordinator>;
 const welcome = z.object({
   type: z.literal('welcome'),
   ...fence,
-  run: runSettings,
+  /** The run's settings. The worker checks them itself (`readRunSettings`), so that it can say in LEAVE what it does not understand. */
+  run: z.record(name, z.unknown()).readonly(),
   /**
    * The coordinator's shared memory, for the worker to open. Present if the coordinator could open the worker's: both use shared memory if
    * the worker can open this one too.

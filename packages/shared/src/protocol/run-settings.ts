@@ -23,7 +23,7 @@ export type Precision = (typeof precisions)[number];
 export const formerPrecision: Precision = 'float32';
 
 /**
- * The newest version of how workers compute. Each gives results that differ from the last one's in their last bits:
+ * The newest version of how workers compute. Each gives other results than the one before, mostly in their last bits:
  *
  * 1: TensorFlow uses its oneDNN kernels only where it does so by itself, on processors with AVX-512.
  * 2: It uses them on every processor. Some gradients take a shorter way (`worker/src/compute/gradients.ts`), and layer normalization repeats
@@ -43,7 +43,11 @@ export const maximumShards = 4096;
 
 const whole = z.int().min(1);
 
-export const runSettings = z
+/**
+ * A new setting is optional, and absent in runs that do not use it: workers of earlier releases then take part in those runs, and refuse the
+ * others (`readRunSettings`).
+ */
+const runSettings = z
   .object({
     recipe: z
       .object({
@@ -62,7 +66,7 @@ export const runSettings = z
     /** Number format that gradients and their sums are rounded to. Absent: `float32`. */
     wire: z.enum(wireFormats).exactOptional(),
     /** Version of how workers compute (`newestArithmetic`). Absent: 1. */
-    arithmetic: z.int().min(2).exactOptional(),
+    arithmetic: z.int().min(2).max(newestArithmetic).exactOptional(),
     /** Precision of matrix products and convolutions. Absent: `formerPrecision`. */
     precision: z.enum(precisions).exactOptional(),
     /** Steps that the run was begun with, where a schedule of learning rates spans them: a run that is made longer keeps its bits. */
@@ -72,3 +76,37 @@ export const runSettings = z
   })
   .readonly();
 export type RunSettings = z.infer<typeof runSettings>;
+
+/**
+ * Checks the settings that a coordinator sent. A worker that skipped a setting, or guessed the meaning of a value, would train another
+ * model than was asked for. So anything unknown, at any depth, is returned as `unknown`, in words for people.
+ *
+ * @example
+ * readRunSettings({ ...run, arithmetic: 99 }); // { unknown: 'arithmetic = 99' }
+ */
+export function readRunSettings(sent: unknown): { readonly settings: RunSettings } | { readonly unknown: string } {
+  try {
+    const { data, error } = runSettings.safeParse(sent);
+    const path = error === undefined ? skippedPath(sent, data) : pathOf(error.issues[0]!);
+    if (path === undefined) return { settings: data! };
+    const value = path.reduce<unknown>((within, key) => (within as Record<PropertyKey, unknown> | undefined)?.[key], sent);
+    return { unknown: `${path.join('.')} = ${JSON.stringify(value) ?? 'nothing'}`.slice(0, 200) };
+  } catch (error) {
+    // Zod throws over bytes where a list is wanted, and over more levels than the stack holds.
+    return { unknown: (error as Error).message };
+  }
+}
+
+function pathOf(issue: z.core.$ZodIssue): readonly PropertyKey[] {
+  return issue.code === 'unrecognized_keys' ? [...issue.path, issue.keys[0]!] : issue.path;
+}
+
+/** The path of the first field that was sent and is missing after parsing: Zod drops the fields that a schema does not name. */
+function skippedPath(sent: unknown, parsed: unknown): readonly string[] | undefined {
+  if (typeof sent !== 'object' || sent === null) return undefined;
+  for (const [key, value] of Object.entries(sent)) {
+    const below = Object.hasOwn(parsed as object, key) ? skippedPath(value, (parsed as Record<string, unknown>)[key]) : [];
+    if (below !== undefined) return [key, ...below];
+  }
+  return undefined;
+}

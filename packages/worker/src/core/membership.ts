@@ -1,5 +1,5 @@
 /** How a worker finds a coordinator, joins its run, and leaves. */
-import { type ErrorCode, maximumSentence, splitFence } from '@lockstep/shared';
+import { type ErrorCode, maximumSentence, readRunSettings, splitFence, version } from '@lockstep/shared';
 import type { Effect, Event, Run } from './events.ts';
 import type { State } from './state.ts';
 
@@ -44,7 +44,14 @@ export function lose(state: State, nowMs: number): Effect[] {
 
 export function join(state: State, welcome: Extract<Event, { type: 'welcome' }>, nowMs: number): Effect[] {
   const { fence } = splitFence(welcome);
-  const run: Run = welcome.isMesh ? { ...welcome.run, isMesh: true } : welcome.run;
+  const read = readRunSettings(welcome.run);
+  if ('unknown' in read) {
+    state.fence = fence;
+    state.stage = 'preparing';
+    const reason = `The run has a setting that Lockstep ${version} does not know (${read.unknown}). Install the coordinator's version on the worker's machine.`;
+    return leave(state, reason, 'version-mismatch');
+  }
+  const run: Run = welcome.isMesh ? { ...read.settings, isMesh: true } : read.settings;
   if (state.fence?.term !== fence.term || state.fence.runId !== fence.runId) {
     state.losses = undefined;
     state.newestWorkId = 0;

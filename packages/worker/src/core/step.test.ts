@@ -5,7 +5,7 @@ import type { Answer, Built, Effect, Event, Order } from './events.ts';
 import { createState, nextDeadlineMs, type State } from './state.ts';
 import { step } from './step.ts';
 
-const run: RunSettings = { recipe: { name: 'gan', hash: 'h' }, seed: 1, batchSize: 8, shardCount: 4, execution: 'graph' };
+const run: RunSettings = { recipe: { name: 'gan', hash: 'a'.repeat(64) }, seed: 1, batchSize: 8, shardCount: 4, execution: 'graph' };
 const fence = (term = 1, round = 0) => ({ runId: 'r', term, peer: 'i', round });
 const built: Built = { manifests: {}, fingerprint: 'the networks' };
 const others: Built = { manifests: {}, fingerprint: 'others' };
@@ -47,6 +47,15 @@ describe('worker core', () => {
       give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared, { ...order, ...work }, answerTo(5, work)),
       [['hello'], ['prepare'], ['ready'], ['compute'], ['answer']],
     );
+  });
+
+  test('leaves a run with a setting that it does not know, and tells the coordinator which', () => {
+    const state = create();
+    step(state, { type: 'up' }, 0);
+    const effects = step(state, { type: 'welcome', ...fence(), run: { ...run, arithmetic: 99 } }, 0);
+    assert.deepEqual(kinds(effects), ['leave', 'exit']);
+    for (const effect of effects) assert.match(JSON.stringify(effect), /\(arithmetic = 99\)\. Install the coordinator's version/);
+    assert.equal((effects[1] as { code?: string }).code, 'version-mismatch');
   });
 
   test('an order that comes again is not computed again: the answer would replace one in shared memory that may still be read', () => {
