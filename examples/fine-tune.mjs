@@ -17,7 +17,7 @@ export default {
   inputs: {},
 
   networks: {
-    // Network and layers are called as in packages/shared/src/materials/recipe/built-in/classifier.ts: --init-from goes by their names.
+    // Network and layers are called as in packages/models/src/families/classifier/classifier.ts: --init-from goes by their names.
     classifier: (tf) => {
       const frozen = { trainable: false };
       return tf.sequential({

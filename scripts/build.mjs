@@ -13,7 +13,7 @@ if (!existsSync(join(root, 'node_modules/esbuild'))) {
 const { build } = await import('esbuild');
 await import('./link-packages.mjs');
 const compiler = join(dirname(createRequire(import.meta.url).resolve('typescript/package.json')), 'bin', 'tsc');
-const packages = ['packages/shared', 'packages/tensorflow', 'packages/coordinator', 'packages/worker'];
+const packages = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'].map((name) => `packages/${name}`);
 // Types are checked by `npm run check`: here that would take two thirds of the time.
 const { status } = spawnSync(process.execPath, [compiler, '-b', '--noCheck', ...packages], { cwd: root, stdio: ['ignore', 2, 2] });
 if (status !== 0) {
@@ -27,7 +27,9 @@ if (status !== 0) {
  * of each in a process, and one LockstepError.
  */
 const programs = {
-  shared: { index: 'index', data: 'materials/data/index', recipe: 'materials/recipe/recipe', thread: 'numbers/threads/thread' },
+  shared: { index: 'index', thread: 'numbers/threads/thread' },
+  data: { index: 'index' },
+  models: { index: 'index', authoring: 'recipes/authoring' },
   tensorflow: { index: 'index', 'native-addon': 'backends/native-addon', 'known-step': 'backends/known-step' },
   coordinator: { index: 'index', main: 'main', 'data-thread': 'training/data/data-thread' },
   worker: {
@@ -67,16 +69,18 @@ for (const name of ['page.html', 'icon.svg']) copyFileSync(join(page, name), joi
 // Its licence wants to go where it goes.
 copyFileSync(createRequire(join(page, 'page.ts')).resolve('uplot/LICENSE'), join(outdir, 'uplot-LICENSE.txt'));
 
-// What `coordinator export` puts beside a model. Of the shared package it uses what is pure; the rest, and its packages, fall away.
+// What `coordinator export` puts beside a model. Of `shared` and `models` it uses what is pure; the rest, and their packages, fall away.
 const [drawing, drawingOut] = folders('worker', 'drawing-page');
 const entryPoints = [
   ...['page.ts', 'page.css'].map((name) => ({ in: join(drawing, name), out: 'page' })),
   // What a recipe file imports as `lockstep`, there as in Node.
-  { in: join(root, 'packages/shared/src/materials/recipe/recipe.ts'), out: 'authoring' },
+  { in: join(root, 'packages/models/src/recipes/authoring.ts'), out: 'authoring' },
 ];
 const external = [
   'node:*',
-  ...Object.keys(require('@lockstep/shared/package.json').dependencies).filter((name) => !/tfjs|tokenizers/.test(name)),
+  ...['shared', 'models']
+    .flatMap((name) => Object.keys(require(`@lockstep/${name}/package.json`).dependencies))
+    .filter((name) => !/tfjs|tokenizers|@lockstep/.test(name)),
 ];
 await build({ ...settings, entryPoints, outdir: drawingOut, format: 'esm', external, conditions: ['source'] });
 for (const name of ['page.html', 'icon.svg']) copyFileSync(join(drawing, name), join(drawingOut, name));

@@ -7,7 +7,8 @@
 import { randomBytes } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { hostname } from 'node:os';
-import { connect, createLog, loadRecipe, type Recipe, type Stop, systemClock, type Tensor, type Tf } from '@lockstep/shared';
+import { connect, createLog, type Recipe, type Stop, systemClock, type Tensor, type Tf } from '@lockstep/shared';
+import { loadRecipe } from '@lockstep/models';
 import type { Backend, PhaseFunction, PhaseOutputs } from '../../packages/tensorflow/src/backends/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';

@@ -4,7 +4,8 @@
  * Responsible for: Lockstep's own worker code over either backend, so that kernels are the only difference.
  */
 import { createRequire } from 'node:module';
-import { builtInRecipe, initialFlat, type Tf } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
+import { initialFlat, type Tf } from '@lockstep/shared';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { loadWasm } from '../../packages/tensorflow/src/backends/wasm.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';

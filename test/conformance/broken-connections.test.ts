@@ -4,7 +4,8 @@ import { type AddressInfo, connect as connectTcp, createServer, type Socket } fr
 import { test, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Dealer } from 'zeromq';
-import { type Clock, createMemoryNetwork, listen, pieceBytes } from '@lockstep/shared';
+import { type Clock, listen, pieceBytes } from '@lockstep/shared';
+import { createMemoryNetwork } from '../simulation/memory-transport.ts';
 import { until } from '../e2e/processes.ts';
 import { startProxy } from '../e2e/proxy.ts';
 import { bytes, client, server, texts } from './transport-ends.ts';

@@ -4,11 +4,11 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { LockstepError, type Recipe } from '@lockstep/shared';
-import { checkFields, type Dataset, type Split, fieldBytes, openDataset } from '@lockstep/shared/data';
+import { checkFields, type Dataset, fieldBytes, openDataset, type Split } from '@lockstep/data';
 import fc from 'fast-check';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
-import { idx, npy as npyOf, writeFiles } from '../../packages/shared/src/materials/data/testing.ts';
+import { idx, npy as npyOf, writeFiles } from '../../packages/data/src/testing.ts';
 import { temporaryDirectory } from '../e2e/harness.ts';
 
 const count = 6;

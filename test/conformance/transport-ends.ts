@@ -1,7 +1,8 @@
 /** Both ends of a transport, for tests: what they hear waits until it is asked for. */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { connect, framesOf, join as joinPieces, listen, type MemoryNetwork, type ServerTransport } from '@lockstep/shared';
+import { connect, framesOf, join as joinPieces, listen, type ServerTransport } from '@lockstep/shared';
+import type { MemoryNetwork } from '../simulation/memory-transport.ts';
 
 /** A queue of what a transport reports; readers that wait get the next item in their order. */
 export function inbox<T>(): { put(item: T): void; next(): Promise<T> } {

@@ -9,7 +9,6 @@ import { after, describe, test } from 'node:test';
 import {
   connectWithKey,
   createKeyPair,
-  createMemoryNetwork,
   type Encryption,
   encryptionChoices,
   listen,
@@ -17,6 +16,7 @@ import {
   LockstepError,
   pieceBytes,
 } from '@lockstep/shared';
+import { createMemoryNetwork } from '../simulation/memory-transport.ts';
 import { bytes, client, inbox, server, texts, type Transport, zmq } from './transport-ends.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-transport-'));

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
-import { npy, writeFiles } from '../../packages/shared/src/materials/data/testing.ts';
+import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { eventually, type Finished, root, startRun, temporaryDirectory, within } from './harness.ts';
 import { cacheIn, trainHere } from './here.ts';
 

@@ -7,7 +7,8 @@ import { createHash } from 'node:crypto';
 import { access, cp, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { loadBuiltInRecipe, version } from '@lockstep/shared';
+import { loadBuiltInRecipe } from '@lockstep/models';
+import { version } from '@lockstep/shared';
 import { eventually, type Finished, root, start, temporaryDirectory } from './harness.ts';
 import { trainHere } from './here.ts';
 

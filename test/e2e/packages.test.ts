@@ -10,11 +10,12 @@ import { cp, mkdir, mkdtemp, readdir, readFile, realpath, rm, writeFile } from '
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { recipeNames, version } from '@lockstep/shared';
-import { copyOf } from '../../packages/shared/src/materials/recipe/built-in-copy.ts';
+import { recipeNames } from '@lockstep/models';
+import { version } from '@lockstep/shared';
+import { copyOf } from '../../packages/models/src/recipes/built-in-copy.ts';
 import { startRun, root, type Summary } from './harness.ts';
 
-const names = ['shared', 'tensorflow', 'coordinator', 'worker'] as const;
+const names = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'] as const;
 const length = ['--steps', '4', '--grid-every', '0'];
 const workers = ['--workers', '2', '--spawn', '--backend', 'wasm'];
 const anyPorts = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { copyOf } from '@lockstep/shared';
+import { copyOf } from '@lockstep/models';
 import { writeGpt2 } from '../numerics/random-gpt2.ts';
 import { temporaryDirectory } from './harness.ts';
 import { trainHere } from './here.ts';

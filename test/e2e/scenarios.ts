@@ -6,7 +6,7 @@ import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { PNG } from 'pngjs';
-import { writeFiles } from '../../packages/shared/src/materials/data/testing.ts';
+import { writeFiles } from '../../packages/data/src/testing.ts';
 import {
   eventually,
   type Line,

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import { copyOf } from '@lockstep/shared';
+import { copyOf } from '@lockstep/models';
 import '../typescript-recipes.ts';
 
 /** Path of the small recipe's file, which exists until the tests of the calling file have ended. */

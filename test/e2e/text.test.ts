@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { tokenizerJson, writeFiles } from '../../packages/shared/src/materials/data/testing.ts';
+import { tokenizerJson, writeFiles } from '../../packages/data/src/testing.ts';
 import { root, startRun, startWorker, temporaryDirectory } from './harness.ts';
 import { cacheIn, trainHere } from './here.ts';
 

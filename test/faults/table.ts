@@ -455,7 +455,7 @@ export const faults: readonly Fault[] = [
     fault: 'The disk reports errors, or is read-only',
     expected: 'As a full disk. No failed write counts as done, and no partial file is left.',
     tests: [
-      beside('coordinator/src/storage/disk/files', 'in ${kind} leaves the old file and nothing else'),
+      beside('shared/src/disk/files', 'in ${kind} leaves the old file and nothing else'),
       beside('coordinator/src/storage/checkpoint/store', 'full or read-only: older checkpoints stay'),
       own('checkpoints', 'a disk that fails at random, ${what}'),
     ],
@@ -491,8 +491,8 @@ export const faults: readonly Fault[] = [
     fault: 'Data that is missing, truncated or damaged',
     expected: 'Refused before anything starts, with file and offset. It is read once: what happens to the file later does not matter.',
     tests: [
-      beside('shared/src/materials/data/idx', 'any bytes are either one whole array or refused with a sentence'),
-      beside('shared/src/materials/data/idx', 'gzip that is truncated, damaged, or followed by other bytes is refused'),
+      beside('data/src/arrays/idx', 'any bytes are either one whole array or refused with a sentence'),
+      beside('data/src/arrays/idx', 'gzip that is truncated, damaged, or followed by other bytes is refused'),
       e2e('bad-input', 'counts that disagree'),
     ],
   },

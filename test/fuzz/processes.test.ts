@@ -9,10 +9,10 @@ import {
   errorTable,
   type Fence,
   listen,
-  loadRecipe,
   toCoordinator as schema,
   toWorker as workerSchema,
 } from '@lockstep/shared';
+import { loadRecipe } from '@lockstep/models';
 import { endless, type Run, start, startRun, tinyRecipe, within } from '../e2e/harness.ts';
 import { quick, spawnTwo, stepsDone } from '../e2e/scenarios.ts';
 import { chance, hostile } from './hostile-frames.ts';

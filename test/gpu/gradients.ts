@@ -5,16 +5,8 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import {
-  type BackendName,
-  builtInRecipe,
-  dataInputsOf,
-  initialFlat,
-  type Recipe,
-  sampleBlocks,
-  sampleBytes,
-  streams,
-} from '@lockstep/shared';
+import { type BackendName, dataInputsOf, initialFlat, type Recipe, sampleBlocks, sampleBytes, streams } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { loadBackend } from '../../packages/tensorflow/src/backends/index.ts';

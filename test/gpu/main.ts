@@ -5,7 +5,8 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
-import { backendNames, LockstepError, recipeNames, runProgram } from '@lockstep/shared';
+import { backendNames, LockstepError, runProgram } from '@lockstep/shared';
+import { recipeNames } from '@lockstep/models';
 import { describeFinding, type Finding } from '../../packages/coordinator/src/commands/doctor/finding.ts';
 import { bins } from '../bench/coordinator.ts';
 import { describeMachine, machineLine } from '../bench/machine.ts';

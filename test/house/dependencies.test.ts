@@ -10,7 +10,7 @@ const read = (folder: string): Manifest => JSON.parse(readFileSync(join(root, fo
 
 test('the package of all needs what its parts need, and has their version', () => {
   const whole = read('.');
-  const parts = ['shared', 'tensorflow', 'coordinator', 'worker'].map((name) => read(`packages/${name}`));
+  const parts = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'].map((name) => read(`packages/${name}`));
   for (const kind of ['dependencies', 'optionalDependencies', 'peerDependencies', 'peerDependenciesMeta']) {
     const needed = parts.flatMap((part) => Object.entries(part[kind] ?? {}));
     assert.deepEqual(whole[kind], Object.fromEntries(needed.filter(([name]) => !name.startsWith('@lockstep/'))), kind);

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { builtInRecipe, recipeNames, usualShardCount } from '@lockstep/shared';
+import { builtInRecipe, recipeNames } from '@lockstep/models';
+import { usualShardCount } from '@lockstep/shared';
 import { root } from '../e2e/harness.ts';
 
 const places = ['README.md', 'docs', 'deploy', 'examples', 'packages/coordinator/README.md', 'package.json'];

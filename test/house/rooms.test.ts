@@ -15,7 +15,9 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
   coordinator: ['commands', 'session', 'reporting', 'storage', 'training', 'options'],
   worker: ['drawing-page', 'team', 'wire', 'compute', 'mesh', 'networks', 'metrics', 'core', 'options'],
   tensorflow: ['backends', 'wasm-kernels'],
-  shared: ['protocol', 'materials', 'numbers', 'machine', 'program'],
+  models: ['recipes', 'hub', 'formats', 'families', 'layers'],
+  data: ['loading', 'text', 'images', 'tables', 'arrays', 'common'],
+  shared: ['protocol', 'text', 'recipe', 'disk', 'numbers', 'machine', 'program'],
 };
 const programs = ['coordinator', 'worker'];
 
@@ -62,9 +64,7 @@ for (const [name, floors] of Object.entries(rooms)) {
       ),
     ];
     assert.deepEqual(found.toSorted(), floors.toSorted(), 'rooms');
-    // Data is an entry of its own (@lockstep/shared/data), which uses the package as others do.
-    const isOfEntry = ({ from, to }: Import): boolean => from.startsWith('materials/data/') && to === 'index.ts';
-    const between = imports.filter(({ from }) => !isEntry(from)).filter((each) => !isOfEntry(each));
+    const between = imports.filter(({ from }) => !isEntry(from));
     assert.equal(shown(upward(floors, between)), '');
   });
 }
@@ -80,7 +80,7 @@ test('an import that runs upwards is found, and named', () => {
 });
 
 test('what a module finds in the folder of its package is where bundles expect it: those modules lie one folder deep', () => {
-  for (const name of ['shared', ...programs]) {
+  for (const name of Object.keys(rooms).filter((each) => each !== 'tensorflow')) {
     const finding = sourcesOf(name).filter((file) =>
       /new URL\(['`]\.\.\/[^)]*import\.meta/.test(readFileSync(join(packages, name, 'src', file), 'utf8')),
     );
@@ -94,7 +94,7 @@ test('what a module finds in the folder of its package is where bundles expect i
 
 test('a program that a module starts beside itself is in the bundle of its package', () => {
   const build = readFileSync(join(packages, '../scripts/build.mjs'), 'utf8');
-  for (const name of ['shared', ...programs]) {
+  for (const name of ['shared', 'models', ...programs]) {
     const bundled = new RegExp(`^  ${name}: \\{([^}]*)\\}`, 'm').exec(build)![1]!;
     const texts = sourcesOf(name).map((file) => readFileSync(join(packages, name, 'src', file), 'utf8'));
     const started = texts.flatMap((text) => [...text.matchAll(/new URL\(`([\w-]+)\$\{/g)].map((match) => match[1]!));

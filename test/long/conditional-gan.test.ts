@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { openIdx } from '@lockstep/shared/data';
+import { openIdx } from '@lockstep/data';
 import { refusal, startRun } from '../e2e/harness.ts';
 import { longOnly } from '../form.ts';
 

@@ -10,7 +10,7 @@ import { runInNewContext } from 'node:vm';
 import type { Tensor4D } from '@tensorflow/tfjs';
 import type { Recipe, Tensor, Tf } from '@lockstep/shared';
 import { givenMnist, initialFlat, inputRows, LockstepError } from '@lockstep/shared';
-import { gan } from '../../packages/shared/src/materials/recipe/built-in/gan.ts';
+import { gan } from '../../packages/models/src/families/gan/gan.ts';
 import type { PhaseFunction, PhaseInputs } from '../../packages/tensorflow/src/backends/backend.ts';
 import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { counted, labels, logits } from '../../packages/tensorflow/src/backends/testing/bools.ts';

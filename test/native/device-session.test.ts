@@ -6,8 +6,8 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { builtInRecipe } from '@lockstep/models';
 import {
-  builtInRecipe,
   dataInputsOf,
   elementCount,
   initialFlat,

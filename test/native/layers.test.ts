@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { answerLength, defineRecipe, givenMnist, initialFlat, loadRecipe, type Recipe, streams, type Tf } from '@lockstep/shared';
-import { dcgan } from '../../packages/shared/src/materials/recipe/built-in/dcgan.ts';
+import { answerLength, defineRecipe, givenMnist, initialFlat, type Recipe, streams, type Tf } from '@lockstep/shared';
+import { loadRecipe } from '@lockstep/models';
+import { dcgan } from '../../packages/models/src/families/gan/dcgan.ts';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { type Compute, createCompute } from '../../packages/worker/src/compute/compute.ts';

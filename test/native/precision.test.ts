@@ -1,7 +1,8 @@
 /** `--precision` on the real TensorFlow: how far bfloat16 moves gradients, with equal bits for any workers; and that TF32 can be switched. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { builtInRecipe, dataInputsOf, type Precision, type RunSettings, sampleBlocks, sampleBytes } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
+import { dataInputsOf, type Precision, type RunSettings, sampleBlocks, sampleBytes } from '@lockstep/shared';
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { allowTf32 } from '../../packages/tensorflow/src/backends/tf32.ts';

@@ -5,7 +5,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { builtInRecipe, loadRecipe, pictureGenerator, type Recipe, type ShardOutcome } from '@lockstep/shared';
+import { builtInRecipe, loadRecipe } from '@lockstep/models';
+import { pictureGenerator, type Recipe, type ShardOutcome } from '@lockstep/shared';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { type Compute, createCompute } from '../../packages/worker/src/compute/compute.ts';

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { augment, type Augmentation, augmentationDice, loadRecipe } from '@lockstep/shared';
+import { augment, type Augmentation, augmentationDice } from '@lockstep/shared';
+import { loadRecipe } from '@lockstep/models';
 import { randomPixels, readyCompute, relativeDistance, wasm } from './setup.ts';
 
 const batchSize = 12;

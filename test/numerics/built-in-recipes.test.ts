@@ -3,14 +3,14 @@
  * the hash and the fingerprint of what it computes.
  *
  * If this fails because a recipe was meant to give other numbers, have `builtInHash` write another edition than 1 for that recipe alone
- * (packages/shared/src/materials/recipe/built-in/hash.ts), then write the fixture anew with UPDATE_GOLDEN=1. Runs of the former numbers are
+ * (packages/models/src/recipes/built-in-hash.ts), then write the fixture anew with UPDATE_GOLDEN=1. Runs of the former numbers are
  * refused from then on.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { loadBuiltInRecipe, recipeNames } from '@lockstep/shared';
+import { loadBuiltInRecipe, recipeNames } from '@lockstep/models';
 import { root } from '../e2e/harness.ts';
 import { largeRecipes, readyCompute } from './setup.ts';
 

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { scratchDirectory } from '../../packages/coordinator/src/storage/disk/testing.ts';
-import { gpt } from '../../packages/shared/src/materials/recipe/built-in/gpt.ts';
+import { scratchDirectory } from '../../packages/shared/src/disk/testing.ts';
+import { gpt } from '../../packages/models/src/families/gpt/gpt.ts';
 import { logitsFrom } from './published-logits.ts';
 import { type Tensors, writeGpt2 } from './random-gpt2.ts';
 

@@ -1,7 +1,8 @@
 /** The losses of `gan` and their gradients agree with a float64 reference, which itself agrees with finite differences. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { builtInRecipe, inputRows, sequence, streams, uniform } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
+import { inputRows, sequence, streams, uniform } from '@lockstep/shared';
 import { parameterCount } from './dense-network.ts';
 import type { Activation, DenseNetwork } from './dense-network.ts';
 import type { Gan, GanState, LossAndGradient } from './gan-reference.ts';

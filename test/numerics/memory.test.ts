@@ -1,7 +1,7 @@
 /** Two hundred steps of the real networks leave the worker's tensors and their bytes as they were. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { builtInRecipe } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
 import { busyWeights, randomPixels, readyCompute, wasm } from './setup.ts';
 
 test('numTensors and numBytes are constant over 200 steps on wasm, and return to where they were', async () => {

@@ -1,7 +1,8 @@
 /** The built-in recipe `pictures`: that it draws what it has learned, and takes pictures of any size. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { builtInRecipe, type Recipe, type RecipeGiven, type Tensor } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
+import type { Recipe, RecipeGiven, Tensor } from '@lockstep/shared';
 import { tf } from '../../packages/worker/src/compute/testing.ts';
 import { randomPixels, readyCompute } from './setup.ts';
 

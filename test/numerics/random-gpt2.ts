@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { elementCount, sequence, uniform } from '@lockstep/shared';
-import { float32, writeSafetensors } from '../../packages/coordinator/src/storage/initial-weights/testing.ts';
+import { float32, writeSafetensors } from '../../packages/models/src/formats/testing.ts';
 import { seed } from './setup.ts';
 
 export interface Gpt2Size {

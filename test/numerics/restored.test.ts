@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import test from 'node:test';
-import { builtInRecipe, type Recipe } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
+import type { Recipe } from '@lockstep/shared';
 import { wasm } from './setup.ts';
 
 test('the SSIM of restored images is that of scikit-image', async () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { givenMnist } from '@lockstep/shared';
-import { wganGp } from '../../packages/shared/src/materials/recipe/built-in/wgan-gp.ts';
+import { wganGp } from '../../packages/models/src/families/gan/wgan-gp.ts';
 import { busyWeights, randomPixels, readyCompute } from './setup.ts';
 
 const batchSize = 12;

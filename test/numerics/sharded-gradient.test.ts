@@ -2,17 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
-import {
-  atOnce,
-  builtInRecipe,
-  createFlatPool,
-  createTreeSum,
-  elementCount,
-  loadRecipe,
-  recipeNames,
-  shardSizes,
-  shardStarts,
-} from '@lockstep/shared';
+import { atOnce, createFlatPool, createTreeSum, elementCount, shardSizes, shardStarts } from '@lockstep/shared';
+import { builtInRecipe, loadRecipe, recipeNames } from '@lockstep/models';
 import { largeRecipes, randomPixels, readyCompute, relativeDistance } from './setup.ts';
 import { sumOfTwo, wholeRound } from './two-workers.ts';
 

@@ -1,7 +1,7 @@
 /** How far `--wire bf16` moves a gradient: its documented error. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { builtInRecipe, recipeNames } from '@lockstep/shared';
+import { builtInRecipe, recipeNames } from '@lockstep/models';
 import { randomPixels, readyCompute, relativeDistance } from './setup.ts';
 
 const batchSize = 64;

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { builtInRecipe, recipeNames } from '@lockstep/shared';
+import { builtInRecipe, recipeNames } from '@lockstep/models';
 import { describeMachine, machineLine } from '../bench/machine.ts';
 import { replaceBlock } from '../bench/document.ts';
 import { bins, root } from '../e2e/harness.ts';

@@ -3,10 +3,8 @@ import {
   type ClientEvents,
   type ClientTransport,
   type Clock,
-  createMemoryNetwork,
   decode,
   type Frames,
-  type MemoryNetwork,
   type PeerId,
   type ServerEvents,
   type ServerTransport,
@@ -14,6 +12,7 @@ import {
   toCoordinator,
   toWorker,
 } from '@lockstep/shared';
+import { createMemoryNetwork, type MemoryNetwork } from './memory-transport.ts';
 import type { MeshListener } from '../../packages/worker/src/mesh/listener.ts';
 import type { Process } from './clock.ts';
 import type { Random } from './random.ts';

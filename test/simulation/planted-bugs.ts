@@ -321,7 +321,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: 'a cut connection is cut again, and the client is never told',
-    file: 'packages/shared/src/protocol/transport/memory.ts',
+    file: 'test/simulation/memory-transport.ts',
     find: 'deliveries.splice(0, deliveries.length - (ended ? 1 : 0))',
     replace: 'deliveries.splice(0)',
     world: 30,

@@ -5,7 +5,7 @@
  * order are the project's: suites of their own check them.
  */
 import { initialFlat, shardSizes, shardStarts, squaredNorm, streams } from '@lockstep/shared';
-import { createIdStream } from '@lockstep/shared/data';
+import { createIdStream } from '@lockstep/data';
 import { nearestBfloat16 } from '../../packages/shared/src/numbers/kernels/testing/reference.ts';
 import { clipScale } from '../../packages/coordinator/src/training/arithmetic/optimizer/optimizer.ts';
 import { createTrained } from '../../packages/coordinator/src/training/arithmetic/optimizer/testing.ts';

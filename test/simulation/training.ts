@@ -21,7 +21,7 @@ import {
   updatedNetworks,
   type WireFormat,
 } from '@lockstep/shared';
-import { type Dataset, type DatasetInfo, fileDataset, residentFile } from '@lockstep/shared/data';
+import { type Dataset, type DatasetInfo, fileDataset, residentFile } from '@lockstep/data';
 import type { PlannedPhase } from '../../packages/coordinator/src/training/core/plan.ts';
 import type { EvaluationJob } from '../../packages/worker/src/compute/compute.ts';
 

@@ -34,7 +34,7 @@ export {
   LockstepError,
   registerLayers,
 } from '@lockstep/shared';
-export { type PictureSpec, readPicture } from '@lockstep/shared/data';
+export { type PictureSpec, readPicture } from '@lockstep/data';
 export { loadTensorFlow, type TensorFlowOptions } from '@lockstep/tensorflow';
 export type { StepLine } from './reporting/fact.ts';
 export type { TrainingStep } from './reporting/training-steps.ts';

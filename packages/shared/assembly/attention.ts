@@ -1,5 +1,5 @@
 /**
- * Causal attention and its gradient (`shared/src/materials/recipe/causal-attention.ts`). The rules of kernels.ts hold here too.
+ * Causal attention and its gradient (`shared/src/recipe/causal-attention.ts`). The rules of kernels.ts hold here too.
  *
  * `input` has, for each of `samples` sequences of `length` positions, a row of queries, keys and values, each of `heads` times `size` numbers.
  * `size` is a multiple of 8, and `scale` 1 / sqrt(`size`). `shares` are the attention weights, [samples, heads, length, columns], where `columns` is

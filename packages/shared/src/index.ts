@@ -146,9 +146,9 @@ export type {
   Tensor4D,
   TextSpec,
   Tf,
-} from './materials/recipe/recipe.ts';
-export type { Augmentation } from './materials/recipe/augment.ts';
-export { withAugmentation } from './materials/recipe/augment.ts';
+} from './recipe/recipe.ts';
+export type { Augmentation } from './recipe/augment.ts';
+export { withAugmentation } from './recipe/augment.ts';
 export {
   augment,
   augmentationDice,
@@ -161,8 +161,8 @@ export {
   stepName,
   textGenerator,
   updatedNetworks,
-} from './materials/recipe/recipe.ts';
-export type { DataInput, DataSpecs, DataType, SampleBlock } from './materials/recipe/data-inputs.ts';
+} from './recipe/recipe.ts';
+export type { DataInput, DataSpecs, DataType, SampleBlock } from './recipe/data-inputs.ts';
 export {
   dataInputs,
   dataInputsOf,
@@ -175,27 +175,16 @@ export {
   sampleBytes,
   sampleInput,
   standardized,
-} from './materials/recipe/data-inputs.ts';
-export type { LoadedRecipe } from './materials/recipe/recipe-file.ts';
+} from './recipe/data-inputs.ts';
 export { closestNames } from './program/closest-names.ts';
 export { manualPage } from './program/manual.ts';
-export { loadBuiltInRecipe, loadRecipe, recipeModules, recipePlace, whereIn } from './materials/recipe/recipe-file.ts';
-export {
-  type JudgedMetric,
-  judgedMetric,
-  judgedValue,
-  metricPattern,
-  orderedMetric,
-  orderOfMetric,
-} from './materials/recipe/metric-order.ts';
-export type { OptimizerKind, OptimizerSpec, ReduceOnPlateau, Schedule } from './materials/recipe/optimizers.ts';
-export { checkRecipe, givenSchema, maximumFields, maximumNetworks } from './materials/recipe/recipe-rules.ts';
-export type { Give } from './materials/recipe/given.ts';
-export { givenMnist, hashWith, isRecipeFunction, recipeFor, settingsOf } from './materials/recipe/given.ts';
-export { captionOf, exampleCount, mostWords, tokensOf, wordsOf } from './materials/recipe/captions.ts';
-export { conditionOf, conditionRows, rowNames, type Wanted } from './materials/recipe/conditioning.ts';
-export { copyAdvice, copyOf } from './materials/recipe/built-in-copy.ts';
-export { builtInRecipe, recipeNames } from './materials/recipe/built-in/index.ts';
+export { type JudgedMetric, judgedMetric, judgedValue, metricPattern, orderedMetric, orderOfMetric } from './recipe/metric-order.ts';
+export type { OptimizerKind, OptimizerSpec, ReduceOnPlateau, Schedule } from './recipe/optimizers.ts';
+export { checkRecipe, givenSchema, maximumFields, maximumNetworks } from './recipe/recipe-rules.ts';
+export type { Give } from './recipe/given.ts';
+export { givenMnist, hashWith, isRecipeFunction, recipeFor, settingsOf } from './recipe/given.ts';
+export { captionOf, exampleCount, mostWords, tokensOf, wordsOf } from './recipe/captions.ts';
+export { conditionOf, conditionRows, rowNames, type Wanted } from './recipe/conditioning.ts';
 export { inputRows, permutation, sequence, streams, uniform } from './numbers/rng.ts';
 export { replaceProcess } from './program/replace-process.ts';
 export { type Stop, stopSignals } from './program/signals.ts';
@@ -244,8 +233,6 @@ export type {
   ServerEvents,
   ServerTransport,
 } from './protocol/transport/transport.ts';
-export type { MemoryNetwork } from './protocol/transport/memory.ts';
-export { createMemoryNetwork } from './protocol/transport/memory.ts';
 export { copyTo, cut, framesOf, join, pieceBytes } from './protocol/transport/pieces.ts';
 export type { ClientKeys, HandshakeRefusal, KeyPair, ServerKeys } from './protocol/transport/curve.ts';
 export { createKeyPair, handshakeRefusals } from './protocol/transport/curve.ts';
@@ -254,8 +241,33 @@ export { connectWithKey, encryptionChoices, listenWithKeys } from './protocol/tr
 export type { ListenOptions, ZmqServer } from './protocol/transport/zmq.ts';
 export { connect, listen } from './protocol/transport/zmq.ts';
 export { version } from './program/version.ts';
-export type { TextFormat, TextRequest, Writing } from './materials/text/texts.ts';
-export { textFormat, usualTexts } from './materials/text/texts.ts';
-export type { Tokenizer } from './materials/text/tokenizer.ts';
-export { byteTokenizer } from './materials/text/tokenizer.ts';
-export { parseTokenizer, tokenizerName, tokenizerOfParts } from './materials/text/tokenizer-file.ts';
+export type { TextFormat, TextRequest, Writing } from './text/texts.ts';
+export { textFormat, usualTexts } from './text/texts.ts';
+export type { Tokenizer } from './text/tokenizer.ts';
+export { byteTokenizer } from './text/tokenizer.ts';
+export { parseTokenizer, tokenizerName, tokenizerOfParts } from './text/tokenizer-file.ts';
+export { flatFromLittleEndian, littleEndianBytes } from './disk/bytes.ts';
+export {
+  diskError,
+  ignoring,
+  isDirectory,
+  isTemporary,
+  makeDirectory,
+  onDisk,
+  persistently,
+  readAt,
+  removeDirectory,
+  succeeds,
+  sweepTemporaries,
+  sync,
+  syncDirectory,
+  systemErrorCode,
+  temporaryPrefix,
+  withFile,
+  writeAt,
+  writeDirectoryAtomically,
+  writeFileAtomically,
+} from './disk/files.ts';
+export { explain, objectIn, valueIn } from './disk/json.ts';
+export type { Say } from './program/say.ts';
+export { invalidRecipe } from './recipe/invalid-recipe.ts';

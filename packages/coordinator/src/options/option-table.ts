@@ -17,7 +17,6 @@ import {
   orderedMetric,
   precisions,
   real,
-  recipeNames,
   seconds,
   stepsOrEpoch,
   stepsOrTime,
@@ -27,6 +26,7 @@ import {
   whole,
   wireFormats,
 } from '@lockstep/shared';
+import { recipeNames } from '@lockstep/models';
 
 /** Options that name a source of other options: a resumed run, or a config file. */
 export const sourceTable = {

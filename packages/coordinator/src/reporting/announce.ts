@@ -1,6 +1,6 @@
 /** The first log lines of a coordinator: what it trains, and where to see it. Default addresses get no line. */
 import type { Log } from '@lockstep/shared';
-import { type DatasetInfo } from '@lockstep/shared/data';
+import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { leavesHost } from '../options/resolve-options.ts';
 import type { OpenRun } from '../storage/run/open-run.ts';

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { builtInRecipe, type Recipe } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
+import type { Recipe } from '@lockstep/shared';
 import { countedIn } from './counted.ts';
 
 test('a run counts images, tokens that it learns to foretell, or samples', () => {

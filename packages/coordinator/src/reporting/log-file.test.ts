@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { scratchDirectory } from '../storage/disk/testing.ts';
+import { scratchDirectory } from '../../../shared/src/disk/testing.ts';
 import { createLogFile } from './log-file.ts';
 
 /** Without the line that says when the file was opened. */

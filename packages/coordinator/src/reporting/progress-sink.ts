@@ -1,6 +1,6 @@
 /** The progress line, and the log's sentences about workers that the run waits for. */
 import { type Clock, type Log, nameFirst, type Recipe, type Timer } from '@lockstep/shared';
-import type { DatasetInfo } from '@lockstep/shared/data';
+import type { DatasetInfo } from '@lockstep/data';
 import { imagesPerStep } from '../training/core/cursor.ts';
 import { describe, preparingWorkers } from '../training/core/describe.ts';
 import type { Plan } from '../training/core/plan.ts';

@@ -1,6 +1,6 @@
 /** Writes the pictures, numbers or texts that the model makes during training, in order. A failure is logged, and training goes on. */
 import { gridColumns, type Log, pictureInput, type Recipe, type TextFormat } from '@lockstep/shared';
-import { type DatasetInfo, fieldOf } from '@lockstep/shared/data';
+import { type DatasetInfo, fieldOf } from '@lockstep/data';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { Fact } from './fact.ts';
 import { encodeGrid, pictureShape } from './grid.ts';

@@ -5,13 +5,13 @@ import {
   byteTokenizer,
   decodeText,
   exists,
+  onDisk,
   parseTokenizer,
   type TextRequest,
   type Tokenizer,
   tokenizerName,
   usualTexts,
 } from '@lockstep/shared';
-import { onDisk } from '../storage/disk/files.ts';
 
 /** Number of texts that the model writes at a time during training. */
 export const shownTexts = 3;

@@ -1,10 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { LockstepError, type Log, shellWord, textGenerator, version } from '@lockstep/shared';
+import { LockstepError, type Log, persistently, shellWord, textGenerator, version } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { countedIn } from '../reporting/counted.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
-import { persistently } from '../storage/disk/files.ts';
 import type { Best } from '../storage/run/best.ts';
 import type { Prepared } from '../storage/run/prepare.ts';
 import { areExported, type FinishedRun, resultsOf, tellResults, trainedNetworks, writeResults } from '../storage/run/results.ts';

@@ -12,8 +12,9 @@ import {
   listen,
   type ListenOptions,
   listenWithKeys,
-  pictureGenerator,
+  makeDirectory,
   type OwnThreads,
+  pictureGenerator,
   shellWord,
   type Stop,
   systemClock,
@@ -38,7 +39,6 @@ import { shownRequest, shownTexts, tokenizerOfRun } from '../reporting/texts.ts'
 import { createTrace } from '../reporting/trace/trace.ts';
 import { createTrainingSteps, type TrainingStep } from '../reporting/training-steps.ts';
 import { stepName } from '../storage/checkpoint/name.ts';
-import { makeDirectory } from '../storage/disk/files.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { Best } from '../storage/run/best.ts';
 import type { OpenRun } from '../storage/run/open-run.ts';

@@ -1,5 +1,5 @@
 /** The content of `export.json`: the coordinator writes it, the page beside it reads it. */
-import type { Given } from '../materials/recipe/recipe.ts';
+import type { Given } from '../recipe/recipe.ts';
 
 export interface ExportedRun {
   readonly runId: string;

@@ -1,6 +1,6 @@
 /** Fields that several messages of the protocol have. Everything is bounded, since a peer may send anything. */
 import { z } from 'zod';
-import { maximumNetworks } from '../materials/recipe/recipe-rules.ts';
+import { maximumNetworks } from '../recipe/recipe-rules.ts';
 import { maximumShards } from './run-settings.ts';
 
 export const name = z.string().min(1).max(128);

@@ -1,6 +1,6 @@
 /** What decides a run's numbers besides its data: part of the coordinator's plan, and sent to every worker unchanged. */
 import { z } from 'zod';
-import { givenSchema } from '../materials/recipe/recipe-rules.ts';
+import { givenSchema } from '../recipe/recipe-rules.ts';
 import { wireFormats } from '../numbers/wire-format.ts';
 
 /** How workers run a phase: operation by operation, as one graph, or as a graph that XLA compiles. Last bits may differ between them. */

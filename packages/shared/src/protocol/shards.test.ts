@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { builtInRecipe, recipeNames } from '../materials/recipe/built-in/index.ts';
+import { builtInRecipe, recipeNames } from '../../../models/src/families/index.ts';
 import { shardSizes, shardStarts, usualShardCount } from './shards.ts';
 
 const cuts = fc.tuple(fc.integer({ min: 1, max: 5000 }), fc.integer({ min: 1, max: 200 }));

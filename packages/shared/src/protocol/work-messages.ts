@@ -1,8 +1,8 @@
 /** WORK and RESULT: the messages of every training step. Evaluations and pictures are ordered and answered with them, too. */
 import { z } from 'zod';
-import { mostWords } from '../materials/recipe/captions.ts';
-import { maximumNetworks } from '../materials/recipe/recipe-rules.ts';
-import { maximumPrompt } from '../materials/text/texts.ts';
+import { mostWords } from '../recipe/captions.ts';
+import { maximumNetworks } from '../recipe/recipe-rules.ts';
+import { maximumPrompt } from '../text/texts.ts';
 import { payload } from './carrier/payload.ts';
 import { exchange } from './mesh-messages.ts';
 import { count, fence, flag, listOf, name, networkNames, nodes, sha256, whole } from './message-fields.ts';

@@ -3,7 +3,8 @@
  * runs it before it assigns GPUs to workers, or resumes a run on its backend; `coordinator doctor` also has it train. It is a process of its
  * own, since a loaded library cannot be unloaded, and one that does not match the driver may hang or crash.
  */
-import { type BackendName, builtInRecipe, LockstepError } from '@lockstep/shared';
+import { type BackendName, LockstepError } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
 import { type Backend, backendFor, loadBackend, trainKnownStep } from '@lockstep/tensorflow';
 
 interface Finding {

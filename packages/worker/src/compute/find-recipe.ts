@@ -1,13 +1,6 @@
 /** Finds the recipe of a run. Code is never sent: the worker has the recipe itself, built in or in its --recipe, and the hashes must match. */
-import {
-  loadBuiltInRecipe,
-  type LoadedRecipe,
-  loadRecipe,
-  LockstepError,
-  type Recipe,
-  recipeNames,
-  type RunSettings,
-} from '@lockstep/shared';
+import { loadBuiltInRecipe, type LoadedRecipe, loadRecipe, recipeNames } from '@lockstep/models';
+import { LockstepError, type Recipe, type RunSettings } from '@lockstep/shared';
 
 /** Loads the worker's own copy of a run's recipe. Throws `recipe-mismatch` if its hash is not that of the coordinator's. */
 export async function findRecipe(wanted: RunSettings['recipe'], recipeFile: string | undefined): Promise<Recipe> {

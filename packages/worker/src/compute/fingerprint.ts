@@ -20,8 +20,8 @@ import {
   shardSizes,
   streams,
   textGenerator,
-  whereIn,
 } from '@lockstep/shared';
+import { whereIn } from '@lockstep/models';
 import { explainRefusal } from '@lockstep/tensorflow';
 import type { Parts } from './compute.ts';
 import { createLogits } from './drawing.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Apply, initialFlat, type LayersModel, type Recipe, type Tensor, type TextSpec, type Tf } from '@lockstep/shared';
-import { gpt } from '../../../shared/src/materials/recipe/built-in/gpt.ts';
+import { gpt } from '@lockstep/models';
 import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
 import { buildNetworks } from '../networks/networks.ts';
 import { inferencePass } from '../networks/pass.ts';

@@ -2,12 +2,12 @@
  * Logits of texts that grow by one token at a time, in the worker and in browsers.
  *
  * A further token costs the work of one position, since `logits` of the recipe is cut where it calls its network. The part before that call
- * runs on the whole text. The network computes the new position and remembers the others (`networks/text-memory.ts`), and the part after
+ * runs on the whole text. The network computes the new position and remembers the others (`networks/kv-cache.ts`), and the part after
  * the call runs on the new position alone. A trial shows whether a recipe can be cut. If not, or if a text has filled the context, so that
  * each new token moves all others, whole texts are computed.
  */
 import type { Apply, Recipe, Tensor, Tf } from '@lockstep/shared';
-import { remembering, type TextMemory } from '../networks/text-memory.ts';
+import { remembering, type TextMemory } from '../networks/kv-cache.ts';
 import { logitsOf, read } from './recipe-logits.ts';
 import type { NextLogits } from './write-texts.ts';
 

@@ -1,5 +1,6 @@
 /** The weights that a worker holds: one version of each network, as tensors. */
-import { LockstepError, memoryError, recipePlace } from '@lockstep/shared';
+import { LockstepError, memoryError } from '@lockstep/shared';
+import { recipePlace } from '@lockstep/models';
 import type { Weights } from '../networks/networks.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
 

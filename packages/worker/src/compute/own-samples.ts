@@ -12,7 +12,7 @@ import {
   shardSizes,
   shardStarts,
 } from '@lockstep/shared';
-import { cachedSha256, createIdStream, createSampleReader, type DataRequest, type Dataset, openDataset } from '@lockstep/shared/data';
+import { cachedSha256, createIdStream, createSampleReader, type DataRequest, type Dataset, openDataset } from '@lockstep/data';
 import type { Compute } from './compute.ts';
 import { ascending } from './shard-gradients.ts';
 

@@ -1,13 +1,12 @@
 /** Losses that are no means over the shards: which are found, and what a shard does in which nothing counts. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { builtInRecipe, recipeNames } from '@lockstep/models';
 import {
-  builtInRecipe,
   dataInputsOf,
   defineRecipe,
   initialFlat,
   type Recipe,
-  recipeNames,
   sampleBlocks,
   sampleBytes,
   type Scalar,

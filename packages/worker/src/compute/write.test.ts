@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { initialFlat, LockstepError, loadRecipe, type Recipe, type TextSpec, type Writing } from '@lockstep/shared';
+import { initialFlat, LockstepError, type Recipe, type TextSpec, type Writing } from '@lockstep/shared';
+import { loadRecipe } from '@lockstep/models';
 import { fileURLToPath } from 'node:url';
 import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
 import { createCompute, type DrawingJob } from './compute.ts';

@@ -18,7 +18,7 @@ import * as tf from '@tensorflow/tfjs';
 import { setWasmPaths } from '@tensorflow/tfjs-backend-wasm';
 import { repairKernels } from '@lockstep/tensorflow';
 import { composeAttention, composeLayerNormalization } from '../networks/layers.ts';
-import { watchPositions } from '../networks/text-memory.ts';
+import { watchPositions } from '../networks/kv-cache.ts';
 import type { Latent } from './latent.ts';
 
 export type Model = Awaited<ReturnType<typeof loadModel>>;

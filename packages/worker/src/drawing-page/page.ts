@@ -1,6 +1,6 @@
 /** The page beside an exported model: it draws pictures, with sliders that move through latent space, or writes texts (`writing.ts`). */
+import { builtInRecipe } from '@lockstep/models';
 import {
-  builtInRecipe,
   captionOf,
   type CaptionSpec,
   conditionOf,

@@ -5,7 +5,6 @@ import {
   atOnce,
   checksumOf,
   cover,
-  createMemoryNetwork,
   type Exchange,
   free,
   inlineCarrier,
@@ -16,6 +15,7 @@ import {
   sliceOf,
   systemClock,
 } from '@lockstep/shared';
+import { createMemoryNetwork } from '../../../../test/simulation/memory-transport.ts';
 import fc from 'fast-check';
 import { gather, reduceSlice, type Whole } from './collectives.ts';
 import { MissingSlices } from './inbox.ts';

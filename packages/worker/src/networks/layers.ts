@@ -1,6 +1,6 @@
 /** Layers of TF.js that compute in another way than TF.js's own, to the same result but for rounding. Each function leaves other layers alone. */
 import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
-import { remembered } from './text-memory.ts';
+import { remembered } from './kv-cache.ts';
 
 export type Layer = LayersModel['layers'][number];
 

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import test from 'node:test';
 import type { LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
-import { builtInRecipe, LockstepError } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
+import { LockstepError } from '@lockstep/shared';
 import { buildNetworks, manifestsOf } from './networks.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;

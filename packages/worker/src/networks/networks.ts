@@ -3,7 +3,8 @@
  * model's variables are exchanged for the given ones. Nothing is ever written into a tensor: TF.js takes its values as constant.
  */
 import type { Apply, Layout, LayersModel, Manifest, Manifests, Parameter, Recipe, StateParameter, Tensor, Tf } from '@lockstep/shared';
-import { elementCount, LockstepError, newestArithmetic, whereIn } from '@lockstep/shared';
+import { elementCount, LockstepError, newestArithmetic } from '@lockstep/shared';
+import { whereIn } from '@lockstep/models';
 import { isBatchNormalization, type LayerVariable, type Moved, reportMoments } from './batch-normalization.ts';
 import { composeAttention, composeConvolution, composeEmbedding, composeGelu, composeLayerNormalization } from './layers.ts';
 import { applyModel, checkInputs } from './network-inputs.ts';
@@ -11,7 +12,7 @@ import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rule
 import { feedNoise } from './noise-layers.ts';
 import { type Pass, plainPass } from './pass.ts';
 import { divided, kernelsOf, vectorOf } from './spectral-normalization.ts';
-import { watchPositions } from './text-memory.ts';
+import { watchPositions } from './kv-cache.ts';
 import { exportedFields, topologyOf } from './topology.ts';
 import { forgetSettings, notingSettings, settingsOf } from './weight-settings.ts';
 

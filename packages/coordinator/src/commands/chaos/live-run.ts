@@ -1,8 +1,8 @@
 /** A run that another process trains now: its coordinator, its workers on this host and its progress, read from the run directory. */
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { objectIn } from '@lockstep/shared';
 import { createTail } from '../../reporting/live/tail.ts';
-import { objectIn } from '../../storage/json.ts';
 import { identityOf, type ProcessIdentity, startTimeMs } from './process-identity.ts';
 
 export type LiveRun = ReturnType<typeof openLiveRun>;

@@ -4,8 +4,7 @@ import { once } from 'node:events';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LockstepError } from '@lockstep/shared';
-import { removeDirectory } from '../../storage/disk/files.ts';
+import { LockstepError, removeDirectory } from '@lockstep/shared';
 import { readSummary } from '../../storage/run/run-directory.ts';
 import type { Summary } from '../../storage/run/summary.ts';
 

@@ -1,5 +1,6 @@
 /** `coordinator recipe`: prints a built-in recipe as a file to change. */
-import { copyOf, LockstepError, parseCommandLine, recipeNames } from '@lockstep/shared';
+import { copyOf, recipeNames } from '@lockstep/models';
+import { LockstepError, parseCommandLine } from '@lockstep/shared';
 
 const usage = {
   name: 'coordinator recipe',

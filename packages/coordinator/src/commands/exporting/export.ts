@@ -9,16 +9,18 @@ import {
   hashWith,
   LockstepError,
   type Log,
+  makeDirectory,
+  onDisk,
   type OptionTable,
   pictureGenerator,
   pictureInput,
   readOptions,
-  recipeModules,
   shellWord,
   textGenerator,
   tokenizerName,
+  writeFileAtomically,
 } from '@lockstep/shared';
-import { makeDirectory, onDisk, writeFileAtomically } from '../../storage/disk/files.ts';
+import { recipeModules } from '@lockstep/models';
 import { workerFile } from '../../session/local-workers/worker-package.ts';
 import { exportNetwork, filesOf } from '../../storage/run/model-export.ts';
 import { type Export, exportsOf, hashesOf, trainedNetworks } from '../../storage/run/results.ts';

@@ -2,14 +2,24 @@
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { atOnce, createCarriers, findLauncher, listen, LockstepError, type Log, type LogLevel, ready, systemClock } from '@lockstep/shared';
+import {
+  atOnce,
+  createCarriers,
+  findLauncher,
+  listen,
+  LockstepError,
+  type Log,
+  type LogLevel,
+  ready,
+  removeDirectory,
+  systemClock,
+} from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { RunSink } from '../../reporting/fact.ts';
 import { chooseBackend } from '../../session/local-workers/backend-check.ts';
 import { findDevices, planLocalWorkers } from '../../session/local-workers/plan-local-workers.ts';
 import { type LocalWorkers, startLocalWorkers } from '../../session/local-workers/processes.ts';
 import { startOf } from '../../session/serve.ts';
-import { removeDirectory } from '../../storage/disk/files.ts';
 import { manifestsOf } from '../../storage/run/prepare.ts';
 import { createModel } from '../../training/arithmetic/model.ts';
 import type { Plan } from '../../training/core/plan.ts';

@@ -20,7 +20,7 @@ import {
   type ValuesOf,
   whole,
 } from '@lockstep/shared';
-import { fieldOf } from '@lockstep/shared/data';
+import { fieldOf } from '@lockstep/data';
 import { pictureShape } from '../../reporting/grid.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { drawPictures, type Drawn, type DrawRequest } from './draw.ts';

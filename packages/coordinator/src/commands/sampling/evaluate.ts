@@ -1,10 +1,20 @@
 /** `coordinator evaluate`: scores of what a trained model draws, as evaluation.json and report.html. The same seed gives the same digits. */
 import { join } from 'node:path';
-import { type DataInput, filePath, gridColumns, LockstepError, type OptionTable, pictureInput, readOptions, whole } from '@lockstep/shared';
-import { type DataRequest, type Field, fieldOf, openDataset, readAs } from '@lockstep/shared/data';
+import {
+  type DataInput,
+  filePath,
+  gridColumns,
+  LockstepError,
+  makeDirectory,
+  type OptionTable,
+  pictureInput,
+  readOptions,
+  whole,
+  writeFileAtomically,
+} from '@lockstep/shared';
+import { type DataRequest, type Field, fieldOf, openDataset, readAs } from '@lockstep/data';
 import { optionTable } from '../../options/option-table.ts';
 import { encodeGrid } from '../../reporting/grid.ts';
-import { makeDirectory, writeFileAtomically } from '../../storage/disk/files.ts';
 import { hashesOf, trainedNetworks } from '../../storage/run/results.ts';
 import { flatSha256 } from '../../storage/run/summary.ts';
 import { requestOf } from '../../training/data/open-data.ts';

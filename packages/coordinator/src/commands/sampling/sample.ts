@@ -6,6 +6,7 @@ import {
   flagOf,
   LockstepError,
   type Log,
+  makeDirectory,
   maximumWritten,
   type OptionTable,
   parseCommandLine,
@@ -19,9 +20,9 @@ import {
   usualTexts,
   type ValuesOf,
   whole,
+  writeFileAtomically,
 } from '@lockstep/shared';
 import { joinTexts, tokenizerOfRun } from '../../reporting/texts.ts';
-import { makeDirectory, writeFileAtomically } from '../../storage/disk/files.ts';
 import type { DrawRequest } from './draw.ts';
 import { drawingTable, layoutOf, type Trained, withTrained } from './drawing.ts';
 import { type Files, numberFiles, pictureFiles, textFiles } from './sample-files.ts';

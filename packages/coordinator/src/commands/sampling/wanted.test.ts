@@ -1,7 +1,8 @@
 /** What --class and --prompt ask of a model, and what is said if it cannot draw that. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { builtInRecipe, type ClassSpec, createLog, givenMnist, type Recipe } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
+import { type ClassSpec, createLog, givenMnist, type Recipe } from '@lockstep/shared';
 import { wantedOf } from './wanted.ts';
 
 const log = createLog({ level: 'error' });

@@ -1,6 +1,7 @@
 /** Decides from Slurm's variables what a task of a Slurm step does in a run, and with which arguments. */
 import { join } from 'node:path';
-import { LockstepError, recipeNames } from '@lockstep/shared';
+import { LockstepError } from '@lockstep/shared';
+import { recipeNames } from '@lockstep/models';
 import type { Options } from '../../options/option-table.ts';
 
 export const roles = ['coordinator', 'worker'] as const;

@@ -2,7 +2,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
-import { objectIn } from '../../storage/json.ts';
+import { objectIn } from '@lockstep/shared';
 import { createCurveStore } from './curve-store.ts';
 import { eventRow } from './event-text.ts';
 import type { EventRow, Head, RunState, WorkerRow } from './messages.ts';

@@ -1,7 +1,7 @@
 /** Reads a file of lines as it grows. */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { systemErrorCode } from '../../storage/disk/files.ts';
+import { systemErrorCode } from '@lockstep/shared';
 
 /** Bytes to read at a time: few, so that a long file does not hold up the event loop. */
 const chunkBytes = 128 * 1024;

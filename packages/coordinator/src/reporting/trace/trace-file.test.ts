@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Clock, type Log, systemClock } from '@lockstep/shared';
-import { scratchDirectory } from '../../storage/disk/testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { createTraceFile } from './trace-file.ts';
 
 test('a trace stops at its bound, and says so once, in the log and in the file', async (t) => {

@@ -6,7 +6,7 @@ import { type Clock, systemClock } from '@lockstep/shared';
 import type { Effect } from '../../training/core/events.ts';
 import type { Event } from '../../training/core/events.ts';
 import type { Plan } from '../../training/core/plan.ts';
-import { scratchDirectory } from '../../storage/disk/testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { createTrace } from './trace.ts';
 
 interface Span {

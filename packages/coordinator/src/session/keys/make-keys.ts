@@ -9,12 +9,12 @@ import {
   listOf,
   LockstepError,
   matching,
-  readOptions,
+  onDisk,
   readAuthorizedWorkers,
   readCoordinatorKey,
+  readOptions,
   workerKeyText,
 } from '@lockstep/shared';
-import { onDisk } from '../../storage/disk/files.ts';
 import { keyFilesIn } from './run-keys.ts';
 
 const isName = matching(/^(?!coordinator$)[\w.-]{1,64}$/, "up to 64 letters, digits, '.', '_' and '-', but not 'coordinator'");

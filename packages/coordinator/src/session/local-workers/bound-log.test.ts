@@ -3,7 +3,7 @@ import { closeSync, openSync, writeSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { scratchDirectory } from '../../storage/disk/testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { boundLog } from './worker-process.ts';
 
 const limits = { maximumBytes: 4096, keptBytes: 100 };

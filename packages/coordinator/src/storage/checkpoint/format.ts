@@ -1,7 +1,6 @@
 /** A checkpoint as files of bytes: `checkpoint.json`, and a float32 file for each array, such as `generator.weights.bin`. Pure. */
 import { join } from 'node:path';
-import { sha256 } from '@lockstep/shared';
-import { flatFromLittleEndian, littleEndianBytes } from './bytes.ts';
+import { flatFromLittleEndian, littleEndianBytes, sha256 } from '@lockstep/shared';
 import { type Checkpoint, type CheckpointNetwork, encodeHeader, formatVersion, type Header, headerFileName, invalid } from './header.ts';
 
 export interface Encoded {

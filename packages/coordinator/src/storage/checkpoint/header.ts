@@ -1,17 +1,18 @@
 /** checkpoint.json: its schema, and its text, which ends with its own checksum. */
 import {
   executions,
+  explain,
   LockstepError,
   manifestSchema,
   maximumNetworks,
   nonfinitePolicies,
+  objectIn,
   precisions,
   sha256,
   wireFormats,
 } from '@lockstep/shared';
 import { z } from 'zod';
 import type { SavedNetwork } from '../../training/arithmetic/model.ts';
-import { explain, objectIn } from '../json.ts';
 
 /** The version of the checkpoint format, raised by any change that an older Lockstep would misread. */
 export const formatVersion = 2;

@@ -1,8 +1,7 @@
 /** Reads and checks checkpoints. Changes nothing on disk, so any process may use it during a run. */
 import { readdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { LockstepError } from '@lockstep/shared';
-import { ignoring, onDisk, readAt, systemErrorCode, withFile } from '../disk/files.ts';
+import { ignoring, LockstepError, onDisk, readAt, systemErrorCode, withFile } from '@lockstep/shared';
 import { sha256OfFiles } from '../disk/hash-files.ts';
 import { decodeCheckpoint, wrongLength } from './format.ts';
 import { type Checkpoint, decodeHeader, type Header, headerFileName, invalid, maximumHeaderBytes } from './header.ts';

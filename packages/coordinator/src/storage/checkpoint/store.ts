@@ -4,8 +4,7 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { sha256InPieces } from '@lockstep/shared';
-import { makeDirectory, removeDirectory, sweepTemporaries, writeDirectoryAtomically } from '../disk/files.ts';
+import { makeDirectory, removeDirectory, sha256InPieces, sweepTemporaries, writeDirectoryAtomically } from '@lockstep/shared';
 import { sha256OfFiles } from '../disk/hash-files.ts';
 import { type Encoded, encodeCheckpoint } from './format.ts';
 import { type Checkpoint, headerFileName } from './header.ts';

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { createExpendableFile } from './expendable-file.ts';
-import { scratchDirectory, smallDisk } from './testing.ts';
+import { scratchDirectory, smallDisk } from '../../../../shared/src/disk/testing.ts';
 
 const nothing = (): Uint8Array => new Uint8Array(0);
 const noLoss = (reason: string): void => assert.fail(reason);

@@ -1,7 +1,7 @@
 /** A file that a run can do without, such as a timeline. Bytes are appended in the background, and lost if the disk does not take them. */
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { makeDirectory, writeAt } from './files.ts';
+import { makeDirectory, writeAt } from '@lockstep/shared';
 
 interface ExpendableFileOptions {
   /** The first bytes of the file, written with the first that are appended. */

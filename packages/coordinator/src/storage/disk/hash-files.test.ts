@@ -2,10 +2,9 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { sha256 } from '@lockstep/shared';
-import { systemErrorCode } from './files.ts';
+import { sha256, systemErrorCode } from '@lockstep/shared';
 import { sha256OfFiles } from './hash-files.ts';
-import { scratchDirectory } from './testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 
 test('files have the hashes of their bytes, whoever finds them, and whatever becomes of the thread that should', async (t) => {
   const directory = scratchDirectory(t);

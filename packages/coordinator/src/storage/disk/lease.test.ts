@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import { type Clock, LockstepError, systemClock } from '@lockstep/shared';
 import { acquireLease, leaseName, type Lease } from './lease.ts';
-import { scratchDirectory } from './testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 
 /** Runs its timers when it is told to, and sees no time pass otherwise. */
 function manualClock(): Clock & { tick(): void } {

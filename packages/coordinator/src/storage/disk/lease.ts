@@ -9,10 +9,8 @@ import { randomBytes } from 'node:crypto';
 import { link, readFile, readlink, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
-import { type Clock, LockstepError } from '@lockstep/shared';
+import { type Clock, ignoring, LockstepError, onDisk, succeeds, systemErrorCode, valueIn } from '@lockstep/shared';
 import { z } from 'zod';
-import { valueIn } from '../json.ts';
-import { ignoring, onDisk, succeeds, systemErrorCode } from './files.ts';
 
 export const leaseName = 'lease.json';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import fc from 'fast-check';
-import { scratchDirectory, smallDisk } from './testing.ts';
+import { scratchDirectory, smallDisk } from '../../../../shared/src/disk/testing.ts';
 import { cutFile, linesOf, openLineFile, parseLine } from './line-file.ts';
 import type { Line } from './line-file.ts';
 

@@ -1,9 +1,7 @@
 /** Files of lines (JSON Lines): appended to in the background, and read back after a crash. */
 import { constants, createReadStream } from 'node:fs';
 import { open, truncate } from 'node:fs/promises';
-import { LockstepError } from '@lockstep/shared';
-import { objectIn } from '../json.ts';
-import { diskError, onDisk, sync, systemErrorCode, writeAt } from './files.ts';
+import { diskError, LockstepError, objectIn, onDisk, sync, systemErrorCode, writeAt } from '@lockstep/shared';
 
 const maximumLineBytes = 1024 * 1024;
 /** How many bytes may wait for a disk that does not answer. Further lines are dropped. */

@@ -10,7 +10,7 @@ import { describe, test } from 'node:test';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { LockstepError } from '@lockstep/shared';
-import { scratchDirectory } from './testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { acquireLock } from './lock.ts';
 
 const inUseBy =

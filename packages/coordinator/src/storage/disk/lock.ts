@@ -11,9 +11,7 @@ import { realpath } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
-import { LockstepError, sha256 } from '@lockstep/shared';
-import { objectIn } from '../json.ts';
-import { systemErrorCode } from './files.ts';
+import { LockstepError, objectIn, sha256, systemErrorCode } from '@lockstep/shared';
 
 const kinds = {
   'run-directory': { name: 'run directory', other: 'another --run-dir' },

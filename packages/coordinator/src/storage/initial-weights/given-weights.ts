@@ -1,17 +1,10 @@
 /** Starts a new run from given weights (`--init-from`) instead of drawn ones. Pure. */
 import { elementCount, free, LockstepError, type Manifests, nameFirst, type Parameter } from '@lockstep/shared';
+import { type Matches, matchNames, parametersOf, type NamedWeight } from '@lockstep/models';
 import type { Optimizer } from '../../training/arithmetic/optimizer/optimizer.ts';
 import { type Classes, copyClasses, describeNew, placeOfClasses } from './classes.ts';
-import { type Matches, matchNames, parametersOf } from './match-names.ts';
 
 const maximumNamed = 24;
-
-export interface NamedWeight {
-  /** The weight's name with that of its layer, `layer/kernel`, as in a manifest. */
-  readonly name: string;
-  readonly shape: readonly number[];
-  readonly values: Float32Array;
-}
 
 export interface GivenOptimizer {
   readonly kind: string;

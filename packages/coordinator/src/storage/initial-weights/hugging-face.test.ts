@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { after, beforeEach, describe, test, type TestContext } from 'node:test';
 import { inspect } from 'node:util';
 import type { LockstepError } from '@lockstep/shared';
-import { smallDisk } from '../disk/testing.ts';
-import { fetchModel, fetchTokenizer } from './hugging-face.ts';
+import { fetchModel, fetchTokenizer } from '@lockstep/models';
+import { smallDisk } from '../../../../shared/src/disk/testing.ts';
 import { readWeights } from './read.ts';
 
 type Answer = string | ((response: ServerResponse) => void);

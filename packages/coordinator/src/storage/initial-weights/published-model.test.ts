@@ -4,10 +4,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Manifest } from '@lockstep/shared';
-import { scratchDirectory } from '../disk/testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { takeWeights } from './given-weights.ts';
 import { readWeights } from './read.ts';
-import { float32, writeSafetensors } from './testing.ts';
+import { float32, writeSafetensors } from '../../../../models/src/formats/testing.ts';
 
 const silent = assert.fail;
 

@@ -4,7 +4,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import * as tf from '@tensorflow/tfjs';
-import { scratchDirectory } from '../disk/testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { exportNetwork } from '../run/model-export.ts';
 import { absoluteSource, readWeights as read } from './read.ts';
 

@@ -2,15 +2,21 @@
 import { createHash } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { elementCount, exists, free, type Layout, squaredNorm, tokenizerName } from '@lockstep/shared';
-import type { Say } from '../../training/data/open-data.ts';
+import { elementCount, exists, free, isDirectory, type Layout, type Say, squaredNorm, tokenizerName } from '@lockstep/shared';
+import {
+  asRemote,
+  fetchModel,
+  indexFile,
+  invalid,
+  isPublishedModel,
+  isRemote,
+  type NamedWeight,
+  readLayersModel,
+  readPublishedModel,
+  weightsFile,
+} from '@lockstep/models';
 import { latestCheckpoint } from '../checkpoint/read.ts';
-import { isDirectory } from '../disk/files.ts';
-import type { GivenWeights, NamedWeight } from './given-weights.ts';
-import { asRemote, fetchModel, isRemote } from './hugging-face.ts';
-import { readLayersModel } from './layers-model.ts';
-import { indexFile, isPublishedModel, readPublishedModel, weightsFile } from './published-model.ts';
-import { invalid } from './source-file.ts';
+import type { GivenWeights } from './given-weights.ts';
 
 /** Splits what follows --init-from, `NETWORK=PATH`; the network is undefined for a path alone. */
 function partsOf(source: string): { readonly named: string | undefined; readonly place: string } {

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { scratchDirectory } from '../disk/testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { clientVersion, openBucket } from './bucket.ts';
 import { createCopy } from './copy.ts';
 import { restoreRun } from './restore.ts';

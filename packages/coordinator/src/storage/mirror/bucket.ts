@@ -5,8 +5,7 @@
 import type { FileHandle } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import type * as Aws from '@aws-sdk/client-s3';
-import { LockstepError } from '@lockstep/shared';
-import { readAt, withFile } from '../disk/files.ts';
+import { LockstepError, readAt, withFile } from '@lockstep/shared';
 
 /** Files in an S3 store, named by paths below the prefix. Every function throws `disk` if the store refuses or cannot be reached. */
 export interface Bucket {

@@ -6,7 +6,7 @@ import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import type { Log } from '@lockstep/shared';
 import type { CheckpointStore } from '../checkpoint/store.ts';
-import { scratchDirectory } from '../disk/testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import type { Bucket } from './bucket.ts';
 import { createCopy } from './copy.ts';
 import { createMirror } from './mirror.ts';

@@ -1,8 +1,7 @@
 /** Keeps a copy of a run directory in a bucket, for machines whose disk is lost with them. `restore.ts` brings it back. */
 import { text } from 'node:stream/consumers';
-import { LockstepError, type Log } from '@lockstep/shared';
+import { LockstepError, type Log, persistently } from '@lockstep/shared';
 import type { CheckpointStore } from '../checkpoint/store.ts';
-import { persistently } from '../disk/files.ts';
 import type { OpenRun } from '../run/open-run.ts';
 import { type Bucket, openBucket } from './bucket.ts';
 import { createCopy } from './copy.ts';

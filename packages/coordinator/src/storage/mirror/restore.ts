@@ -2,7 +2,7 @@ import { createWriteStream } from 'node:fs';
 import { mkdir, readdir, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { makeDirectory, onDisk, removeDirectory, temporaryPrefix } from '../disk/files.ts';
+import { makeDirectory, onDisk, removeDirectory, temporaryPrefix } from '@lockstep/shared';
 import type { Bucket } from './bucket.ts';
 import { pieceOf } from './copy.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { builtInRecipe } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
 import { checkBatchMemory } from './prepare.ts';
 
 test('a batch that memory cannot hold twice is refused, with the options that decide it', () => {

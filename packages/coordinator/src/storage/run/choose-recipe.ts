@@ -2,18 +2,18 @@ import {
   elementCount,
   type Give,
   givenMnist,
-  type LoadedRecipe,
-  loadRecipe,
   LockstepError,
   maximumFields,
   runsOn,
+  type Say,
   type Settings,
   settingsOf,
   visibleGpus,
 } from '@lockstep/shared';
-import { type Dataset, describeData, givenData, isCaption, openDataset } from '@lockstep/shared/data';
+import { type LoadedRecipe, loadRecipe } from '@lockstep/models';
+import { type Dataset, describeData, givenData, isCaption, openDataset } from '@lockstep/data';
 import type { Options } from '../../options/option-table.ts';
-import { requestOf, type Say } from '../../training/data/open-data.ts';
+import { requestOf } from '../../training/data/open-data.ts';
 import type { About } from './config-file.ts';
 
 export interface ChosenRecipe extends LoadedRecipe {

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { scratchDirectory } from '../disk/testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 
 /** In a process of its own, as coordinators are: the path that it claims in `place/runs`. */
 async function claim(place: string, recipe: string): Promise<{ path: string; firstMade: string }> {

@@ -2,10 +2,9 @@
 import { existsSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, onDisk, syncDirectory } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { stepName } from '../checkpoint/name.ts';
-import { onDisk, syncDirectory } from '../disk/files.ts';
 import { cutFile, linesOf, parseLine } from '../disk/line-file.ts';
 
 /** The losses of one step, as losses.jsonl has them. Numbers that are not finite become null. */

@@ -5,7 +5,7 @@ import { describe, test } from 'node:test';
 import type { Manifest } from '@lockstep/shared';
 import { elementCount } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
-import { scratchDirectory } from '../disk/testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { exportNetwork, isExported } from './model-export.ts';
 
 function smallModel(): tf.LayersModel {

@@ -1,10 +1,8 @@
 /** A network as files that `tf.loadLayersModel` reads: `model.json`, `weights.bin`, and `state.bin` if it has state. */
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { elementCount, type Layout, type Manifest } from '@lockstep/shared';
+import { elementCount, type Layout, littleEndianBytes, makeDirectory, type Manifest, writeDirectoryAtomically } from '@lockstep/shared';
 import { effectiveWeights } from '../../training/arithmetic/spectral.ts';
-import { littleEndianBytes } from '../checkpoint/bytes.ts';
-import { makeDirectory, writeDirectoryAtomically } from '../disk/files.ts';
 
 /** Writes or replaces a network's TF.js model in `directory`. Throws `disk`; the old export is then as it was. */
 export async function exportNetwork(directory: string, manifest: Manifest, weights: Float32Array, state?: Float32Array): Promise<void> {

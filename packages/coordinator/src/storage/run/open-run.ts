@@ -1,12 +1,11 @@
 /** Opens a run on disk, new or resumed: locks its directory, and reads or makes what is in it. */
 import { randomBytes } from 'node:crypto';
 import { join, resolve } from 'node:path';
-import { type ClassSpec, flagOf, LockstepError, type Log, type RecipeGiven, systemClock } from '@lockstep/shared';
+import { type ClassSpec, flagOf, LockstepError, type Log, makeDirectory, type RecipeGiven, systemClock } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
 import { checkpointOfStep, latestCheckpoint } from '../checkpoint/read.ts';
 import { type CheckpointStore, openCheckpointStore, removeNewer } from '../checkpoint/store.ts';
-import { makeDirectory } from '../disk/files.ts';
 import { acquireLease } from '../disk/lease.ts';
 import { acquireLock } from '../disk/lock.ts';
 import type { Classes } from '../initial-weights/classes.ts';

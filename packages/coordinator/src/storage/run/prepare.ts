@@ -1,8 +1,8 @@
 /** Loads and checks everything that a run needs before it starts: recipe, data, length and, on a resume, its checkpoint. */
 import { constants } from 'node:buffer';
 import { totalmem } from 'node:os';
+import { copyAdvice, fetchTokenizer, isRemote } from '@lockstep/models';
 import {
-  copyAdvice,
   dataInputsOf,
   formerPrecision,
   judgedMetric,
@@ -10,20 +10,20 @@ import {
   type Manifests,
   type Recipe,
   type RunSettings,
+  type Say,
   shellWord,
   updatedNetworks,
   usualShardCount,
 } from '@lockstep/shared';
-import { batchBytes, readTokenizer, type StoredTokenizer } from '@lockstep/shared/data';
+import { batchBytes, readTokenizer, type StoredTokenizer } from '@lockstep/data';
 import type { Options } from '../../options/option-table.ts';
 import { checkBatch } from '../../options/resolve-options.ts';
 import { spansRun, withScheduleSteps } from '../../training/arithmetic/optimizer/schedule.ts';
 import { imagesPerStep } from '../../training/core/cursor.ts';
 import type { PlannedPhase } from '../../training/core/plan.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
-import { type OpenData, openData, requestOf, type Say } from '../../training/data/open-data.ts';
+import { type OpenData, openData, requestOf } from '../../training/data/open-data.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
-import { fetchTokenizer, isRemote } from '../initial-weights/hugging-face.ts';
 import { tokenizerBeside } from '../initial-weights/read.ts';
 import { chooseRecipe } from './choose-recipe.ts';
 import type { About } from './config-file.ts';

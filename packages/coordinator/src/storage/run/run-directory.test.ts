@@ -6,7 +6,7 @@ import type { ErrorCode } from '@lockstep/shared';
 import { LockstepError } from '@lockstep/shared';
 import { openCheckpointStore } from '../checkpoint/store.ts';
 import { exampleCheckpoint } from '../checkpoint/testing.ts';
-import { scratchDirectory } from '../disk/testing.ts';
+import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { earlierLives, eventLine, maximumEventLength } from './line-files.ts';
 import { createRunDirectory, holdsRun, readRunConfig, resumeRunDirectory } from './run-directory.ts';
 

@@ -1,14 +1,23 @@
 /** The run directory `runs/<name>/`: the files that a run writes for people and for its own resume. */
 import { mkdir, readFile, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join, parse, resolve } from 'node:path';
-import { decodeText, exists, LockstepError, tokenizerName } from '@lockstep/shared';
+import {
+  decodeText,
+  exists,
+  LockstepError,
+  makeDirectory,
+  onDisk,
+  succeeds,
+  sweepTemporaries,
+  tokenizerName,
+  valueIn,
+  writeFileAtomically,
+} from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { stepName } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
-import { makeDirectory, onDisk, succeeds, sweepTemporaries, writeFileAtomically } from '../disk/files.ts';
 import { leaseName } from '../disk/lease.ts';
 import { type LineFile, openLineFile } from '../disk/line-file.ts';
-import { valueIn } from '../json.ts';
 import {
   cutEvaluations,
   cutLosses,

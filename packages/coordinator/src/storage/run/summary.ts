@@ -1,6 +1,5 @@
 /** summary.json: what a finished run was, and what it made. People's scripts rely on the fields. */
-import { sha256InPieces } from '@lockstep/shared';
-import { littleEndianBytes } from '../checkpoint/bytes.ts';
+import { littleEndianBytes, sha256InPieces } from '@lockstep/shared';
 
 /** Hashes of trained weights, by network: SHA-256, in hex, over all weights as little-endian float32 numbers. */
 export interface WeightHashes {

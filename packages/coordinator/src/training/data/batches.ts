@@ -1,6 +1,6 @@
 /** The samples of rounds: which they are follows from the cursor, and they are in memory before their round begins. */
 import type { DataInput } from '@lockstep/shared';
-import { batchBytes, createIdStream, createSampleReader, type Dataset } from '@lockstep/shared/data';
+import { batchBytes, createIdStream, createSampleReader, type Dataset } from '@lockstep/data';
 import type { Cursor } from '../core/cursor.ts';
 
 /** A range of the samples in a batch: rows [start, end). */

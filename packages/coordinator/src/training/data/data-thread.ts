@@ -1,15 +1,7 @@
 /** The thread that reads data which is not in memory. Disks, decoders and a person's own dataset may block here. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { type DataInput, type ErrorCode, LockstepError } from '@lockstep/shared';
-import {
-  cachedSha256,
-  checkValues,
-  createIdStream,
-  createSampleReader,
-  darkPictures,
-  type DataRequest,
-  openDataset,
-} from '@lockstep/shared/data';
+import { cachedSha256, checkValues, createIdStream, createSampleReader, darkPictures, type DataRequest, openDataset } from '@lockstep/data';
 
 export interface ThreadData {
   readonly request: DataRequest;

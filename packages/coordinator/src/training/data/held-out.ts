@@ -1,6 +1,6 @@
 /** The splits that a recipe's evaluations go through, in the order of their samples: in memory, or read by a thread for each evaluation. */
 import { type DataInput, dataInputsOf, type EvaluationSpec, sampleBlocks, sampleBytes } from '@lockstep/shared';
-import { type Dataset, batchBytes, checkFields, checkValues, createSampleReader, openDataset } from '@lockstep/shared/data';
+import { batchBytes, checkFields, checkValues, createSampleReader, type Dataset, openDataset } from '@lockstep/data';
 import type { EvaluationBatch } from '../core/cursor.ts';
 import type { Batch, Batches } from './batches.ts';
 import { type Reading, readInThread } from './open-data.ts';

@@ -1,20 +1,20 @@
 /** The data of a run, opened and checked against its recipe: in memory, or read ahead by a thread. */
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { type DataInput, dataInputsOf, LockstepError, type Recipe, sha256 } from '@lockstep/shared';
+import { type DataInput, dataInputsOf, LockstepError, type Recipe, sha256, type Say } from '@lockstep/shared';
 import {
-  type DataRequest,
-  type Dataset,
-  type DatasetInfo,
   batchBytes,
   checkFields,
   checkValues,
   darkPictures,
+  type DataRequest,
+  type Dataset,
+  type DatasetInfo,
   fieldOf,
   isBlackAndWhite,
   openDataset,
   type Split,
-} from '@lockstep/shared/data';
+} from '@lockstep/data';
 import type { Plan } from '../core/plan.ts';
 import type { Options } from '../../options/option-table.ts';
 import { type Batches, createResidentBatches } from './batches.ts';
@@ -39,9 +39,6 @@ export interface Reading {
   readonly recompute: boolean;
   readonly say: Say;
 }
-
-/** Tells people a sentence about the data: what takes long, and what is odd. */
-export type Say = (sentence: string, isWarning?: boolean) => void;
 
 export function requestOf(options: Options, split: Split, recipe?: Recipe): DataRequest {
   const { data: path, pictureSize, fields, holdOut, folders, tokenizer } = options;

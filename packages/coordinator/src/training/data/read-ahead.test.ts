@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { dataInputsOf, type Recipe, type RunSettings } from '@lockstep/shared';
-import { createIdStream, createSampleReader, fileDataset, residentFile } from '@lockstep/shared/data';
+import { createIdStream, createSampleReader, fileDataset, residentFile } from '@lockstep/data';
 import { advance, type Cursor, startOfRun } from '../core/cursor.ts';
 import { createResidentBatches } from './batches.ts';
 import { createReadAhead, slotCount } from './read-ahead.ts';

@@ -1,6 +1,6 @@
 /** Batches that a thread reads while the rounds before them are computed: a step waits only if reading is slower than training. */
 import { type DataInput, sampleBlocks, sampleBytes } from '@lockstep/shared';
-import { batchBytes } from '@lockstep/shared/data';
+import { batchBytes } from '@lockstep/data';
 import { advance, type Cursor } from '../core/cursor.ts';
 import type { Plan } from '../core/plan.ts';
 import type { Batch, Batches } from './batches.ts';

@@ -23,7 +23,7 @@ export interface OptimizerState {
 
 export interface Optimizer {
   readonly kind: OptimizerKind;
-  /** The moving average of the weights, if the recipe asks for one (`average.ts`). */
+  /** The moving average of the weights, if the recipe asks for one (`ema.ts`). */
   readonly average?: Float32Array;
   /** The learning rate after so many completed steps; absent where it never changes. */
   readonly rateAt?: (step: number) => number;

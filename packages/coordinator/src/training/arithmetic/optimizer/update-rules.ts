@@ -1,9 +1,9 @@
 /**
- * The arithmetic of every optimizer, by kind. Settings are checked already (`shared/src/materials/recipe/optimizers.ts`). Clipping is
+ * The arithmetic of every optimizer, by kind. Settings are checked already (`shared/src/recipe/optimizers.ts`). Clipping is
  * the caller's part (`update.ts`), which reports the norm before it.
  */
 import { copyInParts, createResidentFlats, type OptimizerKind, type OptimizerSpec, type Parts } from '@lockstep/shared';
-import { averaging } from './average.ts';
+import { averaging } from './ema.ts';
 import { type Optimizer, optimizerFrom, type Rule } from './optimizer.ts';
 
 type SpecOf<Kind extends OptimizerKind> = Extract<OptimizerSpec, { kind: Kind }>;

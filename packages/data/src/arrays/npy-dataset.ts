@@ -1,0 +1,138 @@
+/** NumPy's arrays as data sets. Each is a field; `x_train` and `train_x` are the field x of the training split. */
+import { basename, join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import type { Entry, ZipFile } from 'yauzl';
+import { elementCount, LockstepError } from '@lockstep/shared';
+import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../common/data-file.ts';
+import { type Dataset, distinguished, type Split, type UnusableField } from '../common/dataset.ts';
+import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
+import type { Folder } from '../common/folder.ts';
+import { NoSamples, readNpyHeader } from './npy.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { type Part, partFor, partOfArray } from '../common/split-names.ts';
+
+interface NamedArray {
+  readonly name: string;
+  /** The array's name in the file, with the name of its split: `x_train`. */
+  readonly storedName: string;
+  readonly part?: Part | undefined;
+}
+
+export function openNpy(path: string): Promise<Dataset> {
+  const name = nameOf(path);
+  return withFiles([path], (files) => datasetOf(`NumPy file ${path}`, [[{ name, storedName: name }, files[0]!]], files));
+}
+
+/** Opens a split of the .npy files in a folder. `isOfSplit`: the folder holds this split alone. */
+export async function openNpyFolder({ path, files: names }: Folder, split: Split, isOfSplit: boolean): Promise<Dataset> {
+  const arrays = new Map(names.filter((name) => /\.npy$/i.test(name)).map((name) => [nameOf(name), name]));
+  const chosen = arraysOf(split, [...arrays.keys()], isOfSplit);
+  if (chosen.length === 0)
+    noSplit(path, split, [...arrays.values()], `Name files such as image_${split}.npy, or put them into ${join(path, split)}`);
+  const own = [...arrays].filter(([name]) => chosen.some(({ storedName }) => storedName === name));
+  const paths = own.map(([, file]) => join(path, file));
+  return withFiles(paths, (files) => {
+    const named = chosen.map((array) => [array, files.find((file) => nameOf(file.path) === array.storedName)!] as const);
+    return datasetOf(`NumPy files in ${path}`, named, files);
+  });
+}
+
+export function openNpz(path: string, split: Split): Promise<Dataset> {
+  return withFiles([path], async (files) => {
+    const arrays = await openArchive(files[0]!);
+    const names = [...arrays.keys()];
+    const chosen = arraysOf(split, names, false);
+    if (chosen.length === 0) noSplit(path, split, names, `Name arrays such as image_${split}`);
+    const own = chosen.map((array) => [array, arrays.get(array.storedName)!] as const);
+    const dataset = datasetOf(`NumPy archive ${path}`, own, files);
+    // Earlier versions read such archives as one split, and could train on the arrays of the test split: that was other data.
+    const wasOneSplit = chosen.length < names.length && !names.some((name) => /_(train|test)$/.test(name));
+    return wasOneSplit ? distinguished(dataset, `the ${split} split`) : dataset;
+  });
+}
+
+const nameOf = (path: string): string => basename(path).replace(/\.npy$/i, '');
+
+/** Chooses the arrays of a split by their names. Arrays without the name of a split belong to the training split, after its own. */
+function arraysOf(split: Split, names: readonly string[], isOfSplit: boolean): NamedArray[] {
+  const arrays = names.map((storedName): NamedArray => {
+    const { part, field: name } = partOfArray(storedName) ?? { part: undefined, field: storedName };
+    return { name, storedName, part };
+  });
+  const parts = arrays.map(({ part }) => part);
+  const chosen = partFor(split, parts);
+  const own = arrays.filter(({ part }) => part !== undefined && part === chosen);
+  const common = split === 'train' || isOfSplit ? arrays.filter(({ part }) => part === undefined) : [];
+  return [...own, ...common.filter(({ name }) => own.every((array) => array.name !== name))];
+}
+
+function noSplit(path: string, split: Split, names: readonly string[], advice: string): never {
+  refuseData(`${path} has no ${split} split: its arrays are ${names.join(', ') || 'none'}. ${advice}.`);
+}
+
+/** Makes a data set of arrays. The largest one gives the number of samples, and arrays with another number are unusable. */
+function datasetOf(source: string, arrays: readonly (readonly [NamedArray, DataFile])[], files: readonly DataFile[]): Dataset {
+  const unusable: UnusableField[] = [];
+  const read = arrays.flatMap(([{ name, storedName }, file]) => {
+    try {
+      return [{ name, storedName, file, ...readNpyHeader(file) }];
+    } catch (error) {
+      if (!(error instanceof LockstepError) || arrays.length === 1) throw error;
+      unusable.push({ name, reason: error.message, mayBePictures: !(error instanceof NoSamples) });
+      return [];
+    }
+  });
+  const largest = read.toSorted((left, right) => elementCount(right.shape) - elementCount(left.shape))[0];
+  if (largest === undefined) refuseData(unusable[0]!.reason);
+  const count = largest.shape[0];
+  const columns: Column[] = [];
+  for (const { name, storedName, file, shape: all, dtype, isBoolean, storedAs, offset } of read) {
+    const [own, ...shape] = all;
+    if (own !== count) {
+      const reason = `${largest.file.path} counts ${count} samples, but ${file.path} counts ${own}. Save arrays with a row for each sample, and keep others elsewhere.`;
+      unusable.push({ name, reason, mayBePictures: false });
+      continue;
+    }
+    const more = { ...(isBoolean && { isBoolean }), ...(storedName !== name && { storedName }) };
+    columns.push({ field: { name, shape, dtype, path: file.path, ...more }, file, offset, storedAs });
+  }
+  return { ...fileDataset({ source, count, files, columns }), unusable };
+}
+
+const maximumArrays = 64;
+/** The number by which a zip archive marks entries without compression. */
+const stored = 0;
+
+/** Opens the arrays of an archive: a map by their names, without .npy, in the order of the archive. Throws `data-invalid`. */
+async function openArchive(archive: DataFile): Promise<Map<string, DataFile>> {
+  const arrays = new Map<string, DataFile>();
+  let zip: ZipFile | undefined;
+  try {
+    // Imported here, since few data sets need it.
+    const { openPromise } = await import('yauzl');
+    zip = await openPromise(archive.path, { lazyEntries: true, autoClose: false });
+    for await (const entry of zip.eachEntry()) {
+      if (arrays.size === maximumArrays) throw new Error(`it has more than ${maximumArrays} arrays`);
+      arrays.set(entry.fileName.replace(/\.npy$/i, ''), await arrayIn(archive, zip, entry));
+    }
+    return arrays;
+  } catch (cause) {
+    const problem = `${archive.path} cannot be used: ${(cause as Error).message}. Save it again with numpy.savez.`;
+    return refuseData(problem, cause);
+  } finally {
+    zip?.close();
+  }
+}
+
+async function arrayIn(archive: DataFile, zip: ZipFile, entry: Entry): Promise<DataFile> {
+  const path = `${archive.path}, ${entry.fileName}`;
+  if (entry.compressionMethod === stored && !entry.isEncrypted()) {
+    const { fileDataStart } = await zip.readLocalFileHeaderPromise(entry, { minimal: true });
+    return partOf(archive, path, fileDataStart, entry.uncompressedSize);
+  }
+  if (entry.uncompressedSize > maximumResidentBytes)
+    throw new Error(
+      `${entry.fileName} is compressed, and with ${entry.uncompressedSize} bytes too large to unpack in memory (at most ${maximumResidentBytes}); numpy.savez stores arrays as they are`,
+    );
+  return residentFile(path, await buffer(await zip.openReadStreamPromise(entry)));
+}

@@ -1,0 +1,41 @@
+/** The user's cache folder, which keeps results that take long to compute. Without it, they are computed again. */
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { cacheFolderOfUser, sha256 } from '@lockstep/shared';
+import type { Dataset } from './dataset.ts';
+
+export function cacheFolder(name: string): string {
+  return join(cacheFolderOfUser(), 'lockstep', name);
+}
+
+export function makeCacheFolder(folder: string): void {
+  // Not `recursive`: below /proc, Node would try forever.
+  for (const each of [dirname(dirname(folder)), dirname(folder), folder]) if (!existsSync(each)) mkdirSync(each);
+}
+
+/** The SHA-256 of a data set. It is kept in the cache until the data's `stamp` changes; `recompute` ignores the cache. */
+export function cachedSha256(
+  dataset: Pick<Dataset, 'source' | 'stamp' | 'computeSha256'>,
+  recompute: boolean,
+  say: (sentence: string) => void,
+  directory = cacheFolder('data-sha256'),
+): string {
+  const path = dataset.stamp === undefined ? undefined : join(directory, sha256(dataset.stamp));
+  try {
+    const known = path === undefined || recompute ? '' : readFileSync(path, 'utf8');
+    if (/^[0-9a-f]{64}$/.test(known)) return known;
+  } catch {
+    // It is not in the cache.
+  }
+  say(`Reading all of ${dataset.source} once, for its SHA-256.`);
+  const computed = dataset.computeSha256(say);
+  try {
+    if (path === undefined) return computed;
+    makeCacheFolder(directory);
+    writeFileSync(`${path}.${process.pid}`, computed);
+    renameSync(`${path}.${process.pid}`, path);
+  } catch {
+    // The next run computes it again.
+  }
+  return computed;
+}

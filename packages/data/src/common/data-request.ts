@@ -1,0 +1,29 @@
+/** What `--data` and the options beside it ask for. */
+import type { DataSpecs, Recipe } from '@lockstep/shared';
+import type { Split } from './dataset.ts';
+
+/** `none`: neither splits nor classes, but albums, whose pictures are read together. */
+export type FolderMeaning = 'auto' | 'splits' | 'classes' | 'none';
+
+/** The parts of a recipe that decide how text is cut for it. */
+export type ReadingRecipe = DataSpecs & Pick<Recipe, 'name'>;
+
+export interface DataRequest {
+  /** `--data`: the path of the data; undefined for the bundled MNIST. */
+  readonly path: string | undefined;
+  readonly split: Split;
+  /** `--picture-size`: the size to which images are scaled. Default: that of the recipe. */
+  readonly pictureSize?: string | undefined;
+  /** The longest side of images in pixels, if neither `--picture-size` nor the recipe gives a size, and one is chosen. */
+  readonly largestPicture?: number | undefined;
+  /** `--folders`: what folders are: splits if they have the names of splits, classes, or none of both. */
+  readonly folders?: FolderMeaning | undefined;
+  /** `--fields`: new names for fields. `image=x,label=y` reads the field x as `image`. */
+  readonly fields?: string | undefined;
+  /** `--hold-out`: the share of the training samples that becomes the test split. */
+  readonly holdOut?: number | undefined;
+  /** `--tokenizer`: the path of a tokenizer. Without it, the tokens of text are its bytes. */
+  readonly tokenizer?: string | undefined;
+  /** The recipe that will read the data. It decides the size of images and the length of texts. */
+  readonly recipe?: ReadingRecipe | undefined;
+}

@@ -1,0 +1,81 @@
+/** What a data set is: samples with named fields, read by their ids. */
+import { type DataType, dataTypes, elementCount, type Recipe, sha256 } from '@lockstep/shared';
+
+export interface Field {
+  /** The field's name in recipes, such as `image` or `label`. */
+  readonly name: string;
+  /** Shape of the field in one sample; `[]` for a label. */
+  readonly shape: readonly number[];
+  readonly dtype: DataType;
+  /** The field holds booleans, stored as 0 and 1. As pixels, these are black and white. */
+  readonly isBoolean?: true;
+  /** The file that holds the field, for messages. */
+  readonly path?: string;
+  /** The field's name in its file, if that is another: `x_train`. Recipes may use it too. */
+  readonly storedName?: string;
+  readonly names?: readonly string[];
+  /** The number of samples without a value (NaN, or -1 for classes), and the line of the first one in the file. */
+  readonly missing?: { readonly line: number; readonly count: number };
+  /** The number of possible values, if it is known: all values are from 0 to `vocabulary` - 1. */
+  readonly vocabulary?: number;
+}
+
+/** The two parts of a data set: runs train on `train`, and can be evaluated on `test`. */
+export type Split = 'train' | 'test';
+
+/** What a run stores about its data. */
+export interface DatasetInfo {
+  /** Format and place of the data, for people: 'IDX files in /data'. */
+  readonly source: string;
+  /** The number of samples. Their ids are 0 to `count` - 1. */
+  readonly count: number;
+  readonly fields: readonly Field[];
+  readonly sha256: string;
+}
+
+export interface UnusableField {
+  readonly name: string;
+  readonly reason: string;
+  /** Whether the field could be the images that a recipe reads as `real`, if it were not damaged. */
+  readonly mayBePictures?: boolean;
+}
+
+/** One split of a data set, whose samples are read by their ids. */
+export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
+  /** Sentences for the user that say how the data is read. */
+  readonly notes?: readonly string[];
+  /** Fields that cannot be read. This is an error only if the recipe reads them. */
+  readonly unusable?: readonly UnusableField[];
+  /** Whether the data is in memory. Other data is read in a thread of its own (`data-thread.ts`). */
+  readonly isResident: boolean;
+  /** Paths, sizes and times of the data's files, to notice changes. Undefined for data modules, which cannot tell when their data changes. */
+  readonly stamp: string | undefined;
+  /** The `--picture-size` that was chosen for images of several sizes. */
+  readonly pictureSize?: string;
+  /** Computes the SHA-256 of the data from all samples, which may take minutes: `say` gets sentences on the progress. Throws `data-invalid`. */
+  computeSha256(say?: (sentence: string) => void): string;
+  /** Copies a field of the samples `ids` to `out`: [ids.length, ...shape], little-endian. Throws `data-invalid` if the data cannot be read. */
+  read(field: string, ids: Uint32Array, out: Uint8Array): void;
+  /** Cuts text that was opened without a recipe into samples as long as the recipe reads. Throws `data-invalid`. */
+  readonly cutFor?: (recipe: Recipe) => Dataset;
+  close(): void;
+}
+
+/** The size of a field in one sample, in bytes. */
+export const fieldBytes = ({ shape, dtype }: Field): number => elementCount(shape) * dataTypes[dtype];
+
+/** Yields the ids of all samples in portions, since reading all samples at once could take too much memory. */
+export function* idsInPortions(count: number, size: number): Generator<Uint32Array> {
+  for (let first = 0; first < count; first += size)
+    yield Uint32Array.from({ length: Math.min(size, count - first) }, (_, index) => first + index);
+}
+
+/** Returns a data set with another stamp and SHA-256, since its files are read in another way, which `variant` names. */
+export function distinguished<T extends Pick<Dataset, 'stamp' | 'computeSha256'>>(dataset: T, variant: string): T {
+  const { stamp, computeSha256 } = dataset;
+  return {
+    ...dataset,
+    stamp: stamp === undefined ? undefined : `${stamp}\n${variant}`,
+    computeSha256: (say) => sha256(`${computeSha256(say)} ${variant}`),
+  };
+}

@@ -1,0 +1,35 @@
+/** Errors about data, with the code `data-invalid`. */
+import { LockstepError } from '@lockstep/shared';
+
+/** Throws an error for data that cannot be used. The sentence says what is wrong, where, and what to do. */
+export function refuseData(sentence: string, cause?: unknown): never {
+  throw new LockstepError('data-invalid', sentence, { cause });
+}
+
+const reasons: Readonly<Record<string, string>> = {
+  ENOENT: 'there is no such file',
+  ENOTDIR: 'a part of the path is not a directory',
+  EACCES: 'this user has no permission to read it',
+  EIO: 'the disk reports an input/output error',
+  EMFILE: 'too many files are open (raise ulimit -n)',
+};
+
+/** Throws the error for a file that the operating system could not read. `flag` names the option that gave the path. */
+export function unreadable(path: string, cause: unknown, flag = '--data'): never {
+  const reason = reasons[(cause as NodeJS.ErrnoException).code ?? ''] ?? (cause as Error).message;
+  refuseData(`${path}: the data cannot be read: ${reason}. Check the path given to ${flag}.`, cause);
+}
+
+/** Returns the result of `read`, which reads from the file `path`. */
+export function readingFrom<T>(path: string, read: () => T): T {
+  try {
+    return read();
+  } catch (cause) {
+    return unreadable(path, cause);
+  }
+}
+
+/** Joins names for a message. Shows nine of more than ten. */
+export function shortList(names: readonly string[]): string {
+  return names.length <= 10 ? names.join(', ') : `${names.slice(0, 9).join(', ')}, ...`;
+}

@@ -1,0 +1,187 @@
+/** Reads the samples of a batch, and checks beforehand that the data fits the recipe. */
+import {
+  type DataInput,
+  dataInputs,
+  elementCount,
+  type NumberSpec,
+  realName,
+  type Recipe,
+  sampleBlocks,
+  sampleBytes,
+} from '@lockstep/shared';
+import { type Dataset, type Field, idsInPortions } from './dataset.ts';
+import { textField } from './data-kind.ts';
+import { isConverted, isOneHot, isSameOrder, numbersIn, readAs } from './reading.ts';
+import { refuseData, shortList } from './refuse-data.ts';
+
+interface SampleReader {
+  /** Reads the samples of a batch, given as the ids of each shard, to the start of `memory`, input by input. Returns this part. */
+  read(shards: readonly Uint32Array[], memory: Uint8Array): Uint8Array;
+}
+
+/** Creates a reader of batches. The inputs must have passed `checkFields`. `warn` gets a sentence for numbers that are not finite. */
+export function createSampleReader(
+  inputs: readonly DataInput[],
+  dataset: Pick<Dataset, 'fields' | 'read'>,
+  warn?: (sentence: string) => void,
+): SampleReader {
+  const fields = new Map(inputs.map((input) => [input, fieldOf(input, dataset)]));
+  return {
+    read(shards, memory) {
+      const rows = shards.reduce((sum, { length }) => sum + length, 0);
+      const blocks = sampleBlocks(inputs, rows);
+      for (const { input, start } of blocks) {
+        const field = fields.get(input);
+        let at = start;
+        for (const ids of shards) {
+          const out = memory.subarray(at, (at += ids.length * input.rowBytes));
+          // A field that is not there is a label of one class.
+          if (field === undefined) out.fill(0);
+          else {
+            readAs(dataset, field, input, ids, out);
+            if (warn !== undefined && input.dtype === 'float32') checkFinite(field, ids, numbersIn('float32', out) as Float32Array, warn);
+          }
+        }
+      }
+      return memory.subarray(0, sampleBytes(blocks));
+    },
+  };
+}
+
+function checkFinite({ name, path }: Field, ids: Uint32Array, numbers: Float32Array, warn: (sentence: string) => void): void {
+  const index = numbers.findIndex((value) => !Number.isFinite(value));
+  const sample = ids[Math.floor((index * ids.length) / numbers.length)];
+  if (index >= 0) warn(`${path ?? 'The data'}, field '${name}': sample ${sample} holds ${numbers[index]}.`);
+}
+
+/** The most bytes that a batch takes in any phase, as a multiple of 4. `inputs`: what each phase reads. */
+export function batchBytes(inputs: readonly (readonly DataInput[])[], batchSize: number): number {
+  return Math.ceil(Math.max(...inputs.map((ofPhase) => sampleBytes(sampleBlocks(ofPhase, batchSize)))) / 4) * 4;
+}
+
+/** The field that an input of a recipe reads: that of its name; for `real`, the first images, preferably with as many pixels. */
+export function fieldOf(input: Pick<DataInput, 'name'> & Partial<DataInput>, { fields }: Pick<Dataset, 'fields'>): Field | undefined {
+  const { name, spec } = input;
+  if (name !== realName) return named(name, fields);
+  const fits = ({ shape }: Field): boolean => spec !== undefined && elementCount(shape) === elementCount(spec.shape);
+  const images = fields.filter(({ dtype, shape }) => dtype === 'uint8' && shape.length > 0);
+  return images.find(fits) ?? fields.find((field) => field.shape.length > 0 && fits(field)) ?? images[0];
+}
+
+/** Finds a field by its name, by its name in the file, or in another letter case if that is unique. */
+export function named(name: string, fields: readonly Field[]): Field | undefined {
+  const exact = fields.find((field) => field.name === name) ?? fields.find(({ storedName }) => storedName === name);
+  const alike = fields.filter((field) => field.name.toLowerCase() === name.toLowerCase());
+  return exact ?? (alike.length === 1 ? alike[0] : undefined);
+}
+
+type Described = Pick<Dataset, 'source' | 'fields' | 'unusable'>;
+
+/** Checks that the data has the fields that a recipe reads, with the same shapes and types. Throws `data-invalid`. */
+export function checkFields(recipe: Recipe, dataset: Described, inputs: readonly DataInput[] = dataInputs(recipe)): void {
+  for (const input of inputs) {
+    const problem = misfitOf(input, dataset);
+    if (problem !== undefined) refuseData(`The recipe '${recipe.name}' ${problem}`);
+  }
+}
+
+/** Says why an input of a recipe cannot read the data, and what to do, as the end of a sentence. Undefined if it can. */
+function misfitOf(input: DataInput, { source, fields, unusable = [] }: Described): string | undefined {
+  const { name, spec, dtype } = input;
+  const isReal = name === realName;
+  const damaged = unusable.find((each) => (isReal ? each.mayBePictures : each.name === name));
+  if (damaged !== undefined) refuseData(damaged.reason);
+  const place = isReal ? realName : `data.${name}`;
+  const field = fieldOf(input, { fields });
+  if (field === undefined) {
+    // All samples are of that class, so the data need not have the field.
+    if ('classes' in spec && spec.classes === 1) return undefined;
+    if (name === textField && dtype === 'int32')
+      return `reads text, but ${source} is not text. Give --data a .txt, .md or .jsonl file, or a folder of them; or, if the data has tokens, say which field they are with --fields ${textField}=NAME.`;
+    const wanted = isReal ? 'a field of pixels (uint8)' : `a field '${name}'`;
+    const advice = `Say which it is with --fields ${isReal ? 'image' : name}=NAME, or change ${place} in the recipe, or --data`;
+    return `reads ${wanted}, but ${source} has only ${fields.map((each) => each.name).join(', ')}. ${advice}.`;
+  }
+  const found = `${source} has ${field.shape.join(' x ') || 'single numbers'} there`;
+  const { shape } = spec;
+  const elements = dtype === 'uint8' ? 'pixels' : 'numbers';
+  if (!isOneHot(field, input)) {
+    if (elementCount(field.shape) !== elementCount(shape))
+      return `expects samples of ${elementCount(shape)} ${elements} as ${place}, but ${found}. Change ${place}.shape in the recipe, or --data.`;
+    if (!isSameOrder(field.shape, shape))
+      return `expects samples of ${shape.join(' x ')} as ${place}, but ${found}: as many ${elements}, in another order. ${orderAdvice(field.shape, shape, place)}.`;
+  }
+  if (field.names !== undefined && dtype === 'float32')
+    return `reads ${place} as numbers, but ${source} has words there, which are ${field.names.length} classes: ${shortList(field.names)}. Make it { shape: [], dtype: 'int32', classes: ${field.names.length} } in the recipe.`;
+  if (field.missing !== undefined && !('missing' in spec)) {
+    const { line, count } = field.missing;
+    return `reads ${place}, which is missing in line ${line} of ${field.path ?? source}${count === 1 ? '' : `, and in ${count - 1} more`}. Fill in the value, remove the line, or say what to take instead in the recipe: ${place}.missing, a number or 'mean'.`;
+  }
+  if (field.dtype === 'uint8' && dtype === 'float32')
+    return `reads ${place} as float32, but ${source} has uint8 there. Give ${place} a range, or dtype 'int32', in the recipe, or change --data.`;
+  return undefined;
+}
+
+function orderAdvice(found: readonly number[], wanted: readonly number[], place: string): string {
+  const [channels, ...size] = found;
+  if ([...size, channels].join() === wanted.join()) return 'Save the array with numpy.moveaxis(x, 1, -1), which puts the channels last';
+  return `Change ${place}.shape in the recipe (height, width, channels), the data, or --picture-size (WIDTHxHEIGHT)`;
+}
+
+/** The most samples, and the most bytes, whose values are read and checked at once. */
+const [maxSamples, maxBytes] = [65_536, 2 ** 24];
+
+type Checked = Pick<Dataset, 'source' | 'count' | 'fields' | 'read' | 'isResident'>;
+
+/**
+ * Checks values that a recipe reads: all classes, and other numbers if they are in memory. Throws `data-invalid`, and calls `warn` for
+ * numbers that are not finite. Returns notes on classes without samples.
+ */
+export function checkValues(recipe: string, inputs: readonly DataInput[], dataset: Checked, warn?: (sentence: string) => void): string[] {
+  const notes: string[] = [];
+  for (const input of distinct(inputs)) {
+    const { classes, missing }: Partial<NumberSpec> = 'range' in input.spec ? {} : input.spec;
+    const field = fieldOf(input, dataset);
+    if (field === undefined) continue;
+    if (field.vocabulary !== undefined && (classes ?? Infinity) >= field.vocabulary) continue;
+    const isChecked = dataset.isResident && (input.dtype === 'float32' || isConverted(field, input));
+    if (classes === undefined && !isChecked) continue;
+    const reader = createSampleReader([input], dataset, warn);
+    const chunk = Math.max(1, Math.min(maxSamples, Math.floor(maxBytes / input.rowBytes)));
+    let highest = 0;
+    for (const ids of idsInPortions(dataset.count, chunk)) {
+      const numbers = numbersIn(input.dtype, reader.read([ids], new Uint8Array(ids.length * input.rowBytes)));
+      if (classes === undefined) continue;
+      for (const value of numbers) highest = Math.max(highest, value);
+      const bad = numbers.findIndex((value) => (value < 0 || value >= classes) && value !== missing);
+      if (bad < 0) continue;
+      const sample = ids[Math.floor((bad * ids.length) / numbers.length)];
+      refuseData(
+        `${dataset.source}, field '${field.name}': sample ${sample} has the value ${numbers[bad]}, and the recipe '${recipe}' has ${classes} classes, 0 to ${classes - 1}. Change data.${input.name}.classes in the recipe, or the data.`,
+      );
+    }
+    if (classes !== undefined && field.shape.length === 0 && highest + 1 < classes)
+      notes.push(
+        `The recipe '${recipe}' has ${classes} classes, and the field '${field.name}' only ${highest + 1}, 0 to ${highest}: the model learns nothing of the others.`,
+      );
+  }
+  return notes;
+}
+
+function distinct(inputs: readonly DataInput[]): DataInput[] {
+  return [...new Map(inputs.map((input) => [input.name, input])).values()];
+}
+
+/** Returns a warning if images are nearly black: their pixels may go from 0 to 1, or have 12 of 16 bits. Looks at 16 of them. */
+export function darkPictures(inputs: readonly DataInput[], dataset: Checked): string | undefined {
+  const count = Math.min(16, dataset.count);
+  const ids = Uint32Array.from({ length: count }, (_, index) => Math.floor((index * dataset.count) / count));
+  for (const input of distinct(inputs).filter(({ spec }) => 'range' in spec && spec.shape.length > 0)) {
+    const samples = createSampleReader([input], dataset).read([ids], new Uint8Array(count * input.rowBytes));
+    const brightest = samples.reduce((most, level) => Math.max(most, level), 0);
+    // Images that are all black cannot be scaled.
+    if (brightest === 0 || brightest > 16) continue;
+    return `The pictures in field '${fieldOf(input, dataset)!.name}' are nearly black: of ${count}, the brightest pixel has ${brightest} of 255. Scale pixels that go from 0 to 1, or that have 12 of 16 bits, and save them again.`;
+  }
+  return undefined;
+}

@@ -1,0 +1,50 @@
+/** Options that change an opened data set: other names for its fields (`--fields`), and a held-out share of its samples (`--hold-out`). */
+import { permutation, streams } from '@lockstep/shared';
+import { type Dataset, distinguished, type Field, type Split } from './dataset.ts';
+import { checkedField } from './file-dataset.ts';
+import { refuseData } from './refuse-data.ts';
+import { named } from './samples.ts';
+
+/** Renames fields: `image=x` reads the field x as `image`. They come first, since recipes read the first images as `real`. */
+export function withNames(dataset: Dataset, renames: string): Dataset {
+  const { source, fields, unusable = [] } = dataset;
+  const stored = new Map<string, string>();
+  const renamed = renames.split(',').map((pair): Field => {
+    const [name, from] = pair.split('=') as [string, string];
+    const field = named(from, fields);
+    if (field === undefined) {
+      const there = fields.map((each) => each.name).join(', ');
+      const reason = unusable.find((each) => each.name === from)?.reason;
+      refuseData(reason ?? `--fields: ${source} has no field '${from}', but ${there}.`);
+    }
+    stored.set(name, field.name);
+    return { ...field, name };
+  });
+  const others = fields.filter(({ name }) => !stored.has(name) && ![...stored.values()].includes(name));
+  return {
+    ...distinguished(dataset, `with ${renames}`),
+    fields: [...renamed, ...others],
+    // `--fields` says which array holds the images, so it is none of the damaged ones.
+    unusable: unusable.filter(({ name }) => !stored.has(name)).map((each) => ({ ...each, mayBePictures: false })),
+    read: (name, ids, out) => dataset.read(stored.get(name) ?? name, ids, out),
+  };
+}
+
+/** Splits the training samples: `share` of them, chosen independently of the run's seed, are the test split, and the others the training split. */
+export function withHeldOut(dataset: Dataset, share: number, split: Split): Dataset {
+  const order = permutation(0, streams.permutation, 0, dataset.count);
+  const heldOut = Math.round(share * dataset.count);
+  if (heldOut === 0 || heldOut === dataset.count)
+    refuseData(`--hold-out ${share} of ${dataset.count} samples leaves a split without any. Choose another share.`);
+  const chosen = (split === 'test' ? order.subarray(0, heldOut) : order.subarray(heldOut)).toSorted();
+  return {
+    ...distinguished(dataset, `without ${share}`),
+    source: `${dataset.source}, ${split === 'test' ? 'the' : 'without the'} ${heldOut} samples that are held out`,
+    count: chosen.length,
+    read(name, ids, out) {
+      checkedField({ fields: dataset.fields, count: chosen.length }, name, ids, out);
+      const stored = ids.map((id) => chosen[id]!);
+      dataset.read(name, stored, out);
+    },
+  };
+}

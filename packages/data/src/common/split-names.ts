@@ -1,0 +1,63 @@
+/** Recognises the names of splits: `train/`, `Testing/`, `x_train`, `val_images`. */
+import { basename, dirname, join } from 'node:path';
+import { shellWord } from '@lockstep/shared';
+import type { Split } from './dataset.ts';
+import type { Folder } from './folder.ts';
+import { refuseData } from './refuse-data.ts';
+
+export type Part = Split | 'validation';
+
+const words: Readonly<Record<Part, string>> = { train: 'train(?:ing)?', test: 'test(?:ing)?', validation: 'val(?:id(?:ation)?)?' };
+const parts = Object.keys(words) as Part[];
+const folders = parts.map((part) => [part, new RegExp(`^${words[part]}(?:[ _-]?(?:set|data|images|pictures))?$`, 'i')] as const);
+const arrays = parts.map((part) => [part, new RegExp(`^(?:(?:${words[part]})[_.-](.+)|(.+)[_.-](?:${words[part]}))$`, 'i')] as const);
+
+export function partOfFolder(name: string): Part | undefined {
+  return folders.find(([, pattern]) => pattern.test(name))?.[0];
+}
+
+/** Recognises a split by the name of a file: `train.csv.gz`, `train-00000-of-00010.jsonl`, `wiki.train.raw`. */
+export function partOfFile(name: string): Part | undefined {
+  const stem = name.replace(/(\.[^.]+)?(\.gz)?$/i, '');
+  return partOfFolder(stem) ?? partOfArray(stem)?.part;
+}
+
+/** Finds the names of a split and of a field in that of an array: `x_train` and `train_x` are the field `x` of the training split. */
+export function partOfArray(name: string): { readonly part: Part; readonly field: string } | undefined {
+  for (const [part, pattern] of arrays) {
+    const found = pattern.exec(name);
+    if (found !== null) return { part, field: (found[1] ?? found[2])! };
+  }
+  return undefined;
+}
+
+/** Finds the file of the test split beside that of the training split: `mnist_test.csv` for `mnist_train.csv`. */
+export function testFileBeside(path: string, files: readonly string[]): string | undefined {
+  const name = basename(path);
+  const names = ['test', 'testing', 'val', 'valid', 'validation'].map((word) => name.replace(/train(ing)?/i, word).toLowerCase());
+  const found = names.flatMap((each) => files.filter((file) => file.toLowerCase() === each && each !== name.toLowerCase()))[0];
+  return found && join(dirname(path), found);
+}
+
+/** The part of the data from which a split is read. The test split can be read from the validation part if there is no test part. */
+export function partFor(split: Split, there: readonly (Part | undefined)[]): Part | undefined {
+  return (split === 'test' ? (['test', 'validation'] as const) : (['train'] as const)).find((part) => there.includes(part));
+}
+
+export const isTable = (name: string): boolean => /\.(csv|tsv|tab|data)(\.gz)?$/i.test(name);
+
+/** Whether a table has the name of a split, so that it is data. Others may describe the images or texts beside them. */
+export const isTableOfSplit = (name: string): boolean => isTable(name) && partOfFile(name) !== undefined;
+
+/** Finds the table of a split in a folder. One without a split's name is for training, or for the folder's split (`isOfSplit`). */
+export function tableFor({ path, files }: Folder, split: Split, isOfSplit: boolean): string | undefined {
+  const tables = files.filter(isTable);
+  const part = partFor(split, tables.map(partOfFile));
+  if (part === undefined && split !== 'train' && !isOfSplit) return undefined;
+  const own = tables.filter((name) => partOfFile(name) === part);
+  if (own.length > 1)
+    refuseData(
+      `${path} holds several tables${part === undefined ? '' : ' for one split'}: ${own.join(', ')}. Name one: --data ${shellWord(join(path, own[0]!))}.`,
+    );
+  return own[0] && join(path, own[0]);
+}

@@ -1,0 +1,38 @@
+/** The order in which a run reads its samples: a permutation for each epoch, which follows from the seed, so that runs can resume. */
+import { permutation, streams } from '@lockstep/shared';
+
+interface IdStream {
+  /** The ids of the `count` samples that the run reads from `position` on, in its order. */
+  idsAt(position: number, count: number): Uint32Array;
+}
+
+/** The number of epochs whose order of samples is kept in memory: enough for a batch across the end of an epoch. */
+const cachedEpochs = 2;
+
+export function createIdStream(seed: number, size: number): IdStream {
+  if (!Number.isSafeInteger(size) || size < 1) throw new Error(`There is no stream over ${size} images`);
+  const cache = new Map<number, Uint32Array>();
+
+  const orderOf = (epoch: number): Uint32Array => {
+    const order = cache.get(epoch) ?? permutation(seed, streams.permutation, epoch, size);
+    cache.delete(epoch);
+    cache.set(epoch, order);
+    // Maps keep the order of insertion, so the first entry is the least recently used.
+    if (cache.size > cachedEpochs) cache.delete(cache.keys().next().value!);
+    return order;
+  };
+
+  return {
+    idsAt(position, count) {
+      if (!Number.isSafeInteger(position) || position < 0) throw new Error(`There is no stream position ${position}`);
+      const ids = new Uint32Array(count);
+      for (let filled = 0; filled < count;) {
+        const start = (position + filled) % size;
+        const part = orderOf(Math.floor((position + filled) / size)).subarray(start, start + count - filled);
+        ids.set(part, filled);
+        filled += part.length;
+      }
+      return ids;
+    },
+  };
+}

@@ -1,0 +1,118 @@
+/** Recognises files of text and decodes them: UTF-8 or UTF-16, with any line ends. Decoded lines end with \n, the last one too. */
+import { isUtf8 } from 'node:buffer';
+import { createReadStream } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { TextDecoder } from 'node:util';
+import { encodingOf, shellWord } from '@lockstep/shared';
+import { refuseData, unreadable } from './refuse-data.ts';
+
+export const isPlainText = (name: string): boolean => /\.(txt|md)$/i.test(name);
+export const isJsonLines = (name: string): boolean => /\.(jsonl|ndjson)$/i.test(name);
+export const isJson = (name: string): boolean => /\.json$/i.test(name);
+export const isText = (name: string): boolean => isPlainText(name) || isJsonLines(name);
+
+/** Whether a table can be read as texts, one for each row. Files that end in `.data` may be texts of another format. */
+export const isTextTable = (name: string): boolean => /\.(csv|tsv|tab)$/i.test(name);
+
+/** Whether a file holds several texts, in JSON objects or in rows. Others are one text each. */
+export const hasRecords = (name: string): boolean => isJsonLines(name) || isJson(name) || isTextTable(name);
+
+/** Whether a file describes the data beside it, as a README or a licence does. */
+export const isAbout = (name: string): boolean =>
+  /^(read[ _-]?me|licen[cs]e|copying|notice|authors|credits|citation|change(s|log)|contributing)\b/i.test(name);
+
+const startBytes = 2 ** 18;
+
+/** Reads the first 256 KB of a file as text, whatever the file holds. */
+export async function startOfText(path: string): Promise<string> {
+  const file = await open(path).catch((cause: unknown) => unreadable(path, cause));
+  try {
+    const { buffer, bytesRead } = await file.read(new Uint8Array(startBytes), 0, startBytes, 0);
+    const bytes = buffer.subarray(0, bytesRead);
+    const text = new TextDecoder(encodingOf(bytes)).decode(bytes).replace(/\r\n?/g, '\n');
+    return bytesRead < startBytes && !text.endsWith('\n') ? `${text}\n` : text;
+  } catch (cause) {
+    return unreadable(path, cause);
+  } finally {
+    await file.close();
+  }
+}
+
+/** Whether the start of a file is that of a text. Almost all other files have control characters there. DOS ended texts with 26. */
+// oxlint-disable-next-line no-control-regex -- control characters are what it looks for.
+export const isTextual = (start: string): boolean => start.length > 1 && !/[\x00-\x08\x0e-\x19\x1c-\x1f\x7f]/.test(start);
+
+/** Decodes a file of text in pieces of about 1 MB. Throws `data-invalid` if the file is not text. */
+export async function* readText(path: string): AsyncGenerator<string> {
+  let decoder: TextDecoder | undefined;
+  const withUnixLines = createLineEnds();
+  for await (const bytes of bytesOf(path)) {
+    decoder ??= new TextDecoder(encodingOf(bytes ?? new Uint8Array()), { fatal: true });
+    const decoded = await decode(path, decoder, bytes);
+    if (decoded.includes('\0')) refuseBinary(path);
+    const piece = withUnixLines(decoded, bytes === undefined);
+    if (piece !== '') yield piece;
+  }
+}
+
+/** Returns a function that gives the pieces of a text \n at the end of each line, also of the last one. */
+export function createLineEnds(): (piece: string, isLast: boolean) => string {
+  /** A \r at the end of the last piece, held back since \n may follow. */
+  let held = '';
+  let isLineOpen = false;
+  return (piece, isLast) => {
+    const text = held + piece;
+    held = !isLast && text.endsWith('\r') ? '\r' : '';
+    const lines = text.slice(0, text.length - held.length).replace(/\r\n?/g, '\n');
+    if (lines !== '') isLineOpen = !lines.endsWith('\n');
+    return isLast && isLineOpen ? `${lines}\n` : lines;
+  };
+}
+
+/** Reads a file in pieces of 1 MB, followed by undefined for the end of the file. */
+async function* bytesOf(path: string): AsyncGenerator<Buffer | undefined> {
+  try {
+    yield* createReadStream(path, { highWaterMark: 2 ** 20 }) as AsyncIterable<Buffer>;
+  } catch (cause) {
+    unreadable(path, cause);
+  }
+  yield undefined;
+}
+
+async function decode(path: string, decoder: TextDecoder, bytes: Buffer | undefined): Promise<string> {
+  try {
+    return decoder.decode(bytes, { stream: bytes !== undefined });
+  } catch {
+    if (decoder.encoding !== 'utf-8') refuseData(`${path}: it begins as UTF-16 does, and is damaged.`);
+    if (bytes?.includes(0) === true) refuseBinary(path);
+    const quoted = shellWord(basename(path));
+    refuseData(
+      `${path}: ${await placeOfError(path)}, is not UTF-8, and the file has no byte-order mark. If it was saved with a Windows code page, such as 1252 for Western Europe, convert it in ${dirname(path)}: iconv -f WINDOWS-1252 -t UTF-8 ${quoted} > converted && mv converted ${quoted}`,
+    );
+  }
+}
+
+function refuseBinary(path: string): never {
+  refuseData(`${path}: this is not text, whatever its name says: it has zero bytes. Save it as text, or move it away.`);
+}
+
+/** Finds the first byte of a file that is not UTF-8, for a message: 'byte 28, in line 3'. */
+async function placeOfError(path: string): Promise<string> {
+  let [byte, line, rest] = [1, 1, Buffer.alloc(0)];
+  for await (const bytes of bytesOf(path)) {
+    rest = Buffer.concat([rest, bytes ?? Buffer.alloc(0)]);
+    // The last character may continue in the next bytes.
+    const last = rest.subarray(-4).findLastIndex((value) => (value & 0xc0) !== 0x80);
+    const whole = bytes === undefined || last < 0 ? rest : rest.subarray(0, rest.length - Math.min(4, rest.length) + last);
+    const isBad = !isUtf8(whole);
+    // Wrong bytes become others when they are decoded and encoded again.
+    const encoded = isBad ? Buffer.from(whole.toString()) : whole;
+    const end = isBad ? whole.findIndex((value, index) => value !== encoded[index]) : whole.length;
+    byte += end;
+    line += whole.subarray(0, end).filter((value) => value === 10).length;
+    if (isBad) break;
+    rest = rest.subarray(end);
+  }
+  return `byte ${byte}, in line ${line}`;
+}

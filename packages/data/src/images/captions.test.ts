@@ -1,0 +1,164 @@
+/** Where captions of pictures are found, and how they become numbers. */
+import assert from 'node:assert/strict';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, describe, test } from 'node:test';
+import { PNG } from 'pngjs';
+import type { DataRequest } from '../common/data-request.ts';
+import { captionField } from './caption-field.ts';
+import type { Dataset } from '../common/dataset.ts';
+import { givenData } from '../loading/given-data.ts';
+import { openDataset } from '../loading/open-dataset.ts';
+import { refused } from '../testing.ts';
+
+let directory: string;
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'lockstep-captions-'));
+});
+afterEach(() => rm(directory, { recursive: true, force: true }));
+
+const picture = PNG.sync.write(Object.assign(new PNG({ width: 1, height: 1 }), { data: Buffer.of(1, 2, 3, 255) }));
+
+async function write(files: Readonly<Record<string, string | Buffer>>, ...pictures: readonly string[]): Promise<void> {
+  for (const [name, content] of [...Object.entries(files), ...pictures.map((name) => [name, picture] as const)]) {
+    await mkdir(dirname(join(directory, name)), { recursive: true });
+    await writeFile(join(directory, name), content);
+  }
+}
+
+const open = (request: Partial<DataRequest> = {}): Promise<Dataset> => openDataset({ path: directory, split: 'train', ...request });
+
+/** Of each sample, as words again; undefined without the field. */
+function captionsOf({ fields, count, read }: Dataset): string[] | undefined {
+  const field = fields.find(({ name }) => name === captionField);
+  if (field === undefined) return undefined;
+  const length = field.shape[0]!;
+  const rows = new Int32Array(count * length);
+  read(
+    captionField,
+    Uint32Array.from({ length: count }, (_, id) => id),
+    new Uint8Array(rows.buffer),
+  );
+  return Array.from({ length: count }, (_, id) =>
+    Array.from(rows.subarray(id * length, (id + 1) * length), (token) => field.names![token]!)
+      .join(' ')
+      .trim(),
+  );
+}
+
+describe('where captions are found', () => {
+  const forms: Readonly<Record<string, readonly [files: Readonly<Record<string, string | Buffer>>, ...pictures: string[]]>> = {
+    'metadata.csv': [{ 'metadata.csv': 'file_name,text\nb.png,"A red, red HEART."\na.png,a cat\n' }, 'a.png', 'b.png'],
+    'a table from a spreadsheet': [
+      { 'Metadata.csv': '\ufeffText;File Name\r\nA cat!;a.png\r\na red red heart;b.png\r\n' },
+      'a.png',
+      'b.png',
+    ],
+    'a table from Windows, of pictures that were moved and converted': [
+      { 'captions.csv': 'file_name;text\r\nimages\\A.PNG;a cat\r\nC:\\scans\\b.webp;a red red heart\r\n' },
+      'a.png',
+      'b.png',
+    ],
+    'metadata.jsonl': [
+      { 'metadata.jsonl': '{"file_name":"a.png","text":"a cat"}\n\n{"file_name":"b.png","text":"a red-red heart"}' },
+      'a.png',
+      'b.png',
+    ],
+    'texts beside the pictures': [{ 'a.txt': Buffer.from('\ufeffa cat\n', 'utf16le'), 'b.txt': 'a red\r\nred heart' }, 'a.png', 'b.png'],
+    'a table above folders': [{ 'metadata.csv': 'file_name,caption\nx/a.png,a cat\ny/b.png,a red red heart\n' }, 'x/a.png', 'y/b.png'],
+    'names of files': [{}, 'a-cat.png', 'aRedRed_heart (2).png'],
+  };
+  for (const [name, [files, ...pictures]] of Object.entries(forms))
+    test(name, async () => {
+      await write(files, ...pictures);
+      const dataset = await open();
+      assert.deepEqual(captionsOf(dataset), ['a cat', 'a red red heart']);
+      assert.match(dataset.notes!.join(' '), /^Captions of the pictures: .*, 4 different words\.$/);
+    });
+
+  const others: Readonly<Record<string, readonly [files: Readonly<Record<string, string>>, ...pictures: string[]]>> = {
+    cameras: [{}, 'IMG_0001.png', 'IMG_0002.png', 'DSC_7.png'],
+    numbers: [{}, '1.png', '2.png', 'frame-0003.png'],
+    'one word for many': [{}, 'cat.1.png', 'cat.2.png', 'dog.3.png', 'dog.4.png'],
+    hashes: [{}, '1f600.png', '3fa9c.png', 'e58ed763.png'],
+    'positions of objects': [{ '1.txt': '0 0.5 0.5 0.2 0.2\n', '2.txt': '1 0.1 0.5 0.2 0.2\n' }, '1.png', '2.png'],
+    'names within classes': [{}, 'cats/black-cat.png', 'dogs/white-dog.png'],
+  };
+  for (const [name, [files, ...pictures]] of Object.entries(others))
+    test(`no captions: ${name}`, async () => {
+      await write(files, ...pictures);
+      assert.equal(captionsOf(await open()), undefined);
+    });
+});
+
+test('pictures without a caption are named, and so are tables that are damaged or about something else', async () => {
+  await write({ 'metadata.csv': 'file_name,text\na.png,a cat\n' }, 'a.png', 'b.png');
+  assert.match((await open()).notes!.join(' '), /1 picture has no caption: b\.png\./);
+  await write({ 'metadata.csv': 'file_name,text\nx.png,a cat\n' });
+  await assert.rejects(open(), refused(/has no caption for any of the pictures: its first row is about 'x\.png', .* is 'a\.png'/));
+  await write({ 'metadata.csv': 'id,words\na.png,a cat\n' });
+  assert.deepEqual((await open()).notes, ['Skipped what is not a picture: metadata.csv.']);
+  await rm(join(directory, 'metadata.csv'));
+  await write({ 'metadata.jsonl': 'null\n[1]\n' });
+  assert.deepEqual((await open()).notes, ['Skipped what is not a picture: metadata.jsonl.']);
+  await write({ 'metadata.jsonl': '{"file_name":"a.png","text":"a cat"}\n{"file_name":' });
+  await assert.rejects(open(), refused(/metadata\.jsonl: line 2 is not JSON/));
+});
+
+test('the test split is read with the words of the training split, and shown by grids', async () => {
+  await write(
+    {
+      'train/metadata.csv': 'file_name,text\na.png,a red cat\nb.png,a blue dog\n',
+      'test/metadata.csv': 'file_name,text\nc.png,a purple blue cat\n',
+    },
+    'train/a.png',
+    'train/b.png',
+    'test/c.png',
+  );
+  const [train, heldOut] = [await open(), await open({ split: 'test' })];
+  assert.deepEqual(captionsOf(heldOut), ['a blue cat']);
+  await write({ 'test/metadata.csv': 'id\n1\n' });
+  assert.equal(
+    givenData(train, await open({ split: 'test' })).data.caption!.examples!.length,
+    2,
+    'without captions there, those of the training split',
+  );
+  const { names, examples } = givenData(train, heldOut).data.caption!;
+  assert.deepEqual(
+    examples!.map((tokens) => tokens.map((token) => names[token])),
+    [['a', 'blue', 'cat']],
+  );
+});
+
+test('one table above the splits has the captions of both', async () => {
+  const table = 'file_name,text\ntrain/a.png,a red cat\ntest/a.png,a cat\ntest\\b.png,a red dog\n';
+  await write({ 'metadata.csv': table, 'labels.csv': 'id,breed\na,x\n' }, 'train/a.png', 'train/b.png', 'test/a.png', 'test/b.png');
+  const train = await open();
+  assert.deepEqual(
+    [captionsOf(train), captionsOf(await open({ split: 'test' }))],
+    [
+      ['a red cat', ''],
+      ['a cat', 'a red'],
+    ],
+  );
+  assert.match(train.notes!.join(' '), /has tables that are not read: labels\.csv\. Classes are folders/);
+});
+
+test('a recipe that reads no captions has the data that it had without them', async () => {
+  await write({}, 'a.png', 'b.png');
+  const recipe = { name: 'r', data: { image: { shape: [1, 1, 3], range: [0, 1] as const } } };
+  const before = (await open({ recipe })).computeSha256();
+  await write({ 'a.txt': 'a cat', 'b.txt': 'a dog' });
+  const after = await open({ recipe });
+  assert.deepEqual([after.computeSha256(), after.fields.length], [before, 1]);
+  const read = (await open()).computeSha256();
+  assert.notEqual(read, before);
+  await write({ 'b.txt': 'a frog' });
+  assert.notEqual((await open()).computeSha256(), read);
+});
+
+test('captions in scripts without spaces are read character by character', async () => {
+  await write({ 'a.txt': '红色的心', 'b.txt': "the dragon's 心" }, 'a.png', 'b.png');
+  assert.deepEqual(captionsOf(await open()), ['红 色 的 心', "the dragon's 心"]);
+});

@@ -1,0 +1,156 @@
+/** Which files of a folder are pictures, which of its folders are classes, and which are splits. */
+import assert from 'node:assert/strict';
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, describe, test } from 'node:test';
+import { PNG } from 'pngjs';
+import type { DataRequest } from '../common/data-request.ts';
+import type { Dataset } from '../common/dataset.ts';
+import { openDataset } from '../loading/open-dataset.ts';
+import { refused } from '../testing.ts';
+
+let directory: string;
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'lockstep-folders-'));
+});
+afterEach(() => rm(directory, { recursive: true, force: true }));
+
+const picture = (level = 0): Buffer => {
+  const image = new PNG({ width: 1, height: 1 });
+  image.data.set([level, 7, 9, 255]);
+  return PNG.sync.write(image);
+};
+
+async function write(...names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    await mkdir(dirname(join(directory, name)), { recursive: true });
+    await writeFile(join(directory, name), /\.(png|jpe?g|jfif)$/i.test(name) ? picture() : 'x');
+  }
+}
+
+const open = (request: Partial<DataRequest> = {}): Promise<Dataset> => openDataset({ path: directory, split: 'train', ...request });
+const labelsOf = (dataset: Dataset): number[] => {
+  const out = new Uint8Array(4 * dataset.count);
+  dataset.read(
+    'label',
+    Uint32Array.from({ length: dataset.count }, (_, id) => id),
+    out,
+  );
+  return [...new Int32Array(out.buffer)];
+};
+
+describe('files', () => {
+  test('what is no picture is passed over, and counted in one sentence', async () => {
+    await write('cats/a.PNG', 'cats/Thumbs.db', 'cats/.hidden', 'dogs/b.jfif', 'dogs/desktop.ini', '__MACOSX/cats/._a.png', 'README.md');
+    const { count, notes, source } = await open();
+    assert.equal(count, 2);
+    assert.match(source, /\(2 classes: cats, dogs\)$/);
+    assert.deepEqual(notes, ['Skipped 3 files that are not pictures: README.md, cats/Thumbs.db, dogs/desktop.ini.']);
+  });
+
+  test('a link to a folder is a folder, and one to a file a file', async () => {
+    await write('elsewhere/cats/a.png', 'set/dogs/b.png');
+    await symlink(join(directory, 'elsewhere/cats'), join(directory, 'set/cats'));
+    await symlink(join(directory, 'elsewhere/cats/a.png'), join(directory, 'set/dogs/c.png'));
+    const dataset = await open({ path: join(directory, 'set') });
+    assert.deepEqual([dataset.count, labelsOf(dataset)], [3, [0, 1, 1]]);
+  });
+
+  test('pictures of which nobody could say what they belong to are refused', async () => {
+    await write('cats/a.png', 'loose.png');
+    await assert.rejects(open(), refused(/loose\.png cannot be used: it lies beside folders of pictures, which are classes \(cats\)/));
+    await rm(join(directory, 'loose.png'));
+    await write('cats/young/b.png');
+    await assert.rejects(open(), refused(/cats\/young cannot be used: it is a folder of pictures inside a class/));
+    await rm(join(directory, 'cats/young'), { recursive: true });
+    await mkdir(join(directory, 'dogs'));
+    await assert.rejects(open(), refused(/dogs is empty: a class without pictures\. Remove the folder/));
+  });
+
+  test('a folder of something else is no class', async () => {
+    await write('cats/a.png', 'dogs/b.png', 'videos/c.mov');
+    const { source, notes } = await open();
+    assert.match(source, /\(2 classes: cats, dogs\)$/);
+    assert.deepEqual(notes, ['Skipped what is not a picture: videos/.']);
+  });
+
+  test('albums are read together, however deep, if a person says that folders are no classes', async () => {
+    await write('loose.png', '2023/05/a.png', '2023/06/b.png', '2024/train/c.png', 'videos/d.mov');
+    await symlink(directory, join(directory, '2024/all'));
+    const { count, fields, notes } = await open({ folders: 'none' });
+    assert.deepEqual([count, fields.map(({ name }) => name), notes], [4, ['image'], ['Skipped what is not a picture: videos/d.mov.']]);
+    await rm(join(directory, 'loose.png'));
+    await assert.rejects(open(), refused(/but in (\S+\/2023)\. Give --data \1\. --folders none reads all pictures/));
+  });
+
+  test('a data set that lies deeper is named', async () => {
+    await write('notes.txt', 'download/pets/cats/a.png', 'download/pets/dogs/b.png');
+    await assert.rejects(open(), refused(/no data set in this directory itself, but in (\S+\/download\/pets)\. Give --data \1\.$/));
+  });
+});
+
+describe('splits', () => {
+  test('a class has one number in all splits, whatever the case of its letters', async () => {
+    await write('train/birds/a.png', 'train/cats/a.png', 'train/dogs/a.png', 'test/Cats/a.png', 'test/ants/a.png', 'test/dogs/a.png');
+    assert.deepEqual(labelsOf(await open()), [0, 1, 2]);
+    const held = await open({ split: 'test' });
+    assert.deepEqual(labelsOf(held), [1, 3, 2]);
+    assert.deepEqual(held.notes, [
+      `${join(directory, 'test')} has no pictures of these classes: birds.`,
+      `${join(directory, 'test')} has classes that the training split lacks, numbered after its own: ants.`,
+    ]);
+  });
+
+  for (const [train, heldOut] of [
+    ['train', 'test'],
+    ['Train', 'Test'],
+    ['training', 'testing'],
+    ['training_set', 'test_set'],
+    ['TRAIN', 'val'],
+    ['train', 'valid'],
+    ['train', 'Validation'],
+  ] as const) {
+    test(`${train}/ and ${heldOut}/ are splits`, async () => {
+      await write(`${train}/a.png`, `${train}/b.png`, `${heldOut}/c.png`);
+      assert.deepEqual([(await open()).count, (await open({ split: 'test' })).count], [2, 1]);
+    });
+  }
+
+  test('train/ is a class beside other folders of pictures, unless a person says that it is a split', async () => {
+    await write('bus/a.png', 'car/a.png', 'train/a.png');
+    const dataset = await open();
+    assert.deepEqual(labelsOf(dataset), [0, 1, 2]);
+    assert.match(dataset.notes!.join(), /train is a class, since other folders beside it hold pictures too \(bus\)\..*--folders splits/);
+    const split = await open({ folders: 'splits' });
+    assert.deepEqual([split.count, split.fields.length], [1, 1]);
+    await assert.rejects(open({ split: 'test' }), refused(/has no test split\. .*--hold-out 0\.1/));
+  });
+
+  test('folders beside two splits are left out with a word, and --folders classes reads all of them', async () => {
+    await write('train/a.png', 'test/a.png', 'val/a.png', 'samples/a.png');
+    const dataset = await open();
+    assert.equal(dataset.count, 1);
+    assert.match(dataset.notes!.join(), /has folders that are not read: samples, val\. .*--folders classes/);
+    assert.deepEqual(labelsOf(await open({ folders: 'classes' })), [0, 1, 2, 3]);
+  });
+
+  test('two folders for one split are refused', async () => {
+    await write('train/a.png', 'Train/a.png', 'test/a.png');
+    await assert.rejects(open(), refused(/has two folders for one split, Train and train\. Rename one of them; or, .*--folders classes/));
+  });
+
+  test('a picture outside of the classes is refused in its own split alone', async () => {
+    await write('train/cats/a.png', 'train/loose.png', 'test/cats/b.png');
+    assert.equal((await open({ split: 'test' })).count, 1);
+    await assert.rejects(open(), refused(/train\/loose\.png cannot be used: it lies beside folders of pictures/));
+  });
+
+  test('a grey test split is read in colour where the training split has colours', async () => {
+    await write('train/a.png', 'test/b.png');
+    const grey = new PNG({ width: 1, height: 1 });
+    grey.data.set([5, 5, 5, 255]);
+    await writeFile(join(directory, 'test/b.png'), PNG.sync.write(grey, { colorType: 0 }));
+    assert.deepEqual((await open({ split: 'test' })).fields[0]!.shape, [1, 1, 3]);
+  });
+});

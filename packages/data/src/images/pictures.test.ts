@@ -1,0 +1,250 @@
+/** Pictures have the same bits on every machine, and what is not whole is refused. */
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import fc from 'fast-check';
+import { PNG } from 'pngjs';
+import { openPictures } from './picture-dataset.ts';
+import { pictureHeader } from './picture-header.ts';
+import { createDecoder } from './pictures.ts';
+import { resizeInto } from './resize.ts';
+import { refused } from '../testing.ts';
+
+const fixtures = fileURLToPath(new URL('../../../../test/fixtures/data', import.meta.url));
+const decode = await createDecoder();
+let directory: string;
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'lockstep-pictures-'));
+});
+afterEach(() => rm(directory, { recursive: true, force: true }));
+
+/** The bits of MozJPEG in @jsquash/jpeg 1.6.0. A version with others changes what runs train on: it is a change of the changelog. */
+const pixels = {
+  'colour.jpg': '11c89eef0a52d72e8cd8124452fbe7926cd8aa7ebdff39cc07c6d0dac62ca2ee',
+  'progressive.jpg': '99b01760db8e56785d4be05d9ad7b389cab6c41e4f660fb898a4d46da82009ad',
+  'grey.jpg': 'f34a901406aac36e935be191585b6d61121c1ba20588b63db1b4d6c860aa1459',
+};
+for (const [name, sha256] of Object.entries(pixels)) {
+  test(`${name} is decoded to its bits`, async () => {
+    const bytes = await readFile(join(fixtures, name));
+    const header = pictureHeader(name, bytes)!;
+    assert.deepEqual([header.width, header.height, header.isGrey, header.isTurned], [6, 4, name === 'grey.jpg', false]);
+    const { width, height, rgba, isAdjusted } = decode(name, bytes);
+    assert.equal(isAdjusted, false);
+    assert.deepEqual([width, height, createHash('sha256').update(rgba).digest('hex')], [6, 4, sha256]);
+  });
+}
+
+test('a JPEG that is cut anywhere is refused, and the decoder works afterwards', async () => {
+  const bytes = await readFile(join(fixtures, 'colour.jpg'));
+  fc.assert(
+    fc.property(fc.nat({ max: bytes.length - 1 }), (length) => {
+      assert.throws(() => decode('cut.jpg', bytes.subarray(0, length)), refused(/^cut\.jpg cannot be used: /));
+      assert.equal(decode('whole.jpg', bytes).width, 6);
+    }),
+    { numRuns: 40 },
+  );
+});
+
+test('a PNG that is cut anywhere is refused, with a sentence that says so', () => {
+  const bytes = PNG.sync.write(new PNG({ width: 3, height: 2 }));
+  for (let length = 8; length < bytes.length; length += 1)
+    assert.throws(
+      () => decode('cut.png', bytes.subarray(0, length)),
+      refused(/^cut\.png cannot be used: the file ends before its picture does\./),
+    );
+});
+
+/** `bytes` with others put in at `at`. */
+const withBytes = (bytes: Buffer, at: number, more: Uint8Array): Buffer => Buffer.concat([bytes.subarray(0, at), more, bytes.subarray(at)]);
+
+test('a JPEG of which decoders only warn is read, and refused if it is cut as well', async () => {
+  const bytes = await readFile(join(fixtures, 'colour.jpg'));
+  const { rgba } = decode('whole.jpg', bytes);
+  const end = bytes.length - 2;
+  const startOfScan = bytes.indexOf(Buffer.of(0xff, 0xda));
+  const version = bytes.indexOf('JFIF') + 5;
+  const warnedOf: Record<string, Buffer> = {
+    'bytes before the end': withBytes(bytes, end, Buffer.alloc(40)),
+    'bytes after the end': Buffer.concat([bytes, Buffer.alloc(40, 'x')]),
+    'bytes between segments': withBytes(bytes, 20, Buffer.alloc(3)),
+    'another version of JFIF': Buffer.from(bytes).fill(0, version, version + 2),
+    'parameters of a progressive scan': Buffer.from(bytes).fill(0, startOfScan + 12, startOfScan + 13),
+  };
+  for (const [what, changed] of Object.entries(warnedOf)) {
+    assert.notDeepEqual(changed, bytes);
+    assert.equal(pictureHeader(what, changed)!.width, 6);
+    assert.deepEqual(decode(what, changed).rgba, rgba, what);
+  }
+  const cut = warnedOf['another version of JFIF']!.subarray(0, end - 20);
+  assert.throws(() => decode('cut.jpg', cut), refused(/^cut\.jpg cannot be used: Premature end of JPEG file/));
+});
+
+test('photos of 108 million pixels are read, and larger ones refused with a way to make them smaller', async () => {
+  const bytes = Buffer.from(await readFile(join(fixtures, 'colour.jpg')));
+  const size = bytes.indexOf(Buffer.of(0xff, 0xc0)) + 5;
+  bytes.writeUInt32BE(9000 * 2 ** 16 + 12_000, size);
+  assert.equal(pictureHeader('phone.jpg', bytes)!.width, 12_000);
+  bytes.writeUInt32BE(12_240 * 2 ** 16 + 16_320, size);
+  assert.throws(
+    () => pictureHeader('phone.jpg', bytes),
+    refused(/it has 200 million pixels, and up to 134 are read; .* -resize 4096x4096/),
+  );
+});
+
+test('a CMYK JPEG is refused as such', async () => {
+  const bytes = Buffer.from(await readFile(join(fixtures, 'colour.jpg')));
+  bytes[bytes.indexOf(Buffer.of(0xff, 0xc0)) + 9] = 4;
+  assert.throws(
+    () => decode('ink.jpg', bytes),
+    refused(/^ink\.jpg cannot be used: it is a CMYK JPEG, .*mogrify -format png -colorspace sRGB FILE/),
+  );
+});
+
+test('bytes after the end of a PNG are passed over', () => {
+  const image = new PNG({ width: 1, height: 1 });
+  image.data.set([1, 2, 3, 255]);
+  const { rgba } = decode('a.png', Buffer.concat([PNG.sync.write(image), Buffer.from('written by a camera')]));
+  assert.deepEqual([...rgba], [1, 2, 3, 255]);
+});
+
+/** EXIF's way to say which corner the first pixel is: TIFF's directory with one entry, in either byte order. */
+function orientation(value: number, isLittle: boolean): Buffer {
+  const tiff = Buffer.alloc(26);
+  const word = (at: number, number: number): unknown => (isLittle ? tiff.writeUInt16LE(number, at) : tiff.writeUInt16BE(number, at));
+  tiff.write(isLittle ? 'II' : 'MM');
+  word(2, 42);
+  tiff[isLittle ? 4 : 7] = 8;
+  word(8, 1);
+  word(10, 0x0112);
+  word(12, 3);
+  tiff[isLittle ? 14 : 17] = 1;
+  word(18, value);
+  const body = Buffer.concat([Buffer.from('Exif\0\0'), tiff]);
+  return Buffer.concat([Buffer.of(0xff, 0xe1, 0, body.length + 2), body]);
+}
+
+test('photos are read upright, as EXIF has it', async () => {
+  const bytes = await readFile(join(fixtures, 'colour.jpg'));
+  const pixels = ({ rgba, width }: { rgba: Uint8Array | Uint8ClampedArray; width: number }, x: number, y: number): string =>
+    rgba.subarray((y * width + x) * 4, (y * width + x) * 4 + 3).join();
+  const stored = decode('stored.jpg', bytes);
+  // Where the stored pixel (1, 0) is shown.
+  const places = [
+    [1, 0],
+    [4, 0],
+    [4, 3],
+    [1, 3],
+    [0, 1],
+    [3, 1],
+    [3, 4],
+    [0, 4],
+  ] as const;
+  for (const [index, [x, y]] of places.entries()) {
+    for (const isLittle of [false, true]) {
+      const turned = withBytes(bytes, 2, orientation(index + 1, isLittle));
+      const { width, height, isTurned } = pictureHeader('turned.jpg', turned)!;
+      const shown = decode('turned.jpg', turned);
+      assert.deepEqual([width, height, isTurned], [shown.width, shown.height, index > 0]);
+      assert.deepEqual([width, height], index < 4 ? [6, 4] : [4, 6]);
+      assert.equal(pixels(shown, x, y), pixels(stored, 1, 0), `orientation ${index + 1}`);
+      assert.equal(shown.isAdjusted, index > 0);
+    }
+  }
+});
+
+async function png(name: string, width: number, height: number, pixel: (index: number) => number[], colorType: 0 | 6 = 6): Promise<void> {
+  const image = new PNG({ width, height });
+  for (let index = 0; index < width * height; index += 1) image.data.set(pixel(index), 4 * index);
+  await mkdir(join(directory, name, '..'), { recursive: true });
+  await writeFile(join(directory, name), PNG.sync.write(image, { colorType }));
+}
+const grey = (index: number): number[] => [index, index, index, 255];
+
+test('grey pictures have one channel, if all of them are grey', async () => {
+  await png('a.png', 3, 2, grey, 0);
+  await png('b.png', 3, 2, grey, 0);
+  const dataset = await openPictures(directory, {});
+  assert.deepEqual(dataset.fields, [{ name: 'image', shape: [2, 3, 1], dtype: 'uint8' }]);
+  const out = new Uint8Array(6);
+  dataset.read('image', Uint32Array.of(1), out);
+  assert.deepEqual([...out], [0, 1, 2, 3, 4, 5]);
+  await png('c.png', 3, 2, (index) => [index, 0, 9, 255]);
+  assert.deepEqual((await openPictures(directory, {})).fields[0]!.shape, [2, 3, 3]);
+});
+
+test('transparent pictures lie on white, and are other data than the same pixels without transparency', async () => {
+  const hashes: string[] = [];
+  for (const [alpha, level] of [
+    [255, 0],
+    [51, 204],
+    [0, 255],
+  ] as const) {
+    await png('a.png', 1, 1, () => [0, 0, 0, alpha]);
+    const dataset = await openPictures(directory, {});
+    const out = new Uint8Array(3);
+    dataset.read('image', Uint32Array.of(0), out);
+    assert.deepEqual([...out], [level, level, level]);
+    hashes.push(dataset.computeSha256());
+    const bytes = await readFile(join(directory, 'a.png'));
+    const asStored = createHash('sha256').update('1,1,3\n').update('a.png\n').update(bytes).digest('hex');
+    assert.equal(hashes.at(-1) === asStored, alpha === 255, 'what was read right before keeps its hash');
+  }
+});
+
+test('pictures of two sizes are refused, unless one size is given', async () => {
+  await png('a.png', 4, 4, grey);
+  await png('b.png', 2, 4, grey);
+  await assert.rejects(
+    openPictures(directory, {}),
+    refused(/b\.png has 2 x 4 pixels, but .*a\.png has 4 x 4\. Give one size: --picture-size 64 crops/),
+  );
+  const dataset = await openPictures(directory, { size: { width: 2, height: 2, isCropped: false } });
+  assert.deepEqual(dataset.fields[0]!.shape, [2, 2, 3]);
+  const out = new Uint8Array(12);
+  dataset.read('image', Uint32Array.of(0), out);
+  // Means of four: (0 + 1 + 4 + 5) / 4 = 2.5, rounded up.
+  assert.deepEqual([...out], [3, 3, 3, 5, 5, 5, 11, 11, 11, 13, 13, 13]);
+  const other = await openPictures(directory, { size: { width: 1, height: 2, isCropped: false } });
+  assert.notEqual(other.computeSha256(), dataset.computeSha256(), 'the size is part of the data');
+});
+
+test('scaling keeps a picture of its own size, a plain colour, and the mean of whole multiples', () => {
+  const sizes = fc.integer({ min: 1, max: 9 });
+  fc.assert(
+    fc.property(sizes, sizes, sizes, sizes, fc.nat({ max: 255 }), (width, height, toWidth, toHeight, level) => {
+      const rgba = Uint8Array.from({ length: width * height * 4 }, (_, index) => (index * 31) & 255);
+      const same = new Uint8Array(width * height * 3);
+      resizeInto({ width, height, rgba }, { top: 0, left: 0, width, height }, [height, width, 3], same);
+      assert.deepEqual(
+        [...same],
+        [...rgba].filter((_, index) => index % 4 < 3),
+      );
+      const plain = new Uint8Array(toWidth * toHeight);
+      const picture = { width, height, rgba: new Uint8Array(width * height * 4).fill(level) };
+      resizeInto(picture, { top: 0, left: 0, width, height }, [toHeight, toWidth, 1], plain);
+      assert.ok(plain.every((value) => value === level));
+    }),
+  );
+});
+
+test('pictures that cannot be used are named in one go, those with the same problem together', async () => {
+  const whole = await readFile(join(fixtures, 'colour.jpg'));
+  for (let index = 0; index < 12; index += 1) await writeFile(join(directory, `${index}.jpg`), whole.subarray(0, -20));
+  await writeFile(join(directory, 'whole.jpg'), whole);
+  const dataset = await openPictures(directory, {});
+  assert.throws(
+    () => dataset.computeSha256(),
+    refused(/^12 pictures cannot be used: \S+\/0\.jpg, .*\/5\.jpg and 4 more \(Premature end of JPEG file\)\. Replace them/),
+  );
+  await writeFile(join(directory, '0.jpg'), 'x');
+  await writeFile(join(directory, '1.jpg'), 'RIFF1234WEBPVP8 ');
+  await assert.rejects(
+    openPictures(directory, {}),
+    refused(/^2 pictures cannot be used: .*0\.jpg \(it is neither PNG nor JPEG\); .*1\.jpg \(it is WebP, .* mogrify -format png FILE\)/),
+  );
+});

@@ -1,0 +1,30 @@
+/** Reads an image for a trained network, exactly as training reads the images of a folder: a difference would cost accuracy unnoticed. */
+import { readFile } from 'node:fs/promises';
+import { elementCount, LockstepError, realRows } from '@lockstep/shared';
+import { createDecoder, type DecodePicture } from './pictures.ts';
+import { scaleInto } from './resize.ts';
+import { unreadable } from '../common/refuse-data.ts';
+
+/** The images that a network takes as its input, as the image field of its recipe describes them. */
+export interface PictureSpec {
+  /** Shape of the network's input: [height, width, channels], with 1 or 3 channels. Images of other sizes are scaled. */
+  readonly shape: readonly number[];
+  /** The numbers that stand for black and white in the network's input. */
+  readonly range: readonly [number, number];
+  /** Whether images were cropped in training. Default false: `--picture-size WIDTHxHEIGHT` stretched them. */
+  readonly isCropped?: boolean;
+}
+
+let decoder: Promise<DecodePicture> | undefined;
+
+/** Reads a PNG or JPEG file as the input of a network: its pixels, row by row. Throws `data-invalid`. */
+export async function readPicture(path: string, { shape, range, isCropped = false }: PictureSpec): Promise<Float32Array> {
+  const [height = 0, width = 0, channels] = shape;
+  if (shape.length !== 3 || !(height > 0 && width > 0) || (channels !== 1 && channels !== 3))
+    throw new LockstepError('usage', `A picture's shape is [height, width, channels], with 1 or 3 channels, not [${shape.join(', ')}].`);
+  const bytes = await readFile(path).catch((cause: unknown) => unreadable(path, cause, 'readPicture'));
+  const decode = await (decoder ??= createDecoder());
+  const pixels = new Uint8Array(elementCount(shape));
+  scaleInto(decode(path, bytes), shape, isCropped, pixels);
+  return realRows({ range }, pixels);
+}

@@ -1,0 +1,51 @@
+/** Finds the kind of model that fits the data, for runs without `--recipe`. */
+import type { FolderMeaning } from '../common/data-request.ts';
+import { type DataKind, textField } from '../common/data-kind.ts';
+import type { Dataset, Field } from '../common/dataset.ts';
+import { findData } from './find-data.ts';
+import { foldersBelow, foldersIn, holdsPictures, picturesIn } from '../images/picture-folder.ts';
+
+export interface DataDescription {
+  readonly kind: DataKind;
+  /** What the kind of data was recognised by, in words: '312 pictures in 4 folders'. */
+  readonly why: string;
+}
+
+/** Recognises the kind of data at `path` from its training split. Throws `data-invalid`. */
+export async function describeData(path: string, folders?: FolderMeaning): Promise<DataDescription> {
+  const found = await findData({ path, split: 'train', folders });
+  if (found.format === 'text') return { kind: 'text', why: counted(found.texts.paths.length, 'text file') };
+  if (found.format === 'pictures') {
+    const inside = folders === 'none' ? await foldersBelow(found.folder) : await foldersIn(found.folder);
+    const holding = inside.filter(holdsPictures);
+    const pictures = (holding.length === 0 ? [found.folder] : holding).flatMap(picturesIn);
+    const place = holding.length === 0 ? '' : ` in ${counted(holding.length, 'folder')}`;
+    return { kind: 'pictures', why: counted(pictures.length, 'picture') + place };
+  }
+  const dataset = await found.open();
+  dataset.close();
+  return describeFields(dataset);
+}
+
+function describeFields({ fields, count }: Dataset): DataDescription {
+  const picture = fields.find(isPicture);
+  if (picture !== undefined) return { kind: 'pictures', why: `${counted(count, 'picture')} of ${picture.shape.join(' x ')}` };
+  const tokens = fields.find(({ name, dtype, shape }) => name === textField && dtype === 'int32' && shape.length === 1);
+  if (tokens !== undefined) return { kind: 'text', why: `${counted(count, 'row')} of ${tokens.shape.join()} tokens` };
+  return { kind: 'numbers', why: `${counted(count, 'sample')} of ${fields.map(({ name }) => name).join(', ')}` };
+}
+
+/** The least length of a row of bytes that counts as an image. */
+const fewestPixels = 64;
+
+/** Whether a field holds images: its shape is [height, width, channels], [height, width], or a row of bytes that make a square. */
+function isPicture({ shape, dtype }: Field): boolean {
+  const [height, width, channels] = shape;
+  if (shape.length === 3) return [1, 3, 4].includes(channels!);
+  if (shape.length === 2) return dtype === 'uint8' || height === width;
+  return shape.length === 1 && dtype === 'uint8' && height! >= fewestPixels && Number.isInteger(Math.sqrt(height!));
+}
+
+function counted(count: number, what: string): string {
+  return `${count} ${what}${count === 1 ? '' : 's'}`;
+}

@@ -1,0 +1,94 @@
+/** What a recipe function gets of a data set: the specification of each field, and the number of samples. */
+import {
+  type ClassSpec,
+  type DataSpec,
+  elementCount,
+  maximumFigures,
+  type NumberSpec,
+  type RealSpec,
+  type RecipeGiven,
+} from '@lockstep/shared';
+import { captionField, exampleCaptions, isCaption } from '../images/caption-field.ts';
+import { type Dataset, type Field, fieldBytes, idsInPortions } from '../common/dataset.ts';
+import { type Numbers, numbersIn } from '../common/reading.ts';
+import { refuseData } from '../common/refuse-data.ts';
+
+/** The most characters of a data set's description, which travels in the header of a message. */
+const maximumData = 50_000;
+/** The most characters of a field's classes. If their names are longer together, they are left out of the description. */
+const maximumNames = 24_000;
+/** Number of a field's values that are read at once, to compute their mean or to count classes. */
+const portion = 65_536;
+
+type Described = Pick<Dataset, 'count' | 'read' | 'isResident'>;
+type DescribedData = Described & Pick<Dataset, 'source' | 'fields'>;
+
+/** Describes a data set for a recipe function. Grids are drawn for captions of `heldOut`, the test split, which the model does not learn. */
+export function givenData(dataset: DescribedData, heldOut: DescribedData = dataset): Omit<RecipeGiven, 'settings'> {
+  const fields = Object.fromEntries(dataset.fields.map((field) => [field.name, specOf(field, dataset)]));
+  const caption = fields[captionField];
+  // The test split may lack captions that the training split has.
+  const shown = [heldOut, dataset].find((each) => each.fields.some(isCaption));
+  if (caption !== undefined && shown !== undefined) fields[captionField] = { ...caption, examples: exampleCaptions(shown) };
+  const real = Object.values(fields).find((spec): spec is RealSpec => 'range' in spec);
+  // Data without images gets a specification too: `checkFields` refuses recipes that read it, and says what to do.
+  const image = fields['image'] ?? real ?? { shape: [28, 28, 1], range: [0, 1] };
+  const oneClass: ClassSpec = { shape: [], dtype: 'int32', classes: 1 };
+  const data = { label: oneClass, ...fields, image: image as RealSpec };
+  if (JSON.stringify(data).length > maximumData)
+    refuseData(
+      `${dataset.source} has ${dataset.fields.length} fields, which are too many for a recipe that is a function of the data. Put numbers that belong together into one array, with numpy.save.`,
+    );
+  return { data, real: real ?? data.image, samples: dataset.count };
+}
+
+function specOf(field: Field, dataset: Described): DataSpec {
+  const { shape, dtype, vocabulary, names } = field;
+  if (dtype === 'uint8' && shape.length > 0) return { shape: shape.length === 2 ? [...shape, 1] : shape, range: [0, 1] };
+  if (dtype === 'float32') return { shape, dtype, ...momentsOf(field, dataset) };
+  const classes = names?.length ?? vocabulary ?? (shape.length === 0 ? countClasses(field, dataset) : undefined);
+  const hasNames = names !== undefined && names.join('').length <= maximumNames;
+  return { shape, dtype: 'int32', ...(classes === undefined ? {} : { classes }), ...(hasNames ? { names } : {}) };
+}
+
+/** Reads all values of a field, in portions that begin with a whole sample. */
+function* valuesOf(field: Field, { count, read }: Described): Generator<Numbers> {
+  for (const ids of idsInPortions(count, Math.max(1, Math.floor(portion / elementCount(field.shape))))) {
+    const bytes = new Uint8Array(ids.length * fieldBytes(field));
+    read(field.name, ids, bytes);
+    yield numbersIn(field.dtype, bytes);
+  }
+}
+
+/** Mean and standard deviation of each element of a field, without missing values. Empty for large samples, and for data on the disk. */
+function momentsOf(field: Field, dataset: Described): Pick<NumberSpec, 'mean' | 'deviation'> {
+  const elements = elementCount(field.shape);
+  if (!dataset.isResident || elements > maximumFigures) return {};
+  const meansOf = (figure: (value: number, element: number) => number): Float64Array => {
+    const [sums, counts] = [new Float64Array(elements), new Float64Array(elements)];
+    for (const values of valuesOf(field, dataset))
+      values.forEach((value, index) => {
+        if (Number.isNaN(value)) return;
+        sums[index % elements]! += figure(value, index % elements);
+        counts[index % elements]! += 1;
+      });
+    return sums.map((sum, element) => sum / Math.max(1, counts[element]!));
+  };
+  const means = meansOf((value) => value);
+  const variances = meansOf((value, element) => (value - means[element]!) ** 2);
+  // A column of equal numbers gets 1, since it is divided by the deviation.
+  const deviations = variances.map((variance) => Math.sqrt(variance) || 1);
+  if (![...means, ...deviations].every(Number.isFinite)) return {};
+  return field.shape.length === 0 ? { mean: means[0]!, deviation: deviations[0]! } : { mean: [...means], deviation: [...deviations] };
+}
+
+/** The number of classes in a field: one more than the highest value. Undefined if a value is below 0. */
+function countClasses(field: Field, dataset: Described): number | undefined {
+  let highest = 0;
+  for (const values of valuesOf(field, dataset))
+    for (const value of values) {
+      if (value < 0) return undefined;
+      highest = Math.max(highest, value);
+    }
+  return highest + 1;
+}

@@ -1,0 +1,108 @@
+/** Reads files of records: lines of JSON, a list in JSON, or the rows of a table. */
+import { shellWord } from '@lockstep/shared';
+import { refuseData } from '../common/refuse-data.ts';
+import { createRowReader, filled, layoutOf, type Row, type TableLayout } from './table-rows.ts';
+import { isJson, isJsonLines, readText, startOfText } from '../common/text-reader.ts';
+
+interface FileRecord {
+  /** A value of JSON, or an object with the cells of a table's row, by the names of their columns. */
+  readonly value: unknown;
+  /** The record's file and line, for messages. */
+  readonly place: string;
+}
+
+/** The most characters of a line of JSON, or of a file that is one JSON list. */
+const maximumJson = 2 ** 27;
+
+/** Reads the records of a file, whose name decides the format. Throws `data-invalid`. */
+export function recordsOf(path: string): AsyncGenerator<FileRecord> {
+  if (isJsonLines(path)) return valuesOfLines(path);
+  return isJson(path) ? valuesOfList(path) : rowsOf(path);
+}
+
+async function* valuesOfLines(path: string): AsyncGenerator<FileRecord> {
+  let line = 0;
+  let open = '';
+  for await (const piece of readText(path)) {
+    open += piece;
+    if (!piece.includes('\n')) {
+      if (open.length <= maximumJson) continue;
+      refuseData(`${path}: line ${line + 1} is too long: each line of such a file is a JSON object with a text.`);
+    }
+    const lines = open.split('\n');
+    open = lines.pop()!;
+    for (const json of lines) {
+      line += 1;
+      if (json.trim() === '') continue;
+      const place = `${path}: line ${line}`;
+      const advice = json.trimStart().startsWith('[') ? '. If the file is one list, call it .json' : '';
+      yield { value: parsed(json, `${place} is`, `Each line of such a file is an object with a text${advice}`), place };
+    }
+  }
+}
+
+async function* valuesOfList(path: string): AsyncGenerator<FileRecord> {
+  let json = '';
+  for await (const piece of readText(path)) {
+    json += piece;
+    if (json.length > maximumJson)
+      refuseData(`${path}: this list is too long to be read whole. Make lines of it: jq -c '.[]' FILE > LINES.jsonl.`);
+  }
+  const list = parsed(json, `${path}: this is`, 'If it has an object on each line, call it .jsonl');
+  if (!Array.isArray(list)) {
+    const [within] = Object.entries(Object(list) as object).find(([, value]) => Array.isArray(value)) ?? [];
+    const command = `jq -c ${shellWord(`.[${JSON.stringify(within)}][]`)} ${shellWord(path)} > lines.jsonl`;
+    refuseData(
+      `${path}: this is not a list of objects with a text each.${within === undefined ? '' : ` Take out the list in it: ${command}`}`,
+    );
+  }
+  for (const [index, value] of list.entries()) yield { value, place: `${path}: object ${index + 1}` };
+}
+
+function parsed(json: string, subject: string, advice: string): unknown {
+  try {
+    return JSON.parse(json);
+  } catch (cause) {
+    refuseData(`${subject} not JSON: ${(cause as Error).message}. ${advice}.`, cause);
+  }
+}
+
+async function* rowsOf(path: string): AsyncGenerator<FileRecord> {
+  const start = await startOfTable(path);
+  if (start === undefined) return;
+  const { names, separator } = start.layout;
+  const reader = createRowReader(path, start.layout);
+  for await (const piece of readText(path))
+    for (const { line, cells } of reader.read(piece)) {
+      const place = `${path}: line ${line}`;
+      const count = filled(cells);
+      if (count > names.length)
+        refuseData(
+          `${place} has ${count} columns, and the first row ${names.length}. If a text in it contains '${separator}', put the text into quotation marks.`,
+        );
+      yield { value: recordOf(start.layout, cells), place };
+    }
+  reader.end();
+}
+
+/** The cells of a row by the names of their columns. */
+export function recordOf({ names }: TableLayout, cells: readonly string[]): Readonly<Record<string, string>> {
+  return Object.fromEntries(names.map((name, column) => [name, cells[column] ?? '']));
+}
+
+export interface TableStart {
+  readonly layout: TableLayout;
+  readonly rows: readonly Row[];
+}
+
+/** Finds the columns of a table, and reads its first rows. Undefined if it has none. */
+export async function startOfTable(path: string): Promise<TableStart | undefined> {
+  const start = await startOfText(path);
+  const zero = start.indexOf('\0');
+  if (zero >= 0)
+    refuseData(
+      `${path}: this is not a table, whatever its name says: line ${start.slice(0, zero).split('\n').length} has a zero byte. Save it as CSV, or remove such bytes: tr -d '\\000' < ${shellWord(path)} > table.csv`,
+    );
+  const layout = layoutOf(path, start);
+  return layout && { layout, rows: [...createRowReader(path, layout).read(start)] };
+}

@@ -1,0 +1,242 @@
+/** Tables of measurements: the same numbers and classes however they were saved, and a sentence where a cell could be read in two ways. */
+import assert from 'node:assert/strict';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { gzipSync } from 'node:zlib';
+import type { Recipe } from '@lockstep/shared';
+import type { DataRequest } from '../common/data-request.ts';
+import type { Dataset } from '../common/dataset.ts';
+import { describeData } from '../loading/describe-data.ts';
+import { openDataset } from '../loading/open-dataset.ts';
+import { refused, valuesOf, writeFiles } from '../testing.ts';
+
+let directory: string;
+before(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'lockstep-tables-'));
+});
+after(() => rm(directory, { recursive: true }));
+
+let folders = 0;
+async function open(content: string | Uint8Array, name = 'cars.csv', more: Partial<DataRequest> = {}): Promise<Dataset> {
+  const folder = join(directory, String((folders += 1)));
+  await writeFiles(folder, { [name]: content });
+  return openDataset({ path: join(folder, name), split: 'train', ...more });
+}
+
+const cars = 'mpg,weight,origin\n18.5,3504,usa\n24,-1234.25,japan\n30.25,0.5,usa\n';
+const read = (dataset: Dataset): unknown[] => dataset.fields.map(({ name, dtype, names }) => [name, dtype, names, valuesOf(dataset, name)]);
+const wanted = [
+  ['mpg', 'float32', undefined, [18.5, 24, 30.25]],
+  ['weight', 'float32', undefined, [3504, -1234.25, 0.5]],
+  ['origin', 'int32', ['japan', 'usa'], [1, 0, 1]],
+];
+
+const german = 'mpg;weight;origin\n18,5;3504;usa\n24;-1234,25;japan\n30,25;0,5;usa\n';
+const forms: Readonly<Record<string, string | Uint8Array>> = {
+  'as programs save it': cars,
+  'semicolons and decimal commas': german,
+  'decimal commas and points between thousands': german.replace('3504', '3.504').replace('-1234', '-1.234'),
+  'commas between thousands, in quotes': cars.replace('3504', '"3,504"').replace('-1234.25', '"-1,234.25"'),
+  'spaces between thousands, that do not break': german.replace('3504', '3\u202f504'),
+  'a minus of typographers': cars.replace('-', '−'),
+  'a line for Excel': `sep=;\r\n${german.replaceAll('\n', '\r\n')}`,
+  'tabs, in UTF-16': Buffer.from(`\ufeff${cars.replaceAll(',', '\t')}`, 'utf16le'),
+  'a title, an empty row and commas at the ends': `Cars of 1970,,,\n,,,\n${cars.replaceAll('\n', ',\n')}`,
+  'quotes around everything': cars.replaceAll(/[^,\n]+/g, '"$&"'),
+  'no last line end': cars.slice(0, -1),
+  'exponents and zeros': cars.replace('18.5', '1.85e1').replace('24,', '24.000,'),
+  'spaces between columns': cars.replaceAll(',', '   '),
+  'the character with which DOS ended files': `${cars}\x1a`,
+  'units below the names': cars.replace('\n', '\nmiles,lb,\n'),
+  gzip: gzipSync(cars),
+};
+
+for (const [form, content] of Object.entries(forms)) {
+  test(`a table with ${form} has the same columns`, async () => {
+    const dataset = await open(content, form === 'gzip' ? 'cars.csv.gz' : 'cars.csv');
+    assert.deepEqual(read(dataset), wanted);
+    assert.equal(dataset.source.endsWith(form === 'gzip' ? 'cars.csv.gz' : 'cars.csv'), true);
+  });
+}
+
+test('numbers that all have the same unit are read without it', async () => {
+  const dataset = await open(
+    'price,change,weight,size,route\n"$1,234.50",-5%,70 kg,5 kg,66 a\nN/A,+12 %,82.5 kg,5 g,67 a\n-$3,0%,9 kg,7 kg,none at all\n',
+  );
+  assert.deepEqual(read(dataset), [
+    ['price', 'float32', undefined, [1234.5, NaN, -3]],
+    ['change', 'float32', undefined, [-5, 12, 0]],
+    ['weight', 'float32', undefined, [70, 82.5, 9]],
+    ['size', 'int32', ['5 g', '5 kg', '7 kg'], [1, 0, 2]],
+    ['route', 'int32', ['66 a', '67 a', 'none at all'], [0, 1, 2]],
+  ]);
+  assert.match(dataset.notes!.join(' '), /'price' holds numbers with a unit, which are read without it: \$\./);
+  const german = await open(Buffer.from('a;b\n1;1.234,50 \x80\n2;0,50 \x80\n', 'latin1'));
+  assert.deepEqual(valuesOf(german, 'b'), [1234.5, 0.5]);
+  assert.deepEqual((await open('a;b\n1;1.234 €\n2;500 €\n')).fields[1]!.names, ['1.234 €', '500 €'], 'a thousand, or one');
+});
+
+test('names of columns can be numbers', async () => {
+  const rows = 'a,1.5,2,7\nb,3,4,7\n';
+  const namesOf = async (content: string): Promise<unknown> =>
+    (await open(content)).fields.map(({ name, storedName }) => storedName ?? name);
+  assert.deepEqual(await namesOf(`country,2019,2020,2021\n${rows}`), ['country', '2019', '2020', '2021']);
+  assert.deepEqual(await namesOf(`,0,1,2\n${rows}`), ['column1', '0', '1', '2']);
+  assert.deepEqual(await namesOf('1,2,3\n2,3,4\n1,2,3\n'), ['column1', 'column2', 'column3']);
+  const [named, unnamed] = [await open(`country,2019,2020,2021\n${rows}`), await open(`country,x,y,z\n${rows}`)];
+  assert.deepEqual(valuesOf(named, 'column_2019'), valuesOf(unnamed, 'x'));
+});
+
+test('the log tells of a last row with sums, and of numbers that are rounded', async () => {
+  const notesOf = async (content: string): Promise<string> => (await open(content)).notes!.join(' ');
+  const rows = 'day,sold,paid\n1,5,2.5\n2,7,3.5\n3,1,0.5\n4,8,4\n5,9,4.5\n';
+  assert.match(await notesOf(`${rows},30,15\n`), /The last row of .*cars\.csv holds the sums of the others\. Remove it/);
+  assert.equal(await notesOf(rows), '');
+  assert.match(
+    await notesOf('id,n\n16777216,1\n16777217,2\n'),
+    /'id' holds long numbers, which are rounded: 16777217 in line 3 is read as 16777216\./,
+  );
+});
+
+test('a table may have spaces between numbers and a tab before the last column', async () => {
+  const dataset = await open('18.0   8   307.0\t"chevrolet chevelle"\n15.0   ?   350.0\t"buick"\n', 'auto-mpg.data');
+  assert.deepEqual(valuesOf(dataset, 'column3'), [307, 350]);
+  assert.deepEqual(dataset.fields[3]!.names, ['buick', 'chevrolet chevelle']);
+});
+
+test('numbers side by side are not one number', async () => {
+  for (const cell of ['1 2 3', '100 20', '1000 200', '1 2000']) {
+    const dataset = await open(`a,b\n${cell},1\n${cell},2\n`);
+    assert.deepEqual(dataset.fields[0]!.names, [cell]);
+  }
+});
+
+test('columns have names that recipes can write, and keep their own', async () => {
+  const dataset = await open('petal length (cm),Länge,1stFloor,a b,a-b,a b \n1,2,3,4,5,6\n');
+  assert.deepEqual(
+    dataset.fields.map(({ name, storedName }) => [name, storedName]),
+    [
+      ['petal_length_cm', 'petal length (cm)'],
+      ['Lange', 'Länge'],
+      ['column_1stFloor', '1stFloor'],
+      ['a_b', 'a b'],
+      ['a-b', undefined],
+      ['a_b_2', 'a b'],
+    ],
+  );
+  const unnamed = await open('5.1,3.5,setosa\n4.9,3,setosa\n', 'iris.data');
+  assert.deepEqual(valuesOf(unnamed, 'column2'), [3.5, 3]);
+  const windows = await open(Buffer.from('größe;art\n1;süß\n', 'latin1'));
+  assert.deepEqual(windows.fields[1]!.names, ['süß']);
+  assert.match(
+    windows.notes!.join(' '),
+    /is not UTF-8: its words are read as Windows-1252.* The column 'art' holds words, which are classes: süß\./,
+  );
+});
+
+test('the same word is one class however its letters are stored, and other cases of them are told', async () => {
+  const dataset = await open('n,kind\n１２,caf\u00e9\n3,cafe\u0301\n4,Café\n');
+  assert.deepEqual(
+    [valuesOf(dataset, 'n'), dataset.fields[1]!.names],
+    [
+      [12, 3, 4],
+      ['Café', 'café'],
+    ],
+  );
+  assert.match(dataset.notes!.join(' '), /these classes differ in letter case alone: Café, café\./);
+});
+
+test('cells that are missing are known by their line', async () => {
+  const dataset = await open('a,b\n1,x\n?,\nNA,x\n4,NA\n');
+  assert.deepEqual(valuesOf(await open('a;b\n1;1\n–;2\n..;3\n\\N;4\n#NV;5\n<NA>;6\n')), [1, NaN, NaN, NaN, NaN, NaN]);
+  assert.deepEqual(
+    dataset.fields.map(({ missing }) => missing),
+    [
+      { line: 3, count: 2 },
+      { line: 3, count: 1 },
+    ],
+  );
+  assert.deepEqual(valuesOf(dataset, 'a'), [1, NaN, NaN, 4]);
+  assert.deepEqual(
+    [dataset.fields[1]!.names, valuesOf(dataset, 'b')],
+    [
+      ['NA', 'x'],
+      [1, -1, 1, 0],
+    ],
+  );
+});
+
+test('classes of a test split have the numbers of the training split', async () => {
+  const folder = join(directory, 'splits');
+  await writeFiles(folder, { 'train.csv': 'a,kind\n1,x\n2,z\n', 'test.csv': 'a,kind\n1,z\n2,y\n' });
+  for (const path of [folder, join(folder, 'train.csv')]) {
+    const heldOut = await openDataset({ path, split: 'test' });
+    assert.deepEqual(
+      [heldOut.fields[1]!.names, valuesOf(heldOut, 'kind')],
+      [
+        ['x', 'z', 'y'],
+        [1, 2],
+      ],
+    );
+  }
+});
+
+test('a table has the test split that lies beside it, and one without any says how to get it', async () => {
+  const folder = join(directory, 'beside');
+  await writeFiles(folder, { 'cars_train.csv': cars, 'cars_val.csv': 'mpg,weight,origin\n1,2,usa\n', 'x.csv': cars, 'x.tsv.gz': '' });
+  const heldOut = await openDataset({ path: join(folder, 'cars_train.csv'), split: 'test' });
+  assert.deepEqual([valuesOf(heldOut, 'mpg'), valuesOf(heldOut, 'origin')], [[1], [1]]);
+  await assert.rejects(
+    openDataset({ path: join(folder, 'x.csv'), split: 'test' }),
+    refused(/x\.csv has no test split\. .*--hold-out 0\.1; or .* x_train\.csv and x_test\.csv\.$/),
+  );
+  await assert.rejects(openDataset({ path: join(folder, 'x.tsv.gz'), split: 'test' }), refused(/ x_train\.tsv and x_test\.tsv\.$/));
+});
+
+const recipe = (data: object): Recipe => ({ name: 'r', data }) as unknown as Recipe;
+const number = { shape: [], dtype: 'float32' };
+
+test('measurements are no pictures, although they may be whole numbers in a square', async () => {
+  const cells = 'thickness,size,shape,nuclei,class\n7,6,8,2,3\n1,8,9,10,8\n';
+  assert.deepEqual((await open(cells)).fields.length, 5);
+  assert.deepEqual((await open(cells.replace(/.*\n/, ''), 'cells.csv', { recipe: recipe({ column1: number }) })).fields.length, 5);
+  assert.deepEqual((await open('x1,x2,x3,x4,class\n7,6,8,2,3\n')).fields.length, 5);
+  const folder = join(directory, 'houses');
+  await writeFiles(folder, { 'houses.csv': cars, 'README.md': 'Houses', 'a.jpg': 'x' });
+  assert.equal((await openDataset({ path: folder, split: 'train', recipe: recipe({ mpg: number }) })).fields.length, 3);
+  await rm(join(folder, 'a.jpg'));
+  assert.deepEqual(await describeData(folder), { kind: 'numbers', why: '3 samples of mpg, weight, origin' });
+});
+
+for (const [what, content, says] of [
+  ['both decimal marks', 'a;b\n1,5;2\n2.25;3\n', /a decimal point in line 3 \('2\.25'\) and a decimal comma in line 2 \('1,5'\)/],
+  ['thousands or parts', 'a;b\n1;2\n1.234;3\n', /line 3 holds '1\.234', which is a thousand and more in one country/],
+  ['a row that is cut', 'a,b,c\n1,2,3\n4,5\n', /line 3 has 2 columns, and the first row 3/],
+] as const) {
+  test(`a table with ${what} is refused by its line`, async () => {
+    await assert.rejects(open(content), refused(says));
+  });
+}
+
+test('files of spreadsheets and word processors are refused with the form to save them in', async () => {
+  await assert.rejects(
+    open(Buffer.from('PK\x03\x04\x00'), 'cars.xlsx'),
+    refused(/cars\.xlsx: this file is not a data set\. Save the table as CSV/),
+  );
+  await assert.rejects(open(Buffer.from('%PDF-1.4\n\x00'), 'book.PDF'), refused(/book\.PDF: .* Save the document as plain text/));
+});
+
+test('a column that nobody can read as it is says so when it is read', async () => {
+  const dataset = await open('a,b,day\n1,2,2021-04-01\n3,many,2021-04-02\n');
+  assert.deepEqual(
+    dataset.fields.map(({ name }) => name),
+    ['a'],
+  );
+  const reasons = dataset.unusable!.map(({ reason }) => reason.slice(reason.indexOf('the column')));
+  assert.match(reasons[0]!, /^the column 'b' holds 'many' in line 3, and a number in line 2 \('2'\)\. Write numbers alone/);
+  assert.match(reasons[1]!, /'day' holds dates \('2021-04-01'\)/);
+  const german = await open('a;b\n1;1.234,5\n2;many\n');
+  assert.match(german.unusable![0]!.reason, /holds 'many' in line 3, and a number in line 2 \('1\.234,5'\)/, 'as it is written');
+});

@@ -1,0 +1,201 @@
+/** Reads tables as spreadsheets and programs save them (RFC 4180, with any separator): their layout, and their rows as cells. */
+import { refuseData } from '../common/refuse-data.ts';
+import { missingNumber } from './table-numbers.ts';
+
+export interface Row {
+  /** The line of the file where the row begins, from 1 on. */
+  readonly line: number;
+  readonly cells: readonly string[];
+}
+
+export interface TableLayout {
+  readonly separator: string;
+  /** Names of the columns. Those without a name are called `column1` and so on. */
+  readonly names: readonly string[];
+  /** Whether the table has a row with the names of its columns. */
+  readonly hasNames: boolean;
+  /** Whether most of these names are numbers, which Lockstep 0.6.1 took for a row of data. */
+  readonly areNumbered: boolean;
+  /** Whether units stand below the names: `cm`, `kg`. */
+  readonly hasUnits: boolean;
+  /** The line of the table's first row of data, below titles and names. */
+  readonly firstLine: number;
+}
+
+export interface Table {
+  readonly layout: TableLayout;
+  /** Reads the rows of data, below titles and names. */
+  readonly rows: () => Iterable<Row>;
+}
+
+interface RowReader {
+  /** Returns the rows of data that are complete with this piece of the table's text, except empty ones. Lines end with \n. */
+  read(piece: string): Generator<Row>;
+  /** Throws `data-invalid` if the text ends within a cell. */
+  end(): void;
+}
+
+/** The most characters of a row. A longer one is a mistake: a quotation mark that is not closed. */
+const maximumRow = 2 ** 27;
+
+/** Splits the text of a table into rows and cells. `path` is for messages. */
+export function createRowReader(path: string, { separator, firstLine }: Pick<TableLayout, 'separator' | 'firstLine'>): RowReader {
+  let waiting = '';
+  let line = 1;
+  const refuse = (): never =>
+    refuseData(`${path}: a quotation mark opens a cell in line ${line}, and none closes it. Remove it, or add the other.`);
+  return {
+    *read(piece) {
+      waiting += separator === ' ' ? piece.replaceAll('\t', ' ') : piece;
+      let start = 0;
+      for (let row = rowAt(waiting, start, separator); row !== undefined; row = rowAt(waiting, start, separator)) {
+        if (line >= firstLine && row.cells.some((cell) => cell !== '' && cell !== endOfFile)) yield { line, cells: row.cells };
+        line += row.lines;
+        start = row.end;
+      }
+      waiting = waiting.slice(start);
+      if (waiting.length > maximumRow) refuse();
+    },
+    end() {
+      if (waiting !== '') refuse();
+    },
+  };
+}
+
+/** The character with which DOS ended files. */
+const endOfFile = '\x1a';
+
+interface FoundRow {
+  readonly cells: readonly string[];
+  /** Position in the text where the next row begins. */
+  readonly end: number;
+  readonly lines: number;
+}
+
+/** Reads the row that begins at `start`. Undefined if the text ends before the row does. */
+function rowAt(text: string, start: number, separator: string): FoundRow | undefined {
+  const newline = text.indexOf('\n', start);
+  if (newline < 0) return undefined;
+  const line = text.slice(start, newline);
+  if (!line.includes('"')) {
+    const cells = separator === ' ' ? line.trim().split(/\s+/) : line.split(separator);
+    return { cells: cells.map((cell) => cell.trim()), end: newline + 1, lines: 1 };
+  }
+  const cells: string[] = [];
+  let lines = 1;
+  for (let at = start; ; at += 1) {
+    while (text[at] === ' ') at += 1;
+    let cell = '';
+    if (text[at] === '"') {
+      let close = text.indexOf('"', at + 1);
+      // Two quotation marks stand for one within the cell.
+      while (close >= 0 && text[close + 1] === '"') close = text.indexOf('"', close + 2);
+      if (close < 0) return undefined;
+      cell = text.slice(at + 1, close).replaceAll('""', '"');
+      lines += cell.split('\n').length - 1;
+      at = close + 1;
+    }
+    const rest = at;
+    while (at < text.length && text[at] !== separator && text[at] !== '\n') at += 1;
+    if (at === text.length) return undefined;
+    cells.push(cell + text.slice(rest, at).trim());
+    if (text[at] === '\n') return { cells, end: at + 1, lines };
+  }
+}
+
+/** Characters that can separate cells. The first that fits is chosen. Commas are last, since cells contain them most often. */
+const separators = ['\t', ';', '|', ','];
+/** The number of rows from which the layout of a table is guessed. */
+const sampledRows = 100;
+/** Matches a first line such as 'sep=;', by which Excel names the separator. */
+const saysSeparator = /^sep=(.)\n/i;
+
+/** Guesses the separator and the columns from the first rows. Rows with fewer cells above the names are titles. Undefined without rows. */
+export function layoutOf(path: string, start: string): TableLayout | undefined {
+  const said = saysSeparator.exec(start)?.[1];
+  const candidates = (said === undefined ? separators : [said]).map((separator) => candidateFor(path, start, separator));
+  const bySpaces = candidateFor(path, start, ' ');
+  // Rows of text have spaces too, but not the same number in each. A last column of names may follow a tab.
+  if (said === undefined && bySpaces.others === 0 && candidates.every(({ width, rows }) => width === 1 || rows.every(hasListOfNumbers)))
+    candidates.unshift(bySpaces);
+  const fewest = Math.min(...candidates.map(({ others }) => others));
+  const { separator, width, rows } = candidates.find(({ others }) => others === fewest)!;
+  const own = rows.filter(({ line }) => said === undefined || line > 1);
+  const at = own.findIndex(({ cells }) => filled(cells) === width);
+  const first = own[at];
+  if (first === undefined) return undefined;
+  const cells = first.cells.slice(0, width);
+  const below = own.slice(at + 1);
+  const areNumbered = isMostlyNumeric(cells) && areNumberedNames(cells, below);
+  const hasNames = areNumbered || areNames(cells, below);
+  const hasUnits = hasNames && below.length > 1 && areUnits(below[0]!, below.slice(1));
+  const names = cells.map((name, column) => (hasNames && name) || `column${column + 1}`);
+  return {
+    separator,
+    names,
+    hasNames,
+    areNumbered,
+    hasUnits,
+    firstLine: hasNames ? (below[hasUnits ? 1 : 0]?.line ?? Infinity) : first.line,
+  };
+}
+
+interface Candidate {
+  readonly separator: string;
+  readonly rows: readonly Row[];
+  /** Number of columns that most rows of the table have, with this separator. */
+  readonly width: number;
+  /** Number of rows that have more or fewer columns than most. Infinity if most rows have a single cell. */
+  readonly others: number;
+}
+
+function candidateFor(path: string, start: string, separator: string): Candidate {
+  const rows: Row[] = [];
+  for (const row of createRowReader(path, { separator, firstLine: 1 }).read(start)) if (rows.push(row) === sampledRows) break;
+  const counts = new Map<number, number>();
+  for (const { cells } of rows) counts.set(cells.length, (counts.get(cells.length) ?? 0) + 1);
+  const [cells = 1, most = 0] = [...counts].toSorted((left, right) => right[1] - left[1] || right[0] - left[0])[0] ?? [];
+  const width = Math.max(1, ...rows.filter((row) => row.cells.length === cells).map((row) => filled(row.cells)));
+  return { separator, rows, width, others: cells === 1 ? Infinity : rows.length - most };
+}
+
+/** The number of cells in a row, without empty ones at the end. */
+export const filled = (cells: readonly string[]): number => cells.findLastIndex((cell) => cell !== '') + 1;
+
+export const isNumeric = (cell: string): boolean => /^[+-]?[\d.,]*\d[\d.,]*(e[+-]?\d+)?$/i.test(cell);
+
+/** Whether a cell of the row holds three numbers or more, with spaces between them. */
+function hasListOfNumbers({ cells }: Row): boolean {
+  const isList = (parts: readonly string[]): boolean => parts.length > 2 && parts.every((part) => part === '?' || isNumeric(part));
+  return cells.some((cell) => isList(cell.split(/\s+/)));
+}
+
+const isMostlyNumeric = (cells: readonly string[]): boolean => cells.filter(isNumeric).length * 2 >= cells.length;
+
+/** Whether the numbers of a row name columns: different years, or counted from 0 or 1 on, and nearly no row below is like that. */
+function areNumberedNames(cells: readonly string[], below: readonly Row[]): boolean {
+  const couldBeNames = (row: readonly string[]): boolean => {
+    const numbers = row.filter(isNumeric);
+    if (numbers.length < 2 || new Set(numbers).size < numbers.length) return false;
+    const [first] = numbers;
+    const areCounted = numbers.length > 2 && (first === '0' || first === '1');
+    return numbers.every((number, index) => /^(19|20)\d\d$/.test(number) || (areCounted && number === String(Number(first) + index)));
+  };
+  return couldBeNames(cells) && below.filter((row) => couldBeNames(row.cells)).length * 10 < below.length;
+}
+
+/** Whether a row has words only where all others have numbers. */
+function areUnits({ cells }: Row, below: readonly Row[]): boolean {
+  const columns = cells.flatMap((cell, column) => (cell === '' ? [] : [column]));
+  const isNumber = (cell = ''): boolean => isNumeric(cell) || missingNumber.test(cell);
+  const areNumbers = (column: number): boolean => below.every((row) => isNumber(row.cells[column])) && isNumeric(below[0]!.cells[column]!);
+  return columns.length > 0 && columns.every((column) => !isNumber(cells[column]) && areNumbers(column));
+}
+
+/** Whether a row holds names of columns: mostly words, which are different, or not repeated in the same column below. */
+function areNames(cells: readonly string[], below: readonly Row[]): boolean {
+  if (isMostlyNumeric(cells)) return false;
+  if (new Set(cells).size === cells.length) return true;
+  const repeated = cells.filter((cell, column) => below.some((row) => row.cells[column] === cell));
+  return repeated.length * 2 < cells.length;
+}

@@ -1,0 +1,123 @@
+/** Text as a data set of tokens. Samples are windows that share one token, since the first token of a window is not predicted. */
+import { byteTokenizer, dataInputs } from '@lockstep/shared';
+import type { DataRequest, ReadingRecipe } from '../common/data-request.ts';
+import { type DataFile, sha256Of } from '../common/data-file.ts';
+import { textField } from '../common/data-kind.ts';
+import { type Dataset, distinguished, type Field, type Split } from '../common/dataset.ts';
+import { checkedField } from '../common/file-dataset.ts';
+import { numbersIn } from '../common/reading.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { readTokenizer, type StoredTokenizer, tokenizerOf } from './stored-tokenizer.ts';
+import type { TextFiles } from './text-files.ts';
+import { hasRecords } from '../common/text-reader.ts';
+import { firstOf, defaultTextField } from './texts-of-files.ts';
+import { arrayFor, type OpenOptions, openTokens } from './token-file.ts';
+
+/** Size of the test split that is cut from the end of a text: this part of its samples, and at most so many: evaluations read all. */
+const defaultTestSplit = { part: 0.1, most: 5000 };
+const shownCharacters = 100;
+/** The least number of tokens in a sample, also the number without a recipe: a token and the next one. */
+const shortestSample = 2;
+
+export async function openText(files: TextFiles, request: DataRequest, opening: OpenOptions): Promise<Dataset> {
+  const { source, paths, isOfSplit, notes } = files;
+  const { split, recipe, holdOut } = request;
+  const { name, from } = fieldIn(files, request.fields);
+  const stored = request.tokenizer === undefined ? undefined : await readTokenizer(request.tokenizer);
+  const tokenizer = stored === undefined ? byteTokenizer : await tokenizerOf(stored);
+  const field = { name, dtype: 'int32', vocabulary: tokenizer.vocabulary } as const;
+  const lengthFor = (wanted: ReadingRecipe): number => lengthOf(wanted, { source, field }, stored);
+  // Before the text is read, which may take long.
+  const length = recipe === undefined ? shortestSample : lengthFor(recipe);
+  const tokens = await openTokens({ paths, field: from, tokenizer, tokenizerSha256: stored?.sha256 }, opening);
+  const first = await firstOf(paths[0]!, from);
+  const shown = first === undefined ? [] : [`The first text begins: ${JSON.stringify(first.slice(0, shownCharacters))}`];
+  const usual = isOfSplit ? undefined : defaultTestSplit;
+  const share = holdOut === undefined ? usual : { part: holdOut, most: Infinity };
+  // Part of the data's SHA-256: other tokenizers and other splits make other data.
+  const variant = `tokens of ${stored?.sha256 ?? 'UTF-8'}${share === undefined ? '' : `, without ${share.part}, at most ${share.most}`}`;
+  const samplesOf = (size: number): Dataset => distinguished(cut({ source, tokens, field, share, split }, size), variant);
+  return { ...samplesOf(length), notes: [...notes, ...shown], cutFor: (wanted) => samplesOf(lengthFor(wanted)) };
+}
+
+/** Parses `--fields tokens=NAME`: the recipe's name of the tokens, and the name of the text in lines of JSON and in tables. */
+function fieldIn({ source, paths }: TextFiles, fields = `${textField}=${textField}`): { readonly name: string; readonly from: string } {
+  const [name, from] = fields.split('=') as [string, string];
+  if (fields.includes(',') || (!hasRecords(paths[0]!) && ![textField, defaultTextField].includes(from)))
+    refuseData(`--fields ${fields}: ${source} has one field, ${textField}. Give --fields NAME=${textField}.`);
+  return { name, from: from === textField ? defaultTextField : from };
+}
+
+interface Tokens {
+  readonly source: string;
+  readonly field: Omit<Field, 'shape'> & { readonly vocabulary: number };
+}
+
+interface Text extends Tokens {
+  readonly tokens: DataFile;
+  /** The part of the text that is the test split. Undefined if the test split has files of its own. */
+  readonly share: typeof defaultTestSplit | undefined;
+  readonly split: Split;
+}
+
+function cut({ source, tokens, field: spec, share, split }: Text, length: number): Dataset {
+  const Type = arrayFor(spec);
+  const width = Type.BYTES_PER_ELEMENT;
+  const all = Math.floor((tokens.size / width - 1) / (length - 1));
+  if (all < 1)
+    refuseData(
+      `${source} has ${tokens.size / width} tokens, and a sample takes ${length}. Give --data more text, or make data.${spec.name}.shape shorter in the recipe.`,
+    );
+  const heldOut = share === undefined ? 0 : Math.min(all - 1, share.most, Math.max(1, Math.round(share.part * all)));
+  const isHeldOut = split === 'test' && share !== undefined;
+  if (isHeldOut && heldOut === 0) refuseData(`${source} is too short for a test split: it has one sample of ${length} tokens.`);
+  const [first, count] = isHeldOut ? [all - heldOut, heldOut] : [0, all - heldOut];
+  const field: Field = { ...spec, shape: [length] };
+  return {
+    source: share === undefined ? source : `${source} (the last ${heldOut} of ${all} samples${isHeldOut ? '' : ' are the test split'})`,
+    count,
+    fields: [field],
+    isResident: tokens.isResident,
+    stamp: tokens.stamp,
+    computeSha256: () => sha256Of([tokens]),
+    read(name, ids, out) {
+      checkedField({ fields: [field], count }, name, ids, out);
+      const bytes = length * width;
+      const stored = new Uint8Array(ids.length * bytes);
+      ids.forEach((id, row) => tokens.read((first + id) * (length - 1) * width, stored.subarray(row * bytes, (row + 1) * bytes)));
+      numbersIn('int32', out).set(new Type(stored.buffer));
+    },
+    close: () => tokens.close(),
+  };
+}
+
+/** The number of tokens in each of the recipe's samples. Throws `data-invalid` if it does not read such text. */
+function lengthOf(recipe: ReadingRecipe, { source, field: { name, vocabulary } }: Tokens, stored: StoredTokenizer | undefined): number {
+  const refuse = (problem: string): never => refuseData(`The recipe '${recipe.name}' ${problem}.`);
+  const inputs = dataInputs(recipe);
+  if (inputs.length === 0) return shortestSample;
+  const isRow = ({ shape }: { readonly shape: readonly number[] }): boolean => shape.length === 1 && shape[0]! >= shortestSample;
+  const input = inputs.find((each) => each.name === name);
+  if (input === undefined) {
+    const other = inputs.find(({ dtype, spec }) => dtype === 'int32' && isRow(spec));
+    return refuse(
+      other === undefined
+        ? `reads ${inputs.map((each) => each.name).join(', ')}, and ${source} gives ${name}. Give --recipe gpt, which learns text, or other --data`
+        : `reads no field '${name}', which ${source} gives. If it reads text as '${other.name}', give --fields ${other.name}=${textField}`,
+    );
+  }
+  const { spec } = input;
+  if (input.dtype !== 'int32' || !isRow(spec))
+    return refuse(`reads data.${name} as something else than a row of tokens. Make it { shape: [LENGTH], dtype: 'int32' } in the recipe`);
+  const classes = 'classes' in spec ? spec.classes : undefined;
+  if (classes !== undefined && classes < vocabulary)
+    return refuse(
+      `has room for ${classes} tokens, and ${stored === undefined ? 'text has 256, its bytes' : `${stored.path} has ${vocabulary}`}. Change data.${name}.classes in the recipe${stored === undefined ? '' : ', or --tokenizer'}`,
+    );
+  // Published models have room for some more tokens than their tokenizer has.
+  if (stored === undefined && classes !== undefined && classes > 2 * vocabulary)
+    return refuse(
+      `learns ${classes} tokens, and text without a tokenizer has 256, its bytes. Give --tokenizer, such as that of GPT-2, hf:openai-community/gpt2`,
+    );
+  return spec.shape[0]!;
+}

@@ -1,0 +1,149 @@
+/** Reads the texts of files: one of a plain text, and one of each JSON object or table's row, as data sets for fine-tuning have them. */
+import { shellWord } from '@lockstep/shared';
+import { recordOf, recordsOf, startOfTable, type TableStart } from '../tables/records.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { isNumeric } from '../tables/table-rows.ts';
+import { hasRecords, isTextTable, isTextual, readText, startOfText } from '../common/text-reader.ts';
+
+type TextRecord = Readonly<Record<string, unknown>>;
+
+/** The usual name of the text in JSON objects and tables. */
+export const defaultTextField = 'text';
+
+/** Reads the texts of all files, each in pieces. `field` names the text in JSON objects and tables. Throws `data-invalid`. */
+export async function* textsOf(paths: readonly string[], field: string): AsyncGenerator<AsyncIterable<string> | readonly string[]> {
+  for (const path of paths) {
+    if (!hasRecords(path)) yield readText(path);
+    // Byte 0 marks the end of a text, so texts must not contain it.
+    else for await (const text of textsOfRecords(path, field)) yield [text.replace(/\r\n?/g, '\n').replaceAll('\0', '')];
+  }
+}
+
+/** The first text of a file with several, to show the user what is read. */
+export async function firstOf(path: string, field: string): Promise<string | undefined> {
+  if (hasRecords(path)) for await (const text of textsOfRecords(path, field)) if (text !== '') return text;
+  return undefined;
+}
+
+async function* textsOfRecords(path: string, field: string): AsyncGenerator<string> {
+  const name = isTextTable(path) ? await columnOfTexts(path, field) : field;
+  for await (const { value, place } of recordsOf(path)) {
+    if (typeof value !== 'object' || value === null || Array.isArray(value))
+      refuseData(`${place} is not a JSON object with a text, as in {"${field}": "..."}.`);
+    const record = value as TextRecord;
+    yield textOfRecord(record, name) ?? refuseData(`${place} has no text '${field}'. ${recordAdvice(record, field)}.`);
+  }
+}
+
+/** Whether a table holds texts rather than numbers: columns called input and output may hold either. */
+export async function holdsTexts(path: string): Promise<boolean> {
+  const table = await startOfTable(path);
+  const column = table && textColumn(table, defaultTextField);
+  if (table === undefined || column === undefined) return false;
+  const texts = table.rows.map(({ cells }) => textOfRecord(recordOf(table.layout, cells), column));
+  return texts.filter((text) => /\p{L}/u.test(text ?? '')).length * 2 > texts.length;
+}
+
+/** Whether a .txt file is a table of numbers with tabs, as spreadsheets save it. */
+export async function isTableInText(path: string): Promise<boolean> {
+  const table = /\.txt$/i.test(path) && isTextual(await startOfText(path)) ? await startOfTable(path) : undefined;
+  if (table === undefined || !table.layout.hasNames || table.layout.separator !== '\t') return false;
+  const cells = table.rows.flatMap((row) => row.cells);
+  return (
+    table.rows.length > 1 &&
+    table.rows.every((row) => row.cells.length === table.layout.names.length) &&
+    cells.filter(isNumeric).length * 2 >= cells.length
+  );
+}
+
+/** The mean length of a column's cells, in characters, above which it holds texts, not names or titles. */
+const longCell = 50;
+
+/** Finds the column of texts: `field`; for 'text', also the columns of a task and its answer, or the only one with long cells. */
+function textColumn({ layout: { names }, rows }: TableStart, field: string): string | undefined {
+  if (textOfRecord(Object.fromEntries(names.map((name) => [name, 'a text'])), field) !== undefined) return field;
+  const lengthOf = (column: number): number => rows.reduce((sum, { cells }) => sum + (cells[column]?.length ?? 0), 0);
+  const long = names.filter((_, column) => lengthOf(column) > longCell * rows.length);
+  return field === defaultTextField && long.length === 1 ? long[0] : undefined;
+}
+
+async function columnOfTexts(path: string, field: string): Promise<string> {
+  const table = await startOfTable(path);
+  if (table === undefined)
+    refuseData(`${path}: this is not a table, whatever its name says: its first rows do not form one. Save it as CSV.`);
+  const { names } = table.layout;
+  return (
+    textColumn(table, field) ??
+    refuseData(
+      `${path}: this table has no column '${field}', but ${names.join(', ')}. Say which of them is text, as in --fields ${shellWord(`tokens=${names.at(-1)}`)}.`,
+    )
+  );
+}
+
+/** Names of fields that hold a task in data for fine-tuning, in the order of the text, and names of fields that hold its answer. */
+const asking = ['system', 'instruction', 'prompt', 'question', 'query', 'context', 'input'];
+const answering = ['output', 'response', 'completion', 'answer', 'reply'];
+const conversations = ['messages', 'conversations', 'conversation', 'dialog', 'dialogue'];
+
+/** Finds the text in a JSON object or a table's row. Undefined if there is no such field; empty if it has no value there. */
+function textOfRecord(record: TextRecord, field: string): string | undefined {
+  const own = valueIn(record, field);
+  if (own !== undefined) return own === null ? '' : textOf(own);
+  if (field !== defaultTextField) return undefined;
+  const valuesIn = (names: readonly string[]): unknown[] =>
+    names.map((name) => valueIn(record, name)).filter((value) => value !== undefined);
+  const [conversation] = valuesIn(conversations);
+  if (conversation !== undefined) {
+    const system = valueIn(record, 'system');
+    const first = typeof system === 'string' && system !== '' ? [{ role: 'system', content: system }] : [];
+    return textOf([...first, ...[conversation].flat()]);
+  }
+  const [asked, answers] = [valuesIn(asking), valuesIn(answering)];
+  if (asked.length === 0 || answers.length !== 1) return undefined;
+  const parts = [...asked, ...answers].filter((value) => value !== null && value !== '').map(textOf);
+  return parts.includes(undefined) ? undefined : (parts as string[]).reduce(joined, '');
+}
+
+/** Joins two texts, with a line break if there is no white space between them. */
+function joined(before: string, after: string): string {
+  return before + (before === '' || /\s$/.test(before) || /^\s/.test(after) ? '' : '\n') + after;
+}
+
+/** The value of an object's field. Ignores the case of letters, unless there is an exact name. */
+function valueIn(record: TextRecord, name: string): unknown {
+  if (Object.hasOwn(record, name)) return record[name];
+  return Object.entries(record).find(([other]) => other.toLowerCase() === name.toLowerCase())?.[1];
+}
+
+/** Turns the value of a field into text. Each turn of a conversation becomes a line such as 'user: Hello'. Undefined for other values. */
+function textOf(value: unknown): string | undefined {
+  if (typeof value === 'string') return value;
+  if (!Array.isArray(value) || value.length === 0) return undefined;
+  // Telegram cuts messages at links.
+  if (value.some((part) => typeof part === 'string')) return contentText(value);
+  const turns = value.map((turn: unknown) => {
+    const { role, from, content, value: said } = (turn ?? {}) as TextRecord;
+    const [speaker, text] = [role ?? from, contentText(content ?? said)];
+    return typeof speaker === 'string' && text !== undefined ? `${speaker}: ${text}` : undefined;
+  });
+  return turns.includes(undefined) ? undefined : turns.join('\n');
+}
+
+/** The text of a turn in a conversation, whose content is text, or a list of parts with a text each. */
+function contentText(content: unknown): string | undefined {
+  if (typeof content === 'string') return content;
+  if (!Array.isArray(content)) return undefined;
+  const parts = content.map((part: unknown) => (typeof part === 'string' ? part : (part as TextRecord | null)?.['text']));
+  return parts.every((part) => typeof part === 'string') ? parts.join('') : undefined;
+}
+
+/** Says what to do about a JSON object without a text, as the end of a message. */
+function recordAdvice(record: TextRecord, field: string): string {
+  const texts = Object.keys(record).filter((name) => typeof record[name] === 'string');
+  const line = `{"${field}": "..."}`;
+  if (texts.length === 0) return `Make it an object with its whole text, as in ${line}`;
+  const flag = `--fields ${shellWord(`tokens=${texts[0]}`)}`;
+  if (texts.length === 1) return `Say which text to read, as in ${flag}`;
+  const sum = texts.map((name) => `.[${JSON.stringify(name)}]`).join(String.raw` + "\n" + `);
+  return `Say which of its texts to read, as in ${flag}, or make lines with all of what is to be learned, ${line}: jq -c ${shellWord(`{text: (${sum})}`)} FILE > TEXTS.jsonl`;
+}

@@ -1,0 +1,115 @@
+/** Files of tokens in the user's cache folder. They are removed if they have not been read for a month. */
+import { closeSync, openSync, readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { LockstepError } from '@lockstep/shared';
+import { makeCacheFolder } from '../common/cache.ts';
+import { type DataFile, maximumResidentBytes, openByPosition, residentFile } from '../common/data-file.ts';
+
+/** The number of bytes that are written to a file at once. */
+const blockBytes = 2 ** 22;
+const dayMs = 24 * 60 * 60 * 1000;
+
+/** Opens a file of tokens in the cache. Undefined if there is no such file. */
+export function openCached(path: string, stamp: string): DataFile | undefined {
+  try {
+    const now = new Date();
+    utimesSync(path, now, now);
+    const { size } = statSync(path);
+    return size > maximumResidentBytes ? openByPosition(path, size, stamp) : residentFile(path, readFileSync(path), stamp);
+  } catch {
+    return undefined;
+  }
+}
+
+interface TokenWriter {
+  write(tokens: Uint8Array): void;
+  /** Ends the writing. Returns all tokens if they fit into memory, otherwise they are in the file. `isCached`: writes the file anyway. */
+  end(isCached: boolean): Uint8Array | undefined;
+  discard(): void;
+}
+
+/** Collects tokens in memory, and writes them to a file if there are too many. Throws `disk` if that cannot be written. */
+export function createWriter(path: string, memoryBytes = maximumResidentBytes): TokenWriter {
+  const unfinished = `${path}.${process.pid}`;
+  let memory = new Uint8Array(Math.min(memoryBytes, blockBytes));
+  let used = 0;
+  /** The unfinished file stays open: if someone removes it, appending by its name would begin another one without the first tokens. */
+  let descriptor: number | undefined;
+  const close = (): void => {
+    if (descriptor !== undefined) closeSync(descriptor);
+    descriptor = undefined;
+  };
+  const discard = (): void => {
+    close();
+    rmSync(unfinished, { force: true });
+  };
+  const writeOut = (isLast: boolean): void => {
+    if (descriptor === undefined) {
+      makeCacheFolder(dirname(path));
+      removeOld(dirname(path));
+      descriptor = openSync(unfinished, 'w');
+    }
+    writeFileSync(descriptor, memory.subarray(0, used), { flush: isLast });
+    if (!isLast) return;
+    close();
+    renameSync(unfinished, path);
+  };
+  const makeRoom = (): void => {
+    if (descriptor === undefined && memory.length < memoryBytes) {
+      const larger = new Uint8Array(Math.min(memoryBytes, 2 * memory.length));
+      larger.set(memory);
+      memory = larger;
+      return;
+    }
+    onDisk(path, () => writeOut(false));
+    if (memory.length !== blockBytes) memory = new Uint8Array(blockBytes);
+    used = 0;
+  };
+  return {
+    write(tokens) {
+      for (let at = 0; at < tokens.length;) {
+        if (used === memory.length) makeRoom();
+        const part = tokens.subarray(at, at + memory.length - used);
+        memory.set(part, used);
+        used += part.length;
+        at += part.length;
+      }
+    },
+    end(isCached) {
+      if (descriptor !== undefined) {
+        onDisk(path, () => writeOut(true));
+        return undefined;
+      }
+      try {
+        if (isCached) writeOut(true);
+      } catch {
+        discard();
+      }
+      return memory.slice(0, used);
+    },
+    discard,
+  };
+}
+
+function onDisk(path: string, work: () => void): void {
+  try {
+    work();
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    const reason = code === 'ENOSPC' || code === 'EDQUOT' ? 'the disk is full' : message;
+    throw new LockstepError(
+      'disk',
+      `The tokens of this text are too many for memory, and cannot be written to ${dirname(path)}: ${reason}. Make room there, or name a folder on another disk with XDG_CACHE_HOME.`,
+      { cause },
+    );
+  }
+}
+
+function removeOld(folder: string): void {
+  for (const name of readdirSync(folder)) {
+    const path = join(folder, name);
+    // Unfinished files have a dot in their names. Their time changes as long as someone writes them.
+    const keptMs = name.includes('.') ? dayMs : 30 * dayMs;
+    if (Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) > keptMs) rmSync(path, { force: true });
+  }
+}

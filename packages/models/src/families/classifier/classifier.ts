@@ -1,0 +1,87 @@
+/**
+ * A small classifier of images with two blocks of convolution and max pooling, as in LeNet-5 (LeCun et al. 1998), ReLU and dropout. It
+ * returns the logits, and the 128 features before them, by which `coordinator evaluate --classifier` scores generated images.
+ */
+import { defineRecipe, type LayersModel, type Scalar, type Tensor, type Tf } from '@lockstep/shared';
+
+const batchSize = 128;
+const features = 128;
+
+export const classifier = defineRecipe(({ data: { image, label }, samples }) => {
+  const { classes } = label;
+  // At least as many steps as on the 60,000 images of MNIST.
+  const epochs = 5 * Math.max(1, 60_000 / samples);
+  const steps = Math.floor((epochs * samples) / batchSize);
+  return defineRecipe({
+    name: 'classifier',
+    batchSize,
+    epochs,
+    data: { image: { ...image, range: [0, 1] }, label },
+    inputs: { dice: { shape: [2], distribution: 'uniform' } },
+    networks: { classifier: (tf) => network(tf, image.shape, classes) },
+    phases: [
+      {
+        name: 'classify',
+        updates: 'classifier',
+        inputs: ['image', 'label', 'dice'],
+        loss({ tf, networks, image, label, dice }) {
+          const [logits] = networks.classifier<[Tensor, Tensor]>(shifted(tf, image, dice));
+          const { loss, accuracy } = lossAndAccuracy(tf, logits, label);
+          return { loss, metrics: { accuracy } };
+        },
+      },
+    ],
+    evaluations: [
+      {
+        name: 'test',
+        inputs: ['image', 'label'],
+        metrics: ({ tf, networks, image, label }) => lossAndAccuracy(tf, networks.classifier<[Tensor, Tensor]>(image)[0], label),
+      },
+    ],
+    describe: {
+      input: 'image',
+      features,
+      classes,
+      outputs({ networks, image }) {
+        const [logits, features] = networks.classifier<[Tensor, Tensor]>(image);
+        return { features, logits };
+      },
+    },
+    optimizers: { classifier: { kind: 'adam', learningRate: 1.5e-3, schedule: { kind: 'cosine', steps, to: 0.01 } } },
+  });
+});
+
+function network(tf: Tf, shape: readonly number[], classes: number): LayersModel {
+  const { layers } = tf;
+  const convolution = { kernelSize: 3, activation: 'relu', kernelInitializer: 'heNormal' } as const;
+  const image = tf.input({ name: 'image', shape: [...shape] });
+  let hidden = image;
+  for (const layer of [
+    layers.conv2d({ name: 'strokes', filters: 32, ...convolution }),
+    layers.maxPooling2d({ name: 'pool1', poolSize: 2 }),
+    layers.conv2d({ name: 'shapes', filters: 64, ...convolution }),
+    layers.maxPooling2d({ name: 'pool2', poolSize: 2 }),
+    layers.flatten({ name: 'flat' }),
+    layers.dense({ name: 'features', units: features, activation: 'relu', kernelInitializer: 'heNormal' }),
+  ])
+    hidden = layer.apply(hidden) as typeof image;
+  const dropped = layers.dropout({ name: 'drop', rate: 0.4 }).apply(hidden);
+  const logits = layers.dense({ name: 'logits', units: classes }).apply(dropped) as typeof image;
+  return tf.model({ name: 'classifier', inputs: image, outputs: [logits, hidden] });
+}
+
+/** Shifts each image by up to two pixels in both directions, at random: `dice` are uniform numbers [n, 2]. The gap is black. */
+function shifted(tf: Tf, images: Tensor, dice: Tensor): Tensor {
+  const [count, height, width] = images.shape as [number, number, number, number];
+  const corner = tf.mul(tf.sub(dice, 0.5), 4 / height);
+  const boxes: Tensor = tf.concat([corner, tf.add(corner, 1)], 1);
+  type Crop = Parameters<typeof tf.image.cropAndResize>;
+  return tf.image.cropAndResize(images as Crop[0], boxes as Crop[1], tf.range(0, count, 1, 'int32'), [height, width]);
+}
+
+function lossAndAccuracy(tf: Tf, logits: Tensor, label: Tensor): { loss: Scalar; accuracy: Scalar } {
+  return {
+    loss: tf.losses.softmaxCrossEntropy(tf.oneHot(label, logits.shape[1]!), logits),
+    accuracy: tf.mean(tf.cast(tf.equal(tf.argMax(logits, 1), label), 'float32')),
+  };
+}

@@ -1,0 +1,269 @@
+/**
+ * Draws images like those of the data, from 16 x 16 pixels on, grey or in colour: by class, by caption, or without either. It is a
+ * diffusion model like `diffusion`, which explains the mixtures of noise and image. Three things differ:
+ *
+ * - The network predicts a combination of image and noise that is scaled to the details of images, and learns several times as fast as with
+ *   velocities (Karras et al. 2022, arXiv:2206.00364).
+ * - A tenth of the images have no class or caption, so the network learns to predict with and without one. Drawing exaggerates the
+ *   difference between the two predictions (Ho & Salimans 2022, arXiv:2207.12598).
+ * - Drawing clips the predicted image to the range of pixels at every step.
+ */
+import {
+  type Apply,
+  type CaptionSpec,
+  causalAttention,
+  defineRecipe,
+  type LayersModel,
+  type Scalar,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
+import { chain, type Features, frequencies, type Layer, mixer, wavesOf } from './u-net.ts';
+
+/** The values of black and white pixels. They give pixels a standard deviation of about 1, like that of the noise. */
+const range = [-2, 2] as const;
+/** Standard deviation that a pixel is assumed to have, given those around it. What the network predicts is scaled by it. */
+const detail = 0.25;
+/** Share of the training images whose class or caption is hidden from the network. */
+const hiddenShare = 0.1;
+/** About how many images a run reads in all epochs together. In colour and 32 x 32, that takes two cores about an hour. */
+const imagesRead = 800_000;
+/** The most epochs of a run. With more, the network learns the training images by heart. */
+const mostEpochs = 800;
+/** If there are fewer training images than this, they are also shifted and scaled at random. */
+const manyImages = 5000;
+
+const defaults = {
+  /** Half of the number of channels at the coarsest resolution. Twice the width learns more from an image, in three times the time. */
+  width: 48,
+  /** Effect of the class or caption on drawn images: 1 makes them as varied as the data, more makes them clearer and more alike. */
+  guidance: 2,
+  /** Number of steps from noise to an image. Each calls the network twice, or once without classes. */
+  drawingSteps: 12,
+  /** Whether half of the training images are mirrored. Not for letters, and whatever else has a left and a right. */
+  flip: true,
+};
+
+export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings }) => {
+  const { label } = data;
+  // A column of a table may have the same name, but no examples.
+  const caption = data.caption?.examples === undefined ? undefined : data.caption;
+  const field = caption === undefined ? 'label' : 'caption';
+  const conditionFrom = (tf: Tf, values: Tensor): Tensor => (caption === undefined ? oneHot(tf, values, label.classes) : values);
+  const augment = { flip: settings.flip, ...(samples < manyImages ? { shift: 0.05, zoom: 0.05 } : {}) };
+  return defineRecipe({
+    name: 'pictures',
+    batchSize: 64,
+    epochs: Math.min(mostEpochs, Math.ceil(imagesRead / samples)),
+    data: { image: { ...data.image, range, augment }, [field]: caption ?? label },
+    inputs: {
+      noise: { shape: data.image.shape, distribution: 'normal' },
+      /** The angle at which image and noise are mixed, as a share of pi / 2. */
+      place: { shape: [1], distribution: 'uniform' },
+      /** A random number for each image, which decides whether its class or caption is hidden from the network. */
+      dice: { shape: [1], distribution: 'uniform' },
+    },
+    networks: { change: (tf) => network(tf, data.image.shape, settings.width, caption ?? label.classes) },
+    phases: [
+      {
+        name: 'matching',
+        updates: 'change',
+        inputs: ['image', field, 'noise', 'place', 'dice'],
+        loss({ tf, networks, image, noise, place, dice, ...others }) {
+          const condition = conditionFrom(tf, others[field]!);
+          const shown = tf.mul(condition, tf.cast(tf.greater(dice!, hiddenShare), condition.dtype));
+          return { loss: squaredError(tf, networks.change, image!, shown, noise!, place!) };
+        },
+      },
+    ],
+    evaluations: [
+      {
+        name: 'test',
+        inputs: ['image', field, 'noise', 'place'],
+        metrics: ({ tf, networks, image, noise, place, ...others }) => ({
+          squaredError: squaredError(tf, networks.change, image!, conditionFrom(tf, others[field]!), noise!, place!),
+        }),
+      },
+    ],
+    optimizers: {
+      change: {
+        kind: 'adam',
+        learningRate: 3e-3,
+        clipNorm: 1,
+        schedule: { kind: 'cosine', warmupSteps: 100, to: 0.01 },
+        average: { decay: 0.99 },
+      },
+    },
+    conditionedOn: field,
+    generate: ({ tf, networks, noise, ...others }) => draw(tf, networks.change, noise, conditionFrom(tf, others[field]), settings),
+  });
+}, defaults);
+
+function squaredError(tf: Tf, network: Apply, images: Tensor, condition: Tensor, noise: Tensor, place: Tensor): Scalar {
+  const angle = tf.mul(place, Math.PI / 2);
+  const column = (values: Tensor): Tensor => tf.reshape(values, [-1, 1, 1, 1]);
+  const [cosine, sine] = [column(tf.cos(angle)), column(tf.sin(angle))];
+  const length = tf.sqrt(tf.add(tf.square(cosine), tf.square(tf.mul(sine, detail))));
+  const mixture = tf.add(tf.mul(cosine, noise), tf.mul(sine, images));
+  const target = tf.div(tf.sub(tf.mul(cosine, images), tf.mul(tf.mul(sine, detail ** 2), noise)), length);
+  return tf.mean(tf.square(tf.div(tf.sub(network(mixture, ...networkInputs(tf, angle, condition)), target), length)));
+}
+
+function draw(tf: Tf, network: Apply, noise: Tensor, condition: Tensor, { guidance, drawingSteps }: typeof defaults): Tensor {
+  const ones = tf.ones([noise.shape[0], 1]);
+  const predictedImage = (mixture: Tensor, angle: number): Tensor => {
+    const predictFor = (each: Tensor): Tensor => network(mixture, ...networkInputs(tf, tf.mul(ones, angle), each));
+    const conditional = predictFor(condition);
+    const hasOneClass = condition.dtype === 'float32' && condition.shape[1] === 1;
+    const unconditional = hasOneClass ? conditional : predictFor(tf.zerosLike(condition));
+    const prediction = tf.add(unconditional, tf.mul(tf.sub(conditional, unconditional), guidance));
+    const [cosine, sine] = [Math.cos(angle), Math.sin(angle)];
+    const length = Math.hypot(cosine, sine * detail);
+    const image = tf.add(tf.mul(mixture, (sine * detail ** 2) / length ** 2), tf.mul(prediction, cosine / length));
+    return tf.clipByValue(image, ...range);
+  };
+  /** Angle between noise (0) and image (pi / 2) at which a drawing step begins. The first steps are short: they decide the shapes. */
+  const angleAt = (step: number): number => (Math.PI / 2) * (step / drawingSteps) ** 1.5;
+  /** Logarithm of the signal-to-noise ratio when a drawing step begins, as in DPM-Solver++ (Lu et al. 2022, arXiv:2211.01095). */
+  const logRatioAt = (step: number): number => Math.log(Math.tan(angleAt(step)));
+  let mixture = noise;
+  let previous: Tensor | undefined;
+  for (let step = 0; step < drawingSteps; step += 1) {
+    const [angle, next] = [angleAt(step), angleAt(step + 1)];
+    const image = predictedImage(mixture, angle);
+    // Extrapolates the prediction to the middle of the step. The ratio is infinite at both ends of the way.
+    const share = (logRatioAt(step + 1) - logRatioAt(step)) / (logRatioAt(step) - logRatioAt(step - 1)) / 2;
+    const isBetween = step > 1 && step + 1 < drawingSteps;
+    const middle = isBetween ? tf.add(image, tf.mul(tf.sub(image, previous!), share)) : image;
+    const rest = tf.div(tf.sub(mixture, tf.mul(middle, Math.sin(angle))), Math.cos(angle));
+    mixture = tf.add(tf.mul(rest, Math.cos(next)), tf.mul(middle, Math.sin(next)));
+    previous = image;
+  }
+  return mixture;
+}
+
+/** The network's inputs beside the mixture of image and noise: its angle, and the class or caption, with zeros for a hidden one. */
+function networkInputs(tf: Tf, angle: Tensor, condition: Tensor): Tensor[] {
+  const waves = wavesOf(tf, angle);
+  return condition.dtype === 'int32' ? [waves, condition] : [tf.concat([waves, condition], 1)];
+}
+
+/** Converts labels to one-hot vectors, as `tf.oneHot` does, but also for a single class. */
+function oneHot(tf: Tf, label: Tensor, classes: number): Tensor {
+  return tf.cast(tf.equal(tf.reshape(label, [-1, 1]), tf.range(0, classes, 1, 'int32')), 'float32');
+}
+
+/**
+ * A U-Net (Ronneberger, Fischer & Brox 2015). It halves the resolution until the longer side has 8 positions at most, and doubles the
+ * channels each time, so that all resolutions take about the same time. `condition`: the number of classes, or the field of captions.
+ */
+function network(tf: Tf, shape: readonly number[], width: number, condition: number | CaptionSpec): LayersModel {
+  const { layers } = tf;
+  const [rows, columns, colours] = shape as [number, number, number];
+  const halvings = Math.max(1, Math.ceil(Math.log2(Math.max(rows, columns) / 8)));
+  const channelsAfter = (halving: number): number => (2 * width) / 2 ** Math.min(2, halvings - halving);
+  const mixture = tf.input({ name: 'point', shape: [...shape] });
+  const angle = tf.input({ name: 'told', shape: [2 * frequencies + (typeof condition === 'number' ? condition : 0)] });
+  const caption = typeof condition === 'number' ? undefined : captionEncoder(tf, condition, 2 * width);
+
+  const { add, attend, block } = blocksFor(tf, angle, width, caption);
+  const halve = (halving: number, kernelSize: number): Layer =>
+    layers.conv2d({ name: `down${halving}`, filters: channelsAfter(halving), kernelSize, strides: 2, padding: 'same' });
+
+  // Adds zeros if the sides cannot be halved as often. They are cut off at the end.
+  const margin = [rows, columns].map((side) => [0, Math.ceil(side / 2 ** halvings) * 2 ** halvings - side]);
+  const padding = margin as [[number, number], [number, number]];
+  let features = chain(mixture, layers.zeroPadding2d({ name: 'frame', padding }), halve(1, 4));
+  const skipped: Features[] = [];
+  for (let halving = 1; halving < halvings; halving += 1) {
+    skipped.push(block(`fine${halving}-down`, features));
+    features = chain(skipped.at(-1)!, halve(halving + 1, 2));
+  }
+  for (const index of [1, 2, 3]) features = attend(`attend${index}`, mixer(tf, `mix${index}`, block(`coarse${index}`, features)));
+  for (let halving = halvings - 1; halving > 0; halving -= 1) {
+    const up = { name: `up${halving + 1}`, filters: channelsAfter(halving), kernelSize: 2, strides: 2, padding: 'same' } as const;
+    features = block(`fine${halving}-up`, add(`skip${halving}`, skipped[halving - 1]!, chain(features, layers.conv2dTranspose(up))));
+  }
+  const output = chain(
+    features,
+    layers.layerNormalization({ name: 'last-norm' }),
+    layers.activation({ name: 'last-swish', activation: 'swish' }),
+    layers.conv2dTranspose({ name: 'up1', filters: colours, kernelSize: 4, strides: 2, padding: 'same', kernelInitializer: 'zeros' }),
+    layers.cropping2D({ name: 'cut', cropping: padding }),
+  );
+  return tf.model({ name: 'change', inputs: [mixture, angle, ...(caption === undefined ? [] : [caption.input])], outputs: output });
+}
+
+/** Reads captions by a small transformer. It needs no positions, since each word attends to itself and to those before it. */
+function captionEncoder(tf: Tf, { shape, classes }: CaptionSpec, width: number) {
+  const { layers } = tf;
+  const add = (...terms: Features[]): Features => layers.add().apply(terms) as Features;
+  const input = tf.input({ name: 'caption', shape: [...shape], dtype: 'int32' });
+  let words = chain(input, layers.embedding({ name: 'words', inputDim: classes, outputDim: width }));
+  for (const block of ['read1', 'read2']) {
+    const attention = chain(
+      words,
+      layers.layerNormalization({ name: `${block}-norm1` }),
+      layers.dense({ name: `${block}-attention`, units: 3 * width }),
+      causalAttention(tf, { name: `${block}-heads`, heads: 4 }),
+      layers.dense({ name: `${block}-projection`, units: width }),
+    );
+    words = add(words, attention);
+    const feedForward = chain(
+      words,
+      layers.layerNormalization({ name: `${block}-norm2` }),
+      layers.dense({ name: `${block}-expand`, units: 2 * width, activation: 'swish' }),
+      layers.dense({ name: `${block}-contract`, units: width }),
+    );
+    words = add(words, feedForward);
+  }
+  words = chain(words, layers.layerNormalization({ name: 'read-norm' }));
+  return { input, words, whole: chain(words, layers.globalAveragePooling1d({ name: 'whole' })) };
+}
+
+/** The residual blocks of the network. Their last layers begin with zeros, so that each block begins as the identity. */
+function blocksFor(tf: Tf, angle: Features, width: number, caption?: ReturnType<typeof captionEncoder>) {
+  const { layers } = tf;
+  const add = (name: string, ...terms: Features[]): Features => layers.add({ name }).apply(terms) as Features;
+  const dense = (name: string, units: number, kernelInitializer: 'glorotNormal' | 'zeros' = 'glorotNormal') =>
+    layers.dense({ name, units, kernelInitializer });
+  const norm = (name: string) => layers.layerNormalization({ name });
+  const swish = (name: string) => layers.activation({ name, activation: 'swish' });
+  const reshape = (name: string, ...targetShape: number[]) => layers.reshape({ name, targetShape });
+
+  const all = caption === undefined ? angle : (layers.concatenate({ name: 'all' }).apply([angle, caption.whole]) as Features);
+  const condition = chain(all, dense('heard', 4 * width), swish('heard-swish'));
+  /** A residual block of two convolutions, before which a vector that depends on angle, class and caption is added. */
+  const block = (name: string, input: Features): Features => {
+    const filters = input.shape[3]!;
+    const convolution = (step: string, kernelInitializer: 'heNormal' | 'zeros') =>
+      layers.conv2d({ name: `${name}-${step}`, filters, kernelSize: 3, padding: 'same', useBias: false, kernelInitializer });
+    const shift = chain(condition, dense(`${name}-heard`, filters), reshape(`${name}-shift`, 1, 1, filters));
+    const change = chain(
+      add(`${name}-told`, chain(input, norm(`${name}-norm`)), shift),
+      swish(`${name}-swish1`),
+      convolution('conv1', 'heNormal'),
+      swish(`${name}-swish2`),
+      convolution('conv2', 'zeros'),
+    );
+    return add(`${name}-sum`, input, change);
+  };
+  /** Attention of each position in the image to the words of the caption. */
+  const attend = (name: string, input: Features): Features => {
+    if (caption === undefined) return input;
+    const [, height, length, filters] = input.shape as [null, number, number, number];
+    const dot = (step: string, axes: [number, number], ...factors: Features[]): Features =>
+      layers.dot({ name: `${name}-${step}`, axes }).apply(factors) as Features;
+    const queries = chain(
+      input,
+      norm(`${name}-norm`),
+      reshape(`${name}-points`, height * length, filters),
+      dense(`${name}-query`, width, 'zeros'),
+    );
+    const scores = dot('scores', [2, 2], queries, chain(caption.words, dense(`${name}-key`, width)));
+    const attention = chain(scores, layers.softmax({ name: `${name}-shares`, axis: -1 }));
+    const found = dot('found', [2, 1], attention, chain(caption.words, dense(`${name}-value`, filters, 'zeros')));
+    return add(`${name}-sum`, input, chain(found, reshape(`${name}-grid`, height, length, filters)));
+  };
+  return { add, attend, block };
+}

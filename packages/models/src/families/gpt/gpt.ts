@@ -1,0 +1,115 @@
+/** A transformer with the architecture of GPT-2 (Radford et al. 2019), whose weights fit it: the recipes `gpt`, `distilgpt2` and `gpt2`. */
+import {
+  type Apply,
+  causalAttention,
+  defineRecipe,
+  type LayersModel,
+  type OptimizerSpec,
+  type Recipe,
+  type Scalar,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
+
+export interface GptSettings {
+  readonly name: string;
+  readonly layers: number;
+  readonly heads: number;
+  /** Length of the embeddings, a multiple of `heads`. */
+  readonly width: number;
+  readonly context: number;
+  /** Size of the vocabulary: 256 for bytes. */
+  readonly vocabulary: number;
+  readonly batchSize: number;
+  readonly epochs: number;
+  readonly optimizer: OptimizerSpec;
+}
+
+export function gpt(settings: GptSettings): Recipe {
+  const { name, context, vocabulary, batchSize, epochs, optimizer } = settings;
+  return defineRecipe({
+    name,
+    batchSize,
+    epochs,
+    // One token more than the context, since the network predicts the next token at each position.
+    data: { tokens: { shape: [context + 1], dtype: 'int32', classes: vocabulary } },
+    inputs: {},
+    networks: { transformer: (tf) => transformer(tf, settings) },
+    phases: [
+      {
+        name: 'predict',
+        updates: 'transformer',
+        inputs: ['tokens'],
+        loss: ({ tf, networks, tokens }) => ({ loss: lossAndAccuracy(tf, networks.transformer, tokens).loss }),
+      },
+    ],
+    evaluations: [
+      { name: 'test', inputs: ['tokens'], metrics: ({ tf, networks, tokens }) => lossAndAccuracy(tf, networks.transformer, tokens) },
+    ],
+    optimizers: { transformer: optimizer },
+    generate: {
+      continues: 'tokens',
+      context,
+      logits: ({ tf, networks, tokens }) => logitsOf(tf, networks.transformer, tokens),
+    },
+  });
+}
+
+/** The network of GPT-2: from tokens and their positions, both [n, length], to features [n, length, width]. */
+function transformer(tf: Tf, { layers, heads, width, context, vocabulary }: GptSettings): LayersModel {
+  type Features = ReturnType<Tf['input']>;
+  const chain = (input: Features, ...layers: { apply: (input: Features) => unknown }[]): Features =>
+    layers.reduce((features, layer) => layer.apply(features) as Features, input);
+  const add = (...terms: Features[]): Features => tf.layers.add().apply(terms) as Features;
+  const normal = (stddev: number) => tf.initializers.randomNormal({ mean: 0, stddev });
+  const embedding = (name: string, inputDim: number) =>
+    tf.layers.embedding({ name, inputDim, outputDim: width, embeddingsInitializer: normal(0.02) });
+  const norm = (name: string) => tf.layers.layerNormalization({ name, epsilon: 1e-5 });
+  const dense = (name: string, units: number, stddev = 0.02) => tf.layers.dense({ name, units, kernelInitializer: normal(stddev) });
+  // Each block adds to the features twice. Smaller initial weights keep their size independent of the number of blocks.
+  const smaller = 0.02 / Math.sqrt(2 * layers);
+
+  const tokens = tf.input({ name: 'token', shape: [null], dtype: 'int32' });
+  const positions = tf.input({ name: 'position', shape: [null], dtype: 'int32' });
+  let features = add(chain(tokens, embedding('tokens', vocabulary)), chain(positions, embedding('positions', context)));
+  for (let block = 1; block <= layers; block += 1) {
+    const attention = chain(
+      features,
+      norm(`block${block}-norm1`),
+      dense(`block${block}-attention`, 3 * width),
+      causalAttention(tf, { name: `block${block}-heads`, heads }),
+      dense(`block${block}-projection`, width, smaller),
+    );
+    features = add(features, attention);
+    const feedForward = chain(
+      features,
+      norm(`block${block}-norm2`),
+      dense(`block${block}-expand`, 4 * width),
+      tf.layers.activation({ name: `block${block}-gelu`, activation: 'gelu_new' }),
+      dense(`block${block}-contract`, width, smaller),
+    );
+    features = add(features, feedForward);
+  }
+  return tf.model({ name: 'transformer', inputs: [tokens, positions], outputs: chain(features, norm('norm')) });
+}
+
+/** Logits of the next token at each position: [n, length, vocabulary]. Embedding and output layer share weights (Press & Wolf 2017). */
+function logitsOf(tf: Tf, network: Apply, tokens: Tensor): Tensor {
+  const [count, length] = tokens.shape as [number, number];
+  const positions = tf.reshape(tf.range(0, length, 1, 'int32'), [1, length]);
+  const features: Tensor = network(tokens, positions);
+  const embeddings = network.weights['tokens/embeddings']!;
+  const [vocabulary, width] = embeddings.shape as [number, number];
+  return tf.reshape(tf.matMul(tf.reshape(features, [-1, width]), embeddings, false, true), [count, length, vocabulary]);
+}
+
+function lossAndAccuracy(tf: Tf, network: Apply, tokens: Tensor): { loss: Scalar; accuracy: Scalar } {
+  const [count, length] = tokens.shape as [number, number];
+  const next = tf.slice(tokens, [0, 1], [count, length - 1]);
+  const logits = logitsOf(tf, network, tf.slice(tokens, [0, 0], [count, length - 1]));
+  const logLikelihoods = tf.mul(tf.oneHot(next as ReturnType<Tf['tensor2d']>, logits.shape[2]!), tf.logSoftmax(logits));
+  return {
+    loss: tf.neg(tf.mean(tf.sum(logLikelihoods, -1))),
+    accuracy: tf.mean(tf.cast(tf.equal(tf.argMax(logits, -1), next), 'float32')),
+  };
+}

@@ -1,0 +1,98 @@
+import type { FileHandle } from 'node:fs/promises';
+import { elementCount, explain, flatFromLittleEndian, readAt, valueIn, withFile } from '@lockstep/shared';
+import { z } from 'zod';
+import type { NamedWeight } from './named-weight.ts';
+import { invalid, sizeOf, unreadable } from './source-file.ts';
+
+const offset = z.int().min(0);
+const tensor = z.object({ dtype: z.string().max(16), shape: z.array(offset).max(16), data_offsets: z.tuple([offset, offset]) });
+const header = z.record(z.string().max(1024), tensor);
+type Header = z.infer<typeof header>;
+
+const lengthBytes = 8;
+/** The longest header that the format allows. */
+const maximumHeaderBytes = 100_000_000;
+
+/** The size of a number in each type in which weights are read. Tensors of other types may be in the file if they are not asked for. */
+const numberBytes: Readonly<Record<string, number>> = { F32: 4, F16: 2, BF16: 2 };
+
+/**
+ * Reads weights from a file: the length of a header, the header in JSON, then the numbers of all tensors, without gaps
+ * (https://github.com/huggingface/safetensors). `nameOf`: the name of the weight that a tensor holds; undefined for one that is not wanted.
+ */
+export async function readSafetensors(path: string, nameOf: (tensor: string) => string | undefined): Promise<NamedWeight[]> {
+  const size = await sizeOf(path);
+  const weights: NamedWeight[] = [];
+  const read = async (file: FileHandle): Promise<void> => {
+    const { tensors, start } = await readHeader(path, file, size);
+    for (const [stored, { dtype, shape, data_offsets: offsets }] of Object.entries(tensors)) {
+      const name = nameOf(stored);
+      if (name === undefined) continue;
+      const bytesEach = numberBytes[dtype];
+      const length = offsets[1] - offsets[0];
+      if (bytesEach === undefined)
+        invalid(path, `'${stored}' has numbers of the type ${dtype}, and weights are read from F32, F16 and BF16`);
+      if (length !== bytesEach * elementCount(shape))
+        invalid(path, `'${stored}' has ${length} bytes, which are not ${dtype} numbers of the shape [${shape.join(', ')}]`);
+      weights.push({ name, shape, values: valuesOf(dtype, await readBytes(path, file, start + offsets[0], length)) });
+    }
+  };
+  await withFile(path, 'r', read).catch((error: Error) => unreadable(path, error));
+  return weights;
+}
+
+function valuesOf(dtype: string, bytes: Buffer): Float32Array {
+  if (dtype === 'F32') return flatFromLittleEndian(bytes);
+  const halves = new Uint16Array(bytes.buffer, bytes.byteOffset, bytes.length / 2);
+  // A bfloat16 is the upper half of a float32.
+  if (dtype === 'BF16') return new Float32Array(new Uint32Array(halves).map((half) => half << 16).buffer);
+  // Without TF.js, which also decodes float16 but takes twice the memory, and which the coordinator does not load otherwise.
+  const values = Float32Array.from({ length: 2 ** 16 }, (_, half) => float16Value(half));
+  const numbers = new Float32Array(halves.length);
+  halves.forEach((half, index) => void (numbers[index] = values[half]!));
+  return numbers;
+}
+
+/** The number that 16 bits stand for in float16. */
+function float16Value(bits: number): number {
+  const sign = bits < 0x8000 ? 1 : -1;
+  const exponent = (bits >> 10) & 0x1f;
+  const fraction = bits & 0x3ff;
+  if (exponent === 0x1f) return fraction === 0 ? sign * Infinity : NaN;
+  return sign * (exponent === 0 ? fraction * 2 ** -24 : (1024 + fraction) * 2 ** (exponent - 25));
+}
+
+/** Reads and checks the header. `start`: where the numbers begin. The tensors must fill the rest of the file. */
+async function readHeader(path: string, file: FileHandle, size: number): Promise<{ readonly tensors: Header; readonly start: number }> {
+  if (size < lengthBytes) invalid(path, `it has ${size} bytes, too few for a file of safetensors`);
+  const length = Number((await readBytes(path, file, 0, lengthBytes)).readBigUInt64LE());
+  const start = lengthBytes + length;
+  if (length > maximumHeaderBytes || start > size)
+    invalid(path, `it is no file of safetensors, or truncated: its header would have ${length} bytes, and the file has ${size}`);
+  const tensors = parseHeader(path, await readBytes(path, file, lengthBytes, length));
+  const inOrder = Object.entries(tensors)
+    .map(([name, { data_offsets: offsets }]) => [name, ...offsets] as const)
+    .toSorted((one, other) => one[1] - other[1] || one[2] - other[2]);
+  let previousEnd = 0;
+  for (const [name, begin, end] of inOrder) {
+    if (begin !== previousEnd || end < begin)
+      invalid(path, `its header is damaged: '${name}' is at ${begin} to ${end}, and the tensor before it ends at ${previousEnd}`);
+    previousEnd = end;
+  }
+  if (start + previousEnd !== size)
+    invalid(path, `it has ${size} bytes, and ${start + previousEnd} by its header: it is truncated or damaged, so fetch it again`);
+  return { tensors, start };
+}
+
+function parseHeader(path: string, bytes: Buffer): Header {
+  // `__metadata__` holds notes of the program that wrote the file.
+  const value = valueIn(bytes.toString(), (key, field) => (key === '__metadata__' ? undefined : field));
+  if (value === undefined) invalid(path, 'it is no file of safetensors, or damaged: its header is not JSON');
+  const checked = header.safeParse(value);
+  return checked.success ? checked.data : invalid(path, `its header is damaged: ${explain(checked.error)}`);
+}
+
+async function readBytes(path: string, file: FileHandle, start: number, length: number): Promise<Buffer> {
+  const bytes = await readAt(file, start, start + length);
+  return bytes.length === length ? bytes : invalid(path, 'it became shorter while it was read');
+}

@@ -1,0 +1,11 @@
+/** What the coordinator and the workers import of this package. All of it is internal (docs/upgrading.md). */
+export { gpt } from './families/gpt/gpt.ts';
+export { builtInRecipe, recipeNames } from './families/index.ts';
+export { readLayersModel } from './formats/layers-model.ts';
+export { type Matches, matchNames, parametersOf } from './formats/match-names.ts';
+export type { NamedWeight } from './formats/named-weight.ts';
+export { indexFile, isPublishedModel, readPublishedModel, weightsFile } from './formats/published-model.ts';
+export { invalid } from './formats/source-file.ts';
+export { asRemote, fetchModel, fetchTokenizer, isRemote } from './hub/hugging-face.ts';
+export { copyAdvice, copyOf } from './recipes/built-in-copy.ts';
+export { loadBuiltInRecipe, type LoadedRecipe, loadRecipe, recipeModules, recipePlace, whereIn } from './recipes/recipe-file.ts';

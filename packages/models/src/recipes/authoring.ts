@@ -1,0 +1,15 @@
+/** What a recipe file gets when it imports `lockstep`, in Node and in browsers. */
+export {
+  augment,
+  augmentationDice,
+  causalAttention,
+  defineRecipe,
+  elementCount,
+  gridColumns,
+  gridPictures,
+  pictureGenerator,
+  registerLayers,
+  stepName,
+  textGenerator,
+  updatedNetworks,
+} from '@lockstep/shared';

@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { register } from 'tsx/esm/api';
+import { loadRecipe } from './recipe-file.ts';
+import { copyAdvice, copyOf } from './built-in-copy.ts';
+import { builtInRecipe, recipeNames } from '../families/index.ts';
+
+// Recipes import Lockstep, which is TypeScript here.
+register();
+
+const directory = await mkdtemp(join(tmpdir(), 'lockstep-copies-'));
+after(() => rm(directory, { recursive: true, force: true }));
+
+for (const name of recipeNames)
+  test(`a copy of ${name} is a recipe file, with the same settings`, async () => {
+    const path = join(directory, `${name}.ts`);
+    await writeFile(path, copyOf(name));
+    const { recipe } = await loadRecipe(path);
+    assert.deepEqual(JSON.parse(JSON.stringify(recipe)), JSON.parse(JSON.stringify(builtInRecipe(name))));
+    assert.deepEqual(Object.keys(recipe.networks), Object.keys(builtInRecipe(name).networks));
+  });
+
+test('advice to change a recipe names the copy; there is none of a recipe that does not exist', () => {
+  assert.equal(
+    copyAdvice('vae', 'It wants 784 pixels. Change real.shape in the recipe, or --data.'),
+    "It wants 784 pixels. Change real.shape in a copy of it, which 'npx --no -- coordinator recipe vae > vae.ts' writes, for --recipe ./vae.ts, or --data.",
+  );
+  assert.throws(() => copyOf('../index'), { code: 'recipe-invalid' });
+});

@@ -1,0 +1,48 @@
+/** Copies of built-in recipes (`coordinator recipe NAME`): their source in one file, which imports Lockstep by its package name. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { builtInRecipe, settings } from '../families/index.ts';
+
+const families = join(dirname(createRequire(import.meta.url).resolve('@lockstep/models/package.json')), 'src/families');
+
+/** Names of built-in recipes' source files, where they are not that of the recipe. */
+const sources: Readonly<Record<string, string>> = { 'gan-seed': 'gan', distilgpt2: 'gpt', gpt2: 'gpt' };
+
+/** Copies a built-in recipe: returns the text of a recipe file in TypeScript. Throws `recipe-invalid` if there is no such recipe. */
+export function copyOf(name: string): string {
+  const { name: own } = builtInRecipe(name);
+  const file = sources[own] ?? own;
+  const imported = new Set<string>();
+  const path = readdirSync(families)
+    .map((family) => join(families, family, `${file}.ts`))
+    .find((each) => existsSync(each))!;
+  const text = textOf(path, imported, new Set());
+  const names = [...imported].toSorted().map((each) => `  ${each},\n`);
+  const exported = file.replaceAll(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
+  const argument = Object.hasOwn(settings, own) ? `(${JSON.stringify(settings[own as keyof typeof settings], undefined, 2)})` : '';
+  // The import follows the comment that begins the file.
+  return `${text.replace('*/\n', `*/\nimport {\n${names.join('')}} from 'lockstep';\n`)}\nexport default ${exported}${argument};\n`;
+}
+
+/** Returns a source file without its imports, followed by the files that it imports. Adds what they take from Lockstep to `imported`. */
+function textOf(path: string, imported: Set<string>, copied: Set<string>): string {
+  if (copied.has(path)) return '';
+  copied.add(path);
+  let beside = '';
+  const imports = /^import (type )?\{([^}]*)\} from '([^']+)';\n/gm;
+  const text = readFileSync(path, 'utf8').replaceAll(imports, (_, type: string = '', names: string, from: string) => {
+    if (from.startsWith('.')) beside += textOf(join(dirname(path), from), imported, copied);
+    else for (const name of names.match(/(type )?\w+/g)!) imported.add(type + name);
+    return '';
+  });
+  return text + beside;
+}
+
+/** Rewrites the advice to change something 'in the recipe' for a built-in one, of which the user has to make a copy first. */
+export function copyAdvice(name: string, sentence: string): string {
+  return sentence.replace(
+    ' in the recipe',
+    ` in a copy of it, which 'npx --no -- coordinator recipe ${name} > ${name}.ts' writes, for --recipe ./${name}.ts`,
+  );
+}

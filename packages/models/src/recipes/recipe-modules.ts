@@ -1,0 +1,144 @@
+/** Reads a recipe's file and all that it imports, from its folder and from packages, and computes one hash of them. */
+import { readFile } from 'node:fs/promises';
+import { dirname, extname, join, relative, resolve, sep } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { decodeText, exists, invalidRecipe, sha256 } from '@lockstep/shared';
+import { PackageResolver } from './package-resolver.ts';
+import { importable, readRecipeSource, type RecipeCode, rule } from './recipe-source.ts';
+
+export interface RecipeModule {
+  readonly file: string;
+  /** Kind and path of the file, with which errors begin: 'Recipe patterns.ts'. */
+  readonly subject: string;
+  readonly isOfPackage: boolean;
+  readonly hash: string;
+  readonly code: RecipeCode;
+  /** Paths of the files that the module imports, by the specifiers in its text. */
+  readonly imports: ReadonlyMap<string, string>;
+}
+
+interface RecipeModules {
+  /** All files of the recipe. Each follows those that it imports; the recipe itself is the last. */
+  readonly modules: readonly RecipeModule[];
+  /** SHA-256 of the recipe's file; if there are several files, of their hashes and paths. */
+  readonly hash: string;
+  readonly ownHash: string;
+}
+
+/** The most bytes that all files of a recipe have together. A wrong path, such as that of a data file, is refused before it is parsed. */
+const maximumBytes = 1024 * 1024;
+const bundleIt = 'bundle what the recipe needs of the package into a file beside it (esbuild --bundle --format=esm).';
+const extensions = ['.ts', '.mts', '.mjs', '.js', '.cjs'];
+/** Endings to try for an imported file, by the ending in the import, which may be that of the compiled JavaScript, or missing. */
+const sourcesOf: Readonly<Record<string, readonly string[]>> = {
+  '.js': ['.ts'],
+  '.mjs': ['.mts'],
+  '': ['.ts', '.mts', '.js', '.mjs', '/index.ts', '/index.js'],
+};
+
+export async function readRecipeModules(path: string): Promise<RecipeModules> {
+  const entry = resolve(path);
+  const folder = dirname(entry);
+  const modules = new Map<string, RecipeModule>();
+  const packages = new PackageResolver();
+  let bytesLeft = maximumBytes;
+
+  async function read(file: string, isOfPackage: boolean, importers: readonly string[]): Promise<void> {
+    if (modules.has(file)) return;
+    const shown = file === entry ? path : join(dirname(path), relative(folder, file));
+    const subject = `${isOfPackage ? 'Package file' : 'Recipe'} ${shown}`;
+    if (importers.includes(file))
+      throw invalidRecipe(
+        `${subject} imports itself through other files: ${isOfPackage ? bundleIt : 'move what they share into another file.'}`,
+      );
+    const bytes = await readSource(file, subject);
+    bytesLeft -= bytes.length;
+    if (bytesLeft < 0)
+      throw invalidRecipe(
+        `${subject} has ${bytes.length} bytes; a recipe has at most ${maximumBytes}${importers.length > 0 ? ', all files together' : ''}.`,
+      );
+    const code = await readRecipeSource(decodeText(bytes), extname(file), subject);
+    if (isOfPackage) checkPackageFile(code, subject);
+    const imports = new Map<string, string>();
+    for (const specifier of code.specifiers) {
+      if (importable.includes(specifier)) continue;
+      const isOwn = !isOfPackage && /^\.\.?\//.test(specifier);
+      const found = isOwn ? await findImported(file, specifier, folder, subject) : await findInPackage(packages, file, specifier, subject);
+      imports.set(specifier, found);
+      await read(found, !isOwn, [...importers, file]);
+    }
+    modules.set(file, { file, subject, isOfPackage, hash: sha256(bytes), code, imports });
+  }
+  try {
+    await read(entry, false, []);
+  } finally {
+    await packages.close();
+  }
+  const ownHash = modules.get(entry)!.hash;
+  return { modules: [...modules.values()], hash: modules.size === 1 ? ownHash : hashOf(folder, [...modules.values()]), ownHash };
+}
+
+/** Hash of a recipe's files, and of which file each import finds. Package files are numbered, since their paths differ between machines. */
+function hashOf(folder: string, modules: readonly RecipeModule[]): string {
+  const names = new Map(
+    modules.map(({ file, isOfPackage }, index) => [
+      file,
+      isOfPackage ? `package file ${index}${extname(file)}` : relative(folder, file).split(sep).join('/'),
+    ]),
+  );
+  const lines = modules.map(({ file, hash }) => `${names.get(file)} ${hash}\n`);
+  const found = modules.flatMap(({ file, imports }) =>
+    [...imports].map(([specifier, imported]) => `${names.get(file)} imports ${specifier} from ${names.get(imported)}\n`),
+  );
+  const all = modules.some(({ isOfPackage }) => isOfPackage) ? [...lines, ...found] : lines;
+  return sha256(`recipe of ${lines.length} files\n${all.toSorted().join('')}`);
+}
+
+function checkPackageFile({ isModule, pieces }: RecipeCode, subject: string): void {
+  if (!isModule) throw invalidRecipe(`${subject} is CommonJS, without 'import' and 'export': ${bundleIt}`);
+  if (pieces.some((piece) => /\bprocess\.\w/.test(piece)))
+    throw invalidRecipe(`${subject} reads 'process', which differs between machines and is not in an exported page: ${bundleIt}`);
+}
+
+const reasons: Readonly<Record<string, string>> = {
+  ENOENT: 'there is no such file',
+  EISDIR: 'it is a folder',
+  EACCES: 'its permissions forbid it',
+};
+
+async function readSource(file: string, subject: string): Promise<Buffer> {
+  if (!extensions.includes(extname(file)))
+    throw invalidRecipe(`${subject} is not JavaScript or TypeScript: its name must end in ${extensions.join(', ')}.`);
+  return readFile(file).catch((error: NodeJS.ErrnoException) => {
+    throw invalidRecipe(`${subject} cannot be read: ${reasons[error.code ?? ''] ?? error.message}.`, error);
+  });
+}
+
+async function findImported(from: string, specifier: string, folder: string, subject: string): Promise<string> {
+  const file = resolve(dirname(from), specifier);
+  if (!file.startsWith(folder + sep))
+    throw invalidRecipe(`${subject} imports '${specifier}', which is not in or below the folder of the recipe: move it there.`);
+  const extension = extensions.includes(extname(file)) ? extname(file) : '';
+  if (extension === '.cjs') throw invalidRecipe(`${subject} imports '${specifier}', which is CommonJS: write it with 'export'.`);
+  const stem = file.slice(0, file.length - extension.length);
+  const candidates = [...(extension === '' ? [] : [file]), ...(sourcesOf[extension] ?? []).map((each) => stem + each)];
+  for (const candidate of candidates) if (await exists(candidate)) return candidate;
+  const isOther = extension === '' && (await exists(file));
+  const problem = isOther ? 'which is no file of JavaScript or TypeScript: export what it holds from one' : 'but there is no such file';
+  throw invalidRecipe(`${subject} imports '${specifier}', ${problem}.`);
+}
+
+async function findInPackage(packages: PackageResolver, from: string, specifier: string, subject: string): Promise<string> {
+  const resolved = await packages.resolve(specifier, pathToFileURL(from).href);
+  if ('problem' in resolved) {
+    const why = resolved.problem.split('\n')[0]!.replace(/ imported from .*$/, '');
+    throw invalidRecipe(`${subject} imports '${specifier}', which Node does not find: ${why}. Is it installed where the recipe is?`);
+  }
+  if (!resolved.url.startsWith('file:')) throw invalidRecipe(`${subject} imports '${specifier}', which is ${resolved.url}. ${rule}`);
+  return fileURLToPath(resolved.url);
+}
+
+/** The module's text, with each import replaced by the URL of its file, or of Lockstep (`urlOf(undefined)`). */
+export function linkedText({ code, imports }: RecipeModule, urlOf: (file: string | undefined) => string): string {
+  return code.pieces.map((piece, index) => (index === 0 ? '' : urlOf(imports.get(code.specifiers[index - 1]!))) + piece).join('');
+}

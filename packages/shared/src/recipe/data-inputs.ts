@@ -1,0 +1,94 @@
+/** The fields that a recipe reads, and their places in WORK messages. Coordinator and workers both derive them from the recipe. */
+import { elementCount } from '../numbers/shape.ts';
+import type { DataSpec, NumberSpec, Phase, RealSpec, Recipe } from './recipe.ts';
+
+/** The size of an element of each type in bytes, on disk and in messages. */
+export const dataTypes = { uint8: 1, int32: 4, float32: 4 } as const;
+export type DataType = keyof typeof dataTypes;
+
+export const realName = 'real';
+
+export interface DataInput {
+  readonly name: string;
+  readonly spec: DataSpec;
+  /** Position of the field among those that the recipe reads. It selects the random samples for a worker's fingerprint. */
+  readonly index: number;
+  /** Type of the field's elements in messages to workers. */
+  readonly dtype: DataType;
+  readonly rowBytes: number;
+}
+
+export interface DataSpecs {
+  readonly real?: Recipe['real'];
+  readonly data?: Recipe['data'];
+}
+
+/** Lists the fields that a recipe reads: `real`, if the recipe has it, then `data`, in the recipe's order. */
+export function dataInputs(recipe: DataSpecs): DataInput[] {
+  const real: [string, DataSpec][] = recipe.real === undefined ? [] : [[realName, recipe.real]];
+  return [...real, ...Object.entries(recipe.data ?? {})].map(([name, spec], index) => {
+    const dtype = 'range' in spec ? 'uint8' : spec.dtype;
+    return { name, spec, index, dtype, rowBytes: elementCount(spec.shape) * dataTypes[dtype] };
+  });
+}
+
+export function dataInputsOf(recipe: Recipe, { inputs }: Pick<Phase, 'inputs'>): DataInput[] {
+  return dataInputs(recipe).filter(({ name }) => inputs.includes(name));
+}
+
+/** The field of images that a recipe reads: `real`, or the first field with a range. */
+export function pictureInput(recipe: Recipe): (DataInput & { readonly spec: RealSpec }) | undefined {
+  return dataInputs(recipe).find((input): input is DataInput & { readonly spec: RealSpec } => 'range' in input.spec);
+}
+
+/** The field of a recipe's data that gives generated samples their shape: images, or else the first field of float32. */
+export function sampleInput(recipe: Recipe): DataInput | undefined {
+  return pictureInput(recipe) ?? dataInputs(recipe).find(({ dtype }) => dtype === 'float32');
+}
+
+/** The bytes of one field among the samples of a WORK message. */
+export interface SampleBlock {
+  readonly input: DataInput;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Computes where each field's bytes lie among the samples of a WORK message: from a multiple of 4 on, as typed arrays need it. */
+export function sampleBlocks(inputs: readonly DataInput[], rows: number): SampleBlock[] {
+  let end = 0;
+  return inputs.map((input) => {
+    const start = Math.ceil(end / 4) * 4;
+    end = start + rows * input.rowBytes;
+    return { input, start, end };
+  });
+}
+
+export function sampleBytes(blocks: readonly SampleBlock[]): number {
+  return blocks.at(-1)?.end ?? 0;
+}
+
+/** Scales pixels from bytes to the range that the recipe gives, into `rows`. Bytes 0 and 255 become exactly its two numbers. */
+export function realRows(
+  { range: [first, last] }: Pick<RealSpec, 'range'>,
+  pixels: Uint8Array,
+  rows: Float32Array = new Float32Array(pixels.length),
+): Float32Array {
+  const table = Float32Array.from({ length: 256 }, (_, pixel) => (first * (255 - pixel) + last * pixel) / 255);
+  for (let index = 0; index < pixels.length; index += 1) rows[index] = table[pixels[index]!]!;
+  return rows;
+}
+
+/** The most elements of a sample for which means and deviations are computed, since these travel in the header of a message. */
+export const maximumFigures = 256;
+
+/** Standardizes numbers into `rows`: subtracts the mean and divides by the deviation. Computed in float64 and rounded once. */
+export function standardized(
+  { mean, deviation }: Pick<NumberSpec, 'mean' | 'deviation'>,
+  values: Float32Array,
+  rows: Float32Array = new Float32Array(values.length),
+): Float32Array {
+  const [means, deviations] = [[mean!].flat(), [deviation!].flat()];
+  for (let index = 0; index < values.length; index += 1)
+    rows[index] = (values[index]! - means[index % means.length]!) / deviations[index % deviations.length]!;
+  return rows;
+}

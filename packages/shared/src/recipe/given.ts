@@ -1,0 +1,78 @@
+/** Recipe functions, and what they get. The coordinator sends it to the workers, so all machines make the same recipe. */
+import { sha256 } from '../numbers/sha256.ts';
+import { invalidRecipe } from './invalid-recipe.ts';
+import type { Given, Recipe, RecipeFunction, Settings } from './recipe.ts';
+
+/** Returns what a recipe function gets: a description of the data, and the settings, whose defaults are the argument. */
+export type Give = (settings: Settings) => Given | Promise<Given>;
+
+export function givenMnist(settings: Settings): Given {
+  return {
+    data: { image: { shape: [28, 28, 1], range: [0, 1] }, label: { shape: [], dtype: 'int32', classes: 10 } },
+    real: { shape: [28, 28, 1], range: [0, 1] },
+    samples: 60_000,
+    settings,
+  };
+}
+
+export function isRecipeFunction(value: unknown): value is RecipeFunction {
+  return typeof value === 'function';
+}
+
+/** The settings of a recipe function: its defaults, changed by `--set` arguments such as 'width=64'. Throws `recipe-invalid`. */
+export function settingsOf(defaults: Settings, set: readonly string[], subject: string): Settings {
+  const settings: Record<string, Settings[string]> = { ...defaults };
+  for (const argument of set) {
+    const end = argument.indexOf('=');
+    const [name, value] = [argument.slice(0, Math.max(0, end)), argument.slice(end + 1)];
+    if (!Object.hasOwn(defaults, name)) {
+      const names = Object.entries(defaults).map(([known, usual]) => `${known}=${usual}`);
+      const has = names.length === 0 ? 'no settings' : `the settings ${names.join(', ')}`;
+      throw invalidRecipe(`--set ${argument}: ${subject} has ${has}${end < 0 ? '; a setting is given as NAME=VALUE' : ''}.`);
+    }
+    const usual = defaults[name]!;
+    const parsed = parseAs(usual, value);
+    if (parsed === undefined) {
+      const kind = typeof usual === 'boolean' ? 'true or false' : 'a number';
+      throw invalidRecipe(`--set ${argument}: this setting takes ${kind}, such as ${usual}.`);
+    }
+    settings[name] = parsed;
+  }
+  return settings;
+}
+
+/** Parses the value of a setting as the type of its default, `usual`; undefined if it is not of this type. */
+function parseAs(usual: Settings[string], text: string): Settings[string] | undefined {
+  if (typeof usual === 'string') return text;
+  if (typeof usual === 'boolean') return text === 'true' ? true : text === 'false' ? false : undefined;
+  return text.trim() === '' || !Number.isFinite(Number(text)) ? undefined : Number(text);
+}
+
+/** Calls a recipe function and returns its recipe. Throws `recipe-invalid`; `lineOf` finds the line in the recipe's file. */
+export function recipeFor(make: RecipeFunction, given: Given, subject: string, lineOf: (error: unknown) => string = () => ''): Recipe {
+  try {
+    const recipe = make(given);
+    for (const [name, spec] of Object.entries(recipe.data ?? {}) as [string, unknown][])
+      if (spec === undefined) throw new Error(`its field '${name}' is undefined`);
+    return recipe;
+  } catch (error) {
+    const message = (error instanceof Error ? error.message : String(error)).split('\n')[0]!.replace(/\.$/, '');
+    const fields = Object.entries(given.data).map(([name, { shape }]) => (shape.length === 0 ? name : `${name} (${shape.join(' x ')})`));
+    throw invalidRecipe(
+      `${subject} failed for this data${lineOf(error)}: ${message}. The data has ${fields.join(', ') || 'no fields'}.`,
+      error,
+    );
+  }
+}
+
+/** The hash of a recipe that a function made: of the function's own hash, and its arguments in any order. */
+export function hashWith(hash: string, given: unknown): string {
+  return sha256(`${hash} given ${JSON.stringify(sorted(given))}`);
+}
+
+function sorted(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sorted);
+  if (typeof value !== 'object' || value === null) return value;
+  const entries = Object.entries(value).toSorted(([left], [right]) => (left < right ? -1 : 1));
+  return Object.fromEntries(entries.map(([name, each]) => [name, sorted(each)]));
+}

@@ -1,0 +1,207 @@
+/** Checks a recipe. Unknown fields are refused, since a misspelt one (`repeats` for `repeat`) would silently change the training. */
+import { z } from 'zod';
+import { LockstepError } from '../program/errors.ts';
+import { mostWords } from './captions.ts';
+import { maximumFigures, realName, sampleInput } from './data-inputs.ts';
+import { optimizer } from './optimizers.ts';
+import { type Given, type Recipe, stepName, textGenerator } from './recipe.ts';
+
+/** Names in a recipe, which become directories, metric labels and JSON keys. */
+const name = z.string().regex(/^[A-Za-z][A-Za-z0-9_-]{0,63}$/, 'must be 1 to 64 letters, digits, _ or -, starting with a letter');
+const whole = (minimum: number, maximum: number): z.ZodInt => z.int().min(minimum).max(maximum);
+const shape = z
+  .array(whole(1, 2 ** 20))
+  .min(1)
+  .max(6);
+const method = z.custom<unknown>((value) => typeof value === 'function', 'must be a function');
+
+const maximumInputs = 16;
+/** The most fields of data that a recipe can read. A table has a field for each column. */
+export const maximumFields = 256;
+export const maximumNetworks = 32;
+
+function record<T extends z.ZodType>(value: T, minimum: number, maximum: number, what: string): z.ZodRecord<typeof name, T> {
+  const isWithin = (count: number): boolean => count >= minimum && count <= maximum;
+  return z.record(name, value).refine((all) => isWithin(Object.keys(all).length), `must name ${minimum} to ${maximum} ${what}`);
+}
+
+const phase = z.strictObject({
+  name,
+  updates: z.custom<string | string[]>(
+    (value) => typeof value === 'string' || (Array.isArray(value) && value.length > 0 && value.every((each) => typeof each === 'string')),
+    'must be the name of a network, or a list of names',
+  ),
+  repeat: whole(1, 1000).optional(),
+  inputs: z.array(z.string()).max(maximumInputs + maximumFields + 2),
+  loss: method,
+});
+
+const evaluation = z.strictObject({
+  name,
+  split: z.enum(['train', 'test']).optional(),
+  inputs: z.array(z.string()).max(maximumInputs + maximumFields + 1),
+  metrics: method,
+  weight: method.optional(),
+});
+
+const describe = z.strictObject({ input: z.string(), features: whole(1, 2 ** 16), classes: whole(2, 2 ** 16), outputs: method });
+const text = z.strictObject({ continues: z.string(), context: whole(1, 2 ** 16), logits: method });
+const range = z.tuple([z.number(), z.number()]).refine(([low, high]) => low !== high, 'must be two different numbers');
+const share = z.number().min(0).max(1).optional();
+const augment = z.strictObject({ flip: z.boolean().optional(), shift: share, zoom: share, colour: share }).optional();
+/** The mean or the deviation of a field: one number, or one for each element of a sample. */
+const figures = z.union([z.number(), z.array(z.number()).max(maximumFigures)]);
+
+const field = z
+  .strictObject({
+    shape: z.array(shape.element).max(6),
+    range: range.optional(),
+    augment,
+    dtype: z.enum(['int32', 'float32']).optional(),
+    classes: whole(1, 2 ** 31).optional(),
+    names: z.array(z.string().max(256)).optional(),
+    examples: z
+      .array(z.array(z.int().min(0)).max(mostWords))
+      .max(16)
+      .optional(),
+    missing: z.union([z.number(), z.literal('mean')]).optional(),
+    standardize: z.boolean().optional(),
+    mean: figures.optional(),
+    deviation: figures.optional(),
+  })
+  .refine(({ range, dtype }) => (range === undefined) !== (dtype === undefined), 'must have a range (for bytes) or a dtype (for numbers)')
+  .refine(({ dtype, classes }) => classes === undefined || dtype === 'int32', 'has classes, which only dtype int32 can have')
+  .refine(
+    ({ augment, range, shape }) => augment === undefined || (range !== undefined && shape.length === 3),
+    'has augment, which only images of shape [height, width, channels] with a range can have',
+  )
+  .refine(({ names, classes }) => names === undefined || names.length === classes, 'must have as many names as classes')
+  .refine(
+    ({ standardize, dtype, mean, deviation }) =>
+      standardize !== true || (dtype === 'float32' && mean !== undefined && deviation !== undefined),
+    'has standardize, which needs the mean and the deviation of the data: make the recipe a function, ({ data }) => ({ ... }), and the field { ...data.NAME, standardize: true }',
+  )
+  .refine(
+    ({ missing, mean }) => missing !== 'mean' || typeof mean === 'number',
+    "has missing: 'mean', which needs the mean of the data: make the recipe a function, ({ data }) => ({ ... }), and the field { ...data.NAME, missing: 'mean' }",
+  );
+
+/** The schema of what a recipe function gets, as messages and runs store it. */
+export const givenSchema = z
+  .object({
+    data: z.record(name, field),
+    real: field.exactOptional(),
+    samples: z.int().min(0),
+    settings: z.record(z.string().max(128), z.union([z.number(), z.string().max(4096), z.boolean()])),
+  })
+  .transform((value) => value as unknown as Given);
+
+const fields = z.strictObject({
+  name,
+  batchSize: whole(1, 2 ** 20),
+  epochs: z.number().positive().max(1e6),
+  data: record(field, 0, maximumFields, 'fields').optional(),
+  real: z.strictObject({ shape, range, augment }).optional(),
+  inputs: record(z.strictObject({ shape, distribution: z.enum(['normal', 'uniform']) }), 0, maximumInputs, 'inputs'),
+  networks: record(method, 1, maximumNetworks, 'networks'),
+  phases: z.array(phase).min(1).max(32),
+  optimizers: z.record(name, optimizer),
+  evaluations: z.array(evaluation).max(16).optional(),
+  spectralNormalization: z.array(name).max(maximumNetworks).optional(),
+  generate: method.optional(),
+  describe: describe.optional(),
+  conditionedOn: z.string().optional(),
+  gridRows: whole(1, 64).optional(),
+});
+const textFields = fields.extend({ generate: text });
+type Fields = z.infer<typeof fields> | z.infer<typeof textFields>;
+
+/** Throws `recipe-invalid` if a value is no recipe, with a sentence that begins with `subject`, such as "Recipe 'gan'". */
+export function checkRecipe(value: unknown, subject: string): Recipe {
+  const fail = (field: string, problem: string): never => {
+    throw new LockstepError('recipe-invalid', `${subject}: ${field === '' ? 'the default export' : field} ${problem}.`);
+  };
+  const generate = (value as Partial<Recipe> | null | undefined)?.generate;
+  const parsed = (typeof generate === 'object' ? textFields : fields).safeParse(value);
+  if (!parsed.success) {
+    const issue = parsed.error.issues[0]!;
+    const found = issue.path.reduce<unknown>((inside, key) => (inside as Record<PropertyKey, unknown> | null | undefined)?.[key], value);
+    return fail(z.core.toDotPath(issue.path), problemOf(issue, found));
+  }
+  checkNames(parsed.data, fail);
+  return value as Recipe;
+}
+
+/** Throws if a recipe refers to a network, an input or a field that it does not have, or uses a name twice, or a reserved one. */
+function checkNames(recipe: Fields, fail: (field: string, problem: string) => never): void {
+  const { data = {}, phases, evaluations = [], optimizers, spectralNormalization = [], describe, conditionedOn } = recipe;
+  const [networks, inputs] = [Object.keys(recipe.networks), Object.keys(recipe.inputs)];
+  const samples = [...(recipe.real === undefined ? [] : [realName]), ...Object.keys(data)];
+
+  const reserved = [realName, stepName, 'tf', 'networks'];
+  for (const [field, names] of Object.entries({ data: Object.keys(data), inputs }))
+    for (const name of names) if (reserved.includes(name)) fail(`${field}.${name}`, `has a reserved name (${reserved.join(', ')})`);
+  for (const name of inputs) if (Object.hasOwn(data, name)) fail(`data.${name}`, 'has the same name as one of the inputs');
+
+  const written = textGenerator(recipe as unknown as Recipe);
+  if (written !== undefined && data[written.continues]?.classes === undefined)
+    fail('generate.continues', `names no field of tokens: '${written.continues}' must be a field of data with dtype int32 and classes`);
+  if (recipe.generate !== undefined && written === undefined && sampleInput(recipe as unknown as Recipe) === undefined)
+    fail('generate', 'needs real, or a field of data with a range or of float32, which says what samples look like');
+  if (describe !== undefined && !samples.some((name) => name === describe.input && (name === realName || data[name]!.range !== undefined)))
+    fail('describe.input', `names no pictures: '${describe.input}' must be a field of data with a range, or 'real'`);
+  if (conditionedOn !== undefined) {
+    const field = data[conditionedOn];
+    const isClass = field?.classes !== undefined && field.shape.length === 0;
+    const isCaption = field?.names !== undefined && field.shape.length === 1;
+    const wanted = 'must be a field of data with shape [] and classes, or the field of captions that the recipe is given';
+    if (!isClass && !isCaption) fail('conditionedOn', `names neither classes nor captions: '${conditionedOn}' ${wanted}`);
+  }
+
+  /** Throws unless each network or input that a part of the recipe names is `known`, and named once. */
+  const checkList = (field: string, names: string | readonly string[], kind: 'network' | 'input', known: readonly string[]): void =>
+    [names].flat().forEach((name, index) => {
+      const path = typeof names === 'string' ? field : `${field}[${index}]`;
+      if (!known.includes(name)) fail(path, `names no ${kind}: '${name}' (${kind}s are ${known.join(', ')})`);
+      if (names.indexOf(name) !== index) fail(path, `names '${name}' twice`);
+    });
+  for (const network of networks)
+    if (!Object.hasOwn(optimizers, network)) fail(`optimizers.${network}`, 'is missing: every network needs one');
+  for (const [network, { average }] of Object.entries(optimizers)) {
+    if (!networks.includes(network)) fail(`optimizers.${network}`, `belongs to no network (networks are ${networks.join(', ')})`);
+    if (average !== undefined && networks.includes(`${network}-average`))
+      fail(`optimizers.${network}.average`, `is exported as '${network}-average', the name of another network`);
+  }
+  for (const network of spectralNormalization) checkList('spectralNormalization', network, 'network', networks);
+
+  phases.forEach(({ updates, inputs: read }, index) => {
+    checkList(`phases[${index}].updates`, updates, 'network', networks);
+    if (read.every((input) => input === stepName))
+      fail(`phases[${index}].inputs`, 'must name at least one input with samples, or its loss has nothing to average over');
+    checkList(`phases[${index}].inputs`, read, 'input', [...samples, stepName, ...inputs]);
+  });
+  evaluations.forEach(({ inputs: read }, index) => {
+    if (!read.some((input) => samples.includes(input)))
+      fail(`evaluations[${index}].inputs`, "must name 'real' or a field of data: an evaluation goes through the samples of a split");
+    checkList(`evaluations[${index}].inputs`, read, 'input', [...samples, ...inputs]);
+  });
+  for (const [field, named] of Object.entries({ phases, evaluations }))
+    named.forEach(({ name }, index) => {
+      if (named.findIndex((other) => other.name === name) !== index) fail(`${field}[${index}].name`, `'${name}' is used twice`);
+    });
+}
+
+/** Says what is wrong with a field of a recipe: the end of a sentence that begins with the field's name. */
+function problemOf(issue: z.core.$ZodIssue, found: unknown): string {
+  if (issue.code === 'unrecognized_keys') return `has a field that recipes do not have: ${issue.keys.map((key) => `'${key}'`).join(', ')}`;
+  if (issue.code === 'invalid_key') return `has a bad name: it ${issue.issues[0]?.message ?? 'is malformed'}`;
+  if (issue.code === 'custom' || issue.code === 'invalid_format') return issue.message;
+  if (found === undefined) return 'is missing';
+  if (issue.code === 'invalid_type' && issue.expected === 'int') return `must be a whole number, not ${shown(found)}`;
+  return `cannot be ${shown(found)}: ${issue.message.replace(/^[^:.]*[:.] /, '').toLowerCase()}`;
+}
+
+function shown(value: unknown): string {
+  if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') return `'${String(value).slice(0, 64)}'`;
+  return `this ${Array.isArray(value) ? 'list' : value === null ? 'null' : typeof value}`;
+}

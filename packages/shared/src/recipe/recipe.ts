@@ -1,0 +1,238 @@
+/** The types of recipes. TensorFlow.js is a parameter, `tf`: so the coordinator reads recipes without it, and they run on every backend. */
+import type * as TensorFlow from '@tensorflow/tfjs';
+import type { Augmentation } from './augment.ts';
+import type { OptimizerSpec } from './optimizers.ts';
+
+export type Tf = typeof TensorFlow;
+export type Tensor = TensorFlow.Tensor;
+export type Tensor4D = TensorFlow.Tensor4D;
+export type Scalar = TensorFlow.Scalar;
+export type LayersModel = TensorFlow.LayersModel;
+
+/** A network of the recipe, which losses call with its inputs. */
+export interface Apply {
+  /** Returns the output, or a list if the model has several: `const [mean, logVariance] = networks.encoder(real)`. */
+  // A builder's type does not tell how many outputs its model has, so by default it is both. An author may say more: <[Tensor, Tensor]>.
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
+  <Output extends Tensor | readonly Tensor[] = Tensor & Iterable<Tensor>>(...inputs: readonly Tensor[]): Output;
+  /** The network's weights by name, such as `hidden1/kernel`, for losses that depend on them. */
+  readonly weights: Readonly<Record<string, Tensor>>;
+}
+
+/** A random input: each sample of a batch gets numbers of its own, which depend on the run's seed. */
+export interface InputSpec {
+  /** Shape of one sample of this random input of the recipe, without the batch axis. */
+  readonly shape: readonly number[];
+  /** Distribution of the random numbers. `normal`: mean 0, deviation 1. `uniform`: from 0 to below 1. */
+  readonly distribution: 'normal' | 'uniform';
+}
+
+/** A field of bytes, such as the pixels of images. Networks get it as float32. */
+export interface RealSpec {
+  /** Shape of the field in one sample, without the batch axis. The data may have another shape with as many elements. */
+  readonly shape: readonly number[];
+  /** The numbers that bytes 0 and 255 become. Those between are scaled linearly. */
+  readonly range: readonly [number, number];
+  /** Random changes to the images of each training batch. Evaluations get them unchanged. */
+  readonly augment?: Augmentation;
+}
+
+/** A field of the data that holds numbers, such as a column of a table. */
+export interface NumberSpec {
+  /** Shape of the field in one sample, without the batch axis; `[]` for a label. */
+  readonly shape: readonly number[];
+  /** Type of the numbers. `int32` reads data of uint8 and int32, `float32` data of float32. */
+  readonly dtype: 'int32' | 'float32';
+  /** Number of classes, for int32: values are 0 to `classes` - 1. Data with other values is refused. */
+  readonly classes?: number;
+  readonly names?: readonly string[];
+  /** Captions that grids are drawn for, one for each row, as the classes of their words. */
+  readonly examples?: readonly (readonly number[])[];
+  /** Replaces missing values: a number, or the mean of the column. Without it, data with missing values is refused. */
+  readonly missing?: number | 'mean';
+  /** Whether numbers of float32 are standardized: subtracts `mean` and divides by `deviation`. */
+  readonly standardize?: boolean;
+  /** Mean of the field's training values: a number, or one for each element of a sample. Recipe functions get it in their `data`. */
+  readonly mean?: number | readonly number[];
+  readonly deviation?: number | readonly number[];
+}
+
+/** A field of the data that holds labels: the class of each sample. */
+export interface ClassSpec extends NumberSpec {
+  readonly shape: readonly [];
+  readonly dtype: 'int32';
+  readonly classes: number;
+}
+
+/** A field of the data that holds captions: the words of each sample. Each word is a class, and 0 is no word. */
+export interface CaptionSpec extends NumberSpec {
+  /** A single dimension: the most words of a caption. */
+  readonly shape: readonly [number];
+  readonly dtype: 'int32';
+  readonly classes: number;
+  readonly names: readonly string[];
+}
+
+export type DataSpec = RealSpec | NumberSpec;
+
+/** The input of losses that holds the number of completed steps. */
+export const stepName = 'step';
+
+type Context<N extends string, Inputs extends string> = {
+  readonly tf: Tf;
+  readonly networks: Readonly<Record<N, Apply>>;
+} & Readonly<Record<Inputs, Tensor>>;
+
+/** What a loss gets: the inputs that its phase names, with the samples on the first axis, and the number of completed steps. */
+export type PhaseContext<N extends string, I extends string, D extends string = never> = Context<N, I | D | 'real'> & {
+  readonly step: Scalar;
+};
+export type GenerateContext<N extends string, I extends string> = Context<N, I>;
+/** What the metrics of an evaluation are computed from. Layers behave as in inference: dropout does nothing. */
+export type EvaluationContext<N extends string, I extends string, D extends string = never> = Context<N, I | D | 'real'>;
+export type DescribeContext<N extends string, D extends string> = Context<N, D | 'real'>;
+
+export interface PhaseResult {
+  /** The value to minimize: a scalar, the mean over the samples. */
+  readonly loss: Tensor;
+  /** Further figures to be logged, each a mean over the samples. */
+  readonly metrics?: Readonly<Record<string, Tensor>>;
+  /** What the loss was divided by, if not by the number of samples, such as `tf.sum(mask)`. With 0, loss and metrics are ignored. */
+  readonly weight?: Tensor;
+}
+
+/** An update of one network, or of several with the same loss. */
+export interface Phase<N extends string = string, I extends string = string, D extends string = string> {
+  readonly name: string;
+  readonly updates: N | readonly N[];
+  /** Number of updates in each step, each with a batch of its own. Default 1. */
+  readonly repeat?: number;
+  /** What the loss reads: 'real', 'step', and names from the recipe's `data` and `inputs`. */
+  readonly inputs: readonly (I | D | 'real' | 'step')[];
+  /** Computes the loss. Must give the same bits for the same inputs: random numbers come from `inputs` alone. */
+  readonly loss: (context: PhaseContext<N, I, D>) => PhaseResult;
+}
+
+/** Metrics over all samples of a split (`--evaluate-every`), with averaged weights where optimizers keep an average. */
+export interface EvaluationSpec<N extends string = string, I extends string = string, D extends string = string> {
+  readonly name: string;
+  /** The split of the data that is evaluated. Default `test`. */
+  readonly split?: 'train' | 'test';
+  /** What `metrics` reads: 'real' or names from the recipe's `data`, one at least, and names from its `inputs`. */
+  readonly inputs: readonly (I | D | 'real')[];
+  /** Computes the metrics: means over the samples that it gets, which are a part of the split. */
+  readonly metrics: (context: EvaluationContext<N, I, D>) => Readonly<Record<string, Tensor>>;
+  /** What the metrics were divided by, if not by the number of samples. */
+  readonly weight?: (context: EvaluationContext<N, I, D>) => Tensor;
+}
+
+/** How a language model generates text, token by token. */
+export interface TextSpec<N extends string = string, D extends string = string> {
+  /** The field of tokens that the model continues. Its `classes` are the size of the vocabulary. */
+  readonly continues: D;
+  /** The most tokens that the model sees at once. */
+  readonly context: number;
+  /** Logits of the token after each of the tokens [n, length]: float32 [n, length, vocabulary]. Later tokens must have no effect. */
+  readonly logits: (context: DescribeContext<N, D>) => Tensor;
+}
+
+/** How a classifier scores the images of other models (`coordinator evaluate --classifier`). */
+export interface DescribeSpec<N extends string = string, D extends string = string> {
+  /** Name of the field of images that the classifier reads, or 'real'. */
+  readonly input: D | 'real';
+  /** Length of an image's feature vector. */
+  readonly features: number;
+  readonly classes: number;
+  /** Computes the feature vectors and the logits of images: float32 [n, features] and [n, classes]. */
+  readonly outputs: (context: DescribeContext<N, D>) => { readonly features: Tensor; readonly logits: Tensor };
+}
+
+export interface Recipe<N extends string = string, I extends string = string, D extends string = string, C extends string = string> {
+  readonly name: string;
+  /** Number of samples in a batch, if `--batch-size` does not say it. */
+  readonly batchSize: number;
+  /** Number of epochs that a run trains, if `--epochs` does not say it. */
+  readonly epochs: number;
+  /** The fields of the data set that losses read, such as `image` and `label`. */
+  readonly data?: Readonly<Record<D, DataSpec>>;
+  /** The first field of images, whatever its name. Losses read it as `real`. */
+  readonly real?: RealSpec;
+  readonly inputs: Readonly<Record<I, InputSpec>>;
+  /** Functions that create the networks. Layers must have names, since checkpoints and exported models name the weights by them. */
+  readonly networks: Readonly<Record<N, (tf: Tf) => LayersModel | Promise<LayersModel>>>;
+  readonly phases: readonly Phase<NoInfer<N>, NoInfer<I>, NoInfer<D>>[];
+  readonly optimizers: Readonly<Record<NoInfer<N>, OptimizerSpec>>;
+  readonly evaluations?: readonly EvaluationSpec<NoInfer<N>, NoInfer<I>, NoInfer<D>>[];
+  /** Networks whose kernels are divided by their largest singular value (Miyato et al. 2018). */
+  readonly spectralNormalization?: readonly NoInfer<N>[];
+  /**
+   * Draws samples [n, ...shape] from random inputs: images like `real` or the first field of `data` with a range, or else numbers like the
+   * first field of float32. For text, an object. Without it, the run draws no grids.
+   */
+  readonly generate?: ((context: GenerateContext<N, NoInfer<I | C>>) => Tensor) | TextSpec<N, NoInfer<D>>;
+  /** A field of `data` with classes or captions. `generate` gets the class or caption of each sample to draw, by the field's name. */
+  readonly conditionedOn?: C;
+  readonly describe?: DescribeSpec<NoInfer<N>, NoInfer<D>>;
+  /** Number of rows in a grid, of `gridColumns` images each. Default 8, or a multiple of the number of classes. */
+  readonly gridRows?: number;
+}
+
+export { gridColumns, gridPictures } from './conditioning.ts';
+
+export function pictureGenerator({ generate }: Pick<Recipe, 'generate'>): Exclude<Recipe['generate'], TextSpec> {
+  return typeof generate === 'function' ? generate : undefined;
+}
+
+export function textGenerator({ generate }: Pick<Recipe, 'generate'>): TextSpec | undefined {
+  return typeof generate === 'object' ? generate : undefined;
+}
+
+export { elementCount } from '../numbers/shape.ts';
+export { augment, type Augmentation, augmentationDice } from './augment.ts';
+export { causalAttention, registerLayers } from './causal-attention.ts';
+
+/** The recipe's own settings, which `--set NAME=VALUE` changes. */
+export type Settings = Readonly<Record<string, number | string | boolean>>;
+
+/** The fields of the data by name, as a recipe function can copy them into the recipe's `data`. */
+export interface GivenData {
+  /** The images of the data: [height, width, channels], with the range [0, 1]. */
+  readonly image: RealSpec;
+  /** The labels of the data. Without any, there is one class. */
+  readonly label: ClassSpec;
+  readonly caption?: CaptionSpec;
+  readonly [field: string]: DataSpec;
+}
+
+/** What a recipe function gets. It is stored with the run, so that workers and resumed runs make the same recipe. */
+export interface Given<S extends Settings = Settings> {
+  readonly data: GivenData;
+  readonly real: RealSpec;
+  /** Number of samples in the training split. */
+  readonly samples: number;
+  readonly settings: S;
+}
+
+export interface RecipeFunction<S extends Settings = Settings> {
+  (given: Given<S>): Recipe;
+  /** Defaults of the recipe's settings. */
+  readonly settings: S;
+}
+
+/** Returns the recipe or recipe function that it is given, so that editors check it: each network, input and field must exist. */
+// Both cases have one return type: with a type for each, the compiler would not mark a typo where it is.
+export function defineRecipe<
+  const N extends string,
+  const I extends string,
+  const D extends string = never,
+  const C extends string = never,
+>(recipe: Recipe<N, I, D, C> | ((given: Given) => Recipe)): Recipe & RecipeFunction;
+export function defineRecipe<S extends Settings>(make: (given: Given<S>) => Recipe, settings: S): RecipeFunction<S>;
+export function defineRecipe(recipe: Recipe | ((given: Given) => Recipe), settings: Settings = {}): Recipe | RecipeFunction {
+  return typeof recipe === 'function' ? Object.assign((given: Given) => recipe(given), { settings }) : recipe;
+}
+
+/** The networks that a phase updates, in the order of their gradients in the phase's flat array. */
+export function updatedNetworks({ updates }: Pick<Phase, 'updates'>): readonly string[] {
+  return typeof updates === 'string' ? [updates] : updates;
+}

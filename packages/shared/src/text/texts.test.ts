@@ -1,0 +1,65 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { LockstepError } from '../program/errors.ts';
+import type { Recipe } from '../recipe/recipe.ts';
+import { textFormat, usualTexts } from './texts.ts';
+import { byteTokenizer, type Tokenizer } from './tokenizer.ts';
+
+const recipe = {
+  name: 'letters',
+  data: { tokens: { shape: [5], dtype: 'int32', classes: 128 } },
+  generate: { continues: 'tokens', context: 4, logits: () => undefined },
+} as unknown as Recipe;
+const bytes = (text: string): number[] => [...Buffer.from(text)];
+
+test('a worker gets the end of the prompt, and the text has all of it', () => {
+  const { writing, texts } = textFormat(recipe, byteTokenizer, { ...usualTexts, prompt: 'Once upon', length: 3 });
+  assert.deepEqual(writing, { prompt: bytes('upon'), length: 3, temperature: 0.8, topK: 40, end: 0 });
+  assert.deepEqual(texts(Float32Array.from([...bytes(' a '), ...bytes('me'), 0])), ['Once upon a ', 'Once uponme']);
+});
+
+test('without a prompt a text begins like a line, which it does not show', () => {
+  const { writing, texts } = textFormat(recipe, byteTokenizer, { ...usualTexts, length: 2 });
+  assert.deepEqual(writing.prompt, bytes('\n'));
+  assert.deepEqual(texts(Float32Array.from(bytes('abcd'))), ['ab', 'cd']);
+});
+
+test('what is no whole character is left out: a text is cut anywhere', () => {
+  const { textOf } = textFormat(recipe, byteTokenizer, { ...usualTexts, prompt: 'Hi' });
+  const family = bytes(' 👨‍👩');
+  for (const length of [2, 4, 5, 8, 10]) assert.equal(textOf(family.slice(0, length)), length < 5 ? 'Hi ' : 'Hi 👨');
+  assert.equal(textOf([0x9f, ...family]), 'Hi 👨‍👩');
+});
+
+test('a space that a tokenizer leaves out at the beginning comes between prompt and text', () => {
+  const words = ['a', 'dog'];
+  const tokenizer: Tokenizer = {
+    vocabulary: 2,
+    endOfText: undefined,
+    encode: (text) => text.split(' ').map((word) => words.indexOf(word)),
+    decode: (tokens) => [...tokens].map((token) => words[token]).join(' '),
+  };
+  const { writing, texts } = textFormat(recipe, tokenizer, { ...usualTexts, prompt: 'a', length: 2 });
+  assert.ok(!('end' in writing));
+  assert.deepEqual(texts(Float32Array.of(1, 0)), ['a dog a']);
+});
+
+test('without a prompt, a model with a tokenizer begins after the end of another text', () => {
+  const letters: Tokenizer = {
+    ...byteTokenizer,
+    endOfText: 7,
+    decode: (tokens) => byteTokenizer.decode(tokens).replaceAll('\x07', '<end>'),
+  };
+  const { writing, textOf } = textFormat(recipe, letters, usualTexts);
+  assert.deepEqual([writing.prompt, writing.end, textOf([...bytes('ab'), 7, 8])], [[7], 7, 'ab']);
+});
+
+test('a prompt that the model has no tokens for is refused', () => {
+  assert.throws(
+    () => textFormat(recipe, byteTokenizer, { ...usualTexts, prompt: 'ü' }),
+    (error) =>
+      error instanceof LockstepError &&
+      error.code === 'usage' &&
+      /has the token 195 .*'letters' has only the tokens 0 to 127/.test(error.message),
+  );
+});

@@ -1,0 +1,59 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { LockstepError } from '../program/errors.ts';
+import { parseTokenizer, tokenizerOfParts } from './tokenizer-file.ts';
+
+/** Pairs of bytes as GPT-2 has them, where Ġ is a space, with a token that ends a text. */
+const vocabulary = ['h', 'i', 'Ġ', 'Ċ', 'Ã', '¼', 'hi', 'Ġhi', '<|endoftext|>'];
+const file = (model: object = {}): string =>
+  JSON.stringify({
+    added_tokens: [{ id: 8, content: '<|endoftext|>', special: true }],
+    normalizer: null,
+    pre_tokenizer: { type: 'ByteLevel', add_prefix_space: false, trim_offsets: true },
+    post_processor: { type: 'ByteLevel', add_prefix_space: true, trim_offsets: false },
+    decoder: { type: 'ByteLevel', add_prefix_space: true, trim_offsets: true },
+    model: {
+      type: 'BPE',
+      vocab: Object.fromEntries(vocabulary.map((token, id) => [token, id])),
+      merges: ['h i', 'Ġ hi'],
+      ...model,
+    },
+  });
+
+test('a file gives tokens, their text, and the one that ends a text', async () => {
+  const tokenizer = await parseTokenizer(file(), 'tokenizer.json');
+  assert.deepEqual([tokenizer.vocabulary, tokenizer.endOfText], [9, 8]);
+  const text = 'hi hi  hi\nü<|endoftext|>i';
+  const tokens = tokenizer.encode(text);
+  assert.deepEqual(tokens, [6, 7, 2, 7, 3, 4, 5, 8, 1]);
+  assert.equal(tokenizer.decode(tokens), text);
+  assert.equal(tokenizer.decode([6, 4]), 'hi\ufffd', 'half a character');
+  assert.equal(tokenizer.decode([]), '');
+  assert.equal(tokenizer.decode([6, 9, 7]), 'hi hi', 'a token that there is not');
+});
+
+test('two files from before there was one give the same tokens', async () => {
+  const vocab = JSON.stringify(Object.fromEntries(vocabulary.map((token, id) => [token, id])));
+  const parts = tokenizerOfParts(vocab, '#version: 0.2\r\nh i\r\nĠ hi\r\n')!;
+  const [one, two] = [await parseTokenizer(file(), 'tokenizer.json'), await parseTokenizer(parts, 'vocab.json')];
+  const text = 'hi hi  hi\nü<|endoftext|>i';
+  assert.deepEqual([two.encode(text), two.endOfText, two.decode(two.encode(text))], [one.encode(text), one.endOfText, text]);
+  for (const other of ['{"</w>": 1}', 'null', '']) assert.equal(tokenizerOfParts(other, ''), undefined);
+});
+
+test('a token that is put behind every text ends it', async () => {
+  const sentences = { type: 'BertProcessing', sep: ['hi', 6], cls: ['h', 0] };
+  const stored = { ...(JSON.parse(file()) as object), added_tokens: [], post_processor: sentences };
+  const own = JSON.stringify(stored).replace('"<|endoftext|>":8', '"x":8');
+  assert.equal((await parseTokenizer(own, 'tokenizer.json')).endOfText, 6);
+});
+
+test('what is no tokenizer is refused with its path', async () => {
+  for (const text of ['', '{}', 'null', '[1]', '{"model": 3}', file({ merges: 3 }), file({ type: 'None', vocab: null })]) {
+    await assert.rejects(parseTokenizer(text, '/models/tokenizer.json'), (error) => {
+      assert.ok(error instanceof LockstepError, text);
+      assert.match(error.message, /^\/models\/tokenizer\.json: this is not a readable tokenizer: .+\. Give a tokenizer\.json/);
+      return true;
+    });
+  }
+});
