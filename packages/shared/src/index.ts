@@ -75,6 +75,7 @@ export {
 } from './program/option-table.ts';
 export { decodeText, encodingOf } from './program/decode-text.ts';
 export { exists } from './program/exists.ts';
+export { loadKoffi } from './program/koffi.ts';
 export { findLauncher } from './program/launcher.ts';
 export type { Log, LogDestination, LogLevel } from './program/log.ts';
 export { bothLogs, createLog, logLevels } from './program/log.ts';
@@ -95,6 +96,7 @@ export {
 export { internalErrorExitCode, runProgram } from './program/program.ts';
 export { nameFirst } from './program/name-first.ts';
 export { shellWord } from './program/shell-word.ts';
+export { killWithChildren, portablePath, renamePatiently, system, unixAdvice } from './program/system.ts';
 export { stackOf } from './program/stack.ts';
 export { cacheFolderOfUser, homeFolder } from './program/user-folders.ts';
 export type { Contact, Exchange, Slices } from './protocol/mesh-messages.ts';

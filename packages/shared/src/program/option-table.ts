@@ -124,7 +124,7 @@ export const listOf = <T>(check: Check<T>) =>
 /** Checks a path. A ~ at its beginning becomes the home directory, since shells leave it in `--run-dir=~/x` and in `NETWORK=~/x`. */
 export const filePath = Object.assign(
   (flag: string, value: unknown): string =>
-    text(flag, value).replace(/^([\w-]+=)?~(?=\/|$)/, (_, name = '') => {
+    text(flag, value).replace(/^([\w-]+=)?~(?=[/\\]|$)/, (_, name = '') => {
       const home = homeFolder();
       if (home !== undefined) return name + home;
       throw new LockstepError('usage', `${flag} '${String(value)}': this user has no home directory. Write the whole path.`);

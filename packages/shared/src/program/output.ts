@@ -1,4 +1,5 @@
 import { closeSync, openSync } from 'node:fs';
+import { devNull } from 'node:os';
 import { isatty } from 'node:tty';
 
 /** Keeps the program running if nobody reads its output, the disk is full, or the terminal has closed. Call it before the first output. */
@@ -11,7 +12,7 @@ export function outliveOutput(): void {
     for (const descriptor of terminals.filter((each) => !isatty(each))) {
       closeSync(descriptor);
       // The lowest free number is the one just closed.
-      openSync('/dev/null', 'r+');
+      openSync(devNull, 'r+');
     }
   });
 }

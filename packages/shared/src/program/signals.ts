@@ -1,6 +1,7 @@
 import { constants } from 'node:os';
 import type { ErrorCode } from './errors.ts';
 import type { Log } from './log.ts';
+import { system } from './system.ts';
 
 export interface Stop {
   readonly reason: string;
@@ -16,10 +17,15 @@ const meanings = { SIGINT: {}, SIGTERM: { code: 'stopped', isPause: true }, SIGU
 /**
  * Resolves at the first signal that asks the program to stop. A second Ctrl-C or SIGTERM ends the process with 128 + the signal's number, as shells
  * report it. SIGHUP, which comes when the terminal closes, is ignored: Node undoes `nohup`, and cannot tell whether it was used.
+ * Windows kills a process a few seconds after its console has closed, so there the program stops as after SIGTERM, which Windows lacks.
  */
 export function stopSignals(log: Pick<Log, 'info' | 'warn'>): Promise<Stop> {
-  process.on('SIGHUP', () => log.info('SIGHUP received and ignored: closing the terminal does not stop this process. SIGTERM does.'));
   return new Promise((resolve) => {
+    process.on('SIGHUP', () => {
+      if (system.hasSignals) return log.info('SIGHUP received and ignored: closing the terminal does not stop this process. SIGTERM does.');
+      log.warn('The console was closed: stopping.');
+      resolve({ reason: 'stopped since its console was closed', ...meanings.SIGTERM });
+    });
     let stopping = false;
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR2'] as const) {
       process.on(signal, () => {

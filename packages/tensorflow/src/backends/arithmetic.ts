@@ -2,7 +2,15 @@
  * The arithmetic of a run (`shared/src/protocol/run-settings.ts`) decides which kernels TensorFlow uses, and TensorFlow reads that once, while it
  * loads. A worker loads it before it knows the run: it loads it for new runs, and starts itself again for an older one.
  */
-import { arithmeticVariable, type BackendName, LockstepError, newestArithmetic, replaceProcess, type RunSettings } from '@lockstep/shared';
+import {
+  arithmeticVariable,
+  type BackendName,
+  LockstepError,
+  newestArithmetic,
+  replaceProcess,
+  type RunSettings,
+  system,
+} from '@lockstep/shared';
 
 /** The process's environment variables, copied before libraries add their own. */
 const environment = { ...process.env };
@@ -26,7 +34,7 @@ export function createRestart(backend: string, isRepeatable: boolean): Restart {
   return {
     check({ arithmetic = 1 }) {
       // TensorFlow has this choice only on Linux.
-      if (backend !== ('tensorflow' satisfies BackendName) || process.platform !== 'linux') return;
+      if (backend !== ('tensorflow' satisfies BackendName) || !system.isLinux) return;
       wanted = arithmetic === 1 ? 1 : newestArithmetic;
       if (wanted !== loadedArithmetic) throw new LockstepError('stopped', reason());
     },

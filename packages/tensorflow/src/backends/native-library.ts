@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import { LockstepError, type Tf } from '@lockstep/shared';
+import { LockstepError, system, type Tf } from '@lockstep/shared';
 import { installCommand } from '../../native/install-command.mjs';
 import { nativeCommand, type NativeKind, useNativeAddon } from './native-addon.ts';
 import { tuneKernels } from './tensorflow-kernels/index.ts';
@@ -48,6 +48,10 @@ export async function loadNativePackage(
   } catch (error) {
     // Both packages register their kernels under one name before they look for their addon. The next one would warn about each.
     for (const { kernelName } of tf.getKernelsForBackend(backendName)) tf.unregisterKernel(kernelName, backendName);
+    if (!system.hasNativeBackends) {
+      const sentence = `Backend ${backend} needs Linux. On ${system.name}, choose --backend wasm, or --backend webgpu for the GPU.`;
+      throw new LockstepError('backend-unavailable', sentence, { cause: error });
+    }
     const why = whyNotLoaded(packageName, error);
     const isAbsent = why === notInstalled;
     const cure = `${isAbsent ? `${installCommand(packageName)} && ` : ''}${nativeCommand(backend)}`;

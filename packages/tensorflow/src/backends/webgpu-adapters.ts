@@ -2,7 +2,7 @@
  * Opens a WebGPU adapter by its number. Dawn for Node has no list of adapters: asked for a name that no adapter has, it answers with an
  * error that lists all names (npm webgpu's README documents this). It opens the first adapter whose name contains the wanted text.
  */
-import { LockstepError, manualPage } from '@lockstep/shared';
+import { LockstepError, manualPage, system } from '@lockstep/shared';
 
 /** A GPU as WebGPU shows it. Only the parts of WebGPU's own interfaces that Lockstep uses. */
 export interface GpuAdapter {
@@ -112,9 +112,5 @@ function describe(names: readonly string[], indices: readonly number[]): string 
 }
 
 function noAdapter(): string {
-  const cure =
-    process.platform === 'linux'
-      ? "the Vulkan loader (Debian: apt-get install libvulkan1) and the GPU's Vulkan driver (NVIDIA's own; for AMD and Intel mesa-vulkan-drivers)"
-      : "the GPU's driver";
-  return `Backend webgpu: Dawn found no GPU. Install ${cure}, or choose --backend wasm.`;
+  return `Backend webgpu: Dawn found no GPU. Install ${system.webgpuNeeds}, or choose --backend wasm.`;
 }

@@ -1,6 +1,6 @@
 /** Backend `webgpu`: a GPU of any vendor through npm `webgpu` (Dawn: Vulkan, Metal or Direct3D 12) and @tensorflow/tfjs-backend-webgpu. */
 import { createRequire } from 'node:module';
-import { LockstepError, type Tf } from '@lockstep/shared';
+import { LockstepError, system, type Tf } from '@lockstep/shared';
 import { installCommand } from '../../native/install-command.mjs';
 import type { Backend, PhaseFunction } from './backend.ts';
 import { whyNotLoaded } from './native-library.ts';
@@ -63,7 +63,9 @@ async function loadPackage<T>(packageName: string, load: () => Promise<T>): Prom
   try {
     return await load();
   } catch (cause) {
-    const cure = `Run '${installCommand(packageName)}', or choose --backend wasm.`;
+    // On macOS and Windows, a binary that is there and does not load lacks a part of the system.
+    const lacksLibrary = !system.isLinux && (cause as NodeJS.ErrnoException).code === 'ERR_DLOPEN_FAILED';
+    const cure = `${lacksLibrary ? `Install ${system.webgpuNeeds}` : `Run '${installCommand(packageName)}'`}, or choose --backend wasm.`;
     throw new LockstepError('backend-unavailable', `Backend webgpu: ${packageName} ${whyNotLoaded(packageName, cause)}. ${cure}`, {
       cause,
     });

@@ -11,6 +11,7 @@ import {
   real,
   shellWord,
   stopSignals,
+  system,
   truth,
   type ValuesOf,
   whole,
@@ -71,7 +72,7 @@ async function findRun(runDir: string | undefined): Promise<{ path: string; run:
   const refuse = (sentence: string): never => {
     throw new LockstepError('usage', sentence);
   };
-  if (process.platform !== 'linux') return refuse('coordinator chaos needs Linux, where /proc lists processes.');
+  if (!system.isLinux) return refuse('coordinator chaos needs Linux, where /proc lists processes.');
   if (runDir === undefined) return refuse('coordinator chaos needs the directory of a run: add --run-dir DIR.');
   const path = resolve(runDir);
   const run = openLiveRun(path);

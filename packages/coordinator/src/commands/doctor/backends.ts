@@ -1,5 +1,5 @@
 /** Tries every backend, on each GPU, in processes of their own: each trains a step whose result is known, and hashes gradients. */
-import { type BackendName, backendNames, type Gpu, type GpuDetails, runsOn, tensorflowFit } from '@lockstep/shared';
+import { type BackendName, backendNames, type Gpu, type GpuDetails, runsOn, system, tensorflowFit } from '@lockstep/shared';
 import { type BackendFinding, checkBackend } from '../../session/local-workers/backend-check.ts';
 import { type Finding, findingOf } from './finding.ts';
 import { type FoundGpus, wholeGpu } from './gpus.ts';
@@ -46,6 +46,7 @@ function librariesOf(build: NativeBuild | undefined, loaded = build?.tensorflow)
 async function tryOnGpus(name: BackendName, { environment, gpus, builds, say, check = checkBackend }: Trial): Promise<Finding[]> {
   const subject = `backend ${name}`;
   const { visible, installed } = gpus;
+  if (!system.hasNativeBackends) return [{ subject, state: 'optional', found: 'Needs Linux.' }];
   if (visible.length === 0) return [{ subject, state: 'optional', found: 'Needs an NVIDIA GPU that is visible.' }];
   const compiles = visible.some((gpu) => compilesFirst(gpu, installed));
   if (compiles)

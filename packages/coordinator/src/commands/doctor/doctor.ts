@@ -34,6 +34,9 @@ export async function doctor(argv: readonly string[]): Promise<number> {
   const verdict = canTrain
     ? `This machine can train with ${working.join(', ')}: npx --no -- coordinator --spawn`
     : 'Nothing can train here.';
-  console.log(json ? JSON.stringify({ canTrain, backends: working, gpus: gpus.visible, findings: all }, null, 2) : `\n${verdict}`);
+  // `auto` never chooses webgpu, so without cuda the GPU would stay idle.
+  const hasIdleGpu = working.includes('webgpu') && !working.includes('cuda');
+  const lines = ['', verdict, ...(hasIdleGpu ? ['To train on its GPU: npx --no -- coordinator --spawn --workers 1 --backend webgpu'] : [])];
+  console.log(json ? JSON.stringify({ canTrain, backends: working, gpus: gpus.visible, findings: all }, null, 2) : lines.join('\n'));
   return canTrain ? 0 : errorTable['backend-unavailable'].exitCode;
 }

@@ -16,6 +16,7 @@ import {
   pictureInput,
   readOptions,
   shellWord,
+  system,
   textGenerator,
   tokenizerName,
   writeFileAtomically,
@@ -74,7 +75,7 @@ async function writeExport(directory: string, run: TrainedRun, log: Log): Promis
   await writeFileAtomically(join(directory, 'export.json'), `${JSON.stringify(description, undefined, 2)}\n`);
   for (const name of copied) await copy(workerFile('dist', 'drawing-page', name), join(directory, name));
   await copy(workerFile('dist', 'drawing-page', 'page.html'), join(directory, 'index.html'));
-  log.info(`Page: ${join(directory, 'index.html')}, for a web server: python3 -m http.server --directory ${shellWord(directory)}`);
+  log.info(`Page: ${join(directory, 'index.html')}, for a web server: ${system.python} -m http.server --directory ${shellWord(directory)}`);
 }
 
 /** Copies the tokenizer of a run that writes text, if it has one. Returns its entry for export.json. */

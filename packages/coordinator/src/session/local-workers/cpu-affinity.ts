@@ -4,9 +4,11 @@
  * fill the cores evenly: on larger machines, two runs would crowd onto the same cores.
  */
 import { execFile } from 'node:child_process';
+import { system } from '@lockstep/shared';
 
 /** The CPU core to bind each worker to; none if `workers` do not fill the cores evenly, or `taskset` does not run here. */
 export async function coresFor(workers: number): Promise<readonly number[]> {
+  if (!system.isLinux) return [];
   // The cores that this process may use: the machine's, or fewer under Slurm, Docker or taskset.
   const output = await new Promise<string>((resolve) => {
     execFile('taskset', ['-c', '-p', String(process.pid)], (error, stdout) => resolve(error === null ? stdout : ''));

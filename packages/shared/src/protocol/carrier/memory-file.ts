@@ -7,6 +7,7 @@
 import { closeSync, fstatSync, writeSync } from 'node:fs';
 import { type Parts, partLength } from '../../numbers/parts.ts';
 import { loadKoffi } from '../../program/koffi.ts';
+import { system } from '../../program/system.ts';
 
 /** Returns an array of a file in memory, from byte `offset` on. Undefined where the file ends before, or `offset` is no multiple of 4. */
 export type Views = (offset: number, length: number) => Float32Array | undefined;
@@ -18,7 +19,7 @@ const [F_ADD_SEALS, F_GET_SEALS, F_SEAL_SHRINK] = [1033, 1034, 2];
 
 /** The functions of the system's C library. Undefined on other systems than Linux, and where koffi, which calls them, has no binary. */
 function loadLibC() {
-  const koffi = process.platform === 'linux' ? loadKoffi() : undefined;
+  const koffi = system.isLinux ? loadKoffi() : undefined;
   if (koffi === undefined) return undefined;
   try {
     // The C library that Node runs on, whatever it is called on this system.

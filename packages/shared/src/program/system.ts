@@ -1,0 +1,111 @@
+/**
+ * What differs between Linux, macOS and Windows. No other source asks which system it runs on (`test/house/systems.test.ts`): it asks
+ * `system` for the trait that it depends on, or calls a function of this file.
+ */
+import type { ChildProcess } from 'node:child_process';
+import { rename } from 'node:fs/promises';
+import { sep } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+export interface System {
+  readonly name: string;
+  /** Whether /proc, memfd_create and util-linux are there: shared memory, CPU affinity, `coordinator chaos`. */
+  readonly isLinux: boolean;
+  /** Whether `lockstep-native` builds TensorFlow, for the backends `tensorflow` and `cuda`. */
+  readonly hasNativeBackends: boolean;
+  /** Whether a process can be sent SIGTERM or SIGSTOP, and has a process group. Windows can only kill it. */
+  readonly hasSignals: boolean;
+  /** The shell that printed commands are written for. A `posix` one comes with tools such as gunzip, iconv and ulimit. */
+  readonly shell: 'posix' | 'powershell';
+  /** The command that starts Python 3. */
+  readonly python: string;
+  /** What a process holds as a lock, which the kernel frees however the process ends. */
+  readonly lock: 'abstract-socket' | 'flock' | 'named-pipe';
+  /** Whether, on the usual file system, names that differ only in case are one file. */
+  readonly ignoresCase: boolean;
+  /** Whether a directory can be flushed to disk (fsync). */
+  readonly syncsDirectories: boolean;
+  /** Pauses between attempts to rename. Windows refuses while a reader, such as a virus scanner, has the file or one below it open. */
+  readonly renameWaitsMs: readonly number[];
+  /** What `--backend webgpu` needs to find a GPU. */
+  readonly webgpuNeeds: string;
+}
+
+const unix = { hasSignals: true, shell: 'posix', python: 'python3', syncsDirectories: true, renameWaitsMs: [] } as const;
+
+export const systems = {
+  linux: {
+    ...unix,
+    name: 'Linux',
+    isLinux: true,
+    hasNativeBackends: true,
+    lock: 'abstract-socket',
+    ignoresCase: false,
+    webgpuNeeds:
+      "the Vulkan loader (Debian: apt-get install libvulkan1) and the GPU's Vulkan driver (NVIDIA's own; for AMD and Intel mesa-vulkan-drivers)",
+  },
+  darwin: {
+    ...unix,
+    name: 'macOS',
+    isLinux: false,
+    hasNativeBackends: false,
+    lock: 'flock',
+    ignoresCase: true,
+    webgpuNeeds: 'macOS 26 or newer',
+  },
+  win32: {
+    name: 'Windows',
+    isLinux: false,
+    hasNativeBackends: false,
+    hasSignals: false,
+    shell: 'powershell',
+    python: 'py',
+    lock: 'named-pipe',
+    ignoresCase: true,
+    syncsDirectories: false,
+    renameWaitsMs: [10, 30, 100, 300, 1000, 2000],
+    webgpuNeeds: "the GPU's driver and Microsoft's Visual C++ runtime",
+  },
+} as const satisfies Partial<Record<NodeJS.Platform, System>>;
+
+/** The system that this process runs on. One that the table lacks, such as FreeBSD, is a Unix without Linux's additions. */
+export const system: System = (systems as Partial<Record<string, System>>)[process.platform] ?? {
+  ...systems.darwin,
+  name: process.platform,
+  ignoresCase: false,
+  webgpuNeeds: "the GPU's driver",
+};
+
+/** Writes a relative path with `/`, as it must be in hashes, stored files, URLs and the keys of a bucket. */
+export function portablePath(path: string): string {
+  return path.replaceAll(sep, '/');
+}
+
+/** Advice that names a tool of Unix (gunzip, iconv, jq, ulimit), as a part of a sentence; `otherwise` on Windows, which has none of them. */
+export function unixAdvice(advice: string, otherwise = ''): string {
+  return system.shell === 'posix' ? advice : otherwise;
+}
+
+/** Renames a file or directory, as node:fs does, but waits a few seconds for readers that keep Windows from it. */
+export async function renamePatiently(from: string, to: string, waitsMs: readonly number[] = system.renameWaitsMs): Promise<void> {
+  for (const waitMs of waitsMs) {
+    try {
+      return await rename(from, to);
+    } catch (error) {
+      if (!['EPERM', 'EACCES', 'EBUSY'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+      await sleep(waitMs);
+    }
+  }
+  await rename(from, to);
+}
+
+/** Kills a child that was started `detached`, with the processes that it has started. Does nothing if it has ended. */
+export function killWithChildren(child: ChildProcess): void {
+  // Windows has no process groups, but ends the children of a Node process with it.
+  if (!system.hasSignals) return void child.kill('SIGKILL');
+  try {
+    if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
+  } catch {
+    // The whole group has ended.
+  }
+}
