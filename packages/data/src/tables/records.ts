@@ -1,8 +1,9 @@
-/** Reads files of records: lines of JSON, a list in JSON, or the rows of a table. */
+/** Reads files of records: lines of JSON, a list in JSON, or the rows of a table or a Parquet file. */
 import { shellWord } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
+import { openParquet } from './parquet.ts';
 import { createRowReader, filled, layoutOf, type Row, type TableLayout } from './table-rows.ts';
-import { isJson, isJsonLines, readText, startOfText } from '../common/text-reader.ts';
+import { isJson, isJsonLines, isParquet, readText, startOfText } from '../common/text-reader.ts';
 
 interface FileRecord {
   /** A value of JSON, or an object with the cells of a table's row, by the names of their columns. */
@@ -17,7 +18,13 @@ const maximumJson = 2 ** 27;
 /** Reads the records of a file, whose name decides the format. Throws `data-invalid`. */
 export function recordsOf(path: string): AsyncGenerator<FileRecord> {
   if (isJsonLines(path)) return valuesOfLines(path);
+  if (isParquet(path)) return rowsOfParquet(path);
   return isJson(path) ? valuesOfList(path) : rowsOf(path);
+}
+
+async function* rowsOfParquet(path: string): AsyncGenerator<FileRecord> {
+  let row = 0;
+  for await (const value of (await openParquet(path)).rows()) yield { value, place: `${path}: row ${(row += 1)}` };
 }
 
 async function* valuesOfLines(path: string): AsyncGenerator<FileRecord> {
