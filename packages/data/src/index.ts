@@ -15,3 +15,4 @@ export { batchBytes, checkFields, checkValues, createSampleReader, darkPictures,
 export { cachedSha256 } from './common/cache.ts';
 export { readTokenizer, type StoredTokenizer } from './text/stored-tokenizer.ts';
 export { createIdStream } from './common/stream.ts';
+export { type Decision, fromStored, newestReading, sentenceOf, toStored, type Understanding } from './common/understanding.ts';

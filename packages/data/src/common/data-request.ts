@@ -1,6 +1,7 @@
 /** What `--data` and the options beside it ask for. */
 import type { DataSpecs, Recipe } from '@lockstep/shared';
 import type { Split } from './dataset.ts';
+import type { Understanding } from './understanding.ts';
 
 /** `none`: neither splits nor classes, but albums, whose pictures are read together. */
 export type FolderMeaning = 'auto' | 'splits' | 'classes' | 'none';
@@ -26,4 +27,6 @@ export interface DataRequest {
   readonly tokenizer?: string | undefined;
   /** The recipe that will read the data. It decides the size of images and the length of texts. */
   readonly recipe?: ReadingRecipe | undefined;
+  /** What a stored run understood of its data. Readers follow it instead of guessing again. */
+  readonly understood?: Understanding | undefined;
 }

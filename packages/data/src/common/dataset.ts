@@ -1,5 +1,6 @@
 /** What a data set is: samples with named fields, read by their ids. */
 import { type DataType, dataTypes, elementCount, type Recipe, sha256 } from '@lockstep/shared';
+import type { Decision } from './understanding.ts';
 
 export interface Field {
   /** The field's name in recipes, such as `image` or `label`. */
@@ -42,7 +43,9 @@ export interface UnusableField {
 
 /** One split of a data set, whose samples are read by their ids. */
 export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
-  /** Sentences for the user that say how the data is read. */
+  /** What was decided about the data. The run stores it. */
+  readonly decisions?: readonly Decision[];
+  /** Other sentences for the user about the data. */
   readonly notes?: readonly string[];
   /** Fields that cannot be read. This is an error only if the recipe reads them. */
   readonly unusable?: readonly UnusableField[];

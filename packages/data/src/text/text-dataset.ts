@@ -7,6 +7,7 @@ import { type Dataset, distinguished, type Field, type Split } from '../common/d
 import { checkedField } from '../common/file-dataset.ts';
 import { numbersIn } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
+import { spellsEndOfText } from './former.ts';
 import { readTokenizer, type StoredTokenizer, tokenizerOf } from './stored-tokenizer.ts';
 import type { TextFiles } from './text-files.ts';
 import { hasRecords } from '../common/text-reader.ts';
@@ -29,7 +30,8 @@ export async function openText(files: TextFiles, request: DataRequest, opening: 
   const lengthFor = (wanted: ReadingRecipe): number => lengthOf(wanted, { source, field }, stored);
   // Before the text is read, which may take long.
   const length = recipe === undefined ? shortestSample : lengthFor(recipe);
-  const tokens = await openTokens({ paths, field: from, tokenizer, tokenizerSha256: stored?.sha256 }, opening);
+  const spellsMark = spellsEndOfText(request.understood);
+  const tokens = await openTokens({ paths, field: from, tokenizer, spellsMark, tokenizerSha256: stored?.sha256 }, opening);
   const first = await firstOf(paths[0]!, from);
   const shown = first === undefined ? [] : [`The first text begins: ${JSON.stringify(first.slice(0, shownCharacters))}`];
   const usual = isOfSplit ? undefined : defaultTestSplit;

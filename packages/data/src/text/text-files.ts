@@ -8,6 +8,7 @@ import { type Folder, readFolder } from '../common/folder.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Part, partFor, partOfFile, testFileBeside } from '../common/split-names.ts';
 import { isAbout, isJson, isJsonLines, isPlainText, isTextual, startOfText } from '../common/text-reader.ts';
+import type { Understanding } from '../common/understanding.ts';
 
 export interface TextFiles {
   readonly source: string;
@@ -23,6 +24,7 @@ export interface Search {
   /** `--folders`: whether folders with the names of splits are splits or classes. */
   readonly folders?: FolderMeaning | undefined;
   readonly wanted?: DataKind | undefined;
+  readonly understood?: Understanding | undefined;
 }
 
 const maximumFolders = 20_000;

@@ -87,17 +87,17 @@ function samplesOf({ range: [low, high], count }: Layout, { pictures }: Drawn): 
 }
 
 async function realPictures(
-  { options, prepared: { recipe, dataset } }: TrainedRun,
+  { options, prepared: { recipe, dataset, understood } }: TrainedRun,
   most: number,
 ): Promise<Pick<Compared, 'training' | 'test'>> {
   const input = pictureInput(recipe)!;
   const field = fieldOf(input, dataset)!;
-  const test = await pixelsOf(requestOf(options, 'test', recipe), field, input, most).catch((error: unknown) => {
+  const test = await pixelsOf(requestOf(options, 'test', recipe, understood), field, input, most).catch((error: unknown) => {
     if (!(error instanceof LockstepError) || options.holdOut !== undefined) throw error;
     const remark = 'A run keeps the samples that it began with, so --hold-out takes a new one.';
     throw new LockstepError(error.code, `${error.message} ${remark}`, { cause: error });
   });
-  return { training: await pixelsOf(requestOf(options, 'train', recipe), field, input, maximumTraining), test };
+  return { training: await pixelsOf(requestOf(options, 'train', recipe, understood), field, input, maximumTraining), test };
 }
 
 /** Reads the first pictures of a data set, and scales their pixels to [0, 1]. */

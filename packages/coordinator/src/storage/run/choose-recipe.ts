@@ -11,7 +11,7 @@ import {
   visibleGpus,
 } from '@lockstep/shared';
 import { type LoadedRecipe, loadRecipe } from '@lockstep/models';
-import { type Dataset, describeData, givenData, isCaption, openDataset } from '@lockstep/data';
+import { type Dataset, type Decision, describeData, givenData, isCaption, openDataset } from '@lockstep/data';
 import type { Options } from '../../options/option-table.ts';
 import { requestOf } from '../../training/data/open-data.ts';
 import type { About } from './config-file.ts';
@@ -19,6 +19,8 @@ import type { About } from './config-file.ts';
 export interface ChosenRecipe extends LoadedRecipe {
   /** The size chosen for all pictures, as `--picture-size` takes it, if the data has pictures of several sizes. */
   readonly pictureSize?: string | undefined;
+  /** What was decided about the data together with the recipe. */
+  readonly decisions?: readonly Decision[];
 }
 
 /** The recipe for MNIST, and for pictures of the same size. */
@@ -30,7 +32,7 @@ const largestPicture = { gpu: 64, cpu: 32 } as const;
 export async function chooseRecipe(options: Options, about: About | undefined, say: Say): Promise<ChosenRecipe> {
   let dataset: Dataset | undefined;
   const open = async (): Promise<Dataset> =>
-    (dataset ??= await openDataset({ ...requestOf(options, 'train'), largestPicture: await largestFor(options) }));
+    (dataset ??= await openDataset({ ...requestOf(options, 'train', undefined, about?.data), largestPicture: await largestFor(options) }));
   const give: Give = async (defaults) => {
     if (about !== undefined) return about.given ?? givenMnist(defaults);
     const data = await open();

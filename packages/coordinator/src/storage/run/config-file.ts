@@ -1,6 +1,7 @@
 /** config.json: every option as it was resolved, so that --config gives the same run, and `about`: what the run was made with. Pure. */
 import { resolve } from 'node:path';
 import { givenSchema, type RecipeGiven, rowNames, version } from '@lockstep/shared';
+import { fromStored, toStored, type Understanding } from '@lockstep/data';
 import { fixedOptions, type Options } from '../../options/option-table.ts';
 import { type Base, type ConfigFile, fileOptions } from '../../options/resolve-options.ts';
 import { absoluteSource } from '../initial-weights/read.ts';
@@ -43,6 +44,7 @@ export function configOf(options: Options, prepared: Prepared, { runId, initialS
       recipeHash: run.recipe.hash,
       given: run.recipe.given,
       rows: rowNames(recipe),
+      data: toStored(prepared.understood),
       datasetSha256: dataset.sha256,
       initialSha256,
       backend,
@@ -55,6 +57,8 @@ const facts = ['runId', 'recipeHash', 'datasetSha256', 'initialSha256', 'backend
 export interface About extends Partial<Readonly<Record<(typeof facts)[number], string>>> {
   /** What a recipe that is a function of the data was called with: the data's fields, and settings. */
   readonly given?: RecipeGiven;
+  /** What the run understood of its data. */
+  readonly data?: Understanding;
 }
 
 /** What a config.json says about the run that wrote it. Older and hand-written ones say less. */
@@ -64,6 +68,7 @@ export function aboutOf({ about }: ConfigFile): About {
   return {
     ...Object.fromEntries(facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : []))),
     ...(given.success ? { given: given.data } : {}),
+    data: fromStored(values),
   };
 }
 

@@ -15,7 +15,15 @@ import {
   updatedNetworks,
   usualShardCount,
 } from '@lockstep/shared';
-import { batchBytes, readTokenizer, type StoredTokenizer } from '@lockstep/data';
+import {
+  batchBytes,
+  type Decision,
+  newestReading,
+  readTokenizer,
+  sentenceOf,
+  type StoredTokenizer,
+  type Understanding,
+} from '@lockstep/data';
 import type { Options } from '../../options/option-table.ts';
 import { checkBatch } from '../../options/resolve-options.ts';
 import { spansRun, withScheduleSteps } from '../../training/arithmetic/optimizer/schedule.ts';
@@ -32,7 +40,7 @@ export type Prepared = Awaited<ReturnType<typeof prepare>>;
 
 /** Loads and checks recipe, data and settings. `about`: what config.json says of a run that is resumed, or whose model is used. */
 export async function prepare(asked: Options, about: About | undefined, say: Say, open = openData) {
-  const { recipe, hash, ownHash, file, given, pictureSize = asked.pictureSize } = await chooseRecipe(asked, about, say);
+  const { recipe, hash, ownHash, file, given, decisions = [], pictureSize = asked.pictureSize } = await chooseRecipe(asked, about, say);
   const options = { ...asked, pictureSize };
   const batchSize = options.batchSize ?? recipe.batchSize;
   const shardCount = options.shards ?? usualShardCount(batchSize);
@@ -40,7 +48,7 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
   checkBatchMemory(recipe, batchSize, options);
   const { seed, execution, onNonfinite, wire, arithmetic, precision } = options;
   const tokenizer = await findTokenizer(options, say);
-  const request = requestOf({ ...options, tokenizer: tokenizer?.path }, 'train', recipe);
+  const request = requestOf({ ...options, tokenizer: tokenizer?.path }, 'train', recipe, about?.data);
   const reading = { request, recipe, seed, batchSize, recompute: options.verifyData, say: onceEach(say) };
   const evaluations = evaluationsOf(recipe, options, about === undefined);
   const opened = <T>(opening: Promise<T>): Promise<T> =>
@@ -49,6 +57,7 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
     });
   const dataset = await opened(open(reading));
   try {
+    for (const decision of decisions) say(sentenceOf(decision), decision.isWarning);
     const phases = phasesOf(recipe);
     const stepImages = imagesPerStep(phases, batchSize);
     const totalSteps = options.steps ?? stepsOf(options.epochs, recipe, dataset, stepImages);
@@ -78,6 +87,8 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
       /** The size of the data's pictures: `--picture-size`, or the one that was chosen. */
       pictureSize,
       dataset,
+      /** What was understood of the data. Whoever opens the data again passes it to `requestOf`. */
+      understood: understandingOf(about?.data, [...(dataset.decisions ?? []), ...decisions]),
       tokenizer,
       /** Reads the samples that the model is evaluated on; undefined for a run without evaluations. */
       heldOut: evaluations && (await opened(openHeldOut(evaluations, reading))),
@@ -90,6 +101,12 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
     await dataset.close();
     throw error;
   }
+}
+
+/** A stored run keeps its reading, and the decisions that were not made again. */
+function understandingOf(stored: Understanding | undefined, decisions: readonly Decision[]): Understanding {
+  const byTopic = new Map([...(stored?.decisions ?? []), ...decisions].map((each) => [each.topic, each]));
+  return { reading: stored?.reading ?? newestReading, decisions: [...byTopic.values()] };
 }
 
 /** Says what to do about data that a built-in recipe cannot read. `resumed`: the data's path, if the recipe was made for what it was before. */
@@ -217,7 +234,7 @@ export function checkSources(
     refuse(
       'data set',
       'Restore it, give its location with --data',
-      ` To go on with other data, such as more text, start a new run from its weights: --init-from ${shellWord(path)}. Data that an earlier version misread counts as another data set (docs/data.md).`,
+      ` To go on with other data, such as more text, start a new run from its weights: --init-from ${shellWord(path)}. Some data that early versions misread counts as another data set (docs/upgrading.md).`,
     );
 }
 

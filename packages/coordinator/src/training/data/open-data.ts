@@ -10,10 +10,13 @@ import {
   type DataRequest,
   type Dataset,
   type DatasetInfo,
+  type Decision,
   fieldOf,
   isBlackAndWhite,
   openDataset,
+  sentenceOf,
   type Split,
+  type Understanding,
 } from '@lockstep/data';
 import type { Plan } from '../core/plan.ts';
 import type { Options } from '../../options/option-table.ts';
@@ -24,6 +27,8 @@ import { createReadAhead, slotCount } from './read-ahead.ts';
 export interface OpenData extends DatasetInfo {
   /** SHA-256 of the data's files: workers that read them too have the same. */
   readonly filesSha256: string;
+  /** What was decided about the data when it was opened. */
+  readonly decisions?: readonly Decision[] | undefined;
   /** A sentence that numbers of the data are not finite; undefined until any such have been read. */
   flaw(): string | undefined;
   batches(plan: Pick<Plan, 'run' | 'phases'>): Batches;
@@ -40,10 +45,11 @@ export interface Reading {
   readonly say: Say;
 }
 
-export function requestOf(options: Options, split: Split, recipe?: Recipe): DataRequest {
+/** What to open for a run with these options. `understood`: what a stored run understood of its data. */
+export function requestOf(options: Options, split: Split, recipe?: Recipe, understood?: Understanding): DataRequest {
   const { data: path, pictureSize, fields, holdOut, folders, tokenizer } = options;
   const reading = recipe && { name: recipe.name, data: recipe.data, real: recipe.real };
-  return { path, split, pictureSize, fields, holdOut, folders, tokenizer, recipe: reading };
+  return { path, split, pictureSize, fields, holdOut, folders, tokenizer, recipe: reading, understood };
 }
 
 /** Opens the data of a run, and checks it against the recipe. Throws `data-invalid`: nothing stays open then. */
@@ -51,6 +57,7 @@ export async function openData(reading: Reading): Promise<OpenData> {
   const { recipe, recompute, say } = reading;
   const dataset = await openDataset(reading.request, { recompute, say });
   try {
+    for (const decision of dataset.decisions ?? []) say(sentenceOf(decision), decision.isWarning);
     for (const note of dataset.notes ?? []) say(note);
     checkFields(recipe, dataset);
     const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
@@ -133,16 +140,16 @@ function listener(say: Say): { readonly flaw: () => string | undefined; readonly
 }
 
 function infoOf(
-  { source, count, fields }: Dataset,
+  { source, count, fields, decisions }: Dataset,
   filesSha256: string,
   inputs: readonly DataInput[],
-): DatasetInfo & Pick<OpenData, 'filesSha256'> {
+): DatasetInfo & Pick<OpenData, 'filesSha256' | 'decisions'> {
   // Earlier versions read `true` as 1 of 255, which was other data.
   const isOther = inputs.some((input) => {
     const field = fieldOf(input, { fields });
     return field !== undefined && isBlackAndWhite(field, input);
   });
-  return { source, count, fields, filesSha256, sha256: isOther ? sha256(`${filesSha256} with white for true`) : filesSha256 };
+  return { source, count, fields, decisions, filesSha256, sha256: isOther ? sha256(`${filesSha256} with white for true`) : filesSha256 };
 }
 
 type Thread = ReturnType<typeof startThread>;
