@@ -9,3 +9,5 @@ export { invalid } from './formats/source-file.ts';
 export { asRemote, fetchModel, fetchTokenizer, isRemote } from './hub/hugging-face.ts';
 export { copyAdvice, copyOf } from './recipes/built-in-copy.ts';
 export { loadBuiltInRecipe, type LoadedRecipe, loadRecipe, recipeModules, recipePlace, whereIn } from './recipes/recipe-file.ts';
+export { type Adapter, adapterOf, mergeAdapter } from './families/llama/adapter.ts';
+export { isLlamaFamily, type LlamaConfig, parseLlamaConfig } from './families/llama/config.ts';

@@ -1,0 +1,106 @@
+/**
+ * What is trained on top of the frozen weights W, and how it is named and merged. LoRA (Hu et al. 2021) trains two thin matrices for a linear
+ * layer, in PEFT's layout: W + alpha / rank * B A. Full fine-tuning trains a difference of W's shape: W + delta. With all trained weights
+ * at zero, both are the base model.
+ */
+import { elementCount, type LayersModel, type Manifest, type Tensor, type Tf } from '@lockstep/shared';
+import type { LlamaConfig } from './config.ts';
+import { type LinearModule, llamaWeights } from './weights.ts';
+
+export type Adapter =
+  | { readonly lora: false }
+  | { readonly lora: true; readonly rank: number; readonly alpha: number; readonly modules: readonly LinearModule[] };
+
+/** The layer that holds the trained weights: their names in a checkpoint begin with this and a slash. */
+export const adapterLayer = 'adapter';
+const className = 'LlamaAdapter';
+
+/** The names of the matrices A and B that adapt a published matrix. */
+export function loraNames(weight: string): readonly [a: string, b: string] {
+  const module = weight.replace(/\.weight$/, '');
+  return [`${module}.lora_A.weight`, `${module}.lora_B.weight`];
+}
+
+export function deltaName(weight: string): string {
+  return `${weight}.delta`;
+}
+
+export interface AdapterWeight {
+  readonly name: string;
+  readonly shape: readonly number[];
+  /** Initial values are uniform within this distance from 0. */
+  readonly limit: number;
+}
+
+/** Lists the trained weights. They are initialized as in PEFT: A at random, and B as zeros. */
+export function adapterWeights(config: LlamaConfig, adapter: Adapter): AdapterWeight[] {
+  return llamaWeights(config).flatMap(({ name, shape, module }): AdapterWeight[] => {
+    if (!adapter.lora) return [{ name: deltaName(name), shape, limit: 0 }];
+    if (module === undefined || !adapter.modules.includes(module)) return [];
+    const [[a, b], [outputs, inputs]] = [loraNames(name), shape as [number, number]];
+    return [
+      { name: a, shape: [adapter.rank, inputs], limit: 1 / Math.sqrt(inputs) },
+      { name: b, shape: [outputs, adapter.rank], limit: 0 },
+    ];
+  });
+}
+
+/** A network that only holds the trained weights, and the adapter's settings for `adapterOf`. Calling it returns its input. */
+export function adapterNetwork(tf: Tf, config: LlamaConfig, adapter: Adapter): LayersModel {
+  class Holder extends tf.layers.Layer {
+    static readonly className = className;
+
+    override build(): void {
+      for (const { name, shape, limit } of adapterWeights(config, adapter)) {
+        const initializer = limit === 0 ? tf.initializers.zeros() : tf.initializers.randomUniform({ minval: -limit, maxval: limit });
+        this.addWeight(name, [...shape], 'float32', initializer);
+      }
+    }
+
+    override getConfig(): ReturnType<LayersModel['getConfig']> {
+      return { ...super.getConfig(), adapter: JSON.stringify(adapter) };
+    }
+
+    override call(inputs: Tensor | Tensor[]): Tensor {
+      return tf.clone([inputs].flat()[0]!);
+    }
+  }
+  const input = tf.input({ name: 'unused', shape: [1] });
+  return tf.model({ name: 'llama-adapter', inputs: input, outputs: new Holder({ name: adapterLayer }).apply(input) as typeof input });
+}
+
+/** The settings of the adapter that a network of a checkpoint holds. Undefined for other networks. */
+export function adapterOf({ topology }: Pick<Manifest, 'topology'>): Adapter | undefined {
+  type Layer = { readonly class_name?: string; readonly config: { readonly adapter: string } };
+  const { layers } = (topology as { readonly config?: { readonly layers?: readonly Layer[] } }).config ?? {};
+  const layer = layers?.find((each) => each.class_name === className);
+  return layer && (JSON.parse(layer.config.adapter) as Adapter);
+}
+
+/** Adds what was trained for a published tensor to its values, in place, and returns them. `flat`: the weights of the adapter's network. */
+export function mergeAdapter(name: string, weight: Float32Array, manifest: Manifest, flat: Float32Array): Float32Array {
+  const trained = (wanted: string): Float32Array | undefined => {
+    const found = manifest.parameters.find((each) => each.name === `${adapterLayer}/${wanted}`);
+    return found && flat.subarray(found.offset, found.offset + elementCount(found.shape));
+  };
+  const adapter = adapterOf(manifest)!;
+  if (!adapter.lora) {
+    trained(deltaName(name))?.forEach((delta, index) => (weight[index]! += delta));
+    return weight;
+  }
+  const [a, b] = loraNames(name).map(trained);
+  if (a === undefined || b === undefined) return weight;
+  const { rank, alpha } = adapter;
+  const inputs = a.length / rank;
+  const row = new Float64Array(inputs);
+  for (let output = 0; output < b.length / rank; output += 1) {
+    const values = weight.subarray(output * inputs, (output + 1) * inputs);
+    row.set(values);
+    for (let inner = 0; inner < rank; inner += 1) {
+      const factor = (alpha / rank) * b[output * rank + inner]!;
+      for (let input = 0; input < inputs; input += 1) row[input]! += factor * a[inner * inputs + input]!;
+    }
+    values.set(row);
+  }
+  return weight;
+}

@@ -1,0 +1,203 @@
+/** The whole model as functions of tensors: frozen weights with an adapter on top. */
+import type { Scalar, Tensor, Tf } from '@lockstep/shared';
+import { type Adapter, deltaName } from './adapter.ts';
+import { attentionConstants, decoderBlock } from './block.ts';
+import type { LlamaConfig } from './config.ts';
+import {
+  applyWithGradient,
+  type Differentiable,
+  type FrozenWeights,
+  type LayerContext,
+  norm,
+  normBack,
+  product,
+  startPass,
+  type Tensors,
+} from './layers.ts';
+import { blockPrefix, embeddingsName, finalNormName, llamaWeights, outputName } from './weights.ts';
+
+/** Rows of tokens, int32 [rows, length]. Without `positions` and `segments`, each row is one sequence. */
+export interface Sequences {
+  readonly tokens: Tensor;
+  /** The position of each token within its sequence. */
+  readonly positions?: Tensor | undefined;
+  /** Numbers the sequences that are packed into a row. A token sees its own sequence, and segment 0: a beginning that all of them share. */
+  readonly segments?: Tensor | undefined;
+}
+
+/** What is to be predicted, int32 [rows, predictions]. */
+export interface Targets {
+  /** The indices in the row of the tokens that `targets` follow. Without it, every token has a target. */
+  readonly indices?: Tensor | undefined;
+  readonly targets: Tensor;
+  /** 1 for targets that count, 0 for padding. */
+  readonly mask: Tensor;
+}
+
+export interface DecoderOptions {
+  readonly config: LlamaConfig;
+  readonly adapter: Adapter;
+  readonly recompute: boolean;
+}
+
+interface Model extends LayerContext, DecoderOptions {
+  /** The trained weights whose names begin with a prefix. */
+  readonly trained: (prefix: string) => Tensors;
+}
+
+export interface Decoder {
+  /** Features [rows, length, hiddenSize] after the last norm. */
+  features(sequences: Sequences): Tensor;
+  /** Logits [rows, length, vocabSize] of the token after each token. */
+  logits(sequences: Sequences): Tensor;
+  /** The mean cross-entropy of the targets that count, and their number: each of them has the same weight in a batch. */
+  loss(batch: Sequences & Targets): { readonly loss: Scalar; readonly weight: Scalar };
+  /** The loss, and the share of the targets that the model finds likeliest. Without gradients. */
+  metrics(batch: Sequences & Targets): { readonly loss: Scalar; readonly accuracy: Scalar };
+  /** Continues sequences whose keys and values are in the cache, as `generate.decode.step` of a recipe does. */
+  step(tokens: Tensor, positions: Tensor, cache: readonly Tensor[]): { readonly logits: Tensor; readonly cache: Tensor[] };
+}
+
+/** `weights`: the trained weights, by the names that `adapterWeights` lists. */
+export function createDecoder(tf: Tf, options: DecoderOptions, frozen: FrozenWeights, weights: Tensors): Decoder {
+  const { config, adapter } = options;
+  const names = new Set(llamaWeights(config).map(({ name }) => name));
+  const all = adapter.lora
+    ? Object.entries(weights)
+    : [...names].map((name) => [name, tf.add(frozen.weight(name), weights[deltaName(name)]!)] as const);
+  const trained = (prefix: string): Tensors => Object.fromEntries(all.filter(([name]) => name.startsWith(prefix)));
+  const loraScale = adapter.lora ? adapter.alpha / adapter.rank : 0;
+  const model: Model = { ...options, tf, frozen, names, trained, loraScale, normEpsilon: config.normEpsilon };
+  return {
+    features: (sequences) => features(model, sequences),
+    logits: (sequences) => tf.reshape(logitsOf(model, predicting(model, sequences, undefined)), [...sequences.tokens.shape, -1]),
+    loss(batch) {
+      const x = predicting(model, batch, batch.indices);
+      return { loss: crossEntropy(model, x, logNormalizer(model, x), batch), weight: tf.sum(tf.cast(batch.mask, 'float32')) };
+    },
+    metrics(batch) {
+      const x = predicting(model, batch, batch.indices);
+      const logits = logitsOf(model, x);
+      const isRight = tf.cast(tf.equal(tf.argMax(logits, 1), tf.reshape(batch.targets, [-1])), 'float32');
+      return { loss: crossEntropy(model, x, logSumExp(tf, logits, tf.softmax(logits)), batch), accuracy: meanOf(tf, isRight, batch.mask) };
+    },
+    step: (tokens, positions, cache) => step(model, tokens, positions, cache),
+  };
+}
+
+function features(model: Model, { tokens, positions: given, segments }: Sequences): Tensor {
+  const { tf, config, trained, recompute } = model;
+  const [rows, length] = tokens.shape as [number, number];
+  const indices = tf.tile(tf.expandDims(tf.range(0, length, 1, 'int32'), 0), [rows, 1]);
+  const positions = given ?? indices;
+  const ofKeys = (numbers: Tensor): Tensor => tf.expandDims(tf.cast(numbers, 'float32'), 1);
+  let isVisible = withinWindow(model, tf.lessEqual(ofKeys(indices), column(tf, indices)), column(tf, positions), ofKeys(positions));
+  if (segments !== undefined)
+    isVisible = tf.logicalAnd(isVisible, tf.logicalOr(tf.equal(ofKeys(segments), column(tf, segments)), tf.equal(ofKeys(segments), 0)));
+  const constants = attentionConstants(tf, config, positions, isVisible);
+  let x = rowsOf(model, embeddingsName, tokens);
+  for (let block = 0; block < config.layers; block += 1)
+    x = applyWithGradient(model, decoderBlock(tf, config, block, rows), x, { trained: trained(blockPrefix(block)), constants, recompute });
+  return tf.reshape(finalNorm(model, x), [rows, length, config.hiddenSize]);
+}
+
+function step(model: Model, tokens: Tensor, positions: Tensor, cache: readonly Tensor[]): ReturnType<Decoder['step']> {
+  const { tf, config, trained } = model;
+  const { hiddenSize, keyValueHeads } = config;
+  const [rows, length] = tokens.shape as [number, number];
+  const capacity = cache[0]!.shape[2]!;
+  const [own, slots] = [column(tf, positions), tf.range(0, capacity)];
+  const isVisible = withinWindow(model, tf.lessEqual(slots, own), own, slots);
+  const constants = attentionConstants(tf, config, tf.maximum(positions, tf.scalar(0, 'int32')), isVisible);
+  const oneHot = tf.reshape(tf.tile(tf.cast(tf.equal(slots, own), 'float32'), [1, keyValueHeads, 1]), [-1, length, capacity]);
+  const updated: Tensor[] = [];
+  // Empty slots are zeros, so adding writes: the shapes of all steps are the same.
+  const useCache = (added: Tensor): Tensor => {
+    const before = cache[updated.length]!;
+    updated.push(tf.add(before, tf.reshape(tf.matMul(oneHot, added, true), before.shape)));
+    return tf.reshape(updated.at(-1)!, [rows * keyValueHeads, capacity, -1]);
+  };
+  let x = rowsOf(model, embeddingsName, tokens);
+  for (let block = 0; block < config.layers; block += 1) {
+    const pass = startPass(model, { ...constants, ...trained(blockPrefix(block)) });
+    const input = x;
+    x = tf.tidy(() => [decoderBlock(tf, config, block, rows, useCache).forward(pass, input), ...updated.slice(-2)])[0]!;
+  }
+  const last = tf.slice(tf.reshape(x, [rows, length, hiddenSize]), [0, length - 1], [rows, 1]);
+  return { logits: logitsOf(model, finalNorm(model, tf.reshape(last, [rows, hiddenSize]))), cache: updated };
+}
+
+/** Whole numbers [rows, length] as float32 [rows, length, 1], to be compared with those of all keys. */
+function column(tf: Tf, numbers: Tensor): Tensor {
+  return tf.expandDims(tf.cast(numbers, 'float32'), 2);
+}
+
+function withinWindow({ tf, config: { slidingWindow } }: Model, isVisible: Tensor, queries: Tensor, keys: Tensor): Tensor {
+  return slidingWindow === undefined ? isVisible : tf.logicalAnd(isVisible, tf.less(tf.sub(queries, keys), slidingWindow));
+}
+
+/** The rows of a matrix for all of these tokens, [tokens, hiddenSize]. */
+function rowsOf({ tf, frozen, trained }: Model, name: string, tokens: Tensor): Tensor {
+  const [matrix, ids] = [trained(name)[name], tf.reshape(tokens, [-1])];
+  return matrix === undefined ? frozen.embedding(ids, name) : tf.gather(matrix, ids);
+}
+
+function finalNorm(model: Model, x: Tensor): Tensor {
+  const layer: Differentiable = {
+    forward: (pass, input) => norm(pass, finalNormName, input),
+    backward: (pass, dy) => normBack(pass, finalNormName, dy),
+  };
+  return applyWithGradient(model, layer, x, { trained: model.trained(finalNormName) });
+}
+
+/** The features of the tokens that have targets, [rows * predictions, hiddenSize]: logits are computed for these alone. */
+function predicting(model: Model, sequences: Sequences, indices: Tensor | undefined): Tensor {
+  const { tf, config } = model;
+  const all = features(model, sequences);
+  if (indices === undefined) return tf.reshape(all, [-1, config.hiddenSize]);
+  // A product with one-hot rows: the gradient of tf.gather does not repeat its bits on a GPU.
+  const oneHot = tf.cast(tf.equal(column(tf, indices), tf.range(0, all.shape[1]!)), 'float32');
+  return tf.reshape(tf.matMul(oneHot, all), [-1, config.hiddenSize]);
+}
+
+function logitsOf(model: Model, x: Tensor): Tensor {
+  const output = outputName(model.config);
+  return product(startPass(model, model.trained(output)), x, output);
+}
+
+/** The logarithm of the sum of exponentials, without computing them again: the largest probability is e^max divided by that sum. */
+function logSumExp(tf: Tf, logits: Tensor, probabilities: Tensor): Tensor {
+  return tf.sub(tf.max(logits, 1), tf.log(tf.max(probabilities, 1)));
+}
+
+/** `logSumExp` of the logits of features. Its gradient needs no other tensor of the logits' size than the probabilities. */
+function logNormalizer(model: Model, input: Tensor): Tensor {
+  const { tf } = model;
+  const output = outputName(model.config);
+  const layer: Differentiable = {
+    forward(pass, x) {
+      const logits = product(pass, x, output);
+      const probabilities = tf.softmax(logits);
+      Object.assign(pass.saved, { x, probabilities });
+      return logSumExp(tf, logits, probabilities);
+    },
+    backward(pass, dy) {
+      const { x, probabilities } = pass.saved as Record<'x' | 'probabilities', Tensor>;
+      const factors = tf.expandDims(dy, 1);
+      if (output in pass.saved) pass.gradients[output] = tf.matMul(probabilities, tf.mul(x, factors), true);
+      return tf.mul(product(pass, probabilities, output, true), factors);
+    },
+  };
+  return applyWithGradient(model, layer, input, { trained: model.trained(output) });
+}
+
+/** A target's logit comes from its row of the matrix, so there are no one-hot rows of the vocabulary's size. */
+function crossEntropy(model: Model, x: Tensor, normalizer: Tensor, { targets, mask }: Targets): Scalar {
+  const { tf, config } = model;
+  return meanOf(tf, tf.sub(normalizer, tf.sum(tf.mul(x, rowsOf(model, outputName(config), targets)), 1)), mask);
+}
+
+function meanOf(tf: Tf, values: Tensor, mask: Tensor): Scalar {
+  const weights = tf.reshape(tf.cast(mask, 'float32'), [-1]);
+  return tf.div(tf.sum(tf.mul(values, weights)), tf.maximum(tf.sum(weights), 1));
+}

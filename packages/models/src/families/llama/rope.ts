@@ -1,0 +1,56 @@
+/** Rotary position embeddings (Su et al. 2021), with the pairs of transformers: element i of a head turns with element i + size / 2. */
+import type { Tensor, Tf } from '@lockstep/shared';
+import type { LlamaConfig } from './config.ts';
+
+/** The angle by which each pair of a head turns from one position to the next. */
+export function ropeFrequencies({ headSize, ropeTheta, ropeScaling }: LlamaConfig): number[] {
+  return Array.from({ length: headSize / 2 }, (_, pair) => {
+    const frequency = ropeTheta ** ((-2 * pair) / headSize);
+    if (ropeScaling === undefined) return frequency;
+    // Fast pairs keep their frequency, slow ones are stretched by the factor, and those between are mixed.
+    const mixed = (kept: number): number => frequency * (kept + (1 - kept) / ropeScaling.factor);
+    if (ropeScaling.type === 'linear') return mixed(0);
+    const { originalMaxPositions } = ropeScaling;
+    if (ropeScaling.type === 'llama3')
+      return mixed(
+        ramp((originalMaxPositions * frequency) / (2 * Math.PI), ropeScaling.lowFrequencyFactor, ropeScaling.highFrequencyFactor),
+      );
+    // YaRN (Peng et al. 2023) mixes by the pair's number.
+    const pairWith = (turns: number): number =>
+      (headSize * Math.log(originalMaxPositions / (turns * 2 * Math.PI))) / (2 * Math.log(ropeTheta));
+    const first = Math.max(0, Math.floor(pairWith(ropeScaling.betaFast)));
+    const last = Math.min(headSize - 1, Math.ceil(pairWith(ropeScaling.betaSlow)));
+    return mixed(1 - ramp(pair, first, last === first ? first + 0.001 : last));
+  });
+}
+
+/** 0 up to `start`, 1 from `end` on, and linear between them. */
+function ramp(value: number, start: number, end: number): number {
+  return Math.min(1, Math.max(0, (value - start) / (end - start)));
+}
+
+/** Cosines and sines [tokens, headSize] for positions [tokens] below `limit`. The sines of the first half are negated, for `rotate`. */
+export function anglesAt(tf: Tf, config: LlamaConfig, positions: Tensor, limit: number): readonly [cos: Tensor, sin: Tensor] {
+  const { headSize, ropeScaling } = config;
+  const half = headSize / 2;
+  const scale = ropeScaling?.type === 'yarn' ? ropeScaling.attentionFactor : 1;
+  const frequencies = Float32Array.from(ropeFrequencies(config));
+  const [cos, sin] = [new Float32Array(limit * headSize), new Float32Array(limit * headSize)];
+  for (let position = 0; position < limit; position += 1)
+    for (let pair = 0; pair < half; pair += 1) {
+      // Published models were trained with angles of float32.
+      const angle = Math.fround(position * frequencies[pair]!);
+      const index = position * headSize + pair;
+      cos[index] = cos[index + half] = scale * Math.cos(angle);
+      sin[index + half] = scale * Math.sin(angle);
+      sin[index] = -sin[index + half]!;
+    }
+  const at = (table: Float32Array): Tensor => tf.gather(tf.tensor2d(table, [limit, headSize]), positions);
+  return [at(cos), at(sin)];
+}
+
+/** Turns rows [n, headSize] by their angles. Turning back gives the gradient. */
+export function rotate(tf: Tf, x: Tensor, cos: Tensor, sin: Tensor, isBack = false): Tensor {
+  const swapped = tf.reshape(tf.reverse(tf.reshape(x, [x.shape[0], 2, -1]), 1), x.shape);
+  return (isBack ? tf.sub : tf.add)(tf.mul(x, cos), tf.mul(swapped, sin));
+}
