@@ -1,6 +1,6 @@
 // Test files and what they import of the project, as JavaScript that Node loads at once: through tsx a file takes up to two seconds of a core.
 import { readFile } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, isAbsolute, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build, transform } from 'esbuild';
 
@@ -9,7 +9,7 @@ const located = (edit) => ({
   name: 'located',
   setup({ onLoad, onResolve }) {
     // There is one of each package in a process.
-    onResolve({ filter: /^[^./]/ }, ({ path }) => (path.startsWith('@lockstep/') ? undefined : { external: true }));
+    onResolve({ filter: /^[^./]/ }, ({ path }) => (path.startsWith('@lockstep/') || isAbsolute(path) ? undefined : { external: true }));
     onLoad({ filter: /\.ts$/ }, async ({ path }) => {
       const contents = edit(path, await readFile(path, 'utf8'));
       if (!contents.includes('import.meta.')) return { loader: 'ts', contents };
@@ -46,5 +46,5 @@ export async function bundleTests(entryPoints, directory, edit = (_path, content
     logLevel: 'warning',
     plugins: [located(edit)],
   });
-  return Object.keys(entryPoints).map((name) => `${directory}/${name}.mjs`);
+  return Object.keys(entryPoints).map((name) => join(directory, `${name}.mjs`));
 }

@@ -1,5 +1,5 @@
 // Reporter for node:test: after all files, the seconds of each suite (a package, or a folder of test/) and of the slowest files.
-import { relative, resolve } from 'node:path';
+import { relative, resolve, sep } from 'node:path';
 
 const slowestFiles = 20;
 /** Where scripts/test.mjs puts files that import others. */
@@ -12,7 +12,7 @@ export default async function* (events) {
     // A test with the name of its file stands for the whole file, from the start of its process to its end.
     if (type !== 'test:complete' || data.file === undefined || resolve(data.name) !== data.file) continue;
     const name = relative(data.file.startsWith(own) ? own : process.cwd(), data.file);
-    const suite = name.split('/', 2).join('/');
+    const suite = name.split(sep, 2).join('/');
     const seconds = data.details.duration_ms / 1000;
     files.push({ name, seconds });
     suites.set(suite, (suites.get(suite) ?? 0) + seconds);

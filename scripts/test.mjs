@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { bundleTests } from './bundle-tests.mjs';
@@ -79,14 +79,15 @@ function chosenFiles() {
   return all.filter((file) => first.has(file) !== values.others);
 }
 
-/** Those among `places`, and in folders among them. */
+/** Those among `places`, and in folders among them; from the root, with `/` on every system. */
 function testFiles(places) {
+  const named = (path) => relative(root, path).replaceAll(sep, '/');
   return places.flatMap((place) => {
     const path = join(root, place);
-    if (statSync(path).isFile()) return [relative(root, path)];
+    if (statSync(path).isFile()) return [named(path)];
     return readdirSync(path, { recursive: true })
-      .filter((file) => file.endsWith('.test.ts') && !/(^|\/)(node_modules|dist)\//.test(file))
-      .map((file) => relative(root, join(path, file)));
+      .map((file) => named(join(path, file)))
+      .filter((file) => file.endsWith('.test.ts') && !/\/(node_modules|dist)\//.test(file));
   });
 }
 

@@ -25,6 +25,7 @@ import { wasm } from '../numerics/setup.ts';
 import { silentLog } from '../simulation/coordinator.ts';
 import '../typescript-recipes.ts';
 import { filesOf, type Finished, type RunArguments, temporaryDirectory, withRecipe } from './harness.ts';
+import { freePort } from './processes.ts';
 
 /**
  * Trains a whole run in this process and resolves once it has completed. The arguments are those of `startRun` with `--spawn --backend
@@ -32,7 +33,8 @@ import { filesOf, type Finished, type RunArguments, temporaryDirectory, withReci
  */
 export async function trainHere(t: TestContext, { args, directory }: Pick<RunArguments, 'args' | 'directory'>): Promise<Finished> {
   const place = await temporaryDirectory(t);
-  const [runDirectory, endpoint] = [directory ?? join(place, 'run'), `ipc://${join(place, 'socket')}`];
+  const runDirectory = directory ?? join(place, 'run');
+  const endpoint = process.platform === 'win32' ? `tcp://127.0.0.1:${await freePort()}` : `ipc://${join(place, 'socket')}`;
   const own = args.filter((argument, index) => argument !== '--spawn' && argument !== '--backend' && args[index - 1] !== '--backend');
   const places = ['--run-dir', runDirectory, '--bind', endpoint, '--metrics-port', '0'];
   const commandLine = await parseCommandLine([...withRecipe(own), ...places]);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { access, cp, readFile, stat } from 'node:fs/promises';
+import { access, cp, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { loadBuiltInRecipe } from '@lockstep/models';
@@ -66,6 +66,14 @@ for (const [name, starts] of [
     );
   });
 }
+
+test('a run goes on with a recipe whose line ends have become those of Windows', async (t) => {
+  const { steps, ...expected } = await json(stored, 'expected.json');
+  const recipe = join(await temporaryDirectory(t), 'recipe.mjs');
+  await writeFile(recipe, (await readFile(join(stored, 'recipe.mjs'), 'utf8')).replaceAll('\n', '\r\n'));
+  const args = ['--resume', '--recipe', recipe, ...moved.data, '--steps', String(steps)];
+  assert.deepEqual(await figuresOf(await trainHere(t, { directory: await copyOf(t, 'format-2'), args })), expected);
+});
 
 test('a run whose recipe imports a file goes on, with a warning that its former hash did not cover that file', async (t) => {
   const { steps, ...expected } = await json(stored, 'expected.json');

@@ -66,7 +66,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     name: 'two coordinators take one run directory',
     file: 'packages/coordinator/src/storage/disk/lock.ts',
     find: "throw new LockstepError('address-in-use', `The ${what}",
-    replace: "if (process.pid === 0) throw new LockstepError('address-in-use', `The ${what}",
+    replace: "return { release: async () => {} }; throw new LockstepError('address-in-use', `The ${what}",
     shownBy: e2e('lifecycle', 'a second coordinator on the same run directory or endpoint is refused'),
   },
   {

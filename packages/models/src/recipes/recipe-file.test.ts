@@ -128,6 +128,24 @@ const several = {
   'two.mjs': 'export const two = 2;',
 };
 
+test('line ends and the encoding do not change the hash, and that of the bytes with either line end is still known', async () => {
+  const [lf, crlf] = [text(), text().replaceAll('\n', '\r\n')];
+  const [ofLf, ofCrlf] = [lf, crlf].map((content) => createHash('sha256').update(content).digest('hex'));
+  for (const content of [lf, crlf]) {
+    const { hash, formerHashes } = await loadRecipe(await write('line-ends.mjs', content));
+    assert.deepEqual([hash, new Set(formerHashes)], [ofLf, new Set([ofLf, ofCrlf])]);
+  }
+  // As `>` of Windows PowerShell writes it.
+  const [file, utf16] = [path.join(folder, 'utf-16.mjs'), Buffer.from(`\ufeff${crlf}`, 'utf16le')];
+  await writeFile(file, utf16);
+  const { hash, formerHashes } = await loadRecipe(file);
+  assert.deepEqual([hash, formerHashes![0]], [ofLf, createHash('sha256').update(utf16).digest('hex')]);
+
+  const converted = Object.fromEntries(Object.entries(several).map(([name, content]) => [name, content.replaceAll('\n', '\r\n')]));
+  const [unix, windows] = [await loadWith('unix', several), await loadWith('windows', converted)];
+  assert.deepEqual([windows.hash, new Set(windows.formerHashes)], [unix.hash, new Set(unix.formerHashes)]);
+});
+
 test('a recipe may have several files, and its hash covers all of them, wherever they are', async () => {
   const { recipe, hash, ownHash } = await loadWith('several', several);
   assert.equal(recipe.batchSize, 12);

@@ -29,6 +29,8 @@ export interface LoadedRecipe {
   readonly recipe: Recipe;
   /** SHA-256 of all files of the recipe and of what a recipe function got; for built-in recipes, see `builtInHash`. */
   readonly hash: string;
+  /** What stored runs of the same recipe may have instead of `hash`, if a file had other line ends or another encoding. */
+  readonly formerHashes?: readonly string[];
   /** SHA-256 of the recipe's own file, if it has several: Lockstep 0.1.0 stored only this one. */
   readonly ownHash?: string;
   /** Absolute path of the recipe's file; undefined for built-in recipes. */
@@ -63,14 +65,16 @@ export function loadBuiltInRecipe(name: string, given?: Given): LoadedRecipe {
 }
 
 async function fromFile(path: string, give: Give): Promise<LoadedRecipe> {
-  const { modules, hash, ownHash } = await readRecipeModules(path);
+  const { modules, hash, formerHashes, ownHash } = await readRecipeModules(path);
   const { file, subject } = modules.at(-1)!;
   const exported = await evaluate(modules);
   if (exported === undefined) throw invalidRecipe(`${subject} has no default export: end it with 'export default { ... }'.`);
-  if (!isRecipeFunction(exported)) return { recipe: checkRecipe(exported, subject), hash, ...(hash === ownHash ? {} : { ownHash }), file };
+  if (!isRecipeFunction(exported))
+    return { recipe: checkRecipe(exported, subject), hash, formerHashes, ...(modules.length === 1 ? {} : { ownHash }), file };
   const given = await give(exported.settings ?? {});
   const made = recipeFor(exported, given, subject, (error) => lineOf(error, pathToFileURL(file).href));
-  return { recipe: checkRecipe(made, subject), hash: hashWith(hash, given), file, given };
+  const hashes = { hash: hashWith(hash, given), formerHashes: formerHashes.map((each) => hashWith(each, given)) };
+  return { recipe: checkRecipe(made, subject), ...hashes, file, given };
 }
 
 /** The files of a recipe as modules for a browser, by file name. The recipe is called `name`, and imports Lockstep from `lockstepUrl`. */

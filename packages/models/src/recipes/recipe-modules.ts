@@ -11,7 +11,7 @@ export interface RecipeModule {
   /** Kind and path of the file, with which errors begin: 'Recipe patterns.ts'. */
   readonly subject: string;
   readonly isOfPackage: boolean;
-  readonly hash: string;
+  readonly bytes: Buffer;
   readonly code: RecipeCode;
   /** Paths of the files that the module imports, by the specifiers in its text. */
   readonly imports: ReadonlyMap<string, string>;
@@ -20,8 +20,10 @@ export interface RecipeModule {
 interface RecipeModules {
   /** All files of the recipe. Each follows those that it imports; the recipe itself is the last. */
   readonly modules: readonly RecipeModule[];
-  /** SHA-256 of the recipe's file; if there are several files, of their hashes and paths. */
+  /** SHA-256 of the recipe's text, in UTF-8 with `\n` as line end; if there are several files, of their hashes and paths. */
   readonly hash: string;
+  /** Hashes that stored runs may have for the same text: up to 0.6.2 they were those of the bytes, with either line end. */
+  readonly formerHashes: readonly string[];
   readonly ownHash: string;
 }
 
@@ -67,26 +69,34 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
       imports.set(specifier, found);
       await read(found, !isOwn, [...importers, file]);
     }
-    modules.set(file, { file, subject, isOfPackage, hash: sha256(bytes), code, imports });
+    modules.set(file, { file, subject, isOfPackage, bytes, code, imports });
   }
   try {
     await read(entry, false, []);
   } finally {
     await packages.close();
   }
-  const ownHash = modules.get(entry)!.hash;
-  return { modules: [...modules.values()], hash: modules.size === 1 ? ownHash : hashOf(folder, [...modules.values()]), ownHash };
+  const all = [...modules.values()];
+  const hash = hashOf(folder, all, ({ bytes }) => decodeText(bytes).replaceAll('\r\n', '\n'));
+  const formerHashes = [undefined, '\n', '\r\n'].map((lineEnd) => hashOf(folder, all, (module) => checkedOut(module, lineEnd)));
+  return { modules: all, hash, formerHashes, ownHash: sha256(modules.get(entry)!.bytes) };
+}
+
+/** The bytes of a file as git writes it with this line end. Git does not write the files of packages. */
+function checkedOut({ bytes, isOfPackage }: RecipeModule, lineEnd: string | undefined): Buffer {
+  return lineEnd === undefined || isOfPackage ? bytes : Buffer.from(bytes.toString('latin1').replaceAll(/\r?\n/g, lineEnd), 'latin1');
 }
 
 /** Hash of a recipe's files, and of which file each import finds. Package files are numbered, since their paths differ between machines. */
-function hashOf(folder: string, modules: readonly RecipeModule[]): string {
+function hashOf(folder: string, modules: readonly RecipeModule[], contentOf: (module: RecipeModule) => string | Buffer): string {
+  if (modules.length === 1) return sha256(contentOf(modules[0]!));
   const names = new Map(
     modules.map(({ file, isOfPackage }, index) => [
       file,
       isOfPackage ? `package file ${index}${extname(file)}` : relative(folder, file).split(sep).join('/'),
     ]),
   );
-  const lines = modules.map(({ file, hash }) => `${names.get(file)} ${hash}\n`);
+  const lines = modules.map((module) => `${names.get(module.file)} ${sha256(contentOf(module))}\n`);
   const found = modules.flatMap(({ file, imports }) =>
     [...imports].map(([specifier, imported]) => `${names.get(file)} imports ${specifier} from ${names.get(imported)}\n`),
   );

@@ -1,8 +1,9 @@
 /** Files and directories that are either whole or absent, and disk errors as sentences. The names of unfinished ones begin with `.tmp-`. */
-import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, readdir, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { type Clock, systemClock } from '../program/clock.ts';
 import { LockstepError } from '../program/errors.ts';
+import { renamePatiently, system, unixAdvice } from '../program/system.ts';
 
 export const temporaryPrefix = '.tmp-';
 const replacedPrefix = `${temporaryPrefix}replaced-`;
@@ -48,13 +49,19 @@ export function systemErrorCode(error: unknown): string | undefined {
 }
 
 const move = 'choose another --run-dir';
+/** Windows answers EPERM also for a file that is open elsewhere. */
+const forbidden =
+  system.renameWaitsMs.length === 0
+    ? (['this user has no permission', `Change its owner or mode, or ${move}`] as const)
+    : (['another program holds it, or this user has no permission', `Close that program, or ${move}`] as const);
 /** Parts of error messages, by the operating system's error code: a verb, the problem and the advice. */
 const problems = [
   [/^(ENOSPC|EDQUOT)$/, 'write', 'the disk is full', 'Free space there'],
   [/^EROFS$/, 'write', 'its file system is read-only', `Mount it writable, or ${move}`],
-  [/^(EACCES|EPERM)$/, 'use', 'this user has no permission', `Change its owner or mode, or ${move}`],
+  [/^EBUSY$/, 'use', 'another program holds it', `Close that program, or ${move}`],
+  [/^(EACCES|EPERM)$/, 'use', ...forbidden],
   [/^EIO$/, 'use', 'the disk reports an input/output error', `Check the disk, or ${move}`],
-  [/^(EMFILE|ENFILE)$/, 'open', 'too many open files', 'Raise the limit (ulimit -n)'],
+  [/^(EMFILE|ENFILE)$/, 'open', 'too many open files', unixAdvice('Raise the limit (ulimit -n)', 'End other programs')],
   [/^(ENOTDIR|EEXIST)$/, 'use', 'there is a file where a directory is needed', `Move it away, or ${move}`],
   [/^ENOENT$/, 'use', 'it, or its folder, is gone', `Put it back, or ${move}`],
   [/^/, 'use', 'the operating system reports an error', `Remove the cause, or ${move}`],
@@ -91,7 +98,7 @@ export async function writeFileAtomically(path: string, content: Uint8Array | st
   await throughTemporary(path, async (temporary) => {
     await write(temporary, content);
     await sync(temporary);
-    await rename(temporary, path);
+    await renamePatiently(temporary, path);
     await syncDirectory(dirname(path));
   });
 }
@@ -144,11 +151,11 @@ async function throughTemporary(path: string, work: (temporary: string) => Promi
 async function putInPlace(temporary: string, path: string): Promise<void> {
   const replaced = join(dirname(path), `${replacedPrefix}${basename(path)}`);
   await removeAll(replaced);
-  const hadOld = await succeeds(rename(path, replaced), 'ENOENT');
+  const hadOld = await succeeds(renamePatiently(path, replaced), 'ENOENT');
   try {
-    await rename(temporary, path);
+    await renamePatiently(temporary, path);
   } catch (error) {
-    if (hadOld) await rename(replaced, path);
+    if (hadOld) await renamePatiently(replaced, path);
     throw error;
   }
   await syncDirectory(dirname(path));
@@ -160,7 +167,7 @@ export async function removeDirectory(path: string): Promise<void> {
   const removed = join(dirname(path), `${removedPrefix}${basename(path)}`);
   await onDisk(path, async () => {
     await removeAll(removed);
-    if (!(await succeeds(rename(path, removed), 'ENOENT'))) return;
+    if (!(await succeeds(renamePatiently(path, removed), 'ENOENT'))) return;
     await syncDirectory(dirname(path));
     await removeAll(removed);
   });
@@ -172,7 +179,7 @@ export async function sweepTemporaries(directory: string): Promise<void> {
     const names = await readdir(directory);
     for (const name of names.filter(isTemporary)) {
       const wanted = name.startsWith(replacedPrefix) ? name.slice(replacedPrefix.length) : '';
-      if (wanted !== '' && !names.includes(wanted)) await rename(join(directory, name), join(directory, wanted));
+      if (wanted !== '' && !names.includes(wanted)) await renamePatiently(join(directory, name), join(directory, wanted));
       else await removeAll(join(directory, name));
     }
   });
@@ -216,12 +223,14 @@ export async function sync(path: string): Promise<void> {
 
 /** Makes renames in a directory survive power loss, where its file system can: some (network, FUSE) cannot, and say so. */
 export async function syncDirectory(path: string): Promise<void> {
+  if (!system.syncsDirectories) return;
   const synced = withFile(path, 'r', (directory) => directory.sync());
   await ignoring(synced, 'EINVAL', 'ENOTSUP', 'ENOSYS');
 }
 
 function removeAll(path: string): Promise<void> {
-  return rm(path, { recursive: true, force: true });
+  // Windows refuses to remove a directory until the last reader has closed the files in it.
+  return rm(path, { recursive: true, force: true, maxRetries: system.renameWaitsMs.length });
 }
 
 /** Pauses between attempts to write to a disk that fails. Some schedulers kill a program 30 seconds after they have asked it to stop. */

@@ -6,11 +6,12 @@
  * finds another one's lease when it renews its own, and must end.
  */
 import { randomBytes } from 'node:crypto';
-import { link, readFile, readlink, rename, rm, writeFile } from 'node:fs/promises';
+import { link, readFile, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
-import { type Clock, ignoring, LockstepError, onDisk, succeeds, systemErrorCode, valueIn } from '@lockstep/shared';
+import { type Clock, ignoring, LockstepError, onDisk, renamePatiently, succeeds, systemErrorCode, valueIn } from '@lockstep/shared';
 import { z } from 'zod';
+import { scopeOfLocks } from './kernel-lock.ts';
 
 export const leaseName = 'lease.json';
 
@@ -19,7 +20,7 @@ const leaseSchema = z.object({
   token: z.string().max(64),
   host: z.string().max(256),
   pid: z.int().min(1),
-  /** Processes with the same scope see one another's locks (`lock.ts`). */
+  /** Processes with the same scope see one another's locks (`kernel-lock.ts`). */
   scope: z.string().max(256),
   renewals: z.int().min(0),
 });
@@ -46,7 +47,7 @@ export async function acquireLease(directory: string, { clock, warn, scope }: Le
   const path = join(directory, leaseName);
   const token = randomBytes(16).toString('hex');
   const host = hostname().slice(0, 256);
-  const own: LeaseFile = { token, host, pid: process.pid, scope: scope ?? (await scopeOfLocks(token)), renewals: 0 };
+  const own: LeaseFile = { token, host, pid: process.pid, scope: scope ?? (await scopeOfLocks()) ?? token, renewals: 0 };
   await onDisk(path, async () => {
     for (let attempt = 1; !(await create(path, own)); attempt += 1) {
       const found = await readIfThere(path);
@@ -121,7 +122,7 @@ async function watchUntilExpired(path: string, first: string, clock: Clock, warn
 /** Removes an expired lease. If several processes see it expire, only one can rename it. A newer one renamed by mistake is put back. */
 async function removeExpired(path: string, expired: string, token: string): Promise<void> {
   const aside = join(dirname(path), `.tmp-lease-${token}`);
-  if (!(await succeeds(rename(path, aside), 'ENOENT'))) return;
+  if (!(await succeeds(renamePatiently(path, aside), 'ENOENT'))) return;
   if ((await readFile(aside, 'utf8')) !== expired) await linkIfFree(aside, path);
   await rm(aside, { force: true });
 }
@@ -162,13 +163,6 @@ function parse(text: string): LeaseFile | undefined {
 
 function textOf(content: LeaseFile): string {
   return `${JSON.stringify(content)}\n`;
-}
-
-/** Identifies the boot and network namespace within which locks are seen. Elsewhere than on Linux, only this process has it. */
-async function scopeOfLocks(token: string): Promise<string> {
-  if (process.platform !== 'linux') return token;
-  const boot = await readFile('/proc/sys/kernel/random/boot_id', 'utf8');
-  return `${boot.trim()} ${await readlink('/proc/self/ns/net')}`;
 }
 
 function nameOf(holder: LeaseFile | undefined): string {

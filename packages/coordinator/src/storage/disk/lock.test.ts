@@ -5,11 +5,10 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { TestContext } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, system } from '@lockstep/shared';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { acquireLock } from './lock.ts';
 
@@ -17,7 +16,7 @@ const inUseBy =
   (owner: string, what = '') =>
   (error: unknown) =>
     error instanceof LockstepError && error.code === 'address-in-use' && error.message.includes(`${what} is in use by ${owner}: stop it`);
-const lockModule = JSON.stringify(fileURLToPath(new URL('./lock.ts', import.meta.url)));
+const lockModule = JSON.stringify(new URL('./lock.ts', import.meta.url).href);
 
 /** A process that runs `code` (after which it holds a lock), says so, and stays until it is killed. */
 async function holder(t: TestContext, code: string): Promise<ChildProcess & { readonly pid: number }> {
@@ -50,9 +49,12 @@ describe('a lock', () => {
     const code = `await acquireLock('run-directory', ${JSON.stringify(directory)})`;
     const child = await holder(t, code);
     await assert.rejects(acquireLock('run-directory', directory), inUseBy(`process ${child.pid}`));
-    // It cannot answer now, but still holds the lock.
-    child.kill('SIGSTOP');
-    await assert.rejects(acquireLock('run-directory', directory), inUseBy('another process'));
+    if (system.hasSignals) {
+      // It cannot answer now, but still holds the lock.
+      child.kill('SIGSTOP');
+      const holder = system.lock === 'flock' ? `process ${child.pid}` : 'another process';
+      await assert.rejects(acquireLock('run-directory', directory), inUseBy(holder));
+    }
     await kill(child);
     await (await acquireLock('run-directory', directory)).release();
     assert.deepEqual(readdirSync(directory), []);
@@ -97,7 +99,7 @@ describe('a lock', () => {
 describe('what is locked', () => {
   test('is the directory, however its path is written, even before it exists', async (t) => {
     const parent = scratchDirectory(t);
-    symlinkSync(parent, join(parent, 'link'));
+    symlinkSync(parent, join(parent, 'link'), 'junction');
     const lock = await acquireLock('run-directory', join(parent, 'runs', 'one'));
     const refused = inUseBy(`process ${process.pid}`);
     await assert.rejects(acquireLock('run-directory', join(parent, 'link', 'runs', 'two', '..', 'one')), refused);
@@ -115,10 +117,7 @@ describe('what is locked', () => {
       await acquireLock('endpoint', `tcp://127.0.0.1:${process.pid}`),
       await acquireLock('run-directory', `${directory}/x.sock`),
     ];
-    await assert.rejects(
-      acquireLock('endpoint', `ipc://${directory}/../${directory.split('/').at(-1)}/x.sock`),
-      inUseBy(`process ${process.pid}`),
-    );
+    await assert.rejects(acquireLock('endpoint', `ipc://${directory}/../${basename(directory)}/x.sock`), inUseBy(`process ${process.pid}`));
     await assert.rejects(acquireLock('endpoint', `ipc://@${directory}`), /choose free ports with --bind/);
     await assert.rejects(acquireLock('endpoint', `tcp://127.0.0.1:${process.pid}`), /choose free ports with --bind/);
     for (const lock of locks) await lock.release();
@@ -132,7 +131,7 @@ describe('what is locked', () => {
   });
 });
 
-describe('a stranger who connects', () => {
+describe('a stranger who connects', { skip: !system.isLinux && 'needs Linux' }, () => {
   /** The abstract address of the lock on a directory, found by asking every lock on this machine. */
   async function addressOfLock(directory: string): Promise<string> {
     for (const [name] of readFileSync('/proc/net/unix', 'utf8').matchAll(/@lockstep-[0-9a-f]{64}-+(?=\n)/g)) {

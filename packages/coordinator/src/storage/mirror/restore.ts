@@ -1,8 +1,8 @@
 import { createWriteStream } from 'node:fs';
-import { mkdir, readdir, rename, stat } from 'node:fs/promises';
+import { mkdir, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { makeDirectory, onDisk, removeDirectory, temporaryPrefix } from '@lockstep/shared';
+import { makeDirectory, onDisk, removeDirectory, renamePatiently, temporaryPrefix } from '@lockstep/shared';
 import type { Bucket } from './bucket.ts';
 import { pieceOf } from './copy.ts';
 
@@ -21,7 +21,7 @@ export async function restoreRun(directory: string, bucket: Bucket): Promise<boo
       // Other pieces are left from before they were joined.
       if (start === size) await pipeline(await bucket.get(name), createWriteStream(path, { flags: 'a' }));
     }
-    for (const name of await readdir(place)) await rename(join(place, name), join(directory, name));
+    for (const name of await readdir(place)) await renamePatiently(join(place, name), join(directory, name));
   });
   await removeDirectory(place);
   return true;

@@ -73,11 +73,11 @@ export function aboutOf({ about }: ConfigFile): About {
 }
 
 /** Warns of another recipe, data or start than the config file's run had. No errors, since such a file is also a template. */
-export function changedSources({ path, file }: Base, { run, dataset }: Prepared, initialSha256?: string): string[] {
+export function changedSources({ path, file }: Base, { run, dataset, formerRecipe }: Prepared, initialSha256?: string): string[] {
   const about = aboutOf(file);
   const { recipeHash = run.recipe.hash, datasetSha256 = dataset.sha256 } = about;
   const changes = {
-    recipe: recipeHash !== run.recipe.hash,
+    recipe: ![run.recipe.hash, ...(formerRecipe.formerHashes ?? [])].includes(recipeHash),
     'data set': datasetSha256 !== dataset.sha256,
     'start (--init-from)': about.initialSha256 !== initialSha256,
   };

@@ -1,8 +1,7 @@
 /** The run's files of JSON lines. losses.jsonl and evaluations.jsonl have no times, so that equal runs have equal files. */
 import { existsSync, statSync } from 'node:fs';
-import { rename } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { LockstepError, onDisk, syncDirectory } from '@lockstep/shared';
+import { LockstepError, onDisk, renamePatiently, syncDirectory } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { stepName } from '../checkpoint/name.ts';
 import { cutFile, linesOf, parseLine } from '../disk/line-file.ts';
@@ -59,7 +58,7 @@ async function setAside(path: string, nextStep: number): Promise<string> {
   let aside = `${stem}.jsonl`;
   for (let number = 2; existsSync(aside); number += 1) aside = `${stem}-${number}.jsonl`;
   await onDisk(path, async () => {
-    await rename(path, aside);
+    await renamePatiently(path, aside);
     await syncDirectory(dirname(path));
   });
   return aside;

@@ -48,7 +48,7 @@ export async function openRun({ resumes, step, base }: Origin, options: Options,
   if (resumes !== undefined) {
     const about = aboutOf(base!.file);
     checkSources(about, resumes, prepared);
-    if (about.recipeHash !== undefined && about.recipeHash === prepared.recipeOwnHash)
+    if (about.recipeHash !== undefined && about.recipeHash === prepared.formerRecipe.ownHash)
       log.warn(
         'This run began with a Lockstep that did not note the files that a recipe imports: if they have changed, its weights differ.',
       );

@@ -40,7 +40,7 @@ export type Prepared = Awaited<ReturnType<typeof prepare>>;
 
 /** Loads and checks recipe, data and settings. `about`: what config.json says of a run that is resumed, or whose model is used. */
 export async function prepare(asked: Options, about: About | undefined, say: Say, open = openData) {
-  const { recipe, hash, ownHash, file, given, decisions = [], pictureSize = asked.pictureSize } = await chooseRecipe(asked, about, say);
+  const { recipe, hash, file, given, decisions = [], pictureSize = asked.pictureSize, ...former } = await chooseRecipe(asked, about, say);
   const options = { ...asked, pictureSize };
   const batchSize = options.batchSize ?? recipe.batchSize;
   const shardCount = options.shards ?? usualShardCount(batchSize);
@@ -81,8 +81,8 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
       recipe: scheduleSteps === undefined ? recipe : withScheduleSteps(recipe, scheduleSteps),
       /** Absolute path of the recipe's file; undefined for a recipe that is built in. */
       recipeFile: file,
-      /** The hash of the recipe's first file alone, if it has several. */
-      recipeOwnHash: ownHash,
+      /** Hashes that earlier versions stored for this recipe. */
+      formerRecipe: former,
       run,
       /** The size of the data's pictures: `--picture-size`, or the one that was chosen. */
       pictureSize,
@@ -218,15 +218,16 @@ export function checkCheckpoint({ run: was, ...checkpoint }: Checkpoint, path: s
 export function checkSources(
   was: Pick<About, 'recipeHash' | 'datasetSha256'>,
   path: string,
-  { run, recipeFile, recipeOwnHash, dataset }: Pick<Prepared, 'run' | 'recipeFile' | 'recipeOwnHash' | 'dataset'>,
+  { run, recipeFile, formerRecipe, dataset }: Pick<Prepared, 'run' | 'recipeFile' | 'formerRecipe' | 'dataset'>,
 ): void {
+  const { ownHash, formerHashes = [] } = formerRecipe;
   const refuse = (what: string, remedy: string, remark = ''): never => {
     throw new LockstepError(
       'resume-invalid',
       `${path} cannot be resumed: the ${what} is not the one that the run began with. ${remedy}, or start a new run.${remark}`,
     );
   };
-  if (was.recipeHash !== undefined && ![run.recipe.hash, recipeOwnHash].includes(was.recipeHash)) {
+  if (was.recipeHash !== undefined && ![run.recipe.hash, ownHash, ...formerHashes].includes(was.recipeHash)) {
     const ownVersion = "Resume it with the version of Lockstep that began it (about.lockstepVersion in the run's config.json)";
     refuse(`recipe '${run.recipe.name}'`, recipeFile === undefined ? ownVersion : 'Restore it, give its location with --recipe');
   }
