@@ -5,8 +5,9 @@
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test, type TestContext } from 'node:test';
 import { copyOf } from '@lockstep/models';
+import { useMockHub } from '../../packages/models/src/hub/testing.ts';
 import { writeGpt2 } from '../numerics/random-gpt2.ts';
 import { temporaryDirectory } from './harness.ts';
 import { trainHere } from './here.ts';
@@ -22,7 +23,8 @@ const tokenizer = {
   model: { type: 'BPE', vocab: Object.fromEntries(vocabulary.map((token, id) => [token, id])), merges: ['h i', 'Ġ hi'] },
 };
 
-test('published weights and their tokenizer train on a text, with equal bits for one and two workers', async (t) => {
+/** Writes a tiny GPT-2 with its tokenizer, a recipe of its size, and a text. */
+async function writeFiles(t: TestContext) {
   const folder = await temporaryDirectory(t);
   const [model, text, recipe] = [folder, join(folder, 'book.txt'), join(folder, 'recipe.ts')];
   writeGpt2(model, { layers: 1, heads: 2, width: 8, vocabulary: vocabulary.length, positions: 16 });
@@ -36,7 +38,11 @@ test('published weights and their tokenizer train on a text, with equal bits for
       copyOf('gpt'),
     ),
   );
+  return { model, text, recipe };
+}
 
+test('published weights and their tokenizer train on a text, with equal bits for one and two workers', async (t) => {
+  const { model, text, recipe } = await writeFiles(t);
   const hashes = [];
   for (const workers of ['1', '2']) {
     const args = ['--recipe', recipe, '--data', text, '--init-from', model, '--workers', workers];
@@ -48,4 +54,18 @@ test('published weights and their tokenizer train on a text, with equal bits for
     assert.deepEqual(JSON.parse(await readFile(join(run.directory, 'tokenizer.json'), 'utf8')), tokenizer);
   }
   assert.deepEqual(hashes[0], hashes[1]);
+});
+
+test('a run records the commit of a model from the hub, and its command resumes it after the branch has moved', async (t) => {
+  const { model, text, recipe } = await writeFiles(t);
+  const files = { 'config.json': await readFile(join(model, 'config.json')), 'tokenizer.json': JSON.stringify(tokenizer) };
+  const hub = await useMockHub(t);
+  const commit = hub.publish('someone/tiny', { ...files, 'model.safetensors': await readFile(join(model, 'model.safetensors')) });
+  const args = ['--resume', '--recipe', recipe, '--data', text, '--init-from', 'hf:someone/tiny', '--grid-every', '0'];
+  const { directory } = await trainHere(t, { args: [...args, '--steps', '1'] });
+  hub.publish('someone/tiny', { ...files, 'model.safetensors': 'other weights' });
+  hub.asAnotherProcess();
+  await trainHere(t, { args: [...args, '--steps', '2'], directory });
+  const config = JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as { initFrom: string; steps: number };
+  assert.deepEqual([config.initFrom, config.steps, hub.requests], [`hf:someone/tiny@${commit}`, 2, []]);
 });

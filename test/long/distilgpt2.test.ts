@@ -23,7 +23,7 @@ interface Reference {
 const source = 'hf:distilbert/distilgpt2';
 
 test('the logits and tokens of DistilGPT2 are those of the reference', { skip: longOnly }, async (t) => {
-  process.env['XDG_CACHE_HOME'] = scratchDirectory(t);
+  process.env['HF_HUB_CACHE'] = scratchDirectory(t);
   const reference = JSON.parse(await readFile(join(root, 'test/fixtures/distilgpt2.json'), 'utf8')) as Reference;
   const tokenizer = await fetchTokenizer(source, (sentence) => t.diagnostic(sentence));
   assert.deepEqual((await parseTokenizer(await readFile(tokenizer, 'utf8'), tokenizer)).encode(reference.text), reference.tokens);

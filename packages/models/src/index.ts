@@ -6,7 +6,8 @@ export { type Matches, matchNames, parametersOf } from './formats/match-names.ts
 export type { NamedWeight } from './formats/named-weight.ts';
 export { indexFile, isPublishedModel, readPublishedModel, weightsFile } from './formats/published-model.ts';
 export { invalid } from './formats/source-file.ts';
-export { asRemote, fetchModel, fetchTokenizer, isRemote } from './hub/hugging-face.ts';
+export { fetchConfig, fetchFile, fetchModel, fetchTokenizer, listWeightFiles, pinRevision } from './hub/hugging-face.ts';
+export { asRemote, isRemote } from './hub/source.ts';
 export { copyAdvice, copyOf } from './recipes/built-in-copy.ts';
 export { loadBuiltInRecipe, type LoadedRecipe, loadRecipe, recipeModules, recipePlace, whereIn } from './recipes/recipe-file.ts';
 export { type Adapter, adapterOf, mergeAdapter } from './families/llama/adapter.ts';

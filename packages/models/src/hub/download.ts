@@ -1,148 +1,108 @@
-import { rmSync } from 'node:fs';
-import { readdir, rename, rm, stat, statfs } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
-import {
-  isTemporary,
-  LockstepError,
-  makeDirectory,
-  type Say,
-  syncDirectory,
-  systemErrorCode,
-  temporaryPrefix,
-  withFile,
-} from '@lockstep/shared';
-import type { Network } from './network.ts';
+/** Downloads one file: resumes after a broken connection or a killed process, checks its hash, and puts it in place only when whole. */
+import { type FileHandle, rename, rm, statfs } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { exists, LockstepError, makeDirectory, type Say, syncDirectory, systemErrorCode, withFile, writeAt } from '@lockstep/shared';
+import { askContent, backoffsMs, type Hub } from './client.ts';
+import { hasHash } from './file-hash.ts';
+import { claimPartial, releasePartial } from './partial-file.ts';
+import { createProgress, type Progress, sizeText } from './progress-bar.ts';
+import { cannotFetch } from './source.ts';
 
 export interface Download {
-  readonly address: string;
-  readonly network: Network;
-  /** Access token, sent to the host of the address only: `fetch` removes it from a request that is redirected to another. */
-  readonly token: string | undefined;
-  readonly path: string;
-  readonly say: Say;
-  /** Throws the error of a download that cannot go on. `problem` is the end of its message. */
-  readonly refuse: (problem: string) => never;
+  readonly hub: Hub;
+  readonly revision: string;
+  /** The name of the file in the model's repository. */
+  readonly file: string;
+  /** Without a hash nothing would show that two parts belong to the same file, so such a download never resumes. */
+  readonly hash: string | undefined;
+  readonly bytes: number | undefined;
+  readonly destination: string;
 }
 
-const progressMs = 5000;
 /** The most that is downloaded of a file whose length the server does not say. */
 const maximumUnknownBytes = 2 ** 26;
-/** Temporary files that nobody has written to for so long belong to a process that was killed, and are removed. */
-const abandonedAfterMs = 3_600_000;
 
-/** Downloads a file to disk, whole or not at all. `closed`: the token gives no access to it. Throws `disk`, or what `refuse` throws. */
-export async function download(request: Download): Promise<'there' | 'missing' | 'closed'> {
-  const { address, network, token, path, refuse } = request;
-  const { origin } = new URL(address);
-  const authorization = token === undefined ? {} : { authorization: `Bearer ${token}` };
-  // `fetch` gives up after ten seconds without a connection, and after five minutes without a byte.
-  const options = { headers: { 'accept-encoding': 'identity', ...authorization } };
-  const { ok, status, headers, body } = await network.fetch(address, options).catch((error: Error) => {
-    const advice = adviceOn(error, network);
-    return refuse(`${origin} does not answer (${reasonOf(error)}). ${advice}, set HF_ENDPOINT to a mirror, or give a folder that has it`);
-  });
-  if (!ok || body === null) {
-    await body?.cancel();
-    if (status === 401 || headers.get('x-error-code') === 'GatedRepo') return 'closed';
-    if ([403, 404].includes(status)) return 'missing';
-    const by = network.proxy === undefined ? origin : `${origin}, or the proxy ${network.proxy},`;
-    return refuse(`${by} answers with the status ${status}. Try again later`);
-  }
-  const stated = headers.has('content-encoding') ? null : headers.get('content-length');
-  const length = stated === null ? undefined : Number(stated);
+/** Throws `init-invalid`, or errors of the operating system. */
+export async function download(request: Download, say: Say): Promise<void> {
+  const { file, hash, bytes, destination } = request;
+  const progress = createProgress(file, say);
+  const sayAboveBar: Say = (sentence, isWarning) => {
+    progress.clear();
+    say(sentence, isWarning);
+  };
+  await makeDirectory(dirname(destination));
+  const partial = await claimPartial(destination, (done) => progress.update(done, bytes)).finally(progress.clear);
+  if (partial === undefined) return;
   try {
-    await writeWhole(path, length, received(body, length, origin, request));
+    await withFile(partial, 'r+', (handle) => fill(handle, partial, request, progress, sayAboveBar));
+    await rename(partial, destination);
+    await syncDirectory(dirname(destination));
   } catch (error) {
-    await body.cancel().catch(() => {});
+    const isKept = hash !== undefined && error instanceof LockstepError && error.code === 'init-invalid';
+    await (isKept ? releasePartial(partial, destination) : rm(partial, { force: true })).catch(() => {});
+    // A process that was suspended for long finds that another has taken its download over.
+    if (systemErrorCode(error) === 'ENOENT' && !(await exists(partial))) return await download(request, say);
     throw error;
-  }
-  return 'there';
-}
-
-/** Passes on the bytes of a download as they arrive, reports the progress, and checks the length. */
-async function* received(
-  body: AsyncIterable<Uint8Array>,
-  length: number | undefined,
-  origin: string,
-  { path, say, refuse }: Download,
-): AsyncGenerator<Uint8Array> {
-  const all = length === undefined ? basename(path) : `${basename(path)} (${sizeText(length)})`;
-  say(`Fetching ${all} from ${origin} to ${dirname(path)}`);
-  let [done, toldAt] = [0, performance.now()];
-  try {
-    for await (const piece of body) {
-      done += piece.length;
-      if (done > (length ?? maximumUnknownBytes)) refuse(`${origin} sends more of ${all} than there can be. Try again`);
-      if (performance.now() - toldAt > progressMs) {
-        toldAt = performance.now();
-        say(`Fetched ${sizeText(done)} of ${all}`);
-      }
-      yield piece;
-    }
-  } catch (error) {
-    if (error instanceof LockstepError) throw error;
-    refuse(`the connection to ${origin} ended after ${sizeText(done)} of ${all}. Try again`);
-  }
-  if (length !== undefined && done < length) refuse(`${origin} sent ${sizeText(done)} of ${all}. Try again`);
-}
-
-/** Writes a downloaded file, which is at `path` only once all of it is on disk. */
-async function writeWhole(path: string, length: number | undefined, pieces: AsyncIterable<Uint8Array>): Promise<void> {
-  const folder = dirname(path);
-  // Another process may fetch the same file.
-  const temporary = join(folder, `${temporaryPrefix}${process.pid}-${basename(path)}`);
-  const removeAtExit = (): void => rmSync(temporary, { force: true });
-  process.once('exit', removeAtExit);
-  try {
-    await makeDirectory(folder);
-    await removeAbandoned(folder);
-    const { bavail, bsize } = await statfs(folder);
-    if (length !== undefined && length > bavail * bsize)
-      refuseDisk(path, `${sizeText(length)} are needed, and ${sizeText(bavail * bsize)} free`);
-    await withFile(temporary, 'w', async (file) => {
-      for await (const piece of pieces) await file.writeFile(piece);
-      await file.sync();
-    });
-    await rename(temporary, path);
-    await syncDirectory(folder);
-  } catch (error) {
-    await rm(temporary, { force: true }).catch(() => {});
-    const cause = error instanceof LockstepError ? error.cause : error;
-    const code = systemErrorCode(cause);
-    if (code === undefined) throw error;
-    refuseDisk(path, code === 'ENOSPC' || code === 'EDQUOT' ? `the disk is full (${code})` : (cause as Error).message, cause);
   } finally {
-    process.off('exit', removeAtExit);
+    progress.clear();
   }
 }
 
-function refuseDisk(path: string, problem: string, cause?: unknown): never {
-  const advice = 'Make room there, or set XDG_CACHE_HOME to a folder elsewhere';
-  throw new LockstepError('disk', `Cannot write ${path}: ${problem}. ${advice}.`, { cause });
-}
-
-async function removeAbandoned(folder: string): Promise<void> {
-  for (const name of (await readdir(folder)).filter(isTemporary)) {
-    const path = join(folder, name);
-    const { mtimeMs } = await stat(path).catch(() => ({ mtimeMs: Infinity }));
-    if (Date.now() - mtimeMs > abandonedAfterMs) await rm(path, { recursive: true, force: true });
+/** Brings the whole file into `handle`. Gives up after several attempts in a row that come no further than earlier ones. */
+async function fill(handle: FileHandle, partial: string, request: Download, progress: Progress, say: Say): Promise<void> {
+  const { hub, file, hash, bytes } = request;
+  const named = bytes === undefined ? file : `${file} (${sizeText(bytes)})`;
+  let done = hash === undefined ? 0 : (await handle.stat()).size;
+  let [furthest, failures, isResumed] = [done, 0, done > 0];
+  say(`Fetching ${named} from ${hub.origin}${isResumed ? `, resuming after ${sizeText(done)}` : ''}`);
+  for (;;) {
+    const isWhole = (done > 0 && done === bytes) || (await receive(handle, done, request, progress, say));
+    done = (await handle.stat()).size;
+    if (isWhole) {
+      if (hash === undefined || (await hasHash(partial, hash))) return handle.sync();
+      await handle.truncate(0);
+      if (!isResumed)
+        cannotFetch(hub.source, `${named} arrived with another hash than ${hub.origin} gives for it. Try again, or use another mirror`);
+      // What an earlier process left may have been damaged by a power loss.
+      say(`${named} has the wrong hash after resuming. Fetching all of it again.`, true);
+      [done, furthest, isResumed] = [0, 0, false];
+      continue;
+    }
+    const problem = `the connection to ${hub.origin} ended after ${sizeText(done)} of ${named}`;
+    const hasAdvanced = hash !== undefined && done > furthest;
+    [furthest, failures] = hasAdvanced ? [done, 0] : [furthest, failures + 1];
+    if (failures === backoffsMs.length - 1)
+      cannotFetch(hub.source, `${problem}. Try again${hash === undefined ? '' : ': the download will resume'}`);
+    say(`Trying again: ${problem}.`, true);
+    if (!hasAdvanced) await sleep(backoffsMs[failures - 1]);
+    if (hash === undefined) done = 0;
   }
 }
 
-/** Why a request failed: the cause under the "fetch failed" of `fetch`. */
-function reasonOf(error: Error): string {
-  if (error.cause instanceof Error) return reasonOf(error.cause);
-  const { code } = error as { readonly code?: unknown };
-  // The codes of undici, on which `fetch` is built, say less than its messages.
-  return typeof code === 'string' && !code.startsWith('UND_') ? code : error.message;
-}
-
-function adviceOn(error: Error, { proxy }: Network): string {
-  // Proxies that read what they pass on sign it with a certificate of their own.
-  if (/CERT|SIGNATURE/.test(reasonOf(error))) return 'Give Node the certificate that your network signs with (NODE_EXTRA_CA_CERTS=FILE)';
-  return proxy === undefined ? 'Check the network, name its proxy in HTTPS_PROXY' : `Check the network and the proxy ${proxy}`;
-}
-
-function sizeText(bytes: number): string {
-  return bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(bytes < 1e7 ? 1 : 0)} MB`;
+/** Writes what one request brings, from byte `from` on. Resolves with whether the file has come to its end. */
+async function receive(handle: FileHandle, from: number, request: Download, progress: Progress, say: Say): Promise<boolean> {
+  const { hub, revision, file, destination } = request;
+  const { body, start, bytes: stated } = await askContent(hub, revision, file, from, say);
+  const bytes = request.bytes ?? stated;
+  const reader = body.getReader();
+  try {
+    await handle.truncate(start);
+    const { bavail, bsize } = await statfs(dirname(destination));
+    if (bytes !== undefined && bytes - start > bavail * bsize)
+      throw new LockstepError('disk', `${sizeText(bytes - start)} are needed, and ${sizeText(bavail * bsize)} free`);
+    for (let done = start; ;) {
+      const read = await reader.read().catch(() => undefined);
+      if (read === undefined) return false;
+      if (read.done) return done >= (bytes ?? 0);
+      const piece = read.value as Uint8Array;
+      if (done + piece.length > (bytes ?? maximumUnknownBytes))
+        cannotFetch(hub.source, `${hub.origin} sends more of ${file} than there can be. Try again`);
+      await writeAt(handle, piece, done);
+      done += piece.length;
+      progress.update(done, bytes);
+    }
+  } finally {
+    await reader.cancel().catch(() => {});
+  }
 }

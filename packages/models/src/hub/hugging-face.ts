@@ -1,75 +1,96 @@
-/** Models by their names at huggingface.co (`hf:distilbert/distilgpt2`), fetched once into a folder of the user's cache. */
-import { join, relative } from 'node:path';
-import { cacheFolderOfUser, exists, LockstepError, type Say, tokenizerName } from '@lockstep/shared';
-import { download } from './download.ts';
-import { openNetwork } from './network.ts';
+/** Models by their names at the Hugging Face Hub (`hf:distilbert/distilgpt2`): which of their files are fetched, and when. */
+import { join, relative, sep } from 'node:path';
+import { exists, type Say, tokenizerName } from '@lockstep/shared';
 import { filesOf, indexFile, weightsFile } from '../formats/published-model.ts';
+import { hasHash } from './file-hash.ts';
+import { configFile, type FileFacts, openRepository, type Repository } from './repository.ts';
+import { cannotFetch, isRemote } from './source.ts';
 
-/** The name of a model at huggingface.co, `hf:OWNER/NAME`. No part can lead out of the cache. */
-const pattern = /^hf:([A-Za-z0-9][\w.-]{0,95}\/[A-Za-z0-9][\w.-]{0,95})$/;
-
-export function isRemote(source: string): boolean {
-  return source.startsWith('hf:');
+export interface WeightFile extends FileFacts {
+  /** The file's path in the model's folder, with slashes. */
+  readonly name: string;
 }
 
-/** Adds `hf:` to a path that may have been meant as the name of a model; undefined if it cannot be one. */
-export function asRemote(path: string): string | undefined {
-  return pattern.test(`hf:${path}`) ? `hf:${path}` : undefined;
+/** The files beside config.json that say how to use a model. Few models have them all. */
+const optionalFiles = [
+  tokenizerName,
+  'tokenizer_config.json',
+  'special_tokens_map.json',
+  'chat_template.jinja',
+  'chat_template.json',
+  'generation_config.json',
+  'preprocessor_config.json',
+];
+
+/** Turns `hf:OWNER/NAME` into `hf:OWNER/NAME@COMMIT`, which names the same files for ever. A path is returned as it is. */
+export async function pinRevision(source: string, say: Say): Promise<string> {
+  return isRemote(source) ? (await openRepository(source, configFile, say)).pinned : source;
 }
 
-/** Downloads a model, unless it is there already. Resolves with the folder of its weights, config.json and tokenizer. */
-export async function fetchModel(source: string, say: Say): Promise<string> {
-  const { folder, fetch, refuse } = modelAt(source, say);
-  const [weights, index] = [join(folder, weightsFile), join(folder, indexFile)];
-  if (await exists(weights)) return folder;
-  if (!(await exists(index))) {
-    // The weights come last: a folder that has them is complete.
-    await fetch('config.json');
-    await fetch(tokenizerName);
-    if (await fetch(weightsFile)) return folder;
-    if (!(await fetch(indexFile)))
-      refuse(`it has neither ${weightsFile} nor ${indexFile}. Save it with save_pretrained of transformers, and give that folder`);
+/** Fetches a model's config.json, tokenizer and chat template, and no weights. Resolves with their folder. */
+export async function fetchConfig(source: string, say: Say): Promise<string> {
+  const repository = await openRepository(source, configFile, say);
+  if (!(await repository.fetch(configFile, say)))
+    repository.refuseMissing([configFile], `it has no ${configFile}. Name a model that transformers can load`);
+  for (const file of optionalFiles) await repository.fetch(file, say);
+  return repository.folder;
+}
+
+/** The safetensors files of a model with their sizes, before any of them is downloaded. */
+export async function listWeightFiles(source: string, say: Say): Promise<WeightFile[]> {
+  const repository = await openRepository(source, configFile, say);
+  const files: WeightFile[] = [];
+  for (const name of await weightNames(repository, say))
+    files.push({ name, ...((await repository.describe(name, say)) ?? refuseMissing(repository, name)) });
+  return files;
+}
+
+async function weightNames(repository: Repository, say: Say): Promise<string[]> {
+  const { folder } = repository;
+  const index = join(folder, indexFile);
+  // A model in several files that is cached needs no request.
+  const isCachedInParts = (await exists(index)) && !(await exists(join(folder, weightsFile)));
+  if (!isCachedInParts && (await repository.describe(weightsFile, say)) !== undefined) return [weightsFile];
+  if (!(await repository.fetch(indexFile, say))) {
+    const advice = 'Save it with save_pretrained of transformers, and give that folder';
+    repository.refuseMissing([weightsFile, indexFile], `it has neither ${weightsFile} nor ${indexFile}. ${advice}`);
   }
-  for (const path of await filesOf(index))
-    if (!(await exists(path)) && !(await fetch(relative(folder, path)))) refuse(`${relative(folder, path)} is missing there`);
+  return (await filesOf(index)).map((path) => relative(folder, path).replaceAll(sep, '/'));
+}
+
+/** Fetches a whole model, as far as it is not cached. Resolves with the folder of its weights, config.json and tokenizer. */
+export async function fetchModel(source: string, say: Say): Promise<string> {
+  const folder = await fetchConfig(source, say);
+  for (const { name } of await listWeightFiles(source, say)) await fetchFile(source, name, say);
   return folder;
 }
 
-export async function fetchTokenizer(source: string, say: Say): Promise<string> {
-  const { folder, fetch, refuse } = modelAt(source, say);
-  const path = join(folder, tokenizerName);
-  if (!(await exists(path)) && !(await fetch(tokenizerName))) refuse(`it has no ${tokenizerName}. Name another model, or a file`);
+interface FileOptions {
+  /** The hash that the file must have. It is read once more to check that. */
+  readonly sha256?: string;
+  /** Fails at once, without a request, if the file is not cached. */
+  readonly isCachedOnly?: boolean;
+}
+
+/** Fetches one file of a model. Resolves with its path. */
+export async function fetchFile(source: string, name: string, say: Say, { sha256, isCachedOnly }: FileOptions = {}): Promise<string> {
+  if (name.split(/[/\\]/).some((part) => part === '' || part === '..')) cannotFetch(source, `'${name}' is no file in a model's folder`);
+  const repository = await openRepository(source, name, say, isCachedOnly);
+  if (!(await repository.fetch(name, say))) refuseMissing(repository, name);
+  const path = join(repository.folder, name);
+  if (sha256 !== undefined && !(await hasHash(path, sha256)))
+    cannotFetch(source, `${path} does not have the SHA-256 ${sha256}. If it was changed, remove it and the file that it links to`);
   return path;
 }
 
-function modelAt(source: string, say: Say) {
-  const refuse = (problem: string): never => {
-    throw new LockstepError('init-invalid', `${source} cannot be fetched: ${problem}.`);
-  };
-  const name = pattern.exec(source)?.[1] ?? refuse('write OWNER/NAME, as in hf:distilbert/distilgpt2');
-  const endpoint = process.env['HF_ENDPOINT'] || 'https://huggingface.co';
-  if (!URL.canParse(endpoint) || !/^https?:$/.test(new URL(endpoint).protocol))
-    throw new LockstepError('usage', `HF_ENDPOINT is '${endpoint}', which is no address of a mirror, such as https://huggingface.co.`);
-  const site = endpoint.replace(/\/+$/, '');
-  const token = process.env['HF_TOKEN']?.trim() || undefined;
-  // `fetch` would repeat a token with a line break in its error message.
-  const advice = 'Copy it anew from https://huggingface.co/settings/tokens.';
-  if (token !== undefined && !/^[\x21-\x7e]*$/.test(token))
-    throw new LockstepError('usage', `HF_TOKEN holds characters that no token has. ${advice}`);
-  const network = openNetwork(new URL(site), process.env);
-  const folder = join(cacheFolderOfUser(), 'lockstep', 'models', name);
-  const access =
-    token === undefined
-      ? 'set HF_TOKEN to a token that may read it'
-      : `see ${site}/${name} with the account of your HF_TOKEN, which may have to accept conditions`;
-  /** Downloads a file of the model. Resolves with false if the model has no such file. */
-  const fetch = async (file: string): Promise<boolean> => {
-    const address = `${site}/${name}/resolve/main/${file.split('/').map(encodeURIComponent).join('/')}`;
-    const found = await download({ address, network, token, path: join(folder, file), refuse, say });
-    // Every model has a config.json.
-    if (found === 'closed' || (found === 'missing' && file === 'config.json'))
-      refuse(`${site} has no such model, or shows it only to some. Check the name, ${access}, or give a folder`);
-    return found === 'there';
-  };
-  return { folder, fetch, refuse };
+/** Fetches the tokenizer.json of a model alone. Resolves with its path. */
+export async function fetchTokenizer(source: string, say: Say): Promise<string> {
+  const repository = await openRepository(source, tokenizerName, say);
+  if (!(await repository.fetch(tokenizerName, say)))
+    repository.refuseMissing([tokenizerName], `it has no ${tokenizerName}. Name another model, or a file`);
+  return join(repository.folder, tokenizerName);
+}
+
+function refuseMissing(repository: Repository, name: string): never {
+  return repository.refuseMissing([name], `${name} is missing there`);
 }

@@ -138,3 +138,9 @@ test('paths are made absolute, with the name of the network in front', () => {
   assert.equal(absoluteSource('net=runs/old'), `net=${join(process.cwd(), 'runs/old')}`);
   assert.equal(absoluteSource('./a=b/c'), join(process.cwd(), 'a=b/c'));
 });
+
+test('the name of a model without hf: is not fetched, and gets a hint', async () => {
+  await assert.rejects(readWeights('someone/tiny', ['net']), {
+    message: /For the model of this name at huggingface\.co, write hf:someone\/tiny\.$/,
+  });
+});

@@ -11,6 +11,7 @@ import {
   isPublishedModel,
   isRemote,
   type NamedWeight,
+  pinRevision,
   readLayersModel,
   readPublishedModel,
   weightsFile,
@@ -29,6 +30,20 @@ export function absoluteSource(source: string): string {
   const { named, place } = partsOf(source);
   const absolute = isRemote(place) ? place : resolve(place);
   return named === undefined ? absolute : `${named}=${absolute}`;
+}
+
+/**
+ * What follows --init-from, with the commit of a model from the hub. `recorded`: what a resumed run began with, which its command
+ * still means when the branch has moved.
+ */
+export async function pinnedSource(source: string, recorded: unknown, say: Say): Promise<string> {
+  const { named, place } = partsOf(source);
+  if (!isRemote(place)) return source;
+  if (typeof recorded === 'string') {
+    const isAnotherCommit = /@[0-9a-f]{40}$/.test(source) || recorded.split('@')[0] !== source.split('@')[0];
+    return isAnotherCommit ? source : recorded;
+  }
+  return `${named === undefined ? '' : `${named}=`}${await pinRevision(place, say)}`;
 }
 
 /** The tokenizer.json beside the weights, if there is one: they were trained on its tokens. */

@@ -10,7 +10,7 @@ import { acquireLease } from '../disk/lease.ts';
 import { acquireLock } from '../disk/lock.ts';
 import type { Classes } from '../initial-weights/classes.ts';
 import type { GivenWeights } from '../initial-weights/given-weights.ts';
-import { absoluteSource, readWeights } from '../initial-weights/read.ts';
+import { absoluteSource, pinnedSource, readWeights } from '../initial-weights/read.ts';
 import { aboutOf, changedNumerics, changedSources, configOf, type Numerics } from './config-file.ts';
 import { hadCheckpoint } from './line-files.ts';
 import type { Origin } from './origin.ts';
@@ -43,7 +43,12 @@ interface Opening extends Pick<Origin, 'step' | 'base'> {
   readonly log: Log;
 }
 
-export async function openRun({ resumes, step, base }: Origin, options: Options, prepared: Prepared, log: Log): Promise<OpenRun> {
+export async function openRun({ resumes, step, base }: Origin, asked: Options, prepared: Prepared, log: Log): Promise<OpenRun> {
+  const recorded = resumes === undefined ? undefined : base!.file.initFrom;
+  const options = {
+    ...asked,
+    initFrom: asked.initFrom && (await pinnedSource(asked.initFrom, recorded, (sentence) => log.info(sentence))),
+  };
   const opening = { base, step, options, prepared, log };
   if (resumes !== undefined) {
     const about = aboutOf(base!.file);
@@ -57,7 +62,7 @@ export async function openRun({ resumes, step, base }: Origin, options: Options,
   const initialWeights = await weightsOf(opening);
   if (base !== undefined) {
     // Another --init-from than the file's was chosen, so it needs no warning.
-    const isChosen = options.initFrom !== undefined && options.initFrom !== base.file.initFrom;
+    const isChosen = asked.initFrom !== undefined && asked.initFrom !== base.file.initFrom;
     const start = isChosen ? aboutOf(base.file).initialSha256 : initialWeights?.sha256;
     for (const sentence of changedSources(base, prepared, start)) log.warn(sentence);
   }
