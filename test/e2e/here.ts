@@ -98,7 +98,6 @@ async function work(name: string, endpoint: string, recipeFile: string | undefin
     sharing: createSharing(),
     createCompute: async (run) =>
       createCompute({ backend: backendFor(run, backend), recipe: await findRecipe(run.recipe, recipeFile), run }),
-    dataSha256: undefined,
     openMesh: async () => createMesh(peer, await openListener(endpoint, peer, undefined), systemClock),
     clock: systemClock,
     log: silentLog,

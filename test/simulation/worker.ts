@@ -57,7 +57,7 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
     // Every second life takes its answers for long ones.
     longAnswerBytes: life % 2 === 0 ? Infinity : 1,
     openMesh: async () => createMesh(process.name, await network.openListener(process, link), process.clock),
-    dataSha256: hasData ? datasetInfo.sha256 : undefined,
+    dataSha256: () => (hasData ? datasetInfo.sha256 : undefined),
     async createCompute(run) {
       const compute = await createCompute(run, options);
       return hasData ? readingSamples(compute, { dataset }, recipe, run) : compute;

@@ -7,7 +7,7 @@ export { type DataDescription, describeData } from './loading/describe-data.ts';
 export { givenData } from './loading/given-data.ts';
 export { fileDataset } from './common/file-dataset.ts';
 export { openIdx } from './arrays/idx-dataset.ts';
-export type { DataRequest } from './common/data-request.ts';
+export type { DataRequest, TableChoices } from './common/data-request.ts';
 export { openDataset } from './loading/open-dataset.ts';
 export { type PictureSpec, readPicture } from './images/read-picture.ts';
 export { isBlackAndWhite, readAs } from './common/reading.ts';

@@ -95,6 +95,7 @@ export {
 } from './machine/gpus.ts';
 export { internalErrorExitCode, runProgram } from './program/program.ts';
 export { nameFirst } from './program/name-first.ts';
+export { tableOptions } from './program/table-options.ts';
 export { shellWord } from './program/shell-word.ts';
 export { killWithChildren, portablePath, renamePatiently, system, unixAdvice } from './program/system.ts';
 export { stackOf } from './program/stack.ts';

@@ -15,7 +15,20 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable>[] = [
   {
     title: 'Model and data',
     common: ['recipe', 'data', 'epochs', 'batchSize', 'learningRate', 'seed'],
-    others: ['steps', 'set', 'pictureSize', 'fields', 'tokenizer', 'holdOut', 'folders', 'verifyData'],
+    others: [
+      'steps',
+      'set',
+      'pictureSize',
+      'fields',
+      'target',
+      'columns',
+      'sheet',
+      'decimal',
+      'tokenizer',
+      'holdOut',
+      'folders',
+      'verifyData',
+    ],
   },
   {
     title: 'Workers',

@@ -20,6 +20,7 @@ import {
   seconds,
   stepsOrEpoch,
   stepsOrTime,
+  tableOptions,
   text,
   truth,
   type ValuesOf,
@@ -63,6 +64,13 @@ const fixedTable = {
     placeholder: 'INPUT=FIELD,...',
     check: matching(/^[^=,]+=[^=,]+(,[^=,]+=[^=,]+)*$/, 'NAME=FIELD, or several with commas between them, such as image=x,label=y'),
   },
+  target: {
+    defaultDescription: 'one with a usual name, or the last',
+    describe: 'Column of a table to predict',
+    placeholder: 'COLUMN',
+    check: text,
+  },
+  ...tableOptions,
   tokenizer: {
     defaultDescription: 'each byte is a token',
     describe: 'Tokenizer for text: a tokenizer.json of Hugging Face, a folder with one, or a model there (hf:distilbert/distilgpt2)',

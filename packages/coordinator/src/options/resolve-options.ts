@@ -77,7 +77,18 @@ function checkFile({ path, file }: { path: string; file: ConfigFile }, isResumed
 }
 
 /** Fixed options with which the weights of a run may no longer fit: a new run cannot start from them. */
-const shapingOptions: (keyof Options)[] = ['pictureSize', 'fields', 'tokenizer', 'holdOut', 'set', 'initOptimizer', 'scheduleSteps'];
+const shapingOptions: (keyof Options)[] = [
+  'pictureSize',
+  'fields',
+  'target',
+  'columns',
+  'sheet',
+  'tokenizer',
+  'holdOut',
+  'set',
+  'initOptimizer',
+  'scheduleSteps',
+];
 
 function refuseChanges(typed: Partial<Options>, run: Values, { path, isUntrained }: Base): void {
   const before = { ...defaultsOf(optionTable), ...run };

@@ -73,7 +73,7 @@ export function openByPosition(path: string, size: number, stamp: string): DataF
 }
 
 /** The SHA-256 of the content of several files, one after the other. */
-export function sha256Of(files: readonly DataFile[]): string {
+export function sha256Of(files: Iterable<DataFile>): string {
   const hash = createHash('sha256');
   const chunk = new Uint8Array(hashedBytes);
   for (const file of files)

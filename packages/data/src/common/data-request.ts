@@ -9,6 +9,20 @@ export type FolderMeaning = 'auto' | 'splits' | 'classes' | 'none';
 /** The parts of a recipe that decide how text is cut for it. */
 export type ReadingRecipe = DataSpecs & Pick<Recipe, 'name'>;
 
+/** The options on how a table is read. */
+export interface TableChoices {
+  /** Whether the recipe predicts a column from the others. Only then is a target chosen, and are identifiers left out. */
+  readonly hasTarget?: boolean | undefined;
+  /** Whether a table is read as one even if a column holds texts that a language model could learn. */
+  readonly isPreferred?: boolean | undefined;
+  /** `--target`: the column to predict. */
+  readonly target?: string | undefined;
+  /** `--columns`: types of columns, such as `zip=category,Id=ignore`. */
+  readonly columns?: string | undefined;
+  readonly sheet?: string | undefined;
+  readonly decimal?: 'point' | 'comma' | undefined;
+}
+
 export interface DataRequest {
   /** `--data`: the path of the data; undefined for the bundled MNIST. */
   readonly path: string | undefined;
@@ -25,6 +39,7 @@ export interface DataRequest {
   readonly holdOut?: number | undefined;
   /** `--tokenizer`: the path of a tokenizer. Without it, the tokens of text are its bytes. */
   readonly tokenizer?: string | undefined;
+  readonly table?: TableChoices | undefined;
   /** The recipe that will read the data. It decides the size of images and the length of texts. */
   readonly recipe?: ReadingRecipe | undefined;
   /** What a stored run understood of its data. Readers follow it instead of guessing again. */

@@ -15,6 +15,8 @@ export interface Field {
   /** The field's name in its file, if that is another: `x_train`. Recipes may use it too. */
   readonly storedName?: string;
   readonly names?: readonly string[];
+  /** The field is the column of a table that is predicted from the others. */
+  readonly isTarget?: true;
   /** The number of samples without a value (NaN, or -1 for classes), and the line of the first one in the file. */
   readonly missing?: { readonly line: number; readonly count: number };
   /** The number of possible values, if it is known: all values are from 0 to `vocabulary` - 1. */

@@ -71,10 +71,10 @@ export function readAs(dataset: Pick<Dataset, 'read'>, field: Field, input: Data
 /** Replaces missing values by the number, or the mean, that the recipe gives for them. */
 function fillMissing({ missing }: Field, { spec, dtype }: DataInput, out: Uint8Array): void {
   if (missing === undefined || 'range' in spec || spec.missing === undefined) return;
-  const value = spec.missing === 'mean' ? (spec.mean as number) : spec.missing;
+  const values = [spec.missing === 'mean' ? spec.mean! : spec.missing].flat();
   const numbers = numbersIn(dtype, out);
   for (let index = 0; index < numbers.length; index += 1) {
-    if (dtype === 'float32' ? Number.isNaN(numbers[index]) : numbers[index] === -1) numbers[index] = value;
+    if (dtype === 'float32' ? Number.isNaN(numbers[index]) : numbers[index] === -1) numbers[index] = values[index % values.length]!;
   }
 }
 

@@ -18,7 +18,7 @@ export function withNames(dataset: Dataset, renames: string): Dataset {
       refuseData(reason ?? `--fields: ${source} has no field '${from}', but ${there}.`);
     }
     stored.set(name, field.name);
-    return { ...field, name };
+    return { ...field, name, ...(field.isTarget && { storedName: field.storedName ?? field.name }) };
   });
   const others = fields.filter(({ name }) => !stored.has(name) && ![...stored.values()].includes(name));
   return {

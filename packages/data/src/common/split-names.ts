@@ -4,6 +4,7 @@ import { shellWord } from '@lockstep/shared';
 import type { Split } from './dataset.ts';
 import type { Folder } from './folder.ts';
 import { refuseData } from './refuse-data.ts';
+import { isParquet, isWorkbook } from './text-reader.ts';
 
 export type Part = Split | 'validation';
 
@@ -44,20 +45,29 @@ export function partFor(split: Split, there: readonly (Part | undefined)[]): Par
   return (split === 'test' ? (['test', 'validation'] as const) : (['train'] as const)).find((part) => there.includes(part));
 }
 
-export const isTable = (name: string): boolean => /\.(csv|tsv|tab|data)(\.gz)?$/i.test(name);
+const isCsv = (name: string): boolean => /\.(csv|tsv|tab|data)(\.gz)?$/i.test(name);
+export const isTable = (name: string): boolean => isCsv(name) || isParquet(name) || isWorkbook(name);
 
 /** Whether a table has the name of a split, so that it is data. Others may describe the images or texts beside them. */
 export const isTableOfSplit = (name: string): boolean => isTable(name) && partOfFile(name) !== undefined;
 
-/** Finds the table of a split in a folder. One without a split's name is for training, or for the folder's split (`isOfSplit`). */
-export function tableFor({ path, files }: Folder, split: Split, isOfSplit: boolean): string | undefined {
-  const tables = files.filter(isTable);
+/** Lists the tables of a split in a folder. Those without a split's name are for training, or for the folder's split (`isOfSplit`). */
+export function tablesOf({ path, files }: Folder, split: Split, isOfSplit: boolean): string[] {
+  // Beside a CSV file, others are copies of it, or describe its columns.
+  const tables = files.filter(files.some(isCsv) ? isCsv : files.some(isParquet) ? isParquet : isWorkbook);
   const part = partFor(split, tables.map(partOfFile));
-  if (part === undefined && split !== 'train' && !isOfSplit) return undefined;
-  const own = tables.filter((name) => partOfFile(name) === part);
-  if (own.length > 1)
+  if (part === undefined && split !== 'train' && !isOfSplit) return [];
+  return tables.filter((name) => partOfFile(name) === part).map((name) => join(path, name));
+}
+
+/** Finds the table of a split in a folder: one file, or shards of Parquet, whose names differ in numbers and hashes alone. */
+export function tableFor(folder: Folder, split: Split, isOfSplit: boolean): string[] | undefined {
+  const paths = tablesOf(folder, split, isOfSplit);
+  const names = paths.map((path) => basename(path));
+  const areShards = names.every(isParquet) && new Set(names.map((name) => name.replaceAll(/[\da-f]*\d[\da-f]*/g, '0'))).size === 1;
+  if (paths.length > 1 && !areShards)
     refuseData(
-      `${path} holds several tables${part === undefined ? '' : ' for one split'}: ${own.join(', ')}. Name one: --data ${shellWord(join(path, own[0]!))}.`,
+      `${folder.path} holds several tables${partOfFile(names[0]!) === undefined ? '' : ' for one split'}: ${names.join(', ')}. Name one: --data ${shellWord(paths[0]!)}.`,
     );
-  return own[0] && join(path, own[0]);
+  return paths.length === 0 ? undefined : paths;
 }

@@ -1,5 +1,5 @@
 /** Finds the kind of model that fits the data, for runs without `--recipe`. */
-import type { FolderMeaning } from '../common/data-request.ts';
+import type { DataRequest, FolderMeaning } from '../common/data-request.ts';
 import { type DataKind, textField } from '../common/data-kind.ts';
 import type { Dataset, Field } from '../common/dataset.ts';
 import { findData } from './find-data.ts';
@@ -12,8 +12,12 @@ export interface DataDescription {
 }
 
 /** Recognises the kind of data at `path` from its training split. Throws `data-invalid`. */
-export async function describeData(path: string, folders?: FolderMeaning): Promise<DataDescription> {
-  const found = await findData({ path, split: 'train', folders });
+export async function describeData(
+  path: string,
+  folders?: FolderMeaning,
+  more?: Pick<DataRequest, 'table' | 'fields'>,
+): Promise<DataDescription> {
+  const found = await findData({ path, split: 'train', folders, ...more });
   if (found.format === 'text') return { kind: 'text', why: counted(found.texts.paths.length, 'text file') };
   if (found.format === 'pictures') {
     const inside = folders === 'none' ? await foldersBelow(found.folder) : await foldersIn(found.folder);

@@ -13,9 +13,9 @@ import { openModule } from './module-dataset.ts';
 import { openNpy, openNpyFolder, openNpz } from '../arrays/npy-dataset.ts';
 import { flatAdvice, foldersBelow, foldersIn, holdsPictures, picturesIn } from '../images/picture-folder.ts';
 import { splitFolders } from '../images/split-folders.ts';
-import { isTable, isTableOfSplit, partOfFolder, tableFor, testFileBeside } from '../common/split-names.ts';
+import { isTable, isTableOfSplit, partOfFolder, tableFor, tablesOf, testFileBeside } from '../common/split-names.ts';
 import { type Search, textFile, type TextFiles, textsInFolder } from '../text/text-files.ts';
-import { isAbout, isText, isTextual, startOfText } from '../common/text-reader.ts';
+import { isAbout, isParquet, isText, isTextual, startOfText } from '../common/text-reader.ts';
 import { holdsTexts, isTableInText } from '../text/texts-of-files.ts';
 
 /** Data that was found, but not opened. `notes` tell the user of decisions that could be wrong, such as which folders are splits. */
@@ -25,13 +25,13 @@ export type FoundSamples = { readonly notes: readonly string[] } & (
 );
 
 const formats =
-  'a directory of IDX files (train-images-idx3-ubyte), of .npy files, of CIFAR-10 or CIFAR-100 (binary version), or of PNG and JPEG files in folders named after their classes; a .npy or .npz file; a .csv table; a .txt, .md or .jsonl file of text, or a folder of them; or a module (.mjs)';
+  'a directory of IDX files (train-images-idx3-ubyte), of .npy files, of CIFAR-10 or CIFAR-100 (binary version), or of PNG and JPEG files in folders named after their classes; a .npy or .npz file; a .csv, .parquet or .xlsx table; a .txt, .md or .jsonl file of text, or a folder of them; or a module (.mjs)';
 
 const isArchive = (name: string): boolean => /\.(zip|tar|gz|tgz|7z|rar)$/i.test(name);
 
 /** File formats that are not read, and the format in which to save such data instead. */
 const savedOtherwise: readonly (readonly [RegExp, string])[] = [
-  [/\.(parquet|arrow|feather|xlsx?|ods|numbers)$/i, 'Save the table as CSV, and give --data that file'],
+  [/\.(arrow|feather|xls|ods|numbers)$/i, 'Save the table as CSV, and give --data that file'],
   [/\.(pdf|docx?|odt|epub|rtf|mobi)$/i, 'Save the document as plain text (.txt), and give --data that file'],
 ];
 
@@ -39,30 +39,32 @@ export async function findData(search: Search): Promise<FoundSamples | { readonl
   const { path, wanted } = search;
   const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
   if (facts.isDirectory()) {
-    const textsFor = (kind: DataKind | undefined) => textsInFolder(search, (folder) => holdsOther(folder, kind));
+    const textsFor = (kind: DataKind | undefined) => textsInFolder(search, (folder) => holdsOther(folder, kind, search));
     const texts = (await textsFor(wanted)) ?? (wanted === undefined && (await areNotes(path)) ? await textsFor('text') : undefined);
     return texts === undefined ? findInFolder(await readFolder(path), search) : { format: 'text', texts };
   }
-  const isText = facts.isFile() && (await holdsText(path, wanted));
+  const isText = facts.isFile() && (await holdsText(search));
   return isText ? { format: 'text', texts: await textFile(search) } : findFile(search);
 }
 
 /** Whether a file holds text, by its name or its content: `book.txt`, `text8`, `wiki.train.raw`, `posts.csv`. */
-async function holdsText(path: string, wanted: DataKind | undefined): Promise<boolean> {
+async function holdsText({ path, wanted, table }: Search): Promise<boolean> {
   if (isText(path)) return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path));
   if (wanted === 'pictures' || wanted === 'numbers' || isIdx(basename(path)) || /\.(np[yz]|m?js|gz)$/i.test(path)) return false;
-  if (isTable(path)) return wanted === 'text' || holdsTexts(path);
+  if (isTable(path)) return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path));
   return isTextual(await startOfText(path));
 }
 
 const arrays = (open: () => Promise<Dataset>): FoundSamples => ({ format: 'arrays', open, notes: [] });
 
-async function findFile({ path, split, wanted }: Search): Promise<FoundSamples> {
+async function findFile(search: Search): Promise<FoundSamples> {
+  const { path, split } = search;
   if (isIdx(basename(path))) return arrays(() => openIdxOf(path, split));
   if (isTable(path) || isText(path)) {
-    if (split === 'train') return arrays(() => openTable(path, { wanted }));
-    const table = testFileBeside(path, (await readFolder(dirname(path))).files) ?? noTestFile(path);
-    return arrays(() => openTable(table, { wanted, training: path }));
+    const test = /train/i.test(basename(path)) ? testFileBeside(path, (await readFolder(dirname(path))).files) : undefined;
+    if (split === 'train') return arrays(() => openTable([path], { ...search, test: test === undefined ? [] : [test] }));
+    const paths = [test ?? noTestFile(path)];
+    return arrays(() => openTable(paths, { ...search, training: [path] }));
   }
   if (/\.npz$/i.test(path)) return arrays(() => openNpz(path, split));
   if (/\.npy$/i.test(path)) return split === 'train' ? arrays(() => openNpy(path)) : noTestFile(path);
@@ -95,7 +97,8 @@ async function findInFolder(folder: Folder, search: Search): Promise<FoundSample
 }
 
 /** Finds data in a folder without folders for splits. `within` is given for the folder of a split: `training` is the training split's. */
-async function findPlain(folder: Folder, { split, wanted }: Search, within?: { training: string | undefined }): Promise<FoundSamples> {
+async function findPlain(folder: Folder, search: Search, within?: { training: string | undefined }): Promise<FoundSamples> {
+  const { split, wanted } = search;
   const { path, files } = folder;
   if (files.some((name) => /\.npy$/i.test(name))) return arrays(() => openNpyFolder(folder, split, within !== undefined));
   if ((wanted !== 'numbers' || !files.some(isTable)) && (holdsPictures(folder) || (await foldersIn(folder)).some(holdsPictures))) {
@@ -107,7 +110,8 @@ async function findPlain(folder: Folder, { split, wanted }: Search, within?: { t
   if (archives.length === 0 ? files.some(isTable) : files.some(isTableOfSplit)) {
     const table = tableFor(folder, split, within !== undefined) ?? noSplit(path, split);
     const training = within?.training === undefined ? folder : await readFolder(within.training);
-    return arrays(() => openTable(table, { wanted, training: split === 'train' ? undefined : tableFor(training, 'train', true) }));
+    const other = split === 'train' ? { test: tablesOf(folder, 'test', false) } : { training: tableFor(training, 'train', true) };
+    return arrays(() => openTable(table, { ...search, ...other }));
   }
   return archives.length === 1
     ? arrays(() => openNpz(join(path, archives[0]!), split))
@@ -159,9 +163,11 @@ function holdsArrays({ files }: Folder): boolean {
 }
 
 /** Whether the folder holds other data than text, so that its texts only describe this data. Depends on what the recipe reads. */
-async function holdsOther(folder: Folder, wanted: DataKind | undefined): Promise<boolean> {
+async function holdsOther(folder: Folder, wanted: DataKind | undefined, search: Search): Promise<boolean> {
   const { path, files } = folder;
   if (wanted === 'text') return files.some((name) => /\.np[yz]$/i.test(name));
+  const shard = files.find(isParquet);
+  if (shard !== undefined && (await holdsText({ ...search, path: join(path, shard) }))) return false;
   if (holdsArrays(folder) || files.some(isTableOfSplit)) return true;
   const texts = files.filter((name) => isText(name) && !isAbout(name));
   if (files.some(isTable) && (wanted === 'numbers' || texts.length === 0)) return true;

@@ -39,7 +39,16 @@ export function givenData(dataset: DescribedData, heldOut: DescribedData = datas
     refuseData(
       `${dataset.source} has ${dataset.fields.length} fields, which are too many for a recipe that is a function of the data. Put numbers that belong together into one array, with numpy.save.`,
     );
-  return { data, real: real ?? data.image, samples: dataset.count };
+  const target = dataset.fields.find(({ isTarget }) => isTarget);
+  return { data, real: real ?? data.image, samples: dataset.count, ...(target && { target: targetOf(target, dataset) }) };
+}
+
+function targetOf(field: Field, dataset: Described): NonNullable<RecipeGiven['target']> {
+  const { name, storedName = name, names } = field;
+  if (names === undefined) return { field: name, column: storedName };
+  const classCounts = names.map(() => 0);
+  for (const values of valuesOf(field, dataset)) for (const value of values) classCounts[value]! += 1;
+  return { field: name, column: storedName, classCounts };
 }
 
 function specOf(field: Field, dataset: Described): DataSpec {

@@ -13,10 +13,12 @@ import type { OpenOptions } from '../text/token-file.ts';
 
 /** Opens a split of a data set. Throws `data-invalid`, or `disk` if text has too many tokens for memory, and they cannot be written. */
 export async function openDataset(request: DataRequest, opening: OpenOptions = {}): Promise<Dataset> {
-  const { path, fields, holdOut, folders, understood } = request;
+  const { path, fields, holdOut, folders, understood, table } = request;
   const split = holdOut === undefined ? request.split : 'train';
   const found =
-    path === undefined ? undefined : await findData({ path, split, folders, understood, wanted: kindReadBy(request.recipe, fields) });
+    path === undefined
+      ? undefined
+      : await findData({ path, split, folders, understood, table, fields, wanted: kindReadBy(request.recipe, fields) });
   if (found?.format === 'text') return openText(found.texts, request, opening);
   const stored = found === undefined ? await openIdx(split) : await openStored(found, request);
   const named = fields === undefined ? stored : withNames(stored, fields);

@@ -1,14 +1,14 @@
 /** Reads tables whose rows are the pixels of one square grey image, with or without its label. */
 import type { DataKind } from '../common/data-kind.ts';
 import { type Column, columnInMemory } from '../common/file-dataset.ts';
-import { refuseData } from '../common/refuse-data.ts';
-import type { Row, Table, TableLayout } from './table-rows.ts';
+import { forEachRow, quoted, refuseTable, type Table } from './table.ts';
+import type { Header, Row } from './table-rows.ts';
 
 /** A table with more columns is one of images if each column's name has a digit. In smaller ones, the names must be those of pixels. */
 const certainPixels = 64;
 
 /** Whether the rows of a table are images: its columns are numbered (`pixel0`, `1x1`), or have no names and hold bytes. */
-export function isPixelTable({ names, hasNames, areNumbered }: TableLayout, { cells }: Row, wanted: DataKind | undefined): boolean {
+export function isPixelTable({ names, hasNames, areNumbered }: Header, { cells }: Row, wanted: DataKind | undefined): boolean {
   const label = labelColumn(names);
   if (label === undefined) return false;
   const isLarge = names.length > certainPixels;
@@ -30,18 +30,19 @@ function labelColumn(names: readonly string[]): number | undefined {
 }
 
 /** Reads the images of a table for which `isPixelTable` holds, and their labels. Throws `data-invalid`. */
-export function readPixels(path: string, { layout: { names }, rows }: Table): Column[] {
+export async function readPixels(table: Table): Promise<Column[]> {
+  const { path, names } = table;
   const label = labelColumn(names)!;
   const labels: number[] = [];
   const images: Uint8Array[] = [];
-  for (const { line, cells } of rows()) {
+  await forEachRow(table, ({ line, cells }) => {
     const values = cells.slice(0, names.length).map((cell) => (cell === '' ? NaN : Number(cell)));
     const wrong = values.findIndex((value) => !Number.isInteger(value) || value < 0 || value > 255);
     if (wrong >= 0)
-      refuseData(`${path}: this file cannot be read as a data set: line ${line}, column ${wrong + 1} holds no whole number from 0 to 255.`);
+      refuseTable(path, `${table.placeOf(line)}, column ${wrong + 1} holds no whole number from 0 to 255, but ${quoted(cells[wrong]!)}`);
     if (label >= 0) labels.push(...values.splice(label, 1));
     images.push(Uint8Array.from(values));
-  }
+  });
   const side = Math.sqrt(images[0]!.length);
   const image = columnInMemory({ name: 'image', shape: [side, side], dtype: 'uint8', path }, path, Buffer.concat(images));
   return label < 0 ? [image] : [image, columnInMemory({ name: 'label', shape: [], dtype: 'uint8', path }, path, Uint8Array.from(labels))];

@@ -2,8 +2,9 @@
 import { shellWord } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 import { openParquet } from './parquet.ts';
-import { createRowReader, filled, layoutOf, type Row, type TableLayout } from './table-rows.ts';
-import { isJson, isJsonLines, isParquet, readText, startOfText } from '../common/text-reader.ts';
+import { createRowReader, filled, type Header, layoutOf, type Row, sampledRows, type TableLayout } from './table-rows.ts';
+import { readXlsxTable } from './xlsx-table.ts';
+import { isJson, isJsonLines, isParquet, isWorkbook, readText, startOfText } from '../common/text-reader.ts';
 
 interface FileRecord {
   /** A value of JSON, or an object with the cells of a table's row, by the names of their columns. */
@@ -19,12 +20,32 @@ const maximumJson = 2 ** 27;
 export function recordsOf(path: string): AsyncGenerator<FileRecord> {
   if (isJsonLines(path)) return valuesOfLines(path);
   if (isParquet(path)) return rowsOfParquet(path);
+  if (isWorkbook(path)) return rowsOfWorkbook(path);
   return isJson(path) ? valuesOfList(path) : rowsOf(path);
 }
 
 async function* rowsOfParquet(path: string): AsyncGenerator<FileRecord> {
   let row = 0;
   for await (const value of (await openParquet(path)).rows()) yield { value, place: `${path}: row ${(row += 1)}` };
+}
+
+async function* rowsOfWorkbook(path: string): AsyncGenerator<FileRecord> {
+  const table = await readXlsxTable(path, undefined);
+  for await (const rows of table.portions())
+    for (const { line, cells } of rows) yield { value: recordOf(table, cells), place: `${path}: ${table.placeOf(line)}` };
+}
+
+/** The first rows of a table in any format, by the names of their columns. */
+export async function firstRecords(path: string): Promise<Readonly<Record<string, unknown>>[]> {
+  if (!isParquet(path) && !isWorkbook(path)) {
+    const start = await startOfTable(path);
+    if (start === undefined) return [];
+    // The first row may be longer than the start of the file. The names are known all the same.
+    return (start.rows.length === 0 ? [{ cells: [] }] : start.rows).map(({ cells }) => recordOf(start.layout, cells));
+  }
+  const records: Record<string, unknown>[] = [];
+  for await (const { value } of recordsOf(path)) if (records.push(value as Record<string, unknown>) === sampledRows) break;
+  return records;
 }
 
 async function* valuesOfLines(path: string): AsyncGenerator<FileRecord> {
@@ -93,7 +114,7 @@ async function* rowsOf(path: string): AsyncGenerator<FileRecord> {
 }
 
 /** The cells of a row by the names of their columns. */
-export function recordOf({ names }: TableLayout, cells: readonly string[]): Readonly<Record<string, string>> {
+export function recordOf({ names }: Header, cells: readonly string[]): Readonly<Record<string, string>> {
   return Object.fromEntries(names.map((name, column) => [name, cells[column] ?? '']));
 }
 

@@ -1,169 +1,162 @@
-/** Reads the columns of a table: as numbers, or as classes if they hold words. A column that could be read in two ways is refused. */
-import type { Field, UnusableField } from '../common/dataset.ts';
-import { refuseData } from '../common/refuse-data.ts';
-import { type DecimalMark, markIn, missingNumber, numberOf, splitUnit } from './table-numbers.ts';
-import type { Row, Table, TableLayout } from './table-rows.ts';
+/** Turns the cells of a table into the numbers that a recipe gets, as its schema says. New rows for a trained model take the same way. */
+import type { Field } from '../common/dataset.ts';
+import type { Example } from './column-profile.ts';
+import { forEachRow, type Table } from './table.ts';
+import { dateFeatures, dateOf, featuresOfDate } from './table-dates.ts';
+import { missingNumber, missingWord, normalized, numberOf, splitUnit } from './table-numbers.ts';
+import type { ColumnSchema } from './table-schema.ts';
+
+/** The number in a cell, or its date in milliseconds. NaN if it is missing, and undefined if the cell holds something else. */
+export function numberIn({ type, decimal, unit, dateOrder = 'mdy' }: ColumnSchema, cell: string): number | undefined {
+  const text = normalized(cell);
+  let number = type === 'date' ? dateOf(text, dateOrder) : numberOf(text, decimal ?? '.');
+  if (number === undefined && unit !== undefined) {
+    const parts = splitUnit(text);
+    if (parts?.unit === unit) number = numberOf(parts.number, decimal ?? '.');
+  }
+  if (number === undefined) return missingNumber.test(text) ? NaN : undefined;
+  return Number.isFinite(Math.fround(number)) ? number : undefined;
+}
+
+/** The most characters of a category's name in a recipe. */
+const longestName = 256;
+
+/** The name of the category in a cell; undefined if it is missing. 1 and 1.0 are one category. `isCut`: to the length that recipes allow. */
+export function categoryIn({ isNumeric, decimal }: ColumnSchema, cell: string, isCut: boolean): string | undefined {
+  const text = normalized(cell);
+  if ((isNumeric ? missingNumber : missingWord).test(text)) return undefined;
+  if (!/^-?\d/.test(text)) return isCut ? text.slice(0, longestName) : text;
+  const whole = (decimal === ',' ? /^(-?\d+),0+$/ : /^(-?\d+)\.0+$/).exec(text)?.[1] ?? text;
+  return isCut ? whole.slice(0, longestName) : whole;
+}
 
 export interface TableColumn {
-  readonly field: Field;
-  /** The column's value in each row: a number, and NaN if it is missing; or the number of a class, and -1. */
+  readonly schema: ColumnSchema;
+  readonly field: Omit<Field, 'name'>;
+  /** The column's values, row by row: numbers, and NaN if they are missing; or the number of a category, and -1. */
   readonly values: Float32Array | Int32Array;
-  /** The unit behind or before each number, which is left out: `kg`, `$`. */
-  readonly unit?: string;
-  /** Whether Lockstep 0.6.1 read the cells as classes. */
-  readonly wereClasses?: boolean;
+  /** The first cell that is neither of the column's type nor empty, and how many such cells there are. They are read as missing. */
+  readonly unread?: (Example & { readonly count: number }) | undefined;
   /** The first whole number that float32 cannot hold. */
-  readonly rounded?: { readonly line: number; readonly number: number };
+  readonly rounded?: Example | undefined;
 }
 
-/** Matches the cells that stand for a missing word. NA may be one. */
-const missingWord = /^(\?|#N\/A)?$/;
-
-const notAscii = /[^ -~]/;
-/** The most different words of a column of classes. With more, it holds names or texts. */
-const maximumClasses = 10_000;
-
-const date = /^\d{1,4}([-/.])\d{1,2}\1\d{1,4}([ T].*)?$/;
-/** Matches the numbers with units that Lockstep 0.6.1 refused. It read others as words. */
-const refusedBefore = /^[$€£¥₹]\s?[\d.,]+$|^[\d.,]+\s?[$€£¥₹%]$/;
-
-/** Returns the classes that a column has in the training split, by the column's name. */
-export type ClassesOf = (name: string) => readonly string[] | undefined;
-
-export function readColumns(
-  path: string,
-  { layout, rows }: Table,
-  classesOf: ClassesOf = () => undefined,
-): (TableColumn | UnusableField)[] {
-  const marks = decimalMark(path, layout, rows());
-  const columns = layout.names.map((name) => new Column(name, marks));
-  const lines: number[] = [];
-  for (const { line, cells } of rows()) {
-    lines.push(line);
-    columns.forEach((column, index) => column.add(cells[index] ?? ''));
-  }
-  return columns.map((column) => column.end(path, lines, classesOf));
+export interface WantedColumn {
+  readonly schema: ColumnSchema;
+  /** The column's position in the table's rows. */
+  readonly index: number;
+  /** The categories of the training split, if the test split is read. They keep their numbers. */
+  readonly categories?: readonly string[] | undefined;
 }
 
-interface Marks {
-  readonly decimal: DecimalMark;
-  /** Whether 1.234 with a unit can be read: other numbers, or commas between the columns, tell what its mark means. */
-  readonly isCertain: boolean;
+export interface TableColumns {
+  readonly columns: readonly TableColumn[];
+  readonly count: number;
+  /** The first row that is left out since it has no target, and how many such rows there are. */
+  readonly withoutTarget: TableColumn['unread'];
 }
 
-function decimalMark(path: string, { separator }: TableLayout, rows: Iterable<Row>): Marks {
-  const first = new Map<DecimalMark | 'both', { readonly text: string; readonly line: number }>();
-  /** Marks in numbers with units. They decide only where there are no others. */
-  const withUnits = new Set<DecimalMark | 'both' | undefined>();
-  for (const { line, cells } of rows)
-    for (const text of cells) {
-      // Most numbers tell nothing new.
-      if (!/[.,]/.test(text) || (first.has('.') && /^-?\d+\.\d+$/.test(text))) continue;
-      const mark = markIn(text);
-      if (mark === undefined) withUnits.add(markIn(splitUnit(text)?.number ?? ''));
-      else if (!first.has(mark)) first.set(mark, { line, text });
+/** Reads columns into memory. `rows`: the most rows that the table has. `maximumCategories`: that of the table's schema. */
+export async function readColumns(
+  table: Table,
+  wanted: readonly WantedColumn[],
+  rows: number,
+  maximumCategories?: number,
+): Promise<TableColumns> {
+  const readers = wanted.map((column) =>
+    column.schema.type === 'category' ? readCategories(column, rows, maximumCategories) : readNumbers(column.schema, rows),
+  );
+  const target = wanted.find(({ schema }) => schema.role === 'target');
+  const lines = new Uint32Array(rows);
+  let count = 0;
+  let withoutTarget: TableColumn['unread'];
+  await forEachRow(table, ({ line, cells }) => {
+    if (target !== undefined && isMissing(target.schema, cells[target.index]!)) {
+      withoutTarget = oneMore(withoutTarget, line, cells[target.index]!);
+      return;
     }
-  const [point, comma, both] = (['.', ',', 'both'] as const).map((mark) => first.get(mark));
-  const fail = (problem: string): never => refuseData(`${path}: ${problem}.`);
-  if (point !== undefined && comma !== undefined)
-    fail(
-      `numbers have a decimal point in line ${point.line} ('${point.text}') and a decimal comma in line ${comma.line} ('${comma.text}'). Write all of them in one way`,
-    );
-  if (point !== undefined || comma !== undefined) return { decimal: comma === undefined ? '.' : ',', isCertain: true };
-  // If commas separate columns, numbers have decimal points.
-  if (both !== undefined && separator !== ',')
-    fail(
-      `line ${both.line} holds '${both.text}', which is a thousand and more in one country, and a small number in another. Save the table without marks between thousands, or with another number of decimals`,
-    );
-  const isCertain = withUnits.has('.') !== withUnits.has(',');
-  return { decimal: isCertain && withUnits.has(',') ? ',' : '.', isCertain: isCertain || separator === ',' };
+    for (let column = 0; column < readers.length; column += 1) readers[column]!.add(count, cells[wanted[column]!.index]!, line);
+    lines[count++] = line;
+  });
+  const columns = readers.map((reader) => {
+    const column = reader.end(count);
+    return { ...column, field: { ...column.field, ...missingIn(column, lines) } };
+  });
+  return { columns, count, withoutTarget };
 }
 
-/** Collects the cells of a table's column both as numbers and as words, until all of its cells are known. */
-class Column {
-  readonly #name: string;
-  readonly #marks: Marks;
-  /** The number in each row; NaN if it has none. */
-  readonly #numbers: number[] = [];
-  /** The word in each row, as its index in `#indexes`. Rows without a word have none. */
-  readonly #words: number[] = [];
-  readonly #indexes = new Map<string, number>();
-  /** The first number without a unit, as it is written in the table: `1.234,5`. */
-  #firstNumber: { readonly row: number; readonly cell: string } | undefined;
-  /** The unit of all numbers; '' before the first, and undefined if there are words, or numbers with another unit. */
-  #unit: string | undefined = '';
+const isMissing = (schema: ColumnSchema, cell: string): boolean =>
+  schema.type === 'category' ? categoryIn(schema, cell, false) === undefined : Number.isNaN(numberIn(schema, cell) ?? NaN);
 
-  constructor(name: string, marks: Marks) {
-    this.#name = name;
-    this.#marks = marks;
-  }
+const oneMore = (before: TableColumn['unread'], line: number, cell: string): TableColumn['unread'] => ({
+  line,
+  cell,
+  ...before,
+  count: (before?.count ?? 0) + 1,
+});
 
-  add(cell: string): void {
-    // The same letter can be stored in several ways, and digits can have the width of Chinese characters.
-    const text = notAscii.test(cell) ? cell.normalize('NFKC') : cell;
-    const row = this.#numbers.length;
-    const number = numberOf(text, this.#marks.decimal);
-    if (number !== undefined) this.#firstNumber ??= { row, cell };
-    else if (!missingWord.test(text)) this.#words[row] = this.#indexOf(text);
-    this.#numbers.push(number ?? this.#withUnit(text) ?? NaN);
-  }
-
-  #indexOf(word: string): number {
-    const index = this.#indexes.get(word) ?? this.#indexes.size;
-    // One more than the maximum shows that there are too many.
-    if (index <= maximumClasses) this.#indexes.set(word, index);
-    return index;
-  }
-
-  /** Reads a number with the unit of those before it. */
-  #withUnit(text: string): number | undefined {
-    if (this.#unit === undefined || missingNumber.test(text)) return undefined;
-    const { number = '', unit } = splitUnit(text) ?? {};
-    const isClear = this.#marks.isCertain || markIn(number) !== 'both';
-    const value = isClear && (this.#unit === '' || this.#unit === unit) ? numberOf(number, this.#marks.decimal) : undefined;
-    this.#unit = value === undefined ? undefined : unit;
-    return value;
-  }
-
-  /** Returns the column, or why it cannot be read. `lines`: the line of each row in the file. */
-  end(path: string, lines: readonly number[], classesOf: ClassesOf): TableColumn | UnusableField {
-    const name = this.#name;
-    const words = [...this.#indexes.keys()];
-    const unusable = (problem: string): UnusableField => ({ name, reason: `${path}: the column '${name}' ${problem}.` });
-    const rows = lines.length;
-    const areClasses = words.length <= maximumClasses && (words.length <= 100 || words.length * 2 <= rows);
-    const first = this.#firstNumber;
-    if (first !== undefined || this.#unit) {
-      const word = first === undefined ? -1 : words.findIndex((each) => !missingNumber.test(each));
-      if (word >= 0)
-        return unusable(
-          `holds '${words[word]}' in line ${lines[this.#words.indexOf(word)]}, and a number in line ${lines[first!.row]} ('${first!.cell}'). Write numbers alone, and nothing or ? where one is missing; or words alone, for classes`,
-        );
-      const values = Float32Array.from(this.#numbers);
-      const field: Field = { name, shape: [], dtype: 'float32', ...missingIn(values, NaN, lines) };
-      const rounded = this.#numbers.findIndex((number, row) => Number.isInteger(number) && number !== values[row]);
-      return {
-        field,
-        values,
-        ...(first === undefined && { unit: this.#unit!, wereClasses: areClasses && !words.every((each) => refusedBefore.test(each)) }),
-        ...(rounded >= 0 && { rounded: { line: lines[rounded]!, number: this.#numbers[rounded]! } }),
-      };
-    }
-    if (words.length === 0) return unusable('is empty');
-    const example = `'${words[0]}'`;
-    if (words.every((word) => date.test(word)))
-      return unusable(`holds dates (${example}). Write what matters of them as numbers, such as the year`);
-    if (!areClasses) return unusable(`holds ${words.length} different texts in ${rows} rows (${example}), which are not classes`);
-    // Classes that the training split lacks follow its own.
-    const classes = [...new Set([...(classesOf(name) ?? []), ...words.toSorted((left, right) => (left < right ? -1 : 1))])];
-    const numbers = new Map(classes.map((word, number) => [word, number]));
-    const values = Int32Array.from(lines, (_, row) => numbers.get(words[this.#words[row]!]!) ?? -1);
-    return { field: { name, shape: [], dtype: 'int32', names: classes, ...missingIn(values, -1, lines) }, values };
-  }
+interface ColumnReader {
+  add(row: number, cell: string, line: number): void;
+  end(rows: number): TableColumn;
 }
 
-/** The number of rows without a value, for which `values` has `none`, and the line of the first one. Empty if all have a value. */
-function missingIn(values: ArrayLike<number>, none: number, lines: readonly number[]): Pick<Field, 'missing'> {
-  const missing = lines.filter((_, row) => Object.is(values[row], none));
-  return missing.length === 0 ? {} : { missing: { line: missing[0]!, count: missing.length } };
+function readNumbers(schema: ColumnSchema, rows: number): ColumnReader {
+  const isDate = schema.type === 'date';
+  const width = isDate ? dateFeatures.length : 1;
+  const values = new Float32Array(rows * width);
+  let unread: TableColumn['unread'];
+  let rounded: Example | undefined;
+  return {
+    add(row, cell, line) {
+      const number = numberIn(schema, cell);
+      if (number === undefined) unread = oneMore(unread, line, cell);
+      if (isDate) return values.set(featuresOfDate(number ?? NaN), row * width);
+      values[row] = number ?? NaN;
+      if (rounded === undefined && number !== values[row] && Number.isInteger(number)) rounded = { line, cell };
+    },
+    end: (count) => ({
+      schema,
+      field: { shape: isDate ? [width] : [], dtype: 'float32' },
+      values: values.subarray(0, count * width),
+      unread,
+      rounded,
+    }),
+  };
+}
+
+function readCategories({ schema, categories: known }: WantedColumn, rows: number, limit: number | undefined): ColumnReader {
+  const values = new Int32Array(rows);
+  /** The categories in the order in which they were met. */
+  const met = new Map<string, { readonly name: string; readonly index: number; readonly line: number; count: number }>();
+  return {
+    add(row, cell, line) {
+      const name = categoryIn(schema, cell, limit !== undefined);
+      if (name !== undefined && !met.has(name)) met.set(name, { name, index: met.size, line, count: 0 });
+      const category = name === undefined ? undefined : met.get(name)!;
+      if (category !== undefined) category.count += 1;
+      values[row] = category?.index ?? -1;
+    },
+    end(count) {
+      const all = [...met.values()];
+      const commonest = all.toSorted((left, right) => right.count - left.count).slice(0, schema.role === 'target' ? Infinity : limit);
+      const own = commonest.map(({ name }) => name).toSorted((left, right) => (schema.isNumeric && parseFloat(left) - parseFloat(right)) || (left < right ? -1 : 1)); // prettier-ignore
+      // Without a target, categories that the training split lacks follow its own. With one, the model has no place for them.
+      const names = known !== undefined && limit !== undefined ? known : [...new Set([...(known ?? []), ...own])];
+      const numbers = new Map(names.map((name, number) => [name, number]));
+      const renumbered = all.map(({ name }) => numbers.get(name) ?? -1);
+      for (let row = 0; row < count; row += 1) values[row] = renumbered[values[row]!] ?? -1;
+      const others = all.filter(({ name }) => !numbers.has(name));
+      const unread = others[0] && { line: others[0].line, cell: others[0].name, count: others.reduce((sum, each) => sum + each.count, 0) };
+      return { schema, field: { shape: [], dtype: 'int32', names }, values: values.subarray(0, count), unread };
+    },
+  };
+}
+
+/** The number of rows without a value, and the line of the first one. Empty if all have a value. */
+function missingIn({ field: { shape, dtype }, values }: TableColumn, lines: Uint32Array): Pick<Field, 'missing'> {
+  const [width = 1] = shape;
+  let [first, count] = [-1, 0];
+  for (let row = values.length / width - 1; row >= 0; row -= 1)
+    if (dtype === 'int32' ? values[row] === -1 : Number.isNaN(values[row * width])) [first, count] = [row, count + 1];
+  return count === 0 ? {} : { missing: { line: lines[first]!, count } };
 }

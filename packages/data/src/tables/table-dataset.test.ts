@@ -96,7 +96,7 @@ test('the log tells of a last row with sums, and of numbers that are rounded', a
   assert.equal(await notesOf(rows), '');
   assert.match(
     await notesOf('id,n\n16777216,1\n16777217,2\n'),
-    /'id' holds long numbers, which are rounded: 16777217 in line 3 is read as 16777216\./,
+    /'id' holds long numbers, which are rounded to 7 digits: 16777217 in line 3\./,
   );
 });
 
@@ -130,10 +130,7 @@ test('columns have names that recipes can write, and keep their own', async () =
   assert.deepEqual(valuesOf(unnamed, 'column2'), [3.5, 3]);
   const windows = await open(Buffer.from('größe;art\n1;süß\n', 'latin1'));
   assert.deepEqual(windows.fields[1]!.names, ['süß']);
-  assert.match(
-    windows.notes!.join(' '),
-    /is not UTF-8: its words are read as Windows-1252.* The column 'art' holds words, which are classes: süß\./,
-  );
+  assert.match(windows.notes!.join(' '), /is not UTF-8: its words are read as Windows-1252/);
 });
 
 test('the same word is one class however its letters are stored, and other cases of them are told', async () => {
@@ -211,9 +208,8 @@ test('measurements are no pictures, although they may be whole numbers in a squa
 });
 
 for (const [what, content, says] of [
-  ['both decimal marks', 'a;b\n1,5;2\n2.25;3\n', /a decimal point in line 3 \('2\.25'\) and a decimal comma in line 2 \('1,5'\)/],
   ['thousands or parts', 'a;b\n1;2\n1.234;3\n', /line 3 holds '1\.234', which is a thousand and more in one country/],
-  ['a row that is cut', 'a,b,c\n1,2,3\n4,5\n', /line 3 has 2 columns, and the first row 3/],
+  ['a row that is cut', 'a,b,c\n1,2,3\n4,5\n', /line 3 has 2 columns, and the first row 3: '4,5'/],
 ] as const) {
   test(`a table with ${what} is refused by its line`, async () => {
     await assert.rejects(open(content), refused(says));
@@ -222,21 +218,20 @@ for (const [what, content, says] of [
 
 test('files of spreadsheets and word processors are refused with the form to save them in', async () => {
   await assert.rejects(
-    open(Buffer.from('PK\x03\x04\x00'), 'cars.xlsx'),
-    refused(/cars\.xlsx: this file is not a data set\. Save the table as CSV/),
+    open(Buffer.from('PK\x03\x04\x00'), 'cars.ods'),
+    refused(/cars\.ods: this file is not a data set\. Save the table as CSV/),
   );
   await assert.rejects(open(Buffer.from('%PDF-1.4\n\x00'), 'book.PDF'), refused(/book\.PDF: .* Save the document as plain text/));
 });
 
 test('a column that nobody can read as it is says so when it is read', async () => {
-  const dataset = await open('a,b,day\n1,2,2021-04-01\n3,many,2021-04-02\n');
+  const dataset = await open('a;b;c;d\n1,5;2,5;0.5;?\n2.25;3;1.25;?\n');
+  assert.deepEqual(read(dataset), [
+    ['b', 'float32', undefined, [2.5, 3]],
+    ['c', 'float32', undefined, [0.5, 1.25]],
+  ]);
   assert.deepEqual(
-    dataset.fields.map(({ name }) => name),
-    ['a'],
+    dataset.unusable!.map(({ reason }) => reason.slice(reason.indexOf('the column'))),
+    ["the column 'a' has a decimal point in line 3 ('2.25') and a decimal comma in line 2 ('1,5').", "the column 'd' is empty."],
   );
-  const reasons = dataset.unusable!.map(({ reason }) => reason.slice(reason.indexOf('the column')));
-  assert.match(reasons[0]!, /^the column 'b' holds 'many' in line 3, and a number in line 2 \('2'\)\. Write numbers alone/);
-  assert.match(reasons[1]!, /'day' holds dates \('2021-04-01'\)/);
-  const german = await open('a;b\n1;1.234,5\n2;many\n');
-  assert.match(german.unusable![0]!.reason, /holds 'many' in line 3, and a number in line 2 \('1\.234,5'\)/, 'as it is written');
 });

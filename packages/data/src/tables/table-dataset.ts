@@ -1,208 +1,170 @@
 /** Tables as data sets. Each column is a field, or each row is a label and the pixels of a square grey image, as in Kaggle's MNIST. */
-import { encodingOf } from '@lockstep/shared';
-import type { DataFile } from '../common/data-file.ts';
+import { stat } from 'node:fs/promises';
+import { LockstepError, shellWord } from '@lockstep/shared';
 import type { DataKind } from '../common/data-kind.ts';
-import { type Dataset, distinguished, fieldBytes, type UnusableField } from '../common/dataset.ts';
-import { type Column, columnInMemory, fileDataset, withFiles } from '../common/file-dataset.ts';
+import type { DataRequest, TableChoices } from '../common/data-request.ts';
+import { type Dataset, distinguished, fieldBytes } from '../common/dataset.ts';
+import { type Column, columnInMemory, fileDataset } from '../common/file-dataset.ts';
+import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
+import { storedValue } from '../common/understanding.ts';
+import { withFormerSha256 } from '../former/tables.ts';
+import { ColumnProfile } from './column-profile.ts';
+import { decimalMarksOf, withMarksOf } from './decimal-marks.ts';
+import { decisionsOn, remarksOn } from './describe-table.ts';
+import { inferSchema } from './infer-schema.ts';
 import { isPixelTable, readPixels } from './pixel-table.ts';
-import { refuseData, shortList } from '../common/refuse-data.ts';
-import { type ClassesOf, readColumns, type TableColumn } from './table-columns.ts';
-import { createRowReader, filled, layoutOf, type Table } from './table-rows.ts';
-import { createLineEnds } from '../common/text-reader.ts';
+import { readTable } from './read-table.ts';
+import { firstRows, forEachRow, identityOf, quoted, refuseTable, type Table } from './table.ts';
+import { readColumns, type TableColumns } from './table-columns.ts';
+import { fieldNames, findColumns, type TableSchema, tableSchema, targetOf } from './table-schema.ts';
 
-interface TableOptions {
+export interface TableOptions extends Pick<DataRequest, 'table' | 'fields' | 'understood'> {
   readonly wanted?: DataKind | undefined;
-  /** The table of the training split, if the test split is opened. Its classes keep their numbers. */
-  readonly training?: string | undefined;
+  /** The files of the training split, if the test split is opened. It is read by their schema. */
+  readonly training?: readonly string[] | undefined;
+  /** The files of the test split, if the training split is opened. A column that they lack is the target. */
+  readonly test?: readonly string[] | undefined;
 }
+
+/** The most cells of a table. Each takes 4 bytes of memory. */
+const maximumCells = 2 ** 28;
 
 /** The table that was opened last. It is kept as long as it is in use, since a run opens its data several times. */
-let latest: { readonly key: string; readonly dataset: WeakRef<Dataset> } | undefined;
+let latest: { readonly key: string; readonly wanted: DataKind | undefined; readonly dataset: WeakRef<Dataset> } | undefined;
 
-export function openTable(path: string, { wanted, training }: TableOptions = {}): Promise<Dataset> {
-  const [lastKey, last] = [latest?.key, latest?.dataset.deref()];
-  return withFiles([path], async (files) => {
-    const table = readTable(files[0]!);
-    const [first] = table.rows();
-    const source = `the table ${path}`;
-    const hasPixels = isPixelTable(table.layout, first ?? fail(path, 'it has no rows below its names'), wanted);
-    const key = `${files[0]!.stamp} ${hasPixels}`;
-    if (last !== undefined && lastKey === key && training === undefined) return last;
-    const columns = hasPixels ? readPixels(path, table) : [];
-    const read = hasPixels
-      ? fileDataset({ source, count: samplesIn(columns[0]!), files, columns })
-      : datasetOf(source, files[0]!, table, training === undefined ? undefined : await classesIn(training));
-    const { areNumbered, hasUnits } = table.layout;
-    // Lockstep 0.6.1 read these as the first row.
-    const dataset = areNumbered || hasUnits ? distinguished(read, 'without names and units') : read;
-    if (training === undefined) latest = { key, dataset: new WeakRef(dataset) };
-    return dataset;
-  });
+/** Opens a table: its file, or its shards of Parquet. Throws `data-invalid`. */
+export async function openTable(paths: readonly string[], options: TableOptions = {}): Promise<Dataset> {
+  if (options.training !== undefined)
+    return openTestTable(paths, await openTable(options.training, { ...options, training: undefined, test: paths }), options);
+  const stored = storedValue(options.understood, 'columns', tableSchema);
+  const facts = await Promise.all(paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))));
+  const { table: choices = {}, wanted, fields, test } = options;
+  const { target, hasTarget, columns, sheet, decimal } = choices;
+  const key = JSON.stringify([identityOf(paths, facts).stamp, stored, target, hasTarget, columns, sheet, decimal, fields, test]);
+  const last = latest?.key === key ? latest.dataset.deref() : undefined;
+  // A table of pixels may be one of columns for a recipe of numbers, and the other way round.
+  if (
+    last !== undefined &&
+    wanted !== (schemaOf(last) === undefined ? 'numbers' : 'pictures') &&
+    (wanted !== undefined || latest!.wanted === undefined)
+  )
+    return last;
+
+  const table = await readTable(paths, stored?.sheet ?? sheet);
+  const dataset = (await holdsPixels(table, wanted)) ? await pixelsOf(table) : await columnsOf(table, stored, options);
+  latest = { key, wanted, dataset: new WeakRef(dataset) };
+  return dataset;
 }
 
-async function classesIn(training: string): Promise<ClassesOf> {
-  const { fields } = await openTable(training);
-  return (column) => fields.find(({ name, storedName = name }) => storedName === column)?.names;
+/** The schema by which a data set was read; undefined unless it is a table of columns. */
+export const schemaOf = ({ decisions = [] }: Pick<Dataset, 'decisions'>): TableSchema | undefined =>
+  storedValue({ reading: 0, decisions }, 'columns', tableSchema);
+
+async function holdsPixels(table: Table, wanted: DataKind | undefined): Promise<boolean> {
+  const [first = refuseTable(table.path, 'it has no rows below its names')] = await firstRows(table, 1);
+  return isPixelTable(table, first, wanted);
 }
 
-function datasetOf(source: string, file: DataFile, table: DecodedTable, classesOf: ClassesOf | undefined): Dataset {
-  const { path } = file;
-  const columns: Column[] = [];
-  const unusable: UnusableField[] = [];
-  const notes = [...table.notes];
-  const names = fieldNames(table.layout.names);
-  const withoutLetters = table.layout.names.flatMap((name, index) => (/[A-Za-z0-9]/.test(name) ? [] : [`${names[index]} (${name})`]));
-  if (withoutLetters.length > 0)
-    notes.push(`Recipes name columns in Latin letters. These are called otherwise: ${shortList(withoutLetters)}.`);
-  if (!table.layout.hasNames) notes.push(`The first row of ${path} has no names: its columns are called column1 to column${names.length}.`);
-  const read = readColumns(path, table, classesOf);
-  for (const [index, column] of read.entries()) {
-    const name = names[index]!;
-    if ('reason' in column) {
-      unusable.push({ ...column, name });
-      continue;
-    }
-    const { name: storedName } = column.field;
-    columns.push(columnInMemory({ ...column.field, name, path, ...(name !== storedName && { storedName }) }, path, column.values));
-    notes.push(...remarksOn(name, column));
-  }
-  if (columns[0] === undefined) refuseData(unusable[0]!.reason);
-  if (unusable.length > 0) {
-    notes.push(`Columns that cannot be read: ${shortList(unusable.map(({ name }) => name))}.`);
-    notes.push(...unusable.slice(0, mostReasons).map(({ reason }) => reason));
-  }
-  const usable = read.filter((column) => 'field' in column);
-  if (endsWithSums(usable)) notes.push(`The last row of ${path} holds the sums of the others. Remove it, or it is learned as one of them.`);
-  const dataset = { ...fileDataset({ source, count: samplesIn(columns[0]), files: [file], columns }), unusable, notes };
-  return usable.some(({ wereClasses }) => wereClasses) ? distinguished(dataset, 'without units') : dataset;
+async function pixelsOf(table: Table): Promise<Dataset> {
+  return withFormerSha256(datasetOf(table, await readPixels(table)), table);
 }
 
-/** The most columns for which the log says why they cannot be read. */
-const mostReasons = 5;
-
-/** Says how a column is read, if people could expect something else. */
-function remarksOn(name: string, { field: { names: classes }, unit, rounded }: TableColumn): string[] {
-  const remarks: string[] = [];
-  if (unit !== undefined) remarks.push(`The column '${name}' holds numbers with a unit, which are read without it: ${unit}.`);
-  if (rounded !== undefined)
-    remarks.push(
-      `The column '${name}' holds long numbers, which are rounded: ${rounded.number} in line ${rounded.line} is read as ${Math.fround(rounded.number)}. If the last digits matter, subtract the same number from all.`,
-    );
-  if (classes === undefined) return remarks;
-  remarks.push(`The column '${name}' holds words, which are classes: ${shortList(classes)}.`);
-  const alike = differingInCase(classes);
-  if (alike.length > 0)
-    remarks.push(
-      `In the column '${name}', these classes differ in letter case alone: ${shortList(alike)}. If they are the same, write them alike.`,
-    );
-  return remarks;
+async function columnsOf(table: Table, stored: TableSchema | undefined, options: TableOptions): Promise<Dataset> {
+  const { table: choices = {}, fields: renames, test = [] } = options;
+  const profiles = await profilesOf(table, choices);
+  const testNames = stored === undefined && choices.hasTarget && test.length > 0 ? await namesIn(test, table.sheets?.read) : undefined;
+  // A table with other columns than the run began with is other data, as its SHA-256 will show.
+  const isSame = stored?.columns.length === table.names.length;
+  const schema = isSame ? stored : inferSchema({ table, profiles, testNames, renames }, choices);
+  const wanted = schema.columns.flatMap((column, index) => (column.role === 'ignored' ? [] : [{ schema: column, index }]));
+  const read = await readColumns(table, wanted, profiles[0]!.rows, schema.maximumCategories);
+  const dataset = { ...fieldsOf(table, schema, read), decisions: decisionsOn(table, schema, read) };
+  const isPlain = targetOf(schema) === undefined && [choices.columns, choices.decimal, schema.sheet].every((each) => each === undefined);
+  // The same files give other samples by another schema. Its reasons are for people.
+  const variant = JSON.stringify(schema, (name, value: unknown) => (name === 'why' ? undefined : value));
+  return isPlain ? withFormerSha256(dataset, table, profiles) : distinguished(dataset, variant);
 }
 
-/** The fewest rows in which a last one with the sums of the others is no coincidence. */
-const fewestSummed = 5;
-
-/** Whether the last row of a table holds the sum of each column, wherever it has a number. */
-function endsWithSums(columns: readonly TableColumn[]): boolean {
-  const numbers = columns.flatMap(({ values }) => (values instanceof Float32Array && !Number.isNaN(values.at(-1)) ? [values] : []));
-  return (
-    numbers.length > 0 &&
-    numbers.every((values) => {
-      const [last, sum] = [values.at(-1)!, values.subarray(0, -1).reduce((total, value) => total + (value || 0), 0)];
-      return values.length > fewestSummed && last !== 0 && Math.abs(last - sum) <= Math.abs(last) * 1e-5;
-    })
-  );
-}
-
-const samplesIn = ({ file, field }: Column): number => file.size / fieldBytes(field);
-
-function differingInCase(words: readonly string[]): string[] {
-  const counts = new Map<string, number>();
-  for (const word of words) counts.set(word.toLowerCase(), (counts.get(word.toLowerCase()) ?? 0) + 1);
-  return words.filter((word) => counts.get(word.toLowerCase())! > 1);
-}
-
-/** Turns the names of columns into names that recipes can use: letters, digits, _ and -, beginning with a letter. */
-function fieldNames(names: readonly string[]): string[] {
-  const taken = new Set<string>();
-  return names.map((name) => {
-    const withoutAccents = name.normalize('NFKD').replaceAll(/\p{M}/gu, '');
-    const letters = withoutAccents.replaceAll(/[^A-Za-z0-9_-]+/g, '_').replaceAll(/^_+|_+$/g, '').slice(0, 56); // prettier-ignore
-    const usual = /^[A-Za-z]/.test(letters) ? letters : `column_${letters}`;
-    let own = usual;
-    for (let count = 2; taken.has(own.toLowerCase()); count += 1) own = `${usual}_${count}`;
-    taken.add(own.toLowerCase());
-    return own;
-  });
-}
-
-interface DecodedTable extends Table {
-  readonly notes: readonly string[];
-}
-
-/** The number of bytes that are decoded at once. */
-const pieceBytes = 2 ** 18;
-/** The most characters from which the layout of a table is guessed. */
-const layoutCharacters = 2 ** 24;
-
-function readTable(file: DataFile): DecodedTable {
-  const { path } = file;
-  if (!file.isResident) fail(path, 'it is too large to be read as a table. Save its arrays with numpy.save');
-  const { pieces, notes } = textOf(file);
-  let start = '';
-  for (const piece of pieces()) {
-    start += piece;
-    if (start.length > layoutCharacters) break;
-  }
-  const layout = layoutOf(path, start) ?? fail(path, 'it has no rows');
-  const width = layout.names.length;
-  return {
-    layout,
-    notes,
-    *rows() {
-      const reader = createRowReader(path, layout);
-      for (const piece of pieces())
-        for (const row of reader.read(piece)) {
-          // Separators at the end of a row are no columns.
-          const count = Math.max(filled(row.cells), Math.min(row.cells.length, width));
-          if (count !== width) fail(path, `line ${row.line} has ${count} columns, and the first row ${width}`);
-          yield row;
-        }
-      reader.end();
-    },
+async function profilesOf(table: Table, { decimal }: TableChoices): Promise<ColumnProfile[]> {
+  const marks = await decimalMarksOf(table, decimal && { mark: decimal === 'comma' ? ',' : '.', isForced: true });
+  const profiles = table.names.map((name, index) => new ColumnProfile(name, marks[index]!));
+  const checkSize = (rows: number): void => {
+    if (rows * profiles.length > maximumCells)
+      refuseTable(
+        table.path,
+        `it has more than ${maximumCells} cells, which would take 1 GiB of memory. Save fewer rows, or its arrays with numpy.save`,
+      );
   };
+  checkSize(table.rowCount ?? 0);
+  await forEachRow(table, ({ line, cells }) => {
+    for (let index = 0; index < profiles.length; index += 1) profiles[index]!.add(cells[index]!, line);
+  });
+  checkSize(profiles[0]!.rows);
+  return profiles;
 }
 
-interface DecodedText extends Pick<DecodedTable, 'notes'> {
-  /** Decodes the file piece by piece: a large table as one text would take several times its size. Each line ends with \n. */
-  readonly pieces: () => Iterable<string>;
-}
-
-/** Finds the encoding of a table's file. Files that are not UTF-8 are read in the usual code page of Windows. */
-function textOf(file: DataFile): DecodedText {
-  const decodedAs = (encoding: string, fatal: boolean) =>
-    function* (): Generator<string> {
-      const decoder = new TextDecoder(encoding, { fatal });
-      const withUnixLines = createLineEnds();
-      for (let position = 0; position < file.size; position += pieceBytes) {
-        const bytes = new Uint8Array(Math.min(pieceBytes, file.size - position));
-        file.read(position, bytes);
-        // Some versions of Node read Windows-1252 as Latin-1, unless more is to come.
-        yield withUnixLines(decoder.decode(bytes, { stream: true }), false);
-      }
-      yield withUnixLines(decoder.decode(), true);
-    };
-  const first = new Uint8Array(Math.min(2, file.size));
-  file.read(0, first);
-  const pieces = decodedAs(encodingOf(first), true);
+/** The names of a table's columns. Undefined if it cannot be read, which matters only if the run is evaluated on it. */
+async function namesIn(paths: readonly string[], sheet: string | undefined): Promise<readonly string[] | undefined> {
   try {
-    for (const _ of pieces());
-    return { pieces, notes: [] };
-  } catch {
-    const note = `${file.path} is not UTF-8: its words are read as Windows-1252, for Western Europe. If they are wrong, save it as UTF-8.`;
-    return { pieces: decodedAs('windows-1252', false), notes: [note] };
+    return (await readTable(paths, sheet)).names;
+  } catch (error) {
+    if (error instanceof LockstepError) return undefined;
+    throw error;
   }
 }
 
-function fail(path: string, problem: string): never {
-  refuseData(`${path}: this file cannot be read as a data set: ${problem}.`);
+async function openTestTable(paths: readonly string[], training: Dataset, { table: choices }: TableOptions): Promise<Dataset> {
+  const table = await readTable(paths, choices?.sheet);
+  const schema = schemaOf(training);
+  const hasPixels = await holdsPixels(table, 'pictures');
+  if (schema === undefined)
+    return hasPixels ? pixelsOf(table) : refuseData(`${table.path} does not hold pixels, as ${training.source} does.`);
+  const names = fieldNames(schema.columns);
+  const indexes = findColumns(
+    schema.columns.map(({ name }) => name),
+    table.names,
+  );
+  const target = schema.columns.findIndex(({ role }) => role === 'target');
+  const refuseUnanswered = (problem: string): never =>
+    refuseData(
+      `${table.path} ${problem} ${quoted(schema.columns[target]!.name)}, so the model's answers cannot be checked on it. Evaluate on a share of the training rows instead: --hold-out 0.1. After training, 'npx --no -- coordinator predict --data ${shellWord(table.path)}' answers for these rows.`,
+    );
+  if (indexes[target] === -1) refuseUnanswered('has no column');
+  const columns = await withMarksOf(table, schema.columns, indexes);
+  const wanted = columns.flatMap((column, at) => {
+    const categories = training.fields.find(({ name }) => name === names[at])?.names;
+    return column.role === 'ignored' || indexes[at] === -1 ? [] : [{ schema: column, index: indexes[at]!, categories }];
+  });
+  if (wanted.length === 0) refuseData(`${table.path} has none of the columns of ${training.source}, but ${shortList(table.names)}.`);
+  let rows = 0;
+  await forEachRow(table, () => (rows += 1));
+  const read = await readColumns(table, wanted, rows, schema.maximumCategories);
+  if (read.count === 0) refuseUnanswered('has no values in the column');
+  return fieldsOf(table, { ...schema, columns }, read);
+}
+
+/** Makes a field of each column that was read. Recipes that read one of the others are told why it was left out. */
+function fieldsOf(table: Table, schema: TableSchema, read: TableColumns): Dataset {
+  const { path } = table;
+  const names = new Map(fieldNames(schema.columns).map((name, index) => [schema.columns[index]!, name]));
+  const columns = read.columns.map(({ schema: column, field, values }) => {
+    const name = names.get(column)!;
+    const known = {
+      name,
+      path,
+      ...(name !== column.name && { storedName: column.name }),
+      ...(column.role === 'target' && { isTarget: true as const }),
+    };
+    return columnInMemory({ ...field, ...known }, path, values);
+  });
+  const unusable = schema.columns
+    .filter(({ role }) => role === 'ignored')
+    .map((column) => ({ name: names.get(column)!, reason: `${path}: the column ${quoted(column.name)} ${column.why}.` }));
+  if (columns.length === 0) refuseData(unusable[0]!.reason);
+  return { ...datasetOf(table, columns), unusable, notes: remarksOn(table, schema, read) };
+}
+
+function datasetOf({ path, stamp, computeSha256 }: Table, columns: readonly Column[]): Dataset {
+  const count = columns[0]!.file.size / fieldBytes(columns[0]!.field);
+  return { ...fileDataset({ source: `the table ${path}`, count, files: [], columns }), stamp, computeSha256 };
 }

@@ -5,6 +5,12 @@ export type DecimalMark = '.' | ',';
 /** Matches the cells of a table that stand for a missing number. */
 export const missingNumber = /^(\?|[-–—]+|\.+|:|n[./]?a\.?|nan|null|none|\\n|<na>|#\p{L}\S*)?$/iu;
 
+/** Matches the cells that stand for a missing word. NA may be one. */
+export const missingWord = /^(\?|#N\/A)?$/;
+
+/** The same letter can be stored in several ways, and digits can have the width of Chinese characters. */
+export const normalized = (cell: string): string => (/[^ -~]/.test(cell) ? cell.normalize('NFKC') : cell);
+
 /** Matches spaces and apostrophes between thousands. */
 const gaps = /(?<=^[+-]?\d{1,3}(?:[\s'’\u00a0\u2009\u202f]\d{3})*)[\s'’\u00a0\u2009\u202f](?=\d{3}(?!\d))/g;
 
@@ -30,7 +36,7 @@ const patterns: Readonly<Record<DecimalMark, RegExp>> = {
 
 export function numberOf(cell: string, mark: DecimalMark): number | undefined {
   // Most numbers are written as JavaScript writes them.
-  if (/^-?\d+$/.test(cell) || (mark === '.' && /^-?\d+\.\d+$/.test(cell))) return Number(cell);
+  if ((mark === '.' ? /^-?\d+(\.\d+)?$/ : /^-?\d+$/).test(cell)) return Number(cell);
   const digits = digitsOf(cell);
   if (!/\d/.test(digits) || !patterns[mark].test(digits)) return undefined;
   const value = Number(digits.replaceAll(mark === '.' ? ',' : '.', '').replace(',', '.'));

@@ -8,24 +8,21 @@ export interface Row {
   readonly cells: readonly string[];
 }
 
-export interface TableLayout {
-  readonly separator: string;
+export interface Header {
   /** Names of the columns. Those without a name are called `column1` and so on. */
   readonly names: readonly string[];
   /** Whether the table has a row with the names of its columns. */
   readonly hasNames: boolean;
-  /** Whether most of these names are numbers, which Lockstep 0.6.1 took for a row of data. */
+  /** Whether most of these names are numbers: years, or counted from 0 or 1 on. */
   readonly areNumbered: boolean;
   /** Whether units stand below the names: `cm`, `kg`. */
   readonly hasUnits: boolean;
-  /** The line of the table's first row of data, below titles and names. */
-  readonly firstLine: number;
 }
 
-export interface Table {
-  readonly layout: TableLayout;
-  /** Reads the rows of data, below titles and names. */
-  readonly rows: () => Iterable<Row>;
+export interface TableLayout extends Header {
+  readonly separator: string;
+  /** The line of the table's first row of data, below titles and names. */
+  readonly firstLine: number;
 }
 
 interface RowReader {
@@ -106,7 +103,7 @@ function rowAt(text: string, start: number, separator: string): FoundRow | undef
 /** Characters that can separate cells. The first that fits is chosen. Commas are last, since cells contain them most often. */
 const separators = ['\t', ';', '|', ','];
 /** The number of rows from which the layout of a table is guessed. */
-const sampledRows = 100;
+export const sampledRows = 100;
 /** Matches a first line such as 'sep=;', by which Excel names the separator. */
 const saysSeparator = /^sep=(.)\n/i;
 
@@ -121,17 +118,22 @@ export function layoutOf(path: string, start: string): TableLayout | undefined {
   const fewest = Math.min(...candidates.map(({ others }) => others));
   const { separator, width, rows } = candidates.find(({ others }) => others === fewest)!;
   const own = rows.filter(({ line }) => said === undefined || line > 1);
-  const at = own.findIndex(({ cells }) => filled(cells) === width);
-  const first = own[at];
+  const header = headerOf(own, width);
+  return header && { separator, ...header };
+}
+
+/** Finds the names of `width` columns in the first rows of a table. Undefined if no row has that many cells. */
+export function headerOf(rows: readonly Row[], width: number): Omit<TableLayout, 'separator'> | undefined {
+  const at = rows.findIndex(({ cells }) => filled(cells) === width);
+  const first = rows[at];
   if (first === undefined) return undefined;
   const cells = first.cells.slice(0, width);
-  const below = own.slice(at + 1);
+  const below = rows.slice(at + 1);
   const areNumbered = isMostlyNumeric(cells) && areNumberedNames(cells, below);
   const hasNames = areNumbered || areNames(cells, below);
   const hasUnits = hasNames && below.length > 1 && areUnits(below[0]!, below.slice(1));
   const names = cells.map((name, column) => (hasNames && name) || `column${column + 1}`);
   return {
-    separator,
     names,
     hasNames,
     areNumbered,

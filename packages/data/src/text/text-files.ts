@@ -1,13 +1,13 @@
 /** Finds the files of text that `--data` means, and those of a split. Files are read in the order of their paths, by code unit. */
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import type { FolderMeaning } from '../common/data-request.ts';
+import type { DataRequest, FolderMeaning } from '../common/data-request.ts';
 import type { DataKind } from '../common/data-kind.ts';
 import type { Split } from '../common/dataset.ts';
 import { type Folder, readFolder } from '../common/folder.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Part, partFor, partOfFile, testFileBeside } from '../common/split-names.ts';
-import { isAbout, isJson, isJsonLines, isPlainText, isTextual, startOfText } from '../common/text-reader.ts';
+import { isAbout, isJson, isJsonLines, isParquet, isPlainText, isTextual, startOfText } from '../common/text-reader.ts';
 import type { Understanding } from '../common/understanding.ts';
 
 export interface TextFiles {
@@ -18,7 +18,7 @@ export interface TextFiles {
   readonly notes: readonly string[];
 }
 
-export interface Search {
+export interface Search extends Pick<DataRequest, 'table' | 'fields'> {
   readonly path: string;
   readonly split: Split;
   /** `--folders`: whether folders with the names of splits are splits or classes. */
@@ -45,12 +45,14 @@ export async function textFile({ path, split }: Search): Promise<TextFiles> {
   return { source: `the text ${chosen}`, paths: [chosen], isOfSplit: true, notes: [`The test split is ${test}.`] };
 }
 
-/** Chooses the texts among files, all of one format: lines of JSON, or else plain texts, lists of JSON, or files without a usual name. */
+/** Chooses the texts among files, all of one format: lines of JSON, or else plain texts, Parquet, lists of JSON, or files without a usual name. */
 async function textsAmong(path: string, files: readonly string[], wanted: DataKind | undefined): Promise<readonly string[]> {
   const lines = files.filter(isJsonLines);
   if (lines.length > 0) return lines;
   const plain = files.filter(isPlainText);
-  if (plain.some((name) => !isAbout(basename(name))) || (wanted !== 'text' && wanted !== undefined)) return plain;
+  const hasPlain = plain.some((name) => !isAbout(basename(name)));
+  if (!hasPlain && files.some(isParquet)) return files.filter(isParquet);
+  if (hasPlain || (wanted !== 'text' && wanted !== undefined)) return plain;
   const [lists, unnamed]: [string[], string[]] = [[], []];
   for (const name of files.filter((each) => !isAbout(basename(each)))) {
     const start = await startOfText(join(path, name));

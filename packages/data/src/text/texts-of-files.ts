@@ -1,6 +1,7 @@
 /** Reads the texts of files: one of a plain text, and one of each JSON object or table's row, as data sets for fine-tuning have them. */
 import { shellWord } from '@lockstep/shared';
-import { recordOf, recordsOf, startOfTable, type TableStart } from '../tables/records.ts';
+import { firstRecords, recordsOf, startOfTable } from '../tables/records.ts';
+import { cellOf } from '../tables/table.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { isNumeric } from '../tables/table-rows.ts';
 import { hasRecords, isTextTable, isTextual, readText, startOfText } from '../common/text-reader.ts';
@@ -37,11 +38,19 @@ async function* textsOfRecords(path: string, field: string): AsyncGenerator<stri
 
 /** Whether a table holds texts rather than numbers: columns called input and output may hold either. */
 export async function holdsTexts(path: string): Promise<boolean> {
-  const table = await startOfTable(path);
-  const column = table && textColumn(table, defaultTextField);
-  if (table === undefined || column === undefined) return false;
-  const texts = table.rows.map(({ cells }) => textOfRecord(recordOf(table.layout, cells), column));
-  return texts.filter((text) => /\p{L}/u.test(text ?? '')).length * 2 > texts.length;
+  const records = await firstRecords(path);
+  const column = textColumn(records, defaultTextField);
+  if (column === undefined || (column !== defaultTextField && areMeasurements(records))) return false;
+  const hasPictures = Object.values(records[0]!).some(
+    (value) => value instanceof Uint8Array || Object.hasOwn(Object(value) as object, 'bytes'),
+  );
+  return !hasPictures && records.filter((record) => /\p{L}/u.test(textOfRecord(record, column) ?? '')).length * 2 > records.length;
+}
+
+/** Whether a table has so many columns of numbers that a long text among them only describes its row. Identifiers do not count. */
+function areMeasurements(records: readonly TextRecord[]): boolean {
+  const holdsNumbers = (name: string): boolean => records.filter((record) => isNumeric(cellOf(record[name]))).length * 2 > records.length;
+  return Object.keys(records[0]!).filter((name) => !/(^|[ _])id$|^column1$|^unnamed|index/i.test(name) && holdsNumbers(name)).length >= 3;
 }
 
 /** Whether a .txt file is a table of numbers with tabs, as spreadsheets save it. */
@@ -60,20 +69,21 @@ export async function isTableInText(path: string): Promise<boolean> {
 const longCell = 50;
 
 /** Finds the column of texts: `field`; for 'text', also the columns of a task and its answer, or the only one with long cells. */
-function textColumn({ layout: { names }, rows }: TableStart, field: string): string | undefined {
+function textColumn(records: readonly TextRecord[], field: string): string | undefined {
+  const names = Object.keys(records[0] ?? {});
   if (textOfRecord(Object.fromEntries(names.map((name) => [name, 'a text'])), field) !== undefined) return field;
-  const lengthOf = (column: number): number => rows.reduce((sum, { cells }) => sum + (cells[column]?.length ?? 0), 0);
-  const long = names.filter((_, column) => lengthOf(column) > longCell * rows.length);
+  const lengthOf = (name: string): number => records.reduce((sum, record) => sum + (textOf(record[name])?.length ?? 0), 0);
+  const long = names.filter((name) => lengthOf(name) > longCell * records.length);
   return field === defaultTextField && long.length === 1 ? long[0] : undefined;
 }
 
 async function columnOfTexts(path: string, field: string): Promise<string> {
-  const table = await startOfTable(path);
-  if (table === undefined)
+  const records = await firstRecords(path);
+  if (records.length === 0)
     refuseData(`${path}: this is not a table, whatever its name says: its first rows do not form one. Save it as CSV.`);
-  const { names } = table.layout;
+  const names = Object.keys(records[0]!);
   return (
-    textColumn(table, field) ??
+    textColumn(records, field) ??
     refuseData(
       `${path}: this table has no column '${field}', but ${names.join(', ')}. Say which of them is text, as in --fields ${shellWord(`tokens=${names.at(-1)}`)}.`,
     )

@@ -42,9 +42,11 @@ const evaluation = z.strictObject({
   inputs: z.array(z.string()).max(maximumInputs + maximumFields + 1),
   metrics: method,
   weight: method.optional(),
+  summarize: method.optional(),
 });
 
 const describe = z.strictObject({ input: z.string(), features: whole(1, 2 ** 16), classes: whole(2, 2 ** 16), outputs: method });
+const predict = z.strictObject({ target: z.string(), inputs: z.array(z.string()).min(1).max(maximumFields), output: method });
 const text = z.strictObject({ continues: z.string(), context: whole(1, 2 ** 16), logits: method });
 const range = z.tuple([z.number(), z.number()]).refine(([low, high]) => low !== high, 'must be two different numbers');
 const share = z.number().min(0).max(1).optional();
@@ -82,7 +84,7 @@ const field = z
     'has standardize, which needs the mean and the deviation of the data: make the recipe a function, ({ data }) => ({ ... }), and the field { ...data.NAME, standardize: true }',
   )
   .refine(
-    ({ missing, mean }) => missing !== 'mean' || typeof mean === 'number',
+    ({ missing, mean }) => missing !== 'mean' || mean !== undefined,
     "has missing: 'mean', which needs the mean of the data: make the recipe a function, ({ data }) => ({ ... }), and the field { ...data.NAME, missing: 'mean' }",
   );
 
@@ -92,6 +94,7 @@ export const givenSchema = z
     data: z.record(name, field),
     real: field.exactOptional(),
     samples: z.int().min(0),
+    target: z.object({ field: name, column: z.string(), classCounts: z.array(z.int().min(0)).exactOptional() }).exactOptional(),
     settings: z.record(z.string().max(128), z.union([z.number(), z.string().max(4096), z.boolean()])),
   })
   .transform((value) => value as unknown as Given);
@@ -110,6 +113,7 @@ const fields = z.strictObject({
   spectralNormalization: z.array(name).max(maximumNetworks).optional(),
   generate: method.optional(),
   describe: describe.optional(),
+  predict: predict.optional(),
   conditionedOn: z.string().optional(),
   gridRows: whole(1, 64).optional(),
 });
@@ -185,6 +189,12 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
       fail(`evaluations[${index}].inputs`, "must name 'real' or a field of data: an evaluation goes through the samples of a split");
     checkList(`evaluations[${index}].inputs`, read, 'input', [...samples, ...inputs]);
   });
+  if (recipe.predict !== undefined) {
+    const { target, inputs: read } = recipe.predict;
+    checkList('predict.inputs', read, 'input', samples);
+    if (data[target]?.dtype === undefined || data[target].shape.length > 0)
+      fail('predict.target', `names no number or class: '${target}' must be a field of data with shape [] and a dtype`);
+  }
   for (const [field, named] of Object.entries({ phases, evaluations }))
     named.forEach(({ name }, index) => {
       if (named.findIndex((other) => other.name === name) !== index) fail(`${field}[${index}].name`, `'${name}' is used twice`);

@@ -124,6 +124,18 @@ export interface EvaluationSpec<N extends string = string, I extends string = st
   readonly metrics: (context: EvaluationContext<N, I, D>) => Readonly<Record<string, Tensor>>;
   /** What the metrics were divided by, if not by the number of samples. */
   readonly weight?: (context: EvaluationContext<N, I, D>) => Tensor;
+  /** Computes the metrics to report from the means over the whole split, for those that are no means, such as a recall or an F1 score. */
+  readonly summarize?: (means: Readonly<Record<string, number>>) => Readonly<Record<string, number>>;
+}
+
+/** How a model answers for new samples (`coordinator predict`). */
+export interface PredictSpec<N extends string = string, D extends string = string> {
+  /** The field of `data` that is predicted: a class, or a number. */
+  readonly target: D;
+  /** The fields that `output` reads: columns of a table, or one field of images. */
+  readonly inputs: readonly (D | 'real')[];
+  /** Computes the logits of the target's classes, [n, classes], or its number as losses get it, [n] or [n, 1]. */
+  readonly output: (context: DescribeContext<N, D>) => Tensor;
 }
 
 /** How a language model generates text, token by token. */
@@ -173,6 +185,7 @@ export interface Recipe<N extends string = string, I extends string = string, D 
   /** A field of `data` with classes or captions. `generate` gets the class or caption of each sample to draw, by the field's name. */
   readonly conditionedOn?: C;
   readonly describe?: DescribeSpec<NoInfer<N>, NoInfer<D>>;
+  readonly predict?: PredictSpec<NoInfer<N>, NoInfer<D>>;
   /** Number of rows in a grid, of `gridColumns` images each. Default 8, or a multiple of the number of classes. */
   readonly gridRows?: number;
 }
@@ -210,6 +223,8 @@ export interface Given<S extends Settings = Settings> {
   readonly real: RealSpec;
   /** Number of samples in the training split. */
   readonly samples: number;
+  /** The column of a table that is predicted, for a recipe with the setting `predict`. `classCounts`: the training samples of each class. */
+  readonly target?: { readonly field: string; readonly column: string; readonly classCounts?: readonly number[] };
   readonly settings: S;
 }
 

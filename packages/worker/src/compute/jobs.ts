@@ -14,7 +14,7 @@ import type { GradientAnswer } from './shard-gradients.ts';
 export interface JobsOptions {
   readonly createCompute: (run: Run) => Promise<Compute>;
   readonly openMesh: () => Promise<Mesh>;
-  readonly dataSha256?: string | undefined;
+  readonly dataSha256?: () => string | undefined;
   readonly clock: Clock;
   readonly log: Log;
   readonly observer: Observer;
@@ -51,7 +51,8 @@ export function createJobs({ createCompute, openMesh, dataSha256, log, ...option
         current = undefined;
         const compute = await createCompute(run);
         current = { compute, setWeights: owningWeights(compute), shardCount: run.shardCount };
-        const built = { ...(await describeNetworks(compute, run.recipe.name)), ...(dataSha256 === undefined ? {} : { dataSha256 }) };
+        const sha256 = dataSha256?.();
+        const built = { ...(await describeNetworks(compute, run.recipe.name)), ...(sha256 === undefined ? {} : { dataSha256: sha256 }) };
         if (run.isMesh) mesh ??= await openMesh();
         tell({ type: 'prepared', run, built: run.isMesh ? { ...built, contact: mesh!.contact } : built });
       }, run);

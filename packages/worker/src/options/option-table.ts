@@ -9,6 +9,7 @@ import {
   matching,
   type OptionTable,
   real,
+  tableOptions,
   text,
   type ValuesOf,
   whole,
@@ -40,6 +41,9 @@ export const optionTable = {
   },
   pictureSize: { describe: "With --data: the coordinator's --picture-size", placeholder: 'SIZE', check: text },
   fields: { describe: "With --data: the coordinator's --fields", placeholder: 'INPUT=FIELD,...', check: text },
+  columns: { ...tableOptions.columns, describe: "With --data: the coordinator's --columns" },
+  sheet: { ...tableOptions.sheet, describe: "With --data: the coordinator's --sheet" },
+  decimal: { ...tableOptions.decimal, describe: "With --data: the coordinator's --decimal" },
   tokenizer: { describe: "With --data of text: the run's tokenizer.json, or a folder with it", check: filePath },
   holdOut: { describe: "With --data: the coordinator's --hold-out", check: real(1e-6, 0.999999) },
   folders: {

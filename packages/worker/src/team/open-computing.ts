@@ -12,27 +12,32 @@ import { startTeamProcess } from './team-process.ts';
 export interface Computing {
   readonly backend: string;
   readonly device: string;
-  /** SHA-256 of the data from which this worker reads samples itself; undefined if they come from the coordinator. */
-  readonly dataSha256: string | undefined;
+  /** SHA-256 of the data from which this worker reads samples itself, as it is read for the latest run; undefined without --data. */
+  readonly dataSha256: () => string | undefined;
   createCompute(run: Run): Promise<Compute>;
 }
 
 /** Loads what computes for a worker. Throws `backend-unavailable`, `gpu-unavailable` or `data-invalid`. */
 export async function openComputing(given: Options, log: Log): Promise<Computing> {
   const processes = given.processes === 0 ? await processesFor(given.backend, process.env) : given.processes;
-  const { data: path, recipe: recipeFile, pictureSize, fields, holdOut, folders, tokenizer } = given;
+  const { data: path, recipe: recipeFile, pictureSize, fields, holdOut, folders, tokenizer, columns, sheet, decimal } = given;
   // Most workers read no data, and its formats take time to load.
   const data = path === undefined ? undefined : await import('../compute/own-samples.ts');
-  const own = await data?.openOwnData({ path, pictureSize, fields, holdOut, folders, tokenizer }, log);
+  const request = { path, pictureSize, fields, holdOut, folders, tokenizer, table: { columns, sheet, decimal } };
+  let own = await data?.openOwnData(request, log);
   const { loaded, ...opened } = await (processes === 1 ? openHere(given) : openWithTeam({ ...given, processes }, log));
   for (const { backend, reason, level } of loaded.skipped) log[level](`Backend ${backend} was skipped: ${reason}`);
   if (loaded.remark !== undefined) log.warn(loaded.remark);
   return {
     backend: loaded.backend,
     device: processes === 1 ? loaded.device : `${processes} x ${loaded.device}`,
-    dataSha256: own?.sha256,
+    dataSha256: () => own?.sha256,
     async createCompute(run) {
       const recipe = await findRecipe(run.recipe, recipeFile);
+      const target = run.recipe.given?.target?.column;
+      // Only the run tells which column of a table is predicted.
+      if (target !== undefined)
+        own = await data?.openOwnData({ ...request, table: { ...request.table, target, hasTarget: true, isPreferred: true } }, log);
       const compute = await opened.createCompute(run, recipe);
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
     },

@@ -13,7 +13,7 @@ import {
 import { type LoadedRecipe, loadRecipe } from '@lockstep/models';
 import { type Dataset, type Decision, describeData, givenData, isCaption, openDataset } from '@lockstep/data';
 import type { Options } from '../../options/option-table.ts';
-import { requestOf } from '../../training/data/open-data.ts';
+import { requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import type { About } from './config-file.ts';
 
 export interface ChosenRecipe extends LoadedRecipe {
@@ -31,14 +31,19 @@ const largestPicture = { gpu: 64, cpu: 32 } as const;
 /** Loads the recipe of a run, which the data decides if there is no `--recipe`. `about`: what config.json says of a run that is resumed. */
 export async function chooseRecipe(options: Options, about: About | undefined, say: Say): Promise<ChosenRecipe> {
   let dataset: Dataset | undefined;
-  const open = async (): Promise<Dataset> =>
-    (dataset ??= await openDataset({ ...requestOf(options, 'train', undefined, about?.data), largestPicture: await largestFor(options) }));
+  const open = async (hasTarget: boolean): Promise<Dataset> => {
+    const request = { ...requestOf(options, 'train', undefined, about?.data), table: tableChoicesOf(options, hasTarget) };
+    return (dataset ??= await openDataset({ ...request, largestPicture: await largestFor(options) }));
+  };
   const give: Give = async (defaults) => {
     if (about !== undefined) return about.given ?? givenMnist(defaults);
-    const data = await open();
+    const data = await open(typeof defaults['predict'] === 'string');
     const heldOut = data.fields.some(isCaption) ? await testSplit(options) : undefined;
     try {
-      return { ...givenData(data, heldOut), settings: withFieldNames(settingsOf(defaults, options.set ?? [], 'the recipe'), data) };
+      const given = givenData(data, heldOut);
+      const settings = withFieldNames(settingsOf(defaults, options.set ?? [], 'the recipe'), data);
+      const predict = given.target?.field ?? options.target;
+      return { ...given, settings: predict !== undefined && 'predict' in defaults ? { ...settings, predict } : settings };
     } finally {
       heldOut?.close();
     }
@@ -48,6 +53,11 @@ export async function chooseRecipe(options: Options, about: About | undefined, s
     const loaded = await loadRecipe(name, give);
     const sentence = `--set changes settings of a recipe, and '${loaded.recipe.name}' has none: change its file instead.`;
     if (loaded.given === undefined && options.set !== undefined) throw new LockstepError('usage', sentence);
+    if (options.target !== undefined && loaded.given?.settings['predict'] === undefined)
+      throw new LockstepError(
+        'usage',
+        `--target is for recipes that predict a column, and '${loaded.recipe.name}' does not. Drop it, or give --recipe numbers.`,
+      );
     return { ...loaded, pictureSize: dataset?.pictureSize };
   } catch (error) {
     const unread = dataset?.unusable?.find(({ name }) => options.set?.some((each) => each.endsWith(`=${name}`)));
@@ -70,9 +80,11 @@ function testSplit(options: Options): Promise<Dataset | undefined> {
   });
 }
 
-async function recipeForData({ folders }: Options, data: string, open: () => Promise<Dataset>, say: Say): Promise<string> {
-  const { kind, why } = await describeData(data, folders);
-  const name = kind === 'text' ? 'gpt' : recipeForFields(await open(), kind);
+async function recipeForData(options: Options, data: string, open: (hasTarget: boolean) => Promise<Dataset>, say: Say): Promise<string> {
+  const choices = tableChoicesOf(options, true);
+  const table = { ...choices, isPreferred: choices.target !== undefined };
+  const { kind, why } = await describeData(data, options.folders, { table, fields: options.fields });
+  const name = kind === 'text' ? 'gpt' : recipeForFields(await open(true), kind);
   say(`${data} holds ${why}: training the recipe ${name} (--recipe takes another).`);
   return name;
 }

@@ -30,7 +30,7 @@ import { spansRun, withScheduleSteps } from '../../training/arithmetic/optimizer
 import { imagesPerStep } from '../../training/core/cursor.ts';
 import type { PlannedPhase } from '../../training/core/plan.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
-import { type OpenData, openData, requestOf } from '../../training/data/open-data.ts';
+import { type OpenData, openData, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
 import { tokenizerBeside } from '../initial-weights/read.ts';
 import { chooseRecipe } from './choose-recipe.ts';
@@ -48,7 +48,8 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
   checkBatchMemory(recipe, batchSize, options);
   const { seed, execution, onNonfinite, wire, arithmetic, precision } = options;
   const tokenizer = await findTokenizer(options, say);
-  const request = requestOf({ ...options, tokenizer: tokenizer?.path }, 'train', recipe, about?.data);
+  const table = tableChoicesOf(options, given?.target !== undefined);
+  const request = { ...requestOf({ ...options, tokenizer: tokenizer?.path }, 'train', recipe, about?.data), table };
   const reading = { request, recipe, seed, batchSize, recompute: options.verifyData, say: onceEach(say) };
   const evaluations = evaluationsOf(recipe, options, about === undefined);
   const opened = <T>(opening: Promise<T>): Promise<T> =>

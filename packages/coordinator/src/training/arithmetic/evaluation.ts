@@ -49,9 +49,9 @@ export function createEvaluation(
         for (const [name, value] of Object.entries(metrics)) sums[name] = (sums[name] ?? 0) + value * weight;
       }
       if (!isLast) return undefined;
-      const { name, split = 'test' } = recipe.evaluations![batch.evaluation]!;
-      const metrics = Object.fromEntries(Object.entries(sums).map(([metric, sum]) => [metric, sum / weights]));
-      return { step, evaluation: name, split, samples: batch.start + batch.count, metrics };
+      const { name, split = 'test', summarize } = recipe.evaluations![batch.evaluation]!;
+      const means = Object.fromEntries(Object.entries(sums).map(([metric, sum]) => [metric, sum / weights]));
+      return { step, evaluation: name, split, samples: batch.start + batch.count, metrics: summarize?.(means) ?? means };
     },
     /** Resolves when the samples of the first evaluation batch due at this point are in memory; undefined if none are awaited. */
     untilFirst: (cursor: Cursor): Promise<void> | undefined => until(firstEvaluation(plan, cursor)),

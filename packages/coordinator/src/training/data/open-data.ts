@@ -16,6 +16,7 @@ import {
   openDataset,
   sentenceOf,
   type Split,
+  type TableChoices,
   type Understanding,
 } from '@lockstep/data';
 import type { Plan } from '../core/plan.ts';
@@ -49,7 +50,13 @@ export interface Reading {
 export function requestOf(options: Options, split: Split, recipe?: Recipe, understood?: Understanding): DataRequest {
   const { data: path, pictureSize, fields, holdOut, folders, tokenizer } = options;
   const reading = recipe && { name: recipe.name, data: recipe.data, real: recipe.real };
-  return { path, split, pictureSize, fields, holdOut, folders, tokenizer, recipe: reading, understood };
+  return { path, split, pictureSize, fields, holdOut, folders, tokenizer, table: tableChoicesOf(options), recipe: reading, understood };
+}
+
+/** The options on tables. `hasTarget`: whether the recipe predicts a column, which a stored run has in what it understood. */
+export function tableChoicesOf({ target, set = [], columns, sheet, decimal }: Options, hasTarget = false): TableChoices {
+  const predict = set.findLast((each) => each.startsWith('predict='))?.slice('predict='.length) || undefined;
+  return { hasTarget, isPreferred: hasTarget, target: target ?? predict, columns, sheet, decimal };
 }
 
 /** Opens the data of a run, and checks it against the recipe. Throws `data-invalid`: nothing stays open then. */

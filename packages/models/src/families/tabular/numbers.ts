@@ -1,17 +1,20 @@
 /**
- * Predicts one column of a table from the others: a number, or a class if the column holds words. Numbers are standardized, and classes
+ * Predicts one column of a table from the others: a number, or a class. Numbers are standardized, and classes
  * become one-hot vectors. A missing number is replaced by the mean, and a missing class by zeros.
  */
 import { type DataSpec, defineRecipe, elementCount, type NumberSpec, type Settings, type Tensor, type Tf } from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
 
-/** Name of the column to predict if the user names none. Without such a column, it is the last. */
+/** Name of the array to predict if the user names none. Without such an array, it is the last. Of a table, Lockstep chooses the column. */
 const usualTargets = /^(target|label|class|y|price)$/i;
 /** About how many rows of the table a run reads in all epochs together. It has 5 to 200 epochs. */
 const rowsRead = 30_000;
+/** The most classes that are measured one by one: each takes two of an evaluation's 32 metrics. */
+const mostClassesMeasured = 15;
 
 type Column = readonly [name: string, spec: NumberSpec];
 type Input = readonly [name: string, spec: DataSpec];
+type Means = Readonly<Record<string, number>>;
 type Values = Readonly<Record<string, Tensor>>;
 
 const defaults: Settings = {
@@ -21,20 +24,24 @@ const defaults: Settings = {
   width: 64,
 };
 
-export const numbers = defineRecipe(({ data, samples, settings }) => {
+export const numbers = defineRecipe(({ data, samples, settings, target: ofTable }) => {
   const columns = Object.entries(data).filter(isColumn);
   const [name, target] = targetAmong(columns, String(settings['predict']));
   const others = columns.filter(([other]) => other !== name);
   // Without any other column, the data has images.
-  const inputs: Input[] = others.length === 0 ? [['image', data.image]] : others.map(([other, spec]) => [other, asInput(spec)]);
+  const inputs: Input[] =
+    others.length === 0 ? [['image', data.image]] : others.map(([other, spec]) => [other, asInput(spec, ofTable !== undefined)]);
   const read = [...inputs.map(([input]) => input), name];
   const length = inputs.reduce((sum, [, spec]) => sum + widthOf(spec), 0);
   const width = Number(settings['width']);
+  const counts = ofTable?.classCounts;
+  // A class that only the test split has is missing, and so counts as a wrong answer.
+  const classes = counts === undefined ? target : { ...target, missing: -1 };
   return defineRecipe({
     name: 'numbers',
     batchSize: samples < 5000 ? 32 : 256,
     epochs: Math.min(200, Math.max(5, Math.ceil(rowsRead / samples))),
-    data: { ...Object.fromEntries(inputs), [name]: target.classes === undefined ? standardized(target) : target },
+    data: { ...Object.fromEntries(inputs), [name]: target.classes === undefined ? standardized(target) : classes },
     inputs: {},
     networks: {
       predictor: (tf) => denseNetwork(tf, 'predictor', [length, width, width, target.classes ?? 1], { output: { name: 'prediction' } }),
@@ -54,9 +61,18 @@ export const numbers = defineRecipe(({ data, samples, settings }) => {
       {
         name: 'test',
         inputs: read,
-        metrics: ({ tf, networks, ...values }) => metricsOf(tf, target, networks.predictor(featuresOf(tf, inputs, values)), values[name]!),
+        metrics({ tf, networks, ...values }) {
+          const [predicted, actual] = [networks.predictor(featuresOf(tf, inputs, values)), values[name]!];
+          return target.classes === undefined ? errorsOf(tf, target, predicted, actual) : hitsOf(tf, counts, predicted, actual);
+        },
+        summarize: (means) => (counts === undefined ? means : accuraciesOf(counts, means)),
       },
     ],
+    predict: {
+      target: name,
+      inputs: inputs.map(([input]) => input),
+      output: ({ tf, networks, ...values }) => networks.predictor(featuresOf(tf, inputs, values)),
+    },
     optimizers: { predictor: { kind: 'adam', learningRate: 3e-3, schedule: { kind: 'cosine', to: 0.01 } } },
   });
 }, defaults);
@@ -64,9 +80,14 @@ export const numbers = defineRecipe(({ data, samples, settings }) => {
 function featuresOf(tf: Tf, inputs: readonly Input[], values: Values): Tensor {
   const parts = inputs.map(([name, spec]) => {
     const column = values[name]!;
-    return tf.cast(classesOf(spec) === undefined ? tf.reshape(column, [-1, widthOf(spec)]) : tf.oneHot(column, widthOf(spec)), 'float32');
+    return tf.cast(classesOf(spec) === undefined ? tf.reshape(column, [-1, widthOf(spec)]) : oneHot(tf, column, widthOf(spec)), 'float32');
   });
   return tf.concat(parts, 1);
+}
+
+/** TensorFlow.js's `oneHot` refuses a single class. */
+function oneHot(tf: Tf, column: Tensor, classes: number): Tensor {
+  return classes === 1 ? tf.reshape(tf.equal(column, tf.scalar(0, 'int32')), [-1, 1]) : tf.oneHot(column, classes);
 }
 
 function lossOf(tf: Tf, { classes }: NumberSpec, predicted: Tensor, actual: Tensor): Tensor {
@@ -74,11 +95,52 @@ function lossOf(tf: Tf, { classes }: NumberSpec, predicted: Tensor, actual: Tens
   return tf.losses.softmaxCrossEntropy(tf.oneHot(actual, classes), predicted);
 }
 
-/** Measures predictions: the accuracy for classes; the mean absolute error for numbers, in the units of their column. */
-function metricsOf(tf: Tf, { classes, deviation }: NumberSpec, predicted: Tensor, actual: Tensor): Values {
-  if (classes !== undefined) return { accuracy: tf.mean(tf.cast(tf.equal(tf.argMax(predicted, 1), actual), 'float32')) };
-  const unit = typeof deviation === 'number' ? deviation : 1;
-  return { error: tf.mul(tf.losses.absoluteDifference(actual, tf.squeeze(predicted, [1])), unit) };
+/** The mean absolute error in the units of the column, beside that of always predicting the mean, which standardizing has made 0. */
+function errorsOf(tf: Tf, { deviation }: NumberSpec, predicted: Tensor, actual: Tensor): Values {
+  const error = tf.losses.absoluteDifference(actual, tf.squeeze(predicted, [1]));
+  if (typeof deviation !== 'number') return { error };
+  return { error: tf.mul(error, deviation), baseline_error: tf.mul(tf.mean(tf.abs(actual)), deviation) };
+}
+
+/** The classes whose rows are measured together: each alone, or of many classes the commonest, and those rarer than the average. */
+function groupsOf(counts: readonly number[]): number[][] {
+  const classes = counts.map((_, index) => index);
+  if (counts.length <= mostClassesMeasured) return classes.map((index) => [index]);
+  const average = counts.reduce((sum, count) => sum + count) / counts.length;
+  return [[counts.indexOf(Math.max(...counts))], classes.filter((index) => counts[index]! < average)];
+}
+
+/** The accuracy; and for each group of classes, the share of all rows that are in it, and that are in it and predicted rightly. */
+function hitsOf(tf: Tf, counts: readonly number[] | undefined, predicted: Tensor, actual: Tensor): Values {
+  const isRight = tf.cast(tf.equal(tf.argMax(predicted, 1), actual), 'float32');
+  const hits: Record<string, Tensor> = { accuracy: tf.mean(isRight) };
+  if (counts === undefined) return hits;
+  const classes = tf.cast(tf.oneHot(actual, counts.length), 'float32');
+  for (const [index, group] of groupsOf(counts).entries()) {
+    const isInGroup = tf.sum(tf.mul(classes, counts.map((_, each) => Number(group.includes(each)))), 1); // prettier-ignore
+    hits[`share${index}`] = tf.mean(isInGroup);
+    hits[`hits${index}`] = tf.mean(tf.mul(isInGroup, isRight));
+  }
+  return hits;
+}
+
+/**
+ * The accuracy, and the balanced accuracy: the mean recall of the classes in the split, in which a rare class weighs as much as a common
+ * one. Each has its baseline: what always answering the commonest class of the training split would get.
+ */
+function accuraciesOf(counts: readonly number[], means: Means): Means {
+  const groups = groupsOf(counts).map((_, index) => ({ share: means[`share${index}`]!, hits: means[`hits${index}`]! }));
+  const isMeasuredAlone = counts.length <= mostClassesMeasured;
+  const commonest = groups[isMeasuredAlone ? counts.indexOf(Math.max(...counts)) : 0]!;
+  const accuracies = { accuracy: means['accuracy']!, baseline_accuracy: commonest.share };
+  const recalls = groups.slice(isMeasuredAlone ? 0 : 1).flatMap(({ share, hits }) => (share > 0 ? [hits / share] : []));
+  if (recalls.length === 0) return accuracies;
+  if (!isMeasuredAlone) return { ...accuracies, rare_accuracy: recalls[0]! };
+  return {
+    ...accuracies,
+    balanced_accuracy: recalls.reduce((sum, recall) => sum + recall) / recalls.length,
+    baseline_balanced_accuracy: Number(commonest.share > 0) / recalls.length,
+  };
 }
 
 /** Whether a field is a column of the table. Data without labels has a `label` of one class, which is not a column. */
@@ -102,9 +164,12 @@ function targetAmong(columns: readonly Column[], wanted: string): Column {
 const classesOf = (spec: DataSpec): number | undefined => ('classes' in spec ? spec.classes : undefined);
 const widthOf = (spec: DataSpec): number => classesOf(spec) ?? elementCount(spec.shape);
 
-function asInput(spec: NumberSpec): NumberSpec {
+/** In a table, a date is several numbers, which may be missing too. */
+function asInput(spec: NumberSpec, isOfTable: boolean): NumberSpec {
   if (spec.classes !== undefined) return { ...spec, missing: -1 };
-  return typeof spec.mean === 'number' ? { ...standardized(spec), missing: 'mean' } : standardized(spec);
+  return typeof spec.mean === 'number' || (isOfTable && spec.mean !== undefined)
+    ? { ...standardized(spec), missing: 'mean' }
+    : standardized(spec);
 }
 
 /** Marks a field to be standardized, unless Lockstep has not computed its mean, since the data is too large for memory. */

@@ -1,0 +1,115 @@
+/** Counts what the cells of a column hold, in bounded memory. `infer-schema.ts` decides from it how the column is read. */
+import type { Marks } from './decimal-marks.ts';
+import { dateOf, type DateOrder } from './table-dates.ts';
+import { markIn, missingNumber, missingWord, normalized, numberOf, splitUnit } from './table-numbers.ts';
+
+/** The most different words of a column of classes. With more, it holds names or texts. */
+export const maximumClasses = 10_000;
+/** The most different numbers that are told apart. */
+const maximumNumbers = 1000;
+
+export interface Example {
+  readonly line: number;
+  /** The cell as it is written in the table. */
+  readonly cell: string;
+}
+
+/** Counts different values, up to one more than `limit`, which shows that there are too many. */
+export class Tally<Value> {
+  readonly counts = new Map<Value, number>();
+  /** The number of values that `counts` has seen. */
+  #counted = 0;
+  readonly #limit: number;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  add(value: Value): void {
+    if (this.isFull) return;
+    this.counts.set(value, (this.counts.get(value) ?? 0) + 1);
+    this.#counted += 1;
+  }
+
+  get isFull(): boolean {
+    return this.counts.size > this.#limit;
+  }
+
+  /** The share of the counted values that were new: 1 if none was repeated. */
+  get novelty(): number {
+    return this.counts.size / this.#counted;
+  }
+}
+
+export class ColumnProfile {
+  readonly name: string;
+  readonly marks: Marks;
+  rows = 0;
+  /** The number of cells with a number, with or without `unit`. */
+  numberCount = 0;
+  /** The number of cells with something else than a number or a sign for a missing one. */
+  otherCount = 0;
+  /** The number of cells with a date, for each order of day and month. */
+  readonly dateCounts: Record<DateOrder, number> = { dmy: 0, mdy: 0 };
+  /** Whether there are dates that differ by the order of day and month. */
+  hasDateOrder = false;
+  readonly numbers = new Tally<number>(maximumNumbers);
+  /** All cells that are not empty and no plain numbers: also NA, and numbers with units. */
+  readonly words = new Tally<string>(maximumClasses);
+  /** The unit of the first number that has one. Numbers with other units count as words. */
+  unit: string | undefined;
+  hasPlainNumbers = false;
+  areWhole = true;
+  least = Infinity;
+  greatest = -Infinity;
+  firstOther: Example | undefined;
+  firstNumber: Example | undefined;
+
+  constructor(name: string, marks: Marks) {
+    this.name = name;
+    this.marks = marks;
+  }
+
+  add(cell: string, line: number): void {
+    this.rows += 1;
+    const text = normalized(cell);
+    const plain = numberOf(text, this.marks.decimal);
+    if (plain !== undefined) {
+      this.hasPlainNumbers = true;
+      return this.#addNumber(plain, cell, line);
+    }
+    if (!missingWord.test(text)) this.words.add(text.slice(0, longestWord));
+    if (missingNumber.test(text) || infinite.test(text)) return;
+    const withUnit = this.#withUnit(text);
+    if (withUnit !== undefined) return this.#addNumber(withUnit, cell, line);
+    this.otherCount += 1;
+    this.firstOther ??= { line, cell };
+    // Parsing dates takes time, and most columns of words show at once that they hold none.
+    if (this.otherCount > 100 + 2 * Math.max(this.dateCounts.dmy, this.dateCounts.mdy)) return;
+    const [dayFirst, monthFirst] = [dateOf(text, 'dmy'), dateOf(text, 'mdy')];
+    if (dayFirst !== undefined) this.dateCounts.dmy += 1;
+    if (monthFirst !== undefined) this.dateCounts.mdy += 1;
+    this.hasDateOrder ||= dayFirst !== monthFirst;
+  }
+
+  #addNumber(number: number, cell: string, line: number): void {
+    this.numberCount += 1;
+    this.firstNumber ??= { line, cell };
+    this.numbers.add(number);
+    this.areWhole &&= Number.isInteger(number);
+    this.least = Math.min(this.least, number);
+    this.greatest = Math.max(this.greatest, number);
+  }
+
+  #withUnit(text: string): number | undefined {
+    const { number = '', unit } = (text.length <= longestWord && splitUnit(text)) || {};
+    if (unit === undefined || unit !== (this.unit ?? unit) || (!this.marks.isCertain && markIn(number) === 'both')) return undefined;
+    const value = numberOf(number, this.marks.decimal);
+    if (value !== undefined) this.unit = unit;
+    return value;
+  }
+}
+
+/** The characters by which words are told apart here: long texts would fill the memory. */
+const longestWord = 1024;
+const infinite = /^[+-]?inf(inity)?$/i;

@@ -1,0 +1,146 @@
+/** Says how a table is read: the decisions about its target and its columns, and remarks on cells that people could expect otherwise. */
+import { shellWord } from '@lockstep/shared';
+import { shortList } from '../common/refuse-data.ts';
+import type { Decision } from '../common/understanding.ts';
+import { quoted, type Table } from './table.ts';
+import type { TableColumn, TableColumns } from './table-columns.ts';
+import { dateFeatures } from './table-dates.ts';
+import { type ColumnSchema, fieldNames, type TableSchema } from './table-schema.ts';
+
+export function decisionsOn(table: Table, schema: TableSchema, { columns }: TableColumns): Decision[] {
+  const target = columns.find((column) => column.schema.role === 'target');
+  const inputs = (['number', 'category', 'date'] as const).flatMap((type) => {
+    const names = schema.columns.filter((column) => column.role === 'input' && column.type === type).map(nameWithOrder);
+    return names.length === 0 ? [] : [`${shortList(names)} (${names.length === 1 ? `a ${type}` : `${names.length} ${plurals[type]}`})`];
+  });
+  const ignored = schema.columns.filter(({ role }) => role === 'ignored').map(({ name, why }) => `${quoted(name)} ${why}`);
+  const read = new Map(columns.map((column) => [column.schema, column]));
+  const decisions: (Decision | false | undefined)[] = [
+    table.sheets !== undefined &&
+      table.sheets.others.length > 0 && {
+        topic: 'sheet',
+        summary: `The sheet ${quoted(table.sheets.read)} is read, and not ${shortList(table.sheets.others.map(quoted))}.`,
+        option: '--sheet NAME',
+      },
+    target && { topic: 'target', summary: aboutTarget(target), option: '--target COLUMN predicts another' },
+    {
+      topic: 'columns',
+      summary: `${target ? 'Inputs' : 'Columns'}: ${inputs.join('; ')}.`,
+      details: schema.columns.map((column) => aboutColumn(column, read.get(column))),
+      option: '--columns NAME=number|category|date|ignore',
+      value: schema,
+    },
+    ignored.length > 0 && {
+      topic: 'ignored columns',
+      summary: `Left out: ${[...ignored.slice(0, mostRemarks), ...andMore(ignored)].join('; ')}.`,
+    },
+  ];
+  return decisions.filter((decision) => typeof decision === 'object');
+}
+
+const plurals = { number: 'numbers', category: 'categories', date: 'dates' } as const;
+/** The most columns of which the log says the same kind of thing. */
+const mostRemarks = 5;
+
+const andMore = ({ length }: readonly unknown[]): string[] => (length > mostRemarks ? [`and ${length - mostRemarks} more`] : []);
+const nameWithOrder = ({ name, dateOrder }: ColumnSchema): string =>
+  quoted(name).slice(1, -1) + (dateOrder === undefined ? '' : ` with the ${dateOrder === 'dmy' ? 'day' : 'month'} first`);
+
+function aboutTarget(target: TableColumn): string {
+  const { name, why, isNumeric } = target.schema;
+  const asNumber = isNumeric ? ` To predict it as a quantity, give --columns ${shellWord(`${name}=number`)}.` : '';
+  return `The column ${quoted(name)} is predicted, since it ${why}.${asNumber} It holds ${contentOf(target)}.`;
+}
+
+function aboutColumn(schema: ColumnSchema, column: TableColumn | undefined): string {
+  if (column === undefined) return `${quoted(schema.name)}: left out, since it ${schema.why}`;
+  const { missing } = column.field;
+  return `${quoted(schema.name)}: ${schema.role}, ${contentOf(column)}${missing === undefined ? '' : `; missing in ${rowsOf(missing.count)}`}`;
+}
+
+const rowsOf = (count: number): string => `${count} ${count === 1 ? 'row' : 'rows'}`;
+
+/** What a column holds: its classes with their shares, the commonest first, or the range of its values. */
+function contentOf({ schema, field: { names }, values }: TableColumn): string {
+  if (names !== undefined) {
+    const counts = names.map(() => 0);
+    for (const value of values) if (value >= 0) counts[value]! += 1;
+    const classes = names.map((name, index) => ({ name, count: counts[index]! })).toSorted((left, right) => right.count - left.count);
+    const shares = classes.map(({ name, count }) => `${quoted(name)} ${Number(((100 * count) / values.length).toPrecision(3))}%`);
+    return `${names.length} ${schema.role === 'target' ? 'classes' : 'categories'}: ${shortList(shares)}`;
+  }
+  const isDate = schema.type === 'date';
+  let [least, greatest] = [Infinity, -Infinity];
+  for (let index = 0; index < values.length; index += isDate ? dateFeatures.length : 1)
+    if (!Number.isNaN(values[index])) [least, greatest] = [Math.min(least, values[index]!), Math.max(greatest, values[index]!)];
+  if (least > greatest) return 'no values';
+  const shown = (value: number): string =>
+    isDate ? new Date(value * 86_400_000).toISOString().slice(0, 10) : String(Number(value.toPrecision(7)));
+  const range = `from ${shown(least)} to ${shown(greatest)}`;
+  return isDate ? `dates ${range}, as ${dateFeatures.join(', ')}` : `numbers ${range}${schema.unit === undefined ? '' : ` ${schema.unit}`}`;
+}
+
+/** Remarks on a table, of either split. */
+export function remarksOn(table: Table, schema: TableSchema, { columns, withoutTarget }: TableColumns): string[] {
+  const { path, names, hasNames } = table;
+  const remarks = [...table.notes];
+  const fields = fieldNames(schema.columns);
+  const withoutLetters = schema.columns.flatMap(({ name }, index) => (/[A-Za-z0-9]/.test(name) ? [] : [`${fields[index]} (${name})`]));
+  if (withoutLetters.length > 0 && schema.maximumCategories === undefined)
+    remarks.push(`Recipes name columns in Latin letters. These are called otherwise: ${shortList(withoutLetters)}.`);
+  if (!hasNames) remarks.push(`The first row of ${path} has no names: its columns are called column1 to column${names.length}.`);
+  if (withoutTarget !== undefined) {
+    const { count, line, cell } = withoutTarget;
+    remarks.push(
+      `${path}: the target is missing in ${rowsOf(count)}, first in ${table.placeOf(line)} (${quoted(cell)}). Such rows are left out.`,
+    );
+  }
+  for (const remarkOn of [onUnread, onUnit, onRounded, onLetterCase]) {
+    const all = columns.flatMap((column) => remarkOn(column, table) ?? []);
+    remarks.push(...all.slice(0, mostRemarks), ...andMore(all).map((more) => `The same holds for ${more.slice(4)} columns.`));
+  }
+  if (endsWithSums(columns))
+    remarks.push(`The last row of ${path} holds the sums of the others. Remove it, or it is learned as one of them.`);
+  return remarks;
+}
+
+function onUnread({ schema: { name, type, role }, unread }: TableColumn, table: Table): string | undefined {
+  if (unread === undefined) return undefined;
+  const what = type === 'category' ? `${role === 'target' ? 'classes' : 'categories'} that the model does not learn` : `no ${type}`;
+  const effect = role === 'target' ? 'count as wrong answers' : 'are read as missing';
+  return `${table.path}: the column ${quoted(name)} holds ${what} in ${rowsOf(unread.count)}, first ${quoted(unread.cell)} in ${table.placeOf(unread.line)}. Such cells ${effect}.`;
+}
+
+function onUnit({ schema: { name, unit } }: TableColumn): string | undefined {
+  return unit && `The column ${quoted(name)} holds numbers with a unit, which are read without it: ${unit}.`;
+}
+
+function onRounded({ schema: { name }, rounded }: TableColumn, table: Table): string | undefined {
+  return (
+    rounded &&
+    `The column ${quoted(name)} holds long numbers, which are rounded to 7 digits: ${rounded.cell} in ${table.placeOf(rounded.line)}. If the last digits matter, subtract the same number from all.`
+  );
+}
+
+function onLetterCase({ schema: { name }, field: { names = [] } }: TableColumn): string | undefined {
+  const counts = new Map<string, number>();
+  for (const word of names) counts.set(word.toLowerCase(), (counts.get(word.toLowerCase()) ?? 0) + 1);
+  const alike = names.filter((word) => counts.get(word.toLowerCase())! > 1);
+  if (alike.length === 0) return undefined;
+  return `In the column ${quoted(name)}, these classes differ in letter case alone: ${shortList(alike)}. If they are the same, write them alike.`;
+}
+
+/** The fewest rows in which a last one with the sums of the others is no coincidence. */
+const fewestSummed = 5;
+
+/** Whether the last row of a table holds the sum of each column, wherever it has a number. */
+function endsWithSums(columns: readonly TableColumn[]): boolean {
+  const numbers = columns.filter(({ schema, values }) => schema.type === 'number' && !Number.isNaN(values.at(-1)));
+  return (
+    numbers.length > 0 &&
+    numbers.every(({ values }) => {
+      const [last, sum] = [values.at(-1)!, (values as Float32Array).subarray(0, -1).reduce((total, value) => total + (value || 0), 0)];
+      return values.length > fewestSummed && last !== 0 && Math.abs(last - sum) <= Math.abs(last) * 1e-5;
+    })
+  );
+}

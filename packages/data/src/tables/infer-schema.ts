@@ -1,0 +1,206 @@
+/** Makes every decision about the columns of a table: their types, which one is the target, and which are left out. */
+import { shellWord } from '@lockstep/shared';
+import type { TableChoices } from '../common/data-request.ts';
+import { refuseData, shortList } from '../common/refuse-data.ts';
+import type { ColumnProfile } from './column-profile.ts';
+import { quoted, type Table } from './table.ts';
+import { type ColumnSchema, fieldNames, findColumns, type TableSchema } from './table-schema.ts';
+
+export interface Evidence {
+  readonly table: Table;
+  readonly profiles: readonly ColumnProfile[];
+  /** The names of the columns in the test split's table, if there is one. */
+  readonly testNames?: readonly string[] | undefined;
+  /** `--fields`: options may call columns by these new names. */
+  readonly renames?: string | undefined;
+}
+
+/** The most different numbers of a column that are categories: of a target, or beside words such as `3+`. */
+const fewNumbers = 20;
+/** The most categories of an input. Each is an input of the network. */
+const maximumCategories = 1000;
+
+/** Throws `data-invalid` if an option names no column, or if a target is wanted and the table has none. */
+export function inferSchema(evidence: Evidence, choices: TableChoices): TableSchema {
+  const { table, profiles } = evidence;
+  const chosen = chosenTypes(evidence, choices.columns);
+  const sheet = table.sheets && { sheet: table.sheets.read };
+  const typed = profiles.map((profile, index) => columnOf(table, profile, chosen.get(index), choices.hasTarget === true));
+  if (choices.hasTarget !== true) return { ...sheet, columns: typed };
+
+  const useful = typed.map((column, index): ColumnSchema => {
+    const why = column.role === 'ignored' || chosen.has(index) ? undefined : whyUseless(column, profiles[index]!, index === 0);
+    return why === undefined ? column : { ...column, role: 'ignored', why };
+  });
+  const { index, why } = findTarget(evidence, useful, choices.target);
+  const columns = useful.with(index, { ...asTarget(evidence, typed[index]!, profiles[index]!, chosen.has(index)), why });
+  // With nothing else to learn from, a column that counts is the x of a curve.
+  const counter = columns.some(({ role }) => role === 'input') ? -1 : columns.findIndex((column) => column.why === countsRows);
+  if (counter >= 0) columns[counter] = typed[counter]!;
+  checkInputs(table, columns, index);
+  return { ...sheet, columns, maximumCategories: categoriesThatFit(columns, profiles) };
+}
+
+type ChosenType = 'number' | 'category' | 'date' | 'date-dmy' | 'date-mdy' | 'ignore';
+
+/** Parses `--columns` into types by the index of their column. Names may contain commas. */
+function chosenTypes(evidence: Evidence, option = ''): Map<number, ChosenType> {
+  const pairs = [...option.matchAll(/(.+?)=(number|category|date|date-dmy|date-mdy|ignore)(?:,|$)/gs)];
+  return new Map(pairs.map(([, name, type]) => [columnCalled(evidence, name!, 'for --columns'), type as ChosenType]));
+}
+
+/** Finds a column by its name in the table, as a field, or in `--fields`. */
+function columnCalled({ table, profiles, renames = '' }: Evidence, name: string, purpose: string): number {
+  const own = renames.split(',').find((pair) => pair.startsWith(`${name}=`))?.slice(name.length + 1) ?? name; // prettier-ignore
+  const index = [table.names.indexOf(own), fieldNames(profiles).indexOf(own), ...findColumns([own], table.names)].find((each) => each >= 0);
+  return index ?? refuseData(`${table.path} has no column ${quoted(name)} ${purpose}. Its columns are ${shortList(table.names)}.`);
+}
+
+function columnOf(table: Table, profile: ColumnProfile, chosen: ChosenType | undefined, hasTarget: boolean): ColumnSchema {
+  const { name, marks, unit, dateCounts, hasDateOrder, numberCount, otherCount, firstOther } = profile;
+  const type = chosen === undefined || chosen === 'ignore' ? typeOf(profile, hasTarget) : (chosen.split('-')[0] as ColumnSchema['type']);
+  if (type === 'text') return { name, type, role: 'ignored', why: whyUnreadable(table, profile) };
+  if (chosen === 'ignore') return { name, type, role: 'ignored', why: 'is left out by --columns' };
+  const column: ColumnSchema = { name, type, role: 'input', ...(marks.decimal === ',' && { decimal: ',' }) };
+  if (type === 'number') return { ...column, ...(unit !== undefined && { unit }) };
+  if (type === 'category') return { ...column, ...(numberCount > 0 && otherCount === 0 && unit === undefined && { isNumeric: true }) };
+  // Where no date tells the order, points stand for Europe's, and slashes for that of the United States.
+  const isDayFirst = dateCounts.dmy === dateCounts.mdy ? /^\d+\./.test(firstOther?.cell ?? '') : dateCounts.dmy > dateCounts.mdy;
+  const order = chosen === 'date-dmy' || (chosen !== 'date-mdy' && isDayFirst) ? 'dmy' : 'mdy';
+  return { ...column, ...(hasDateOrder && { dateOrder: order }) };
+}
+
+function typeOf(profile: ColumnProfile, hasTarget: boolean): ColumnSchema['type'] {
+  const { name, rows, numberCount, otherCount, dateCounts, numbers, words, marks, least, greatest } = profile;
+  if (marks.conflict !== undefined || (numberCount === 0 && words.counts.size === 0)) return 'text';
+  const areClasses = !words.isFull && (words.counts.size <= 100 || words.counts.size * 2 <= rows);
+  const areDates = Math.max(dateCounts.dmy, dateCounts.mdy) > 0.9 * (numberCount + otherCount);
+  if (numberCount > 0 && otherCount === 0) {
+    const areDays = /date|datum/i.test(name) && profile.areWhole && least >= 1900_01_01 && greatest <= 2099_12_31;
+    return hasTarget && areDays ? 'date' : 'number';
+  }
+  // A recipe of the user's own that names the classes of a column finds them, also if they are 'May 2020' or '5 kg'.
+  if (!hasTarget && !profile.hasPlainNumbers && areClasses && !/^\d+([-/.])\d+\1\d/.test(profile.firstOther?.cell ?? '')) return 'category';
+  if (areDates) return 'date';
+  if (numbers.counts.size <= fewNumbers) return areClasses ? 'category' : 'text';
+  // Among many numbers, a word such as 'unknown' or '<5' stands for one that is missing.
+  if (otherCount * 10 <= numberCount || (words.counts.size <= 3 && profile.unit === undefined)) return 'number';
+  return areClasses && !numbers.isFull ? 'category' : 'text';
+}
+
+function whyUnreadable(table: Table, { marks, words, firstOther }: ColumnProfile): string {
+  if (marks.conflict !== undefined) return `has ${marks.conflict}`;
+  return firstOther === undefined
+    ? 'is empty'
+    : `holds ${textsOf(words)}, such as ${quoted(firstOther.cell)} in ${table.placeOf(firstOther.line)}`;
+}
+
+const textsOf = ({ isFull, counts }: ColumnProfile['words']): string =>
+  `${isFull ? `more than ${counts.size - 1}` : counts.size} different texts`;
+
+/** The words of a name, in lower case and with spaces between them: `PassengerId` is 'passenger id'. */
+const wordsOf = (name: string): string => name.replaceAll(/([a-z])([A-Z])/g, '$1 $2').toLowerCase().replaceAll(/[^a-z\d#]+/g, ' ').trim(); // prettier-ignore
+
+/** Matches the words of names for identifiers, and for the index that pandas and R save with a table. */
+const identifier =
+  /^(id|uuid|guid)\b(?! of)|\b(id|uuid|guid)$|^(index|idx|key|row|no|nr|#|unnamed \d+|index level \d+)$|^(row|serial|sl|sr|s|case|record|sample|order|invoice|ticket|employee|customer|account|patient|sample code) ?(no|nr|num|number|id)$|^userid$/;
+/** Matches the words of names for columns that count something else than rows. */
+const measure = /\b(year|month|week|day|hour|minute|second|time|age|x|t)s?\b/;
+const countsRows = 'counts the rows';
+/** The fewest rows in which a column that counts is no coincidence. */
+const fewestCounted = 10;
+
+/** Says why a model can learn nothing from a column but the rows by heart. Undefined if it can learn from it. */
+function whyUseless({ name, type }: ColumnSchema, profile: ColumnProfile, isFirst: boolean): string | undefined {
+  const { rows, numberCount, numbers, words, areWhole, least, greatest } = profile;
+  const values = [...numbers.counts.values(), ...words.counts.values()];
+  if (values.length === 1 && values[0] === rows) return 'is the same in every row';
+  const isIdentifier = identifier.test(wordsOf(name));
+  if (type === 'category') {
+    const areMostlyNew = values.length * 2 > rows && (isIdentifier || values.length > fewNumbers);
+    return areMostlyNew && !profile.marks.conflict ? `holds ${values.length} different texts in ${rows} rows` : undefined;
+  }
+  if (type !== 'number' || !areWhole) return undefined;
+  if (isIdentifier && (numbers.novelty > 0.5 || numbers.counts.size > 100)) return 'is an identifier';
+  // Tables without a name for their first column have pandas's index there, from which rows may have been removed.
+  const isIndex = (isFirst && name === 'column1' && greatest - least < 2 * rows) || greatest - least + 1 === rows;
+  const isCounter = isIndex && numberCount === rows && rows >= fewestCounted && numbers.novelty === 1;
+  return isCounter && !measure.test(wordsOf(name)) ? countsRows : undefined;
+}
+
+/** Names of targets, the surest first. */
+const usualTargets = [/^(target|labels?)$/i, /^(class|y|price|outcome|survived|churn|attrition|diagnosis)$/i];
+
+function findTarget(evidence: Evidence, columns: readonly ColumnSchema[], wanted: string | undefined): { index: number; why: string } {
+  const { table, testNames, renames = '' } = evidence;
+  if (wanted !== undefined) return { index: columnCalled(evidence, wanted, 'to predict'), why: 'was chosen' };
+  const possible = columns.flatMap(({ role, type }, index) => (role === 'input' && type !== 'date' ? [index] : []));
+  const inTest = testNames && table.hasNames ? findColumns(table.names, testNames) : [];
+  const lacking = possible.filter((index) => inTest[index] === -1);
+  if (lacking.length === 1) return { index: lacking[0]!, why: 'is the one that the test split lacks' };
+
+  const newNames = renames.split(',').map((pair) => pair.split('='));
+  const fields = fieldNames(columns);
+  const nameOf = (index: number): string =>
+    newNames.find(([, old]) => old === columns[index]!.name || old === fields[index])?.[0] ?? fields[index]!;
+  // Beside X, a column Y that is not the last is a coordinate.
+  const isCoordinate = (index: number): boolean =>
+    /^y$/i.test(fields[index]!) && index !== possible.at(-1) && fields.some((name) => /^x$/i.test(name));
+  for (const pattern of usualTargets) {
+    const index = possible.findLast((each) => pattern.test(nameOf(each)) && !isCoordinate(each));
+    if (index !== undefined) return { index, why: 'has a usual name for one' };
+  }
+  const label = possible.find((index) => table.labels?.includes(columns[index]!.name));
+  if (label !== undefined) return { index: label, why: 'is a label by the metadata of its file' };
+  const index = possible.at(-1) ?? refuseData(`${table.path} has no column of numbers or classes to predict: ${leftOut(columns)}.`);
+  return { index, why: index === columns.length - 1 ? 'is the last' : 'is the last with numbers or classes' };
+}
+
+/** `isTyped`: whether `--columns` names the column. */
+function asTarget({ table }: Evidence, column: ColumnSchema, profile: ColumnProfile, isTyped: boolean): ColumnSchema {
+  const { name, type, role, why = 'holds dates' } = column;
+  const { numbers, words, numberCount, otherCount, areWhole, unit } = profile;
+  const refuse = (problem: string): never =>
+    refuseData(`${table.path}: the column ${quoted(name)} cannot be predicted: it ${problem}. Choose another with --target COLUMN.`);
+  if (role === 'ignored' || type === 'date') refuse(why);
+  if (numbers.counts.size + (otherCount > 0 || unit !== undefined || numberCount === 0 ? words.counts.size : 0) < 2)
+    refuse('is the same in every row');
+  const count = numbers.counts.size;
+  const mostClasses = /^(labels?|class|category)$/i.test(name) ? maximumCategories : fewNumbers;
+  const areClasses = areWhole && unit === undefined && (count === 2 || (count <= mostClasses && count * 3 <= numberCount));
+  return type === 'number' && areClasses && !isTyped
+    ? { ...column, role: 'target', type: 'category', isNumeric: true }
+    : { ...column, role: 'target' };
+}
+
+const leftOut = (columns: readonly ColumnSchema[]): string =>
+  shortList(columns.filter(({ role }) => role === 'ignored').map(({ name, why }) => `${quoted(name)} ${why}`)) || 'it has no other';
+
+function checkInputs({ path }: Table, columns: readonly ColumnSchema[], target: number): void {
+  if (columns.some(({ role }) => role === 'input')) return;
+  const readable = columns.find(({ role, type }) => role === 'ignored' && type !== 'text');
+  const advice = readable
+    ? `Add one, or give --columns ${shellWord(`${readable.name}=${readable.type}`)}`
+    : 'Add one, or say with --recipe what to learn';
+  refuseData(`${path} has no column from which ${quoted(columns[target]!.name)} could be predicted: ${leftOut(columns)}. ${advice}.`);
+}
+
+/** The most characters of all columns and their categories together, which travel to the workers in one message. */
+const maximumCharacters = 40_000;
+
+/** The highest limit on the categories of each input with which their names fit into that message, whichever of them are kept. */
+function categoriesThatFit(columns: readonly ColumnSchema[], profiles: readonly ColumnProfile[]): number {
+  const lengths = columns.map(({ type, role }, index) => {
+    const { words, numbers } = profiles[index]!;
+    const names = type === 'category' && role !== 'ignored' ? [...words.counts.keys(), ...numbers.counts.keys()] : [];
+    return names.map((name) => JSON.stringify(String(name).slice(0, 256)).length + 1).toSorted((left, right) => right - left);
+  });
+  const charactersWith = (limit: number): number =>
+    columns.reduce((sum, { role, name }, index) => {
+      const kept = role === 'target' ? lengths[index]! : lengths[index]!.slice(0, limit);
+      return role === 'ignored' ? sum : kept.reduce((total, length) => total + length, sum + name.length + 100);
+    }, 0);
+  let limit = maximumCategories;
+  while (limit > 10 && charactersWith(limit) > maximumCharacters) limit = Math.floor(limit / 2);
+  return limit;
+}

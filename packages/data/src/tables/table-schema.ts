@@ -1,0 +1,70 @@
+/** How a table is read: the type and the role of each column. A run stores this, and its test split and new rows are read by it. */
+import { z } from 'zod';
+
+const columnSchema = z.object({
+  /** The column's name, as the table has it. */
+  name: z.string(),
+  /** `text` is whatever no model of tables can read: sentences, names, nothing at all. */
+  type: z.enum(['number', 'category', 'date', 'text']),
+  role: z.enum(['input', 'target', 'ignored']),
+  /** Why the column has this role, as the end of a sentence that begins with its name. */
+  why: z.string().optional(),
+  /** Absent for a decimal point. */
+  decimal: z.literal(',').optional(),
+  /** The unit behind or before the numbers, which is left out: `kg`, `$`. */
+  unit: z.string().optional(),
+  /** Whether the categories are all numbers: they are sorted by size, and NA is missing. */
+  isNumeric: z.literal(true).optional(),
+  /** Absent if no date of the column depends on it. */
+  dateOrder: z.enum(['dmy', 'mdy']).optional(),
+});
+
+export const tableSchema = z.object({
+  /** The sheet of a workbook. */
+  sheet: z.string().optional(),
+  columns: z.array(columnSchema),
+  /** The most categories of an input. Rarer ones count as missing. Absent without a target: the recipe then gets all. */
+  maximumCategories: z.int().min(1).optional(),
+});
+
+export type ColumnSchema = z.infer<typeof columnSchema>;
+export type TableSchema = z.infer<typeof tableSchema>;
+
+export const targetOf = ({ columns }: TableSchema): ColumnSchema | undefined => columns.find(({ role }) => role === 'target');
+
+/** Names that mean something else to the functions of a recipe. */
+const reserved = new Set(['real', 'step', 'tf', 'networks', ...Object.getOwnPropertyNames(Object.prototype)]);
+
+/** Turns the names of columns into names that recipes can use: letters, digits, _ and -, beginning with a letter. */
+export function fieldNames(columns: readonly { readonly name: string }[]): string[] {
+  const taken = new Set<string>();
+  return columns.map(({ name }) => {
+    const withoutAccents = name.normalize('NFKD').replaceAll(/\p{M}/gu, '');
+    const letters = withoutAccents.replaceAll(/[^A-Za-z0-9_-]+/g, '_').replaceAll(/^_+|_+$/g, '').slice(0, 56); // prettier-ignore
+    const usual = /^[A-Za-z]/.test(letters) && !reserved.has(letters) ? letters : `column_${letters}`;
+    let own = usual;
+    for (let count = 2; taken.has(own.toLowerCase()); count += 1) own = `${usual}_${count}`;
+    taken.add(own.toLowerCase());
+    return own;
+  });
+}
+
+/** A name without what people write differently: letter case, spaces and punctuation. */
+const bare = (name: string): string => name.normalize('NFKC').toLowerCase().replaceAll(/[\s_.()[\]-]/g, ''); // prettier-ignore
+
+/** Finds each of the `wanted` columns among `names`: its index, or -1. Columns of one name are taken in their order. */
+export function findColumns(wanted: readonly string[], names: readonly string[]): number[] {
+  const taken = new Set<number>();
+  const finder = (keyOf: (name: string) => string): ((name: string) => number) => {
+    const indexes = new Map<string, number[]>();
+    names.forEach((name, index) => taken.has(index) || indexes.set(keyOf(name), [...(indexes.get(keyOf(name)) ?? []), index]));
+    return (name) => {
+      const index = indexes.get(keyOf(name))?.shift() ?? -1;
+      taken.add(index);
+      return index;
+    };
+  };
+  const exact = wanted.map(finder((name) => name));
+  const findAlike = finder(bare);
+  return exact.map((index, column) => (index < 0 ? findAlike(wanted[column]!) : index));
+}

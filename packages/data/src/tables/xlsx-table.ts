@@ -1,0 +1,75 @@
+/** Tables in workbooks of Excel. Formulas are read as their stored results, and errors such as #DIV/0! as empty cells. */
+import { stat } from 'node:fs/promises';
+import { LockstepError } from '@lockstep/shared';
+import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
+import { cellOf, identityOf, quoted, refuseTable, type Table } from './table.ts';
+import { filled, headerOf, type Row, sampledRows } from './table-rows.ts';
+
+/** The most bytes that a workbook may unpack to: about three million cells. It is read whole, into several times as much memory. */
+const maximumBytes = 128 * 2 ** 20;
+
+/** Reads the sheet of this name, or else the one with the most cells. */
+export async function readXlsxTable(path: string, sheet: string | undefined): Promise<Table> {
+  const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
+  if (!facts.isFile()) refuseData(`${path}: this is not a file. Check the path given to --data.`);
+  const sheets = await sheetsOf(path).catch((cause: unknown) => {
+    if (cause instanceof LockstepError) throw cause;
+    const advice = 'If it has a password or an older format, save it again as .xlsx or CSV';
+    refuseData(`${path}: this file cannot be read as a workbook of Excel (${(cause as Error).message}). ${advice}.`, cause);
+  });
+  const names = sheets.map(({ name }) => name);
+  const chosen =
+    sheet === undefined
+      ? sheets.toSorted((left, right) => right.cellCount - left.cellCount)[0]
+      : (sheets.find(({ name }) => name.toLowerCase() === sheet.toLowerCase()) ??
+        refuseData(`${path} has no sheet ${quoted(sheet)}, but ${shortList(names)}. Choose one with --sheet.`));
+  if (chosen === undefined || chosen.cellCount === 0) refuseTable(path, 'it has no rows');
+  const start = chosen.rows.slice(0, sampledRows);
+  // Titles above the names, and remarks beside the table, fill fewer rows than the table does.
+  const width = Math.max(...start.map(({ cells }) => filled(cells)).filter((count, _, all) => isCommon(count, all)));
+  const { firstLine, ...header } = headerOf(
+    start.map(({ line, cells }) => ({ line, cells: cells.slice(0, width) })),
+    width,
+  )!;
+  const rows = chosen.rows.filter(({ line, cells }) => line >= firstLine && cells.slice(0, width).some((cell) => cell !== ''));
+  const beside = chosen.rows.find(({ cells }) => filled(cells) > width);
+  return {
+    ...identityOf([path], [facts]),
+    ...header,
+    path,
+    isFromSpreadsheet: true,
+    sheets: { read: chosen.name, others: sheets.filter((each) => each !== chosen && each.cellCount > 0).map(({ name }) => name) },
+    notes: beside
+      ? [`Cells beside the table are left out, such as ${quoted(beside.cells[filled(beside.cells) - 1]!)} in row ${beside.line}.`]
+      : [],
+    portions: () => [rows],
+    placeOf: (line) => `row ${line}`,
+  };
+}
+
+/** Whether rows that are `count` cells wide belong to the table: one of the first three rows is as wide, or a tenth of all. */
+function isCommon(count: number, counts: readonly number[]): boolean {
+  return counts.slice(0, 3).includes(count) || counts.filter((each) => each >= count).length * 10 >= counts.length;
+}
+
+interface Sheet {
+  readonly name: string;
+  /** The rows that are not empty, without the empty columns on the left. */
+  readonly rows: readonly Row[];
+  readonly cellCount: number;
+}
+
+async function sheetsOf(path: string): Promise<Sheet[]> {
+  // Imported here, since few data sets need them.
+  const [{ openPromise }, { default: readWorkbook }] = await Promise.all([import('yauzl'), import('read-excel-file/node')]);
+  let bytes = 0;
+  for await (const entry of (await openPromise(path, { lazyEntries: true })).eachEntry()) bytes += entry.uncompressedSize;
+  if (bytes > maximumBytes) refuseTable(path, 'it unpacks to more than 128 MiB. Save the sheet as CSV, and give --data that file');
+  return (await readWorkbook(path)).map(({ sheet: name, data }) => {
+    const margin = (data[0] ?? []).findIndex((_, column) => data.some((row) => row[column] !== null));
+    const rows = data
+      .map((row, index) => ({ line: index + 1, cells: row.slice(margin).map(cellOf) }))
+      .filter(({ cells }) => filled(cells) > 0);
+    return { name, rows, cellCount: rows.reduce((sum, { cells }) => sum + filled(cells), 0) };
+  });
+}
