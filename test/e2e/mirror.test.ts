@@ -21,7 +21,7 @@ async function startStore(t: TestContext): Promise<NodeJS.ProcessEnv | undefined
       () => false,
     ),
   );
-  return { AWS_ENDPOINT_URL: url, AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' };
+  return { AWS_ENDPOINT_URL: url, AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret', AWS_EC2_METADATA_DISABLED: 'true' };
 }
 
 describe('--mirror-to', { concurrency: false }, () => {

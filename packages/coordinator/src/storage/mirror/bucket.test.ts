@@ -5,12 +5,13 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { clientVersion, openBucket } from './bucket.ts';
 import { createCopy } from './copy.ts';
+import { createMirror } from './mirror.ts';
 import { restoreRun } from './restore.ts';
 
 /** What the client needs of S3, with one bucket `runs`. */
@@ -57,7 +58,7 @@ async function configure(t: TestContext, store: Server): Promise<void> {
     'aws_secret_access_key = b',
   ];
   await writeFile(file, lines.join('\n'));
-  const own = { AWS_CONFIG_FILE: file, AWS_SHARED_CREDENTIALS_FILE: file };
+  const own = { AWS_CONFIG_FILE: file, AWS_SHARED_CREDENTIALS_FILE: file, AWS_EC2_METADATA_DISABLED: 'true' };
   const before = { ...process.env };
   for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
   Object.assign(process.env, own);
@@ -87,6 +88,23 @@ test('a store that is busy at every third request keeps a whole copy, of long fi
   assert.equal(await restoreRun(back, bucket), true);
   for (const [name, content] of Object.entries({ ...files, 'losses.jsonl': 'line\nnext\n' }))
     assert.equal(await readFile(join(back, name), 'utf8'), content, name);
+});
+
+test('a store that stays silent, before its answer or within it, is given up with a sentence', async (t) => {
+  await configure(
+    t,
+    createServer(({ url }, response) => {
+      if (url!.includes('half')) response.writeHead(200, { 'Content-Length': 10 }).write('half');
+    }),
+  );
+  const directory = scratchDirectory(t);
+  await writeFile(join(directory, 'config.json'), '{}');
+  const bucket = await openBucket('s3://runs/mine', 1000, 100);
+  const silence = { code: 'disk', message: /^s3:\/\/runs\/mine cannot be used: the store sent nothing for 0\.1 s\./ };
+  await assert.rejects(bucket.list(), silence);
+  await assert.rejects(bucket.get('half').then(text), silence);
+  const log = { warn: assert.fail } as never;
+  await assert.rejects(createMirror(directory, bucket, log).finish(), { code: 'disk', message: /sent nothing .* The run is whole in / });
 });
 
 test('the version of the client that people are told to install is the one that is tested', async () => {

@@ -3,7 +3,7 @@
  * since it is as large as the coordinator. It finds credentials, region and other stores in variables, ~/.aws or the machine's role.
  */
 import type { FileHandle } from 'node:fs/promises';
-import type { Readable } from 'node:stream';
+import { Readable } from 'node:stream';
 import type * as Aws from '@aws-sdk/client-s3';
 import { LockstepError, readAt, withFile } from '@lockstep/shared';
 
@@ -26,19 +26,37 @@ export const clientVersion = '3.972.0';
 /** How often each request is tried. A busy store answers with 503. */
 const maximumAttempts = 6;
 
-export async function openBucket(url: string, partBytes = usualPartBytes): Promise<Bucket> {
+/** How long a connection to the store may carry no byte. A slow upload is not silent, however long it takes. */
+const usualSilenceMs = 20_000;
+/** How often a request is tried that gets no answer. */
+const maximumSilences = 2;
+
+/** The error of a store that did not answer in time. Its name is none that the client repeats a request for. */
+export class NoAnswer extends Error {
+  override readonly name = 'NoAnswer';
+}
+
+export async function openBucket(url: string, partBytes = usualPartBytes, silenceMs = usualSilenceMs): Promise<Bucket> {
   const [, bucketName = '', path = ''] = /^s3:\/\/([^/]+)\/?(.*?)\/*$/.exec(url) ?? [];
   const prefix = path === '' ? '' : `${path}/`;
   const aws = await loadClient(url);
-  const client = await createClient(aws, bucketName);
+  const client = await createClient(aws, bucketName, silenceMs);
   const at = (name: string) => ({ Bucket: bucketName, Key: prefix + name });
+  const unusable = (error: unknown) => new LockstepError('disk', `${url} cannot be used: ${reasonOf(error)}`, { cause: error });
   const asking = async <T>(work: () => Promise<T>): Promise<T> => {
     try {
       return await work();
     } catch (error) {
-      throw new LockstepError('disk', `${url} cannot be used: ${reasonOf(error)}`, { cause: error });
+      throw unusable(error);
     }
   };
+  async function* download(body: Readable): AsyncGenerator<Uint8Array> {
+    try {
+      yield* body;
+    } catch (error) {
+      throw unusable(isSilence(error) ? noAnswer(silenceMs) : error);
+    }
+  }
   return {
     url,
     list: () =>
@@ -50,7 +68,7 @@ export async function openBucket(url: string, partBytes = usualPartBytes): Promi
       }),
     put: (name, path, start, end) =>
       withFile(path, 'r', (file) => asking(() => upload(aws, client, at(name), { file, start, end, partBytes }))),
-    get: (name) => asking(async () => (await client.send(new aws.GetObjectCommand(at(name)))).Body as Readable),
+    get: (name) => asking(async () => Readable.from(download((await client.send(new aws.GetObjectCommand(at(name)))).Body as Readable))),
     remove: (name) => asking(async () => void (await client.send(new aws.DeleteObjectCommand(at(name))))),
   };
 }
@@ -99,13 +117,15 @@ async function loadClient(url: string): Promise<typeof Aws> {
   }
 }
 
-async function createClient({ S3Client: Client }: typeof Aws, bucket: string): Promise<Aws.S3Client> {
+async function createClient({ S3Client: Client }: typeof Aws, bucket: string, silenceMs: number): Promise<Aws.S3Client> {
   // The default of Amazon's command line. Other stores know no regions.
   const region = await new Client().config.region().catch(() => 'us-east-1');
   const client = new Client({
     region,
     followRegionRedirects: true,
     maxAttempts: maximumAttempts,
+    // By default the client waits for ever.
+    requestHandler: { connectionTimeout: silenceMs, socketTimeout: silenceMs },
     // Other stores know no trailing checksums.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
@@ -122,11 +142,33 @@ async function createClient({ S3Client: Client }: typeof Aws, bucket: string): P
     },
     { step: 'build', name: 'bucketInPath', priority: 'high' },
   );
+  // Runs for each attempt. Six silences would take minutes.
+  const silences = new WeakMap<object, number>();
+  client.middlewareStack.add(
+    (next, request) => (args) =>
+      next(args).catch((error: unknown) => {
+        if (!isSilence(error)) throw error;
+        silences.set(request, (silences.get(request) ?? 0) + 1);
+        throw silences.get(request)! < maximumSilences ? error : noAnswer(silenceMs);
+      }),
+    { step: 'deserialize', name: 'fewSilences', priority: 'high' },
+  );
   return client;
+}
+
+/** Whether an error is a time-out of the client's own. It gives broken connections the same name, but those have a code. */
+function isSilence(error: unknown): boolean {
+  const { name, code } = error as NodeJS.ErrnoException;
+  return name === 'TimeoutError' && code === undefined;
+}
+
+function noAnswer(silenceMs: number): NoAnswer {
+  return new NoAnswer(`the store sent nothing for ${silenceMs / 1000} s. Check that it runs, and the network to it.`);
 }
 
 /** Says why the store cannot be used, and what to check. Half of the errors have no useful message, so their names are given too. */
 function reasonOf(error: unknown): string {
+  if (error instanceof NoAnswer) return error.message;
   const { name, message } = error as Error;
   const reason = message === '' || message === 'UnknownError' ? name : `${message.replace(/\.$/, '')} (${name})`;
   return `${reason}. Check the bucket, the credentials (AWS_ACCESS_KEY_ID, or those of AWS_PROFILE) and, for a store that is not Amazon's, AWS_ENDPOINT_URL.`;

@@ -134,3 +134,17 @@ test('a run comes back whole, and nowhere else than into its directory', async (
   ]);
   assert.deepEqual(await readdir(join(directory, '..')), ['run']);
 });
+
+test('a store that is slower than checkpoints are removed keeps its last whole one', async (t) => {
+  const directory = scratchDirectory(t);
+  const bucket = memoryBucket();
+  bucket.objects.set('checkpoints/old/checkpoint.json', 'old');
+  await mkdir(join(directory, 'checkpoints', 'new'), { recursive: true });
+  for (const name of ['a.bin', 'checkpoint.json']) await writeFile(join(directory, 'checkpoints', 'new', name), name);
+  const put: Bucket['put'] = async (...args) => {
+    await bucket.put(...args);
+    await rm(join(directory, 'checkpoints', 'new', 'checkpoint.json'));
+  };
+  await assert.rejects(createCopy(directory, { ...bucket, put })({ whole: false }), /removed faster .* --keep/);
+  assert.ok(bucket.objects.has('checkpoints/old/checkpoint.json'));
+});

@@ -3,7 +3,7 @@ import { text } from 'node:stream/consumers';
 import { LockstepError, type Log, persistently } from '@lockstep/shared';
 import type { CheckpointStore } from '../checkpoint/store.ts';
 import type { OpenRun } from '../run/open-run.ts';
-import { type Bucket, openBucket } from './bucket.ts';
+import { type Bucket, NoAnswer, openBucket } from './bucket.ts';
 import { createCopy } from './copy.ts';
 
 /** Opens a bucket for the copy of a run. Throws `run-exists` if another run is there, `disk` if the bucket cannot be used. */
@@ -17,9 +17,11 @@ export async function openMirror(url: string, { runId, directory }: Pick<OpenRun
 
 /** The run that a bucket holds; undefined if it is empty. Objects that cannot be read count as a run, which must not be overwritten. */
 async function runIdIn(bucket: Bucket): Promise<string | undefined> {
-  if ((await bucket.list()).length === 0) return undefined;
+  const names = await bucket.list();
+  if (names.length === 0) return undefined;
+  const config = names.includes('config.json') ? await text(await bucket.get('config.json')) : '';
   try {
-    const { about } = JSON.parse(await text(await bucket.get('config.json'))) as { about: { runId: string } };
+    const { about } = JSON.parse(config) as { about: { runId: string } };
     return about.runId;
   } catch {
     return 'whose config.json cannot be read';
@@ -52,8 +54,16 @@ export function createMirror(directory: string, bucket: Bucket, log: Log) {
     }),
     /** Completes the copy of a run that has ended. Tries for a while, then throws `disk`. */
     async finish(): Promise<void> {
+      isBehind = false;
       await copying;
-      await persistently(() => copy({ whole: true }), log.warn);
+      // A silent store has been waited for already, and is not tried again.
+      const copyOrSilence = () =>
+        copy({ whole: true }).catch((error: Error) => (error.cause instanceof NoAnswer ? error : Promise.reject(error)));
+      const silence = await persistently(copyOrSilence, log.warn);
+      if (silence !== undefined) {
+        const advice = `The run is whole in ${directory}; --resume with this --run-dir completes its copy.`;
+        throw new LockstepError('disk', `${silence.message} ${advice}`, { cause: silence });
+      }
       log.info(`The run is in ${bucket.url} as well.`);
     },
   };
