@@ -119,6 +119,7 @@ export type {
   ToWorker,
   Welcome,
 } from './protocol/messages.ts';
+export { createBacklog } from './protocol/transport/backlog.ts';
 export { protocolVersion, toCoordinator, toWorker } from './protocol/messages.ts';
 export type { Result, ShardOutcome, Work, WorkTimes } from './protocol/work-messages.ts';
 export { maximumPictures, maximumWritten, tasks } from './protocol/work-messages.ts';

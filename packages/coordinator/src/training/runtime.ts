@@ -6,6 +6,7 @@ import {
   type CarrierName,
   type Carriers,
   type Clock,
+  createBacklog,
   encode,
   type Failure,
   type Frames,
@@ -58,6 +59,9 @@ type Turns<T = void> = Generator<Promise<void> | undefined, T, undefined>;
 /** How long the last messages of a run may take to leave, before its connections are closed. */
 const lingerMs = 300;
 
+/** Bytes of one worker's messages that may wait besides its answers: twice an answer that is sent whole (`fetches.ts`). */
+const spareBacklogBytes = 128 * 2 ** 20;
+
 export class Runtime {
   /** Resolves when the run has ended here, and the last messages have left. */
   readonly ended: Promise<Ending>;
@@ -67,6 +71,9 @@ export class Runtime {
   private readonly fetches: Fetches;
   /** Events that wait to be handled. Messages are read when their turn comes: they are checked against the state that they will change. */
   private readonly queue: Parts<Event | undefined>[] = [];
+  private readonly backlog = createBacklog(() => this.backlogBytes());
+  /** Workers that have sent more than may wait, and are about to be refused. */
+  private readonly flooding = new Set<PeerId>();
   private isBusy = false;
   private timer: Timer | undefined;
   private end!: (ending: Ending) => void;
@@ -83,6 +90,7 @@ export class Runtime {
     transport.serve({
       message: (peer, pieces) => this.receive(peer, pieces),
       down: (peer) => this.tell({ type: 'down', peer }),
+      backlogBytes: () => this.backlogBytes(),
     });
     // The log says at once which workers are missing.
     this.settle();
@@ -107,11 +115,35 @@ export class Runtime {
     return this.failure ?? ending;
   }
 
+  /** Most bytes of one worker's messages that may wait. In a mesh it sends its slices of a gradient unasked, perhaps of two rounds. */
+  private backlogBytes(): number {
+    const networks = [...(this.trainer.model()?.values() ?? [])];
+    return networks.reduce((sum, { weights }) => sum + 2 * weights.byteLength, spareBacklogBytes);
+  }
+
   private receive(peer: PeerId, pieces: Pieces): void {
+    this.moved('inline', 'received', byteLength(pieces));
+    if (this.flooding.has(peer)) return;
+    const leave = this.backlog.enter(peer, pieces);
+    if (leave === undefined) this.flooding.add(peer);
+    this.take(leave === undefined ? this.refuseFlood(peer) : this.read(peer, pieces, leave));
+  }
+
+  private *read(peer: PeerId, pieces: Pieces, leave: () => void): Parts<Event | undefined> {
     const { state, trainer, fetches } = this;
     const { carriers } = this.options;
-    this.moved('inline', 'received', byteLength(pieces));
-    this.take(eventOf(peer, pieces, { state, trainer, fetches, carriers, shared: (bytes) => this.moved('shm', 'received', bytes) }));
+    leave();
+    return yield* eventOf(peer, pieces, { state, trainer, fetches, carriers, shared: (bytes) => this.moved('shm', 'received', bytes) });
+  }
+
+  private *refuseFlood(peer: PeerId): Parts<Event> {
+    this.flooding.delete(peer);
+    return yield* ready({
+      type: 'malformed',
+      peer,
+      code: 'refused',
+      reason: 'It sent more than was asked of it, and faster than it is read.',
+    });
   }
 
   private take(arrived: Parts<Event | undefined>): void {

@@ -14,8 +14,9 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { ClientKeys, ServerKeys } from './curve.ts';
+import { byteLengthOf } from './pieces.ts';
 import { createSeals, sealKeyBytes } from './seals.ts';
-import type { ClientEvents, ClientTransport, Frames, PeerId, Pieces } from './transport.ts';
+import type { ClientEvents, ClientTransport, Frames, PeerId, Pieces, ServerEvents } from './transport.ts';
 import { createTurns } from './turns.ts';
 import { connect, listen, type ListenOptions, type ZmqServer } from './zmq.ts';
 
@@ -73,7 +74,7 @@ function createSession(
 function takeInTurn(pieces: Pieces, session: Session | undefined, deliver: (pieces: Pieces) => void): void {
   if (textOf(pieces) === turn) session?.turns.pass();
   else if (session === undefined) deliver(pieces);
-  else session.turns.take(() => deliver(pieces));
+  else session.turns.take(() => deliver(pieces), byteLengthOf(pieces));
 }
 
 export async function listenWithKeys(
@@ -105,8 +106,9 @@ export async function listenWithKeys(
         events.down(peer);
       };
       encrypted.serve({
+        backlogBytes: events.backlogBytes,
         message(peer, pieces) {
-          if (textOf(pieces) === question || sessions?.of(peer)?.turns.isStuck() === true) offer(peer);
+          if (textOf(pieces) === question || sessions?.of(peer)?.turns.isStuck(events.backlogBytes?.()) === true) offer(peer);
           else takeInTurn(pieces, sessions?.of(peer), (taken) => events.message(peer, taken));
         },
         down(peer) {
@@ -117,7 +119,7 @@ export async function listenWithKeys(
           else session.turns.take(() => lose(peer));
         },
       });
-      sessions?.serve(offer);
+      sessions?.serve(offer, events.backlogBytes);
     },
     send: (peer, frames) => encrypted.send(peer, sessions?.of(peer)?.send(frames) ?? frames),
     async dropAll() {
@@ -151,11 +153,14 @@ function createSessions(second: ZmqServer) {
       clients.set(offer.name, peer);
     },
     /** Begins to receive messages. A client whose message is not authentic is offered another channel, and begins anew. */
-    serve(offer: (peer: PeerId) => void): void {
+    serve(offer: (peer: PeerId) => void, backlogBytes: ServerEvents['backlogBytes']): void {
       second.serve({
+        backlogBytes,
         message(name, pieces) {
           const peer = clients.get(name);
-          if (peer !== undefined && sessions.get(peer)?.receive(pieces) === false) offer(peer);
+          const session = sessions.get(peer ?? '');
+          if (session === undefined) return;
+          if (session.turns.isStuck(backlogBytes?.()) || !session.receive(pieces)) offer(peer!);
         },
         // The client notices it as well, and asks again. Until then what has arrived keeps its turn.
         down(name) {

@@ -1,9 +1,11 @@
 /** Messages in and out of ZeroMQ's sockets, which `zmq.ts` opens and closes. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Dealer, Router } from 'zeromq';
+import { free } from '../../numbers/tensor/free.ts';
+import { createBacklog, messageBytes } from './backlog.ts';
 import { byteLengthOf, cut } from './pieces.ts';
-import { createRoutes, nameFrame } from './routes.ts';
-import type { ClientEvents, Frames, PeerId, ServerEvents } from './transport.ts';
+import { createRoutes, nameFrame, type Routes } from './routes.ts';
+import type { ClientEvents, Frames, PeerId, Pieces, ServerEvents } from './transport.ts';
 
 /** The frame that a ROUTER receives, alone, from a peer whose connection went away. */
 export const disconnectMessage = 'down';
@@ -15,34 +17,17 @@ export const disconnectMessage = 'down';
  * every round.
  */
 const turnBytes = 4 * 1024 * 1024;
-/** Bytes that each message counts for in `turnBytes`, besides its own. */
-const messageBytes = 16 * 1024;
+/** After how many such turns in a row that found more messages waiting, the server has fallen behind. */
+const turnsBehind = 8;
+/** How many ignored messages in a row show that they come faster than they can be thrown away. */
+const maximumIgnored = 65_536;
 
-/** Sends and receives a server's messages. Nothing is received before `serve`. */
-export function createServerMessages(first: Router) {
+/** Sends and receives a server's messages. Nothing is received before `serve`. `flooded` is to replace the socket (`moveTo`). */
+export function createServerMessages(first: Router, flooded: () => void) {
   let router = first;
   let routes = createRoutes();
   let events: ServerEvents | undefined;
   let receiving: Promise<void> | undefined;
-
-  async function receive(): Promise<void> {
-    const own = routes;
-    let bytes = 0;
-    for await (const [route, ...pieces] of router) {
-      bytes += messageBytes + byteLengthOf(pieces);
-      if (pieces.length === 1 && pieces[0]!.toString('latin1') === disconnectMessage) {
-        const peer = own.end(route!);
-        if (peer !== undefined) events?.down(peer);
-      } else {
-        const from = own.from(route!, pieces);
-        if (from !== undefined) events?.message(from.peer, from.pieces);
-      }
-      if (bytes >= turnBytes) {
-        bytes = 0;
-        await nextTurn();
-      }
-    }
-  }
 
   const outbox = createOutbox<{ peer: PeerId; frames: Frames }>(
     ({ peer, frames }) => router.send([routes.to(peer), ...cut(frames)] as Buffer[]),
@@ -53,7 +38,7 @@ export function createServerMessages(first: Router) {
     send: (peer: PeerId, frames: Frames): void => outbox.put({ peer, frames }),
     serve(served: ServerEvents): void {
       events = served;
-      receiving = receive();
+      receiving = receive(router, routes, () => events, flooded);
     },
     /** Goes on with another socket, and reports every client of the last one `down`. */
     moveTo(next: Router): void {
@@ -61,7 +46,7 @@ export function createServerMessages(first: Router) {
       router = next;
       routes = createRoutes();
       if (events === undefined) return;
-      receiving = receive();
+      receiving = receive(router, routes, () => events, flooded);
       for (const peer of dropped) events.down(peer);
     },
     peers: () => routes.peers(),
@@ -73,6 +58,80 @@ export function createServerMessages(first: Router) {
     /** Resolves when the socket, which was closed, gives no more messages. */
     received: async (): Promise<void> => receiving,
   };
+}
+
+/** Delivers the messages of a server's socket, until it is closed. */
+async function receive(router: Router, routes: Routes, events: () => ServerEvents | undefined, flooded: () => void): Promise<void> {
+  const backlog = createBacklog(() => events()?.backlogBytes?.() ?? Infinity);
+  /** Connections that have sent too much, by routing id. */
+  const ignored = new Set<string>();
+  const isReadable = (): boolean => !router.closed && router.readable;
+  let bytes = 0;
+  const isTurnDue = (message: Pieces): boolean => {
+    bytes += messageBytes + byteLengthOf(message);
+    if (bytes < turnBytes) return false;
+    bytes = 0;
+    return true;
+  };
+
+  function end(route: Buffer): void {
+    const peer = routes.end(route);
+    if (peer !== undefined) events()?.down(peer);
+  }
+
+  function deliver([route, ...pieces]: Buffer[]): void {
+    if (isDisconnect(pieces)) {
+      ignored.delete(route!.toString('latin1'));
+      end(route!);
+    } else if (ignored.size > 0 && ignored.has(route!.toString('latin1'))) pieces.forEach(free);
+    else {
+      const from = routes.from(route!, pieces);
+      if (from !== undefined) events()?.message(from.peer, from.pieces);
+    }
+  }
+
+  /** Empties ZeroMQ's queue before each message that is delivered, since what waits there can be neither counted nor dropped. */
+  async function catchUp(): Promise<void> {
+    const waiting: { readonly message: Buffer[]; readonly leave: () => void }[] = [];
+    do {
+      for (let dropped = 0; isReadable();) {
+        const message = await router.receive().catch((error: unknown) => (router.closed ? undefined : Promise.reject(error)));
+        if (message === undefined) return;
+        const [route, ...pieces] = message;
+        const id = route!.toString('latin1');
+        const isTurn = isTurnDue(message);
+        const leave = ignored.has(id) ? undefined : backlog.enter(id, pieces);
+        if (leave !== undefined) waiting.push({ message, leave });
+        else {
+          if (!ignored.has(id)) end(route!);
+          ignored.add(id);
+          pieces.forEach(free);
+          if ((dropped += 1) === maximumIgnored) flooded();
+        }
+        if (isTurn) await nextTurn();
+      }
+      const next = waiting.shift();
+      if (next === undefined || router.closed) return;
+      next.leave();
+      const isTurn = isTurnDue(next.message);
+      deliver(next.message);
+      if (isTurn) await nextTurn();
+    } while (waiting.length > 0);
+  }
+
+  let behind = 0;
+  for await (const message of router) {
+    const isTurn = isTurnDue(message);
+    deliver(message);
+    if (!isTurn) continue;
+    await nextTurn();
+    behind = isReadable() ? behind + 1 : 0;
+    if (behind >= turnsBehind && events()?.backlogBytes !== undefined) await catchUp();
+  }
+}
+
+function isDisconnect(pieces: readonly Buffer[]): boolean {
+  return pieces.length === 1 && pieces[0]!.length === disconnectMessage.length && pieces[0]!.toString('latin1') === disconnectMessage;
 }
 
 /** Sends and receives a client's messages, each of which begins with its name and the number of its connection. */

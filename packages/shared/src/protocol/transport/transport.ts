@@ -14,6 +14,8 @@ export interface ServerEvents {
   message(peer: PeerId, pieces: Pieces): void;
   /** Called when a client's connection is lost, and messages may be missing. A peer that comes back says HELLO again. */
   down(peer: PeerId): void;
+  /** Most bytes of one connection that may wait to be read. A client that sends more is `down`, and ignored. Default: no bound. */
+  readonly backlogBytes?: (() => number) | undefined;
 }
 
 export interface ServerTransport {

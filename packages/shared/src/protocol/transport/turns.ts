@@ -1,4 +1,5 @@
 /** Puts the messages of two channels into the order in which they were sent: the first says when it is the second one's turn. */
+import { byteLengthOf } from './pieces.ts';
 import type { Pieces } from './transport.ts';
 
 export type Turns = ReturnType<typeof createTurns>;
@@ -9,19 +10,28 @@ const maximumWaiting = 4096;
 export function createTurns(deliver: (pieces: Pieces) => void) {
   const waiting: ((() => void) | 'second channel')[] = [];
   const messages: Pieces[] = [];
+  /** Bytes of the messages of both channels that wait. */
+  let waitingBytes = 0;
   let isOver = false;
   function goOn(): void {
     for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
       if (next === 'second channel' && messages.length === 0 && !isOver) return;
       waiting.shift();
       if (next !== 'second channel') next();
-      else if (messages.length > 0) deliver(messages.shift()!);
+      else if (messages.length > 0) {
+        waitingBytes -= byteLengthOf(messages[0]!);
+        deliver(messages.shift()!);
+      }
     }
   }
   return {
     /** Calls `act`, which handles a message of the first channel, after all messages that were sent before it. */
-    take(act: () => void): void {
-      waiting.push(act);
+    take(act: () => void, bytes = 0): void {
+      waitingBytes += bytes;
+      waiting.push(() => {
+        waitingBytes -= bytes;
+        act();
+      });
       goOn();
     },
     /** Notes that the next message was sent over the second channel, where it may still be on its way. */
@@ -31,11 +41,13 @@ export function createTurns(deliver: (pieces: Pieces) => void) {
     },
     /** Takes a message of the second channel, which may arrive earlier or later than its neighbours on the first. */
     arrived(pieces: Pieces): void {
+      waitingBytes += byteLengthOf(pieces);
       messages.push(pieces);
       goOn();
     },
-    /** Whether so many messages wait that the one before them will not come. */
-    isStuck: (): boolean => waiting.length >= maximumWaiting,
+    /** Whether so many messages, or bytes of them, wait that the one before them will not come. */
+    isStuck: (maximumBytes = Infinity): boolean =>
+      Math.max(waiting.length, messages.length) >= maximumWaiting || waitingBytes > maximumBytes,
     /** Stops waiting for messages of the second channel, which is closed or lost. */
     end(): void {
       isOver = true;

@@ -1,10 +1,11 @@
-/** Addresses that cannot be bound. What the transport does with messages is in test/conformance/transport.test.ts. */
+/** Addresses that cannot be bound, and floods. What else the transport does with messages is in test/conformance/transport.test.ts. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { listen } from './zmq.ts';
+import type { ClientTransport } from './transport.ts';
+import { connect, listen } from './zmq.ts';
 
 test('the error of an address that cannot be bound says why', async () => {
   await assert.rejects(listen('tcp://127.0.0.1'), { code: 'address-invalid', message: /'tcp:\/\/127\.0\.0\.1': Invalid argument/ });
@@ -29,4 +30,41 @@ test('a server with keys whose address is lost while it drops its clients does n
   child.stdout.on('data', (data: Buffer) => (output += data.toString()));
   assert.deepEqual(await once(child, 'close'), [0, null]);
   assert.equal(output, 'address-invalid\n');
+});
+
+test('a client that sends faster than the server reads is down and ignored, and others are still heard', async (t) => {
+  const server = await listen('tcp://127.0.0.1:0');
+  t.after(() => server.close(0));
+  const [count, size] = [200, 2 ** 20 - 1];
+  let [delivered, isDown] = [0, false];
+  const join = (name: string) =>
+    new Promise<ClientTransport>((resolve) => {
+      const client = connect(server.endpoint, name, { up: () => resolve(client), down() {}, message() {} });
+      t.after(() => client.close(0));
+    });
+  const [flooder, other] = [await join('flooder'), await join('other')];
+  const heard = new Promise<void>((resolve) =>
+    server.serve({
+      backlogBytes: () => 4 * size,
+      message(peer) {
+        if (peer === 'other') return resolve();
+        delivered += 1;
+        // A slow reader, while ZeroMQ's own thread goes on receiving.
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+        if (delivered > 1) flood(2);
+      },
+      down(peer) {
+        isDown ||= peer === 'flooder';
+        other.send([Buffer.from([200])]);
+      },
+    }),
+  );
+  const frame = Buffer.alloc(size);
+  let sent = 0;
+  const flood = (messages: number): void => {
+    for (const last = sent + messages; sent < last && sent - delivered < count; sent += 1) flooder.send([frame]);
+  };
+  flood(count / 2);
+  await heard;
+  assert.ok(isDown && delivered < sent, `${delivered} of ${sent} delivered`);
 });

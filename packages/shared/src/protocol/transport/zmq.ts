@@ -39,7 +39,7 @@ const commonOptions = {
   // For each worker, one WORK and its RESULT are under way, and a handful of small messages; in a mesh also up to a hundred segments.
   sendHighWaterMark: 256,
   // No bound on messages that wait to be read: a connection that breaks while libzmq has stopped reading it ends the process at its next
-  // heartbeat (https://github.com/zeromq/libzmq/issues/4364), and 16 messages of any length are no bound on memory.
+  // heartbeat (https://github.com/zeromq/libzmq/issues/4364), and 16 messages of any length are no bound on memory. `backlog.ts` bounds them.
   receiveHighWaterMark: 0,
   // A frame of ZeroMQ's is a piece here.
   maxMessageSize: longPieceBytes + curveOverheadBytes,
@@ -80,8 +80,11 @@ export async function listen(endpoint: string, { keys, refused = () => {} }: Lis
   };
   let router = await open(endpoint).catch(giveUp);
   const bound = router.lastEndpoint ?? endpoint;
-  const messages = createServerMessages(router);
   let dropping = Promise.resolve();
+  let isClosing = false;
+  const dropAll = (): Promise<void> => (dropping = dropping.then(reopen));
+  // Only closing the socket empties its queue at once. If it cannot be opened again, the server's own time-outs say that nobody connects.
+  const messages = createServerMessages(router, () => void (isClosing || dropAll().catch(() => {})));
   const shut = (): Promise<void> => {
     router.linger = 0;
     router.close();
@@ -96,8 +99,9 @@ export async function listen(endpoint: string, { keys, refused = () => {} }: Lis
     endpoint: bound,
     serve: messages.serve,
     send: messages.send,
-    dropAll: () => (dropping = dropping.then(reopen)),
+    dropAll,
     close: async (lingerMs) => {
+      isClosing = true;
       await dropping.catch(() => {});
       await messages.finish();
       // Peers leave when they have read the last message. ZeroMQ's own lingering ends the process if peers still send, which nobody reads then,
