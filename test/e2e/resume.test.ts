@@ -86,7 +86,26 @@ describe('--resume --step', () => {
     assert.equal(await exitOf(missing), 9, missing.output());
     assert.match(missing.output(), /no checkpoint of step 30: .* step-000020, step-000040, step-000060/);
 
-    const back = start(t, 'coordinator', ['--resume', '--step', '20', '--checkpoint-every', '25', '--run-dir', run.directory, ...alone]);
+    const losses = await run.losses();
+    const noWorkers = ['--no-spawn', '--join-timeout', '1', '--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
+    const failed = start(t, 'coordinator', ['--resume', '--step', '20', '--run-dir', run.directory, ...noWorkers]);
+    assert.notEqual(await exitOf(failed), 0, failed.output());
+    assert.match(failed.output(), /--join-timeout/);
+    assert.deepEqual(await checkpoints(), ['step-000020', 'step-000040', 'step-000060'], 'a run that cannot start removes nothing');
+    assert.deepEqual(await run.losses(), losses);
+
+    const back = start(t, 'coordinator', [
+      '--resume',
+      '--join-timeout',
+      '600',
+      '--step',
+      '20',
+      '--checkpoint-every',
+      '25',
+      '--run-dir',
+      run.directory,
+      ...alone,
+    ]);
     assert.equal(await exitOf(back), 0, back.output());
     assert.match(back.output(), /Went back to step 20: checkpoint step-000060 is removed/);
     assert.deepEqual(await checkpoints(), ['step-000020', 'step-000025', 'step-000050', 'step-000060']);

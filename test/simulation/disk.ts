@@ -107,6 +107,7 @@ export async function openDirectory(
     modelPath: '/run/model',
     bestModelPath: '/run/best-model',
     logPath: '/run/log',
+    rewind: async () => {},
     appendLoss(line) {
       if (line.step !== lastStep + 1) throw new Error(`losses of step ${line.step} after those of step ${lastStep}`);
       lastStep = line.step;

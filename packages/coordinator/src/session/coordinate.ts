@@ -91,7 +91,7 @@ async function trainOrFinish(
   access: Pick<SessionOptions, 'keys' | 'metricsToken'>,
 ): Promise<Summary | undefined> {
   const { checkpoint, directory } = run;
-  const best = await openBest(resolved, wanted, run, origin, log);
+  const best = await openBest(resolved, wanted, run, log);
   const step = checkpoint?.cursor.step ?? 0;
   const isEnough = step < wanted.totalSteps && best?.endedWith(step) === true;
   const prepared = isEnough ? { ...wanted, totalSteps: step } : wanted;
@@ -100,6 +100,7 @@ async function trainOrFinish(
   const isEvaluated = (prepared.heldOut?.counts.length ?? 0) <= directory.evaluated.length;
   if (checkpoint !== undefined && step === prepared.totalSteps && isEvaluated) {
     await run.begun();
+    await directory.rewind();
     return finishRun({ directory, best, prepared, log }, checkpoint);
   }
   const known = { checkpoint: checkpoint?.backend, config: origin.base && aboutOf(origin.base.file).backend };
@@ -118,17 +119,16 @@ async function trainOrFinish(
 async function openBest(
   { keepBest: metric, patience }: Options,
   { recipe, totalSteps }: Prepared,
-  { directory }: OpenRun,
-  { step }: Origin,
+  { directory, checkpoint, goneBack }: OpenRun,
   log: Log,
 ): Promise<Best | undefined> {
   if (metric === undefined) return undefined;
   const record = (found: BestEvaluation): void => directory.appendEvent({ event: 'best-evaluation', ...found });
   const options = { metric, patience, totalSteps, lastEvaluation: recipe.evaluations!.at(-1)!.name, better: record, log };
-  const best = createBest(options, await readEvaluations(directory.path));
-  const found = best.found();
-  // --step may have removed the best evaluation: the event of the one that is the best now is written again.
-  if (step !== undefined && found !== undefined) record(found);
+  const evaluations = (await readEvaluations(directory.path)).filter(({ step }) => step <= (checkpoint?.cursor.step ?? 0));
+  const best = createBest(options, evaluations);
+  // --step may remove the best evaluation: the event of the one that is the best then is written again.
+  void goneBack?.then(() => best.found() && record(best.found()!));
   return best;
 }
 

@@ -1,6 +1,6 @@
 /** Files of lines (JSON Lines): appended to in the background, and read back after a crash. */
 import { constants, createReadStream } from 'node:fs';
-import { open, truncate } from 'node:fs/promises';
+import { type FileHandle, open, truncate } from 'node:fs/promises';
 import { diskError, LockstepError, objectIn, onDisk, sync, systemErrorCode, writeAt } from '@lockstep/shared';
 
 const maximumLineBytes = 1024 * 1024;
@@ -11,11 +11,19 @@ const droppedBetweenTries = 1024;
 
 export type LineFile = Awaited<ReturnType<typeof openLineFile>>;
 
-/** Opens a file of lines, and cuts a torn last one. `dropped`: called with the number of lines lost once a failed disk works again. */
-export async function openLineFile(path: string, dropped: (lines: number) => void) {
+/**
+ * Opens a file of lines, and cuts a torn last one. `dropped`: called with the number of lines lost once a failed disk works again. With
+ * `beforeFirstLine`, the file is left alone until there is a line to write, and that function has resolved.
+ */
+export async function openLineFile(path: string, dropped: (lines: number) => void, beforeFirstLine?: () => Promise<void>) {
   // At explicit places, so that a write that failed half-way (a full disk) is repeated over its own beginning.
-  let end = await cutTornEnd(path);
-  const file = await onDisk(path, () => open(path, constants.O_RDWR | constants.O_CREAT, 0o666));
+  let end = 0;
+  const openAtEnd = async (): Promise<FileHandle> => {
+    await beforeFirstLine?.();
+    end = await cutTornEnd(path);
+    return onDisk(path, () => open(path, constants.O_RDWR | constants.O_CREAT, 0o666));
+  };
+  let file = beforeFirstLine === undefined ? await openAtEnd() : undefined;
   let waiting: string[] = [];
   let waitingBytes = 0;
   let droppedLines = 0;
@@ -27,6 +35,7 @@ export async function openLineFile(path: string, dropped: (lines: number) => voi
     await Promise.resolve();
     try {
       while (waiting.length > 0) {
+        file ??= await openAtEnd();
         const { length } = waiting;
         const bytes = Buffer.from(waiting.join(''));
         await writeAt(file, bytes, end);
@@ -39,7 +48,7 @@ export async function openLineFile(path: string, dropped: (lines: number) => voi
       }
       failure = undefined;
     } catch (error) {
-      failure = diskError(error, path);
+      failure = error instanceof LockstepError ? error : diskError(error, path);
     } finally {
       writing = undefined;
     }
@@ -63,14 +72,14 @@ export async function openLineFile(path: string, dropped: (lines: number) => voi
     /** Writes all lines so far. Resolves when they would survive power loss. Throws `disk`; what is not written is tried again. */
     async flush(): Promise<void> {
       await settle();
-      await onDisk(path, () => file.datasync());
+      await onDisk(path, async () => file?.datasync());
     },
     /** Writes the lines that are still waiting, and closes the file. Throws `disk`. */
     async close(): Promise<void> {
       try {
         await settle();
       } finally {
-        await onDisk(path, () => file.close());
+        await onDisk(path, async () => file?.close());
       }
     },
   };

@@ -75,20 +75,17 @@ export async function readEvaluations(directory: string): Promise<EvaluationLine
   return found;
 }
 
-/** Cuts evaluations.jsonl after step `steps`, and before a torn last line. Resolves with that step's evaluations. Throws `disk`. */
-export async function cutEvaluations(path: string, steps: number): Promise<EvaluationLine[]> {
+/** Cuts evaluations.jsonl after step `steps`, and before a torn last line. Throws `disk`. */
+export async function cutEvaluations(path: string, steps: number): Promise<void> {
   let end = 0;
-  const ofLastStep: EvaluationLine[] = [];
   for await (const line of linesOf(path)) {
     const value = parseLine(line) as EvaluationLine | undefined;
     if (!line.isWhole || (value !== undefined && value.step > steps)) {
       await cutFile(path, end);
       break;
     }
-    if (value?.step === steps) ofLastStep.push(value);
     ({ end } = line);
   }
-  return ofLastStep;
 }
 
 /** Something that happened to a run. The names in `event` are public. */

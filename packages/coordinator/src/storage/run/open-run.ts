@@ -33,6 +33,8 @@ interface Opened {
   readonly initialWeights: GivenWeights | undefined;
   /** Writes the options of a resumed run to config.json. */
   readonly noteOptions?: () => Promise<void>;
+  /** Resolves when `--step` has removed the later checkpoints: once the run has something new to record. */
+  readonly goneBack?: Promise<void>;
 }
 
 export type OpenRun = Awaited<ReturnType<typeof openLocked>>;
@@ -146,11 +148,8 @@ async function openResumed(path: string, opening: Opening): Promise<Opened> {
   const { latest, skipped } =
     step === undefined ? await latestCheckpoint(store.directory) : { latest: await checkpointOfStep(store.directory, step), skipped: [] };
   for (const reason of skipped) log.warn(reason);
-  if (latest !== undefined) {
-    checkCheckpoint(latest.checkpoint, latest.path, prepared);
-    if (step !== undefined)
-      for (const name of await removeNewer(latest.path)) log.warn(`Went back to step ${step}: checkpoint ${name} is removed.`);
-  } else if (skipped.length > 0) {
+  if (latest !== undefined) checkCheckpoint(latest.checkpoint, latest.path, prepared);
+  else if (skipped.length > 0) {
     throw new LockstepError(
       'resume-invalid',
       `No checkpoint in ${store.directory} can be used. ${skipped[0]!} Restore a good copy, or start a new run.`,
@@ -173,9 +172,23 @@ async function openResumed(path: string, opening: Opening): Promise<Opened> {
   const runId = checkpoint?.runId ?? about.runId;
   if (runId === undefined)
     throw new LockstepError('config-invalid', `${configPath} has no about.runId. Start a new run with ${flagOf('config')} instead.`);
-  const directory = await resumeRunDirectory(path, checkpoint?.cursor.step ?? 0, directoryOptions(prepared, log));
+  let noteGoneBack!: () => void;
+  const goneBack = new Promise<void>((resolve) => (noteGoneBack = resolve));
+  const removeLater = async (): Promise<void> => {
+    for (const name of await removeNewer(latest!.path)) log.warn(`Went back to step ${step}: checkpoint ${name} is removed.`);
+    noteGoneBack();
+  };
+  const directory = await resumeRunDirectory(path, checkpoint?.cursor.step ?? 0, {
+    ...directoryOptions(prepared, log),
+    removeLater: step === undefined ? undefined : removeLater,
+  });
+  const write: CheckpointStore['write'] = async (next, taking) => {
+    // A run that ends before its first round writes the checkpoint that it resumed once more.
+    if (next.cursor.round !== checkpoint?.cursor.round) await directory.rewind();
+    return store.write(next, taking);
+  };
   const noteOptions = () => directory.writeConfig(configOf(options, prepared, { ...(checkpoint ?? about), runId, initialSha256 }));
-  return { runId, directory, store, checkpoint, initialWeights, noteOptions };
+  return { runId, directory, store: { ...store, write }, checkpoint, initialWeights, noteOptions, goneBack };
 }
 
 function directoryOptions({ heldOut, tokenizer }: Prepared, log: Log): RunDirectoryOptions {

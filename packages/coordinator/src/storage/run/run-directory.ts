@@ -26,6 +26,7 @@ import {
   eventLine,
   eventsName,
   type LossLine,
+  readEvaluations,
   type RunEvent,
 } from './line-files.ts';
 import type { Summary } from './summary.ts';
@@ -41,6 +42,8 @@ export interface RunDirectory {
   readonly wrongWorkers: readonly string[];
   /** Results of the last completed step's evaluations that were made before this process opened the run. */
   readonly evaluated: readonly EvaluationLine[];
+  /** Removes what the run had recorded after the checkpoint that it resumes, unless that is done. The first new line does so too. */
+  rewind(): Promise<void>;
   appendLoss(line: LossLine): void;
   /** Adds a line to evaluations.jsonl. Only for a directory that was opened with `evaluates`. */
   appendEvaluation(line: EvaluationLine): void;
@@ -71,6 +74,8 @@ export interface RunDirectoryOptions {
   readonly tokenizer?: string | undefined;
   /** The outermost directory that was made for this run already, to be removed with it. */
   readonly firstMade?: string | undefined;
+  /** Removes later checkpoints, for a run that goes back. Nothing is removed before `rewind`: the run may yet fail to start. */
+  readonly removeLater?: (() => Promise<void>) | undefined;
 }
 
 const configName = 'config.json';
@@ -95,10 +100,24 @@ export async function resumeRunDirectory(path: string, completedSteps: number, o
   await makeContents(path, options);
   for (const name of ['', 'grids', 'model', 'texts', 'best-model'])
     if (await exists(join(path, name))) await sweepTemporaries(join(path, name));
-  const missing = await cutLosses(join(path, lossesName), completedSteps);
-  if (missing !== undefined) options.warn?.(missing);
-  const evaluated = await cutEvaluations(join(path, evaluationsName), completedSteps);
-  return openRunDirectory(path, completedSteps, evaluated, options);
+  const cut = async (): Promise<void> => {
+    // Checkpoints first: after a crash in between, none lacks its losses.
+    await options.removeLater?.();
+    const missing = await cutLosses(join(path, lossesName), completedSteps);
+    if (missing !== undefined) options.warn?.(missing);
+    await cutEvaluations(join(path, evaluationsName), completedSteps);
+  };
+  let cutting: Promise<void> | undefined;
+  const rewind = (): Promise<void> =>
+    (cutting ??= cut().catch((error: unknown) => {
+      // The next call tries again.
+      cutting = undefined;
+      throw error;
+    }));
+  const isDeferred = options.removeLater !== undefined;
+  if (!isDeferred) await rewind();
+  const evaluated = (await readEvaluations(path)).filter(({ step }) => step === completedSteps);
+  return openRunDirectory(path, completedSteps, evaluated, options, isDeferred ? rewind : undefined);
 }
 
 /** What config.json holds, unchecked. Throws `resume-invalid` if it is missing, `config-invalid` if it is not JSON. */
@@ -130,12 +149,17 @@ async function openRunDirectory(
   completedSteps: number,
   evaluated: readonly EvaluationLine[],
   { evaluates = false, now = () => new Date(), warn = () => {} }: RunDirectoryOptions,
+  rewind?: () => Promise<void>,
 ): Promise<RunDirectory> {
   const open = (name: string): Promise<LineFile> =>
-    openLineFile(join(path, name), (lines) => {
-      warn(`${lines} lines of ${join(path, name)} are lost: the disk failed for too long.`);
-      appendEvent({ event: 'lines-lost', file: name, lines });
-    });
+    openLineFile(
+      join(path, name),
+      (lines) => {
+        warn(`${lines} lines of ${join(path, name)} are lost: the disk failed for too long.`);
+        appendEvent({ event: 'lines-lost', file: name, lines });
+      },
+      name === eventsName ? undefined : rewind,
+    );
   const losses = await open(lossesName);
   const events = await open(eventsName);
   const evaluations = evaluates ? await open(evaluationsName) : undefined;
@@ -157,6 +181,7 @@ async function openRunDirectory(
     bestModelPath: join(path, 'best-model'),
     wrongWorkers,
     evaluated,
+    rewind: async () => rewind?.(),
     appendLoss(line) {
       if (line.step !== lastStep + 1) throw new Error(`losses of step ${line.step} after those of step ${lastStep}`);
       losses.append(JSON.stringify(line));
