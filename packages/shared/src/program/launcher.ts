@@ -10,6 +10,8 @@ const launcher = ['setpriv', '--pdeathsig', 'KILL', '--'];
 export async function findLauncher(): Promise<readonly string[]> {
   if (!system.isLinux) return [];
   return new Promise((resolve) => {
-    execFile(launcher[0]!, [...launcher.slice(1), 'true'], (error) => resolve(error === null ? launcher : []));
+    execFile(launcher[0]!, [...launcher.slice(1), 'true'], { timeout: 10_000, killSignal: 'SIGKILL' }, (error) =>
+      resolve(error === null ? launcher : []),
+    );
   });
 }

@@ -11,7 +11,9 @@ export async function coresFor(workers: number): Promise<readonly number[]> {
   if (!system.isLinux) return [];
   // The cores that this process may use: the machine's, or fewer under Slurm, Docker or taskset.
   const output = await new Promise<string>((resolve) => {
-    execFile('taskset', ['-c', '-p', String(process.pid)], (error, stdout) => resolve(error === null ? stdout : ''));
+    execFile('taskset', ['-c', '-p', String(process.pid)], { timeout: 10_000, killSignal: 'SIGKILL' }, (error, stdout) =>
+      resolve(error === null ? stdout : ''),
+    );
   });
   const list = /: ([\d,-]+)\s*$/.exec(output)?.[1];
   return list === undefined ? [] : shareOut(workers, parseCores(list));
