@@ -96,6 +96,7 @@ describe('--resume --step', () => {
 
     const back = start(t, 'coordinator', [
       '--resume',
+      '--spawn',
       '--join-timeout',
       '600',
       '--step',
