@@ -17,8 +17,8 @@ export const disconnectMessage = 'down';
  * every round.
  */
 const turnBytes = 4 * 1024 * 1024;
-/** After how many such turns in a row that found more messages waiting, the server has fallen behind. */
-const turnsBehind = 8;
+/** A server that has had messages to read for this long without a break has fallen behind. */
+const behindAfterMs = 100;
 /** How many ignored messages in a row show that they come faster than they can be thrown away. */
 const maximumIgnored = 65_536;
 
@@ -119,14 +119,15 @@ async function receive(router: Router, routes: Routes, events: () => ServerEvent
     } while (waiting.length > 0);
   }
 
-  let behind = 0;
+  let busySinceMs: number | undefined;
   for await (const message of router) {
+    busySinceMs ??= performance.now();
     const isTurn = isTurnDue(message);
     deliver(message);
-    if (!isTurn) continue;
-    await nextTurn();
-    behind = isReadable() ? behind + 1 : 0;
-    if (behind >= turnsBehind && events()?.backlogBytes !== undefined) await catchUp();
+    if (isTurn) await nextTurn();
+    if (events()?.backlogBytes === undefined) continue;
+    if (performance.now() - busySinceMs > behindAfterMs) await catchUp();
+    if (!isReadable()) busySinceMs = undefined;
   }
 }
 
