@@ -17,13 +17,7 @@ export type LineFile = Awaited<ReturnType<typeof openLineFile>>;
  */
 export async function openLineFile(path: string, dropped: (lines: number) => void, beforeFirstLine?: () => Promise<void>) {
   // At explicit places, so that a write that failed half-way (a full disk) is repeated over its own beginning.
-  let end = 0;
-  const openAtEnd = async (): Promise<FileHandle> => {
-    await beforeFirstLine?.();
-    end = await cutTornEnd(path);
-    return onDisk(path, () => open(path, constants.O_RDWR | constants.O_CREAT, 0o666));
-  };
-  let file = beforeFirstLine === undefined ? await openAtEnd() : undefined;
+  let [file, end] = beforeFirstLine === undefined ? await openAtEnd(path) : [undefined, 0];
   let waiting: string[] = [];
   let waitingBytes = 0;
   let droppedLines = 0;
@@ -35,7 +29,7 @@ export async function openLineFile(path: string, dropped: (lines: number) => voi
     await Promise.resolve();
     try {
       while (waiting.length > 0) {
-        file ??= await openAtEnd();
+        if (file === undefined) [file, end] = await beforeFirstLine!().then(() => openAtEnd(path));
         const { length } = waiting;
         const bytes = Buffer.from(waiting.join(''));
         await writeAt(file, bytes, end);
@@ -83,6 +77,11 @@ export async function openLineFile(path: string, dropped: (lines: number) => voi
       }
     },
   };
+}
+
+async function openAtEnd(path: string): Promise<[file: FileHandle, end: number]> {
+  const end = await cutTornEnd(path);
+  return [await onDisk(path, () => open(path, constants.O_RDWR | constants.O_CREAT, 0o666)), end];
 }
 
 export interface Line {

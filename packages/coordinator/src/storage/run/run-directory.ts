@@ -151,15 +151,11 @@ async function openRunDirectory(
   { evaluates = false, now = () => new Date(), warn = () => {} }: RunDirectoryOptions,
   rewind?: () => Promise<void>,
 ): Promise<RunDirectory> {
-  const open = (name: string): Promise<LineFile> =>
-    openLineFile(
-      join(path, name),
-      (lines) => {
-        warn(`${lines} lines of ${join(path, name)} are lost: the disk failed for too long.`);
-        appendEvent({ event: 'lines-lost', file: name, lines });
-      },
-      name === eventsName ? undefined : rewind,
-    );
+  const dropped = (name: string) => (lines: number) => {
+    warn(`${lines} lines of ${join(path, name)} are lost: the disk failed for too long.`);
+    appendEvent({ event: 'lines-lost', file: name, lines });
+  };
+  const open = (name: string) => openLineFile(join(path, name), dropped(name), name === eventsName ? undefined : rewind);
   const losses = await open(lossesName);
   const events = await open(eventsName);
   const evaluations = evaluates ? await open(evaluationsName) : undefined;

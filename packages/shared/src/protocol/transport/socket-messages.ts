@@ -66,13 +66,7 @@ async function receive(router: Router, routes: Routes, events: () => ServerEvent
   /** Connections that have sent too much, by routing id. */
   const ignored = new Set<string>();
   const isReadable = (): boolean => !router.closed && router.readable;
-  let bytes = 0;
-  const isTurnDue = (message: Pieces): boolean => {
-    bytes += messageBytes + byteLengthOf(message);
-    if (bytes < turnBytes) return false;
-    bytes = 0;
-    return true;
-  };
+  const isTurnDue = createTurnCounter();
 
   function end(route: Buffer): void {
     const peer = routes.end(route);
@@ -129,6 +123,17 @@ async function receive(router: Router, routes: Routes, events: () => ServerEvent
     if (performance.now() - busySinceMs > behindAfterMs) await catchUp();
     if (!isReadable()) busySinceMs = undefined;
   }
+}
+
+/** Returns the function that counts a received message, and says whether the event loop is due for a turn (`turnBytes`). */
+function createTurnCounter(): (message: Pieces) => boolean {
+  let bytes = 0;
+  return (message) => {
+    bytes += messageBytes + byteLengthOf(message);
+    if (bytes < turnBytes) return false;
+    bytes = 0;
+    return true;
+  };
 }
 
 function isDisconnect(pieces: readonly Buffer[]): boolean {
