@@ -32,7 +32,7 @@ export async function openLineFile(path: string, dropped: (lines: number) => voi
         if (file === undefined) [file, end] = await beforeFirstLine!().then(() => openAtEnd(path));
         const { length } = waiting;
         const bytes = Buffer.from(waiting.join(''));
-        await writeAt(file, bytes, end);
+        await writeAt(file!, bytes, end);
         waiting = waiting.slice(length);
         end += bytes.length;
         waitingBytes -= bytes.length;
