@@ -2,6 +2,8 @@
 export type {
   Apply,
   Augmentation,
+  Base,
+  BaseSpec,
   CaptionSpec,
   ClassSpec,
   DataSpec,

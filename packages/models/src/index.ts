@@ -12,3 +12,13 @@ export { copyAdvice, copyOf } from './recipes/built-in-copy.ts';
 export { loadBuiltInRecipe, type LoadedRecipe, loadRecipe, recipeModules, recipePlace, whereIn } from './recipes/recipe-file.ts';
 export { type Adapter, adapterOf, mergeAdapter } from './families/llama/adapter.ts';
 export { isLlamaFamily, type LlamaConfig, parseLlamaConfig } from './families/llama/config.ts';
+export {
+  cachedBaseFile,
+  checkBaseConfig,
+  describeBase,
+  findBaseFile,
+  holdsBaseFile,
+  readBaseConfig,
+  tensorsOfBase,
+} from './bases/base-files.ts';
+export { float32Of, listTensors, readTensor, type StoredTensor } from './formats/safetensors.ts';

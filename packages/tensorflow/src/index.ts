@@ -8,3 +8,4 @@ export { loadTensorFlow, type TensorFlowOptions } from './backends/load-tensorfl
 export { explainRefusal } from './backends/refused-on-gpu.ts';
 export { repairKernels } from './wasm-kernels/index.ts';
 export { setArithmetic } from './wasm-kernels/mixed-types.ts';
+export { frozenTensor, staysPacked, widen } from './backends/frozen.ts';

@@ -131,7 +131,7 @@ const changeableTable = {
   initFrom: {
     defaultDescription: 'random weights',
     describe:
-      'Start from trained weights: a run directory, a model.json, a folder with model.safetensors, or hf:OWNER/NAME[@REVISION] at huggingface.co. NETWORK=PATH if the recipe has several networks',
+      'Start from trained weights: a run directory, a model.json, a folder with model.safetensors, or hf:OWNER/NAME[@REVISION] at huggingface.co. NAME=PATH if the recipe has several networks or bases. A recipe with a base keeps the model frozen',
     check: filePath,
   },
   bind: { default: 'tcp://127.0.0.1:5555', describe: 'Where workers connect: tcp://HOST:PORT (0: any free) or ipc://PATH', check: address },

@@ -16,38 +16,92 @@ const maximumHeaderBytes = 100_000_000;
 /** The size of a number in each type in which weights are read. Tensors of other types may be in the file if they are not asked for. */
 const numberBytes: Readonly<Record<string, number>> = { F32: 4, F16: 2, BF16: 2 };
 
+/** Where a tensor lies in a safetensors file. */
+export interface StoredTensor {
+  readonly name: string;
+  readonly path: string;
+  /** Its type as the format names it: `F32`, `BF16`, `I64`. */
+  readonly dtype: string;
+  readonly shape: readonly number[];
+  /** Position of its first byte in the file. */
+  readonly start: number;
+  readonly bytes: number;
+}
+
 /**
- * Reads weights from a file: the length of a header, the header in JSON, then the numbers of all tensors, without gaps
- * (https://github.com/huggingface/safetensors). `nameOf`: the name of the weight that a tensor holds; undefined for one that is not wanted.
+ * Lists the tensors of a file, which holds the length of a header, the header in JSON, then the numbers of all tensors, without gaps
+ * (https://github.com/huggingface/safetensors). Reads only the header.
+ *
+ * @example
+ * const names = (await listTensors('model.safetensors')).map(({ name }) => name);
  */
-export async function readSafetensors(path: string, nameOf: (tensor: string) => string | undefined): Promise<NamedWeight[]> {
+export async function listTensors(path: string): Promise<StoredTensor[]> {
   const size = await sizeOf(path);
+  const { tensors, start } = await withFile(path, 'r', (file) => readHeader(path, file, size)).catch((error: Error) =>
+    unreadable(path, error),
+  );
+  return Object.entries(tensors).map(
+    ([
+      name,
+      {
+        dtype,
+        shape,
+        data_offsets: [begin, end],
+      },
+    ]) => ({ name, path, dtype, shape, start: start + begin, bytes: end - begin }),
+  );
+}
+
+/** Throws `init-invalid` unless a tensor holds floats of a type that weights are read from, as many as its shape says. */
+export function checkTensor({ name, path, dtype, shape, bytes }: StoredTensor): void {
+  const bytesEach = numberBytes[dtype];
+  if (bytesEach === undefined) invalid(path, `'${name}' has numbers of the type ${dtype}, and weights are read from F32, F16 and BF16`);
+  if (bytes !== bytesEach * elementCount(shape))
+    invalid(path, `'${name}' has ${bytes} bytes, which are not ${dtype} numbers of the shape [${shape.join(', ')}]`);
+}
+
+/**
+ * Reads the bytes of a tensor of floats, as they are stored, into a buffer of their own.
+ *
+ * @example
+ * const values = float32Of(stored.dtype, await readTensor(stored));
+ */
+export function readTensor(stored: StoredTensor): Promise<Buffer> {
+  const { path, start, bytes } = stored;
+  checkTensor(stored);
+  return withFile(path, 'r', (file) => readBytes(path, file, start, bytes)).catch((error: Error) => unreadable(path, error));
+}
+
+/** Reads weights as float32. `nameOf`: the name of the weight that a tensor holds; undefined for one that is not wanted. */
+export async function readSafetensors(path: string, nameOf: (tensor: string) => string | undefined): Promise<NamedWeight[]> {
   const weights: NamedWeight[] = [];
-  const read = async (file: FileHandle): Promise<void> => {
-    const { tensors, start } = await readHeader(path, file, size);
-    for (const [stored, { dtype, shape, data_offsets: offsets }] of Object.entries(tensors)) {
-      const name = nameOf(stored);
-      if (name === undefined) continue;
-      const bytesEach = numberBytes[dtype];
-      const length = offsets[1] - offsets[0];
-      if (bytesEach === undefined)
-        invalid(path, `'${stored}' has numbers of the type ${dtype}, and weights are read from F32, F16 and BF16`);
-      if (length !== bytesEach * elementCount(shape))
-        invalid(path, `'${stored}' has ${length} bytes, which are not ${dtype} numbers of the shape [${shape.join(', ')}]`);
-      weights.push({ name, shape, values: valuesOf(dtype, await readBytes(path, file, start + offsets[0], length)) });
-    }
-  };
-  await withFile(path, 'r', read).catch((error: Error) => unreadable(path, error));
+  for (const stored of await listTensors(path)) {
+    const name = nameOf(stored.name);
+    if (name !== undefined) weights.push({ name, shape: stored.shape, values: float32Of(stored.dtype, await readTensor(stored)) });
+  }
   return weights;
 }
 
-function valuesOf(dtype: string, bytes: Buffer): Float32Array {
+/** The value of each of the 65,536 numbers of float16; made when it is first needed. */
+let float16Values: Float32Array | undefined;
+
+/**
+ * Converts the bytes of a tensor to float32, which is exact. For `F32` the result shares their memory.
+ *
+ * @example
+ * float32Of('BF16', Buffer.of(0x80, 0x3f)); // [1]
+ */
+export function float32Of(dtype: string, bytes: Buffer): Float32Array {
   if (dtype === 'F32') return flatFromLittleEndian(bytes);
   const halves = new Uint16Array(bytes.buffer, bytes.byteOffset, bytes.length / 2);
   // A bfloat16 is the upper half of a float32.
-  if (dtype === 'BF16') return new Float32Array(new Uint32Array(halves).map((half) => half << 16).buffer);
+  if (dtype === 'BF16') {
+    const words = new Uint32Array(halves);
+    for (let index = 0; index < words.length; index += 1) words[index]! <<= 16;
+    return new Float32Array(words.buffer);
+  }
   // Without TF.js, which also decodes float16 but takes twice the memory, and which the coordinator does not load otherwise.
-  const values = Float32Array.from({ length: 2 ** 16 }, (_, half) => float16Value(half));
+  const values = (float16Values ??= Float32Array.from({ length: 2 ** 16 }, (_, half) => float16Value(half)));
   const numbers = new Float32Array(halves.length);
   halves.forEach((half, index) => void (numbers[index] = values[half]!));
   return numbers;

@@ -1,5 +1,6 @@
 /** What decides a run's numbers besides its data: part of the coordinator's plan, and sent to every worker unchanged. */
 import { z } from 'zod';
+import { runBasesSchema } from '../recipe/base.ts';
 import { givenSchema } from '../recipe/recipe-rules.ts';
 import { wireFormats } from '../numbers/wire-format.ts';
 
@@ -57,6 +58,8 @@ const runSettings = z
         given: givenSchema.exactOptional(),
       })
       .readonly(),
+    /** The files of the recipe's frozen bases, if it has any. */
+    bases: runBasesSchema.exactOptional(),
     seed: z.int().min(0),
     batchSize: whole.max(2 ** 20),
     shardCount: whole.max(maximumShards),

@@ -1,6 +1,7 @@
 /** Checks a recipe. Unknown fields are refused, since a misspelt one (`repeats` for `repeat`) would silently change the training. */
 import { z } from 'zod';
 import { LockstepError } from '../program/errors.ts';
+import { maximumBases } from './base.ts';
 import { mostWords } from './captions.ts';
 import { maximumFigures, realName, sampleInput } from './data-inputs.ts';
 import { optimizer } from './optimizers.ts';
@@ -96,6 +97,7 @@ export const givenSchema = z
     samples: z.int().min(0),
     target: z.object({ field: name, column: z.string(), classCounts: z.array(z.int().min(0)).exactOptional() }).exactOptional(),
     settings: z.record(z.string().max(128), z.union([z.number(), z.string().max(4096), z.boolean()])),
+    base: z.object({ config: z.record(z.string(), z.unknown()) }).exactOptional(),
   })
   .transform((value) => value as unknown as Given);
 
@@ -107,6 +109,7 @@ const fields = z.strictObject({
   real: z.strictObject({ shape, range, augment }).optional(),
   inputs: record(z.strictObject({ shape, distribution: z.enum(['normal', 'uniform']) }), 0, maximumInputs, 'inputs'),
   networks: record(method, 1, maximumNetworks, 'networks'),
+  bases: record(z.strictObject({ from: z.string().min(1).max(4096).optional() }), 1, maximumBases, 'bases').optional(),
   phases: z.array(phase).min(1).max(32),
   optimizers: z.record(name, optimizer),
   evaluations: z.array(evaluation).max(16).optional(),
@@ -146,6 +149,7 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
   for (const [field, names] of Object.entries({ data: Object.keys(data), inputs }))
     for (const name of names) if (reserved.includes(name)) fail(`${field}.${name}`, `has a reserved name (${reserved.join(', ')})`);
   for (const name of inputs) if (Object.hasOwn(data, name)) fail(`data.${name}`, 'has the same name as one of the inputs');
+  for (const name of Object.keys(recipe.bases ?? {})) if (networks.includes(name)) fail(`bases.${name}`, 'has the same name as a network');
 
   const written = textGenerator(recipe as unknown as Recipe);
   if (written !== undefined && data[written.continues]?.classes === undefined)

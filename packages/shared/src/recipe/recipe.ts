@@ -1,6 +1,7 @@
 /** The types of recipes. TensorFlow.js is a parameter, `tf`: so the coordinator reads recipes without it, and they run on every backend. */
 import type * as TensorFlow from '@tensorflow/tfjs';
 import type { Augmentation } from './augment.ts';
+import type { Base, BaseSpec, GivenBase } from './base.ts';
 import type { OptimizerSpec } from './optimizers.ts';
 
 export type Tf = typeof TensorFlow;
@@ -78,19 +79,28 @@ export type DataSpec = RealSpec | NumberSpec;
 /** The input of losses that holds the number of completed steps. */
 export const stepName = 'step';
 
-type Context<N extends string, Inputs extends string> = {
+type Context<N extends string, Inputs extends string, B extends string> = {
   readonly tf: Tf;
-  readonly networks: Readonly<Record<N, Apply>>;
+  /** The networks of the recipe, and its bases. */
+  readonly networks: Readonly<Record<N, Apply> & Record<B, Base>>;
 } & Readonly<Record<Inputs, Tensor>>;
 
 /** What a loss gets: the inputs that its phase names, with the samples on the first axis, and the number of completed steps. */
-export type PhaseContext<N extends string, I extends string, D extends string = never> = Context<N, I | D | 'real'> & {
+export type PhaseContext<N extends string, I extends string, D extends string = never, B extends string = never> = Context<
+  N,
+  I | D | 'real',
+  B
+> & {
   readonly step: Scalar;
 };
-export type GenerateContext<N extends string, I extends string> = Context<N, I>;
+export type GenerateContext<N extends string, I extends string, B extends string = never> = Context<N, I, B>;
 /** What the metrics of an evaluation are computed from. Layers behave as in inference: dropout does nothing. */
-export type EvaluationContext<N extends string, I extends string, D extends string = never> = Context<N, I | D | 'real'>;
-export type DescribeContext<N extends string, D extends string> = Context<N, D | 'real'>;
+export type EvaluationContext<N extends string, I extends string, D extends string = never, B extends string = never> = Context<
+  N,
+  I | D | 'real',
+  B
+>;
+export type DescribeContext<N extends string, D extends string, B extends string = never> = Context<N, D | 'real', B>;
 
 export interface PhaseResult {
   /** The value to minimize: a scalar, the mean over the samples. */
@@ -102,7 +112,7 @@ export interface PhaseResult {
 }
 
 /** An update of one network, or of several with the same loss. */
-export interface Phase<N extends string = string, I extends string = string, D extends string = string> {
+export interface Phase<N extends string = string, I extends string = string, D extends string = string, B extends string = never> {
   readonly name: string;
   readonly updates: N | readonly N[];
   /** Number of updates in each step, each with a batch of its own. Default 1. */
@@ -110,56 +120,62 @@ export interface Phase<N extends string = string, I extends string = string, D e
   /** What the loss reads: 'real', 'step', and names from the recipe's `data` and `inputs`. */
   readonly inputs: readonly (I | D | 'real' | 'step')[];
   /** Computes the loss. Must give the same bits for the same inputs: random numbers come from `inputs` alone. */
-  readonly loss: (context: PhaseContext<N, I, D>) => PhaseResult;
+  readonly loss: (context: PhaseContext<N, I, D, B>) => PhaseResult;
 }
 
 /** Metrics over all samples of a split (`--evaluate-every`), with averaged weights where optimizers keep an average. */
-export interface EvaluationSpec<N extends string = string, I extends string = string, D extends string = string> {
+export interface EvaluationSpec<N extends string = string, I extends string = string, D extends string = string, B extends string = never> {
   readonly name: string;
   /** The split of the data that is evaluated. Default `test`. */
   readonly split?: 'train' | 'test';
   /** What `metrics` reads: 'real' or names from the recipe's `data`, one at least, and names from its `inputs`. */
   readonly inputs: readonly (I | D | 'real')[];
   /** Computes the metrics: means over the samples that it gets, which are a part of the split. */
-  readonly metrics: (context: EvaluationContext<N, I, D>) => Readonly<Record<string, Tensor>>;
+  readonly metrics: (context: EvaluationContext<N, I, D, B>) => Readonly<Record<string, Tensor>>;
   /** What the metrics were divided by, if not by the number of samples. */
-  readonly weight?: (context: EvaluationContext<N, I, D>) => Tensor;
+  readonly weight?: (context: EvaluationContext<N, I, D, B>) => Tensor;
   /** Computes the metrics to report from the means over the whole split, for those that are no means, such as a recall or an F1 score. */
   readonly summarize?: (means: Readonly<Record<string, number>>) => Readonly<Record<string, number>>;
 }
 
 /** How a model answers for new samples (`coordinator predict`). */
-export interface PredictSpec<N extends string = string, D extends string = string> {
+export interface PredictSpec<N extends string = string, D extends string = string, B extends string = never> {
   /** The field of `data` that is predicted: a class, or a number. */
   readonly target: D;
   /** The fields that `output` reads: columns of a table, or one field of images. */
   readonly inputs: readonly (D | 'real')[];
   /** Computes the logits of the target's classes, [n, classes], or its number as losses get it, [n] or [n, 1]. */
-  readonly output: (context: DescribeContext<N, D>) => Tensor;
+  readonly output: (context: DescribeContext<N, D, B>) => Tensor;
 }
 
 /** How a language model generates text, token by token. */
-export interface TextSpec<N extends string = string, D extends string = string> {
+export interface TextSpec<N extends string = string, D extends string = string, B extends string = never> {
   /** The field of tokens that the model continues. Its `classes` are the size of the vocabulary. */
   readonly continues: D;
   /** The most tokens that the model sees at once. */
   readonly context: number;
   /** Logits of the token after each of the tokens [n, length]: float32 [n, length, vocabulary]. Later tokens must have no effect. */
-  readonly logits: (context: DescribeContext<N, D>) => Tensor;
+  readonly logits: (context: DescribeContext<N, D, B>) => Tensor;
 }
 
 /** How a classifier scores the images of other models (`coordinator evaluate --classifier`). */
-export interface DescribeSpec<N extends string = string, D extends string = string> {
+export interface DescribeSpec<N extends string = string, D extends string = string, B extends string = never> {
   /** Name of the field of images that the classifier reads, or 'real'. */
   readonly input: D | 'real';
   /** Length of an image's feature vector. */
   readonly features: number;
   readonly classes: number;
   /** Computes the feature vectors and the logits of images: float32 [n, features] and [n, classes]. */
-  readonly outputs: (context: DescribeContext<N, D>) => { readonly features: Tensor; readonly logits: Tensor };
+  readonly outputs: (context: DescribeContext<N, D, B>) => { readonly features: Tensor; readonly logits: Tensor };
 }
 
-export interface Recipe<N extends string = string, I extends string = string, D extends string = string, C extends string = string> {
+export interface Recipe<
+  N extends string = string,
+  I extends string = string,
+  D extends string = string,
+  C extends string = string,
+  B extends string = never,
+> {
   readonly name: string;
   /** Number of samples in a batch, if `--batch-size` does not say it. */
   readonly batchSize: number;
@@ -172,20 +188,22 @@ export interface Recipe<N extends string = string, I extends string = string, D 
   readonly inputs: Readonly<Record<I, InputSpec>>;
   /** Functions that create the networks. Layers must have names, since checkpoints and exported models name the weights by them. */
   readonly networks: Readonly<Record<N, (tf: Tf) => LayersModel | Promise<LayersModel>>>;
-  readonly phases: readonly Phase<NoInfer<N>, NoInfer<I>, NoInfer<D>>[];
+  /** Pretrained models that are never trained. The recipe's functions find them among `networks`. */
+  readonly bases?: Readonly<Record<B, BaseSpec>>;
+  readonly phases: readonly Phase<NoInfer<N>, NoInfer<I>, NoInfer<D>, NoInfer<B>>[];
   readonly optimizers: Readonly<Record<NoInfer<N>, OptimizerSpec>>;
-  readonly evaluations?: readonly EvaluationSpec<NoInfer<N>, NoInfer<I>, NoInfer<D>>[];
+  readonly evaluations?: readonly EvaluationSpec<NoInfer<N>, NoInfer<I>, NoInfer<D>, NoInfer<B>>[];
   /** Networks whose kernels are divided by their largest singular value (Miyato et al. 2018). */
   readonly spectralNormalization?: readonly NoInfer<N>[];
   /**
    * Draws samples [n, ...shape] from random inputs: images like `real` or the first field of `data` with a range, or else numbers like the
    * first field of float32. For text, an object. Without it, the run draws no grids.
    */
-  readonly generate?: ((context: GenerateContext<N, NoInfer<I | C>>) => Tensor) | TextSpec<N, NoInfer<D>>;
+  readonly generate?: ((context: GenerateContext<N, NoInfer<I | C>, NoInfer<B>>) => Tensor) | TextSpec<N, NoInfer<D>, NoInfer<B>>;
   /** A field of `data` with classes or captions. `generate` gets the class or caption of each sample to draw, by the field's name. */
   readonly conditionedOn?: C;
-  readonly describe?: DescribeSpec<NoInfer<N>, NoInfer<D>>;
-  readonly predict?: PredictSpec<NoInfer<N>, NoInfer<D>>;
+  readonly describe?: DescribeSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
+  readonly predict?: PredictSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
   /** Number of rows in a grid, of `gridColumns` images each. Default 8, or a multiple of the number of classes. */
   readonly gridRows?: number;
 }
@@ -226,6 +244,8 @@ export interface Given<S extends Settings = Settings> {
   /** The column of a table that is predicted, for a recipe with the setting `predict`. `classCounts`: the training samples of each class. */
   readonly target?: { readonly field: string; readonly column: string; readonly classCounts?: readonly number[] };
   readonly settings: S;
+  /** The base that `--init-from` names, if it has a config.json and the recipe has `bases`. */
+  readonly base?: GivenBase;
 }
 
 export interface RecipeFunction<S extends Settings = Settings> {
@@ -241,9 +261,10 @@ export function defineRecipe<
   const I extends string,
   const D extends string = never,
   const C extends string = never,
->(recipe: Recipe<N, I, D, C> | ((given: Given) => Recipe)): Recipe & RecipeFunction;
+  const B extends string = never,
+>(recipe: Recipe<N, I, D, C, B> | ((given: Given) => Recipe)): Recipe & RecipeFunction;
 export function defineRecipe<S extends Settings>(make: (given: Given<S>) => Recipe, settings: S): RecipeFunction<S>;
-export function defineRecipe(recipe: Recipe | ((given: Given) => Recipe), settings: Settings = {}): Recipe | RecipeFunction {
+export function defineRecipe(recipe: object | ((given: Given) => Recipe), settings: Settings = {}): object {
   return typeof recipe === 'function' ? Object.assign((given: Given) => recipe(given), { settings }) : recipe;
 }
 

@@ -13,6 +13,7 @@ import {
   withAugmentation,
 } from '@lockstep/shared';
 import { type Backend, setArithmetic } from '@lockstep/tensorflow';
+import { openBases } from '../networks/base.ts';
 import { buildNetworks, manifestsOf } from '../networks/networks.ts';
 import { createDescribe, createGenerate, createWrite } from './drawing.ts';
 import { createEvaluator, type Evaluator } from './evaluate.ts';
@@ -26,7 +27,7 @@ import { ascending, createGradient, type GradientAnswer, type GradientJob, type 
 export interface ComputeOptions {
   readonly backend: Backend;
   readonly recipe: Recipe;
-  readonly run: Pick<RunSettings, 'seed' | 'batchSize' | 'shardCount' | 'wire' | 'arithmetic'>;
+  readonly run: Pick<RunSettings, 'seed' | 'batchSize' | 'shardCount' | 'wire' | 'arithmetic' | 'bases'>;
 }
 
 export interface Parts extends ComputeOptions {
@@ -100,8 +101,9 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   await backend.tf.ready();
   setGradients(backend.tf, arithmetic);
   setArithmetic(backend.tf, arithmetic);
-  const networks = await buildNetworks(backend.tf, recipe, arithmetic);
-  const manifests = manifestsOf(networks);
+  const trained = await buildNetworks(backend.tf, recipe, arithmetic);
+  const manifests = manifestsOf(trained);
+  const networks = { ...trained, ...(await openBases(backend.tf, run.bases)) };
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
   const held = createHeldWeights(networks);
   const parts = { backend, recipe, run, networks, evaluator, held };

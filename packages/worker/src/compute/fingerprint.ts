@@ -153,6 +153,7 @@ function fixedWeights(networks: Networks): WeightsByNetwork {
     Object.entries(networks).map(([name, network], index) => [
       name,
       [
+        ...(network.frozen ?? []).map((tensor) => tensor.clone()),
         ...network.split(initialFlat(network.manifest, seed, streams.fingerprint + index)),
         ...(network.manifest.state === undefined ? [] : network.splitState(initialFlat(network.manifest.state, seed, stateStream + index))),
       ],

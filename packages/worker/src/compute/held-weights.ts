@@ -28,7 +28,9 @@ export function createHeldWeights(networks: Networks) {
     /** Runs a function of the recipe with the current weights, or averages in place of some. `what` names the function in errors. */
     run: <T>(what: string, averages: Averages = {}, run: (weights: WeightsByNetwork) => Promise<T>): Promise<T> =>
       failingAs(what, async () => {
-        const weights = Object.fromEntries(Object.keys(networks).map((network) => [network, tensorsOf(network)]));
+        const weights = Object.fromEntries(
+          Object.keys(networks).map((network) => [network, networks[network]!.frozen ?? tensorsOf(network)]),
+        );
         const replaced = Object.entries(averages).map(([network, flat]) => [network, networks[network]!.split(flat)] as const);
         // A network keeps its state.
         for (const [network, tensors] of replaced) weights[network] = [...tensors, ...weights[network]!.slice(tensors.length)];

@@ -27,7 +27,7 @@ function inferenceOf({ tf, replay }: Backend, network: Network) {
   return {
     withWeights(weights: Weights): Apply {
       const apply = network.withWeights(weights, inferencePass);
-      if (replayed === undefined) return apply;
+      if (replayed === undefined || network.frozen !== undefined) return apply;
       const call = (...inputs: Tensor[]): unknown => {
         network.checkInputs(inputs);
         callCount += 1;

@@ -21,6 +21,8 @@ export type Weights = readonly Tensor[];
 
 export interface Network {
   readonly manifest: Manifest;
+  /** The weights of a base (`base.ts`), which do not come with WORK. */
+  readonly frozen?: Weights;
   readonly drawsNoise: boolean;
   /** Keys of the batch statistics (`Pass.moment`), in the order of the manifest's state. Frozen weights, the last there, have none. */
   readonly state: readonly object[];

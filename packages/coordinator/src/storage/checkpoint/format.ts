@@ -13,6 +13,7 @@ export interface Encoded {
 /** The files of a checkpoint. Throws a plain Error if an array has another length than the manifest says, or a number is not finite. */
 export function encodeCheckpoint(checkpoint: Checkpoint): Encoded {
   const { networks, partial, cursor, roundsIntoStep, run, ...rest } = checkpoint;
+  const bases = run.bases && Object.entries(run.bases).map(([name, { sha256 }]) => [name, { sha256 }] as const);
   const { phase, repetition } = cursor;
   if ((phase === 0 && repetition === 0) !== (roundsIntoStep === 0))
     throw new Error(`a checkpoint cannot be written: ${roundsIntoStep} rounds into the step, but phase ${phase}, repetition ${repetition}`);
@@ -21,7 +22,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Encoded {
     formatVersion,
     ...rest,
     // The settings of a recipe (`given`) are in config.json; its hash covers them.
-    run: { ...run, recipe: { name: run.recipe.name, hash: run.recipe.hash } },
+    run: { ...run, recipe: { name: run.recipe.name, hash: run.recipe.hash }, ...(bases && { bases: Object.fromEntries(bases) }) },
     cursor,
     roundsIntoStep,
     partial: throughJson(partial) as Header['partial'],

@@ -42,6 +42,8 @@ const header = z.strictObject({
   runId: name,
   run: z.strictObject({
     recipe: z.strictObject({ name, hash: hex }),
+    /** The hash of each frozen base. config.json says where their files are. */
+    bases: z.record(name, z.strictObject({ sha256: hex })).exactOptional(),
     seed: count,
     batchSize: z.int().min(1),
     shardCount: z.int().min(1),

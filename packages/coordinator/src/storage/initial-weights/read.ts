@@ -20,7 +20,7 @@ import { latestCheckpoint } from '../checkpoint/read.ts';
 import type { GivenWeights } from './given-weights.ts';
 
 /** Splits what follows --init-from, `NETWORK=PATH`; the network is undefined for a path alone. */
-function partsOf(source: string): { readonly named: string | undefined; readonly place: string } {
+export function partsOf(source: string): { readonly named: string | undefined; readonly place: string } {
   const [, named, place = source] = /^([A-Za-z][A-Za-z0-9_-]{0,63})=(.+)$/s.exec(source) ?? [];
   return { named, place };
 }

@@ -1,19 +1,22 @@
 import {
   elementCount,
   type Give,
+  type GivenBase,
   givenMnist,
   LockstepError,
   maximumFields,
+  type RecipeGiven,
   runsOn,
   type Say,
   type Settings,
   settingsOf,
   visibleGpus,
 } from '@lockstep/shared';
-import { type LoadedRecipe, loadRecipe } from '@lockstep/models';
+import { checkBaseConfig, type LoadedRecipe, loadRecipe } from '@lockstep/models';
 import { type Dataset, type Decision, describeData, givenData, isCaption, openDataset } from '@lockstep/data';
 import type { Options } from '../../options/option-table.ts';
 import { requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
+import { givenBase } from '../initial-weights/bases.ts';
 import type { About } from './config-file.ts';
 
 export interface ChosenRecipe extends LoadedRecipe {
@@ -49,8 +52,9 @@ export async function chooseRecipe(options: Options, about: About | undefined, s
     }
   };
   try {
+    const base = about === undefined ? await givenBase(options, say) : undefined;
     const name = options.recipe ?? (options.data === undefined ? usualRecipe : await recipeForData(options, options.data, open, say));
-    const loaded = await loadRecipe(name, give);
+    const loaded = await (base === undefined ? loadRecipe(name, give) : loadOnBase(name, give, base, options.initFrom!));
     const sentence = `--set changes settings of a recipe, and '${loaded.recipe.name}' has none: change its file instead.`;
     if (loaded.given === undefined && options.set !== undefined) throw new LockstepError('usage', sentence);
     if (options.target !== undefined && loaded.given?.settings['predict'] === undefined)
@@ -65,6 +69,16 @@ export async function chooseRecipe(options: Options, about: About | undefined, s
   } finally {
     dataset?.close();
   }
+}
+
+/** Loads a recipe, and tells it of the model that `--init-from` names. Only a recipe with `bases` keeps that, in its hash too. */
+async function loadOnBase(name: string, give: Give, base: GivenBase, place: string): Promise<LoadedRecipe> {
+  let given: RecipeGiven | undefined;
+  const loaded = await loadRecipe(name, async (defaults) => ({ ...(given = await give(defaults)), base }));
+  if (given === undefined) return loaded;
+  if (loaded.recipe.bases === undefined) return loadRecipe(name, () => given!);
+  checkBaseConfig(place, base);
+  return loaded;
 }
 
 /** Settings may name a column as the table does: 'petal length (cm)' is the field petal_length_cm. */

@@ -1,6 +1,6 @@
 /** config.json: every option as it was resolved, so that --config gives the same run, and `about`: what the run was made with. Pure. */
 import { resolve } from 'node:path';
-import { givenSchema, type RecipeGiven, rowNames, version } from '@lockstep/shared';
+import { givenSchema, type RecipeGiven, rowNames, type RunBases, runBasesSchema, version } from '@lockstep/shared';
 import { fromStored, toStored, type Understanding } from '@lockstep/data';
 import { fixedOptions, type Options } from '../../options/option-table.ts';
 import { type Base, type ConfigFile, fileOptions } from '../../options/resolve-options.ts';
@@ -43,6 +43,7 @@ export function configOf(options: Options, prepared: Prepared, { runId, initialS
       runId,
       recipeHash: run.recipe.hash,
       given: run.recipe.given,
+      bases: run.bases,
       rows: rowNames(recipe),
       data: toStored(prepared.understood),
       datasetSha256: dataset.sha256,
@@ -59,16 +60,20 @@ export interface About extends Partial<Readonly<Record<(typeof facts)[number], s
   readonly given?: RecipeGiven;
   /** What the run understood of its data. */
   readonly data?: Understanding;
+  /** The files of the run's frozen bases, and where they last were. */
+  readonly bases?: RunBases;
 }
 
 /** What a config.json says about the run that wrote it. Older and hand-written ones say less. */
 export function aboutOf({ about }: ConfigFile): About {
   const values = (about ?? {}) as Readonly<Record<string, unknown>>;
   const given = givenSchema.safeParse(values['given']);
+  const bases = runBasesSchema.safeParse(values['bases']);
   return {
     ...Object.fromEntries(facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : []))),
     ...(given.success ? { given: given.data } : {}),
     data: fromStored(values),
+    ...(bases.success ? { bases: bases.data } : {}),
   };
 }
 
@@ -79,6 +84,7 @@ export function changedSources({ path, file }: Base, { run, dataset, formerRecip
   const changes = {
     recipe: ![run.recipe.hash, ...(formerRecipe.formerHashes ?? [])].includes(recipeHash),
     'data set': datasetSha256 !== dataset.sha256,
+    base: Object.entries(about.bases ?? {}).some(([name, { sha256 }]) => run.bases?.[name]?.sha256 !== sha256),
     'start (--init-from)': about.initialSha256 !== initialSha256,
   };
   return Object.entries(changes).flatMap(([what, hasChanged]) =>

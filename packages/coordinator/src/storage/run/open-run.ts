@@ -8,6 +8,7 @@ import { checkpointOfStep, latestCheckpoint } from '../checkpoint/read.ts';
 import { type CheckpointStore, openCheckpointStore, removeNewer } from '../checkpoint/store.ts';
 import { acquireLease } from '../disk/lease.ts';
 import { acquireLock } from '../disk/lock.ts';
+import { baseNamedBy } from '../initial-weights/bases.ts';
 import type { Classes } from '../initial-weights/classes.ts';
 import type { GivenWeights } from '../initial-weights/given-weights.ts';
 import { absoluteSource, pinnedSource, readWeights } from '../initial-weights/read.ts';
@@ -196,7 +197,7 @@ function directoryOptions({ heldOut, tokenizer }: Prepared, log: Log): RunDirect
 }
 
 async function weightsOf({ options: { initFrom, initOptimizer }, prepared, log }: Opening): Promise<GivenWeights | undefined> {
-  if (initFrom === undefined) return undefined;
+  if (initFrom === undefined || (await baseNamedBy({ ...prepared, initFrom })) !== undefined) return undefined;
   const weights = await readWeights(initFrom, Object.keys(prepared.recipe.networks), (sentence) => log.info(sentence), initOptimizer);
   return { ...weights, classes: await classesOf(initFrom, prepared) };
 }

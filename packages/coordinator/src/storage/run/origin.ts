@@ -10,8 +10,10 @@ import type { CommandLine } from '../../options/command-line.ts';
 import { optionTable } from '../../options/option-table.ts';
 import type { Base, ConfigFile } from '../../options/resolve-options.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
+import { withOwnCopies } from '../initial-weights/bases.ts';
 import { openBucket } from '../mirror/bucket.ts';
 import { restoreRun } from '../mirror/restore.ts';
+import { aboutOf } from './config-file.ts';
 import { holdsRun, readRunConfig } from './run-directory.ts';
 
 export interface Origin {
@@ -40,7 +42,7 @@ export async function findOrigin(
   const file = resumes === undefined ? await readConfigOption(path) : await readRunConfig(resumes);
   if (typeof file !== 'object' || file === null || Array.isArray(file))
     throw new LockstepError('config-invalid', `${path} is not a JSON object of options.`);
-  const base = withOwnTokenizer(path, file);
+  const base = withOwnTokenizer(path, await withOwnBases(path, file));
   for (const name of needed) {
     const place = base.file[name];
     if (typed[name] !== undefined || typeof place !== 'string' || !isAbsolute(place) || existsSync(place)) continue;
@@ -56,6 +58,12 @@ function withOwnTokenizer(path: string, file: ConfigFile): Base {
   const own = join(dirname(path), tokenizerName);
   const hasOwn = file.about !== undefined && file.tokenizer !== undefined && existsSync(own);
   return { path, file: hasOwn ? { ...file, tokenizer: own } : file };
+}
+
+/** Has a run that was restored from its mirror use the bases that came with it. */
+async function withOwnBases(path: string, file: ConfigFile): Promise<ConfigFile> {
+  const { bases } = aboutOf(file);
+  return bases === undefined ? file : { ...file, about: { ...(file.about as object), bases: await withOwnCopies(bases, dirname(path)) } };
 }
 
 async function readConfigOption(path: string): Promise<unknown> {

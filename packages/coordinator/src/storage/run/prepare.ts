@@ -32,6 +32,7 @@ import type { PlannedPhase } from '../../training/core/plan.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import { type OpenData, openData, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
+import { findBases, firstNamedBase } from '../initial-weights/bases.ts';
 import { tokenizerBeside } from '../initial-weights/read.ts';
 import { chooseRecipe } from './choose-recipe.ts';
 import type { About } from './config-file.ts';
@@ -46,11 +47,11 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
   const shardCount = options.shards ?? usualShardCount(batchSize);
   checkBatch(batchSize, shardCount);
   checkBatchMemory(recipe, batchSize, options);
-  const { seed, execution, onNonfinite, wire, arithmetic, precision } = options;
-  const tokenizer = await findTokenizer(options, say);
+  const sources = { recipe, recipeFile: file, initFrom: options.initFrom };
+  const tokenizer = await findTokenizer({ ...options, initFrom: options.initFrom ?? firstNamedBase(sources) }, say);
   const table = tableChoicesOf(options, given?.target !== undefined);
   const request = { ...requestOf({ ...options, tokenizer: tokenizer?.path }, 'train', recipe, about?.data), table };
-  const reading = { request, recipe, seed, batchSize, recompute: options.verifyData, say: onceEach(say) };
+  const reading = { request, recipe, seed: options.seed, batchSize, recompute: options.verifyData, say: onceEach(say) };
   const evaluations = evaluationsOf(recipe, options, about === undefined);
   const opened = <T>(opening: Promise<T>): Promise<T> =>
     opening.catch((error: unknown) => {
@@ -65,16 +66,14 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
     const epochSteps = Math.max(1, Math.round(dataset.count / stepImages));
     const evaluateEvery = options.evaluateEvery === 'epoch' ? epochSteps : (options.evaluateEvery ?? 0);
     const scheduleSteps = spansRun(recipe) ? (options.scheduleSteps ?? totalSteps) : undefined;
+    // Last, since a base may take long to download.
+    const bases = await findBases(sources, about?.bases, say);
     const run: RunSettings = {
       recipe: { name: recipe.name, hash, ...(given === undefined ? {} : { given }) },
-      seed,
+      ...(bases === undefined ? {} : { bases }),
       batchSize,
       shardCount,
-      execution,
-      ...(onNonfinite === 'stop' ? {} : { onNonfinite }),
-      ...(wire === 'float32' ? {} : { wire }),
-      ...(arithmetic === 1 ? {} : { arithmetic }),
-      ...(precision === formerPrecision ? {} : { precision }),
+      ...numericSettings(options),
       ...(scheduleSteps === undefined ? {} : { scheduleSteps }),
       ...(reducedNetwork(recipe) === undefined || evaluateEvery === 0 ? {} : { evaluateEvery }),
     };
@@ -108,6 +107,18 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
 function understandingOf(stored: Understanding | undefined, decisions: readonly Decision[]): Understanding {
   const byTopic = new Map([...(stored?.decisions ?? []), ...decisions].map((each) => [each.topic, each]));
   return { reading: stored?.reading ?? newestReading, decisions: [...byTopic.values()] };
+}
+
+/** The options that decide a run's numbers. Those that have the value of runs before there was a choice are left out. */
+function numericSettings({ seed, execution, onNonfinite, wire, arithmetic, precision }: Options) {
+  return {
+    seed,
+    execution,
+    ...(onNonfinite === 'stop' ? {} : { onNonfinite }),
+    ...(wire === 'float32' ? {} : { wire }),
+    ...(arithmetic === 1 ? {} : { arithmetic }),
+    ...(precision === formerPrecision ? {} : { precision }),
+  };
 }
 
 /** Says what to do about data that a built-in recipe cannot read. `resumed`: the data's path, if the recipe was made for what it was before. */
@@ -199,6 +210,8 @@ export function checkCheckpoint({ run: was, ...checkpoint }: Checkpoint, path: s
     throw new LockstepError('resume-invalid', `${path} cannot be resumed: ${what}.`);
   };
   checkSources({ recipeHash: was.recipe.hash, datasetSha256: checkpoint.datasetSha256 }, path, { run, ...prepared });
+  for (const [name, { sha256 }] of Object.entries(was.bases ?? {}))
+    if (run.bases?.[name]?.sha256 !== sha256) refuse(`it was trained on another base '${name}' (SHA-256 ${sha256.slice(0, 12)})`);
   // Checkpoints of format 1 do not say how their phases run.
   const execution = ['execution', '--execution', run.execution] as const;
   for (const [name, flag, usual] of [...fixedSettings, execution]) {

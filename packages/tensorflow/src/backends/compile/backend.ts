@@ -1,6 +1,7 @@
 /** Backends on tfjs-node. A compiled phase is one graph with its loss and gradients, run by one call instead of some two hundred. */
 import type { Precision, Tf } from '@lockstep/shared';
 import type { Backend, CopiedBytes, PhaseFunction } from '../backend.ts';
+import { widenedLate } from '../frozen.ts';
 import { compileRecorded } from '../recording/compile.ts';
 import { withBfloat16 } from './bfloat16.ts';
 import { openDeviceSession } from './device-session.ts';
@@ -60,7 +61,7 @@ export function compilePhase(tf: Tf, eager: PhaseFunction, { xla, bfloat16, copi
   return compileRecorded(tf, eager, {
     ...recordableOps(backend),
     open(recording, weightCount) {
-      const traced = graphOf(recording);
+      const traced = widenedLate(graphOf(recording));
       const rounded = bfloat16 === true ? withBfloat16(traced) : traced;
       const graph = xla === true ? withXla(rounded) : rounded;
       return copied === undefined ? openSession(backend, graph) : openDeviceSession(backend, graph, weightCount, copied);

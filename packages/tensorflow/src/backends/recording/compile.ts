@@ -1,6 +1,7 @@
 /** Functions of tensors that are recorded once and then run as lists of operations, without TF.js's layers and its tape. */
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { PhaseFunction, PhaseInputs, Replayed, TensorFunction } from '../backend.ts';
+import { isFrozen } from '../frozen.ts';
 import { record, type Recordable, type Recording, requireEqual } from './recording.ts';
 
 export interface Session {
@@ -47,7 +48,8 @@ export function compileFunction<Call>(tf: Tf, eager: TensorFunction, recorder: R
   const build = (given: PhaseInputs): Replayed => {
     /** Runs the function once, on changed inputs that share no memory with one another, and notes the operations that it calls. */
     const recordOnce = (scale: number, offset: number): Recording<Call> => {
-      const change = (tensor: Tensor): Tensor => (tensor.dtype === 'float32' ? tf.add(tf.mul(tensor, scale), offset) : tensor);
+      const change = (tensor: Tensor): Tensor =>
+        tensor.dtype === 'float32' && !isFrozen(tensor) ? tf.add(tf.mul(tensor, scale), offset) : tensor;
       let recording!: Recording<Call>;
       tf.tidy(() => {
         const inputs = {

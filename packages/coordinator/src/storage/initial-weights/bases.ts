@@ -1,0 +1,149 @@
+/** Decides which files are the frozen bases of a run, and finds them again when it is resumed. Their weights are never read here. */
+import { readFile } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { describeBase, findBaseFile, isPublishedModel, isRemote, readBaseConfig } from '@lockstep/models';
+import {
+  type BaseFile,
+  type BaseSpec,
+  exists,
+  type GivenBase,
+  givenSchema,
+  isDirectory,
+  LockstepError,
+  maximumBaseFiles,
+  objectIn,
+  type Recipe,
+  type RunBase,
+  type RunBases,
+  runBasesSchema,
+  type Say,
+} from '@lockstep/shared';
+import { partsOf } from './read.ts';
+
+/** What decides the bases of a new run. */
+export interface BaseSources {
+  readonly recipe: Pick<Recipe, 'name' | 'bases'>;
+  readonly recipeFile: string | undefined;
+  readonly initFrom: string | undefined;
+}
+
+const specsOf = ({ recipe }: BaseSources): [string, BaseSpec][] => Object.entries<BaseSpec>(recipe.bases ?? {});
+
+/**
+ * The config.json of the model that `--init-from` names, or of the base of the run that it names. No weights are downloaded for it.
+ *
+ * @example
+ * (await givenBase({ initFrom: 'hf:HuggingFaceTB/SmolLM2-135M' }, say))?.config['model_type']; // 'llama'
+ */
+export async function givenBase({ initFrom }: Pick<BaseSources, 'initFrom'>, say: Say): Promise<GivenBase | undefined> {
+  if (initFrom === undefined) return undefined;
+  const { place } = partsOf(initFrom);
+  const run = await aboutRun(place);
+  return run === undefined ? readBaseConfig(place, say) : givenSchema.safeParse(run['given']).data?.base;
+}
+
+/** What config.json says about a run; undefined if there is no run directory at `place`. */
+async function aboutRun(place: string): Promise<Readonly<Record<string, unknown>> | undefined> {
+  if (isRemote(place) || !(await isDirectory(join(place, 'checkpoints')))) return undefined;
+  const config = objectIn(await readFile(join(place, 'config.json'), 'utf8').catch(() => ''));
+  return (config?.['about'] ?? {}) as Readonly<Record<string, unknown>>;
+}
+
+/**
+ * The base that `--init-from` names: `NAME=PLACE`, or a published model alone if it can mean only one. Undefined if it names the start of
+ * trained networks instead: a run, a TF.js model, or `NETWORK=PLACE`.
+ */
+export async function baseNamedBy(sources: BaseSources): Promise<{ readonly name: string; readonly place: string } | undefined> {
+  const specs = specsOf(sources);
+  if (sources.initFrom === undefined || specs.length === 0) return undefined;
+  const { named, place } = partsOf(sources.initFrom);
+  if (named !== undefined) return specs.some(([name]) => name === named) ? { name: named, place } : undefined;
+  const isLayersModel = !isPublishedModel(place) && (place.endsWith('.json') || (await exists(join(place, 'model.json'))));
+  if (isLayersModel || (await aboutRun(place)) !== undefined) return undefined;
+  const open = specs.length === 1 ? specs : specs.filter(([, { from }]) => from === undefined);
+  if (open.length === 1) return { name: open[0]![0], place };
+  const names = specs.map(([name]) => name);
+  const advice = `say which one it is, as in --init-from ${names[0]}=${place}`;
+  throw new LockstepError('usage', `The recipe '${sources.recipe.name}' has the bases ${names.join(', ')}: ${advice}.`);
+}
+
+/** Where a recipe says that a base is. A path is relative to the recipe's file. */
+function placeOf({ from }: BaseSpec, { recipeFile }: BaseSources): string | undefined {
+  return from === undefined || isRemote(from) ? from : resolve(dirname(recipeFile ?? '.'), from);
+}
+
+/** Where the first base is that a recipe names itself: its tokenizer is the run's, unless an option names another. */
+export function firstNamedBase(sources: BaseSources): string | undefined {
+  return specsOf(sources).flatMap(([, spec]) => placeOf(spec, sources) ?? [])[0];
+}
+
+/**
+ * Finds and hashes the bases of a run; undefined if its recipe has none. `stored`: those that a resumed run began with.
+ *
+ * @example
+ * const bases = await findBases({ recipe, recipeFile, initFrom: './my-model' }, about?.bases, say);
+ */
+export async function findBases(sources: BaseSources, stored: RunBases | undefined, say: Say): Promise<RunBases | undefined> {
+  const specs = specsOf(sources);
+  if (specs.length === 0) return undefined;
+  const named = await baseNamedBy(sources);
+  // Networks that were trained on a base are of no use on another.
+  const known = stored ?? (await basesOfRun(sources.initFrom));
+  const bases: Record<string, RunBase> = {};
+  for (const [name, spec] of specs) {
+    const place = named?.name === name ? named.place : placeOf(spec, sources);
+    const before = known?.[name];
+    const advice = `name it with --init-from ${specs.length === 1 ? '' : `${name}=`}hf:OWNER/NAME, or with a folder that has model.safetensors`;
+    if (before !== undefined) bases[name] = await findAgain(name, before, named?.name === name ? place : undefined, place, say);
+    else if (place !== undefined) bases[name] = await describeBase(place, say);
+    else throw new LockstepError('usage', `The recipe '${sources.recipe.name}' computes with a pretrained model, '${name}': ${advice}.`);
+  }
+  const count = Object.values(bases).reduce((sum, { files }) => sum + files.length, 0);
+  if (count <= maximumBaseFiles) return bases;
+  const advice = "Save them in larger ones, with save_pretrained(max_shard_size='5GB') of transformers.";
+  throw new LockstepError('init-invalid', `The bases have ${count} files, and at most ${maximumBaseFiles} are possible. ${advice}`);
+}
+
+async function basesOfRun(initFrom: string | undefined): Promise<RunBases | undefined> {
+  const bases = runBasesSchema.safeParse(initFrom && (await aboutRun(initFrom))?.['bases']).data;
+  return bases && withOwnCopies(bases, initFrom!);
+}
+
+/** The name of a base's file in a mirror, and so in a run directory that was restored from one. */
+export function copyNameOf({ sha256 }: BaseFile): string {
+  return `bases/${sha256}.safetensors`;
+}
+
+/** Has bases use the copies of their files in a run directory, where it has any. */
+export async function withOwnCopies(bases: RunBases, directory: string): Promise<RunBases> {
+  const own = async (file: BaseFile): Promise<BaseFile> => {
+    const path = resolve(directory, copyNameOf(file));
+    return (await exists(path)) ? { ...file, path } : file;
+  };
+  const found: Record<string, RunBase> = {};
+  for (const [name, base] of Object.entries(bases)) found[name] = { ...base, files: await Promise.all(base.files.map(own)) };
+  return found;
+}
+
+/** Finds the files of a base that a run began with. `named`: where `--init-from` says that it is; `place`: that, or the recipe's. */
+async function findAgain(name: string, base: RunBase, named: string | undefined, place: string | undefined, say: Say): Promise<RunBase> {
+  const refuse = (problem: string): never => {
+    const advice = `Restore it, or give its location: coordinator --resume --init-from ${name}=PLACE`;
+    throw new LockstepError('resume-invalid', `The base '${name}' of the run (SHA-256 ${base.sha256.slice(0, 12)}) ${problem}. ${advice}.`);
+  };
+  const at = async (where: string): Promise<RunBase> => {
+    const found = await describeBase(where, say);
+    return found.sha256 === base.sha256 ? { ...base, ...found } : refuse(`is not the model at ${where} (${found.sha256.slice(0, 12)})`);
+  };
+  const isOwnSource = (where: string): boolean => base.source === where || base.source?.startsWith(`${where}@`) === true;
+  if (named !== undefined && (isRemote(named) ? !isOwnSource(named) : await exists(named))) return at(named);
+  const files: BaseFile[] = [];
+  for (const file of base.files) {
+    const path = await findBaseFile(file, say);
+    if (path !== undefined) files.push({ ...file, path });
+    else if (base.source !== undefined) return at(base.source);
+    else if (await exists(file.path)) refuse(`has changed: ${file.path} is not the file that the run began with`);
+    else return place !== undefined && (await exists(place)) ? at(place) : refuse(`is gone: there is no ${file.path}`);
+  }
+  return { ...base, files };
+}

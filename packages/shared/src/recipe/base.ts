@@ -1,0 +1,61 @@
+/** Bases: pretrained models that a recipe computes with and never trains. They are inputs of a run, like its data. */
+import type { Tensor } from '@tensorflow/tfjs';
+import { z } from 'zod';
+
+/** Where a base of a recipe comes from. `--init-from` overrides it. */
+export interface BaseSpec {
+  /** `hf:OWNER/NAME`, or the path of a folder or a safetensors file, relative to the recipe's file. Without it, `--init-from` is needed. */
+  readonly from?: string;
+}
+
+/**
+ * The frozen weights of a base, by the names that they have in its files. Recipes find it among their `networks`.
+ *
+ * @example
+ * const features = base.linear(base.embedding(tokens, 'model.embed_tokens.weight'), 'model.layers.0.mlp.up_proj.weight');
+ */
+export interface Base {
+  /** Computes x W^T, as PyTorch's `linear` does: x is [..., inputs], the matrix W [outputs, inputs]. */
+  linear(x: Tensor, name: string): Tensor;
+  /** Computes x W: the backward pass of `linear`, and the product of models that store their matrices as [inputs, outputs]. */
+  linearTransposed(x: Tensor, name: string): Tensor;
+  /** Looks up rows of a matrix: [...ids.shape, columns]. */
+  embedding(ids: Tensor, name: string): Tensor;
+  /** A whole weight as float32. For a large matrix, the functions above need less memory. */
+  weight(name: string): Tensor;
+  readonly shapes: Readonly<Record<string, readonly number[]>>;
+}
+
+/** What a recipe function is told of the base that `--init-from` names. */
+export interface GivenBase {
+  /** Its config.json, without the names of classes. */
+  readonly config: Readonly<Record<string, unknown>>;
+}
+
+export const maximumBases = 8;
+/** The most files of all bases of a run together. Their list is part of a message's header. */
+export const maximumBaseFiles = 100;
+
+const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
+const file = z.object({
+  /** Its name in the published model. */
+  name: z.string().min(1).max(512),
+  bytes: z.int().min(0),
+  sha256,
+  /** Where the coordinator has it. A worker that has it elsewhere replaces this. */
+  path: z.string().max(4096),
+});
+export type BaseFile = z.infer<typeof file>;
+
+const base = z.object({
+  /** The SHA-256 of its file or, if it has several, of their hashes in order. */
+  sha256,
+  /** `hf:OWNER/NAME@COMMIT`, if it came from the Hugging Face Hub. */
+  source: z.string().max(512).exactOptional(),
+  files: z.array(file).min(1).max(maximumBaseFiles).readonly(),
+});
+export type RunBase = z.infer<typeof base>;
+
+/** Schema of the bases of a run, by their names in the recipe, as WELCOME and config.json have them. */
+export const runBasesSchema = z.record(z.string().min(1).max(64), base).readonly();
+export type RunBases = z.infer<typeof runBasesSchema>;

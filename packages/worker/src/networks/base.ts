@@ -1,0 +1,118 @@
+/** A frozen base as a network without parameters: its weights are read once from its files, and stay on the device. */
+import { float32Of, readTensor, type StoredTensor, tensorsOfBase } from '@lockstep/models';
+import {
+  type Apply,
+  type Base,
+  closestNames,
+  elementCount,
+  flatFromLittleEndian,
+  free,
+  LockstepError,
+  type RunBase,
+  type RunBases,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
+import { frozenTensor, staysPacked, widen } from '@lockstep/tensorflow';
+import type { Network, Weights } from './networks.ts';
+
+/** The most float32 numbers of bases on `wasm`, whose memory has 4 GB and must hold the activations too. */
+const maximumOnWasm = 2 ** 29;
+
+/**
+ * Loads the bases of a run, whose files this machine has at their `path`. Throws `init-invalid` or `backend-unavailable`.
+ *
+ * @example
+ * const networks = { ...(await buildNetworks(tf, recipe)), ...(await openBases(tf, run.bases)) };
+ */
+export async function openBases(tf: Tf, bases: RunBases = {}): Promise<Record<string, Network>> {
+  const opened: Record<string, Network> = {};
+  for (const [name, base] of Object.entries(bases)) opened[name] = await openBase(tf, name, base);
+  return opened;
+}
+
+async function openBase(tf: Tf, name: string, { files }: RunBase): Promise<Network> {
+  const stored = await tensorsOfBase(files.map(({ path }) => path));
+  const count = stored.reduce((sum, { shape }) => sum + elementCount(shape), 0);
+  if (tf.getBackend() === 'wasm' && count > maximumOnWasm)
+    throw new LockstepError(
+      'backend-unavailable',
+      `The base '${name}' has ${count} parameters, and the backend wasm holds at most ${maximumOnWasm}. Install TensorFlow with 'npx --no -- lockstep-native', and use --backend tensorflow.`,
+    );
+  const frozen: Tensor[] = [];
+  // One at a time, so that no more than one weight is in memory twice.
+  for (const each of stored) frozen.push(await load(tf, each));
+  const indices = new Map(stored.map((each, index) => [each.name, index]));
+  const shapes = Object.fromEntries(stored.map((each) => [each.name, each.shape]));
+  const find = (weights: Weights, weight: string): Found => {
+    const index = indices.get(weight);
+    if (index !== undefined) return { ...stored[index]!, tensor: weights[index]! };
+    const [near = stored[0]?.name] = closestNames(weight, [...indices.keys()]);
+    throw new Error(`the base '${name}' has no weight '${weight}'. It has ${stored.length} others, such as '${near}'`);
+  };
+  return {
+    frozen,
+    manifest: { parameters: [], length: 0, topology: {} },
+    drawsNoise: false,
+    state: [],
+    split: () => [],
+    splitState: () => [],
+    withWeights: (weights) => ({ ...operations(tf, (weight) => find(weights, weight)), shapes }) satisfies Base as unknown as Apply,
+    checkInputs: () => {},
+    penalty: () => undefined,
+    dispose: () => tf.dispose(frozen),
+  };
+}
+
+async function load(tf: Tf, stored: StoredTensor): Promise<Tensor> {
+  const { dtype, shape } = stored;
+  const bytes = await readTensor(stored);
+  if (staysPacked(tf, dtype, shape)) return frozenTensor(tf, flatFromLittleEndian(bytes), [shape[0]!, shape[1]! / 2]);
+  const values = float32Of(dtype, bytes);
+  if (values.buffer !== bytes.buffer) free(bytes);
+  return frozenTensor(tf, values, shape);
+}
+
+interface Found extends StoredTensor {
+  readonly tensor: Tensor;
+}
+
+function operations(tf: Tf, find: (name: string) => Found): Omit<Base, 'shapes'> {
+  /** A weight, or rows of it, as float32. */
+  const wide = ({ dtype, shape }: Found, tensor: Tensor): Tensor => (staysPacked(tf, dtype, shape) ? widen(tf, tensor, dtype) : tensor);
+  const matrix = (name: string): Found => {
+    const found = find(name);
+    if (found.shape.length === 2) return found;
+    throw new Error(`'${name}' has the shape [${found.shape.join(', ')}], and is no matrix: take it with weight('${name}')`);
+  };
+  /** With a gradient of its own, since TF.js would keep the widened matrix for the backward pass. */
+  const product = (x: Tensor, found: Found, isTransposed: boolean): Tensor =>
+    tf.customGrad((given) => {
+      const { shape } = given as Tensor;
+      const rows = shape.length === 2 ? (given as Tensor) : tf.reshape(given as Tensor, [-1, shape.at(-1)!]);
+      const result = tf.matMul(rows, wide(found, found.tensor), false, !isTransposed);
+      const value = shape.length === 2 ? result : tf.reshape(result, [...shape.slice(0, -1), result.shape[1]!]);
+      return { value, gradFunc: (dy: Tensor) => product(dy, found, !isTransposed) };
+    })(x);
+  const checkedProduct =
+    (isTransposed: boolean) =>
+    (x: Tensor, name: string): Tensor => {
+      const found = matrix(name);
+      const width = found.shape[isTransposed ? 0 : 1];
+      if (x.dtype === 'float32' && x.shape.at(-1) === width) return product(x, found, isTransposed);
+      const takes = `${isTransposed ? 'linearTransposed' : 'linear'} takes float32 [..., ${width}] for it`;
+      throw new Error(`'${name}' has the shape [${found.shape.join(', ')}], so ${takes}, not ${x.dtype} [${x.shape.join(', ')}]`);
+    };
+  return {
+    linear: checkedProduct(false),
+    linearTransposed: checkedProduct(true),
+    embedding(ids, name) {
+      const found = matrix(name);
+      return tf.tidy(() => tf.reshape(wide(found, tf.gather(found.tensor, tf.reshape(ids, [-1]))), [...ids.shape, found.shape[1]!]));
+    },
+    weight(name) {
+      const found = find(name);
+      return tf.tidy(() => wide(found, found.tensor));
+    },
+  };
+}
