@@ -1,4 +1,4 @@
-/** `--wire bf16` halves the bytes that are sent, and gives the same weights for any workers, carriers and topologies. */
+/** `--wire bf16` and `bf16-both` halve the bytes that are sent, and give the same weights for any workers, carriers and topologies. */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { endless, eventually, type Finished, refusal, startRun } from './harness.ts';
@@ -9,6 +9,7 @@ const steps = 16;
 const short = ['--grid-every', '0', '--checkpoint-every', '0', '--steps', String(steps)];
 const spawned = (workers: number): string[] => ['--workers', String(workers), '--spawn', '--backend', 'wasm'];
 const bf16 = ['--wire', 'bf16'];
+const bf16Both = ['--wire', 'bf16-both'];
 
 /**
  * Flags for a recipe with an odd number of parameters, and with batch normalization: its moments travel behind the gradient, and are not
@@ -78,9 +79,29 @@ describe('--wire bf16', { concurrency: false }, () => {
       const steps = to.step - from.step;
       return { received: (to.received - from.received) / steps, sent: (to.sent - from.sent) / steps };
     };
-    const [rounded, plain] = [await perStep(bf16), await perStep([])];
-    for (const [name, { received, sent }] of Object.entries({ bf16: rounded, float32: plain }))
+    const [rounded, both, plain] = [await perStep(bf16), await perStep(bf16Both), await perStep([])];
+    for (const [name, { received, sent }] of Object.entries({ bf16: rounded, 'bf16-both': both, float32: plain }))
       t.diagnostic(`${name}: the coordinator receives ${Math.round(received)} bytes a step, and sends ${Math.round(sent)}`);
     assert.ok(Math.abs(rounded.received / plain.received - 0.5) < 0.03);
+    // Weights are as long as gradients; the samples stay as they are.
+    assert.ok(Math.abs((plain.sent - both.sent) / plain.received - 0.5) < 0.03);
+  });
+});
+
+describe('--wire bf16-both', { concurrency: false }, () => {
+  test('gives the bits of one worker in shared memory, and in a mesh that is resumed', async (t) => {
+    // Grids are computed with the float32 weights, so workers change between both forms.
+    const shape = [...short, ...(await recipeOf(t)), '--grid-every', '3'];
+    const expected = await outcomeOf(await trainHere(t, { args: [...shape, ...bf16Both] }));
+    const other = await outcomeOf(await trainHere(t, { args: [...shape, ...bf16] }));
+    assert.notDeepEqual(other.weightsSha256, expected.weightsSha256);
+
+    const first = await trainHere(t, { args: [...shape, ...bf16Both, ...spawned(2), '--steps', '4'] });
+    const run = await trainHere(t, {
+      directory: first.directory,
+      args: ['--resume', '--steps', String(steps), ...spawned(3), '--topology', 'mesh'],
+    });
+    assert.deepEqual(await outcomeOf(run), expected);
+    assert.deepEqual(await eventsNamed(run, 'mesh-paused'), []);
   });
 });

@@ -153,14 +153,15 @@ function batchGradient(
 ): { total: Float32Array; loss: number; score: number } {
   const sizes = shardSizes(run.batchSize, run.shardCount);
   const starts = shardStarts(run.batchSize, run.shardCount);
-  const rounded = (value: number): number => (run.wire === 'bf16' ? nearestBfloat16(value) : Math.fround(value));
+  const rounded = (value: number): number => ((run.wire ?? 'float32') === 'float32' ? Math.fround(value) : nearestBfloat16(value));
+  const seen = run.wire === 'bf16-both' ? new Map([...weights].map(([name, flat]) => [name, flat.map(nearestBfloat16)])) : weights;
   let loss = 0;
   let score = 0;
   let level = sizes.map((size, shard) => {
     const own = ids.length === 0 ? ids : ids.subarray(starts[shard], starts[shard]! + size);
     const pixels = new Uint8Array(own.length * pixelsPerSample);
     dataset.read('image', own, pixels);
-    const { flat, outcome } = gradientOfShard(run, weights, { phase, round, shard }, pixels);
+    const { flat, outcome } = gradientOfShard(run, seen, { phase, round, shard }, pixels);
     loss += outcome.loss * size;
     score += outcome.metrics['score']! * size;
     return flat.map(rounded);

@@ -72,7 +72,7 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
 function spoil(flat: Float32Array, bit: Lie['bit'], { wire }: RunSettings): void {
   if (bit === 'NaN') return void (flat[0] = NaN);
   const words = new Uint32Array(flat.buffer, flat.byteOffset, flat.length);
-  words[bit % words.length]! ^= 1 << (wire === 'bf16' ? 16 + (bit % 4) : bit % 20);
+  words[bit % words.length]! ^= 1 << (wire !== undefined ? 16 + (bit % 4) : bit % 20);
 }
 
 async function createCompute(run: RunSettings, { process, random, slowness, wrongBit }: WorkerOptions): Promise<Compute> {

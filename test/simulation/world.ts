@@ -146,7 +146,7 @@ function drawSettings(random: Random): Settings {
     shardCount,
     execution: 'graph',
     ...(random.chance(30) ? { onNonfinite: 'skip' } : {}),
-    ...(random.chance(30) ? { wire: 'bf16' } : {}),
+    ...(random.chance(30) ? { wire: shardCount % 3 === 0 ? 'bf16' : 'bf16-both' } : {}),
   };
   const [totalSteps, minWorkers, checkpointEverySteps] = [
     random.between(1, 4),

@@ -26,7 +26,7 @@ export {
   nonfinitePolicies,
   precisions,
 } from './protocol/run-settings.ts';
-export { type WireFormat, wireFormats } from './numbers/wire-format.ts';
+export { wireBytes, type WireFormat, wireFormats } from './numbers/wire-format.ts';
 export { memoryError } from './program/memory.ts';
 export { errorTable, isErrorCode, LockstepError } from './program/errors.ts';
 export {

@@ -293,7 +293,7 @@ export class Runtime {
   private *assign(effect: Do<'assign'>): Parts<void> {
     const { plan, carriers, trace, threads, clock } = this.options;
     const startMs = clock.nowMs();
-    const { flats, ...described } = yield* load(effect, this.trainer, threads);
+    const { flats, ...described } = yield* load(effect, this.trainer, plan.run, threads);
     const loadedMs = clock.nowMs();
     const { payload, frames } = yield* carriers.of(effect.to).pack(flats);
     this.moved('shm', 'sent', sharedBytes(payload));

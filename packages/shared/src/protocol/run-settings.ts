@@ -66,7 +66,7 @@ const runSettings = z
     execution: z.enum(executions),
     /** What happens to a round whose loss or gradient is not finite. Absent: `stop`. */
     onNonfinite: z.enum(nonfinitePolicies).exactOptional(),
-    /** Number format that gradients and their sums are rounded to. Absent: `float32`. */
+    /** Number format that gradients, their sums and perhaps weights travel in (`wireFormats`). Absent: `float32`. */
     wire: z.enum(wireFormats).exactOptional(),
     /** Version of how workers compute (`newestArithmetic`). Absent: 1. */
     arithmetic: z.int().min(2).max(newestArithmetic).exactOptional(),

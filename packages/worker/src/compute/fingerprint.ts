@@ -53,7 +53,7 @@ export async function computeFingerprint(parts: Parts, warn?: (sentence: string)
   const dependent: string[] = [];
   if (backend.mode !== undefined) hash.update(`mode ${backend.mode}\n`);
   // Gradients are hashed before they are rounded: rounding would hide that two devices differ.
-  if (run.wire === 'bf16') hash.update(`wire ${run.wire}\n`);
+  if ((run.wire ?? 'float32') !== 'float32') hash.update(`wire ${run.wire}\n`);
   try {
     const all = measured(parts, weights);
     await tryFunctions(parts, weights, all, sizes[0]!);

@@ -141,7 +141,7 @@ function createWriter(header: Fence & SegmentId, pause: (goOn: () => void) => vo
 }
 
 function* pack({ nodes, flats, rounded = 0 }: SlicesOf, header: Fence & SegmentId): Parts<Frames> {
-  const keyed = flats.map((flat, index) => ({ key: String(index), version: 0, rounded, live: flat }));
+  const keyed = flats.map((flat, index) => ({ key: String(index), version: 0, rounded: Math.min(rounded, flat.length), live: flat }));
   const { payload, frames } = yield* inlineCarrier.pack(keyed);
   return encode({ type: 'slices', ...header, nodes, payload }, frames);
 }
@@ -159,5 +159,6 @@ function* unpack(
   const { nodes, payload } = message;
   if (!fits({ nodes, lengths: lengthsOf(payload) })) return undefined;
   const flats = yield* inlineCarrier.unpack(payload, frames, memory);
-  return flats === undefined || flats === 'damaged' ? undefined : { nodes, flats };
+  const rounded = Math.max(0, ...((payload.carrier === 'inline' && payload.rounded) || []));
+  return flats === undefined || flats === 'damaged' ? undefined : { nodes, flats, rounded };
 }

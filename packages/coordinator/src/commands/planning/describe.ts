@@ -100,7 +100,10 @@ function advice({ hosts, gpus, wire }: Cluster, best: Estimate, batches: readonl
     last.share >= goodShare
       ? `Take the largest batch that your model learns well from, up to ${last.size}.`
       : 'No batch of a sensible size makes up for that: take fewer GPUs.';
-  const fewer = limit === 'the network' && wire !== 'bf16' ? ['--wire bf16 sends gradients in half the bytes (docs/topology.md).'] : [];
+  const fewer =
+    limit === 'the network' && wire !== 'bf16-both'
+      ? ['--wire bf16-both sends gradients and weights in half the bytes (docs/topology.md).']
+      : [];
   return [...arrangement, wait, remedy, ...fewer].join(' ');
 }
 

@@ -1,5 +1,5 @@
 /** Predicts the time of a step on a cluster, by the formulas of docs/scaling.md. The busiest link is that of the coordinator's host. */
-import type { WireFormat } from '@lockstep/shared';
+import { wireBytes, type WireFormat } from '@lockstep/shared';
 import { costsWith, type MeasuredCosts, usualCosts } from './costs.ts';
 
 export interface Cluster {
@@ -33,7 +33,7 @@ const programBytes = 0.15e9;
 
 export function estimate(cluster: Cluster, arrangement: Arrangement) {
   const { topology, isHostOneWorker } = arrangement;
-  const { hosts, parameters, linkBitsPerSecond, computeSeconds, phases = 0, wire, threads = 1, costs = usualCosts } = cluster;
+  const { hosts, parameters, linkBitsPerSecond, computeSeconds, phases = 0, wire = 'float32', threads = 1, costs = usualCosts } = cluster;
   const own = costsWith(costs, threads);
   // Workers compute with one thread each.
   const single = costsWith(costs, 1);
@@ -44,8 +44,8 @@ export function estimate(cluster: Cluster, arrangement: Arrangement) {
   const away = (hosts - 1) / hosts;
   const isStar = topology === 'star';
   // In a mesh, each worker of the host exchanges its slices, and the coordinator receives one gradient and sends the weights once.
-  const weightBytes = (isStar ? workers : hostWorkers + 1) * away * model;
-  const gradientBytes = wire === 'bf16' ? weightBytes / 2 : weightBytes;
+  const elements = (isStar ? workers : hostWorkers + 1) * away * parameters;
+  const [weightBytes, gradientBytes] = [elements * wireBytes[wire].weight, elements * wireBytes[wire].gradient];
   const linkSeconds = (8 * (gradientBytes + weightBytes)) / linkBitsPerSecond;
   // Each worker reads the weights from shared memory and writes a gradient.
   const copySeconds = hosts === 1 || isHostOneWorker ? 2 * model * single.added : 0;

@@ -36,12 +36,13 @@ test('a host that is one worker gets one copy, and its own processor adds the gr
   assert.equal(arranged('mesh').workerSeconds, 0);
 });
 
-test('with --wire bf16 gradients take half the bytes, and weights as many as before', () => {
+test('with --wire bf16 gradients take half the bytes, and weights as many as before; with bf16-both they take half too', () => {
   for (const topology of ['star', 'mesh'] as const) {
     const [exact, rounded] = [arranged(topology), arranged(topology, false, { wire: 'bf16' })];
     assert.equal(rounded.gradientBytes, exact.gradientBytes / 2);
     assert.equal(rounded.weightBytes, exact.weightBytes);
     assert.equal(rounded.linkSeconds, exact.linkSeconds * 0.75);
+    assert.equal(arranged(topology, false, { wire: 'bf16-both' }).linkSeconds, exact.linkSeconds / 2);
   }
 });
 
@@ -90,7 +91,7 @@ test('says how tensors should travel between hosts', () => {
   assert.match(planned(), /^A step +38 s +2\.4 s +6\.1 s +2\.4 s$/m);
   assert.match(
     planned({ linkBitsPerSecond: 5e9 }),
-    /^Use --topology mesh, and worker --processes 8 on each host\. .* for the network\. .* --wire bf16 sends gradients in half the bytes/m,
+    /^Use --topology mesh, and worker --processes 8 on each host\. .* for the network\. .* --wire bf16-both sends gradients and weights in half the bytes/m,
   );
   assert.match(planned({ gpus: 1, linkBitsPerSecond: 1e13 }), /^Use --topology mesh\. .* waiting for the workers' processors\./m);
 });

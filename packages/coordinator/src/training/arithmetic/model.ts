@@ -27,6 +27,8 @@ export interface Network {
   readonly state: Float32Array | undefined;
   /** The weights as messages to workers carry them (the array itself or a copy), until the next commit. */
   sent: Float32Array | undefined;
+  /** A copy of the weights in bfloat16, for `--wire bf16-both`. After a commit it is stale, and only its memory is used again. */
+  rounded?: { readonly flat: Float32Array; isStale: boolean };
 }
 
 /** A network as a checkpoint holds it: everything it needs to continue as it was. */

@@ -7,6 +7,7 @@ import {
   partLength,
   type Parts,
   type Recipe,
+  roundToBfloat16,
   squaredNorm,
   squaredNormInParts,
   type Threads,
@@ -21,6 +22,17 @@ export function* weightsToSend(network: Network, threads = oneThread): Parts<Flo
   // Checksums are remembered by view (`kernels/checksum.ts`), so each version gets a view of its own.
   network.sent ??= network.shared === undefined ? network.weights.subarray() : yield* copyWith(threads, network.weights);
   return network.sent;
+}
+
+/** The weights rounded to bfloat16, in memory that the next version overwrites: carriers copy them. */
+export function* roundedWeights(network: Network): Parts<Float32Array> {
+  const { weights, rounded } = network;
+  if (rounded?.isStale === false) return rounded.flat;
+  // A view of its own for each version, as above.
+  const flat = rounded?.flat.subarray() ?? new Float32Array(weights.length);
+  yield* roundToBfloat16(weights, weights.length, flat);
+  network.rounded = { flat, isStale: false };
+  return flat;
 }
 
 /** How an update changed one network: the norms of its gradient and of the change, and the learning rate. */
@@ -84,6 +96,7 @@ function* prepareToChange(network: Network, isBeingSent: boolean, threads: Threa
   if (shared !== undefined) shared.changes();
   else if (isBeingSent && sent !== undefined) network.weights = yield* copyWith(threads, weights);
   network.sent = undefined;
+  if (network.rounded !== undefined) network.rounded.isStale = true;
 }
 
 /** Changes weights by `change`, part by part. Returns the sum of squares of what was added to them. */

@@ -5,6 +5,7 @@ import type { TaskKind } from './events.ts';
 import { exchangeAmong, isMesh, keepers, weightsExchange } from './mesh.ts';
 import { idleWorkers, lateAfterMs, lateShards } from './pace.ts';
 import type { ShardState, State, Worker } from './state.ts';
+import { versionsOfTask } from './versions.ts';
 
 /** Begins the next task: the next batch of an evaluation, else the grid of pictures that is due, else the round of training. */
 export function beginTask(state: State): void {
@@ -38,7 +39,7 @@ export function assign(state: State): void {
       beginAudit(state, shards);
       order(state, worker, shards, weights);
     }
-    if (weights !== undefined) state.effects.push({ do: 'send-slices', ...weights, round: state.cursor.round });
+    if (weights !== undefined) state.effects.push({ do: 'send-slices', ...weights, task: task.kind, round: state.cursor.round });
     task.lateAfterMs = lateAfterMs(state.pace, paceKind(state), task.largest);
   }
   for (const shards of shardsToAudit(state)) copy(state, shards);
@@ -64,7 +65,7 @@ function order(
   const { peer: to, seat } = worker;
   for (const shard of shards) task.shards[shard] = 'assigned';
   task.largest = Math.max(task.largest, shards.length);
-  const versions = { ...state.versions };
+  const versions = versionsOfTask(state);
   const sends = plan.networks.filter((network) => worker.holds[network] !== versions[network]);
   Object.assign(worker.holds, versions);
   const own = exchange?.members.some(({ peer }) => peer === to) ? exchange : undefined;

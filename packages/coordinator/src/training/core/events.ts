@@ -91,7 +91,13 @@ export type Effect =
       readonly hasData?: boolean;
     } & Pick<Draft<Work>, 'workId' | 'task' | 'shards' | 'versions' | 'sends' | 'exchange' | 'keeps' | 'counted'>)
   /** Send each member of the exchange its slices of these networks' weights. Comes after the WORKs of that exchange. */
-  | { readonly do: 'send-slices'; readonly exchange: Exchange; readonly round: number; readonly networks: readonly string[] }
+  | {
+      readonly do: 'send-slices';
+      readonly exchange: Exchange;
+      readonly task: TaskKind;
+      readonly round: number;
+      readonly networks: readonly string[];
+    }
   /** From now on, exchange tensors with this worker in this way: within messages, or through shared memory. */
   | { readonly do: 'settle'; readonly peer: PeerId; readonly carrier: CarrierName }
   /** Draw the initial weights of a new run, for the manifests that its first worker has reported. */

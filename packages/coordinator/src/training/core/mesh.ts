@@ -6,6 +6,7 @@ import { type Exchange, maximumMembers, type PeerId } from '@lockstep/shared';
 import { unassign } from './audit.ts';
 import type { Event } from './events.ts';
 import { isIdle, readyWorkers, shardsOwed, type State, type Worker } from './state.ts';
+import { versionsOfTask } from './versions.ts';
 
 /** For how many training rounds, at most, workers stop exchanging tensors among themselves: 1, 2, 4, ... after failures in a row. */
 const longestPause = 1024;
@@ -52,7 +53,8 @@ export function weightsExchange(
   workers: readonly Worker[],
 ): { readonly exchange: Exchange; readonly networks: readonly string[] } | undefined {
   if (!isMesh(state)) return undefined;
-  const lacks = ({ holds }: Worker): string[] => state.plan.networks.filter((network) => holds[network] !== state.versions[network]);
+  const versions = versionsOfTask(state);
+  const lacks = ({ holds }: Worker): string[] => state.plan.networks.filter((network) => holds[network] !== versions[network]);
   const networks = workers.length === 0 ? [] : lacks(workers[0]!);
   const alike = workers.filter((worker) => lacks(worker).join() === networks.join());
   return networks.length > 0 && alike.length > 1 ? { exchange: exchangeAmong(state, alike), networks } : undefined;

@@ -1,26 +1,28 @@
 /** SLICES: in a mesh, the coordinator sends each worker a part of the new weights, and workers pass them on to one another. */
-import { encode, type Frames, inlineCarrier, type Parts, type PeerId, ready, segmentsOf, sliceOf, type Threads } from '@lockstep/shared';
+import { encode, type Frames, inlineCarrier, type Parts, type PeerId, segmentsOf, sliceOf, type Threads } from '@lockstep/shared';
 import type { Model } from '../arithmetic/model.ts';
-import { weightsToSend } from '../arithmetic/update.ts';
+import { roundedWeights, weightsToSend } from '../arithmetic/update.ts';
 import type { Do } from '../core/events.ts';
 import type { Plan } from '../core/plan.ts';
+import { hasRoundedWeights } from '../core/versions.ts';
 
 /** The messages that give each member of an exchange its slices of weights. Every member gets a segment before any gets the next. */
 export function* slicesMessages(
-  { exchange, round, networks }: Do<'send-slices'>,
-  { runId, term }: Plan,
+  { exchange, task, round, networks }: Do<'send-slices'>,
+  { runId, term, run }: Plan,
   model: Model,
   threads?: Threads,
 ): Parts<{ readonly to: PeerId; readonly frames: Frames }[]> {
   const weights: Float32Array[] = [];
-  for (const name of networks) weights.push(yield* weightsToSend(model.get(name)!, threads));
+  const isRounded = hasRoundedWeights(run, task);
+  for (const name of networks) weights.push(yield* isRounded ? roundedWeights(model.get(name)!) : weightsToSend(model.get(name)!, threads));
   const { members, segmentBytes, id } = exchange;
   const segments = segmentsOf(Math.max(...weights.map(({ length }) => length)), members.length, segmentBytes);
   const messages = [];
   for (let segment = 0; segment < segments; segment += 1)
     for (const [index, { peer }] of members.entries()) {
       const slices = weights.map((flat) => sliceOf(flat, members.length * segments, index * segments + segment));
-      const keyed = slices.map((flat) => ({ key: '', version: 0, live: flat, snapshot: () => ready(flat) }));
+      const keyed = slices.map((flat) => ({ key: '', version: 0, live: flat, rounded: isRounded ? flat.length : 0 }));
       const { payload, frames } = yield* inlineCarrier.pack(keyed);
       const header = { type: 'slices', runId, term, peer, round, exchange: id, segment, nodes: [], payload } as const;
       messages.push({ to: peer, frames: encode(header, frames) });

@@ -1,9 +1,11 @@
 /** WORK messages: the core's decision that a worker computes shards, and the tensors that it needs for them. */
 import { checksumOf, copyInParts, type Draft, type KeyedFlat, oneThread, type Parts, type Threads, type Work } from '@lockstep/shared';
+import type { Network } from '../arithmetic/model.ts';
 import type { Trainer } from '../arithmetic/trainer.ts';
-import { weightsToSend } from '../arithmetic/update.ts';
+import { roundedWeights, weightsToSend } from '../arithmetic/update.ts';
 import type { Do } from '../core/events.ts';
 import type { Plan } from '../core/plan.ts';
+import { hasRoundedWeights } from '../core/versions.ts';
 
 /** The tensors of a WORK, in its order: weights, states, averages, samples. The other fields are those of the message. */
 interface Load extends Pick<Draft<Work>, 'states' | 'averages' | 'checksums' | 'sampleBytes'> {
@@ -11,7 +13,7 @@ interface Load extends Pick<Draft<Work>, 'states' | 'averages' | 'checksums' | '
 }
 
 /** Collects the tensors that a WORK carries. */
-export function* load(effect: Do<'assign'>, trainer: Trainer, threads: Threads = oneThread): Parts<Load> {
+export function* load(effect: Do<'assign'>, trainer: Trainer, run: Pick<Plan['run'], 'wire'>, threads: Threads = oneThread): Parts<Load> {
   const { task, sends, versions, exchange, workId, seat } = effect;
   // The worker may now write over its last answer.
   yield* trainer.detach();
@@ -22,12 +24,13 @@ export function* load(effect: Do<'assign'>, trainer: Trainer, threads: Threads =
   const averages = isTraining ? [] : [...model.values()].filter(({ optimizer }) => optimizer.average !== undefined);
   const samples = trainer.samplesOf(effect);
   // In an exchange, weights go in slices.
-  const weights = (exchange === undefined ? sent : []).map((network): KeyedFlat => {
-    const { name, weights: live } = network;
-    return { key: name, version: versions[name]!, live, snapshot: () => weightsToSend(network, threads) };
-  });
+  const weights: KeyedFlat[] = [];
   const checksums: number[] = [];
-  if (exchange !== undefined) for (const network of sent) checksums.push(yield* checksumOf(yield* weightsToSend(network, threads)));
+  for (const network of sent) {
+    const keyed = yield* weightsOf(network, versions[network.name]!, hasRoundedWeights(run, task), threads);
+    if (exchange === undefined) weights.push(keyed);
+    else checksums.push(yield* checksumOf(keyed.snapshot === undefined ? keyed.live : yield* keyed.snapshot()));
+  }
   return {
     flats: [
       ...weights,
@@ -40,6 +43,12 @@ export function* load(effect: Do<'assign'>, trainer: Trainer, threads: Threads =
     checksums: exchange && checksums,
     sampleBytes: samples.length,
   };
+}
+
+function* weightsOf(network: Network, version: number, isRounded: boolean, threads: Threads): Parts<KeyedFlat> {
+  const { name, weights } = network;
+  if (!isRounded) return { key: name, version, live: weights, snapshot: () => weightsToSend(network, threads) };
+  return { key: `rounded ${name}`, version, live: yield* roundedWeights(network), rounded: weights.length, isConstant: true };
 }
 
 function copied(key: string, version: number, live: Float32Array, room = live.length): KeyedFlat {

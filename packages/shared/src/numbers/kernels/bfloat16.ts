@@ -3,13 +3,16 @@ import { inParts, type Parts } from '../parts.ts';
 import { wholeLanes } from './module.ts';
 import { blockLength, scratch } from './workspace.ts';
 
-/** Rounds the first `count` elements of an array to the nearest bfloat16, ties to even. Beyond the largest one, they become infinite. */
-export function* roundToBfloat16(flat: Float32Array, count: number): Parts<void> {
+/**
+ * Rounds the first `count` elements of an array to the nearest bfloat16, ties to even. Beyond the largest one, they become infinite. They
+ * are written to `into`, by default the array itself.
+ */
+export function* roundToBfloat16(flat: Float32Array, count: number, into = flat): Parts<void> {
   yield* inBlocks(count, (start, end) => {
     const { kernels, target } = scratch();
     target.set(flat.subarray(start, end));
     kernels.roundToBfloat16(target.byteOffset, wholeLanes(end - start));
-    flat.set(target.subarray(0, end - start), start);
+    into.set(target.subarray(0, end - start), start);
   });
 }
 

@@ -111,7 +111,7 @@ export function answerLength(manifests: readonly Manifest[]): number {
 
 /** How many elements of an answer, from the first, are bfloat16: gradients. Batch statistics are not, since states change by little. */
 export function roundedLength(wire: WireFormat | undefined, manifests: readonly Manifest[]): number {
-  return wire === 'bf16' ? manifests.reduce((sum, { length }) => sum + length, 0) : 0;
+  return (wire ?? 'float32') === 'float32' ? 0 : manifests.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** How many elements of a network's state commits change: those before the first frozen parameter. */

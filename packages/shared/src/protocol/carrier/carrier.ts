@@ -28,6 +28,8 @@ export interface KeyedFlat {
   readonly room?: number;
   /** How many elements at the array's beginning are bfloat16: messages carry two bytes of each. Default: 0. */
   readonly rounded?: number;
+  /** Whether this view of the array never changes: then its bfloat16 elements are packed once for all receivers. */
+  readonly isConstant?: boolean;
   /** The array itself, not a copy. With a `snapshot` it may change after `pack`. */
   readonly live: LentFlat;
   /** Returns the array in memory that does not change until ZeroMQ has sent it. Default: `live`, which must not change until then. */

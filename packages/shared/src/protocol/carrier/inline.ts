@@ -7,8 +7,21 @@ import { checksum, checksumOf, createChecksum } from '../../numbers/kernels/chec
 import type { Parts } from '../../numbers/parts.ts';
 import { free } from '../../numbers/tensor/free.ts';
 import { byteLengthOf, copyTo } from '../transport/pieces.ts';
-import type { Carrier } from './carrier.ts';
+import type { Carrier, LentFlat } from './carrier.ts';
 import { isConsistent, type Payload } from './payload.ts';
+
+interface PackedFlat {
+  readonly frame: Buffer;
+  readonly checksum: number;
+}
+
+/** Frames of constant arrays with bfloat16 elements, by view. */
+const packedOnce = new WeakMap<LentFlat, PackedFlat>();
+
+function* packWithChecksum(flat: Float32Array, rounded: number): Parts<PackedFlat> {
+  const frame = yield* packBfloat16(flat, rounded);
+  return { frame, checksum: yield* checksum(frame) };
+}
 
 export const inlineCarrier: Carrier = {
   name: 'inline',
@@ -16,11 +29,12 @@ export const inlineCarrier: Carrier = {
   *pack(flats) {
     const rounded = flats.map((flat) => flat.rounded ?? 0);
     const [checksums, frames]: [number[], Buffer[]] = [[], []];
-    for (const [index, { live, snapshot }] of flats.entries()) {
+    for (const [index, { live, snapshot, isConstant }] of flats.entries()) {
       if (rounded[index]! > 0) {
-        const packed = yield* packBfloat16(live, rounded[index]!);
-        checksums.push(yield* checksum(packed));
-        frames.push(packed);
+        const packed = packedOnce.get(live) ?? (yield* packWithChecksum(live, rounded[index]!));
+        if (isConstant === true) packedOnce.set(live, packed);
+        checksums.push(packed.checksum);
+        frames.push(packed.frame);
       } else {
         const flat = snapshot === undefined ? live : yield* snapshot();
         checksums.push(yield* checksumOf(flat));
