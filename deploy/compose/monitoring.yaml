@@ -2,7 +2,7 @@
 # machine. Both use the host's network, since the coordinator serves its metrics on 127.0.0.1.
 services:
   prometheus:
-    image: prom/prometheus:v2.53.5
+    image: prom/prometheus:v3.13.5
     network_mode: host
     command:
       - --config.file=/etc/prometheus/prometheus.yaml
@@ -14,7 +14,7 @@ services:
       - prometheus:/prometheus
     restart: unless-stopped
   grafana:
-    image: grafana/grafana:12.2.0
+    image: grafana/grafana:13.3.1
     network_mode: host
     environment:
       GF_SERVER_HTTP_ADDR: 127.0.0.1

@@ -101,7 +101,7 @@ export async function startPrometheus(
     `--storage.tsdb.path=${directory}/data`,
     '--web.listen-address=127.0.0.1:0',
   ]);
-  const address = await eventually(program, 'address', () => /msg="Listening on" address=(\S+)/.exec(program.output())?.[1]);
+  const address = await eventually(program, 'address', () => /msg="Listening on".* address=(\S+)/.exec(program.output())?.[1]);
   // It listens before it can answer.
   await eventually(program, 'readiness', async () => (await fetch(`http://${address}/-/ready`)).ok);
   return client(`http://${address}/api/v1`);

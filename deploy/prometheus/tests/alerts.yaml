@@ -129,10 +129,11 @@ tests:
       - series: lockstep_worker_time_seconds_total{job="lockstep", run_id="r", worker="a", part="waiting"}
         values: 0+1x20
     promql_expr_test:
-      - expr: worker:lockstep_worker_compute:ratio1m
+      # Rounded, since the last bit of a rate differs between versions of Prometheus.
+      - expr: round(worker:lockstep_worker_compute:ratio1m * 1000) / 1000
         eval_time: 5m
         exp_samples:
-          - labels: worker:lockstep_worker_compute:ratio1m{job="lockstep", run_id="r", worker="a"}
+          - labels: '{job="lockstep", run_id="r", worker="a"}'
             value: 0.75
 
   - name: a run in which a worker was found wrong, and one whose audits all agreed

@@ -4,7 +4,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
-import { shellWord } from '@lockstep/shared';
+import { shellWord, unixAdvice } from '@lockstep/shared';
 import { readingFrom, refuseData, unreadable } from './refuse-data.ts';
 
 /** Files up to this size are kept in memory, and larger ones are read from the disk. MNIST's take 47 MB. */
@@ -39,7 +39,7 @@ export async function openDataFile(path: string): Promise<DataFile> {
   if (!isGzip(first)) return file;
   file.close();
   refuseData(
-    `${path}: a gzip file cannot be read by position, and with ${facts.size} bytes this one is too large to unpack in memory (at most ${maximumResidentBytes}). Unpack it first: gunzip ${shellWord(path)}`,
+    `${path}: a gzip file cannot be read by position, and with ${facts.size} bytes this one is too large to unpack in memory (at most ${maximumResidentBytes}). ${unpackAdvice(path)}`,
   );
 }
 
@@ -111,7 +111,7 @@ export async function gunzipBounded(path: string, compressed: Uint8Array, limit:
     const { code = '', message } = cause as NodeJS.ErrnoException;
     const problem =
       code === 'ERR_BUFFER_TOO_LARGE'
-        ? `it decompresses to more than ${limit} bytes, and a gzip file cannot be read by position. Unpack it first: gunzip ${shellWord(path)}`
+        ? `it decompresses to more than ${limit} bytes, and a gzip file cannot be read by position. ${unpackAdvice(path)}`
         : `${gzipProblems[code] ?? message}. Fetch the file again, or point --data elsewhere.`;
     refuseData(`${path}: ${problem}`, cause);
   }
@@ -119,4 +119,8 @@ export async function gunzipBounded(path: string, compressed: Uint8Array, limit:
 
 function refuseEnd(path: string, size: number): never {
   refuseData(`${path}: the file ends after ${size} bytes, before the requested sample. Has it changed?`);
+}
+
+function unpackAdvice(path: string): string {
+  return `Unpack it first${unixAdvice(`: gunzip ${shellWord(path)}`, '.')}`;
 }

@@ -1,5 +1,5 @@
 /** Errors about data, with the code `data-invalid`. */
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, unixAdvice } from '@lockstep/shared';
 
 /** Throws an error for data that cannot be used. The sentence says what is wrong, where, and what to do. */
 export function refuseData(sentence: string, cause?: unknown): never {
@@ -11,7 +11,7 @@ const reasons: Readonly<Record<string, string>> = {
   ENOTDIR: 'a part of the path is not a directory',
   EACCES: 'this user has no permission to read it',
   EIO: 'the disk reports an input/output error',
-  EMFILE: 'too many files are open (raise ulimit -n)',
+  EMFILE: `too many files are open${unixAdvice(' (raise ulimit -n)')}`,
 };
 
 /** Throws the error for a file that the operating system could not read. `flag` names the option that gave the path. */

@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { TextDecoder } from 'node:util';
-import { encodingOf, shellWord } from '@lockstep/shared';
+import { encodingOf, shellWord, unixAdvice } from '@lockstep/shared';
 import { refuseData, unreadable } from './refuse-data.ts';
 
 export const isPlainText = (name: string): boolean => /\.(txt|md)$/i.test(name);
@@ -90,8 +90,9 @@ async function decode(path: string, decoder: TextDecoder, bytes: Buffer | undefi
     if (decoder.encoding !== 'utf-8') refuseData(`${path}: it begins as UTF-16 does, and is damaged.`);
     if (bytes?.includes(0) === true) refuseBinary(path);
     const quoted = shellWord(basename(path));
+    const iconv = `convert it in ${dirname(path)}: iconv -f WINDOWS-1252 -t UTF-8 ${quoted} > converted && mv converted ${quoted}`;
     refuseData(
-      `${path}: ${await placeOfError(path)}, is not UTF-8, and the file has no byte-order mark. If it was saved with a Windows code page, such as 1252 for Western Europe, convert it in ${dirname(path)}: iconv -f WINDOWS-1252 -t UTF-8 ${quoted} > converted && mv converted ${quoted}`,
+      `${path}: ${await placeOfError(path)}, is not UTF-8, and the file has no byte-order mark. If it was saved with a Windows code page, such as 1252 for Western Europe, ${unixAdvice(iconv, 'save it again as UTF-8.')}`,
     );
   }
 }

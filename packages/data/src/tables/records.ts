@@ -1,5 +1,5 @@
 /** Reads files of records: lines of JSON, a list in JSON, or the rows of a table or a Parquet file. */
-import { shellWord } from '@lockstep/shared';
+import { shellWord, unixAdvice } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 import { openParquet } from './parquet.ts';
 import { createRowReader, filled, type Header, layoutOf, type Row, sampledRows, type TableLayout } from './table-rows.ts';
@@ -129,7 +129,7 @@ export async function startOfTable(path: string): Promise<TableStart | undefined
   const zero = start.indexOf('\0');
   if (zero >= 0)
     refuseData(
-      `${path}: this is not a table, whatever its name says: line ${start.slice(0, zero).split('\n').length} has a zero byte. Save it as CSV, or remove such bytes: tr -d '\\000' < ${shellWord(path)} > table.csv`,
+      `${path}: this is not a table, whatever its name says: line ${start.slice(0, zero).split('\n').length} has a zero byte. Save it as CSV, or remove such bytes${unixAdvice(`: tr -d '\\000' < ${shellWord(path)} > table.csv`, '.')}`,
     );
   const layout = layoutOf(path, start);
   return layout && { layout, rows: [...createRowReader(path, layout).read(start)] };

@@ -1,4 +1,5 @@
 import { LockstepError } from './errors.ts';
+import { unixAdvice } from './system.ts';
 
 /** Messages of failed allocations: of arrays, and of WebAssembly, which reserves gigabytes of addresses for a little memory. */
 const refusals = /allocation failed|(could not|cannot) allocate .*memory|out of memory/i;
@@ -7,6 +8,10 @@ const refusals = /allocation failed|(could not|cannot) allocate .*memory|out of 
 export function memoryError(error: unknown): LockstepError | undefined {
   const reason = error instanceof Error ? error.message.split('\n')[0]! : '';
   if (error instanceof LockstepError || !refusals.test(reason)) return undefined;
-  const sentence = `This machine does not give the memory that is needed (${reason.replace(/\.$/, '').slice(0, 200)}). Free memory, make the batch or the networks smaller, or raise the limit on address space (ulimit -v); where that must stay, set NODE_OPTIONS=--disable-wasm-trap-handler.`;
+  const advice = unixAdvice(
+    'Free memory, make the batch or the networks smaller, or raise the limit on address space (ulimit -v); where that must stay, set NODE_OPTIONS=--disable-wasm-trap-handler.',
+    'Free memory, or make the batch or the networks smaller.',
+  );
+  const sentence = `This machine does not give the memory that is needed (${reason.replace(/\.$/, '').slice(0, 200)}). ${advice}`;
   return new LockstepError('compute-failed', sentence, { cause: error });
 }

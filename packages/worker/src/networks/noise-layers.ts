@@ -59,7 +59,7 @@ function dropout(tf: Tf, rate: number, input: Tensor, noise: Pass['noise'], nois
 function alphaDropout(tf: Tf, rate: number, input: Tensor, noise: Pass['noise'], noiseShape: Config['noiseShape']): Tensor {
   const saturated = -1.673_263_242_354_377_2 * 1.050_700_987_355_480_5;
   const mask = kept(tf, rate, input, noise, noiseShape);
-  const scale = ((1 - rate) * (1 + rate * saturated ** 2)) ** -0.5;
+  const scale = 1 / Math.sqrt((1 - rate) * (1 + rate * saturated ** 2));
   const shift = -scale * saturated * rate;
   const dropped = tf.add(tf.mul(input, mask), tf.mul(tf.add(mask, -1), -saturated));
   return tf.add(tf.mul(dropped, scale), shift);

@@ -26,9 +26,13 @@ const [LOCK_EX, LOCK_NB] = [2, 4];
 const lockFolder = (): string => join(cacheFolderOfUser(), 'lockstep', 'locks');
 
 /** Takes a lock without waiting. Whoever tries while it is held gets the holder's `note`, or '' if that cannot be read. */
-export function tryKernelLock(name: string, note: string, kind = system.lock): Promise<Attempt> {
-  if (kind === 'flock') return lockFile(join(lockFolder(), name), note);
-  return listenAt(kind === 'named-pipe' ? `\\\\.\\pipe\\${name}` : `\0${name}`.padEnd(addressBytes, '-'), note);
+export async function tryKernelLock(name: string, note: string): Promise<Attempt> {
+  if (system.lock === 'flock') return lockFile(join(lockFolder(), name), note);
+  if (system.lock === 'abstract-socket') return listenAt(`\0${name}`.padEnd(addressBytes, '-'), note);
+  // Windows refuses a second listener on a pipe, but Wine does not: so a holder is looked for first.
+  const pipe = `\\\\.\\pipe\\${name}`;
+  const noteOfHolder = await answerAt(pipe);
+  return noteOfHolder === undefined ? listenAt(pipe, note) : { noteOfHolder };
 }
 
 /** A text that is equal for processes that see one another's locks; undefined if this one can take none. */
@@ -53,7 +57,7 @@ async function listenAt(address: string, note: string): Promise<Attempt> {
   try {
     await once(server.listen(address), 'listening');
   } catch (error) {
-    if (systemErrorCode(error) === 'EADDRINUSE') return { noteOfHolder: await answerAt(address) };
+    if (systemErrorCode(error) === 'EADDRINUSE') return { noteOfHolder: (await answerAt(address)) ?? '' };
     throw error;
   }
   // Later errors concern single connections (too many open files), and must not end this process.
@@ -61,17 +65,20 @@ async function listenAt(address: string, note: string): Promise<Attempt> {
   return { release: () => new Promise((done) => void server.close(() => done())) };
 }
 
-async function answerAt(address: string): Promise<string> {
+/** What the holder of a lock says; undefined if there is no such pipe. */
+async function answerAt(address: string): Promise<string | undefined> {
   const connection = connect(address).setEncoding('utf8');
   const timer = setTimeout(() => connection.destroy(), answerTimeoutMs);
   let answer = '';
   try {
     for await (const piece of connection) if ((answer += piece).length > maximumAnswerLength) break;
-  } catch {
-    // It did not answer in time.
+  } catch (error) {
+    // Otherwise it did not answer in time.
+    if (systemErrorCode(error) === 'ENOENT') return undefined;
+  } finally {
+    clearTimeout(timer);
+    connection.destroy();
   }
-  clearTimeout(timer);
-  connection.destroy();
   return answer;
 }
 

@@ -103,7 +103,8 @@ function bitsPerDimension(tf: Tf, networks: Networks, pixels: Tensor, grid: Grid
     values = join(tf, coupling, kept, tf.add(tf.mul(changed, tf.exp(logScale)), shift), grid);
     logDerivative = tf.add(logDerivative, tf.mul(tf.mean(logScale), 0.5));
   }
-  const logNormal = tf.mul(tf.add(tf.mean(tf.square(values)), Math.log(2 * Math.PI)), -0.5);
+  const logTwoPi = 1.8378770664093453;
+  const logNormal = tf.mul(tf.add(tf.mean(tf.square(values)), logTwoPi), -0.5);
   return tf.div(tf.add(logDerivative, logNormal), -Math.LN2);
 }
 

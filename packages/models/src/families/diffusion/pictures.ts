@@ -160,7 +160,8 @@ function oneHot(tf: Tf, label: Tensor, classes: number): Tensor {
 function network(tf: Tf, shape: readonly number[], width: number, condition: number | CaptionSpec): LayersModel {
   const { layers } = tf;
   const [rows, columns, colours] = shape as [number, number, number];
-  const halvings = Math.max(1, Math.ceil(Math.log2(Math.max(rows, columns) / 8)));
+  let halvings = 1;
+  while (8 * 2 ** halvings < Math.max(rows, columns)) halvings += 1;
   const channelsAfter = (halving: number): number => (2 * width) / 2 ** Math.min(2, halvings - halving);
   const mixture = tf.input({ name: 'point', shape: [...shape] });
   const angle = tf.input({ name: 'told', shape: [2 * frequencies + (typeof condition === 'number' ? condition : 0)] });

@@ -1,5 +1,6 @@
 /** The `config.json` of a model of the Llama family. A setting that changes the numbers is either implemented or refused by name. */
 import { LockstepError } from '@lockstep/shared';
+import { portableLog } from '../../layers/portable-math.ts';
 
 const modelTypes = ['llama', 'mistral', 'qwen2', 'qwen3'] as const;
 
@@ -151,7 +152,7 @@ function ropeScalingOf(rope: Json, maxPositions: number, refuse: Refuse): RopeSc
   for (const name of ['mscale', 'mscale_all_dim']) if ((rope[name] ?? undefined) !== undefined) refuseSetting(name);
   if (rope['truncate'] === false) refuseSetting('truncate');
   const factor = positive('factor', maxPositions / originalMaxPositions);
-  const attentionFactor = positive('attention_factor', factor > 1 ? 0.1 * Math.log(factor) + 1 : 1);
+  const attentionFactor = positive('attention_factor', factor > 1 ? 0.1 * portableLog(factor) + 1 : 1);
   return { type, factor, originalMaxPositions, betaFast: positive('beta_fast', 32), betaSlow: positive('beta_slow', 1), attentionFactor };
 }
 

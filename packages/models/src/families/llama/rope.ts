@@ -1,11 +1,12 @@
 /** Rotary position embeddings (Su et al. 2021), with the pairs of transformers: element i of a head turns with element i + size / 2. */
 import type { Tensor, Tf } from '@lockstep/shared';
+import { portableCosSin, portableLog, portablePow } from '../../layers/portable-math.ts';
 import type { LlamaConfig } from './config.ts';
 
 /** The angle by which each pair of a head turns from one position to the next. */
 export function ropeFrequencies({ headSize, ropeTheta, ropeScaling }: LlamaConfig): number[] {
   return Array.from({ length: headSize / 2 }, (_, pair) => {
-    const frequency = ropeTheta ** ((-2 * pair) / headSize);
+    const frequency = portablePow(ropeTheta, (-2 * pair) / headSize);
     if (ropeScaling === undefined) return frequency;
     // Fast pairs keep their frequency, slow ones are stretched by the factor, and those between are mixed.
     const mixed = (kept: number): number => frequency * (kept + (1 - kept) / ropeScaling.factor);
@@ -17,7 +18,7 @@ export function ropeFrequencies({ headSize, ropeTheta, ropeScaling }: LlamaConfi
       );
     // YaRN (Peng et al. 2023) mixes by the pair's number.
     const pairWith = (turns: number): number =>
-      (headSize * Math.log(originalMaxPositions / (turns * 2 * Math.PI))) / (2 * Math.log(ropeTheta));
+      (headSize * portableLog(originalMaxPositions / (turns * 2 * Math.PI))) / (2 * portableLog(ropeTheta));
     const first = Math.max(0, Math.floor(pairWith(ropeScaling.betaFast)));
     const last = Math.min(headSize - 1, Math.ceil(pairWith(ropeScaling.betaSlow)));
     return mixed(1 - ramp(pair, first, last === first ? first + 0.001 : last));
@@ -39,10 +40,10 @@ export function anglesAt(tf: Tf, config: LlamaConfig, positions: Tensor, limit: 
   for (let position = 0; position < limit; position += 1)
     for (let pair = 0; pair < half; pair += 1) {
       // Published models were trained with angles of float32.
-      const angle = Math.fround(position * frequencies[pair]!);
+      const [cosine, sine] = portableCosSin(Math.fround(position * frequencies[pair]!));
       const index = position * headSize + pair;
-      cos[index] = cos[index + half] = scale * Math.cos(angle);
-      sin[index + half] = scale * Math.sin(angle);
+      cos[index] = cos[index + half] = scale * cosine;
+      sin[index + half] = scale * sine;
       sin[index] = -sin[index + half]!;
     }
   const at = (table: Float32Array): Tensor => tf.gather(tf.tensor2d(table, [limit, headSize]), positions);

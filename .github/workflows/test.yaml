@@ -1,0 +1,69 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  check:
+    name: Types, lint and format
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+          cache: npm
+      - run: npm ci
+      - run: npm run check
+
+  test:
+    name: Node ${{ matrix.node }} on ${{ matrix.os }}
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, macos-latest, windows-latest]
+        node: [22, 24, 26]
+        include:
+          - { os: ubuntu-latest, node: 20 }
+          - { os: ubuntu-24.04-arm, node: 26 }
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: ${{ matrix.node }}
+          cache: npm
+      - run: npm ci
+      - run: npm test
+      - name: The reference hashes of Linux on x64, kills and a resume
+        if: ${{ !cancelled() }}
+        run: node scripts/test.mjs test/e2e/reference-runs.test.ts test/systems/life.test.ts
+
+  rules:
+    name: Rules and alerts on the Prometheus of deploy/compose
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - working-directory: deploy/prometheus
+        run: |
+          image=$(yq '.services.prometheus.image' ../compose/monitoring.yaml)
+          docker run --rm --volume "$PWD:/rules:ro" --workdir /rules --entrypoint promtool "$image" test rules tests/*.yaml
