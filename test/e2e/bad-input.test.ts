@@ -52,7 +52,7 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
     },
     'an unknown command': coordinator(
       'foo --spawn',
-      /There is no command 'foo'\. Commands are train, sample, evaluate, export, watch, recipe, doctor, plan, keys, slurm, chaos\. See coordinator --help\./,
+      /There is no command 'foo'\. Commands are train, sample, predict, evaluate, export, watch, recipe, doctor, plan, keys, slurm, chaos\. See coordinator --help\./,
     ),
     'watch: a place without a run': { ...coordinator('watch', /--run-dir \S+ holds no run: give the directory of one\./), bare: true },
     'watch: an unknown flag': {
@@ -99,9 +99,9 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
       args: ['--data', join(path, '..')],
       says: /empty: there is no data set in this directory\. --data takes a directory of IDX files \(train-images-idx3-ubyte\)/,
     })),
-    'a file that is no data': withFile('data.xlsx', 'PK\x03\x04\0', (path) => ({
+    'a file that is no data': withFile('data.ods', 'PK\x03\x04\0', (path) => ({
       args: ['--data', path],
-      says: /data\.xlsx: this file is not a data set\. Save the table as CSV/,
+      says: /data\.ods: this file is not a data set\. Save the table as CSV/,
     })),
     'a malformed .npy': withFile('data.npy', 'not from NumPy', (path) => ({
       args: ['--data', path],

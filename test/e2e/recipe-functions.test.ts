@@ -85,8 +85,12 @@ test('a table trains, resumed or not, and its model knows how numbers were stand
   assert.ok(Number(size!['deviation']) > 4);
   await assert.rejects(
     trainHere(t, { args: [...args, '--set', 'predict=weight'] }),
-    /there is no column 'weight' to predict\. The data has .*price/,
+    /has no column 'weight' to predict\. Its columns are .*price/,
   );
-  await assert.rejects(trainHere(t, { args: [...args, '--set', 'predict=sold'] }), /the column 'sold' holds dates \('2020-01-02'\)/);
-  await assert.rejects(trainHere(t, { args: [...args, '--set', 'predict=size (cm)'] }), /reads data\.size_cm, .* missing in line 2/);
+  await assert.rejects(
+    trainHere(t, { args: [...args, '--set', 'predict=sold'] }),
+    /the column 'sold' cannot be predicted: it holds dates \('2020-01-02'\)/,
+  );
+  const ofSize = await trainHere(t, { args: [...args, '--steps', '1', '--set', 'predict=size (cm)'] });
+  assert.match(ofSize.output(), /the target is missing in 10 rows, first in line 2/);
 });

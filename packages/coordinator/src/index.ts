@@ -44,3 +44,4 @@ export type { EvaluationLine } from './training/arithmetic/evaluation.ts';
 export type { Training, TrainingResult, TrainOptions } from './train.ts';
 export { train } from './train.ts';
 export { loadModel } from './commands/trained/load-model.ts';
+export { loadPredictor, type Prediction, type Predictor } from './commands/predicting/predictor.ts';

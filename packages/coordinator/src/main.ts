@@ -30,6 +30,7 @@ const commands: Parameters<typeof runCommand>[0] = {
   chaos: async (argv) => (await import('./commands/chaos/chaos.ts')).chaos(argv),
   slurm: async (argv) => (await import('./commands/slurm/slurm.ts')).slurm(argv, train),
   sample: async (argv) => (await import('./commands/sampling/sample.ts')).sample(argv),
+  predict: async (argv) => (await import('./commands/predicting/predict.ts')).predict(argv),
   evaluate: async (argv) => (await import('./commands/sampling/evaluate.ts')).evaluate(argv),
   export: async (argv) => (await import('./commands/exporting/export.ts')).exportModel(argv),
   recipe: async (argv) => (await import('./commands/copying/print-recipe.ts')).printRecipe(argv),

@@ -16,3 +16,5 @@ export { cachedSha256 } from './common/cache.ts';
 export { readTokenizer, type StoredTokenizer } from './text/stored-tokenizer.ts';
 export { createIdStream } from './common/stream.ts';
 export { type Decision, fromStored, newestReading, sentenceOf, toStored, type Understanding } from './common/understanding.ts';
+export { type NewSample, type NewSamples, type SampleSource, sampleSourceFor } from './loading/new-samples.ts';
+export type { ModelSample } from './tables/new-rows.ts';

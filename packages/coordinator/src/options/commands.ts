@@ -4,6 +4,7 @@ import { LockstepError } from '@lockstep/shared';
 export const commandPurposes = {
   train: 'Train a model. The command can be left out',
   sample: 'Draw pictures or write texts with a trained model',
+  predict: 'Answer for new rows or pictures with a trained model',
   evaluate: 'Score the pictures that a trained model draws',
   export: 'Write a trained model and a web page that uses it',
   watch: 'Show runs in a browser, and compare them',

@@ -87,6 +87,8 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
         ? `What it does on held-out data: npx --no -- coordinator --resume --evaluate-every 0 --run-dir ${shellWord(directory.path)}`
         : 'To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.',
     );
+  if (recipe.predict !== undefined && prepared.run.recipe.given?.target !== undefined)
+    log.info(`Its answers for new rows: npx --no -- coordinator predict --run-dir ${shellWord(directory.path)} --data NEW.csv`);
   return summary;
 }
 

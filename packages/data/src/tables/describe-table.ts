@@ -22,7 +22,7 @@ export function decisionsOn(table: Table, schema: TableSchema, { columns }: Tabl
         summary: `The sheet ${quoted(table.sheets.read)} is read, and not ${shortList(table.sheets.others.map(quoted))}.`,
         option: '--sheet NAME',
       },
-    target && { topic: 'target', summary: aboutTarget(target), option: '--target COLUMN predicts another' },
+    target && aboutTarget(target),
     {
       topic: 'columns',
       summary: `${target ? 'Inputs' : 'Columns'}: ${inputs.join('; ')}.`,
@@ -46,10 +46,11 @@ const andMore = ({ length }: readonly unknown[]): string[] => (length > mostRema
 const nameWithOrder = ({ name, dateOrder }: ColumnSchema): string =>
   quoted(name).slice(1, -1) + (dateOrder === undefined ? '' : ` with the ${dateOrder === 'dmy' ? 'day' : 'month'} first`);
 
-function aboutTarget(target: TableColumn): string {
+function aboutTarget(target: TableColumn): Decision {
   const { name, why, isNumeric } = target.schema;
-  const asNumber = isNumeric ? ` To predict it as a quantity, give --columns ${shellWord(`${name}=number`)}.` : '';
-  return `The column ${quoted(name)} is predicted, since it ${why}.${asNumber} It holds ${contentOf(target)}.`;
+  const asNumber = isNumeric ? `; --columns ${shellWord(`${name}=number`)} a quantity` : '';
+  const summary = `The target is the column ${quoted(name)}, which ${why}. It holds ${contentOf(target)}.`;
+  return { topic: 'target', summary, option: `--target COLUMN predicts another${asNumber}` };
 }
 
 function aboutColumn(schema: ColumnSchema, column: TableColumn | undefined): string {

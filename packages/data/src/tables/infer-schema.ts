@@ -148,7 +148,7 @@ function findTarget(evidence: Evidence, columns: readonly ColumnSchema[], wanted
     /^y$/i.test(fields[index]!) && index !== possible.at(-1) && fields.some((name) => /^x$/i.test(name));
   for (const pattern of usualTargets) {
     const index = possible.findLast((each) => pattern.test(nameOf(each)) && !isCoordinate(each));
-    if (index !== undefined) return { index, why: 'has a usual name for one' };
+    if (index !== undefined) return { index, why: 'has the usual name of one' };
   }
   const label = possible.find((index) => table.labels?.includes(columns[index]!.name));
   if (label !== undefined) return { index: label, why: 'is a label by the metadata of its file' };
@@ -158,7 +158,7 @@ function findTarget(evidence: Evidence, columns: readonly ColumnSchema[], wanted
 
 /** `isTyped`: whether `--columns` names the column. */
 function asTarget({ table }: Evidence, column: ColumnSchema, profile: ColumnProfile, isTyped: boolean): ColumnSchema {
-  const { name, type, role, why = 'holds dates' } = column;
+  const { name, type, role, why = `holds dates (${quoted((profile.firstOther ?? profile.firstNumber)?.cell ?? '')})` } = column;
   const { numbers, words, numberCount, otherCount, areWhole, unit } = profile;
   const refuse = (problem: string): never =>
     refuseData(`${table.path}: the column ${quoted(name)} cannot be predicted: it ${problem}. Choose another with --target COLUMN.`);

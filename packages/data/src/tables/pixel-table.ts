@@ -35,15 +35,31 @@ export async function readPixels(table: Table): Promise<Column[]> {
   const label = labelColumn(names)!;
   const labels: number[] = [];
   const images: Uint8Array[] = [];
-  await forEachRow(table, ({ line, cells }) => {
-    const values = cells.slice(0, names.length).map((cell) => (cell === '' ? NaN : Number(cell)));
-    const wrong = values.findIndex((value) => !Number.isInteger(value) || value < 0 || value > 255);
-    if (wrong >= 0)
-      refuseTable(path, `${table.placeOf(line)}, column ${wrong + 1} holds no whole number from 0 to 255, but ${quoted(cells[wrong]!)}`);
+  await forEachRow(table, (row) => {
+    const values = bytesOf(table, row);
     if (label >= 0) labels.push(...values.splice(label, 1));
     images.push(Uint8Array.from(values));
   });
   const side = Math.sqrt(images[0]!.length);
   const image = columnInMemory({ name: 'image', shape: [side, side], dtype: 'uint8', path }, path, Buffer.concat(images));
   return label < 0 ? [image] : [image, columnInMemory({ name: 'label', shape: [], dtype: 'uint8', path }, path, Uint8Array.from(labels))];
+}
+
+function bytesOf(table: Table, { line, cells }: Row): number[] {
+  const values = cells.slice(0, table.names.length).map((cell) => (cell === '' ? NaN : Number(cell)));
+  const wrong = values.findIndex((value) => !Number.isInteger(value) || value < 0 || value > 255);
+  if (wrong < 0) return values;
+  refuseTable(table.path, `${table.placeOf(line)}, column ${wrong + 1} holds no whole number from 0 to 255, but ${quoted(cells[wrong]!)}`);
+}
+
+/** Returns the function that reads a row as the `count` pixels of an image, with or without a label. Both throw `data-invalid`. */
+export function pixelsOfRow(table: Table, count: number): (row: Row) => Uint8Array {
+  const { path, names } = table;
+  const label = labelColumn(names);
+  if (label === undefined || names.length - Number(label >= 0) !== count)
+    refuseTable(
+      path,
+      `the model answers for pictures of ${count} pixels, and it has ${names.length} columns. Give --data a folder of pictures`,
+    );
+  return (row) => Uint8Array.from(bytesOf(table, row).filter((_, column) => column !== label));
 }

@@ -94,7 +94,7 @@ export async function isDirectory(path: string): Promise<boolean> {
 }
 
 /** Writes or replaces a file: at every moment `path` is the old file or the whole new one, power loss included. */
-export async function writeFileAtomically(path: string, content: Uint8Array | string): Promise<void> {
+export async function writeFileAtomically(path: string, content: Uint8Array | string | AsyncIterable<string>): Promise<void> {
   await throughTemporary(path, async (temporary) => {
     await write(temporary, content);
     await sync(temporary);
@@ -195,8 +195,15 @@ export async function withFile<T>(path: string, flags: string, work: (file: File
 }
 
 /** Writes a file, with its content in one piece: after each piece, it would wait until the main thread has time. */
-async function write(path: string, content: Uint8Array | string): Promise<void> {
-  await withFile(path, 'w', (file) => writeAt(file, typeof content === 'string' ? Buffer.from(content) : content, 0));
+async function write(path: string, content: Uint8Array | string | AsyncIterable<string>): Promise<void> {
+  await withFile(path, 'w', async (file) => {
+    let position = 0;
+    for await (const piece of typeof content === 'string' || content instanceof Uint8Array ? [content] : content) {
+      const bytes = typeof piece === 'string' ? Buffer.from(piece) : piece;
+      await writeAt(file, bytes, position);
+      position += bytes.length;
+    }
+  });
 }
 
 export async function writeAt(file: FileHandle, bytes: Uint8Array, start: number): Promise<void> {

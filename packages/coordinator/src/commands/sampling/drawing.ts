@@ -89,7 +89,7 @@ export function layoutOf({ prepared: { recipe, dataset } }: TrainedRun, count: n
     const why = recipe.generate === undefined ? 'has no generate' : textGenerator(recipe) === undefined ? 'draws numbers' : 'writes text';
     const advice =
       recipe.generate === undefined && recipe.evaluations !== undefined
-        ? 'To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.'
+        ? `To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.${(recipe.predict ?? recipe.describe) ? " 'npx --no -- coordinator predict --data PATH' answers for new samples." : ''}`
         : 'Give --run-dir a run that does.';
     throw new LockstepError('usage', `The recipe '${recipe.name}' draws no pictures: it ${why}. ${advice}`);
   }

@@ -29,10 +29,12 @@ export interface TrainedRunRequest extends ValuesOf<typeof trainedRunTable> {
   readonly data?: string | undefined;
   /** Whether the command reads the run's data, which must then be unchanged. */
   readonly readsData?: boolean;
+  /** Whether the command does not even need the fields of the data, which is then not opened. */
+  readonly ignoresData?: boolean;
 }
 
 export async function readTrainedRun(request: TrainedRunRequest, say: (sentence: string) => void): Promise<TrainedRun> {
-  const { runDir, step, recipe, data, readsData = false } = request;
+  const { runDir, step, recipe, data, readsData = false, ignoresData = false } = request;
   const given = Object.entries({ runDir, recipe, data }).filter(([, value]) => value !== undefined);
   const commandLine = { typed: Object.fromEntries(given), resume: true, step, config: undefined };
   const origin = await findOrigin(commandLine, readsData ? ['recipe', 'data'] : ['recipe']);
@@ -46,7 +48,7 @@ export async function readTrainedRun(request: TrainedRunRequest, say: (sentence:
   const options = resolveOptions(commandLine, origin.base);
   const directory = join(path, 'checkpoints');
   const { checkpoint, path: from } = step === undefined ? await newest(directory) : await checkpointOfStep(directory, step);
-  const open = readsData ? openData : (reading: Reading) => openFields(reading, checkpoint.datasetSha256);
+  const open = readsData ? openData : ({ request }: Reading) => openFields(ignoresData ? undefined : request, checkpoint.datasetSha256);
   const prepared = await prepare({ ...options, evaluateEvery: undefined }, aboutOf(origin.base!.file), say, open);
   await prepared.dataset.close();
   checkCheckpoint(checkpoint, from, prepared);

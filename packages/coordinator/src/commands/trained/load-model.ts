@@ -26,9 +26,13 @@ export async function checkLoads(network: string, files: ReadonlyMap<string, Uin
   const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
   // Otherwise TensorFlow.js advises to install another package.
   tf.enableProdMode();
+  (await loadExported(tf, network, files)).dispose();
+}
+
+/** Loads a network without its recipe, from `files`: its model.json and the weights. Throws `recipe-invalid`. */
+export async function loadExported(tf: Tf, network: string, files: ReadonlyMap<string, Uint8Array>): Promise<LayersModel> {
   try {
-    const model = await modelFrom(tf, async (name) => files.get(name)!);
-    model.dispose();
+    return await modelFrom(tf, async (name) => files.get(name)!);
   } catch (error) {
     const why = (error instanceof Error ? error.message : String(error)).split(/\. |\n/)[0]!.slice(0, 200);
     throw new LockstepError(

@@ -1,5 +1,13 @@
 /** The evaluation under way. Figures are combined in the order of shards and batches, in float64: the same for any workers. */
-import { evaluationShards, type Recipe, shardSizes, type ShardOutcome, shardStarts } from '@lockstep/shared';
+import {
+  evaluationShards,
+  type EvaluationSpec,
+  LockstepError,
+  type Recipe,
+  shardSizes,
+  type ShardOutcome,
+  shardStarts,
+} from '@lockstep/shared';
 import { type Cursor, type EvaluationBatch, firstEvaluation, nextEvaluation } from '../core/cursor.ts';
 import type { Plan } from '../core/plan.ts';
 import type { HeldOut } from '../data/held-out.ts';
@@ -49,12 +57,32 @@ export function createEvaluation(
         for (const [name, value] of Object.entries(metrics)) sums[name] = (sums[name] ?? 0) + value * weight;
       }
       if (!isLast) return undefined;
-      const { name, split = 'test', summarize } = recipe.evaluations![batch.evaluation]!;
+      const { name, split = 'test' } = recipe.evaluations![batch.evaluation]!;
       const means = Object.fromEntries(Object.entries(sums).map(([metric, sum]) => [metric, sum / weights]));
-      return { step, evaluation: name, split, samples: batch.start + batch.count, metrics: summarize?.(means) ?? means };
+      return {
+        step,
+        evaluation: name,
+        split,
+        samples: batch.start + batch.count,
+        metrics: summaryOf(recipe.evaluations![batch.evaluation]!, means),
+      };
     },
     /** Resolves when the samples of the first evaluation batch due at this point are in memory; undefined if none are awaited. */
     untilFirst: (cursor: Cursor): Promise<void> | undefined => until(firstEvaluation(plan, cursor)),
     untilAfter: (tallied: EvaluationBatch): Promise<void> | undefined => until(nextEvaluation(plan, tallied)),
   };
+}
+
+/** The metrics that an evaluation reports. Throws `recipe-invalid` if its `summarize` fails. */
+function summaryOf({ name, summarize }: EvaluationSpec, means: EvaluationLine['metrics']): EvaluationLine['metrics'] {
+  if (summarize === undefined) return means;
+  try {
+    const metrics = Object.entries(summarize(means));
+    // The limits of `metrics`: each becomes a time series.
+    const isMetric = ([metric, value]: [string, unknown]): boolean => /^[A-Za-z]\w{0,63}$/.test(metric) && typeof value === 'number';
+    if (metrics.length > 0 && metrics.length <= 32 && metrics.every(isMetric)) return Object.fromEntries(metrics);
+    throw new Error('it must return an object of 1 to 32 numbers, with names of letters, digits and _');
+  } catch (cause) {
+    throw new LockstepError('recipe-invalid', `Evaluation '${name}': summarize failed: ${(cause as Error).message}.`, { cause });
+  }
 }

@@ -76,8 +76,8 @@ export async function openData(reading: Reading): Promise<OpenData> {
 }
 
 /** Describes the data of a trained run, if it is still there. `sha256`: as the run has recorded it. */
-export async function openFields({ request }: Pick<Reading, 'request'>, sha256: string): Promise<OpenData> {
-  const dataset = await openDataset(request).catch((error: unknown) => {
+export async function openFields(request: DataRequest | undefined, sha256: string): Promise<OpenData> {
+  const dataset = await (request && openDataset(request))?.catch((error: unknown) => {
     if (error instanceof LockstepError && error.code === 'data-invalid') return undefined;
     throw error;
   });

@@ -34,6 +34,7 @@ export const numbers = defineRecipe(({ data, samples, settings, target: ofTable 
   const read = [...inputs.map(([input]) => input), name];
   const length = inputs.reduce((sum, [, spec]) => sum + widthOf(spec), 0);
   const width = Number(settings['width']);
+  // Metrics are part of a worker's fingerprint: runs that were not given a target keep theirs.
   const counts = ofTable?.classCounts;
   // A class that only the test split has is missing, and so counts as a wrong answer.
   const classes = counts === undefined ? target : { ...target, missing: -1 };
@@ -63,7 +64,9 @@ export const numbers = defineRecipe(({ data, samples, settings, target: ofTable 
         inputs: read,
         metrics({ tf, networks, ...values }) {
           const [predicted, actual] = [networks.predictor(featuresOf(tf, inputs, values)), values[name]!];
-          return target.classes === undefined ? errorsOf(tf, target, predicted, actual) : hitsOf(tf, counts, predicted, actual);
+          return target.classes === undefined
+            ? errorsOf(tf, target, ofTable !== undefined, predicted, actual)
+            : hitsOf(tf, counts, predicted, actual);
         },
         summarize: (means) => (counts === undefined ? means : accuraciesOf(counts, means)),
       },
@@ -96,10 +99,10 @@ function lossOf(tf: Tf, { classes }: NumberSpec, predicted: Tensor, actual: Tens
 }
 
 /** The mean absolute error in the units of the column, beside that of always predicting the mean, which standardizing has made 0. */
-function errorsOf(tf: Tf, { deviation }: NumberSpec, predicted: Tensor, actual: Tensor): Values {
-  const error = tf.losses.absoluteDifference(actual, tf.squeeze(predicted, [1]));
-  if (typeof deviation !== 'number') return { error };
-  return { error: tf.mul(error, deviation), baseline_error: tf.mul(tf.mean(tf.abs(actual)), deviation) };
+function errorsOf(tf: Tf, { deviation }: NumberSpec, hasBaseline: boolean, predicted: Tensor, actual: Tensor): Values {
+  const unit = typeof deviation === 'number' ? deviation : 1;
+  const error = tf.mul(tf.losses.absoluteDifference(actual, tf.squeeze(predicted, [1])), unit);
+  return hasBaseline ? { error, baseline_error: tf.mul(tf.mean(tf.abs(actual)), unit) } : { error };
 }
 
 /** The classes whose rows are measured together: each alone, or of many classes the commonest, and those rarer than the average. */

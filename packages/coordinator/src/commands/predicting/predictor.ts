@@ -1,0 +1,180 @@
+/** A trained model that answers for new samples, in this process: what `coordinator predict` and `loadPredictor` share. */
+import { basename } from 'node:path';
+import {
+  type Apply,
+  dataInputs,
+  elementCount,
+  type LayersModel,
+  LockstepError,
+  type NumberSpec,
+  type Recipe,
+  type Say,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
+import { type ModelSample, type SampleSource, sampleSourceFor } from '@lockstep/data';
+import { filesOf } from '../../storage/run/model-export.ts';
+import { exportsOf, trainedNetworks } from '../../storage/run/results.ts';
+import { readTrainedRun, type TrainedRun, type TrainedRunRequest } from '../sampling/trained-run.ts';
+import { loadExported } from '../trained/load-model.ts';
+
+export interface Prediction {
+  /** The name of the likeliest class, or the predicted number in the units of its column. */
+  readonly prediction: string | number;
+  /** The probability of that class. Absent for numbers. */
+  readonly probability?: number;
+  /** The probability of each class, by its name. Absent for numbers. */
+  readonly probabilities?: Readonly<Record<string, number>>;
+  /** The cells that were read as missing, since they hold no number, no date, or a category that the model has not learned. */
+  readonly unread: ModelSample['unread'];
+}
+
+export interface Predictor {
+  /** Answers for rows, each an object with a value for every column that the model reads, or for the paths of pictures. */
+  predict(samples: readonly (Readonly<Record<string, unknown>> | string)[]): Promise<Prediction[]>;
+  /** Frees the tensors of the model. */
+  dispose(): void;
+}
+
+/**
+ * Loads the model of a run, which answers for new rows or pictures. They are read and scaled as in training. It takes the newest
+ * checkpoint, or that of `step`. `recipe` is where the run's recipe file is, if it has moved. Throws `LockstepError`.
+ *
+ * @example
+ * const predictor = await loadPredictor(tf, 'runs/trees');
+ * const [{ prediction, probability }] = await predictor.predict([{ length: 4.9, width: 3.1 }]);
+ */
+export async function loadPredictor(tf: Tf, runDir: string, { step, recipe }: { step?: number; recipe?: string } = {}): Promise<Predictor> {
+  const task = await readTask({ runDir, step, recipe }, () => {});
+  const model = await loadAnswering(tf, task);
+  return {
+    async predict(values) {
+      const predictions: Prediction[] = [];
+      for (let start = 0; start < values.length; start += task.batchSize) {
+        const samples: ModelSample[] = [];
+        for (const value of values.slice(start, start + task.batchSize))
+          samples.push(await task.source.of(value, `The sample at index ${start + samples.length}`));
+        predictions.push(...(await model.answer(samples)));
+      }
+      return predictions;
+    },
+    dispose: model.dispose,
+  };
+}
+
+/** What a run predicts, and from what. */
+export interface Task {
+  readonly run: TrainedRun;
+  /** The name of what is predicted, as the data has it. */
+  readonly name: string;
+  readonly target: NumberSpec;
+  readonly inputs: ReturnType<typeof dataInputs>;
+  readonly output: NonNullable<Recipe['predict']>['output'];
+  readonly source: SampleSource;
+  /** The most samples to answer for at once. */
+  readonly batchSize: number;
+}
+
+/** The most numbers of all inputs in a batch: some hundred small pictures. */
+const batchNumbers = 2 ** 17;
+
+/** Reads a run, but not its data. Throws `usage` if its model predicts nothing. */
+export async function readTask(request: TrainedRunRequest, say: Say): Promise<Task> {
+  const run = await readTrainedRun({ ...request, ignoresData: true }, say);
+  const { recipe, understood, run: settings } = run.prepared;
+  const { name, target, inputs: names, output } = predictionOf(recipe);
+  const inputs = dataInputs(recipe).filter((input) => names.includes(input.name));
+  const numbers = inputs.reduce((sum, { spec }) => sum + (('classes' in spec && spec.classes) || elementCount(spec.shape)), 0);
+  return {
+    run,
+    name: settings.recipe.given?.target?.column ?? name,
+    target,
+    inputs,
+    output,
+    source: sampleSourceFor(inputs, { ...run.options, understood }),
+    batchSize: Math.min(4096, Math.ceil(batchNumbers / numbers)),
+  };
+}
+
+/** What a recipe predicts: by its `predict`, or else by the `describe` of a classifier of images. */
+function predictionOf({
+  name,
+  data = {},
+  predict,
+  describe,
+  generate,
+}: Recipe): Pick<Task, 'name' | 'target' | 'output'> & { inputs: readonly string[] } {
+  if (predict !== undefined) return { ...predict, name: predict.target, target: data[predict.target] as NumberSpec };
+  if (describe !== undefined) {
+    const { input, classes, outputs } = describe;
+    const labels = Object.entries(data).find(([, spec]) => 'classes' in spec && spec.classes === classes && spec.shape.length === 0);
+    const target = (labels?.[1] as NumberSpec | undefined) ?? { shape: [], dtype: 'int32', classes };
+    return { name: labels?.[0] ?? 'label', target, inputs: [input], output: (context) => outputs(context).logits };
+  }
+  const advice =
+    generate === undefined ? "Add 'predict' to it (docs/tables.md)" : "It generates samples: use 'npx --no -- coordinator sample'";
+  throw new LockstepError('usage', `The recipe '${name}' does not say how its model answers for new samples. ${advice}.`);
+}
+
+export interface Answering {
+  /** Answers for one batch. Throws `recipe-invalid` if the recipe's function fails. */
+  answer(samples: readonly ModelSample[]): Promise<Prediction[]>;
+  readonly dispose: () => void;
+}
+
+/** Loads the networks of a run, with averaged weights where they have them. */
+export async function loadAnswering(tf: Tf, { run, target, inputs, output }: Task): Promise<Answering> {
+  const { recipe } = run.prepared;
+  const exported = new Map(exportsOf({ modelPath: '' }, trainedNetworks(run.checkpoint)).map((each) => [basename(each.directory), each]));
+  const models = new Map<string, LayersModel>();
+  for (const name of Object.keys(recipe.networks)) {
+    const { manifest, weights, state } = exported.get(`${name}-average`) ?? exported.get(name)!;
+    models.set(name, await loadExported(tf, name, filesOf(manifest, weights, state)));
+  }
+  const networks = Object.fromEntries([...models].map(([name, model]) => [name, applyOf(model)]));
+  const width = target.classes ?? 1;
+
+  const outputOf = (samples: readonly ModelSample[]): Tensor => {
+    const tensors = inputs.map(({ name, spec, dtype }, index) => {
+      const length = elementCount(spec.shape);
+      const values = new (dtype === 'int32' ? Int32Array : Float32Array)(samples.length * length);
+      samples.forEach((sample, row) => values.set(sample.values[index]!, row * length));
+      return [name, tf.tensor(values, [samples.length, ...spec.shape])] as const;
+    });
+    try {
+      const found = tf.reshape(output({ tf, networks, ...Object.fromEntries(tensors) } as Parameters<typeof output>[0]), [
+        samples.length,
+        width,
+      ]);
+      return target.classes === undefined ? found : tf.softmax(found);
+    } catch (cause) {
+      const why = (cause as Error).message.split('\n')[0]!.replace(/\.$/, '');
+      throw new LockstepError('recipe-invalid', `Recipe '${recipe.name}' must predict [n, ${width}] numbers, and failed: ${why}.`, {
+        cause,
+      });
+    }
+  };
+  return {
+    async answer(samples) {
+      if (samples.length === 0) return [];
+      const tensor = tf.tidy(() => outputOf(samples));
+      const numbers = await tensor.data<'float32'>().finally(() => tensor.dispose());
+      return samples.map(({ unread }, row) => ({ ...answerOf(target, numbers.subarray(row * width, (row + 1) * width)), unread }));
+    },
+    dispose: () => models.forEach((model) => model.dispose()),
+  };
+}
+
+function applyOf(model: LayersModel): Apply {
+  const weights = Object.fromEntries(model.weights.map((weight) => [weight.originalName, weight.read()]));
+  return Object.assign((...inputs: Tensor[]) => model.apply(inputs, { training: false }), { weights }) as unknown as Apply;
+}
+
+/** `numbers`: the probability of each class, or the one number that the network gives. */
+function answerOf({ classes, names, standardize, mean, deviation }: NumberSpec, numbers: Float32Array): Omit<Prediction, 'unread'> {
+  if (classes === undefined) return { prediction: standardize === true ? numbers[0]! * Number(deviation) + Number(mean) : numbers[0]! };
+  const nameOf = (index: number): string => names?.[index] ?? String(index);
+  const best = numbers.reduce((highest, number, index) => (number > numbers[highest]! ? index : highest), 0);
+  const probabilities = Object.fromEntries(Array.from(numbers, (number, index) => [nameOf(index), number]));
+  return { prediction: nameOf(best), probability: numbers[best]!, probabilities };
+}

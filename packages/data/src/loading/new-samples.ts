@@ -1,0 +1,123 @@
+/** Reads what a trained model is asked about: the rows of a table, pictures, or the values of a program. */
+import { stat } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { type DataInput, LockstepError, type RealSpec, realRows, elementCount } from '@lockstep/shared';
+import type { DataRequest } from '../common/data-request.ts';
+import { readFolder } from '../common/folder.ts';
+import { refuseData, unreadable } from '../common/refuse-data.ts';
+import { isTable } from '../common/split-names.ts';
+import { isText } from '../common/text-reader.ts';
+import { storedValue } from '../common/understanding.ts';
+import { foldersBelow, picturesIn } from '../images/picture-folder.ts';
+import { sizeGiven } from '../images/picture-size.ts';
+import { readPicture } from '../images/read-picture.ts';
+import { withMarksOf } from '../tables/decimal-marks.ts';
+import { modelColumns, type ModelSample, positionsOf, sampleOfRow } from '../tables/new-rows.ts';
+import { pixelsOfRow } from '../tables/pixel-table.ts';
+import { readTable } from '../tables/read-table.ts';
+import { cellOf, type Table } from '../tables/table.ts';
+import type { Row } from '../tables/table-rows.ts';
+import { tableSchema } from '../tables/table-schema.ts';
+
+export interface NewSample {
+  /** Where the sample is, for messages: 'line 3', or the name of a picture's file. */
+  readonly place: string;
+  /** What stands for the sample beside its answer: the cells of its row, or the name of its file. */
+  readonly cells: readonly string[];
+  /** The sample as the model gets it, or why its picture cannot be read. */
+  readonly sample: ModelSample | LockstepError;
+}
+
+export interface NewSamples extends Pick<Table, 'names' | 'separator' | 'isFromSpreadsheet' | 'notes'> {
+  readonly hasDecimalComma: boolean;
+  readonly samples: AsyncIterable<NewSample>;
+}
+
+export interface SampleSource {
+  /** Opens a file or a folder. `sheet` is for workbooks. Throws `data-invalid`, also while samples are read. */
+  open(path: string, sheet?: string): Promise<NewSamples>;
+  /** Reads a value of a program: a row as an object, or the path of a picture. `place` is for messages. Throws `data-invalid`. */
+  of(value: unknown, place: string): Promise<ModelSample>;
+}
+
+type Training = Pick<DataRequest, 'understood' | 'fields' | 'pictureSize'>;
+
+/** Reads samples for a model with these inputs, as its run read the data. Throws `usage` if they are neither columns nor an image. */
+export function sampleSourceFor(inputs: readonly DataInput[], training: Training): SampleSource {
+  const { spec } = inputs[0]!;
+  return inputs.length === 1 && 'range' in spec ? pictureSource(spec, training) : rowSource(inputs, training);
+}
+
+const isTableFile = (path: string): boolean => isTable(path) || isText(path);
+
+function rowSource(inputs: readonly DataInput[], { understood, fields }: Training): SampleSource {
+  const stored = modelColumns(inputs, storedValue(understood, 'columns', tableSchema), fields);
+  // Programs write numbers with a point.
+  const ofPrograms = stored.map((column) => ({ ...column, schema: { ...column.schema, decimal: undefined } }));
+  return {
+    async open(path, sheet) {
+      if (!isTableFile(path)) refuseData(`${path}: the model answers for the rows of a table. Give --data a .csv, .parquet or .xlsx file.`);
+      const table = await readTable([path], sheet);
+      const positions = positionsOf(stored, table.names, path);
+      const schemas = await withMarksOf(table, stored.map(({ schema }) => schema), positions); // prettier-ignore
+      const columns = stored.map((column, index) => ({ ...column, schema: schemas[index]! }));
+      const read = ({ line, cells }: Row): ModelSample =>
+        sampleOfRow(columns, positions.map((position) => cells[position]!), () => `${path}: ${table.placeOf(line)}`); // prettier-ignore
+      return { ...table, hasDecimalComma: schemas.some(({ decimal }) => decimal === ','), samples: samplesOf(table, read) };
+    },
+    async of(row, place) {
+      if (typeof row !== 'object' || row === null)
+        refuseData(`${place} is no row: the model answers for objects with a value for each column.`);
+      const values: unknown[] = Object.values(row);
+      const cells = positionsOf(ofPrograms, Object.keys(row), place).map((position) => cellOf(values[position]));
+      return sampleOfRow(ofPrograms, cells, () => place);
+    },
+  };
+}
+
+async function* samplesOf(table: Table, read: (row: Row) => ModelSample): AsyncGenerator<NewSample> {
+  for await (const rows of table.portions())
+    for (const row of rows) yield { place: table.placeOf(row.line), cells: row.cells.slice(0, table.names.length), sample: read(row) };
+}
+
+function pictureSource(spec: RealSpec, { pictureSize }: Training): SampleSource {
+  const size = sizeGiven(pictureSize, { real: spec });
+  if (size?.channels === undefined)
+    throw new LockstepError('usage', `The model reads bytes of shape [${spec.shape.join(', ')}], which are no picture.`);
+  const format = { shape: [size.height, size.width, size.channels], range: spec.range, isCropped: size.isCropped };
+  const read = async (path: string): Promise<ModelSample> => ({ values: [await readPicture(path, format)], unread: [] });
+
+  async function* picturesOf(files: readonly (readonly [name: string, path: string])[]): AsyncGenerator<NewSample> {
+    for (const [name, path] of files) {
+      const sample = await read(path).catch((error: unknown) => (error instanceof LockstepError ? error : Promise.reject(error as Error)));
+      yield { place: name, cells: [name], sample };
+    }
+  }
+
+  async function openPixels(path: string, sheet: string | undefined): Promise<NewSamples> {
+    const table = await readTable([path], sheet);
+    const pixelsOf = pixelsOfRow(table, elementCount(spec.shape));
+    return {
+      ...table,
+      hasDecimalComma: false,
+      samples: samplesOf(table, (row) => ({ values: [realRows(spec, pixelsOf(row))], unread: [] })),
+    };
+  }
+
+  return {
+    async open(path, sheet) {
+      const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
+      if (facts.isFile() && isTableFile(path)) return openPixels(path, sheet);
+      const files = facts.isDirectory() ? await picturesBelow(path) : [[basename(path), path] as const];
+      if (files.length === 0) refuseData(`${path} holds no pictures, and the model answers for pictures. Give --data a folder with some.`);
+      return { names: ['file'], isFromSpreadsheet: false, hasDecimalComma: false, notes: [], samples: picturesOf(files) };
+    },
+    of: async (path, place) =>
+      read(typeof path === 'string' ? path : refuseData(`${place} is no path: the model answers for files of pictures.`)),
+  };
+}
+
+async function picturesBelow(path: string): Promise<(readonly [name: string, path: string])[]> {
+  const folders = await foldersBelow(await readFolder(path));
+  return folders.flatMap((folder) => picturesIn(folder).map((name) => [folder.prefix + name, join(folder.path, name)] as const));
+}

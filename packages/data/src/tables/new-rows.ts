@@ -1,0 +1,90 @@
+/** Turns new rows into the inputs of a trained model, in the way in which its training rows were read. Columns are found by name. */
+import { type DataInput, elementCount, LockstepError, type NumberSpec, standardized } from '@lockstep/shared';
+import { refuseData, shortList } from '../common/refuse-data.ts';
+import { quoted } from './table.ts';
+import { categoryIn, numberIn } from './table-columns.ts';
+import { dateFeatures, featuresOfDate } from './table-dates.ts';
+import { splitUnit } from './table-numbers.ts';
+import { type ColumnSchema, fieldNames, findColumns, type TableSchema } from './table-schema.ts';
+
+/** A sample as the functions of a recipe get it. */
+export interface ModelSample {
+  /** The numbers of each input of the model. */
+  readonly values: readonly ArrayLike<number>[];
+  /** The cells that hold something that the model does not know, and that are read as missing. */
+  readonly unread: readonly { readonly column: string; readonly cell: string }[];
+}
+
+export interface ModelColumn {
+  readonly spec: NumberSpec;
+  readonly schema: ColumnSchema;
+  /** Whether `schema` is made from `spec`, since the run stored none. It then has the name of a field, and knows no unit. */
+  readonly isAssumed: boolean;
+  /** The number of each category, by its name, and by its name in lower case. */
+  readonly categories: ReadonlyMap<string, number>;
+}
+
+/** Finds the column that each input of a model was read from. `renames`: the run's `--fields`. Throws `usage` if one is no column. */
+export function modelColumns(inputs: readonly DataInput[], table: TableSchema | undefined, renames = ''): ModelColumn[] {
+  const formerNames = new Map(renames.split(',').map((pair) => pair.split('=') as [string, string]));
+  const columns = table?.columns ?? [];
+  return inputs.map(({ name: field, spec }) => {
+    const name = formerNames.get(field) ?? field;
+    const stored = columns[fieldNames(columns).indexOf(name)] ?? columns[findColumns([name], columns.map((each) => each.name))[0]!]; // prettier-ignore
+    const refuse = (problem: string): never => {
+      throw new LockstepError('usage', `The model cannot answer for rows of a table: its input '${field}' ${problem}.`);
+    };
+    if ('range' in spec) return refuse('is an image among other inputs');
+    const schema = stored ?? { name, type: spec.names === undefined ? 'number' : 'category', role: 'input' };
+    if (elementCount(spec.shape) !== (schema.type === 'date' ? dateFeatures.length : 1))
+      refuse('is an array. Load it with loadModel instead');
+    const names = schema.type === 'category' ? (spec.names ?? refuse('has no names of its categories in the recipe')) : [];
+    const categories = new Map(
+      [...names.map((each) => each.toLowerCase()).entries(), ...names.entries()].map(([index, each]) => [each, index]),
+    );
+    return { spec, schema, isAssumed: stored === undefined, categories };
+  });
+}
+
+/** The position of each of the model's columns among `names`. Throws `data-invalid`, beginning with `subject`, if one is not there. */
+export function positionsOf(columns: readonly ModelColumn[], names: readonly string[], subject: string): number[] {
+  // Fields of columns without Latin letters are numbered, so their names tell nothing.
+  const asFields = (): string[] =>
+    fieldNames(names.map((name) => ({ name }))).map((field, index) => (/[a-z\d]/i.test(names[index]!) ? field : ''));
+  const wanted = columns.map(({ schema }) => schema.name);
+  const positions = findColumns(wanted, columns.some(({ isAssumed }) => isAssumed) ? asFields() : names);
+  const lacking = wanted.filter((_, index) => positions[index] === -1).map(quoted);
+  if (lacking.length > 0)
+    refuseData(
+      `${subject} lacks ${lacking.length === 1 ? 'a column' : 'columns'} that the model reads: ${shortList(lacking)}. It has ${shortList(names.map(quoted))}. Add what it lacks, if need be without values.`,
+    );
+  return positions;
+}
+
+/** Reads the cells of a row, one for each of the model's columns. Throws `data-invalid` if one is missing that the recipe needs. */
+export function sampleOfRow(columns: readonly ModelColumn[], cells: readonly string[], place: () => string): ModelSample {
+  const unread: { column: string; cell: string }[] = [];
+  const values = columns.map((column, index) => {
+    const { spec, schema } = column;
+    const cell = cells[index]!;
+    const value = valueIn(column, cell);
+    if (value === undefined) unread.push({ column: schema.name, cell });
+    const isMissing = value === undefined || Number.isNaN(value);
+    if (isMissing && spec.missing === undefined)
+      refuseData(
+        `${place()} holds ${quoted(cell)} in the column ${quoted(schema.name)}, and the model needs a ${schema.type} that it knows there.`,
+      );
+    const own = (): number[] => (schema.type === 'date' ? featuresOfDate(value!) : [value!]);
+    const numbers = Float32Array.from(isMissing ? [spec.missing === 'mean' ? spec.mean! : spec.missing!].flat() : own());
+    const all = numbers.length < elementCount(spec.shape) ? new Float32Array(elementCount(spec.shape)).fill(numbers[0]!) : numbers;
+    return spec.standardize === true ? standardized(spec, all) : all;
+  });
+  return { values, unread };
+}
+
+/** The number, date or category in a cell. NaN if it is empty, and undefined if the model does not know what it holds. */
+function valueIn({ schema, isAssumed, categories }: ModelColumn, cell: string): number | undefined {
+  if (schema.type !== 'category') return numberIn(isAssumed ? { ...schema, unit: splitUnit(cell)?.unit } : schema, cell);
+  const name = categoryIn(schema, cell, true);
+  return name === undefined ? NaN : (categories.get(name) ?? categories.get(name.toLowerCase()));
+}
