@@ -7,8 +7,8 @@ import type { LocalCompute } from '../../packages/worker/src/compute/compute.ts'
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 
 export const seed = 11;
-/** Recipes that tests of all recipes leave out: they are `gpt` a hundred times as large, and it stands for them. */
-export const largeRecipes: readonly string[] = ['distilgpt2', 'gpt2'];
+/** Recipes that tests of all recipes leave out: they are `gpt` a hundred times as large, which stands for them, or need a base. */
+export const largeRecipes: readonly string[] = ['distilgpt2', 'gpt2', 'llama'];
 let loaded: Promise<Backend> | undefined;
 
 export function wasm(): Promise<Backend> {

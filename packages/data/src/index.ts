@@ -18,3 +18,6 @@ export { createIdStream } from './common/stream.ts';
 export { type Decision, fromStored, newestReading, sentenceOf, toStored, type Understanding } from './common/understanding.ts';
 export { type NewSample, type NewSamples, type SampleSource, sampleSourceFor } from './loading/new-samples.ts';
 export type { ModelSample } from './tables/new-rows.ts';
+export { readsPackedRows, systemPromptOf } from './chats/chat-dataset.ts';
+export { type ChatFormat, chatFormatOf, readTokenizerConfig, tokenizerConfigName } from './chats/chat-format.ts';
+export type { ChatFacts } from './common/dataset.ts';

@@ -22,3 +22,5 @@ export {
   tensorsOfBase,
 } from './bases/base-files.ts';
 export { float32Of, listTensors, readTensor, type StoredTensor } from './formats/safetensors.ts';
+export { type AdaptedLlama, adapterFor, adaptLlama, type LlamaOptions } from './families/llama/adapt-llama.ts';
+export { trainedParameters, trainingBytes, type TrainingShape } from './families/llama/memory.ts';

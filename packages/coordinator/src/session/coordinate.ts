@@ -8,6 +8,7 @@ import { openMirror } from '../storage/mirror/mirror.ts';
 import { type Best, createBest } from '../storage/run/best.ts';
 import { aboutOf } from '../storage/run/config-file.ts';
 import { readEvaluations } from '../storage/run/line-files.ts';
+import { fineTuningBytes } from '../storage/run/fine-tuning.ts';
 import { openRun, type OpenRun } from '../storage/run/open-run.ts';
 import { type Origin, runsNear } from '../storage/run/origin.ts';
 import { checkEvaluated, prepare, type Prepared, release } from '../storage/run/prepare.ts';
@@ -135,7 +136,7 @@ async function openBest(
 /** Decides how many workers there are and where the local ones run. Throws for options that cannot work. */
 async function devicesFor(
   options: Options,
-  { recipeFile, run: { shardCount: shards } }: Prepared,
+  { recipeFile, run: { shardCount: shards, batchSize, recipe } }: Prepared,
   { checkpoint, initialWeights }: OpenRun,
   log: Log,
 ): Promise<Devices> {
@@ -143,7 +144,8 @@ async function devicesFor(
   const given = [...(initialWeights?.networks.values() ?? [])].flat().map(({ values }) => values);
   const weights = checkpoint?.networks.map((network) => network.weights) ?? given;
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
-  const devices = await findDevices(options, process.env, log, workersOnCpu(options, { shards, weightBytes }));
+  const workerBytes = fineTuningBytes(recipe.given, Math.ceil(batchSize / shards));
+  const devices = await findDevices(options, process.env, log, workersOnCpu(options, { shards, weightBytes, workerBytes }));
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
   return devices;

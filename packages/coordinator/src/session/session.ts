@@ -18,8 +18,6 @@ import {
   shellWord,
   type Stop,
   systemClock,
-  textFormat,
-  textGenerator,
   threadsBeside,
   usualSegmentBytes,
   version,
@@ -35,7 +33,7 @@ import { createMetrics } from '../reporting/metrics/metrics.ts';
 import { statusOf } from '../reporting/status.ts';
 import { targetsOf } from '../reporting/targets.ts';
 import { createTensorBoardWriter } from '../reporting/tensorboard/writer.ts';
-import { shownRequest, shownTexts, tokenizerOfRun } from '../reporting/texts.ts';
+import { shownFormat } from '../reporting/texts.ts';
 import { createTrace } from '../reporting/trace/trace.ts';
 import { createTrainingSteps, type TrainingStep } from '../reporting/training-steps.ts';
 import { stepName } from '../storage/checkpoint/name.ts';
@@ -182,8 +180,7 @@ async function planOf({ options, prepared, run, devices, isOneJob = false }: Ses
   const { recipe, recipeFile, heldOut, evaluateEvery } = prepared;
   const { directory, checkpoint, runId } = run;
   const { checkpointEvery } = options;
-  const tokenizer = textGenerator(recipe) && (await tokenizerOfRun(directory.path));
-  const format = tokenizer && textFormat(recipe, tokenizer, shownRequest(tokenizer));
+  const format = await shownFormat(recipe, prepared.dataset.chats, directory.path);
   const pictures = pictureGenerator(recipe) === undefined ? 0 : gridPictures(recipe);
   const evaluations = heldOut?.counts.map((samples, index) => ({ name: recipe.evaluations![index]!.name, samples }));
   const reachable = endpoint.replace(/^tcp:\/\/(\*|0\.0\.0\.0|\[::\])(?=:)/, 'tcp://THIS-HOST');
@@ -204,7 +201,7 @@ async function planOf({ options, prepared, run, devices, isOneJob = false }: Ses
     checkpointEverySteps: typeof checkpointEvery === 'number' ? checkpointEvery : 0,
     checkpointEveryMs: typeof checkpointEvery === 'number' ? undefined : durationMs(checkpointEvery),
     ...(options.gridEvery === undefined ? usualGrids : { gridEverySteps: options.gridEvery }),
-    ...(format === undefined ? { pictures } : { pictures: shownTexts, writing: format.writing }),
+    ...(format === undefined ? { pictures } : { pictures: format.count, writing: format.writing }),
     ...(evaluations === undefined ? {} : { evaluate: { everySteps: evaluateEvery, evaluations } }),
     mesh: options.topology === 'mesh' ? { segmentBytes: usualSegmentBytes } : undefined,
     allowMixedNumerics: options.allowMixedNumerics,

@@ -31,7 +31,7 @@ import { type Start, State } from './core/state.ts';
 import { nextDeadlineMs, step } from './core/step.ts';
 import type { EvaluationJudge, TimedPart, Trace, TrainingObserver } from './observers.ts';
 import { createFetches, type Fetches } from './wire/fetches.ts';
-import { eventOf } from './wire/inbound.ts';
+import { eventOf, type Expected } from './wire/inbound.ts';
 import { slicesMessages } from './wire/mesh-slices.ts';
 import { load, workMessage } from './wire/outbound.ts';
 
@@ -41,6 +41,7 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly carriers: Carriers;
   readonly threads?: OwnThreads | undefined;
   readonly recorder: TrainingObserver;
+  readonly onToken?: Expected['onToken'];
   readonly giveUpCheckpoint?: () => void;
   readonly participants?: ((workers: State['workers']) => void) | undefined;
   readonly trace?: Trace | undefined;
@@ -131,9 +132,16 @@ export class Runtime {
 
   private *read(peer: PeerId, pieces: Pieces, leave: () => void): Parts<Event | undefined> {
     const { state, trainer, fetches } = this;
-    const { carriers } = this.options;
+    const { carriers, onToken } = this.options;
     leave();
-    return yield* eventOf(peer, pieces, { state, trainer, fetches, carriers, shared: (bytes) => this.moved('shm', 'received', bytes) });
+    return yield* eventOf(peer, pieces, {
+      state,
+      trainer,
+      fetches,
+      carriers,
+      onToken,
+      shared: (bytes) => this.moved('shm', 'received', bytes),
+    });
   }
 
   private *refuseFlood(peer: PeerId): Parts<Event> {

@@ -40,6 +40,8 @@ export interface DataRequest {
   /** `--tokenizer`: the path of a tokenizer. Without it, the tokens of text are its bytes. */
   readonly tokenizer?: string | undefined;
   readonly table?: TableChoices | undefined;
+  /** For a pretrained language model whose recipe is not known yet: pack text and chats into rows of `length` tokens, or of a chosen one. */
+  readonly packing?: { readonly length: number | undefined; readonly maximum: number } | undefined;
   /** The recipe that will read the data. It decides the size of images and the length of texts. */
   readonly recipe?: ReadingRecipe | undefined;
   /** What a stored run understood of its data. Readers follow it instead of guessing again. */

@@ -36,6 +36,13 @@ export interface DatasetInfo {
   readonly sha256: string;
 }
 
+/** What a run that fine-tunes a language model needs to know of its chats or texts. */
+export interface ChatFacts {
+  readonly hasTestSplit: boolean;
+  /** A few prompts, held out if any are: their last message, their tokens, and those of the answer that the data has. */
+  readonly prompts: readonly { readonly question: string; readonly prompt: readonly number[]; readonly answer: readonly number[] }[];
+}
+
 export interface UnusableField {
   readonly name: string;
   readonly reason: string;
@@ -47,6 +54,7 @@ export interface UnusableField {
 export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   /** What was decided about the data. The run stores it. */
   readonly decisions?: readonly Decision[];
+  readonly chats?: ChatFacts;
   /** Other sentences for the user about the data. */
   readonly notes?: readonly string[];
   /** Fields that cannot be read. This is an error only if the recipe reads them. */

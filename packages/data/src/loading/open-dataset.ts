@@ -1,4 +1,5 @@
 /** Opens the data set that `--data` and the options beside it describe. */
+import { openChats, readsPackedRows } from '../chats/chat-dataset.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import { captionField } from '../images/caption-field.ts';
 import { kindReadBy } from '../common/data-kind.ts';
@@ -15,11 +16,10 @@ import type { OpenOptions } from '../text/token-file.ts';
 export async function openDataset(request: DataRequest, opening: OpenOptions = {}): Promise<Dataset> {
   const { path, fields, holdOut, folders, understood, table } = request;
   const split = holdOut === undefined ? request.split : 'train';
-  const found =
-    path === undefined
-      ? undefined
-      : await findData({ path, split, folders, understood, table, fields, wanted: kindReadBy(request.recipe, fields) });
-  if (found?.format === 'text') return openText(found.texts, request, opening);
+  const isPacked = request.recipe === undefined ? request.packing !== undefined : readsPackedRows(request.recipe);
+  const wanted = isPacked ? 'text' : kindReadBy(request.recipe, fields);
+  const found = path === undefined ? undefined : await findData({ path, split, folders, understood, table, fields, wanted });
+  if (found?.format === 'text') return (isPacked ? openChats : openText)(found.texts, request, opening);
   const stored = found === undefined ? await openIdx(split) : await openStored(found, request);
   const named = fields === undefined ? stored : withNames(stored, fields);
   return holdOut === undefined ? named : withHeldOut(named, holdOut, request.split);

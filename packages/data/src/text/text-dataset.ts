@@ -11,7 +11,7 @@ import { spellsEndOfText } from './former.ts';
 import { readTokenizer, type StoredTokenizer, tokenizerOf } from './stored-tokenizer.ts';
 import type { TextFiles } from './text-files.ts';
 import { hasRecords } from '../common/text-reader.ts';
-import { firstOf, defaultTextField } from './texts-of-files.ts';
+import { firstOf, defaultTextField, unreadFields } from './texts-of-files.ts';
 import { arrayFor, type OpenOptions, openTokens } from './token-file.ts';
 
 /** Size of the test split that is cut from the end of a text: this part of its samples, and at most so many: evaluations read all. */
@@ -34,12 +34,13 @@ export async function openText(files: TextFiles, request: DataRequest, opening: 
   const tokens = await openTokens({ paths, field: from, tokenizer, spellsMark, tokenizerSha256: stored?.sha256 }, opening);
   const first = await firstOf(paths[0]!, from);
   const shown = first === undefined ? [] : [`The first text begins: ${JSON.stringify(first.slice(0, shownCharacters))}`];
+  const unread = await unreadFields(paths[0]!, from);
   const usual = isOfSplit ? undefined : defaultTestSplit;
   const share = holdOut === undefined ? usual : { part: holdOut, most: Infinity };
   // Part of the data's SHA-256: other tokenizers and other splits make other data.
   const variant = `tokens of ${stored?.sha256 ?? 'UTF-8'}${share === undefined ? '' : `, without ${share.part}, at most ${share.most}`}`;
   const samplesOf = (size: number): Dataset => distinguished(cut({ source, tokens, field, share, split }, size), variant);
-  return { ...samplesOf(length), notes: [...notes, ...shown], cutFor: (wanted) => samplesOf(lengthFor(wanted)) };
+  return { ...samplesOf(length), notes: [...notes, ...shown, ...unread], cutFor: (wanted) => samplesOf(lengthFor(wanted)) };
 }
 
 /** Parses `--fields tokens=NAME`: the recipe's name of the tokens, and the name of the text in lines of JSON and in tables. */

@@ -135,7 +135,7 @@ test('an object of which nobody could say what is to be learned is refused with 
     return; // jq is not installed here.
   }
   await writeFile(path, made);
-  assert.equal(await read(path), 'Hi\nHello\nNo');
+  assert.equal(await read(path), 'Hi\nHello');
   await assert.rejects(
     read(await place({ 'a.jsonl': lines({ messages: [{ role: 'user', content: null }] }) })),
     refused(/has no text 'text'/),

@@ -26,6 +26,21 @@ export async function firstOf(path: string, field: string): Promise<string | und
   return undefined;
 }
 
+/** Sentences on the fields of tasks that are not learned, as far as the first records of a file have them. */
+export async function unreadFields(path: string, field: string): Promise<string[]> {
+  const found = new Set<string>();
+  let count = 0;
+  if (field === defaultTextField && hasRecords(path) && !isTextTable(path))
+    for await (const { value } of recordsOf(path)) {
+      const { history, rejected, text } = (value ?? {}) as TextRecord;
+      if (text === undefined && Array.isArray(history) && history.length > 0)
+        found.add('The earlier turns in the field history are not read. A model for chats, given with --init-from, learns them too.');
+      if (text === undefined && rejected !== undefined) found.add('Of pairs of answers, the rejected one is not read.');
+      if ((count += 1) === 100) break;
+    }
+  return [...found];
+}
+
 async function* textsOfRecords(path: string, field: string): AsyncGenerator<string> {
   const name = isTextTable(path) ? await columnOfTexts(path, field) : field;
   for await (const { value, place } of recordsOf(path)) {
@@ -109,6 +124,8 @@ function textOfRecord(record: TextRecord, field: string): string | undefined {
     return textOf([...first, ...[conversation].flat()]);
   }
   const [asked, answers] = [valuesIn(asking), valuesIn(answering)];
+  // Of a pair of answers, the rejected one is never learned.
+  if (answers.length === 0) answers.push(...valuesIn(['chosen']));
   if (asked.length === 0 || answers.length !== 1) return undefined;
   const parts = [...asked, ...answers].filter((value) => value !== null && value !== '').map(textOf);
   return parts.includes(undefined) ? undefined : (parts as string[]).reduce(joined, '');
@@ -132,11 +149,20 @@ function textOf(value: unknown): string | undefined {
   // Telegram cuts messages at links.
   if (value.some((part) => typeof part === 'string')) return contentText(value);
   const turns = value.map((turn: unknown) => {
-    const { role, from, content, value: said } = (turn ?? {}) as TextRecord;
-    const [speaker, text] = [role ?? from, contentText(content ?? said)];
+    const { role, from, content, value: said, tool_calls: calls, function_call: call } = (turn ?? {}) as TextRecord;
+    const [speaker, text] = [role ?? from, contentText(content ?? said ?? callsText(calls ?? call))];
     return typeof speaker === 'string' && text !== undefined ? `${speaker}: ${text}` : undefined;
   });
   return turns.includes(undefined) ? undefined : turns.join('\n');
+}
+
+/** The text of a turn that only calls tools. */
+function callsText(calls: unknown): string | undefined {
+  if (calls === undefined || calls === null) return undefined;
+  return [calls]
+    .flat()
+    .map((call) => JSON.stringify((call as TextRecord | null)?.['function'] ?? call))
+    .join('\n');
 }
 
 /** The text of a turn in a conversation, whose content is text, or a list of parts with a text each. */
@@ -149,7 +175,7 @@ function contentText(content: unknown): string | undefined {
 
 /** Says what to do about a JSON object without a text, as the end of a message. */
 function recordAdvice(record: TextRecord, field: string): string {
-  const texts = Object.keys(record).filter((name) => typeof record[name] === 'string');
+  const texts = Object.keys(record).filter((name) => typeof record[name] === 'string' && name !== 'rejected');
   const line = `{"${field}": "..."}`;
   if (texts.length === 0) return `Make it an object with its whole text, as in ${line}`;
   const flag = `--fields ${shellWord(`tokens=${texts[0]}`)}`;

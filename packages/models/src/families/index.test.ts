@@ -23,6 +23,7 @@ test('every built-in recipe keeps the rules and bears its name', () => {
     'gpt',
     'distilgpt2',
     'gpt2',
+    'llama',
   ]);
   for (const name of recipeNames) assert.equal(checkRecipe(builtInRecipe(name), name).name, name);
 });
@@ -46,7 +47,7 @@ test('an unknown name is answered with the known names, and with a guess only if
   };
   assert.match(
     sentence('gna'),
-    /Did you mean 'gan'\? Recipes are digits, aae, gan, gan-seed, dcgan, wgan-gp, conditional-gan, vae, classifier, dense-gan, diffusion, flow, pictures, numbers, points, gpt, distilgpt2, gpt2;/,
+    /Did you mean 'gan'\? Recipes are digits, aae, gan, gan-seed, dcgan, wgan-gp, conditional-gan, vae, classifier, dense-gan, diffusion, flow, pictures, numbers, points, gpt, distilgpt2, gpt2, llama;/,
   );
   assert.equal(builtInRecipe('GAN').name, 'gan');
   assert.match(sentence('gan_seed'), /Did you mean 'gan-seed'/);

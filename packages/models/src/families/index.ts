@@ -18,6 +18,7 @@ import { digits } from './autoencoder/digits.ts';
 import { flow } from './diffusion/flow.ts';
 import { gan } from './gan/gan.ts';
 import { gpt } from './gpt/gpt.ts';
+import { llama } from './llama/llama.ts';
 import { numbers } from './tabular/numbers.ts';
 import { pictures } from './diffusion/pictures.ts';
 import { points } from './diffusion/points.ts';
@@ -99,6 +100,7 @@ const all: Readonly<Record<string, Recipe | RecipeFunction>> = {
   gpt: gpt(settings.gpt),
   distilgpt2: gpt(settings.distilgpt2),
   gpt2: gpt(settings.gpt2),
+  llama: llama as unknown as RecipeFunction,
 };
 
 export const recipeNames: readonly string[] = Object.keys(all);

@@ -13,3 +13,4 @@ export {
   textGenerator,
   updatedNetworks,
 } from '@lockstep/shared';
+export { adaptLlama } from '../families/llama/adapt-llama.ts';

@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { builtInRecipe, settings } from '../families/index.ts';
+import * as authoring from './authoring.ts';
 
 const families = join(dirname(createRequire(import.meta.url).resolve('@lockstep/models/package.json')), 'src/families');
 
@@ -32,7 +33,8 @@ function textOf(path: string, imported: Set<string>, copied: Set<string>): strin
   let beside = '';
   const imports = /^import (type )?\{([^}]*)\} from '([^']+)';\n/gm;
   const text = readFileSync(path, 'utf8').replaceAll(imports, (_, type: string = '', names: string, from: string) => {
-    if (from.startsWith('.')) beside += textOf(join(dirname(path), from), imported, copied);
+    const isPublic = Object.hasOwn(authoring, names.trim());
+    if (from.startsWith('.') && !isPublic) beside += textOf(join(dirname(path), from), imported, copied);
     else for (const name of names.match(/(type )?\w+/g)!) imported.add(type + name);
     return '';
   });

@@ -74,10 +74,13 @@ const need = z.object({
   absent: listOf(name, maximumMembers).exactOptional(),
 });
 
+/** TOKEN, from a worker before the RESULT of a text that is streamed (`writing.streams`): the token with this index in its first text. */
+const token = z.object({ type: z.literal('token'), ...fence, index: count, token: count });
+
 /** LEAVE, from a worker: I am leaving, for this reason. */
 const leave = z.object({ type: z.literal('leave'), ...fence, code: name, reason: sentence });
 
-export const toCoordinator = z.discriminatedUnion('type', [hello, ready, result, segment, need, leave]);
+export const toCoordinator = z.discriminatedUnion('type', [hello, ready, result, segment, need, token, leave]);
 export type ToCoordinator = z.infer<typeof toCoordinator>;
 
 /** WELCOME, the coordinator's answer to HELLO, with the run's settings. Answered by READY or LEAVE. */
@@ -112,6 +115,7 @@ export type Hello = z.infer<typeof hello>;
 export type Ready = z.infer<typeof ready>;
 export type SegmentMessage = z.infer<typeof segment>;
 export type Need = z.infer<typeof need>;
+export type TokenMessage = z.infer<typeof token>;
 export type Leave = z.infer<typeof leave>;
 export type Welcome = z.infer<typeof welcome>;
 export type Refuse = z.infer<typeof refuse>;

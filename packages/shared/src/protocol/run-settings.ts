@@ -60,6 +60,8 @@ const runSettings = z
       .readonly(),
     /** The files of the recipe's frozen bases, if it has any. */
     bases: runBasesSchema.exactOptional(),
+    /** The workers only generate, and compute no fingerprint: that takes several gradients of a language model. Never stored. */
+    generatesOnly: z.literal(true).exactOptional(),
     seed: z.int().min(0),
     batchSize: whole.max(2 ** 20),
     shardCount: whole.max(maximumShards),

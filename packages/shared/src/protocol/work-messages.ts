@@ -29,6 +29,10 @@ const writing = z
     temperature: z.number().min(0),
     topK: whole.exactOptional(),
     end: count.exactOptional(),
+    morePrompts: z.array(z.array(count).min(1).max(maximumPrompt).readonly()).max(8).readonly().exactOptional(),
+    stops: z.array(count).max(8).readonly().exactOptional(),
+    withBase: z.boolean().exactOptional(),
+    streams: z.boolean().exactOptional(),
   })
   .readonly();
 

@@ -156,6 +156,24 @@ export interface TextSpec<N extends string = string, D extends string = string, 
   readonly context: number;
   /** Logits of the token after each of the tokens [n, length]: float32 [n, length, vocabulary]. Later tokens must have no effect. */
   readonly logits: (context: DescribeContext<N, D, B>) => Tensor;
+  /** For an adapter on a pretrained model, which is that model again when all trained weights are zero: generates in place of `logits`. */
+  readonly decode?: DecodeSpec<N, B>;
+}
+
+/** Generation with a KV cache of a fixed size, so that all steps have the same shapes. */
+export interface DecodeSpec<N extends string = string, B extends string = never> {
+  /** Whether a prompt is a message, which goes through the model's chat template, or else the beginning of a text. */
+  readonly isChat: boolean;
+  /** The shapes of the cache's tensors for one text of up to `capacity` tokens. They are float32, and begin as zeros. */
+  readonly cacheShapes: (capacity: number) => readonly (readonly number[])[];
+  /**
+   * Reads further `tokens` of each text, at their `positions`: both int32 [n, length], with the position -1 for padding before them. Returns
+   * the logits of the next token, [n, vocabulary], and the cache with these tokens in it.
+   */
+  readonly step: (context: Context<N, 'tokens' | 'positions', B> & { readonly cache: readonly Tensor[] }) => {
+    readonly logits: Tensor;
+    readonly cache: readonly Tensor[];
+  };
 }
 
 /** How a classifier scores the images of other models (`coordinator evaluate --classifier`). */

@@ -18,6 +18,14 @@ export interface Writing {
   readonly topK?: number;
   /** The token that ends a text. */
   readonly end?: number;
+  /** The rest is for recipes with `generate.decode`. Further prompts: the texts take `prompt` and these in turn. */
+  readonly morePrompts?: readonly (readonly number[])[];
+  /** Other tokens that end a text. They are replaced by `end`. */
+  readonly stops?: readonly number[];
+  /** Whether the second half of the texts is by the base model, without what was trained. */
+  readonly withBase?: boolean;
+  /** Whether the worker sends each token of the first text as soon as it has it. */
+  readonly streams?: boolean;
 }
 
 /** The prompt and the settings with which a user asks for generated text. */

@@ -15,6 +15,7 @@ import {
 import { type Backend, setArithmetic } from '@lockstep/tensorflow';
 import { openBases } from '../networks/base.ts';
 import { buildNetworks, manifestsOf } from '../networks/networks.ts';
+import { createDecode } from './decode-texts.ts';
 import { createDescribe, createGenerate, createWrite } from './drawing.ts';
 import { createEvaluator, type Evaluator } from './evaluate.ts';
 import { computeFingerprint } from './fingerprint.ts';
@@ -39,6 +40,8 @@ export interface Parts extends ComputeOptions {
 /** Which pictures or texts to draw, as a WORK says it. */
 export interface DrawingJob extends Pick<Work, 'pictures' | 'pictureSet' | 'pictureClass' | 'interpolates' | 'writing'> {
   readonly averages?: Averages;
+  /** Called with each token of the first text, as soon as it is chosen. */
+  readonly onToken?: (token: number, index: number) => void;
 }
 
 export interface DescribingJob {
@@ -118,7 +121,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
     version: held.version,
     gradient: createGradient(parts, inputs, rounded),
     drawAhead: inputs.drawAhead,
-    generate: textGenerator(recipe) === undefined ? createGenerate(parts) : createWrite(parts),
+    generate: generatorOf(parts),
     evaluate: createEvaluate(parts),
     describe: createDescribe(parts),
     fingerprint: (warn) => computeFingerprint(parts, warn),
@@ -129,6 +132,12 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
       for (const network of Object.values(networks)) network.dispose();
     },
   };
+}
+
+function generatorOf(parts: Parts): Compute['generate'] {
+  const text = textGenerator(parts.recipe);
+  if (text === undefined) return createGenerate(parts);
+  return text.decode === undefined ? createWrite(parts) : createDecode(parts);
 }
 
 function longestGradient(recipe: Recipe, lengths: readonly number[]): number {

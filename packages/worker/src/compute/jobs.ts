@@ -52,7 +52,10 @@ export function createJobs({ createCompute, openMesh, dataSha256, log, ...option
         const compute = await createCompute(run);
         current = { compute, setWeights: owningWeights(compute), shardCount: run.shardCount };
         const sha256 = dataSha256?.();
-        const built = { ...(await describeNetworks(compute, run.recipe.name)), ...(sha256 === undefined ? {} : { dataSha256: sha256 }) };
+        const built = {
+          ...(await describeNetworks(compute, run.recipe.name, run.generatesOnly)),
+          ...(sha256 === undefined ? {} : { dataSha256: sha256 }),
+        };
         if (run.isMesh) mesh ??= await openMesh();
         tell({ type: 'prepared', run, built: run.isMesh ? { ...built, contact: mesh!.contact } : built });
       }, run);
@@ -141,7 +144,8 @@ async function computed(tools: Tools, order: Order, shardDone: (() => void) | un
   if (order.task === 'evaluate')
     return { outcomes: await compute.evaluate({ ...job, evaluation: job.phase, rows: job.rows!, samples, averages, shardDone }) };
   if (samples.length > 0) return { flats: [await compute.describe({ samples, count: job.pictures, averages })] };
-  return { flats: [await compute.generate({ ...job, averages })] };
+  const onToken = (token: number, index: number): void => tools.tell({ type: 'token', ...splitFence(order).fence, index, token });
+  return { flats: [await compute.generate({ ...job, averages, ...(job.writing?.streams === true ? { onToken } : {}) })] };
 }
 
 /** Keeps the summed gradients in this worker if the WORK message says so: the answer then has at most their hash. */

@@ -1,5 +1,5 @@
 /** What can happen to the worker's core, and what it asks the runtime to do. Messages are those of the protocol. */
-import type { Body, ErrorCode, Leave, Need, Ready, Result, RunSettings, ToWorker, Work, WorkTimes } from '@lockstep/shared';
+import type { Body, ErrorCode, Leave, Need, Ready, Result, RunSettings, TokenMessage, ToWorker, Work, WorkTimes } from '@lockstep/shared';
 
 /** Settings of the run that the worker takes part in. `isMesh`: the workers of the run connect to one another. */
 export type Run = RunSettings & { readonly isMesh?: true };
@@ -40,6 +40,7 @@ export type Event =
   | Order
   /** Tensors of a WORK message did not arrive: the worker needs them again. */
   | Need
+  | TokenMessage
   | { readonly type: 'prepared'; readonly run: Run; readonly built: Built }
   | Answer
   /** The backend or the recipe failed; with `run`, it failed while that run's networks were built. */
@@ -50,7 +51,7 @@ export type Effect =
   | { readonly do: 'hello' }
   /** Send a READY message, to which the runtime adds how tensors are carried: in messages or in shared memory. */
   | { readonly do: 'ready'; readonly message: Omit<Ready, 'carrier'> }
-  | { readonly do: 'send'; readonly message: Need | Leave }
+  | { readonly do: 'send'; readonly message: Need | TokenMessage | Leave }
   | { readonly do: 'prepare'; readonly run: Run }
   | { readonly do: 'compute'; readonly order: Order }
   /** Send a RESULT message. `isLast`: the worker ends, so the coordinator cannot fetch anything afterwards. */

@@ -22,6 +22,7 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
     case 'work':
       return takeWork(state, event);
     case 'need':
+    case 'token':
       return isCurrent(state, event) ? [{ do: 'send', message: event }] : [];
     case 'result':
       return respond(state, event);

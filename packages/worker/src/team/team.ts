@@ -111,7 +111,11 @@ function createTeamCompute(team: PreparedTeam): Compute {
       shards.forEach(() => shardDone?.());
       return outcomes;
     },
-    generate: ({ averages = {}, ...job }) => byOne({ task: 'generate', ...job }, { averages }),
+    generate(given) {
+      // A team sends no tokens ahead of its answer.
+      const { averages = {}, onToken: _, ...job } = given;
+      return byOne({ task: 'generate', ...job }, { averages });
+    },
     describe: ({ averages = {}, samples, ...job }) => byOne({ task: 'describe', ...job }, { averages, samples }),
     async fingerprint(warn) {
       if (remark !== undefined) warn?.(remark);

@@ -30,6 +30,8 @@ import type { TrainedRun } from './trained-run.ts';
 export interface DrawRequest extends Pick<Plan, 'pictures' | 'pictureSet' | 'pictureClass' | 'interpolates' | 'writing'> {
   /** Pictures for a classifier to describe instead, with the recipe's `describe`: [count, ...shape] of its input. */
   readonly samples?: Uint8Array;
+  /** Hears the tokens of the first text as they come, with `writing.streams`. */
+  readonly onToken?: RuntimeOptions['onToken'];
 }
 
 export interface DrawSettings {
@@ -99,13 +101,13 @@ export async function drawPictures(run: TrainedRun, request: DrawRequest, settin
 /** Options for the runtime of training: all steps of the run are done, and a grid is due. */
 async function finishedRun(
   { options, prepared, checkpoint }: TrainedRun,
-  { samples, ...request }: DrawRequest,
+  { samples, onToken, ...request }: DrawRequest,
 ): Promise<Omit<RuntimeOptions, 'transport' | 'recorder'>> {
   const { recipe, run, phases } = prepared;
   const plan: Plan = {
     runId: checkpoint.runId,
     term: 1,
-    run,
+    run: onToken === undefined ? run : { ...run, generatesOnly: true },
     phases,
     networks: Object.keys(recipe.networks),
     totalSteps: Math.max(1, checkpoint.cursor.step),
@@ -132,6 +134,7 @@ async function finishedRun(
     batches: { bytes: 0, at: () => undefined, until: () => undefined },
     described: samples && { samples: wholeFloats(samples), width: recipe.describe!.features + recipe.describe!.classes },
     carriers: createCarriers(options.carrier),
+    onToken,
     restored: model,
     createModel: () => ready(model),
     clock: systemClock,

@@ -25,6 +25,7 @@ import {
 import { joinTexts, tokenizerOfRun } from '../../reporting/texts.ts';
 import type { DrawRequest } from './draw.ts';
 import { drawingTable, layoutOf, type Trained, withTrained } from './drawing.ts';
+import { answersOf } from './sample-answers.ts';
 import { type Files, numberFiles, pictureFiles, textFiles } from './sample-files.ts';
 import type { TrainedRun } from './trained-run.ts';
 import { wantedOf } from './wanted.ts';
@@ -39,12 +40,17 @@ const sampleTable = {
     check: text,
   },
   prompt: {
-    describe: 'For pictures learned with captions: what to draw. For text: the beginning, which the model continues',
+    describe: 'For pictures learned with captions: what to draw. For chats: the message. For text: the beginning',
+    check: (flag: string, value: unknown): string => (value === '' ? value : text(flag, value)),
+  },
+  system: {
+    defaultDescription: 'the one that all chats of the data have',
+    describe: 'For chats: the system prompt',
     check: (flag: string, value: unknown): string => (value === '' ? value : text(flag, value)),
   },
   temperature: {
     default: usualTexts.temperature,
-    describe: 'For text: higher is more random; 0 always takes the likeliest token',
+    describe: 'For text: higher is more random; 0 always takes the likeliest token, as one answer in a chat does by default',
     check: real(0, 100),
   },
   topK: { default: usualTexts.topK, describe: 'For text: choose each token among this many of the likeliest', check: whole(1, 2 ** 31) },
@@ -54,10 +60,11 @@ const sampleTable = {
 /** Options that apply only to some kinds of samples, each with these kinds. */
 const kindsByOption = {
   class: ['pictures'],
-  prompt: ['pictures', 'texts'],
-  temperature: ['texts'],
-  topK: ['texts'],
-  length: ['texts'],
+  prompt: ['pictures', 'texts', 'answers'],
+  system: ['answers'],
+  temperature: ['texts', 'answers'],
+  topK: ['texts', 'answers'],
+  length: ['texts', 'answers'],
 } as const satisfies Readonly<Partial<Record<keyof typeof sampleTable, readonly Samples['what'][]>>>;
 
 type SampleOptions = ValuesOf<typeof sampleTable>;
@@ -71,6 +78,7 @@ const usage = {
     ['coordinator sample --run-dir runs/mine --count 100 --seed 1', 'a hundred other pictures'],
     ['coordinator sample --class cat --count 16', 'cats, from a model of a folder with classes'],
     ["coordinator sample --prompt 'a red heart' --count 16", 'hearts, from a model of pictures with captions'],
+    ["coordinator sample --prompt 'Where is my parcel?'", 'the answer of a model that was fine-tuned on chats'],
     ["coordinator sample --prompt 'Once upon' --length 500", 'a longer text'],
   ],
 } as const;
@@ -83,7 +91,7 @@ export async function sample(argv: readonly string[]): Promise<number> {
   const work = async (trained: Trained): Promise<void> => {
     const { run, log, draw, directoryIn } = trained;
     const { recipe } = run.prepared;
-    const { what, request, suffix, files } = await samplesOf(run, options, log);
+    const { what, request, suffix, files } = await samplesOf(run, options, log, 'temperature' in typed || 'seed' in typed);
     for (const [name, kinds] of Object.entries(kindsByOption))
       if (name in typed && !(kinds as readonly string[]).includes(what))
         throw new LockstepError(
@@ -102,15 +110,22 @@ export async function sample(argv: readonly string[]): Promise<number> {
 }
 
 interface Samples {
-  readonly what: 'pictures' | 'rows of numbers' | 'texts';
+  readonly what: 'pictures' | 'rows of numbers' | 'texts' | 'answers';
   readonly request: DrawRequest;
   /** Class or caption of the samples, for the end of their directory's name. */
   readonly suffix?: string | undefined;
   readonly files: (drawn: Float32Array) => Files;
 }
 
-async function samplesOf(run: TrainedRun, options: SampleOptions, log: Log): Promise<Samples> {
+/** `isRandom`: whether a seed or a temperature was asked for. */
+async function samplesOf(run: TrainedRun, options: SampleOptions, log: Log, isRandom: boolean): Promise<Samples> {
   const { recipe } = run.prepared;
+  const decode = textGenerator(recipe)?.decode;
+  if (decode !== undefined) {
+    const { count = 1, prompt = '', system, topK, length } = options;
+    const temperature = decode.isChat && count === 1 && !isRandom ? 0 : options.temperature;
+    return { what: decode.isChat ? 'answers' : 'texts', ...(await answersOf(run, { count, prompt, system, temperature, topK, length })) };
+  }
   if (textGenerator(recipe) !== undefined) {
     const { count = 1, prompt = '', temperature, topK, length } = options;
     const { writing, texts } = textFormat(recipe, await tokenizerOfRun(run.path), { prompt, temperature, topK, length });

@@ -17,7 +17,7 @@ import {
   usableCores,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import { memoryBytes } from '../../storage/run/prepare.ts';
+import { memoryBytes } from '../../storage/run/resources.ts';
 import { coresFor } from './cpu-affinity.ts';
 import { gpusForWorkers, gpusOfOneModel } from './gpus.ts';
 
@@ -68,12 +68,18 @@ const copiesOfWeights = 10;
  */
 export function workersOnCpu(
   { backend, minWorkers, audit }: Pick<Options, 'backend' | 'minWorkers' | 'audit'>,
-  { shards, weightBytes }: { readonly shards: number; readonly weightBytes: number },
+  {
+    shards,
+    weightBytes,
+    workerBytes,
+  }: { readonly shards: number; readonly weightBytes: number; readonly workerBytes?: number | undefined },
   machine = { cores: usableCores(), memoryBytes: memoryBytes() },
 ): number {
   const fewest = Math.max(minWorkers, audit > 0 ? 2 : 1);
   if (sharesGpu(backend)) return fewest;
-  const fitting = Math.floor(machine.memoryBytes / Math.max(smallestWorkerBytes, copiesOfWeights * weightBytes)) - 1;
+  const each = workerBytes ?? Math.max(smallestWorkerBytes, copiesOfWeights * weightBytes);
+  // A coordinator does not hold the frozen base, for which `workerBytes` is known.
+  const fitting = Math.floor((machine.memoryBytes - (workerBytes === undefined ? each : smallestWorkerBytes)) / each);
   return Math.max(fewest, Math.min(machine.cores, shards, fitting));
 }
 

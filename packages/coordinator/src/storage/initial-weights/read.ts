@@ -5,6 +5,7 @@ import { dirname, join, resolve } from 'node:path';
 import { elementCount, exists, free, isDirectory, type Layout, type Say, squaredNorm, tokenizerName } from '@lockstep/shared';
 import {
   asRemote,
+  fetchConfig,
   fetchModel,
   indexFile,
   invalid,
@@ -48,7 +49,8 @@ export async function pinnedSource(source: string, recorded: unknown, say: Say):
 
 /** The tokenizer.json beside the weights, if there is one: they were trained on its tokens. */
 export async function tokenizerBeside(source: string, say: Say): Promise<string | undefined> {
-  const path = await localPath(source, say);
+  const { place } = partsOf(source);
+  const path = isRemote(place) ? await fetchConfig(place, say) : place;
   const tokenizer = join((await isDirectory(path)) ? path : dirname(path), tokenizerName);
   return (await exists(tokenizer)) ? tokenizer : undefined;
 }

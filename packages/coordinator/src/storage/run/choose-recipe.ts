@@ -12,12 +12,13 @@ import {
   settingsOf,
   visibleGpus,
 } from '@lockstep/shared';
-import { checkBaseConfig, type LoadedRecipe, loadRecipe } from '@lockstep/models';
+import { checkBaseConfig, isLlamaFamily, type LoadedRecipe, loadRecipe } from '@lockstep/models';
 import { type Dataset, type Decision, describeData, givenData, isCaption, openDataset } from '@lockstep/data';
 import type { Options } from '../../options/option-table.ts';
 import { requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { givenBase } from '../initial-weights/bases.ts';
 import type { About } from './config-file.ts';
+import { finetunesLanguageModel, givenForFineTuning } from './fine-tuning.ts';
 
 export interface ChosenRecipe extends LoadedRecipe {
   /** The size chosen for all pictures, as `--picture-size` takes it, if the data has pictures of several sizes. */
@@ -34,12 +35,14 @@ const largestPicture = { gpu: 64, cpu: 32 } as const;
 /** Loads the recipe of a run, which the data decides if there is no `--recipe`. `about`: what config.json says of a run that is resumed. */
 export async function chooseRecipe(options: Options, about: About | undefined, say: Say): Promise<ChosenRecipe> {
   let dataset: Dataset | undefined;
+  const base = about === undefined ? await givenBase(options, say) : undefined;
   const open = async (hasTarget: boolean): Promise<Dataset> => {
     const request = { ...requestOf(options, 'train', undefined, about?.data), table: tableChoicesOf(options, hasTarget) };
     return (dataset ??= await openDataset({ ...request, largestPicture: await largestFor(options) }));
   };
   const give: Give = async (defaults) => {
     if (about !== undefined) return about.given ?? givenMnist(defaults);
+    if (finetunesLanguageModel(defaults)) return givenForFineTuning(options, base, defaults, say);
     const data = await open(typeof defaults['predict'] === 'string');
     const heldOut = data.fields.some(isCaption) ? await testSplit(options) : undefined;
     try {
@@ -52,8 +55,9 @@ export async function chooseRecipe(options: Options, about: About | undefined, s
     }
   };
   try {
-    const base = about === undefined ? await givenBase(options, say) : undefined;
-    const name = options.recipe ?? (options.data === undefined ? usualRecipe : await recipeForData(options, options.data, open, say));
+    const ofData = async (): Promise<string> =>
+      options.data === undefined ? usualRecipe : recipeForData(options, options.data, open, say);
+    const name = options.recipe ?? recipeForBase(base, options, say) ?? (await ofData());
     const loaded = await (base === undefined ? loadRecipe(name, give) : loadOnBase(name, give, base, options.initFrom!));
     const sentence = `--set changes settings of a recipe, and '${loaded.recipe.name}' has none: change its file instead.`;
     if (loaded.given === undefined && options.set !== undefined) throw new LockstepError('usage', sentence);
@@ -69,6 +73,14 @@ export async function chooseRecipe(options: Options, about: About | undefined, s
   } finally {
     dataset?.close();
   }
+}
+
+/** The recipe that the model of `--init-from` calls for, if any. A language model that is not implemented is refused by that recipe. */
+function recipeForBase(base: GivenBase | undefined, { initFrom }: Options, say: Say): string | undefined {
+  const isOtherLanguageModel = String(base?.config['architectures']).endsWith('ForCausalLM');
+  if (!isLlamaFamily(base?.config)) return isOtherLanguageModel ? 'llama' : undefined;
+  say(`${initFrom} is a language model of the Llama family: training the recipe llama (--recipe takes another).`);
+  return 'llama';
 }
 
 /** Loads a recipe, and tells it of the model that `--init-from` names. Only a recipe with `bases` keeps that, in its hash too. */

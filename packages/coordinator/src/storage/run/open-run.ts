@@ -192,8 +192,8 @@ async function openResumed(path: string, opening: Opening): Promise<Opened> {
   return { runId, directory, store: { ...store, write }, checkpoint, initialWeights, noteOptions, goneBack };
 }
 
-function directoryOptions({ heldOut, tokenizer }: Prepared, log: Log): RunDirectoryOptions {
-  return { evaluates: heldOut !== undefined, tokenizer: tokenizer?.json, warn: log.warn };
+function directoryOptions({ heldOut, tokenizer, tokenizerConfig }: Prepared, log: Log): RunDirectoryOptions {
+  return { evaluates: heldOut !== undefined, tokenizer: tokenizer?.json, tokenizerConfig, warn: log.warn };
 }
 
 async function weightsOf({ options: { initFrom, initOptimizer }, prepared, log }: Opening): Promise<GivenWeights | undefined> {

@@ -1,7 +1,6 @@
 /** Loads and checks everything that a run needs before it starts: recipe, data, length and, on a resume, its checkpoint. */
 import { constants } from 'node:buffer';
-import { totalmem } from 'node:os';
-import { copyAdvice, fetchTokenizer, isRemote } from '@lockstep/models';
+import { copyAdvice } from '@lockstep/models';
 import {
   dataInputsOf,
   formerPrecision,
@@ -15,16 +14,8 @@ import {
   updatedNetworks,
   usualShardCount,
 } from '@lockstep/shared';
-import {
-  batchBytes,
-  type Decision,
-  newestReading,
-  readTokenizer,
-  sentenceOf,
-  type StoredTokenizer,
-  type Understanding,
-} from '@lockstep/data';
-import type { Options } from '../../options/option-table.ts';
+import { batchBytes, type Decision, newestReading, readTokenizerConfig, sentenceOf, type Understanding } from '@lockstep/data';
+import { type Options, usualGrids } from '../../options/option-table.ts';
 import { checkBatch } from '../../options/resolve-options.ts';
 import { spansRun, withScheduleSteps } from '../../training/arithmetic/optimizer/schedule.ts';
 import { imagesPerStep } from '../../training/core/cursor.ts';
@@ -33,9 +24,9 @@ import { openHeldOut } from '../../training/data/held-out.ts';
 import { type OpenData, openData, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
 import { findBases, firstNamedBase } from '../initial-weights/bases.ts';
-import { tokenizerBeside } from '../initial-weights/read.ts';
 import { chooseRecipe } from './choose-recipe.ts';
 import type { About } from './config-file.ts';
+import { findTokenizer, memoryBytes } from './resources.ts';
 
 export type Prepared = Awaited<ReturnType<typeof prepare>>;
 
@@ -52,7 +43,7 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
   const table = tableChoicesOf(options, given?.target !== undefined);
   const request = { ...requestOf({ ...options, tokenizer: tokenizer?.path }, 'train', recipe, about?.data), table };
   const reading = { request, recipe, seed: options.seed, batchSize, recompute: options.verifyData, say: onceEach(say) };
-  const evaluations = evaluationsOf(recipe, options, about === undefined);
+  const asksFor = evaluationsOf(recipe, options, about === undefined);
   const opened = <T>(opening: Promise<T>): Promise<T> =>
     opening.catch((error: unknown) => {
       throw file === undefined && error instanceof LockstepError ? withAdvice(error, recipe.name, about && asked.data) : error;
@@ -64,7 +55,10 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
     const stepImages = imagesPerStep(phases, batchSize);
     const totalSteps = options.steps ?? stepsOf(options.epochs, recipe, dataset, stepImages);
     const epochSteps = Math.max(1, Math.round(dataset.count / stepImages));
-    const evaluateEvery = options.evaluateEvery === 'epoch' ? epochSteps : (options.evaluateEvery ?? 0);
+    // Fine-tuning is evaluated unasked, since it soon learns its data by heart.
+    const usualEvery = dataset.chats?.hasTestSplit === true ? Math.min(epochSteps, usualGrids.gridEverySteps) : undefined;
+    const evaluations = asksFor ?? (usualEvery === undefined ? undefined : recipe.evaluations);
+    const evaluateEvery = options.evaluateEvery === 'epoch' ? epochSteps : (options.evaluateEvery ?? usualEvery ?? 0);
     const scheduleSteps = spansRun(recipe) ? (options.scheduleSteps ?? totalSteps) : undefined;
     // Last, since a base may take long to download.
     const bases = await findBases(sources, about?.bases, say);
@@ -90,6 +84,8 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
       /** What was understood of the data. Whoever opens the data again passes it to `requestOf`. */
       understood: understandingOf(about?.data, [...(dataset.decisions ?? []), ...decisions]),
       tokenizer,
+      /** The tokenizer's settings and chat template, for a run that fine-tunes a language model. */
+      tokenizerConfig: tokenizer && dataset.chats && JSON.stringify(await readTokenizerConfig(tokenizer), undefined, 2),
       /** Reads the samples that the model is evaluated on; undefined for a run without evaluations. */
       heldOut: evaluations && (await opened(openHeldOut(evaluations, reading))),
       phases,
@@ -145,14 +141,6 @@ function stepsOf(epochs: number | undefined, recipe: Recipe, { count }: OpenData
   const length = epochs === undefined ? `The data has ${count} samples, and ${recipe.epochs} epochs of them are` : `--epochs ${epochs} is`;
   const advice = 'Lower --batch-size, or give more --epochs or --steps.';
   throw new LockstepError('usage', `${length} less than one step of ${stepImages} images. ${advice}`);
-}
-
-async function findTokenizer({ tokenizer, initFrom }: Options, say: Say): Promise<StoredTokenizer | undefined> {
-  if (tokenizer !== undefined) return readTokenizer(isRemote(tokenizer) ? await fetchTokenizer(tokenizer, say) : tokenizer);
-  const beside = initFrom === undefined ? undefined : await tokenizerBeside(initFrom, say);
-  if (beside === undefined) return undefined;
-  say(`Text becomes tokens by ${beside}, which came with the weights of --init-from.`);
-  return readTokenizer(beside);
 }
 
 /** Drops repeated sentences: evaluations may read the training data as well, and report the same. */
@@ -255,12 +243,6 @@ export function checkSources(
 
 export function manifestsOf(checkpoint: Checkpoint): Manifests {
   return Object.fromEntries(checkpoint.networks.map(({ name, manifest }) => [name, manifest]));
-}
-
-/** The machine's memory, or what a container may use of it. */
-export function memoryBytes(): number {
-  const limit = process.constrainedMemory?.() ?? 0;
-  return limit > 0 ? Math.min(limit, totalmem()) : totalmem();
 }
 
 /** Throws `usage` if two batches do not fit into memory: one is read while another is sent. */

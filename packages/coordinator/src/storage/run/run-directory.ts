@@ -1,6 +1,7 @@
 /** The run directory `runs/<name>/`: the files that a run writes for people and for its own resume. */
 import { mkdir, readFile, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join, parse, resolve } from 'node:path';
+import { tokenizerConfigName } from '@lockstep/data';
 import {
   decodeText,
   exists,
@@ -72,6 +73,7 @@ export interface RunDirectoryOptions {
   /** Called with a warning if lines of the run's files are lost. */
   readonly warn?: (sentence: string) => void;
   readonly tokenizer?: string | undefined;
+  readonly tokenizerConfig?: string | undefined;
   /** The outermost directory that was made for this run already, to be removed with it. */
   readonly firstMade?: string | undefined;
   /** Removes later checkpoints, for a run that goes back. Nothing is removed before `rewind`: the run may yet fail to start. */
@@ -228,15 +230,16 @@ async function closeAll(files: readonly LineFile[]): Promise<void> {
   for (const closing of closings) if (closing.status === 'rejected') throw closing.reason;
 }
 
-async function makeContents(path: string, { tokenizer }: RunDirectoryOptions): Promise<void> {
+async function makeContents(path: string, { tokenizer, tokenizerConfig }: RunDirectoryOptions): Promise<void> {
   for (const name of folders) await makeDirectory(join(path, name));
   if (tokenizer !== undefined) await writeFileAtomically(join(path, tokenizerName), tokenizer);
+  if (tokenizerConfig !== undefined) await writeFileAtomically(join(path, tokenizerConfigName), tokenizerConfig);
 }
 
 /** Removes the directory of a run that never began, up to the first that was made. Only empty ones go: others may use them. */
 async function removeUnused(path: string, firstMade: string | undefined): Promise<void> {
   // config.json is written first and removed last: a directory without it is not a run that --resume could continue.
-  for (const name of [lossesName, evaluationsName, eventsName, logName, tokenizerName, configName, leaseName])
+  for (const name of [lossesName, evaluationsName, eventsName, logName, tokenizerName, tokenizerConfigName, configName, leaseName])
     await rm(join(path, name), { force: true }).catch(() => {});
   for (const name of folders) await rmdir(join(path, name)).catch(() => {});
   if (firstMade === undefined) return;

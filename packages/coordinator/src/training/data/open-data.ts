@@ -4,6 +4,7 @@ import { Worker } from 'node:worker_threads';
 import { type DataInput, dataInputsOf, LockstepError, type Recipe, sha256, type Say } from '@lockstep/shared';
 import {
   batchBytes,
+  type ChatFacts,
   checkFields,
   checkValues,
   darkPictures,
@@ -14,6 +15,7 @@ import {
   fieldOf,
   isBlackAndWhite,
   openDataset,
+  readsPackedRows,
   sentenceOf,
   type Split,
   type TableChoices,
@@ -30,6 +32,7 @@ export interface OpenData extends DatasetInfo {
   readonly filesSha256: string;
   /** What was decided about the data when it was opened. */
   readonly decisions?: readonly Decision[] | undefined;
+  readonly chats?: ChatFacts | undefined;
   /** A sentence that numbers of the data are not finite; undefined until any such have been read. */
   flaw(): string | undefined;
   batches(plan: Pick<Plan, 'run' | 'phases'>): Batches;
@@ -77,7 +80,9 @@ export async function openData(reading: Reading): Promise<OpenData> {
 
 /** Describes the data of a trained run, if it is still there. `sha256`: as the run has recorded it. */
 export async function openFields(request: DataRequest | undefined, sha256: string): Promise<OpenData> {
-  const dataset = await (request && openDataset(request))?.catch((error: unknown) => {
+  // Chats would all be tokenized, for nothing.
+  const opening = request === undefined || readsPackedRows(request.recipe) ? undefined : openDataset(request);
+  const dataset = await opening?.catch((error: unknown) => {
     if (error instanceof LockstepError && error.code === 'data-invalid') return undefined;
     throw error;
   });
@@ -147,16 +152,24 @@ function listener(say: Say): { readonly flaw: () => string | undefined; readonly
 }
 
 function infoOf(
-  { source, count, fields, decisions }: Dataset,
+  { source, count, fields, decisions, chats }: Dataset,
   filesSha256: string,
   inputs: readonly DataInput[],
-): DatasetInfo & Pick<OpenData, 'filesSha256' | 'decisions'> {
+): DatasetInfo & Pick<OpenData, 'filesSha256' | 'decisions' | 'chats'> {
   // Earlier versions read `true` as 1 of 255, which was other data.
   const isOther = inputs.some((input) => {
     const field = fieldOf(input, { fields });
     return field !== undefined && isBlackAndWhite(field, input);
   });
-  return { source, count, fields, decisions, filesSha256, sha256: isOther ? sha256(`${filesSha256} with white for true`) : filesSha256 };
+  return {
+    source,
+    count,
+    fields,
+    decisions,
+    chats,
+    filesSha256,
+    sha256: isOther ? sha256(`${filesSha256} with white for true`) : filesSha256,
+  };
 }
 
 type Thread = ReturnType<typeof startThread>;

@@ -37,6 +37,8 @@ export interface Expected {
   readonly fetches: Fetches;
   /** Counts the bytes of an answer's tensors that came through shared memory. */
   readonly shared: (bytes: number) => void;
+  /** Hears the tokens of a text that is streamed. */
+  readonly onToken?: ((token: number, index: number) => void) | undefined;
 }
 
 /** Turns a worker's message into an event, while the core's state does not change. Undefined while a long answer is being fetched. */
@@ -70,6 +72,9 @@ function* eventOfMessage(from: PeerId, message: ToCoordinator, frames: readonly 
       const { damaged, ...need } = message;
       return { ...need, from, ...(damaged ? { damaged: 'sent' } : {}) };
     }
+    case 'token':
+      expected.onToken?.(message.token, message.index);
+      return undefined;
     case 'leave':
       return { ...message, from };
   }

@@ -2,18 +2,12 @@
  * The layers of a Llama that have weights, each with its backward pass written out. TensorFlow.js would keep every intermediate result and
  * its gradient until the end of a step, and could not compute activations a second time instead.
  */
-import type { Tensor, Tf } from '@lockstep/shared';
+import type { Base, Tensor, Tf } from '@lockstep/shared';
 import { loraNames } from './adapter.ts';
 
 export type Tensors = Record<string, Tensor>;
 
-/** The frozen weights, by their published names. */
-export interface FrozenWeights {
-  linear(x: Tensor, name: string): Tensor;
-  linearTransposed(dy: Tensor, name: string): Tensor;
-  embedding(ids: Tensor, name: string): Tensor;
-  weight(name: string): Tensor;
-}
+export type FrozenWeights = Omit<Base, 'shapes'>;
 
 export interface LayerContext {
   readonly tf: Tf;

@@ -1,0 +1,206 @@
+/** Chats and plain texts as a data set of packed rows, for fine-tuning a pretrained language model. */
+import { createHash } from 'node:crypto';
+import { type DataSpecs, permutation, streams } from '@lockstep/shared';
+import { z } from 'zod';
+import type { DataRequest } from '../common/data-request.ts';
+import type { ChatFacts, Dataset, Field } from '../common/dataset.ts';
+import { checkedField } from '../common/file-dataset.ts';
+import { numbersIn } from '../common/reading.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { type Decision, storedValue, type Understanding } from '../common/understanding.ts';
+import type { TextFiles } from '../text/text-files.ts';
+import type { OpenOptions } from '../text/token-file.ts';
+import {
+  countOf,
+  cutToFit,
+  fieldsOfRow,
+  pack,
+  type Packed,
+  type PackedField,
+  packedFields,
+  predictionsFor,
+  type RowSize,
+} from './packing.ts';
+import { type Chat, type Examples, readExamples, type RemarkKind } from './read-examples.ts';
+import { marked, type Sequence } from './sequences.ts';
+
+/** The test split, if it has no files of its own: this part of the chats, at most so many, and none of very few. */
+const usualTestSplit = { part: 0.1, most: 500, from: 10 };
+/** The longest rows that are chosen, for chats and for plain text, which loses nothing by being cut. */
+const longestChosen = { chats: 2048, text: 512 };
+const shownPrompts = 3;
+
+/** Whether a recipe reads packed rows. */
+export function readsPackedRows(recipe: DataSpecs | undefined): boolean {
+  return packedFields.every((name) => name === 'indices' || recipe?.data?.[name] !== undefined);
+}
+
+/** Opens a split, in rows of the recipe's size, or else of `request.packing`. Throws `data-invalid`. */
+export async function openChats(files: TextFiles, request: DataRequest, { say }: OpenOptions): Promise<Dataset> {
+  const { recipe, tokenizer, split } = request;
+  const source = files.source.replace(/^the text /, '');
+  if (tokenizer === undefined)
+    refuseData(`The model of --init-from has no tokenizer.json, which ${source} needs. Give one with --tokenizer.`);
+  const examples = await readExamples(files.paths, tokenizer, request.fields, say);
+  const hasChats = examples.chats.length > 0;
+  if (!hasChats && examples.texts.length === 0)
+    refuseData(
+      `${source} has nothing to learn: no text, and no chat in which the assistant answers. Give each chat a message with the role assistant.`,
+    );
+  const predictsAll = recipe === undefined ? !hasChats : recipe.data!['indices'] === undefined;
+  const length = recipe?.data!['tokens']!.shape[0] ?? lengthFor(examples, request.packing!);
+  const all = [...examples.chats, ...windowsOf(examples.texts, length, source)];
+  const room = (): number => predictionsFor(fitted(all, { length, predictions: length }).chats.flatMap(sequencesIn), length);
+  const size = { length, predictions: predictsAll ? length : (recipe?.data!['targets']!.shape[0] ?? room()) };
+  const { chats, warning } = fitted(all, size);
+  if (chats.length === 0) refuseData(`${source} has no answer that begins within ${length} tokens. Raise --set context=${longestOf(all)}.`);
+  const [training, heldOut] = files.isOfSplit && request.holdOut === undefined ? [chats, undefined] : splitsOf(chats, request.holdOut);
+  const own = split === 'train' ? training : (heldOut ?? chats);
+  if (own.length === 0) refuseData(`${source} is too small for a test split. Give --hold-out 0.2, or leave out --evaluate-every.`);
+  const packed = pack(own.flatMap(sequencesIn), size);
+  const summary = summaryOf(examples, own, heldOut?.length ?? 0, packed, length);
+  const decisions = [
+    { topic: 'chats', summary, option: '--set context=TOKENS', value: commonSystemPrompt(own) },
+    ...warning,
+    ...remarksOf(examples),
+  ];
+  const shown = `The model gets this, and learns ⟦what is marked⟧: ${marked(examples.format, own[0]!.sequences[0]!)}`;
+  return {
+    ...rowsOf(packed, size, predictsAll, examples.format.tokenizer.vocabulary),
+    source: `the ${hasChats ? 'chats' : 'text'} in ${source}`,
+    chats: { hasTestSplit: heldOut?.length !== 0, prompts: promptsOf(examples, heldOut?.length ? heldOut : own) },
+    ...(split === 'train'
+      ? { decisions, notes: [...files.notes, shown] }
+      : { notes: files.isOfSplit ? warning.map((each) => each.summary) : [] }),
+  };
+}
+
+/** The system prompt that all chats of a run have, if there is one: the model expects it. */
+export function systemPromptOf(understood: Understanding): string | undefined {
+  return storedValue(understood, 'chats', z.object({ system: z.string() }))?.system;
+}
+
+function commonSystemPrompt(chats: readonly Chat[]): { readonly system: string } | undefined {
+  const { system } = chats[0]!;
+  return system !== undefined && chats.every((chat) => chat.system === system) ? { system } : undefined;
+}
+
+const sequencesIn = ({ sequences }: Chat): readonly Sequence[] => sequences;
+const longestOf = (chats: readonly Chat[]): number =>
+  chats.flatMap(sequencesIn).reduce((most, { tokens }) => Math.max(most, tokens.length - 1), 1);
+
+/** Rows are as long as the longest chat. Short rows compute less efficiently, but give little data enough steps. */
+function lengthFor({ chats, texts }: Examples, { length, maximum }: NonNullable<DataRequest['packing']>): number {
+  if (length !== undefined) return length;
+  const lengths = [...chats.flatMap(sequencesIn).map(({ tokens }) => tokens.length), ...texts.map((tokens) => tokens.length)];
+  const total = lengths.reduce((sum, each) => sum + each, 0);
+  const shortest = total > 2 ** 16 ? 256 : 128;
+  const forText = texts.length > 0 && total > 2 ** 18 ? longestChosen.text : 0;
+  return Math.min(maximum, longestChosen.chats, Math.max(shortest, forText, Math.ceil(longestOf(chats) / 64) * 64));
+}
+
+/** Cuts texts into windows that share one token, since the first token of a window is not predicted. */
+function windowsOf(texts: readonly Int32Array[], length: number, place: string): Chat[] {
+  const counts = new Uint8Array(length + 1).fill(1, 1);
+  return texts.flatMap((text) =>
+    Array.from({ length: Math.ceil((text.length - 1) / length) }, (_, window) => {
+      const tokens = text.subarray(window * length, (window + 1) * length + 1);
+      return { place, sequences: [{ tokens, counts: counts.subarray(0, tokens.length) }] };
+    }),
+  );
+}
+
+/** Cuts the end off chats that are too long, and leaves out those of which nothing would count. */
+function fitted(all: readonly Chat[], size: RowSize): { readonly chats: Chat[]; readonly warning: Decision[] } {
+  const [chats, tooLong]: [Chat[], Chat[]] = [[], []];
+  for (const chat of all) {
+    const cut = chat.sequences.map((sequence) => cutToFit(sequence, size));
+    const sequences = cut.filter((each) => each !== undefined);
+    if (cut.some((each, index) => each !== chat.sequences[index])) tooLong.push(chat);
+    if (sequences.length > 0) chats.push({ ...chat, sequences });
+  }
+  if (tooLong.length === 0) return { chats, warning: [] };
+  const leftOut = all.length - chats.length;
+  const summary = `Too long for rows of ${size.length} tokens: ${tooLong.length} of ${all.length} chats, first ${tooLong[0]!.place}. ${tooLong.length - leftOut} lose their end, and ${leftOut} are left out, since no answer begins in time. The longest has ${longestOf(tooLong)} tokens.`;
+  return { chats, warning: [{ topic: 'long chats', summary, isWarning: true }] };
+}
+
+/** Chooses whole chats for the test split, independently of the run's seed. */
+function splitsOf(chats: readonly Chat[], holdOut: number | undefined): [training: Chat[], heldOut: Chat[]] {
+  const { part, most, from } = usualTestSplit;
+  const usual = chats.length < from ? 0 : Math.min(most, Math.round(part * chats.length));
+  const count = holdOut === undefined ? usual : Math.min(chats.length - 1, Math.max(1, Math.round(holdOut * chats.length)));
+  // In this order, a file that is sorted by its answers does not give rows of equal answers.
+  const shuffled = Array.from(permutation(0, streams.permutation, 0, chats.length), (index) => chats[index]!);
+  return [shuffled.slice(count), shuffled.slice(0, count)];
+}
+
+function promptsOf({ format }: Examples, chats: readonly Chat[]): ChatFacts['prompts'] {
+  return chats.slice(0, shownPrompts).map(({ sequences: [first], question }) => {
+    const { tokens, counts } = first!;
+    const start = question === undefined ? Math.min(16, tokens.length >> 1) : counts.indexOf(1);
+    const end = counts.indexOf(0, start);
+    const prompt = [...tokens.subarray(0, start)];
+    return {
+      question: question ?? format.tokenizer.decode(prompt),
+      prompt,
+      answer: [...tokens.subarray(start, end < 0 ? undefined : end)],
+    };
+  });
+}
+
+function summaryOf({ chats }: Examples, own: readonly Chat[], heldOut: number, { rows, shared }: Packed, length: number): string {
+  const sequences = own.flatMap(sequencesIn);
+  const [tokens, counted] = [
+    sequences.reduce((sum, each) => sum + each.tokens.length, 0),
+    sequences.reduce((sum, each) => sum + countOf(each), 0),
+  ];
+  const what = `${own.length} ${chats.length > 0 ? 'chats' : 'pieces of text'}${heldOut > 0 ? ` (${heldOut} more are held out)` : ''}`;
+  const sharing = shared > 1 ? `, each with one copy of the ${shared} tokens that all begin with` : '';
+  return `${what} have ${tokens} tokens, of which ${counted} count. They are packed into ${rows.length} rows of ${length} tokens${sharing}.`;
+}
+
+const remarkSentences: Readonly<Record<RemarkKind, string>> = {
+  preference: 'Of pairs of answers, only `chosen` is learned, and `rejected` is not read',
+  disliked: 'Completions with the label false are left out',
+  'no answer': 'Chats in which the assistant gives no answer to be learned are left out',
+  split: 'The chat template rewrites earlier turns, so each answer is learned after a prompt of its own',
+  'tool calls as text': 'The chat template has no place for tool calls, so they are learned as text, <tool_call>JSON</tool_call>',
+  'tools left out':
+    'The chat template has no place for the list of tools, so the model does not see it: describe them in the system prompt',
+  'special tokens':
+    'Messages contain the names of special tokens, which are read as those tokens: remove them if the chat template writes them',
+};
+
+function remarksOf({ remarks }: Examples): Decision[] {
+  return [...remarks].map(([kind, { count, first }]) => ({
+    topic: `chats: ${kind}`,
+    summary: `${remarkSentences[kind]} (${count === 1 ? first : `${count} records, first ${first}`}).`,
+    isWarning: kind !== 'preference' && kind !== 'split',
+  }));
+}
+
+function rowsOf({ rows, shared }: Packed, size: RowSize, predictsAll: boolean, vocabulary: number): Omit<Dataset, 'source'> {
+  const { length, predictions } = size;
+  const classes = { tokens: vocabulary, positions: length, segments: length + 1, indices: length, targets: vocabulary, mask: 2 };
+  const fields = packedFields
+    .map((name, index): Field => ({ name, dtype: 'int32', shape: [index < 3 ? length : predictions], vocabulary: classes[name] }))
+    .filter(({ name }) => name !== 'indices' || !predictsAll);
+  const rowAt = (id: number): Record<PackedField, Int32Array> => fieldsOfRow(rows[id]!, shared, size, predictsAll);
+  return {
+    count: rows.length,
+    fields,
+    isResident: true,
+    stamp: undefined,
+    computeSha256() {
+      const hash = createHash('sha256').update(`packed rows ${length} ${predictions}\n`);
+      for (const id of rows.keys()) for (const values of Object.values(rowAt(id))) hash.update(values);
+      return hash.digest('hex');
+    },
+    read(name, ids, out) {
+      const [width] = checkedField({ fields, count: rows.length }, name, ids, out).shape;
+      ids.forEach((id, row) => numbersIn('int32', out).set(rowAt(id)[name as PackedField], row * width!));
+    },
+    close() {},
+  };
+}

@@ -1,0 +1,189 @@
+/** Reads the forms in which data for fine-tuning is published, and gives messages as chat templates take them. */
+import { shellWord } from '@lockstep/shared';
+import { refuseData } from '../common/refuse-data.ts';
+
+type Json = Readonly<Record<string, unknown>>;
+
+export interface ToolCall {
+  readonly type: 'function';
+  readonly id?: unknown;
+  readonly function: { readonly name: string; readonly arguments: unknown };
+}
+
+export interface Message {
+  readonly role: 'system' | 'user' | 'assistant' | 'tool';
+  readonly content: string;
+  readonly tool_calls?: readonly ToolCall[] | undefined;
+  /** 0 for a turn of the assistant that is not to be learned, as in OpenAI's files. */
+  readonly weight?: unknown;
+}
+
+export interface Conversation {
+  readonly messages: readonly Message[];
+  /** Descriptions of the tools that the assistant may call. */
+  readonly tools?: readonly unknown[] | undefined;
+}
+
+/** What a record holds. `preference`: it has a rejected answer too, which is not read. `disliked`: its only answer is marked as bad. */
+export type Example = ({ readonly text: string } | Conversation) & { readonly remark?: 'preference' | 'disliked' };
+
+/** Names of the fields that hold whole conversations, the parts of a task in their order, and its answer. */
+const conversationNames = ['messages', 'conversations', 'conversation', 'dialog', 'dialogue'];
+const taskNames = ['instruction', 'prompt', 'question', 'query', 'problem', 'context', 'input'];
+const answerNames = ['chosen', 'output', 'response', 'completion', 'answer', 'reply', 'solution'];
+
+const speakers: Readonly<Record<Message['role'], readonly string[]>> = {
+  system: ['system', 'developer'],
+  user: ['user', 'human', 'prompter'],
+  assistant: ['assistant', 'gpt', 'chatgpt', 'model', 'bot', 'function_call'],
+  tool: ['tool', 'observation', 'function', 'function_response', 'ipython'],
+};
+
+const isObject = (value: unknown): value is Json => typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** The fields of an object that have a value: tables and Parquet files give all of their columns to every row. */
+function presentIn(record: Json): Json {
+  return Object.fromEntries(Object.entries(record).filter(([, value]) => value !== null && value !== undefined));
+}
+
+/** Reads one record. `place` names its file and line. `renames`: `--fields`, such as `prompt=review,completion=stars`. Throws `data-invalid`. */
+export function exampleOf(value: unknown, place: string, renames?: string): Example {
+  if (Array.isArray(value)) return { messages: messagesOf(value, place) };
+  if (!isObject(value)) refuseData(`${place} is not a JSON object with a chat, as in ${usualChat}.`);
+  const named = Object.entries(presentIn(renames === undefined ? value : renamed(value, renames, place)));
+  const record = Object.fromEntries(named.map(([name, each]) => [name.toLowerCase(), each]));
+  const remark = 'rejected' in record ? { remark: 'preference' as const } : {};
+  const disliked = record['label'] === false && 'completion' in record ? { remark: 'disliked' as const } : {};
+  const turns = turnsOf(record, place);
+  if (turns === undefined) {
+    const text = record['text'] ?? record['tokens'] ?? record['chosen'];
+    return typeof text === 'string' ? { text, ...remark } : refuseData(`${place} has no chat. ${adviceFor(value)}`);
+  }
+  const system = record['system'] ?? record['system_prompt'];
+  const first =
+    typeof system === 'string' && system !== '' && turns[0]?.role !== 'system' ? [{ role: 'system', content: system } as const] : [];
+  const tools = parsedIfJson(record['tools'] ?? record['functions']);
+  return { messages: [...first, ...turns], ...(Array.isArray(tools) && tools.length > 0 ? { tools } : {}), ...remark, ...disliked };
+}
+
+const usualChat = '{"messages": [{"role": "user", "content": "..."}, {"role": "assistant", "content": "..."}]}';
+
+function adviceFor(record: Json): string {
+  const names = Object.keys(record);
+  if (names.length < 2)
+    return `Make it ${usualChat}${names.length === 0 ? '' : `, or learn it as text with --fields ${shellWord(`text=${names[0]}`)}`}.`;
+  const flag = shellWord(`prompt=${names[0]},completion=${names.findLast((name) => name !== 'rejected')}`);
+  return `It has ${names.join(', ')}. Say which is the prompt and which the answer, as in --fields ${flag}, or make it ${usualChat}.`;
+}
+
+function renamed(record: Json, renames: string, place: string): Json {
+  const pairs = renames.split(',').map((pair) => pair.split('=') as [string, string]);
+  for (const [name, from] of pairs) {
+    if (![...conversationNames, ...taskNames, ...answerNames, 'system', 'history', 'tools', 'text', 'tokens'].includes(name))
+      refuseData(`--fields ${renames}: chats have no field '${name}', but prompt, completion, system, messages and text.`);
+    if (!Object.hasOwn(record, from))
+      refuseData(`--fields ${renames}: ${place} has no field '${from}', but ${Object.keys(record).join(', ')}.`);
+  }
+  return Object.fromEntries(pairs.map(([name, from]) => [name, record[from]]));
+}
+
+/** The turns of a record. Undefined if it has neither a conversation nor a task with its answer. */
+function turnsOf(record: Json, place: string): Message[] | undefined {
+  const valuesOf = (names: readonly string[]): unknown[] => names.flatMap((name) => (name in record ? [record[name]] : []));
+  const [listed] = valuesOf(conversationNames).map(parsedIfJson);
+  if (listed !== undefined && !Array.isArray(listed)) refuseData(`${place}: its chat is not a list of messages. Make it ${usualChat}.`);
+  const whole = listed && messagesOf(listed, place);
+  if (whole !== undefined && (!('chosen' in record) || whole.at(-1)?.role === 'assistant')) return whole;
+  const answers = answerNames.filter((name) => name in record);
+  if (answers.length === 0) return undefined;
+  if (answers.length > 1 && answers[0] !== 'chosen')
+    refuseData(
+      `${place} has several answers: ${answers.join(', ')}. Say which is to be learned, as in --fields prompt=NAME,completion=${answers[0]}.`,
+    );
+  const answer = asTurns(record[answers[0]!], 'assistant', place);
+  // The chosen one of two conversations may repeat the prompt.
+  if (answer[0] !== undefined && answer[0].role !== 'assistant') return answer;
+  const parts = valuesOf(taskNames);
+  if (whole === undefined && parts.length === 0) return undefined;
+  const task =
+    whole ??
+    asTurns(
+      parts.find(Array.isArray) ??
+        parts
+          .map((part) => textOf(part, place))
+          .filter(Boolean)
+          .join('\n\n'),
+      'user',
+      place,
+    );
+  // Only the completion is learned, also if the prompt has answers in it.
+  return [...historyOf(record, place), ...task.map((message) => ({ ...message, weight: 0 })), ...answer];
+}
+
+function asTurns(value: unknown, role: Message['role'], place: string): Message[] {
+  const isTurn = (each: unknown): boolean => isObject(each) && ('role' in each || 'from' in each);
+  return [value].flat().some(isTurn) ? messagesOf([value].flat(), place) : [{ role, content: textOf(value, place) }];
+}
+
+/** Alpaca's earlier turns: pairs of a question and its answer. */
+function historyOf(record: Json, place: string): Message[] {
+  const history = parsedIfJson(record['history'] || []);
+  if (!Array.isArray(history)) refuseData(`${place}: its history is not a list. Make it [["question", "answer"], ...].`);
+  return history.flatMap((pair: unknown): Message[] =>
+    Array.isArray(pair) && pair.length === 2
+      ? [...asTurns(pair[0], 'user', place), ...asTurns(pair[1], 'assistant', place)]
+      : messagesOf([pair], place),
+  );
+}
+
+function messagesOf(turns: readonly unknown[], place: string): Message[] {
+  return turns.map((turn, index) => {
+    const where = `${place}, message ${index + 1}`;
+    const { role: given, from, content, value, tool_calls, function_call, ...others } = isObject(turn) ? presentIn(turn) : ({} as Json);
+    const speaker = given ?? from;
+    if (typeof speaker !== 'string') refuseData(`${where} has no role. Make it {"role": "user", "content": "..."}.`);
+    const role = (Object.keys(speakers) as Message['role'][]).find((each) => speakers[each].includes(speaker.toLowerCase()));
+    if (role === undefined) refuseData(`${where} has the role '${speaker}'. Call it system, user, assistant or tool.`);
+    const said = content ?? value;
+    const isCall = speaker === 'function_call';
+    const calls = [(isCall ? parsedIfJson(said) : parsedIfJson(tool_calls ?? function_call)) ?? []].flat();
+    if (calls.length > 0)
+      return {
+        ...others,
+        role,
+        content: isCall ? '' : textOf(said ?? '', where),
+        tool_calls: calls.map((call) => toolCallOf(call, where)),
+      };
+    if (said === undefined) refuseData(`${where} has no content. Make it {"role": "${role}", "content": "..."}.`);
+    return { ...others, role, content: textOf(said, where) };
+  });
+}
+
+/** Templates take the arguments as an object, and OpenAI's files have them as text. */
+function toolCallOf(call: unknown, place: string): ToolCall {
+  const { id, function: inner = call } = isObject(call) ? presentIn(call) : ({} as Json);
+  if (!isObject(inner) || typeof inner['name'] !== 'string')
+    refuseData(`${place} has a tool call without a name. Make it {"function": {"name": "...", "arguments": {...}}}.`);
+  const given = parsedIfJson(inner['arguments'] ?? inner['parameters'] ?? {});
+  return { type: 'function', ...(id === undefined ? {} : { id }), function: { name: inner['name'], arguments: given } };
+}
+
+/** Text, a list of parts with a text each, or another value of JSON, such as the result of a tool. */
+function textOf(value: unknown, place: string): string {
+  if (typeof value === 'string') return value;
+  const isPart = (part: unknown): part is Json => isObject(part) && typeof part['type'] === 'string';
+  if (!Array.isArray(value) || value.length === 0 || !value.every(isPart)) return JSON.stringify(value);
+  const other = value.find((part) => typeof part['text'] !== 'string');
+  if (other !== undefined) refuseData(`${place} has a part of the type ${String(other['type'])}, and only text can be learned. Remove it.`);
+  return value.map((part) => part['text']).join('');
+}
+
+/** Cells of tables hold lists and objects as text. */
+function parsedIfJson(value: unknown): unknown {
+  if (typeof value !== 'string' || !/^\s*[[{]/.test(value)) return value;
+  try {
+    return JSON.parse(value);
+  } catch {
+    return value;
+  }
+}

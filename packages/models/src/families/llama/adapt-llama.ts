@@ -1,0 +1,80 @@
+/** What a recipe needs to train an adapter on a model of the Llama family. */
+import type { Apply, Base, LayersModel, TextSpec, Tf } from '@lockstep/shared';
+import { type Adapter, adapterLayer, adapterNetwork } from './adapter.ts';
+import { type LlamaConfig, parseLlamaConfig } from './config.ts';
+import { createDecoder, type Decoder } from './decoder.ts';
+import { type LinearModule, linearModules } from './weights.ts';
+
+export interface LlamaOptions {
+  /** Whether LoRA is trained, or else all weights. Default true. */
+  readonly lora?: boolean;
+  /** LoRA's rank. Default 8. */
+  readonly rank?: number;
+  /** What LoRA adds is scaled by alpha / rank. Default 16. */
+  readonly alpha?: number;
+  /** The linear layers that LoRA adapts, as PEFT's `target_modules`: 'q_proj,v_proj'. Default 'all'. */
+  readonly modules?: string;
+  /** Gradient checkpointing: the backward pass computes each block's activations again. Less memory, more time, the same bits. */
+  readonly recompute?: boolean;
+}
+
+export interface AdaptedLlama {
+  readonly config: LlamaConfig;
+  readonly adapter: Adapter;
+  /** Builds the network of the trained weights. The recipe calls it `adapter`, and the pretrained model `base`. */
+  readonly network: (tf: Tf) => LayersModel;
+  /** The model with the weights that a function of the recipe is given. */
+  readonly decoder: (context: { readonly tf: Tf; readonly networks: object }) => Decoder;
+  /** The recipe's `generate`. `isChat`: whether prompts go through the chat template. */
+  readonly generate: (isChat: boolean) => TextSpec<string, 'tokens'>;
+}
+
+/**
+ * Puts LoRA on a Llama, SmolLM2, Qwen or Mistral. `config`: its config.json, which a recipe function gets as `base.config`.
+ *
+ * @example
+ * const model = adaptLlama(base.config, { rank: 16, modules: 'q_proj,v_proj' });
+ * const recipe = {
+ *   bases: { base: {} },
+ *   networks: { adapter: model.network },
+ *   phases: [{ name: 'answer', updates: 'adapter', inputs, loss: (context) => model.decoder(context).loss(context) }],
+ * };
+ */
+export function adaptLlama(json: unknown, options: LlamaOptions = {}): AdaptedLlama {
+  const [config, adapter] = [parseLlamaConfig(json, 'The base model'), adapterFor(options)];
+  const { layers, keyValueHeads, headSize, maxPositions } = config;
+  const decoder: AdaptedLlama['decoder'] = ({ tf, networks }) => {
+    const { base, adapter: trained } = networks as { readonly base?: Base; readonly adapter?: Apply };
+    if (base === undefined || trained === undefined)
+      throw new Error("adaptLlama needs a base called 'base', and a network called 'adapter'");
+    const weights = Object.entries(trained.weights).map(([name, tensor]) => [name.slice(adapterLayer.length + 1), tensor] as const);
+    return createDecoder(tf, { config, adapter, recompute: options.recompute ?? false }, base, Object.fromEntries(weights));
+  };
+  return {
+    config,
+    adapter,
+    network: (tf) => adapterNetwork(tf, config, adapter),
+    decoder,
+    generate: (isChat) => ({
+      continues: 'tokens',
+      context: Math.min(maxPositions, 2 ** 16),
+      logits: (context) => decoder(context).logits({ tokens: context.tokens }),
+      decode: {
+        isChat,
+        cacheShapes: (capacity) => Array.from({ length: 2 * layers }, () => [keyValueHeads, capacity, headSize]),
+        step: (context) => decoder(context).step(context.tokens, context.positions, context.cache),
+      },
+    }),
+  };
+}
+
+/** Checks the options of an adapter. Throws a plain Error, since its caller names the recipe. */
+export function adapterFor({ lora = true, rank = 8, alpha = 16, modules = 'all' }: LlamaOptions): Adapter {
+  if (!lora) return { lora };
+  if (!Number.isInteger(rank) || rank < 1 || rank > 1024) throw new Error(`rank is a whole number from 1 to 1024, not ${rank}`);
+  if (!(alpha > 0)) throw new Error(`alpha is a number above 0, not ${alpha}`);
+  const named = ['all', 'all-linear'].includes(modules) ? linearModules : modules.split(',').map((name) => name.trim());
+  const unknown = named.find((name) => !linearModules.includes(name as LinearModule));
+  if (unknown !== undefined) throw new Error(`modules names '${unknown}', and is 'all' or a list of ${linearModules.join(',')}`);
+  return { lora, rank, alpha, modules: linearModules.filter((name) => named.includes(name)) };
+}
