@@ -191,7 +191,7 @@ const implementations: readonly Implementation[] = [
     files: pictures('train'),
     hasTest: false,
     altered: [`train/${pictureName(count - 1)}`, png(changedImages, count - 1)],
-    damaged: [`train/${pictureName(0)}`, 'no picture', /train\/class-0\/0\.png cannot be used: it is neither PNG nor JPEG/],
+    damaged: [`train/${pictureName(0)}`, 'no picture', /train\/class-0\/0\.png cannot be used: it is not PNG, JPEG/],
   },
   {
     name: 'a module',

@@ -97,7 +97,7 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
     'no such directory': coordinator('--data /nowhere', /\/nowhere: the data cannot be read: there is no such file.*--data/),
     'a directory without data': withFile('empty/notes.pdf', '', (path) => ({
       args: ['--data', join(path, '..')],
-      says: /empty: there is no data set in this directory\. --data takes a directory of IDX files \(train-images-idx3-ubyte\)/,
+      says: /empty: there is no data set in this directory\. --data takes a folder of pictures, of IDX files \(train-images-idx3-ubyte\)/,
     })),
     'a file that is no data': withFile('data.ods', 'PK\x03\x04\0', (path) => ({
       args: ['--data', path],
@@ -109,7 +109,7 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
     })),
     'a file that only ends like a picture': withFile('data/cats/a.jpg', '', (path) => ({
       args: ['--data', join(path, '../..')],
-      says: /cats\/a\.jpg cannot be used: it is neither PNG nor JPEG\. Replace the picture/,
+      says: /cats\/a\.jpg cannot be used: it is not PNG, JPEG, .* or BMP\. Replace the picture/,
     })),
     'one unreadable picture': truncatedPicture,
     'labels that are out of range': data(

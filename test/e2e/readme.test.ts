@@ -158,7 +158,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     const line = `npx --no -- coordinator --spawn --data captioned/ --set width=8 drawingSteps=1 --workers 1 ${spawned}`;
     const { code, output } = await place.run(line);
     assert.equal(code, 0, output);
-    assert.match(output, /Captions of the pictures: their file names, 6 different words/);
+    assert.match(output, /Captions: \d+, from the names of the files/);
   },
   'npx --no -- coordinator sample --prompt "a red heart" --count 16': async (place) => {
     const { code, output } = await place.run('npx --no -- coordinator sample --prompt "a red heart" --count 16');

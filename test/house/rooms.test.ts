@@ -16,7 +16,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
   worker: ['drawing-page', 'team', 'wire', 'compute', 'mesh', 'networks', 'metrics', 'core', 'options'],
   tensorflow: ['backends', 'wasm-kernels'],
   models: ['recipes', 'bases', 'hub', 'formats', 'families', 'layers'],
-  data: ['loading', 'chats', 'text', 'images', 'tables', 'former', 'arrays', 'common'],
+  data: ['loading', 'archives', 'chats', 'text', 'images', 'layouts', 'tables', 'former', 'arrays', 'common'],
   shared: ['protocol', 'text', 'recipe', 'disk', 'numbers', 'machine', 'program'],
 };
 const programs = ['coordinator', 'worker'];

@@ -6,6 +6,7 @@ import { LockstepError, type Recipe } from '@lockstep/shared';
 import type { DataRequest } from './common/data-request.ts';
 import { type Dataset, fieldBytes } from './common/dataset.ts';
 import { openDataset } from './loading/open-dataset.ts';
+import { sentenceOf } from './common/understanding.ts';
 import { numbersIn } from './common/reading.ts';
 
 export function npy(type: string, shape: readonly number[], elements: NodeJS.TypedArray): Buffer {
@@ -79,4 +80,26 @@ export function refused(says: RegExp): (error: unknown) => boolean {
     assert.match(error.message, says);
     return true;
   };
+}
+
+/** What the log says of a data set. */
+export const said = ({ decisions = [], notes = [] }: Dataset): string => [...decisions.map(sentenceOf), ...notes].join('\n');
+
+/** The warnings among a data set's decisions. */
+export const warnings = ({ decisions = [] }: Dataset): string[] => decisions.filter(({ isWarning }) => isWarning).map(sentenceOf);
+
+/** Describes each sample of a data set with a file for each: 'train/1.png: cat: a red cat'. `random` chooses among captions. */
+export function samplesOf(dataset: Dataset, random = 0): string[] {
+  return Array.from({ length: dataset.count }, (_, id) => {
+    const words = dataset.fields
+      .filter(({ names }) => names !== undefined)
+      .map((field) => {
+        const out = new Uint8Array(fieldBytes(field));
+        dataset.read(field.name, Uint32Array.of(id), out, Uint32Array.of(random));
+        return Array.from(numbersIn('int32', out), (index) => field.names![index])
+          .join(' ')
+          .trim();
+      });
+    return [dataset.nameOf!(id), ...words].join(': ');
+  });
 }

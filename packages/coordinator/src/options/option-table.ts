@@ -76,6 +76,31 @@ const fixedTable = {
     describe: 'Tokenizer for text: a tokenizer.json of Hugging Face, a folder with one, or a model there (hf:distilbert/distilgpt2)',
     check: filePath,
   },
+  include: {
+    defaultDescription: 'what looks like data',
+    describe: "The only files or folders below --data that are read, such as 'images,*.csv'",
+    placeholder: 'PATTERN,...',
+    check: text,
+  },
+  exclude: { describe: "Files or folders below --data that are not read, such as 'masks,*.gif'", placeholder: 'PATTERN,...', check: text },
+  splits: {
+    defaultDescription: 'by the names of folders, lists and columns',
+    describe: 'Which pictures are held out: train=A,test=B with folders or lists of names, [FILE:]COLUMN, or none',
+    placeholder: 'SOURCE',
+    check: text,
+  },
+  labels: {
+    defaultDescription: 'what is found',
+    describe: 'Where the classes of pictures come from: folders, subfolders, names, [FILE:]COLUMN, or none',
+    placeholder: 'SOURCE',
+    check: text,
+  },
+  captions: {
+    defaultDescription: 'what is found',
+    describe: "Where the captions of pictures come from: [FILE:]COLUMN, files such as '*.txt', names, or none",
+    placeholder: 'SOURCE',
+    check: text,
+  },
   holdOut: {
     defaultDescription: "the data's own test split, or the last tenth of a text",
     describe: 'Share of the samples that is kept for evaluations and not trained on, such as 0.1',
@@ -187,7 +212,8 @@ const changeableTable = {
   trace: { describe: 'Write a timeline of the coordinator and all workers to trace.json in the run directory', check: truth },
   data: {
     defaultDescription: 'MNIST, which is included',
-    describe: 'Data set (docs/data.md): a folder of pictures, text, IDX, .npy or CIFAR-10 files, one such file, a table, or a module',
+    describe:
+      'Data set (docs/data.md): a folder or archive of pictures, text, IDX, .npy or CIFAR-10 files, one such file, a table, or a module',
     check: filePath,
   },
   folders: {

@@ -80,6 +80,11 @@ function checkFile({ path, file }: { path: string; file: ConfigFile }, isResumed
 const shapingOptions: (keyof Options)[] = [
   'pictureSize',
   'fields',
+  'include',
+  'exclude',
+  'splits',
+  'labels',
+  'captions',
   'target',
   'columns',
   'sheet',

@@ -23,7 +23,22 @@ export interface TableChoices {
   readonly decimal?: 'point' | 'comma' | undefined;
 }
 
-export interface DataRequest {
+/** What overrides guesses about the files of the data. Patterns and sources are described in docs/data.md. */
+export interface DataChoices {
+  /** `--folders`: what folders are: splits if they have the names of splits, classes, or none of both. */
+  readonly folders?: FolderMeaning | undefined;
+  /** `--include`, `--exclude`: patterns of the only files that are read, and of files that are not. */
+  readonly include?: string | undefined;
+  readonly exclude?: string | undefined;
+  /** `--splits`, `--labels`, `--captions`: where these come from, for data with a file for each sample. */
+  readonly splits?: string | undefined;
+  readonly labels?: string | undefined;
+  readonly captions?: string | undefined;
+  /** What a stored run understood of its data. Readers follow it instead of guessing again. */
+  readonly understood?: Understanding | undefined;
+}
+
+export interface DataRequest extends DataChoices {
   /** `--data`: the path of the data; undefined for the bundled MNIST. */
   readonly path: string | undefined;
   readonly split: Split;
@@ -31,8 +46,6 @@ export interface DataRequest {
   readonly pictureSize?: string | undefined;
   /** The longest side of images in pixels, if neither `--picture-size` nor the recipe gives a size, and one is chosen. */
   readonly largestPicture?: number | undefined;
-  /** `--folders`: what folders are: splits if they have the names of splits, classes, or none of both. */
-  readonly folders?: FolderMeaning | undefined;
   /** `--fields`: new names for fields. `image=x,label=y` reads the field x as `image`. */
   readonly fields?: string | undefined;
   /** `--hold-out`: the share of the training samples that becomes the test split. */
@@ -44,6 +57,4 @@ export interface DataRequest {
   readonly packing?: { readonly length: number | undefined; readonly maximum: number } | undefined;
   /** The recipe that will read the data. It decides the size of images and the length of texts. */
   readonly recipe?: ReadingRecipe | undefined;
-  /** What a stored run understood of its data. Readers follow it instead of guessing again. */
-  readonly understood?: Understanding | undefined;
 }

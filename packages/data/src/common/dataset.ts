@@ -67,8 +67,13 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   readonly pictureSize?: string;
   /** Computes the SHA-256 of the data from all samples, which may take minutes: `say` gets sentences on the progress. Throws `data-invalid`. */
   computeSha256(say?: (sentence: string) => void): string;
-  /** Copies a field of the samples `ids` to `out`: [ids.length, ...shape], little-endian. Throws `data-invalid` if the data cannot be read. */
-  read(field: string, ids: Uint32Array, out: Uint8Array): void;
+  /**
+   * Copies a field of the samples `ids` to `out`: [ids.length, ...shape], little-endian. Throws `data-invalid` if the data cannot be read.
+   * `random`, a number for each id, chooses among several values of a sample, such as its captions. Without it, the first is read.
+   */
+  read(field: string, ids: Uint32Array, out: Uint8Array, random?: Uint32Array): void;
+  /** The file of a sample, if each has its own. */
+  readonly nameOf?: (id: number) => string;
   /** Cuts text that was opened without a recipe into samples as long as the recipe reads. Throws `data-invalid`. */
   readonly cutFor?: (recipe: Recipe) => Dataset;
   close(): void;

@@ -1,5 +1,5 @@
 /** Lists a folder without hidden files and those that operating systems create. Follows links. */
-import { readdir, stat } from 'node:fs/promises';
+import { readdir, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unreadable } from './refuse-data.ts';
 
@@ -13,7 +13,8 @@ export interface Folder {
 /** Matches the names of folders that macOS, Windows and network disks create. */
 const ofSystems = /^(__MACOSX|\$RECYCLE\.BIN|System Volume Information|@eaDir|lost\+found)$/i;
 
-export async function readFolder(path: string): Promise<Folder> {
+/** `isVisible` tells by its path whether a file is listed. */
+export async function readFolder(path: string, isVisible?: (path: string) => boolean): Promise<Folder> {
   const entries = await readdir(path, { withFileTypes: true }).catch((cause: unknown) => unreadable(path, cause));
   const folders: string[] = [];
   const files: string[] = [];
@@ -22,7 +23,22 @@ export async function readFolder(path: string): Promise<Folder> {
     if (name.startsWith('.') || ofSystems.test(name)) continue;
     // A broken link counts as a file: opening it tells the reason.
     const facts = entry.isSymbolicLink() ? await stat(join(path, name)).catch(() => entry) : entry;
-    (facts.isDirectory() ? folders : files).push(name);
+    if (facts.isDirectory()) folders.push(name);
+    else if (isVisible?.(join(path, name)) ?? true) files.push(name);
   }
   return { path, folders, files };
+}
+
+export function foldersIn({ path, folders }: Pick<Folder, 'path' | 'folders'>): Promise<Folder[]> {
+  return Promise.all(folders.map((name) => readFolder(join(path, name))));
+}
+
+/** The folder and all below it, each with its path below the folder: '' or 'summer/beach/'. A link to a folder above is not followed. */
+export async function foldersBelow(folder: Folder, prefix = '', above: readonly string[] = []): Promise<(Folder & { prefix: string })[]> {
+  const real = await realpath(folder.path);
+  if (above.includes(real)) return [];
+  const found = [{ ...folder, prefix }];
+  for (const [index, inside] of (await foldersIn(folder)).entries())
+    for (const each of await foldersBelow(inside, `${prefix}${folder.folders[index]}/`, [...above, real])) found.push(each);
+  return found;
 }

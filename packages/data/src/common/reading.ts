@@ -43,13 +43,20 @@ export function isConverted(field: Field, input: DataInput): boolean {
 }
 
 /** Copies a field of the samples `ids` to `out`, in the type that the recipe reads. Throws `data-invalid` for a value that does not fit. */
-export function readAs(dataset: Pick<Dataset, 'read'>, field: Field, input: DataInput, ids: Uint32Array, out: Uint8Array): void {
+export function readAs(
+  dataset: Pick<Dataset, 'read'>,
+  field: Field,
+  input: DataInput,
+  ids: Uint32Array,
+  out: Uint8Array,
+  random?: Uint32Array,
+): void {
   if (!isConverted(field, input)) {
-    dataset.read(field.name, ids, out);
+    dataset.read(field.name, ids, out, random);
     return fillMissing(field, input, out);
   }
   const stored = new Uint8Array(ids.length * fieldBytes(field));
-  dataset.read(field.name, ids, stored);
+  dataset.read(field.name, ids, stored, random);
   const from = numbersIn(field.dtype, stored);
   const to = numbersIn(input.dtype, out);
   const refuse = (row: number, problem: string): never =>

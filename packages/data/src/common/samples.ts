@@ -15,8 +15,11 @@ import { isConverted, isOneHot, isSameOrder, numbersIn, readAs } from './reading
 import { refuseData, shortList } from './refuse-data.ts';
 
 interface SampleReader {
-  /** Reads the samples of a batch, given as the ids of each shard, to the start of `memory`, input by input. Returns this part. */
-  read(shards: readonly Uint32Array[], memory: Uint8Array): Uint8Array;
+  /**
+   * Reads the samples of a batch, given as the ids of each shard, to the start of `memory`, input by input. Returns this part.
+   * `random`: the numbers of `IdStream.randomAt` for the same samples.
+   */
+  read(shards: readonly Uint32Array[], memory: Uint8Array, random?: readonly Uint32Array[]): Uint8Array;
 }
 
 /** Creates a reader of batches. The inputs must have passed `checkFields`. `warn` gets a sentence for numbers that are not finite. */
@@ -27,18 +30,18 @@ export function createSampleReader(
 ): SampleReader {
   const fields = new Map(inputs.map((input) => [input, fieldOf(input, dataset)]));
   return {
-    read(shards, memory) {
+    read(shards, memory, random) {
       const rows = shards.reduce((sum, { length }) => sum + length, 0);
       const blocks = sampleBlocks(inputs, rows);
       for (const { input, start } of blocks) {
         const field = fields.get(input);
         let at = start;
-        for (const ids of shards) {
+        for (const [shard, ids] of shards.entries()) {
           const out = memory.subarray(at, (at += ids.length * input.rowBytes));
           // A field that is not there is a label of one class.
           if (field === undefined) out.fill(0);
           else {
-            readAs(dataset, field, input, ids, out);
+            readAs(dataset, field, input, ids, out, random?.[shard]);
             if (warn !== undefined && input.dtype === 'float32') checkFinite(field, ids, numbersIn('float32', out) as Float32Array, warn);
           }
         }

@@ -26,7 +26,7 @@ export function withNames(dataset: Dataset, renames: string): Dataset {
     fields: [...renamed, ...others],
     // `--fields` says which array holds the images, so it is none of the damaged ones.
     unusable: unusable.filter(({ name }) => !stored.has(name)).map((each) => ({ ...each, mayBePictures: false })),
-    read: (name, ids, out) => dataset.read(stored.get(name) ?? name, ids, out),
+    read: (name, ids, out, random) => dataset.read(stored.get(name) ?? name, ids, out, random),
   };
 }
 
@@ -41,10 +41,11 @@ export function withHeldOut(dataset: Dataset, share: number, split: Split): Data
     ...distinguished(dataset, `without ${share}`),
     source: `${dataset.source}, ${split === 'test' ? 'the' : 'without the'} ${heldOut} samples that are held out`,
     count: chosen.length,
-    read(name, ids, out) {
+    ...(dataset.nameOf && { nameOf: (id) => dataset.nameOf!(chosen[id]!) }),
+    read(name, ids, out, random) {
       checkedField({ fields: dataset.fields, count: chosen.length }, name, ids, out);
       const stored = ids.map((id) => chosen[id]!);
-      dataset.read(name, stored, out);
+      dataset.read(name, stored, out, random);
     },
   };
 }

@@ -1,9 +1,11 @@
 /** The order in which a run reads its samples: a permutation for each epoch, which follows from the seed, so that runs can resume. */
-import { permutation, streams } from '@lockstep/shared';
+import { permutation, sequence, streams } from '@lockstep/shared';
 
 interface IdStream {
   /** The ids of the `count` samples that the run reads from `position` on, in its order. */
   idsAt(position: number, count: number): Uint32Array;
+  /** A random number for each sample of the batch that begins at `position`. It chooses among the captions of an image. */
+  randomAt(position: number, count: number): Uint32Array;
 }
 
 /** The number of epochs whose order of samples is kept in memory: enough for a batch across the end of an epoch. */
@@ -34,5 +36,7 @@ export function createIdStream(seed: number, size: number): IdStream {
       }
       return ids;
     },
+    randomAt: (position, count) =>
+      Uint32Array.from({ length: count }, sequence(seed, streams.captions, Math.floor(position / 2 ** 32), position % 2 ** 32)),
   };
 }

@@ -1,6 +1,7 @@
 /** Captions as a field of a data set. The commonest words of the training split are its classes. */
 import { exampleCount, mostWords, sha256, wordsOf } from '@lockstep/shared';
-import type { Captions } from './captions.ts';
+import { counted } from '../common/wording.ts';
+import type { SampleSet } from '../layouts/sample-set.ts';
 import { type Dataset, distinguished, type Field } from '../common/dataset.ts';
 import { columnInMemory, fileDataset } from '../common/file-dataset.ts';
 import { shortList } from '../common/refuse-data.ts';
@@ -20,25 +21,42 @@ interface Vocabulary {
 /** The most words in the vocabulary, and the most letters of all of them together, since they travel in the header of a message. */
 const [mostDifferent, mostLetters] = [5000, 20_000];
 
-/** Adds the field `caption` to a data set of images. The words of `training`, the captions of the training split, are its classes. */
-export function withCaptions(pictures: Dataset, captions: Captions, training: Captions): Dataset {
-  const vocabulary = vocabularyOf(training.texts.values());
+/** Adds the field `caption`, if the images have captions. The words of `training`, the training split, are its classes. */
+export function withCaptions(pictures: Dataset, set: SampleSet, training: SampleSet): Dataset {
+  if (set.captions === undefined || training.captions === undefined) return pictures;
+  const vocabulary = vocabularyOf(training.captions.flat());
   const { words, length } = vocabulary;
   const field: Field = { name: captionField, shape: [length], dtype: 'int32', names: words, vocabulary: words.length };
   const classes = new Map(words.map((word, index) => [word, index]));
-  // Captions that are shorter than the longest one end with zeros.
-  const rows = new Int32Array(pictures.count * length);
-  for (const [row, text] of [...captions.texts.values()].entries()) {
+  const ofSamples = set.captions.map((texts) => (texts.length === 0 ? [''] : texts));
+  const texts = ofSamples.flat();
+  // A row for each caption. Those that are shorter than the longest one end with zeros.
+  const rows = new Int32Array(texts.length * length);
+  for (const [row, text] of texts.entries()) {
     const known = wordsOf(text).flatMap((word) => classes.get(word) ?? []);
     rows.set(known.slice(0, length), row * length);
   }
-  const column = columnInMemory(field, captions.source, rows);
-  const encoded = fileDataset({ source: captions.source, count: pictures.count, files: [], columns: [column] });
+  // The first row of each sample, and the end of the last one's.
+  const starts = [0];
+  for (const own of ofSamples) starts.push(starts.at(-1)! + own.length);
+  const encoded = fileDataset({
+    source: set.directory,
+    count: texts.length,
+    files: [],
+    columns: [columnInMemory(field, set.directory, rows)],
+  });
+  const content = [vocabulary, [...rows], ...(texts.length === pictures.count ? [] : [starts])];
   return {
-    ...distinguished(pictures, `with captions ${sha256(JSON.stringify([vocabulary, [...rows]]))}`),
+    ...distinguished(pictures, `with captions ${sha256(JSON.stringify(content))}`),
     fields: [...pictures.fields, field],
-    notes: [...(pictures.notes ?? []), ...notesOn(captions, vocabulary)],
-    read: (name, ids, out) => (name === captionField ? encoded : pictures).read(name, ids, out),
+    notes: [...(pictures.notes ?? []), ...notesOn(set, texts, vocabulary)],
+    read(name, ids, out, random) {
+      if (name !== captionField) return pictures.read(name, ids, out);
+      const chosen = ids.map((id, row) =>
+        id < pictures.count ? starts[id]! + ((random?.[row] ?? 0) % (starts[id + 1]! - starts[id]!)) : texts.length,
+      );
+      encoded.read(name, chosen, out);
+    },
   };
 }
 
@@ -56,20 +74,17 @@ function vocabularyOf(texts: Iterable<string>): Vocabulary {
   return { words: ['', ...byCount.slice(0, end < 0 ? mostDifferent : Math.min(end, mostDifferent))], length };
 }
 
-function notesOn({ texts, source }: Captions, vocabulary: Vocabulary): string[] {
-  const without = [...texts].filter(([, text]) => wordsOf(text).length === 0).map(([name]) => name);
+function notesOn({ files, captions }: SampleSet, texts: readonly string[], vocabulary: Vocabulary): string[] {
+  const without = files.filter((_, id) => captions![id]!.every((text) => wordsOf(text).length === 0)).map(({ name }) => name);
   const learned = new Set(vocabulary.words);
-  const rare = new Set([...texts.values()].flatMap(wordsOf).filter((word) => !learned.has(word)));
-  const long = [...texts.values()].filter((text) => wordsOf(text).length > mostWords).length;
+  const rare = new Set(texts.flatMap((text) => wordsOf(text).filter((word) => !learned.has(word))));
+  const long = texts.filter((text) => wordsOf(text).length > mostWords).length;
   return [
-    `Captions of the pictures: ${source}, ${vocabulary.words.length - 1} different words.`,
     ...(without.length === 0 ? [] : [`${counted(without.length, 'picture has', 'pictures have')} no caption: ${shortList(without)}.`]),
     ...(rare.size === 0 ? [] : [`${counted(rare.size, 'word is', 'words are')} left out of the captions: ${shortList([...rare])}.`]),
     ...(long === 0 ? [] : [`${counted(long, 'caption is', 'captions are')} longer than ${mostWords} words, and read up to there.`]),
   ];
 }
-
-const counted = (count: number, one: string, many: string): string => `${count.toLocaleString('en')} ${count === 1 ? one : many}`;
 
 /** The captions of a few samples, at equal distances in the data set. Grids of generated images are drawn for them. */
 export function exampleCaptions({ fields, count, read }: Pick<Dataset, 'fields' | 'count' | 'read'>): number[][] {

@@ -8,14 +8,16 @@ import { afterEach, beforeEach, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { PNG } from 'pngjs';
-import { openPictures } from './picture-dataset.ts';
-import { pictureHeader } from './picture-header.ts';
-import { createDecoder } from './pictures.ts';
+import { openDataset } from '../loading/open-dataset.ts';
+import { jpeg } from './formats/jpeg.ts';
+import { png as pngFormat } from './formats/png.ts';
+import { createDecoder, pictureHeader } from './pictures.ts';
 import { resizeInto } from './resize.ts';
 import { refused } from '../testing.ts';
 
 const fixtures = fileURLToPath(new URL('../../../../test/fixtures/data', import.meta.url));
-const decode = await createDecoder();
+const decode = await createDecoder([jpeg, pngFormat]);
+const open = (pictureSize?: string) => openDataset({ path: directory, split: 'train', pictureSize });
 let directory: string;
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'lockstep-pictures-'));
@@ -32,7 +34,7 @@ for (const [name, sha256] of Object.entries(pixels)) {
   test(`${name} is decoded to its bits`, async () => {
     const bytes = await readFile(join(fixtures, name));
     const header = pictureHeader(name, bytes)!;
-    assert.deepEqual([header.width, header.height, header.isGrey, header.isTurned], [6, 4, name === 'grey.jpg', false]);
+    assert.deepEqual([header.width, header.height, header.isGrey, header.orientation], [6, 4, name === 'grey.jpg', 1]);
     const { width, height, rgba, isAdjusted } = decode(name, bytes);
     assert.equal(isAdjusted, false);
     assert.deepEqual([width, height, createHash('sha256').update(rgba).digest('hex')], [6, 4, sha256]);
@@ -55,7 +57,7 @@ test('a PNG that is cut anywhere is refused, with a sentence that says so', () =
   for (let length = 8; length < bytes.length; length += 1)
     assert.throws(
       () => decode('cut.png', bytes.subarray(0, length)),
-      refused(/^cut\.png cannot be used: the file ends before its picture does\./),
+      refused(/^cut\.png cannot be used: (the file ends before its picture does|its header is truncated or damaged)\./),
     );
 });
 
@@ -99,10 +101,7 @@ test('photos of 108 million pixels are read, and larger ones refused with a way 
 test('a CMYK JPEG is refused as such', async () => {
   const bytes = Buffer.from(await readFile(join(fixtures, 'colour.jpg')));
   bytes[bytes.indexOf(Buffer.of(0xff, 0xc0)) + 9] = 4;
-  assert.throws(
-    () => decode('ink.jpg', bytes),
-    refused(/^ink\.jpg cannot be used: it is a CMYK JPEG, .*mogrify -format png -colorspace sRGB FILE/),
-  );
+  assert.throws(() => decode('ink.jpg', bytes), refused(/^ink\.jpg cannot be used: it is a CMYK JPEG, .*mogrify -colorspace sRGB FILE/));
 });
 
 test('bytes after the end of a PNG are passed over', () => {
@@ -147,9 +146,9 @@ test('photos are read upright, as EXIF has it', async () => {
   for (const [index, [x, y]] of places.entries()) {
     for (const isLittle of [false, true]) {
       const turned = withBytes(bytes, 2, orientation(index + 1, isLittle));
-      const { width, height, isTurned } = pictureHeader('turned.jpg', turned)!;
+      const { width, height, orientation: said } = pictureHeader('turned.jpg', turned)!;
       const shown = decode('turned.jpg', turned);
-      assert.deepEqual([width, height, isTurned], [shown.width, shown.height, index > 0]);
+      assert.deepEqual([width, height, said], [shown.width, shown.height, index + 1]);
       assert.deepEqual([width, height], index < 4 ? [6, 4] : [4, 6]);
       assert.equal(pixels(shown, x, y), pixels(stored, 1, 0), `orientation ${index + 1}`);
       assert.equal(shown.isAdjusted, index > 0);
@@ -168,13 +167,13 @@ const grey = (index: number): number[] => [index, index, index, 255];
 test('grey pictures have one channel, if all of them are grey', async () => {
   await png('a.png', 3, 2, grey, 0);
   await png('b.png', 3, 2, grey, 0);
-  const dataset = await openPictures(directory, {});
+  const dataset = await open();
   assert.deepEqual(dataset.fields, [{ name: 'image', shape: [2, 3, 1], dtype: 'uint8' }]);
   const out = new Uint8Array(6);
   dataset.read('image', Uint32Array.of(1), out);
   assert.deepEqual([...out], [0, 1, 2, 3, 4, 5]);
   await png('c.png', 3, 2, (index) => [index, 0, 9, 255]);
-  assert.deepEqual((await openPictures(directory, {})).fields[0]!.shape, [2, 3, 3]);
+  assert.deepEqual((await open()).fields[0]!.shape, [2, 3, 3]);
 });
 
 test('transparent pictures lie on white, and are other data than the same pixels without transparency', async () => {
@@ -185,7 +184,7 @@ test('transparent pictures lie on white, and are other data than the same pixels
     [0, 255],
   ] as const) {
     await png('a.png', 1, 1, () => [0, 0, 0, alpha]);
-    const dataset = await openPictures(directory, {});
+    const dataset = await open();
     const out = new Uint8Array(3);
     dataset.read('image', Uint32Array.of(0), out);
     assert.deepEqual([...out], [level, level, level]);
@@ -199,17 +198,14 @@ test('transparent pictures lie on white, and are other data than the same pixels
 test('pictures of two sizes are refused, unless one size is given', async () => {
   await png('a.png', 4, 4, grey);
   await png('b.png', 2, 4, grey);
-  await assert.rejects(
-    openPictures(directory, {}),
-    refused(/b\.png has 2 x 4 pixels, but .*a\.png has 4 x 4\. Give one size: --picture-size 64 crops/),
-  );
-  const dataset = await openPictures(directory, { size: { width: 2, height: 2, isCropped: false } });
+  await assert.rejects(open(), refused(/b\.png has 2 x 4 pixels, but .*a\.png has 4 x 4\. Give one size: --picture-size 64 crops/));
+  const dataset = await open('2x2');
   assert.deepEqual(dataset.fields[0]!.shape, [2, 2, 3]);
   const out = new Uint8Array(12);
   dataset.read('image', Uint32Array.of(0), out);
   // Means of four: (0 + 1 + 4 + 5) / 4 = 2.5, rounded up.
   assert.deepEqual([...out], [3, 3, 3, 5, 5, 5, 11, 11, 11, 13, 13, 13]);
-  const other = await openPictures(directory, { size: { width: 1, height: 2, isCropped: false } });
+  const other = await open('1x2');
   assert.notEqual(other.computeSha256(), dataset.computeSha256(), 'the size is part of the data');
 });
 
@@ -236,15 +232,17 @@ test('pictures that cannot be used are named in one go, those with the same prob
   const whole = await readFile(join(fixtures, 'colour.jpg'));
   for (let index = 0; index < 12; index += 1) await writeFile(join(directory, `${index}.jpg`), whole.subarray(0, -20));
   await writeFile(join(directory, 'whole.jpg'), whole);
-  const dataset = await openPictures(directory, {});
+  const dataset = await open();
   assert.throws(
     () => dataset.computeSha256(),
     refused(/^12 pictures cannot be used: \S+\/0\.jpg, .*\/5\.jpg and 4 more \(Premature end of JPEG file\)\. Replace them/),
   );
   await writeFile(join(directory, '0.jpg'), 'x');
-  await writeFile(join(directory, '1.jpg'), 'RIFF1234WEBPVP8 ');
+  await writeFile(join(directory, '1.jpg'), 'II*\0');
   await assert.rejects(
-    openPictures(directory, {}),
-    refused(/^2 pictures cannot be used: .*0\.jpg \(it is neither PNG nor JPEG\); .*1\.jpg \(it is WebP, .* mogrify -format png FILE\)/),
+    open(),
+    refused(
+      /^2 pictures cannot be used: .*0\.jpg \(it is not PNG, JPEG, .*\); .*1\.jpg \(it is TIFF, .* mogrify -format png FILE\).* --exclude '?0\.jpg,1\.jpg/,
+    ),
   );
 });

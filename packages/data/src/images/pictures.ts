@@ -1,15 +1,66 @@
-/** Decodes PNG and JPEG files, upright and on white, to the same bits on all machines: native decoders would differ. */
-import { readFile } from 'node:fs/promises';
-import { createRequire } from 'node:module';
-import { PNG } from 'pngjs';
-import { isPng, pictureHeader } from './picture-header.ts';
+/** Reads headers and pixels of images in all formats, upright and on white. The content of a file decides its format, not its name. */
+import { avif } from './formats/avif.ts';
+import { bmp } from './formats/bmp.ts';
+import type { Decode, Picture, PictureFormat, PictureHeader } from './formats/format.ts';
+import { gif } from './formats/gif.ts';
+import { heic } from './formats/heic.ts';
+import { jpeg } from './formats/jpeg.ts';
+import { png } from './formats/png.ts';
+import { webp } from './formats/webp.ts';
 import { UnusablePicture } from './unusable-pictures.ts';
 
-export interface Picture {
-  readonly width: number;
-  readonly height: number;
-  /** The pixels, in four bytes each: red, green, blue, and one without meaning. */
-  readonly rgba: Uint8Array | Uint8ClampedArray;
+/** AVIF comes before HEIC, since its files may have HEIF's general signature too. */
+const formats: readonly PictureFormat[] = [png, jpeg, webp, avif, heic, gif, bmp];
+
+/** The most pixels of an image, more than the 108 million of some phones. Decoding takes up to 16 bytes of memory for each. */
+const maximumPixels = 2 ** 27;
+
+export interface FileHeader extends PictureHeader {
+  readonly format: PictureFormat;
+}
+
+const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+
+export function formatOf(bytes: Uint8Array): PictureFormat | undefined {
+  const start = asBuffer(bytes).toString('latin1', 0, 32);
+  return formats.find(({ signature }) => signature.test(start));
+}
+
+/** Reads the header of an image from the first bytes of its file. Undefined if the header is longer. Throws `data-invalid`. */
+export function pictureHeader(path: string, bytes: Uint8Array): FileHeader | undefined {
+  const format = formatOf(bytes);
+  if (format === undefined) throw new UnusablePicture(path, whatElse(asBuffer(bytes)));
+  let header: PictureHeader | undefined;
+  try {
+    header = format.header(asBuffer(bytes));
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw new UnusablePicture(path, (cause as Error).message, cause);
+  }
+  if (header === undefined) return undefined;
+  const { width, height } = header;
+  if (width === 0 || height === 0) throw new UnusablePicture(path, `its header says ${width} x ${height} pixels`);
+  if (width * height > maximumPixels)
+    throw new UnusablePicture(
+      path,
+      `it has ${Math.round((width * height) / 1e6)} million pixels, and up to ${Math.floor(maximumPixels / 1e6)} are read; ImageMagick makes it smaller: mogrify -resize 4096x4096 FILE`,
+    );
+  return { ...header, format };
+}
+
+/** Reads the header of an image from its whole file. Throws `data-invalid`. */
+export function wholeHeader(path: string, bytes: Uint8Array): FileHeader {
+  const header = pictureHeader(path, bytes);
+  if (header === undefined) throw new UnusablePicture(path, 'its header is truncated or damaged');
+  return header;
+}
+
+function whatElse(bytes: Buffer): string {
+  const start = bytes.toString('latin1', 0, 32);
+  if (start === '') return 'it is empty';
+  if (start.startsWith('II*') || start.startsWith('MM\0*'))
+    return 'it is TIFF, which is not read; ImageMagick converts it: mogrify -format png FILE';
+  if (start.startsWith('version https://git-lfs')) return 'it is a pointer of Git LFS; git lfs pull fetches the picture';
+  return 'it is not PNG, JPEG, WebP, AVIF, HEIC, GIF or BMP';
 }
 
 export interface DecodedPicture extends Picture {
@@ -17,60 +68,28 @@ export interface DecodedPicture extends Picture {
   readonly isAdjusted: boolean;
 }
 
-/** Decodes the bytes of a PNG or JPEG file. Throws `data-invalid`, naming `path`. */
+/** Decodes the bytes of a file. Throws `data-invalid`, naming `path`. */
 export type DecodePicture = (path: string, bytes: Uint8Array) => DecodedPicture;
 
-interface JpegModule {
-  decode(bytes: Uint8Array, preserveOrientation: boolean): { width: number; height: number; data: Uint8ClampedArray } | null;
-}
-
-/** Matches warnings of MozJPEG about files whose pixels are complete. It reports only the first warning of a file. */
-const harmless = /extraneous bytes before marker|unknown JFIF revision|Invalid SOS parameters|Unknown Adobe color transform/;
-
-export async function createDecoder(): Promise<DecodePicture> {
-  let complaint: string | undefined;
-  const jpeg = await loadJpegModule((line) => (complaint ??= line));
-  const decodeJpeg = (path: string, bytes: Uint8Array): DecodedPicture => {
-    const header = pictureHeader(path, bytes);
-    const decoded = jpeg.decode(bytes, header?.isTurned ?? false);
-    if (complaint !== undefined && harmless.test(complaint))
-      complaint = hasEnd(bytes, header?.frame ?? 0) ? undefined : 'Premature end of JPEG file';
-    if (decoded === null || complaint !== undefined) throw new Error(complaint ?? 'it cannot be decoded');
-    return { width: decoded.width, height: decoded.height, rgba: decoded.data, isAdjusted: header?.isTurned ?? false };
-  };
+/** Loads the decoders of some formats. */
+export async function createDecoder(needed: Iterable<PictureFormat>): Promise<DecodePicture> {
+  const decoders = new Map<PictureFormat, Decode>();
+  for (const format of new Set(needed)) decoders.set(format, await format.load());
   return (path, bytes) => {
-    complaint = undefined;
+    const header = wholeHeader(path, bytes);
+    const decode = decoders.get(header.format);
+    if (decode === undefined) throw new UnusablePicture(path, 'it has changed its format since the data was opened');
     try {
-      return isPng(bytes) ? decodePng(bytes) : decodeJpeg(path, bytes);
+      const picture = decode(asBuffer(bytes), header);
+      return { ...picture, isAdjusted: layOverWhite(picture.rgba) || header.orientation > 1 };
     } catch (cause) {
-      if (cause instanceof UnusablePicture) throw cause;
-      throw new UnusablePicture(path, complaint ?? (cause as Error).message, cause);
+      throw new UnusablePicture(path, (cause as Error).message, cause);
     }
   };
 }
 
-/** Whether a JPEG file has the marker of the image's end. Markers before the frame belong to previews. */
-function hasEnd(bytes: Uint8Array, frame: number): boolean {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(Buffer.of(0xff, 0xd9), frame);
-}
-
-function decodePng(bytes: Uint8Array): DecodedPicture {
-  const { width, height, data } = PNG.sync.read(upToEnd(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)));
-  return { width, height, rgba: data, isAdjusted: layOverWhite(data) };
-}
-
-/** Removes the bytes that some programs append to a PNG, since the decoder refuses them. Throws if the file is cut off. */
-function upToEnd(png: Buffer): Buffer {
-  for (let at = 8; at + 12 <= png.length;) {
-    const isEnd = png.toString('latin1', at + 4, at + 8) === 'IEND';
-    at += 12 + png.readUInt32BE(at);
-    if (isEnd) return png.subarray(0, at);
-  }
-  throw new Error('the file ends before its picture does');
-}
-
 /** Puts the image on a white background, in place. Returns whether any pixel has changed. */
-function layOverWhite(rgba: Uint8Array): boolean {
+function layOverWhite(rgba: Picture['rgba']): boolean {
   let isChanged = false;
   for (let pixel = 0; pixel < rgba.length; pixel += 4) {
     const alpha = rgba[pixel + 3]!;
@@ -88,10 +107,4 @@ function layOverWhite(rgba: Uint8Array): boolean {
 export function toGrey(rgba: Picture['rgba']): void {
   for (let at = 0; at < rgba.length; at += 4)
     rgba[at] = rgba[at + 1] = rgba[at + 2] = Math.floor((299 * rgba[at]! + 587 * rgba[at + 1]! + 114 * rgba[at + 2]! + 500) / 1000);
-}
-
-async function loadJpegModule(complain: (line: string) => void): Promise<JpegModule> {
-  const wasm = createRequire(import.meta.url).resolve('@jsquash/jpeg/codec/dec/mozjpeg_dec.wasm');
-  const { default: create } = await import('@jsquash/jpeg/codec/dec/mozjpeg_dec.js');
-  return (create as (options: object) => Promise<JpegModule>)({ noInitialRun: true, printErr: complain, wasmBinary: await readFile(wasm) });
 }

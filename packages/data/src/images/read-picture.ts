@@ -1,7 +1,8 @@
 /** Reads an image for a trained network, exactly as training reads the images of a folder: a difference would cost accuracy unnoticed. */
 import { readFile } from 'node:fs/promises';
 import { elementCount, LockstepError, realRows } from '@lockstep/shared';
-import { createDecoder, type DecodePicture } from './pictures.ts';
+import type { PictureFormat } from './formats/format.ts';
+import { createDecoder, type DecodePicture, wholeHeader } from './pictures.ts';
 import { scaleInto } from './resize.ts';
 import { unreadable } from '../common/refuse-data.ts';
 
@@ -15,15 +16,17 @@ export interface PictureSpec {
   readonly isCropped?: boolean;
 }
 
-let decoder: Promise<DecodePicture> | undefined;
+const decoders = new Map<PictureFormat, Promise<DecodePicture>>();
 
-/** Reads a PNG or JPEG file as the input of a network: its pixels, row by row. Throws `data-invalid`. */
+/** Reads the file of an image as the input of a network: its pixels, row by row. Throws `data-invalid`. */
 export async function readPicture(path: string, { shape, range, isCropped = false }: PictureSpec): Promise<Float32Array> {
   const [height = 0, width = 0, channels] = shape;
   if (shape.length !== 3 || !(height > 0 && width > 0) || (channels !== 1 && channels !== 3))
     throw new LockstepError('usage', `A picture's shape is [height, width, channels], with 1 or 3 channels, not [${shape.join(', ')}].`);
   const bytes = await readFile(path).catch((cause: unknown) => unreadable(path, cause, 'readPicture'));
-  const decode = await (decoder ??= createDecoder());
+  const { format } = wholeHeader(path, bytes);
+  if (!decoders.has(format)) decoders.set(format, createDecoder([format]));
+  const decode = await decoders.get(format)!;
   const pixels = new Uint8Array(elementCount(shape));
   scaleInto(decode(path, bytes), shape, isCropped, pixels);
   return realRows({ range }, pixels);

@@ -1,6 +1,7 @@
 /** Scales images by averaging areas, in float64, rounded to the nearest byte, halves upwards. Runs depend on every bit of the result. */
 import { type Part, partOf } from './picture-size.ts';
-import { type Picture, toGrey } from './pictures.ts';
+import type { Picture } from './formats/format.ts';
+import { toGrey } from './pictures.ts';
 
 /** Scales an image to the shape [height, width, channels], and writes it to `out`. For one channel, `picture` becomes grey. */
 export function scaleInto(picture: Picture, shape: readonly number[], isCropped: boolean, out: Uint8Array): void {

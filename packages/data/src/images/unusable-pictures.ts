@@ -1,5 +1,7 @@
 /** Images that cannot be used. They are collected, so that one message names all of them. */
-import { LockstepError, nameFirst } from '@lockstep/shared';
+import { LockstepError, nameFirst, shellWord } from '@lockstep/shared';
+import { grouped } from '../common/file-list.ts';
+import type { SampleSet } from '../layouts/sample-set.ts';
 import { refuseData } from '../common/refuse-data.ts';
 
 export class UnusablePicture extends LockstepError {
@@ -19,32 +21,37 @@ const [maximumNamed, maximumProblems] = [8, 8];
 export class UnusablePictures {
   readonly #found: UnusablePicture[] = [];
 
-  add(picture: UnusablePicture): void {
-    this.#found.push(picture);
-  }
-
   /** Returns the result of `read`, which reads an image; undefined if the image cannot be used. */
   collect<T>(read: () => T): T | undefined {
     try {
       return read();
     } catch (error) {
       if (!(error instanceof UnusablePicture)) throw error;
-      this.add(error);
+      this.#found.push(error);
       return undefined;
     }
   }
 
-  /** Throws `data-invalid` if any image cannot be used. */
-  check(): void {
+  /** Throws `data-invalid` if any image of this split cannot be used. */
+  check({ files, prefix }: SampleSet): void {
     const [first, ...more] = this.#found;
     if (first === undefined) return;
-    if (more.length === 0) throw first;
-    const paths = new Map<string, string[]>();
-    for (const { path, problem } of this.#found) paths.set(problem, [...(paths.get(problem) ?? []), path]);
-    const problems = [...paths].slice(0, maximumProblems).map(([problem, of]) => `${nameFirst(of, maximumNamed)} (${problem})`);
+    const unusable = new Set(this.#found.map(({ path }) => path));
+    const names = files.filter(({ path }) => unusable.has(path)).map(({ name }) => prefix + name.replaceAll(',', '*'));
+    const exclude = `--exclude ${names.length > maximumNamed * maximumProblems ? 'PATTERN,...' : shellWord(names.join())}`;
+    if (more.length === 0)
+      refuseData(`${first.path} cannot be used: ${first.problem}. Replace the picture, or leave it out: ${exclude}`, first);
+    const paths = grouped(this.#found, ({ problem }) => problem);
+    const problems = [...paths].slice(0, maximumProblems).map(
+      ([problem, of]) =>
+        `${nameFirst(
+          of.map(({ path }) => path),
+          maximumNamed,
+        )} (${problem})`,
+    );
     const others = paths.size > maximumProblems ? '; and others' : '';
     refuseData(
-      `${this.#found.length} pictures cannot be used: ${problems.join('; ')}${others}. Replace them, or take them out of the folder.`,
+      `${this.#found.length} pictures cannot be used: ${problems.join('; ')}${others}. Replace them, or leave them out: ${exclude}`,
     );
   }
 }

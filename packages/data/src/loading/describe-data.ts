@@ -2,8 +2,10 @@
 import type { DataRequest, FolderMeaning } from '../common/data-request.ts';
 import { type DataKind, textField } from '../common/data-kind.ts';
 import type { Dataset, Field } from '../common/dataset.ts';
-import { findData } from './find-data.ts';
-import { foldersBelow, foldersIn, holdsPictures, picturesIn } from '../images/picture-folder.ts';
+import { folderOf } from '../common/file-list.ts';
+import { counted } from '../common/wording.ts';
+import { openSampleArrays } from '../images/sample-arrays.ts';
+import { understandData } from './understand-data.ts';
 
 export interface DataDescription {
   readonly kind: DataKind;
@@ -15,18 +17,19 @@ export interface DataDescription {
 export async function describeData(
   path: string,
   folders?: FolderMeaning,
-  more?: Pick<DataRequest, 'table' | 'fields'>,
+  more?: Omit<DataRequest, 'path' | 'split' | 'folders'>,
+  say?: (sentence: string) => void,
 ): Promise<DataDescription> {
-  const found = await findData({ path, split: 'train', folders, ...more });
+  const found = await understandData({ ...more, path, split: 'train', folders, readsCaptions: true }, say);
   if (found.format === 'text') return { kind: 'text', why: counted(found.texts.paths.length, 'text file') };
   if (found.format === 'pictures') {
-    const inside = folders === 'none' ? await foldersBelow(found.folder) : await foldersIn(found.folder);
-    const holding = inside.filter(holdsPictures);
-    const pictures = (holding.length === 0 ? [found.folder] : holding).flatMap(picturesIn);
-    const place = holding.length === 0 ? '' : ` in ${counted(holding.length, 'folder')}`;
-    return { kind: 'pictures', why: counted(pictures.length, 'picture') + place };
+    const holding = new Set(found.train.files.map(({ name }) => folderOf(name))).size;
+    return {
+      kind: 'pictures',
+      why: counted(found.train.files.length, 'picture') + (holding === 1 ? '' : ` in ${counted(holding, 'folder')}`),
+    };
   }
-  const dataset = await found.open();
+  const dataset = found.format === 'arrays' ? await found.open() : openSampleArrays(found.train);
   dataset.close();
   return describeFields(dataset);
 }
@@ -48,8 +51,4 @@ function isPicture({ shape, dtype }: Field): boolean {
   if (shape.length === 3) return [1, 3, 4].includes(channels!);
   if (shape.length === 2) return dtype === 'uint8' || height === width;
   return shape.length === 1 && dtype === 'uint8' && height! >= fewestPixels && Number.isInteger(Math.sqrt(height!));
-}
-
-function counted(count: number, what: string): string {
-  return `${count} ${what}${count === 1 ? '' : 's'}`;
 }

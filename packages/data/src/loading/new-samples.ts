@@ -1,14 +1,13 @@
 /** Reads what a trained model is asked about: the rows of a table, pictures, or the values of a program. */
 import { stat } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { basename } from 'node:path';
 import { type DataInput, LockstepError, type RealSpec, realRows, elementCount } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
-import { readFolder } from '../common/folder.ts';
+import { isPicture, listFiles } from '../common/file-list.ts';
 import { refuseData, unreadable } from '../common/refuse-data.ts';
 import { isTable } from '../common/split-names.ts';
 import { isText } from '../common/text-reader.ts';
 import { storedValue } from '../common/understanding.ts';
-import { foldersBelow, picturesIn } from '../images/picture-folder.ts';
 import { sizeGiven } from '../images/picture-size.ts';
 import { readPicture } from '../images/read-picture.ts';
 import { withMarksOf } from '../tables/decimal-marks.ts';
@@ -118,6 +117,7 @@ function pictureSource(spec: RealSpec, { pictureSize }: Training): SampleSource 
 }
 
 async function picturesBelow(path: string): Promise<(readonly [name: string, path: string])[]> {
-  const folders = await foldersBelow(await readFolder(path));
-  return folders.flatMap((folder) => picturesIn(folder).map((name) => [folder.prefix + name, join(folder.path, name)] as const));
+  const { files, unreadable: errors } = await listFiles(path);
+  for (const error of errors.values()) throw error;
+  return files.filter(({ name }) => isPicture(name)).map((file) => [file.name, file.path] as const);
 }

@@ -4,7 +4,9 @@ import type { DataRequest } from '../common/data-request.ts';
 import { captionField } from '../images/caption-field.ts';
 import { kindReadBy } from '../common/data-kind.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { findData, type FoundSamples } from './find-data.ts';
+import { openSampleArrays } from '../images/sample-arrays.ts';
+import { noSplit } from './find-data.ts';
+import { type FoundSets, understandData } from './understand-data.ts';
 import { openIdx } from '../arrays/idx-dataset.ts';
 import { openPictures } from '../images/picture-dataset.ts';
 import { sizeGiven } from '../images/picture-size.ts';
@@ -14,23 +16,28 @@ import type { OpenOptions } from '../text/token-file.ts';
 
 /** Opens a split of a data set. Throws `data-invalid`, or `disk` if text has too many tokens for memory, and they cannot be written. */
 export async function openDataset(request: DataRequest, opening: OpenOptions = {}): Promise<Dataset> {
-  const { path, fields, holdOut, folders, understood, table } = request;
+  const { path, fields, holdOut, recipe } = request;
   const split = holdOut === undefined ? request.split : 'train';
-  const isPacked = request.recipe === undefined ? request.packing !== undefined : readsPackedRows(request.recipe);
-  const wanted = isPacked ? 'text' : kindReadBy(request.recipe, fields);
-  const found = path === undefined ? undefined : await findData({ path, split, folders, understood, table, fields, wanted });
-  if (found?.format === 'text') return (isPacked ? openChats : openText)(found.texts, request, opening);
-  const stored = found === undefined ? await openIdx(split) : await openStored(found, request);
-  const named = fields === undefined ? stored : withNames(stored, fields);
-  return holdOut === undefined ? named : withHeldOut(named, holdOut, request.split);
+  const selected = (stored: Dataset): Dataset => {
+    const named = fields === undefined ? stored : withNames(stored, fields);
+    return holdOut === undefined ? named : withHeldOut(named, holdOut, request.split);
+  };
+  if (path === undefined) return selected(await openIdx(split));
+  // A recipe that is a function of the data is not known yet.
+  const readsCaptions = recipe === undefined || Object.hasOwn(recipe.data ?? {}, captionField);
+  const isPacked = recipe === undefined ? request.packing !== undefined : readsPackedRows(recipe);
+  const wanted = isPacked ? 'text' : kindReadBy(recipe, fields);
+  const found = await understandData({ ...request, path, split, readsCaptions, wanted }, opening.say);
+  const dataset =
+    found.format === 'text'
+      ? await (isPacked ? openChats : openText)(found.texts, request, opening)
+      : selected(await (found.format === 'arrays' ? found.open() : openSet(found, { ...request, path, split }, readsCaptions)));
+  return { ...dataset, decisions: [...(found.decisions ?? []), ...(dataset.decisions ?? [])] };
 }
 
-async function openStored(found: FoundSamples, { pictureSize, recipe, largestPicture: largest, folders }: DataRequest): Promise<Dataset> {
-  const openFolder = (folder: string, training: string | undefined): Promise<Dataset> => {
-    // A recipe that is a function of the data is not known yet.
-    const readsCaptions = recipe === undefined || Object.hasOwn(recipe.data ?? {}, captionField);
-    return openPictures(folder, { size: sizeGiven(pictureSize, recipe), largest, training, readsCaptions, isFlat: folders === 'none' });
-  };
-  const dataset = found.format === 'arrays' ? await found.open() : await openFolder(found.folder.path, found.trainingFolder);
-  return found.notes.length === 0 ? dataset : { ...dataset, notes: [...found.notes, ...(dataset.notes ?? [])] };
+async function openSet(found: FoundSets, request: DataRequest & { path: string }, readsCaptions: boolean): Promise<Dataset> {
+  const { path, split, pictureSize, recipe, largestPicture: largest } = request;
+  const set = found[split] ?? noSplit(path, split);
+  if (found.format === 'sample-arrays') return openSampleArrays(set);
+  return openPictures(set, found.train, { size: sizeGiven(pictureSize, recipe), largest, readsCaptions });
 }

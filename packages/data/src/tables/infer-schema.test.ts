@@ -41,7 +41,8 @@ const oneOf =
     cells[row % cells.length]!;
 const measured = (row: number): number => ((row * 37) % 101) / 4;
 const kind = oneOf('ash', 'elm', 'oak');
-const said = ({ decisions = [], notes = [] }: Dataset): string => [...decisions.map(({ summary }) => summary), ...notes].join('\n');
+const said = ({ decisions = [], notes = [] }: Dataset): string =>
+  [...decisions.filter(({ topic }) => topic !== 'files').map(({ summary }) => summary), ...notes].join('\n');
 const targetOf = ({ fields }: Dataset) => fields.find(({ isTarget }) => isTarget)!;
 
 const inputs: Readonly<Record<string, Columns>> = {

@@ -4,8 +4,9 @@ import { basename, dirname, join } from 'node:path';
 import type { DataRequest, FolderMeaning } from '../common/data-request.ts';
 import type { DataKind } from '../common/data-kind.ts';
 import type { Split } from '../common/dataset.ts';
+import { commonFolder } from '../common/file-list.ts';
 import { type Folder, readFolder } from '../common/folder.ts';
-import { refuseData, shortList } from '../common/refuse-data.ts';
+import { refuseData } from '../common/refuse-data.ts';
 import { type Part, partFor, partOfFile, testFileBeside } from '../common/split-names.ts';
 import { isAbout, isJson, isJsonLines, isParquet, isPlainText, isTextual, startOfText } from '../common/text-reader.ts';
 import type { Understanding } from '../common/understanding.ts';
@@ -25,15 +26,17 @@ export interface Search extends Pick<DataRequest, 'table' | 'fields'> {
   readonly folders?: FolderMeaning | undefined;
   readonly wanted?: DataKind | undefined;
   readonly understood?: Understanding | undefined;
+  /** Whether a file in a folder may be read, by its path. */
+  readonly isVisible?: ((path: string) => boolean) | undefined;
 }
 
 const maximumFolders = 20_000;
 
 /** Finds the texts in a folder. Undefined if it holds other data, which `holdsOther` recognises, or none. Throws `data-invalid`. */
 export async function textsInFolder(search: Search, holdsOther: (folder: Folder) => Promise<boolean>): Promise<TextFiles | undefined> {
-  const files = await filesBelow(search.path, holdsOther);
+  const files = await filesBelow(search, holdsOther);
   const texts = files && (await textsAmong(search.path, files, search.wanted));
-  return texts === undefined || texts.length === 0 ? undefined : ofFolder(search, files!, texts);
+  return texts === undefined || texts.length === 0 ? undefined : ofFolder(search, texts);
 }
 
 /** Finds the text of a split if `--data` names a single file. `test.txt` beside `train.txt` is its test split. */
@@ -63,7 +66,7 @@ async function textsAmong(path: string, files: readonly string[], wanted: DataKi
   return [lists, unnamed].find((names) => names.length > 0) ?? plain;
 }
 
-function ofFolder({ path, split, folders }: Search, files: readonly string[], texts: readonly string[]): TextFiles {
+function ofFolder({ path, split, folders }: Search, texts: readonly string[]): TextFiles {
   // Splits are files or folders in the deepest folder that holds all texts, such as data/train.jsonl.
   const common = commonFolder(texts);
   const entryOf = (name: string): string => name.slice(common.length).split('/')[0]!;
@@ -84,29 +87,19 @@ function ofFolder({ path, split, folders }: Search, files: readonly string[], te
         `Beside the splits, ${join(path, common)} has texts that are not read: ${unread.join(', ')}. If all are to be read, give --folders classes.`,
       );
   }
-  const skipped = files.filter((name) => !texts.includes(name) && !isAbout(basename(name)));
-  if (skipped.length > 0)
-    notes.push(`Skipped ${skipped.length === 1 ? 'a file' : `${skipped.length} files`} beside the texts: ${shortList(skipped)}.`);
   const place = hasSplits && own.length === 1 ? join(path, common, own[0]!) : path;
   return { source: `${paths.length === 1 ? 'the text' : `${paths.length} texts`} in ${place}`, paths, isOfSplit: hasSplits, notes };
 }
 
-/** The deepest folder that holds all of these files, with a '/' at the end, or ''. */
-function commonFolder(names: readonly string[]): string {
-  const folders = names[0]!.split('/').slice(0, -1);
-  const paths = folders.map((_, index) => `${folders.slice(0, index + 1).join('/')}/`);
-  return paths.findLast((folder) => names.every((name) => name.startsWith(folder))) ?? '';
-}
-
 /** Lists all files below a folder: sorted paths, with '/'. Undefined if there is other data than text. */
-async function filesBelow(path: string, holdsOther: (folder: Folder) => Promise<boolean>): Promise<string[] | undefined> {
+async function filesBelow({ path, isVisible }: Search, holdsOther: (folder: Folder) => Promise<boolean>): Promise<string[] | undefined> {
   const found: string[] = [];
   const waiting = [{ name: '', above: [] as readonly string[] }];
   for (let searched = 0; waiting.length > 0; searched += 1) {
     if (searched === maximumFolders)
       refuseData(`${path} has more than ${maximumFolders} folders. Give --data one that holds the texts alone.`);
     const { name, above } = waiting.pop()!;
-    const folder = await readFolder(join(path, name));
+    const folder = await readFolder(join(path, name), isVisible);
     if (await holdsOther(folder)) return undefined;
     // A link may lead to a folder above it.
     const real = await realpath(folder.path);

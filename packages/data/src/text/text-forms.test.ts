@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { describeData } from '../loading/describe-data.ts';
 import { openDataset } from '../loading/open-dataset.ts';
-import { npy, readText as read, refused, textRecipe, valuesOf, writeFiles } from '../testing.ts';
+import { npy, readText as read, refused, said, textRecipe, valuesOf, writeFiles } from '../testing.ts';
 
 let directory: string;
 before(async () => {
@@ -88,8 +88,7 @@ test('what lies beside the books does not decide what they are', async () => {
   const beside = { 'cover.jpg': 'x', 'catalog.csv': 'id,author\n1,me\n', LICENSE: 'Free' };
   const path = await place({ 'b/one.txt': 'One', 'b/Two.TXT': 'Two', ...beside });
   assert.equal(await read(path), 'Two\n\0One\n\0');
-  const { notes } = await openDataset({ path, split: 'train', recipe });
-  assert.match(notes!.join(' '), /Skipped 2 files beside the texts: catalog\.csv, cover\.jpg\./);
+  assert.match(said(await openDataset({ path, split: 'train', recipe })), /left out: (?=.*catalog\.csv)(?=.*cover\.jpg)/i);
   const published = await place({ 'README.md': 'About', 'wiki.train.raw': 'aaa', 'wiki.test.raw': 'bbb' });
   const heldOut = await openDataset({ path: published, split: 'test', recipe });
   assert.equal(Buffer.from(valuesOf(heldOut)).toString(), 'bbbbb\n');

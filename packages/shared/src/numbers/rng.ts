@@ -19,6 +19,7 @@ export const streams = {
   initialState: 0x7000,
   evaluations: 0x8000,
   texts: 0x9000,
+  captions: 0xc000,
   audit: 0x10000,
 } as const;
 

@@ -2,8 +2,10 @@
  * Samples that a worker reads itself (`--data`): its WORKs only say where their batch begins in the run's stream of samples. The coordinator
  * compares the SHA-256 of the data with its own.
  */
+import { readFile } from 'node:fs/promises';
 import {
   dataInputsOf,
+  LockstepError,
   type Log,
   type Recipe,
   type RunSettings,
@@ -12,13 +14,29 @@ import {
   shardSizes,
   shardStarts,
 } from '@lockstep/shared';
-import { cachedSha256, createIdStream, createSampleReader, type DataRequest, type Dataset, openDataset } from '@lockstep/data';
+import { cachedSha256, createIdStream, createSampleReader, type DataRequest, type Dataset, fromStored, openDataset } from '@lockstep/data';
 import type { Compute } from './compute.ts';
 import { ascending } from './shard-gradients.ts';
 
 export interface OwnData {
   readonly dataset: Pick<Dataset, 'count' | 'fields' | 'read' | 'cutFor'>;
   readonly sha256: string;
+}
+
+/** How a run reads its data, from its config.json (`--run-config`). Throws `config-invalid`. */
+export async function requestOfRun(path: string): Promise<Partial<DataRequest>> {
+  try {
+    const config = JSON.parse(await readFile(path, 'utf8')) as Partial<DataRequest> & { readonly about: object };
+    const { pictureSize, fields, holdOut, folders, include, exclude, about } = config;
+    return { pictureSize, fields, holdOut, folders, include, exclude, understood: fromStored(about) };
+  } catch (cause) {
+    if (cause instanceof LockstepError) throw cause;
+    throw new LockstepError(
+      'config-invalid',
+      `--run-config ${path} cannot be read as the config.json of a run: ${(cause as Error).message}.`,
+      { cause },
+    );
+  }
 }
 
 /** Opens the worker's own copy of the training data (`--data`) and hashes it. Throws `data-invalid`. */
@@ -47,12 +65,13 @@ export function readingSamples(
     gradient(job) {
       const { phase, samplePosition, shards } = job;
       if (samplePosition === undefined) return compute.gradient(job);
-      const ids = stream.idsAt(samplePosition, batchSize);
-      const runs = ascending(shards).map((shard) => ids.subarray(starts[shard], starts[shard]! + sizes[shard]!));
+      const ofShards = (all: Uint32Array): Uint32Array[] =>
+        ascending(shards).map((shard) => all.subarray(starts[shard], starts[shard]! + sizes[shard]!));
+      const runs = ofShards(stream.idsAt(samplePosition, batchSize));
       const rows = runs.reduce((sum, { length }) => sum + length, 0);
       const { inputs, reader } = readers[phase]!;
       const memory = new Uint8Array(sampleBytes(sampleBlocks(inputs, rows)));
-      return compute.gradient({ ...job, samples: reader!.read(runs, memory) });
+      return compute.gradient({ ...job, samples: reader!.read(runs, memory, ofShards(stream.randomAt(samplePosition, batchSize))) });
     },
   };
 }

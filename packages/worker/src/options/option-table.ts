@@ -51,6 +51,10 @@ export const optionTable = {
     describe: "With --data: the coordinator's --folders",
     check: choice(['auto', 'splits', 'classes', 'none'] as const),
   },
+  runConfig: {
+    describe: "With --data: the run's config.json, which says how to read it, in place of the coordinator's options",
+    check: filePath,
+  },
   name: {
     defaultDescription: 'HOST-PID-DIGITS or HOST-gpuI-DIGITS',
     describe: 'Unique name in logs and metrics',

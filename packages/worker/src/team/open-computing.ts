@@ -23,7 +23,8 @@ export async function openComputing(given: Options, log: Log): Promise<Computing
   const { data: path, recipe: recipeFile, pictureSize, fields, holdOut, folders, tokenizer, columns, sheet, decimal } = given;
   // Most workers read no data, and its formats take time to load.
   const data = path === undefined ? undefined : await import('../compute/own-samples.ts');
-  const request = { path, pictureSize, fields, holdOut, folders, tokenizer, table: { columns, sheet, decimal } };
+  const ofRun = given.runConfig === undefined ? undefined : await data?.requestOfRun(given.runConfig);
+  const request = { path, pictureSize, fields, holdOut, folders, tokenizer, table: { columns, sheet, decimal }, ...ofRun };
   let own = await data?.openOwnData(request, log);
   const { loaded, ...opened } = await (processes === 1 ? openHere(given) : openWithTeam({ ...given, processes }, log));
   for (const { backend, reason, level } of loaded.skipped) log[level](`Backend ${backend} was skipped: ${reason}`);

@@ -38,7 +38,7 @@ export async function chooseRecipe(options: Options, about: About | undefined, s
   const base = about === undefined ? await givenBase(options, say) : undefined;
   const open = async (hasTarget: boolean): Promise<Dataset> => {
     const request = { ...requestOf(options, 'train', undefined, about?.data), table: tableChoicesOf(options, hasTarget) };
-    return (dataset ??= await openDataset({ ...request, largestPicture: await largestFor(options) }));
+    return (dataset ??= await openDataset({ ...request, largestPicture: await largestFor(options) }, { say }));
   };
   const give: Give = async (defaults) => {
     if (about !== undefined) return about.given ?? givenMnist(defaults);
@@ -109,7 +109,7 @@ function testSplit(options: Options): Promise<Dataset | undefined> {
 async function recipeForData(options: Options, data: string, open: (hasTarget: boolean) => Promise<Dataset>, say: Say): Promise<string> {
   const choices = tableChoicesOf(options, true);
   const table = { ...choices, isPreferred: choices.target !== undefined };
-  const { kind, why } = await describeData(data, options.folders, { table, fields: options.fields });
+  const { kind, why } = await describeData(data, options.folders, { ...requestOf(options, 'train'), table }, say);
   const name = kind === 'text' ? 'gpt' : recipeForFields(await open(true), kind);
   say(`${data} holds ${why}: training the recipe ${name} (--recipe takes another).`);
   return name;

@@ -40,7 +40,7 @@ async function carryOut(asked: ThreadRequest): Promise<string | undefined> {
   if (asked.do === 'read') {
     const { phase, position, slot, rows } = asked;
     const ids = rows === undefined ? stream.idsAt(position, batchSize) : Uint32Array.from({ length: rows }, (_, index) => position + index);
-    readers[phase]!.read([ids], memories[slot]!);
+    readers[phase]!.read([ids], memories[slot]!, rows === undefined ? [stream.randomAt(position, batchSize)] : undefined);
     return undefined;
   }
   const sha256 = cachedSha256(dataset, asked.recompute, (says) => say({ says }));

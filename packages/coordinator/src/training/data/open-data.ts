@@ -51,9 +51,10 @@ export interface Reading {
 
 /** What to open for a run with these options. `understood`: what a stored run understood of its data. */
 export function requestOf(options: Options, split: Split, recipe?: Recipe, understood?: Understanding): DataRequest {
-  const { data: path, pictureSize, fields, holdOut, folders, tokenizer } = options;
+  const { data: path, pictureSize, fields, holdOut, folders, tokenizer, include, exclude, splits, labels, captions } = options;
   const reading = recipe && { name: recipe.name, data: recipe.data, real: recipe.real };
-  return { path, split, pictureSize, fields, holdOut, folders, tokenizer, table: tableChoicesOf(options), recipe: reading, understood };
+  const choices = { folders, include, exclude, splits, labels, captions, understood };
+  return { path, split, pictureSize, fields, holdOut, tokenizer, ...choices, table: tableChoicesOf(options), recipe: reading };
 }
 
 /** The options on tables. `hasTarget`: whether the recipe predicts a column, which a stored run has in what it understood. */

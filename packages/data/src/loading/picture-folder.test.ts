@@ -8,7 +8,7 @@ import { PNG } from 'pngjs';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { openDataset } from '../loading/open-dataset.ts';
-import { refused } from '../testing.ts';
+import { refused, said } from '../testing.ts';
 
 let directory: string;
 beforeEach(async () => {
@@ -43,10 +43,10 @@ const labelsOf = (dataset: Dataset): number[] => {
 describe('files', () => {
   test('what is no picture is passed over, and counted in one sentence', async () => {
     await write('cats/a.PNG', 'cats/Thumbs.db', 'cats/.hidden', 'dogs/b.jfif', 'dogs/desktop.ini', '__MACOSX/cats/._a.png', 'README.md');
-    const { count, notes, source } = await open();
-    assert.equal(count, 2);
-    assert.match(source, /\(2 classes: cats, dogs\)$/);
-    assert.deepEqual(notes, ['Skipped 3 files that are not pictures: README.md, cats/Thumbs.db, dogs/desktop.ini.']);
+    const dataset = await open();
+    assert.equal(dataset.count, 2);
+    assert.match(dataset.source, /\(2 classes: cats, dogs\)$/);
+    assert.match(said(dataset), /Left out: README\.md .*, cats\/Thumbs\.db .*, dogs\/desktop\.ini/);
   });
 
   test('a link to a folder is a folder, and one to a file a file', async () => {
@@ -59,34 +59,37 @@ describe('files', () => {
 
   test('pictures of which nobody could say what they belong to are refused', async () => {
     await write('cats/a.png', 'loose.png');
-    await assert.rejects(open(), refused(/loose\.png cannot be used: it lies beside folders of pictures, which are classes \(cats\)/));
+    await assert.rejects(open(), refused(/loose\.png lies beside folders that are classes \(cats\)/));
     await rm(join(directory, 'loose.png'));
-    await write('cats/young/b.png');
-    await assert.rejects(open(), refused(/cats\/young cannot be used: it is a folder of pictures inside a class/));
+    await write('cats/young/b.png', 'dogs/c.png');
+    await assert.rejects(open(), refused(/folders within folders, such as cats\/young\/, .*--labels folders/));
+    assert.deepEqual(labelsOf(await open({ labels: 'folders' })), [0, 0, 1]);
+    assert.deepEqual(labelsOf(await open({ labels: 'subfolders' })), [0, 1, 2]);
+    await rm(join(directory, 'dogs'), { recursive: true });
     await rm(join(directory, 'cats/young'), { recursive: true });
     await mkdir(join(directory, 'dogs'));
-    await assert.rejects(open(), refused(/dogs is empty: a class without pictures\. Remove the folder/));
+    await assert.rejects(open(), refused(/dogs is empty: a class without samples\. Remove the folder/));
   });
 
   test('a folder of something else is no class', async () => {
     await write('cats/a.png', 'dogs/b.png', 'videos/c.mov');
-    const { source, notes } = await open();
-    assert.match(source, /\(2 classes: cats, dogs\)$/);
-    assert.deepEqual(notes, ['Skipped what is not a picture: videos/.']);
+    const dataset = await open();
+    assert.match(dataset.source, /\(2 classes: cats, dogs\)$/);
+    assert.match(said(dataset), /Left out: videos\/c\.mov/);
   });
 
   test('albums are read together, however deep, if a person says that folders are no classes', async () => {
     await write('loose.png', '2023/05/a.png', '2023/06/b.png', '2024/train/c.png', 'videos/d.mov');
     await symlink(directory, join(directory, '2024/all'));
-    const { count, fields, notes } = await open({ folders: 'none' });
-    assert.deepEqual([count, fields.map(({ name }) => name), notes], [4, ['image'], ['Skipped what is not a picture: videos/d.mov.']]);
+    const { count, fields } = await open({ folders: 'none' });
+    assert.deepEqual([count, fields.map(({ name }) => name)], [4, ['image']]);
     await rm(join(directory, 'loose.png'));
-    await assert.rejects(open(), refused(/but in (\S+\/2023)\. Give --data \1\. --folders none reads all pictures/));
+    await assert.rejects(open(), refused(/folders within folders, .*--folders none reads all samples together/));
   });
 
-  test('a data set that lies deeper is named', async () => {
+  test('a data set that lies deeper is found', async () => {
     await write('notes.txt', 'download/pets/cats/a.png', 'download/pets/dogs/b.png');
-    await assert.rejects(open(), refused(/no data set in this directory itself, but in (\S+\/download\/pets)\. Give --data \1\.$/));
+    assert.deepEqual(labelsOf(await open()), [0, 1]);
   });
 });
 
@@ -97,7 +100,7 @@ describe('splits', () => {
     const held = await open({ split: 'test' });
     assert.deepEqual(labelsOf(held), [1, 3, 2]);
     assert.deepEqual(held.notes, [
-      `${join(directory, 'test')} has no pictures of these classes: birds.`,
+      `${join(directory, 'test')} has no samples of these classes: birds.`,
       `${join(directory, 'test')} has classes that the training split lacks, numbered after its own: ants.`,
     ]);
   });
@@ -121,7 +124,7 @@ describe('splits', () => {
     await write('bus/a.png', 'car/a.png', 'train/a.png');
     const dataset = await open();
     assert.deepEqual(labelsOf(dataset), [0, 1, 2]);
-    assert.match(dataset.notes!.join(), /train is a class, since other folders beside it hold pictures too \(bus\)\..*--folders splits/);
+    assert.match(said(dataset), /train is a class, since other folders beside it hold samples too \(bus\)\..*--folders splits/);
     const split = await open({ folders: 'splits' });
     assert.deepEqual([split.count, split.fields.length], [1, 1]);
     await assert.rejects(open({ split: 'test' }), refused(/has no test split\. .*--hold-out 0\.1/));
@@ -131,19 +134,19 @@ describe('splits', () => {
     await write('train/a.png', 'test/a.png', 'val/a.png', 'samples/a.png');
     const dataset = await open();
     assert.equal(dataset.count, 1);
-    assert.match(dataset.notes!.join(), /has folders that are not read: samples, val\. .*--folders classes/);
+    assert.match(said(dataset), /left out: samples\/a\.png .*, val\/a\.png/i);
     assert.deepEqual(labelsOf(await open({ folders: 'classes' })), [0, 1, 2, 3]);
   });
 
   test('two folders for one split are refused', async () => {
     await write('train/a.png', 'Train/a.png', 'test/a.png');
-    await assert.rejects(open(), refused(/has two folders for one split, Train and train\. Rename one of them; or, .*--folders classes/));
+    await assert.rejects(open(), refused(/has two folders for one split, Train and train\. Rename one of them, .*.*--folders classes/));
   });
 
-  test('a picture outside of the classes is refused in its own split alone', async () => {
+  test('a picture outside of the classes is refused, or left out with a warning', async () => {
     await write('train/cats/a.png', 'train/loose.png', 'test/cats/b.png');
-    assert.equal((await open({ split: 'test' })).count, 1);
-    await assert.rejects(open(), refused(/train\/loose\.png cannot be used: it lies beside folders of pictures/));
+    await assert.rejects(open(), refused(/train\/loose\.png lies beside folders that are classes .*--labels folders/));
+    assert.match(said(await open({ labels: 'folders' })), /1 sample is left out for want of a label: train\/loose\.png/);
   });
 
   test('a grey test split is read in colour where the training split has colours', async () => {

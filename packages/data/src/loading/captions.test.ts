@@ -6,11 +6,11 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { PNG } from 'pngjs';
 import type { DataRequest } from '../common/data-request.ts';
-import { captionField } from './caption-field.ts';
+import { captionField } from '../images/caption-field.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { givenData } from '../loading/given-data.ts';
 import { openDataset } from '../loading/open-dataset.ts';
-import { refused } from '../testing.ts';
+import { refused, said } from '../testing.ts';
 
 let directory: string;
 beforeEach(async () => {
@@ -74,7 +74,7 @@ describe('where captions are found', () => {
       await write(files, ...pictures);
       const dataset = await open();
       assert.deepEqual(captionsOf(dataset), ['a cat', 'a red red heart']);
-      assert.match(dataset.notes!.join(' '), /^Captions of the pictures: .*, 4 different words\.$/);
+      assert.match(said(dataset), /^Captions: 2, from the .* \(--captions\)\.$/m);
     });
 
   const others: Readonly<Record<string, readonly [files: Readonly<Record<string, string>>, ...pictures: string[]]>> = {
@@ -98,10 +98,10 @@ test('pictures without a caption are named, and so are tables that are damaged o
   await write({ 'metadata.csv': 'file_name,text\nx.png,a cat\n' });
   await assert.rejects(open(), refused(/has no caption for any of the pictures: its first row is about 'x\.png', .* is 'a\.png'/));
   await write({ 'metadata.csv': 'id,words\na.png,a cat\n' });
-  assert.deepEqual((await open()).notes, ['Skipped what is not a picture: metadata.csv.']);
+  assert.match(said(await open()), /Not used, although it names samples: metadata\.csv \(words\)/);
   await rm(join(directory, 'metadata.csv'));
   await write({ 'metadata.jsonl': 'null\n[1]\n' });
-  assert.deepEqual((await open()).notes, ['Skipped what is not a picture: metadata.jsonl.']);
+  assert.match(said(await open()), /Left out: metadata\.jsonl/);
   await write({ 'metadata.jsonl': '{"file_name":"a.png","text":"a cat"}\n{"file_name":' });
   await assert.rejects(open(), refused(/metadata\.jsonl: line 2 is not JSON/));
 });
@@ -142,7 +142,7 @@ test('one table above the splits has the captions of both', async () => {
       ['a cat', 'a red'],
     ],
   );
-  assert.match(train.notes!.join(' '), /has tables that are not read: labels\.csv\. Classes are folders/);
+  assert.match(said(train), /Not used, although it names samples: labels\.csv \(breed\)/);
 });
 
 test('a recipe that reads no captions has the data that it had without them', async () => {

@@ -1,0 +1,151 @@
+/**
+ * Unpacks archives into the user's cache folder, once. Training reads samples in random order, which compressed streams and row groups do
+ * not allow; and the readers of all formats need to know plain files only.
+ */
+import { closeSync, existsSync, mkdirSync, openSync, readdirSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { threadId } from 'node:worker_threads';
+import { LockstepError, sha256 } from '@lockstep/shared';
+import { cacheFolder, makeCacheFolder } from '../common/cache.ts';
+import { archiveEnding, type ListedFile } from '../common/file-list.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { isParquet } from '../common/text-reader.ts';
+import { sized } from '../common/wording.ts';
+import { pictureColumns, unpackParquet } from './parquet-pictures.ts';
+import { unpackTar } from './tar.ts';
+import type { Target } from './target.ts';
+import { unpackZip } from './zip.ts';
+
+/** Archives may unpack to this many times their size, and small ones to `bytes`. Images shrink by a few percent, and tables to a tenth. */
+const limit = { ratio: 100, bytes: 2 ** 28 } as const;
+/** What each file counts towards the limit beside its content, so that the number of files is bounded too. */
+const entryBytes = 512;
+/** Version of what is unpacked: to be raised when the same archive gives other files than before. */
+const unpacking = 'unpacked 1';
+const dayMs = 24 * 60 * 60 * 1000;
+
+/** Whether a file holds other files: zip, tar, or Parquet with images. */
+export async function isArchive(file: ListedFile): Promise<boolean> {
+  if (!isParquet(file.name)) return archiveEnding.test(file.name);
+  return existsSync(placeOf(file)) || (await pictureColumns(file.path)).length > 0;
+}
+
+/** Returns the folder with the files of an archive. Throws `data-invalid` or `disk`. */
+export type Unpack = (archive: ListedFile) => Promise<string>;
+
+/** Creates the function that unpacks the archives of one data set. Archives within archives share the limit of the outer ones. */
+export function createUnpack(say?: (sentence: string) => void): Unpack {
+  const [cache, budget] = [cacheFolder('unpacked'), { packed: 0, unpacked: 0 }];
+  let hasSaid = false;
+  return async (archive) => {
+    const place = placeOf(archive);
+    if (!archive.path.startsWith(cache)) budget.packed += archive.size;
+    if (!existsSync(place)) {
+      if (!hasSaid) say?.(`Unpacking ${archive.path} once, into ${cache}.`);
+      hasSaid = true;
+      await unpackTo(place, archive, budget);
+    }
+    try {
+      utimesSync(place, new Date(), new Date());
+    } catch {
+      // A cache that cannot be written is not cleared either.
+    }
+    return join(place, basename(archive.path));
+  };
+}
+
+const placeOf = ({ path, size, mtimeMs }: ListedFile): string =>
+  join(cacheFolder('unpacked'), sha256([unpacking, resolve(path), size, mtimeMs].join('\n')).slice(0, 16));
+
+interface Budget {
+  readonly packed: number;
+  unpacked: number;
+}
+
+async function unpackTo(place: string, { path }: ListedFile, budget: Budget): Promise<void> {
+  const unfinished = `${place}.${process.pid}-${threadId}`;
+  const target = createTarget(path, join(unfinished, basename(path)), budget);
+  try {
+    inCache(path, () => {
+      makeCacheFolder(dirname(place));
+      removeOld(dirname(place));
+      rmSync(unfinished, { recursive: true, force: true });
+      mkdirSync(join(unfinished, basename(path)), { recursive: true });
+    });
+    await (isParquet(path) ? unpackParquet : /\.zip$/i.test(path) ? unpackZip : unpackTar)(path, target);
+    target.close();
+    inCache(path, () => renameSync(unfinished, place));
+  } catch (cause) {
+    target.close();
+    rmSync(unfinished, { recursive: true, force: true });
+    // Another process was faster.
+    if (existsSync(place)) return;
+    if (cause instanceof LockstepError) throw cause;
+    refuseData(
+      `${path} cannot be unpacked: ${(cause as Error).message}. Fetch it again, or unpack it yourself and give --data the folder.`,
+      cause,
+    );
+  }
+}
+
+function createTarget(archive: string, folder: string, budget: Budget): Target & { close(): void } {
+  let descriptor: number | undefined;
+  const close = (): void => {
+    if (descriptor !== undefined) closeSync(descriptor);
+    descriptor = undefined;
+  };
+  const pathOf = (name: string): string => {
+    const parts = name.split(/[/\\]/);
+    if (/^([/\\]|[a-z]:)/i.test(name) || parts.includes('..'))
+      refuseData(
+        `${archive} is not unpacked: it names a path outside itself, ${JSON.stringify(name)}. Fetch the data from a source that you trust.`,
+      );
+    return join(folder, ...parts);
+  };
+  return {
+    pathOf,
+    close,
+    reserve(bytes) {
+      const most = Math.max(limit.bytes, limit.ratio * budget.packed);
+      if ((budget.unpacked += bytes + entryBytes) <= most) return;
+      refuseData(
+        `${archive} is not unpacked: it holds more than ${sized(most)}, and archives may hold ${limit.ratio} times their size, or ${sized(limit.bytes)}. If you trust it, unpack it yourself and give --data the folder.`,
+      );
+    },
+    begin(name) {
+      close();
+      const path = pathOf(name);
+      inCache(archive, () => {
+        mkdirSync(dirname(path), { recursive: true });
+        descriptor = openSync(path, 'w');
+      });
+    },
+    write: (bytes) => inCache(archive, () => writeFileSync(descriptor!, bytes)),
+  };
+}
+
+function inCache(archive: string, work: () => void): void {
+  try {
+    work();
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    const reason = code === 'ENOSPC' || code === 'EDQUOT' ? 'the disk is full' : message;
+    throw new LockstepError(
+      'disk',
+      `${archive} cannot be unpacked into ${cacheFolder('unpacked')}: ${reason}. Make room there, or name a folder on another disk with XDG_CACHE_HOME.`,
+      { cause },
+    );
+  }
+}
+
+/** Removes what no run has opened for a month, and what was left unfinished: those folders have a dot in their names. */
+function removeOld(cache: string): void {
+  for (const name of readdirSync(cache)) {
+    const path = join(cache, name);
+    const ageMs = Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now());
+    if (ageMs <= (name.includes('.') ? 2 : 30) * dayMs) continue;
+    // Renamed first, so that nobody finds a part of it.
+    renameSync(path, `${path}.old`);
+    rmSync(`${path}.old`, { recursive: true, force: true });
+  }
+}

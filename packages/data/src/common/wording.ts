@@ -1,0 +1,24 @@
+/** Numbers and files in sentences about the data. */
+import { nameFirst } from '@lockstep/shared';
+import { bytesOf, grouped, type ListedFile } from './file-list.ts';
+
+export const counted = (count: number, one: string, many = `${one}s`): string =>
+  `${count.toLocaleString('en')} ${count === 1 ? one : many}`;
+
+export function sized(bytes: number): string {
+  const power = Math.min(4, Math.floor((String(Math.round(bytes)).length - 1) / 3));
+  return `${Number((bytes / 1000 ** power).toPrecision(3))} ${['bytes', 'kB', 'MB', 'GB', 'TB'][power]}`;
+}
+
+/** Names files, the largest first. Many of one kind in one folder are named together: `test/*.jpg (12,500 files, 272 MB)`. */
+export function fileGroups(files: readonly ListedFile[]): string[] {
+  const patternOf = ({ name }: ListedFile): string => `${/^[^/]*\//.exec(name)?.[0] ?? ''}*${/\.[^./]+$/.exec(name)?.[0] ?? ''}`;
+  const groups = [...grouped(files, patternOf)].flatMap(([pattern, all]) =>
+    all.length > 3
+      ? [{ text: `${pattern} (${counted(all.length, 'file')}, ${sized(bytesOf(all))})`, size: bytesOf(all) }]
+      : all.map(({ name, size }) => ({ text: `${name} (${sized(size)})`, size })),
+  );
+  return groups.toSorted((one, other) => other.size - one.size).map(({ text }) => text);
+}
+
+export const someFiles = (files: readonly ListedFile[]): string => nameFirst(fileGroups(files), 4);

@@ -1,0 +1,48 @@
+/** What each format of images provides. All decoders are WebAssembly or JavaScript: native ones give other bits on other machines. */
+import { readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+
+export interface Picture {
+  readonly width: number;
+  readonly height: number;
+  /** The pixels, in four bytes each: red, green, blue and alpha. */
+  readonly rgba: Uint8Array | Uint8ClampedArray;
+}
+
+export interface PictureHeader {
+  /** Width of the upright image, in pixels. */
+  readonly width: number;
+  readonly height: number;
+  readonly isGrey: boolean;
+  /** How the stored pixels are turned upright, from 1 (not at all) to 8, as in EXIF. */
+  readonly orientation: number;
+}
+
+/** Decodes a file to upright pixels. Throws an Error that says what is wrong with it. */
+export type Decode = (bytes: Buffer, header: PictureHeader) => Picture;
+
+export interface PictureFormat {
+  /** The usual ending of its files' names. */
+  readonly ending: string;
+  /** Matches the first 32 bytes of a file, as Latin-1. */
+  readonly signature: RegExp;
+  /** Reads the header from the start of a file. Undefined, or a RangeError, if it is longer. Another Error says why the file is refused. */
+  header(bytes: Buffer): PictureHeader | undefined;
+  load(): Promise<Decode>;
+}
+
+/** What the codecs of @jsquash return. */
+export type ImageData = { readonly width: number; readonly height: number; readonly data: Uint8ClampedArray } | null | undefined;
+
+export function pictureOf(decoded: ImageData): Picture {
+  if (decoded === null || decoded === undefined) throw new Error('it cannot be decoded');
+  return { width: decoded.width, height: decoded.height, rgba: decoded.data };
+}
+
+/** Starts a codec that Emscripten has compiled. `path`: its files in a package, without their endings. `print` gets what it prints. */
+export async function loadCodec<Codec>(path: string, print: (line: string) => void = () => {}): Promise<Codec> {
+  const wasmBinary = await readFile(createRequire(import.meta.url).resolve(`${path}.wasm`));
+  const file = `${path}.js`;
+  const { default: create } = (await import(file)) as { default: (options: object) => Promise<Codec> };
+  return create({ noInitialRun: true, print, printErr: print, wasmBinary });
+}

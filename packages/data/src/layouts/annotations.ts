@@ -1,0 +1,135 @@
+/** Finds the files that describe samples: tables whose rows name them, and sidecars, of which each sample has its own (`cat.txt`). */
+import { LockstepError } from '@lockstep/shared';
+import { baseOf, folderOf, grouped, isPicture, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import { isAbout } from '../common/text-reader.ts';
+import { jsonOf, type Row, rowsOf, textsOf, wholeText } from './annotation-rows.ts';
+import { createMatcher, type MatchFile } from './file-matcher.ts';
+
+export interface Annotation {
+  /** The name of the table, or a pattern for sidecars: `*.txt`. */
+  readonly name: string;
+  readonly files: readonly ListedFile[];
+  readonly isSidecars: boolean;
+  /** The columns, without the one that names the samples. */
+  readonly columns: readonly string[];
+  readonly rows: readonly (readonly [ListedFile, Row])[];
+  /** The first file that the table names, whether it is there or not. */
+  readonly firstName?: string | undefined;
+}
+
+export interface Annotations {
+  readonly found: readonly Annotation[];
+  /** Why files that may describe samples cannot be read, by their names. */
+  readonly damaged: ReadonlyMap<string, LockstepError>;
+}
+
+/** A column's name as it is compared: `File name` is `filename`, and `caption_0` is `caption`. */
+export const lettersOf = (column: string): string => column.toLowerCase().replaceAll(/[^a-z]/g, '');
+
+const namingColumn = /^(image|img|file|photo|picture)?(file)?(name|path|id|idcode)?$/;
+/** The rows from which the columns of a table are found. */
+const sampledRows = 1000;
+
+const isSidecar = (name: string): boolean => /\.(txt|caption|tags|cls|json)$/i.test(name);
+/** A contest's example of an answer names the images of its test split, with made-up labels. */
+const mayBeTable = (name: string): boolean =>
+  /\.(csv|tsv|txt|json|jsonl|ndjson|parquet|xlsx)$/i.test(name) && !isAbout(baseOf(name)) && !/submission/i.test(baseOf(name));
+
+export async function findAnnotations(samples: readonly ListedFile[], others: readonly ListedFile[]): Promise<Annotations> {
+  const [found, damaged] = [[] as Annotation[], new Map<string, LockstepError>()];
+  const candidates = others.filter(({ name }) => isSidecar(name) || mayBeTable(name));
+  if (candidates.length === 0) return { found, damaged };
+  const match = createMatcher(samples);
+  const sampleOf = new Map(candidates.map((file) => [file, isSidecar(file.name) ? match(withoutEnding(file.name), '') : undefined]));
+  const patternOf = (file: ListedFile): string | undefined => {
+    const sample = sampleOf.get(file);
+    if (sample === undefined) return undefined;
+    const apart = folderOf(file.name).split('/').find((folder) => !sample.name.split('/').includes(folder)); // prettier-ignore
+    return `${apart ? `${apart}/` : ''}*${file.name.slice(file.name.lastIndexOf('.')).toLowerCase()}`;
+  };
+  const add = async (name: string, reading: Promise<Annotation | undefined>): Promise<void> => {
+    try {
+      const annotation = await reading;
+      if (annotation !== undefined) found.push(annotation);
+    } catch (error) {
+      if (!(error instanceof LockstepError)) throw error;
+      damaged.set(name, error);
+    }
+  };
+  for (const [pattern, files] of grouped(candidates, patternOf)) {
+    if (pattern !== undefined) await add(pattern, readSidecars(pattern, files, sampleOf));
+    else for (const file of files.filter(({ name }) => mayBeTable(name))) await add(file.name, readTable(file, match));
+  }
+  return { found, damaged };
+}
+
+async function readSidecars(
+  name: string,
+  files: readonly ListedFile[],
+  sampleOf: ReadonlyMap<ListedFile, ListedFile | undefined>,
+): Promise<Annotation> {
+  const rows: [ListedFile, Row][] = [];
+  for (const file of files) {
+    const row = name.endsWith('.json') ? await jsonOf(file) : { [name.endsWith('.cls') ? 'label' : 'text']: await wholeText(file.path) };
+    rows.push([sampleOf.get(file)!, Object(row) as Row]);
+  }
+  return { name, files, isSidecars: true, rows, columns: columnsOf(rows.slice(0, sampledRows).map(([, row]) => row)) };
+}
+
+const columnsOf = (rows: readonly Row[]): string[] => [
+  ...new Set(rows.flatMap((row) => Object.keys(row).filter((column) => row[column] !== undefined))),
+];
+
+/** Undefined if no column names files. Of other tables, only the first rows are read. */
+async function readTable(file: ListedFile, match: MatchFile): Promise<Annotation | undefined> {
+  const sampleIn = (cell: unknown): ListedFile | undefined => match(textsOf(cell)[0] ?? '', file.name);
+  const reading = rowsOf(file, (cell) => sampleIn(cell) !== undefined);
+  const first: Row[] = [];
+  for (let next = await reading.next(); next.done !== true; next = await reading.next()) if (first.push(next.value) === sampledRows) break;
+  const key = keyColumn(first, sampleIn);
+  if (key === undefined) return void (await reading.return(undefined));
+  const rows: [ListedFile, Row][] = [];
+  const add = (row: Row): void => {
+    const sample = sampleIn(row[key]);
+    if (sample !== undefined) rows.push([sample, row]);
+  };
+  first.forEach(add);
+  for await (const row of reading) add(row);
+  // Further columns may name images that belong to the sample.
+  const columns = columnsOf(first).filter((column) => column !== key && !isPicture(textsOf(first[0]![column])[0] ?? ''));
+  return { name: file.name, files: [file], isSidecars: false, columns, rows, firstName: textsOf(first[0]![key])[0] };
+}
+
+/** The column that names the most samples; or else one with a usual name, since the first rows may be about files that are not there. */
+function keyColumn(rows: readonly Row[], sampleIn: (cell: unknown) => ListedFile | undefined): string | undefined {
+  const columns = columnsOf(rows).slice(0, 256);
+  const isNaming = (column: string): boolean => lettersOf(column) !== '' && namingColumn.test(lettersOf(column));
+  const counts = columns.map((column) => {
+    // Any column of small numbers would name 1.png and 2.png.
+    const cells = rows.map((row) => row[column]).filter((cell) => isNaming(column) || /[^\d.]/.test(textsOf(cell)[0] ?? ''));
+    const named = new Set(cells.map(sampleIn).filter((each) => each !== undefined)).size;
+    // `file_name` is surer than `id`, which may merely count the rows.
+    return named === 0 ? 0 : named + (cells.some((cell) => /\.\w{3,4}$/.test(textsOf(cell)[0] ?? '')) ? rows.length : 0);
+  });
+  const most = Math.max(0, ...counts);
+  return most > 0 ? columns[counts.indexOf(most)] : columns.find((column) => isNaming(column) && !/^(id|name)$/.test(lettersOf(column)));
+}
+
+/** Some columns of some annotations: where labels, captions or splits come from. */
+export interface Columns {
+  readonly tables: readonly string[];
+  readonly columns: readonly string[];
+}
+
+/** The different texts that these columns have for each sample. */
+export function valuesIn(annotations: readonly Annotation[], { tables, columns }: Columns): Map<ListedFile, string[]> {
+  const values = new Map<ListedFile, string[]>();
+  for (const { rows } of annotations.filter(({ name }) => tables.includes(name)))
+    for (const [sample, row] of rows)
+      for (const text of columns.flatMap((column) => textsOf(row[column]))) {
+        const known = values.get(sample);
+        if (known === undefined) values.set(sample, [text]);
+        else if (!known.includes(text)) known.push(text);
+      }
+  return values;
+}

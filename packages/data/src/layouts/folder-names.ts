@@ -1,0 +1,41 @@
+/** What the folders above a sample say: without shards, endings of archives, and folders that repeat the name of the one above. */
+import { archiveEnding, folderOf, type ListedFile } from '../common/file-list.ts';
+import type { Part } from '../common/split-names.ts';
+import { isParquet } from '../common/text-reader.ts';
+
+/** Recognises a split among the words of a name: `seg_train`, `val2017`, `trainImages.txt`. */
+export function partIn(name: string): Part | undefined {
+  const words = name.replaceAll(/([a-z])([A-Z])/g, '$1 $2').toLowerCase().split(/[^a-z]+/); // prettier-ignore
+  const has = (word: RegExp): boolean => words.some((each) => word.test(each));
+  const parts = [
+    has(/^train(ing|val|set)?$/) && 'train',
+    has(/^test(ing|set)?$/) && 'test',
+    has(/^(val|valid|validation|dev)$/) && 'validation',
+  ];
+  const [part, other] = parts.filter((each): each is Part => each !== false);
+  return other === undefined ? part : undefined;
+}
+
+/** Matches numbered archives: `00017`, `images_2`. ImageNet has an archive for each class, such as `n01440764`. */
+const shard = /^(?!n\d{8}$)(.*\d{2}|.*(part|shard|chunk|batch|images|data|train|test|val)[ _-]?\d)$/i;
+
+function meaningOf(folder: string): string | undefined {
+  const stem = folder.replace(archiveEnding, '');
+  if (!isParquet(folder) && (stem === folder || !shard.test(stem))) return stem;
+  return partIn(stem);
+}
+
+/** The folders of each file, from the outermost on. Files of one folder share the array. */
+export function createFoldersOf(): (file: ListedFile) => readonly string[] {
+  const known = new Map<string, readonly string[]>();
+  return ({ name }) => {
+    const folder = folderOf(name);
+    if (!known.has(folder)) {
+      const raw = folder.split('/').slice(0, -1);
+      // An archive often holds one folder of its own name.
+      const meant = raw.flatMap((each, index) => (each === raw[index - 1]?.replace(archiveEnding, '') ? [] : (meaningOf(each) ?? [])));
+      known.set(folder, meant.filter((each, index) => each !== meant[index - 1])); // prettier-ignore
+    }
+    return known.get(folder)!;
+  };
+}

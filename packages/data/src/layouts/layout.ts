@@ -1,0 +1,241 @@
+/**
+ * Understands data with a file for each sample: its splits, classes and captions. Each is what the stored run has, or else what an option
+ * says, or else a guess. All three go the same way from there.
+ */
+import { join } from 'node:path';
+import { nameFirst, shellWord } from '@lockstep/shared';
+import type { DataChoices } from '../common/data-request.ts';
+import { type FileList, folderOf, type ListedFile } from '../common/file-list.ts';
+import { refuseData, shortList } from '../common/refuse-data.ts';
+import { type Decision, storedValue } from '../common/understanding.ts';
+import { counted, fileGroups, someFiles } from '../common/wording.ts';
+import { type Annotation, type Annotations, findAnnotations } from './annotations.ts';
+import {
+  type CaptionSource,
+  captionSourceSchema,
+  captionsNamed,
+  captionsOf,
+  checkNoLostCaptions,
+  describeCaptions,
+  guessCaptions,
+} from './captions.ts';
+import { findCompanions } from './companions.ts';
+import { areCaptions, wordsOfName } from './file-names.ts';
+import { createFoldersOf } from './folder-names.ts';
+import {
+  checkNoEmptyClass,
+  classesOf,
+  describeLabels,
+  guessLabels,
+  type LabelMap,
+  type LabelSource,
+  labelSourceSchema,
+  labelsNamed,
+  labelsOf,
+} from './labels.ts';
+import { createClassIndex, type SampleSet, type SampleSets } from './sample-set.ts';
+import {
+  describeSplit,
+  guessSplits,
+  type Samples,
+  samplesIn,
+  type SplitChoice,
+  type SplitSource,
+  splitsNamed,
+  splitsSchema,
+} from './splits.ts';
+
+/** The files of a folder, sorted into samples, what belongs to them, and what describes them. */
+export interface Survey {
+  readonly list: FileList;
+  readonly samples: readonly ListedFile[];
+  readonly companions: ReadonlyMap<string, readonly ListedFile[]>;
+  readonly annotations: Annotations;
+}
+
+export async function surveyOf(list: FileList, isSample: (name: string) => boolean, { include }: DataChoices): Promise<Survey> {
+  const all = list.files.filter(({ name }) => isSample(name));
+  // What `--include` names is read.
+  const companions = include === undefined ? findCompanions(all) : new Map<string, ListedFile[]>();
+  const leftOut = new Set([...companions.values()].flat());
+  const samples = all.filter((file) => !leftOut.has(file));
+  return { list, samples, companions, annotations: await findAnnotations(samples, list.files.filter(({ name }) => !isSample(name))) }; // prettier-ignore
+}
+
+export interface Layout extends SampleSets {
+  readonly decisions: readonly Decision[];
+  /** The samples of both splits, and the files that give their labels and captions. */
+  readonly read: readonly ListedFile[];
+}
+
+/** `readsCaptions`: whether the recipe may read captions. Throws `data-invalid`. */
+export function layoutOf({ list, samples, companions, annotations }: Survey, choices: DataChoices, readsCaptions: boolean): Layout {
+  const { understood, folders = 'auto' } = choices;
+  for (const error of list.unreadable.values()) throw error;
+  const all: Samples = {
+    path: list.path,
+    samples,
+    annotations: annotations.found.filter(({ rows }) => rows.length > 0),
+    foldersOf: createFoldersOf(),
+  };
+  const stored = storedValue(understood, 'splits', splitsSchema);
+  const splits: SplitChoice =
+    (stored && { train: stored.train, heldOut: stored.test === undefined ? [] : [stored.test] }) ??
+    (choices.splits === undefined ? guessSplits(all, folders) : splitsNamed(all, choices.splits));
+  // `--splits test=FOLDER` leaves all others for training.
+  const heldOut = new Set(splits.heldOut.flatMap((source) => samplesIn(all, source)));
+  const training = splitOf({ ...all, samples: samples.filter((file) => !heldOut.has(file)) }, splits.train);
+  if (training.samples.length === 0)
+    refuseData(`${list.path} has no samples to train on${describeSplit(splits.train)}. Check --data and --splits.`);
+
+  let captions = storedValue(understood, 'captions', captionSourceSchema);
+  if (captions === undefined && choices.captions === undefined && readsCaptions) checkNoLostCaptions(training, annotations);
+  captions ??= choices.captions === undefined ? guessCaptions(training) : captionsNamed(training, choices.captions);
+  const flat = folders === 'none' ? { ...training, foldersOf: () => noFolders } : training;
+  const labels =
+    storedValue(understood, 'labels', labelSourceSchema) ??
+    (choices.labels === undefined
+      ? guessLabels(flat, captions !== undefined && captions !== 'none')
+      : labelsNamed(training, choices.labels));
+  const trained = labelsOf(training, labels);
+  const classes = classesOf(trained, labels);
+  if (labels === 'folders' && understood === undefined) checkNoEmptyClass(list.path, list.empty, trained);
+  captions ??= classes.length < 2 && areCaptions(training.samples.map(({ name }) => wordsOfName(name))) ? 'names' : 'none';
+
+  const sources = { labels, captions, classes };
+  const train = setOf(training, splits.train, trained, sources);
+  const candidates = splits.heldOut.map((source) => {
+    const split = splitOf(all, source);
+    return { source, ...setOf(split, source, labelsOf(split, labels, classes), sources) };
+  });
+  const usable = candidates.filter(({ read }) => read.length > 0);
+  const test = usable.find(({ set }) => set.captions !== undefined) ?? usable[0];
+  const tables = [labels, captions, splits.train, test?.source].flatMap(tablesOf).concat(test?.tables ?? []);
+  const used = all.annotations.filter(({ name }) => tables.includes(name));
+  const unlabelled = candidates
+    .filter(({ read }) => read.length === 0)
+    .map(({ source }) => `Those${describeSplit(source)} have no labels.`);
+  const counts = `${counted(train.read.length, 'sample')}${describeSplit(splits.train)} for training, and ${test === undefined ? 'none' : `${test.read.length.toLocaleString('en')}${describeSplit(test.source)}`} for testing.`;
+  const value = { train: splits.train, test: test?.source };
+  return {
+    train: train.set,
+    test: test?.set,
+    read: [...train.read, ...(test?.read ?? []), ...used.flatMap(({ files }) => files)],
+    decisions: [
+      ...onCompanions(companions),
+      { topic: 'splits', option: '--splits', value, summary: ['Splits:', counts, ...unlabelled, splits.remark ?? ''].join(' ').trim() },
+      onLabels(labels, trained, classes, training.samples),
+      onCaptions(captions, train.set, readsCaptions),
+      ...onUnused(all.annotations.filter((each) => !used.includes(each)), annotations.damaged), // prettier-ignore
+    ],
+  };
+}
+
+const noFolders: readonly string[] = [];
+
+const tablesOf = (source: LabelSource | SplitSource | undefined): readonly string[] =>
+  typeof source !== 'object' || 'folder' in source ? [] : 'list' in source ? [source.list] : source.tables;
+
+/** The samples of a split, with their folders below that of the split. */
+function splitOf(all: Samples, source: SplitSource): Samples {
+  const depth = 'folder' in source && source.folder !== '' ? source.folder.split('/').length : 0;
+  const samples = samplesIn(all, source);
+  const below = new Map([...new Set(samples.map(all.foldersOf))].map((folders) => [folders, folders.slice(depth)]));
+  return { ...all, samples, foldersOf: (file) => below.get(all.foldersOf(file))! };
+}
+
+interface Sources {
+  readonly labels: LabelSource;
+  readonly captions: CaptionSource;
+  readonly classes: readonly string[];
+}
+
+/** Puts a split together. Where there are classes, samples without one are left out. `tables`: annotations of this split alone. */
+function setOf(split: Samples, source: SplitSource, labels: LabelMap, { classes, ...sources }: Sources) {
+  const read = sources.labels === 'none' ? split.samples : split.samples.filter((file) => labels.has(file));
+  const folder =
+    'folder' in source && source.folder !== '' && read.every(({ name }) => name.startsWith(`${source.folder}/`)) ? source.folder : '';
+  const directory = folder === '' ? split.path : join(split.path, folder);
+  const [own, isTrained] = [[...new Set(labels.values())].toSorted(), createClassIndex(classes)];
+  const [added, isOwn] = [own.filter((name) => isTrained(name) < 0), createClassIndex(own)];
+  const missing = classes.filter((name) => isOwn(name) < 0);
+  const numberOf = createClassIndex([...classes, ...added]);
+  const captions = captionsOf(split, sources.captions);
+  const areFolders = sources.labels === 'folders' && read.every((file) => folderOf(file.name).includes(`${labels.get(file)}/`));
+  const set: SampleSet = {
+    directory,
+    prefix: folder === '' ? '' : `${folder}/`,
+    files: folder === '' ? read : read.map((file) => ({ ...file, name: file.name.slice(folder.length + 1) })),
+    labels: sources.labels === 'none' ? undefined : { classes, numbers: read.map((file) => numberOf(labels.get(file)!)), areFolders },
+    captions: captions.size === 0 ? undefined : read.map((file) => captions.get(file) ?? []),
+    notes: [
+      ...(missing.length === 0 ? [] : [`${directory} has no samples of these classes: ${shortList(missing)}.`]),
+      ...(added.length === 0
+        ? []
+        : [`${directory} has classes that the training split lacks, numbered after its own: ${shortList(added)}.`]),
+    ],
+  };
+  const isOfSplit = ({ rows }: Annotation): boolean => labels.has(rows[0]![0]);
+  return {
+    set,
+    read,
+    tables: sources.labels === 'folders' && !areFolders ? split.annotations.filter(isOfSplit).map(({ name }) => name) : [],
+  };
+}
+
+function onCompanions(companions: Survey['companions']): Decision[] {
+  const reasons = [...companions].map(([reason, files]) => `${someFiles(files)}: ${reason}`);
+  if (reasons.length === 0) return [];
+  const details = fileGroups([...companions.values()].flat());
+  return [
+    {
+      topic: 'companions',
+      option: "--include '*' reads them",
+      details,
+      summary: `Not samples, since they belong to others: ${reasons.join('; ')}.`,
+    },
+  ];
+}
+
+function onLabels(source: LabelSource, labels: LabelMap, classes: readonly string[], samples: readonly ListedFile[]): Decision {
+  const decision = { topic: 'labels', option: '--labels', value: source };
+  if (source === 'none') return { ...decision, summary: 'Classes: none.' };
+  const counts = new Map<string, number>();
+  for (const label of labels.values()) counts.set(label, (counts.get(label) ?? 0) + 1);
+  const without = samples.filter((file) => !labels.has(file)).map(({ name }) => name);
+  const leftOut =
+    without.length === 0
+      ? ''
+      : ` ${counted(without.length, 'sample is', 'samples are')} left out for want of a label: ${nameFirst(without)}.`;
+  return {
+    ...decision,
+    summary: `Classes: ${classes.length.toLocaleString('en')}, from ${describeLabels(source)}: ${shortList(classes)}.${leftOut}`,
+    details: classes.map((name, index) => `${index} ${name}: ${counted(counts.get(name)!, 'sample')}`),
+    isWarning: without.length > 0,
+  };
+}
+
+function onCaptions(source: CaptionSource, { captions = [], files }: SampleSet, readsCaptions: boolean): Decision {
+  const decision = { topic: 'captions', option: '--captions', value: source };
+  if (source === 'none') return { ...decision, summary: 'Captions: none.' };
+  if (!readsCaptions) return { ...decision, summary: `Captions: the recipe does not read those in ${describeCaptions(source)}.` };
+  const count = captions.reduce((sum, { length }) => sum + length, 0);
+  const several = captions.some(({ length }) => length > 1) ? ' Each time a picture is read, the seed chooses one of its captions.' : '';
+  const isWarning = 2 * captions.filter(({ length }) => length > 0).length < files.length;
+  return { ...decision, isWarning, summary: `Captions: ${count.toLocaleString('en')}, from ${describeCaptions(source)}.${several}` };
+}
+
+function onUnused(unused: readonly Annotation[], damaged: Annotations['damaged']): Decision[] {
+  const named = unused.map(({ name, columns }) => (columns.length === 0 ? name : `${name} (${nameFirst(columns, 6)})`));
+  const example = unused.find(({ columns }) => columns.length > 0);
+  const column = example === undefined ? '' : shellWord(`${example.name}:${example.columns[0]}`);
+  const advice =
+    example === undefined ? '--splits train=FILE,test=FILE reads lists' : `--labels or --captions reads a column, as in --labels ${column}`;
+  // Notes in prose are no tables, and need not be.
+  const errors = [...damaged].filter(([name]) => !name.endsWith('.txt') || name.includes('*')).map(([, error]) => error.message);
+  const summary = `Not used, although ${named.length === 1 ? 'it names' : 'they name'} samples: ${nameFirst(named)}. ${advice}.`;
+  return [
+    ...(named.length === 0 ? [] : [{ topic: 'unused', isWarning: true, details: named, summary }]),
+    ...(errors.length === 0 ? [] : [{ topic: 'damaged', isWarning: true, details: errors, summary: `Not used: ${errors[0]}` }]),
+  ];
+}

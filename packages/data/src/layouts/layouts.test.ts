@@ -1,0 +1,287 @@
+/** Published data sets and the folders of other trainers, with the names and files that they have, and a few images each. */
+import assert from 'node:assert/strict';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, test } from 'node:test';
+import { PNG } from 'pngjs';
+import type { DataRequest } from '../common/data-request.ts';
+import { createIdStream } from '../common/stream.ts';
+import { fromStored, newestReading, toStored } from '../common/understanding.ts';
+import { openDataset } from '../loading/open-dataset.ts';
+import { npy, readText, refused, said, samplesOf, valuesOf, warnings, writeFiles } from '../testing.ts';
+
+let directory: string;
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'lockstep-layouts-'));
+});
+afterEach(() => rm(directory, { recursive: true, force: true }));
+
+const png = PNG.sync.write(new PNG({ width: 1, height: 1 }));
+const open = (request: Partial<DataRequest> = {}) => openDataset({ path: directory, split: 'train', ...request });
+const json = (value: unknown): string => JSON.stringify(value);
+
+/** Writes images, each a byte longer than the last, and other files. */
+function write(pictures: readonly string[], files: Readonly<Record<string, string | Uint8Array>> = {}): Promise<void> {
+  const named = pictures.map((name, index) => [name, Buffer.concat([png, Buffer.alloc(index)])]);
+  return writeFiles(directory, { ...Object.fromEntries(named), ...files });
+}
+
+interface Case {
+  /** The samples as they must be read. Their files are written. */
+  readonly train: readonly string[];
+  readonly test?: readonly string[];
+  /** Images that must not be read. */
+  readonly others?: readonly string[];
+  readonly files?: Readonly<Record<string, string>>;
+  readonly options?: Partial<DataRequest>;
+  readonly warns?: RegExp;
+}
+
+const cases: Readonly<Record<string, Case>> = {
+  ImageNet: {
+    train: ['ILSVRC/Data/CLS-LOC/train/n01/n01_1.JPEG: n01', 'ILSVRC/Data/CLS-LOC/train/n02/n02_1.JPEG: n02'],
+    test: ['ILSVRC/Data/CLS-LOC/val/ILSVRC2012_val_1.JPEG: n02'],
+    others: ['ILSVRC/Data/CLS-LOC/test/ILSVRC2012_test_1.JPEG'],
+    files: { 'LOC_val_solution.csv': 'ImageId,PredictionString\nILSVRC2012_val_1,n02 85 1 499 272\n' },
+  },
+  'Tiny ImageNet': {
+    train: ['train/n01/images/n01_0.JPEG: n01', 'train/n02/images/n02_0.JPEG: n02'],
+    test: ['val/images/val_0.JPEG: n02'],
+    others: ['test/images/test_0.JPEG'],
+    files: { 'val/val_annotations.txt': 'val_0.JPEG\tn02\t0\t32\t44\t62\n', 'train/n01/n01_boxes.txt': 'n01_0.JPEG\t0\t10\t63\t58\n' },
+    warns: /Not used, .*n01_boxes\.txt/,
+  },
+  COCO: {
+    train: ['train2017/01.jpg: a cat', 'train2017/02.jpg: a dog'],
+    test: ['val2017/03.jpg: a dog'],
+    others: ['test2017/04.jpg'],
+    files: {
+      'annotations/captions_train2017.json': json({
+        images: [1, 2].map((id) => ({ id, file_name: `0${id}.jpg` })),
+        annotations: [2, 1].map((id) => ({ id: 3 - id, image_id: id, caption: id === 1 ? 'A cat.' : 'A dog.' })),
+      }),
+      'annotations/captions_val2017.json': json({
+        images: [{ id: 3, file_name: '03.jpg' }],
+        annotations: [{ image_id: 3, caption: 'a dog' }],
+      }),
+    },
+  },
+  'Flickr8k, as first published': {
+    train: ['Flicker8k_Dataset/1_a.jpg: a cat asleep', 'Flicker8k_Dataset/2_b.jpg: a dog at play'],
+    test: ['Flicker8k_Dataset/3_c.jpg: a cat at play'],
+    files: {
+      'Flickr8k.token.txt': '1_a.jpg#0\tA cat , asleep .\n1_a.jpg#1\tA cat at rest\n2_b.jpg#0\tA dog at play\n3_c.jpg#0\tA cat at play\n',
+      'Flickr_8k.trainImages.txt': '1_a.jpg\n2_b.jpg\n',
+      'Flickr_8k.testImages.txt': '3_c.jpg\n',
+    },
+  },
+  "Karpathy's splits": {
+    train: ['images/1.jpg: a cat'],
+    test: ['images/2.jpg: cat'],
+    files: {
+      'dataset.json': json({
+        images: [
+          { filename: '1.jpg', imgid: 2, split: 'train', sentences: [{ raw: 'a cat' }] },
+          { filename: '2.jpg', imgid: 1, split: 'test', sentences: [{ raw: 'cat' }] },
+        ],
+      }),
+    },
+  },
+  'Food-101': {
+    train: ['food-101/images/pie/1.jpg: pie', 'food-101/images/soup/2.jpg: soup'],
+    test: ['food-101/images/soup/1.jpg: soup'],
+    files: {
+      'food-101/meta/train.txt': 'pie/1\nsoup/2\n',
+      'food-101/meta/test.txt': 'soup/1\n',
+      'food-101/meta/classes.txt': 'pie\nsoup\n',
+    },
+  },
+  'Oxford-IIIT Pet': {
+    train: [
+      'images/Bengal_1.jpg: Bengal',
+      'images/Bengal_2.jpg: Bengal',
+      'images/great_dane_1.jpg: great dane',
+      'images/great_dane_2.jpg: great dane',
+    ],
+    test: ['images/Bengal_3.jpg: Bengal'],
+    others: ['annotations/trimaps/Bengal_1.png', 'annotations/trimaps/Bengal_2.png'],
+    files: {
+      'annotations/trainval.txt': 'Bengal_1 1 1 1\nBengal_2 1 1 1\ngreat_dane_1 2 2 1\ngreat_dane_2 2 2 1\n',
+      'annotations/test.txt': 'Bengal_3 1 1 1\n',
+    },
+  },
+  CelebA: {
+    train: ['faces/faces/1.jpg: -1', 'faces/faces/2.jpg: 1'],
+    test: ['faces/faces/3.jpg: 1'],
+    files: {
+      'list_attr.csv': 'image_id,Bald,Smiling\n1.jpg,1,-1\n2.jpg,1,1\n3.jpg,-1,1\n',
+      'list_eval_partition.csv': 'image_id,partition\n1.jpg,0\n2.jpg,0\n3.jpg,2\n',
+    },
+    options: { labels: 'Smiling' },
+  },
+  'Dogs vs. Cats': {
+    train: ['train/cat.0.jpg: cat', 'train/cat.1.jpg: cat', 'train/dog.0.jpg: dog', 'train/dog.1.jpg: dog'],
+    others: ['test1/1.jpg'],
+    files: { 'sampleSubmission.csv': 'id,label\n1,0\n' },
+  },
+  'Intel scenes': {
+    train: ['seg_train/seg_train/sea/1.jpg: sea', 'seg_train/seg_train/street/2.jpg: street'],
+    test: ['seg_test/seg_test/street/3.jpg: street'],
+    others: ['seg_pred/seg_pred/4.jpg'],
+  },
+  HAM10000: {
+    train: ['images_part_1/ISIC_1.jpg: nv', 'images_part_1/ISIC_2.jpg: mel', 'images_part_2/ISIC_3.jpg: nv'],
+    files: { 'HAM_metadata.csv': 'lesion_id,image_id,dx,age\nH1,ISIC_1,nv,80\nH1,ISIC_2,mel,5\nH2,ISIC_3,nv,7\n' },
+  },
+  'a contest whose splits number their images alike': {
+    train: ['train/1.png: frog', 'train/2.png: ship'],
+    others: ['test/1.png', 'test/2.png'],
+    files: { 'trainLabels.csv': 'id,label\n1,frog\n2,ship\n' },
+  },
+  'numbers as classes, in the order of their size': {
+    train: ['train_images/1.jpg: 10', 'train_images/2.jpg: 2', 'train_images/3.jpg: 1'],
+    files: { 'train.csv': 'label,image_id\n10,1\n2,2\n1,3\n' },
+  },
+  'Pascal VOC': { train: ['JPEGImages/1.jpg', 'JPEGImages/2.jpg'], others: ['SegmentationClass/1.png', 'SegmentationObject/1.png'] },
+  YOLO: {
+    train: ['images/train/1.jpg'],
+    test: ['images/val/2.jpg'],
+    files: { 'labels/train/1.txt': '0 0.5 0.5 0.2 0.2\n' },
+    warns: /Not used, .*labels\/\*\.txt/,
+  },
+  'classes that sound like masks and splits': {
+    train: [
+      'bullet_train/1.png: bullet_train',
+      'no_mask/1.png: no_mask',
+      'test_tube/1.png: test_tube',
+      'with_mask/1.png: with_mask',
+      'zoo/1.png: zoo',
+    ],
+  },
+  kohya: {
+    train: ['img/10_sks dog/1.png: sks dog', 'img/10_sks dog/2.png: a dog'],
+    files: { 'img/10_sks dog/1.txt': 'sks dog', 'img/10_sks dog/2.txt': 'a dog', 'img/10_sks dog/1.npz': 'latents' },
+  },
+  "kohya's metadata": {
+    train: ['1.png: a cat', '2.png: a dog'],
+    files: { 'meta_cap.json': json({ 1: { caption: 'a cat' }, 2: { caption: 'a dog' } }) },
+  },
+  OneTrainer: { train: ['1.jpg: a cat'], others: ['1-masklabel.png'], files: { '1.txt': 'a cat' } },
+  ControlNet: {
+    train: ['target/0.png: red circle', 'target/1.png: blue circle'],
+    others: ['source/0.png', 'source/1.png'],
+    files: {
+      'prompt.json': ['red', 'blue']
+        .map((word, id) => json({ source: `source/${id}.png`, target: `target/${id}.png`, prompt: `${word} circle` }))
+        .join('\n'),
+    },
+  },
+  StyleGAN: {
+    train: ['00000/img0.png: 6', '00000/img1.png: 9', '00001/img2.png: 6'],
+    files: { 'dataset.json': '{"labels":[["00000/img0.png",6],["00000/img1.png",9],["00001/img2.png",6]]}' },
+  },
+  'a row about a file that is gone': {
+    train: ['cats/2.png: cats: black', 'dogs/1.png: dogs: '],
+    files: { 'metadata.csv': 'file_name,text\ncats/1.png,white\ncats/2.png,black\n' },
+  },
+  'captions for a few': { train: ['1.png', '2.png', '3.png'], files: { '1.txt': 'a cat' }, warns: /Not used, .*\*\.txt/ },
+  'captions for a few, as asked': {
+    train: ['1.png: a cat', '2.png: ', '3.png: '],
+    files: { '1.txt': 'a cat' },
+    options: { captions: '*.txt' },
+    warns: /^Captions: 1/,
+  },
+  'originals of converted files': { train: ['1.jpg', '1.png', '2.png'], others: ['2.tiff'] },
+  'splits as asked': { train: ['a/1.png', 'c/3.png'], test: ['b/2.png'], options: { splits: 'test=b', labels: 'none' } },
+  'files as asked': { train: ['a/1.png'], others: ['a/2.gif', 'b/3.png'], options: { exclude: '*.gif,b', labels: 'none' } },
+  'a run in the folder of its data': {
+    train: ['1.png'],
+    others: ['runs/a/grids/1.png'],
+    files: { 'runs/a/config.json': '{}', 'runs/a/checkpoints/1': '' },
+  },
+};
+
+for (const [name, { train, test: heldOut, others = [], files, options, warns }] of Object.entries(cases))
+  test(name, async () => {
+    await write([...[...train, ...(heldOut ?? [])].map((sample) => sample.split(':')[0]!), ...others], files);
+    const dataset = await open(options);
+    assert.deepEqual(samplesOf(dataset), train);
+    const warned = warnings(dataset).filter((sentence) => !sentence.startsWith('Files:'));
+    assert.match(warned.join('\n'), warns ?? /^$/);
+    // A stored run needs none of the options that choose sources.
+    const understood = fromStored({ data: JSON.parse(json(toStored({ reading: newestReading, decisions: dataset.decisions! }))) });
+    const stored = { exclude: options?.exclude, understood };
+    assert.equal((await open(stored)).computeSha256(), dataset.computeSha256());
+    if (heldOut === undefined) await assert.rejects(open({ ...stored, split: 'test' }), refused(/has no test split/));
+    else assert.deepEqual(samplesOf(await open({ ...stored, split: 'test' })), heldOut);
+  });
+
+test('a folder that repeats the data set is left out', async () => {
+  const names = ['train/ill/1.png', 'train/well/2.png', 'test/ill/3.png'];
+  await writeFiles(
+    directory,
+    Object.fromEntries(names.flatMap((name) => [`xray/${name}`, `xray/xray/${name}`].map((each) => [each, png]))),
+  );
+  const dataset = await open();
+  assert.deepEqual(samplesOf(dataset), ['xray/train/ill/1.png: ill', 'xray/train/well/2.png: well']);
+  assert.match(said(dataset), /copies in another folder/);
+});
+
+test('the seed chooses among the captions of an image, each about equally often', async () => {
+  await write(['1.png', '2.png'], { 'captions.txt': 'image,caption\n1.png,one\n1.png,two\n1.png,three\n2.png,four\n' });
+  const dataset = await open();
+  assert.deepEqual(samplesOf(dataset, 5), ['1.png: three', '2.png: four']);
+  const chosen = (seed: number, position: number) =>
+    [...createIdStream(seed, 2).randomAt(position, 300)].map((random) => samplesOf(dataset, random)[0]);
+  for (const word of ['one', 'two', 'three']) assert.ok(chosen(1, 0).filter((each) => each === `1.png: ${word}`).length > 70);
+  assert.deepEqual(chosen(1, 300), chosen(1, 300));
+  for (const other of [chosen(2, 0), chosen(1, 300)]) assert.notDeepEqual(other, chosen(1, 0));
+});
+
+test('an array for each sample, in folders by class', async () => {
+  const array = (...values: number[]) => npy('<f8', [values.length], Float64Array.from(values));
+  await writeFiles(directory, { 'no/1.npy': array(1, 2), 'no/2.npy': array(3, 4), 'yes/1.npy': array(5, 6) });
+  const dataset = await open();
+  assert.deepEqual([valuesOf(dataset, 'x'), valuesOf(dataset, 'label')], [[1, 2, 3, 4, 5, 6], [0, 0, 1]]); // prettier-ignore
+  await writeFiles(directory, { 'yes/1.npy': npy('<f4', [4], new Float32Array(4)) });
+  await assert.rejects(async () => (await open()).computeSha256(), refused(/1\.npy holds 4 float32, but .* holds 2 float32/));
+});
+
+test('what outweighs the data is named, and a README is never the data beside other files', async () => {
+  await writeFiles(directory, { 'README.md': 'About the data', 'data/train.arrow': new Uint8Array(5000) });
+  await assert.rejects(open(), refused(/no data that can be read, but data\/train\.arrow \(5 kB\)\. Save the table as Parquet/));
+  await writeFiles(directory, { 'notes.txt': 'Some notes' });
+  assert.match(warnings(await open()).join(), /More than that is left out: data\/train\.arrow/);
+});
+
+test('a table is the data beside a few figures, and is found below folders', async () => {
+  await write(['download/plot.png'], { 'download/homes.csv': `rooms,price\n${'3,100\n4,200\n'.repeat(20)}` });
+  assert.equal((await open()).count, 40);
+});
+
+test('an option that names nothing is refused with what there is', async () => {
+  await write(['1.png'], { 'labels.csv': 'file,kind,size\n1.png,cat,3\n' });
+  await assert.rejects(open({ labels: 'breed' }), refused(/--labels breed: there is no such column\. .*labels\.csv \(kind, size\)/));
+  await assert.rejects(open({ splits: 'test=val' }), refused(/no folder of samples, and no list of them, called val/));
+  await assert.rejects(open({ include: '*.jpg' }), refused(/names none of the files/));
+});
+
+test('a stored run does not guess again when files are put beside its data', async () => {
+  await write(['1.png', '2.png']);
+  const before = await open();
+  await write([], { 'metadata.csv': 'file_name,label,text\n1.png,a,a cat\n2.png,b,a dog\n' });
+  const after = await open({ understood: { reading: newestReading, decisions: before.decisions! } });
+  assert.equal(after.computeSha256(), before.computeSha256());
+  assert.notEqual((await open()).computeSha256(), before.computeSha256());
+});
+
+test('runs of earlier versions read as they began', async () => {
+  const [of042, of062] = ['0.4.2', '0.6.2'].map((lockstepVersion) => ({ understood: fromStored({ lockstepVersion }) }));
+  await write(['a/1.png', 'a/1_mask.png'], { 'a/captions.txt': 'image,caption\n1.png,first\n1.png,last\n' });
+  assert.deepEqual(samplesOf(await open({ ...of062, path: join(directory, 'a') })), ['1.png: last', '1_mask.png: ']);
+  await write([], { 'b/README.md': 'One<|endoftext|>Two\n', 'b/data/train.parquet': 'PAR1' });
+  assert.equal(await readText(join(directory, 'b'), of062), 'One\0Two\n\0');
+  assert.equal(await readText(join(directory, 'b'), of042), 'One<|endoftext|>Two\n');
+  assert.throws(() => fromStored({ data: { reading: newestReading + 1, decisions: [] } }), /written by a later version/);
+});

@@ -1,0 +1,148 @@
+/** Decides which samples are for training and which are held out: by their folders, by lists of their names, or by a column. */
+import { z } from 'zod';
+import type { FolderMeaning } from '../common/data-request.ts';
+import { baseOf, type ListedFile, matching, withoutEnding } from '../common/file-list.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { type Part, partOfFolder } from '../common/split-names.ts';
+import { type Annotation, valuesIn } from './annotations.ts';
+import { columnsCalled, columnsNamed, columnsSchema, describeColumns } from './columns.ts';
+import { partIn } from './folder-names.ts';
+
+const sourceSchema = z.union([
+  /** The samples below a folder; '' for all. */
+  z.object({ folder: z.string() }),
+  z.object({ list: z.string() }),
+  columnsSchema.extend({ value: z.string() }),
+]);
+export type SplitSource = z.infer<typeof sourceSchema>;
+export const splitsSchema = z.object({ train: sourceSchema, test: sourceSchema.optional() });
+
+export interface SplitChoice {
+  readonly train: SplitSource;
+  /** What may be the test split, the best first. That of a contest has no labels, and its validation split is taken instead. */
+  readonly heldOut: readonly SplitSource[];
+  readonly remark?: string;
+}
+
+export interface Samples {
+  readonly path: string;
+  readonly samples: readonly ListedFile[];
+  readonly annotations: readonly Annotation[];
+  readonly foldersOf: (file: ListedFile) => readonly string[];
+}
+
+const together: SplitChoice = { train: { folder: '' }, heldOut: [] };
+const splitColumns = ['split', 'partition', 'subset', 'set', 'dataset'];
+
+export function guessSplits(all: Samples, meaning: FolderMeaning): SplitChoice {
+  if (meaning === 'classes' || meaning === 'none') return together;
+  const byFolders = inFolders(all, meaning);
+  if (byFolders.train !== together.train) return byFolders;
+  return inLists(all) ?? columnsCalled(all.annotations, splitColumns).map((each) => inColumn(all, each)).find(Boolean) ?? byFolders; // prettier-ignore
+}
+
+/** Reads `--splits`: `train=A,test=B` with folders or lists, a column, or `none`. Throws `data-invalid`. */
+export function splitsNamed(all: Samples, option: string): SplitChoice {
+  if (option === 'none') return together;
+  if (!option.includes('='))
+    return (
+      inColumn(all, columnsNamed(all.annotations, '--splits', option, splitColumns)) ??
+      refuseData(`--splits ${option}: the column must have the value train, and may have test or validation.`)
+    );
+  const sourceOf = (split: string): SplitSource | undefined => {
+    const name = new RegExp(`(?:^|,)${split}=([^,]+)`).exec(option)?.[1];
+    if (name === undefined) return undefined;
+    const isNamed = matching(name);
+    const folders = [...new Set(all.samples.map(all.foldersOf))].flatMap((each) => each.map((_, end) => each.slice(0, end + 1).join('/')));
+    const [folder, list] = [folders.find(isNamed), all.annotations.find((each) => isNamed(each.name))?.name];
+    if (folder !== undefined) return { folder };
+    return list === undefined
+      ? refuseData(`--splits ${option}: ${all.path} has no folder of samples, and no list of them, called ${name}.`)
+      : { list };
+  };
+  const [train, test] = [sourceOf('train'), sourceOf('test')];
+  return { train: train ?? together.train, heldOut: test === undefined ? [] : [test] };
+}
+
+export function samplesIn({ samples, annotations, foldersOf }: Samples, source: SplitSource): readonly ListedFile[] {
+  if ('folder' in source)
+    return source.folder === '' ? samples : samples.filter((file) => `${foldersOf(file).join('/')}/`.startsWith(`${source.folder}/`));
+  if ('list' in source) {
+    const named = new Set(annotations.find(({ name }) => name === source.list)?.rows.map(([file]) => file));
+    return samples.filter((file) => named.has(file));
+  }
+  const values = valuesIn(annotations, source);
+  return samples.filter((file) => values.get(file)?.[0] === source.value);
+}
+
+export function describeSplit(source: SplitSource): string {
+  if ('folder' in source) return source.folder === '' ? '' : ` in ${source.folder}`;
+  return 'list' in source ? ` that ${source.list} names` : ` with '${source.value}' in ${describeColumns(source)}`;
+}
+
+function choiceAmong<Item>(
+  items: readonly Item[],
+  partOf: (item: Item) => Part | undefined,
+  sourceOf: (item: Item) => SplitSource,
+): SplitChoice | undefined {
+  const [train, ...heldOut] = (['train', 'test', 'validation'] as const).map((part) => items.find((item) => partOf(item) === part));
+  return train === undefined ? undefined : { train: sourceOf(train), heldOut: heldOut.filter((item) => item !== undefined).map(sourceOf) };
+}
+
+/** Looks for the folders of splits, below any folders that merely wrap the data. */
+function inFolders({ path, samples, foldersOf }: Samples, meaning: FolderMeaning): SplitChoice {
+  const paths = [...new Set(samples.map(foldersOf))];
+  for (let above: string[] = []; ;) {
+    const depth = above.length;
+    const names = [...new Set(paths.flatMap((each) => each[depth] ?? []))];
+    const isNamed = (partOf: typeof partIn): boolean =>
+      names.some((name) => partOf(name) === 'train') && names.some((name) => (partOf(name) ?? 'train') !== 'train');
+    // `bullet_train` and `test_tube` are two of many classes, but `seg_train` and `seg_test` are splits.
+    const partOf =
+      isNamed(partIn) && 2 * names.filter(partIn).length >= names.length
+        ? (name: string) => partOfFolder(name) ?? (names.some((each) => partOfFolder(each) === partIn(name)) ? undefined : partIn(name))
+        : partOfFolder;
+    const choice = choiceAmong(names, partOf, (name) => ({ folder: [...above, name].join('/') }));
+    if (choice === undefined) {
+      if (names.length !== 1) return together;
+      above = [...above, names[0]!];
+      continue;
+    }
+    const [train, other] = [names.find((name) => partOf(name) === 'train')!, names.find((name) => partOf(name) === undefined)];
+    const holdsSamples = paths.some((each) => each.length === depth + 1 && each[depth] === train);
+    if (meaning === 'auto' && choice.heldOut.length === 0 && other !== undefined && holdsSamples)
+      return {
+        ...together,
+        remark: `${train} is a class, since other folders beside it hold samples too (${other}). If it holds a split, give --folders splits.`,
+      };
+    const double = names.find(
+      (name, index) => partOf(name) !== undefined && names.findIndex((each) => partOf(each) === partOf(name)) < index,
+    );
+    if (double === undefined) return choice;
+    const first = names.find((name) => partOf(name) === partOf(double))!;
+    refuseData(
+      `${path} has two folders for one split, ${first} and ${double}. Rename one of them, or leave one out with --exclude; or, if they are classes, give --folders classes.`,
+    );
+  }
+}
+
+/** Looks for lists such as `train.txt` and `test.txt`, which name different samples. */
+function inLists(all: Samples): SplitChoice | undefined {
+  const stemOf = ({ name }: Annotation): string => withoutEnding(baseOf(name));
+  // The shortest names first: `train.txt` is the split, and `cat_train.txt` a part of it.
+  const lists = all.annotations.filter(({ isSidecars, rows }) => !isSidecars && rows.length > 0).toSorted((one, other) => stemOf(one).length - stemOf(other).length); // prettier-ignore
+  const choice = choiceAmong(lists, (list) => partIn(stemOf(list)), ({ name }) => ({ list: name })); // prettier-ignore
+  if (choice === undefined) return undefined;
+  const trained = new Set(samplesIn(all, choice.train));
+  const heldOut = choice.heldOut.filter((source) => !samplesIn(all, source).some((file) => trained.has(file)));
+  return heldOut.length === 0 ? undefined : { ...choice, heldOut };
+}
+
+/** CelebA numbers its splits. */
+const numberedParts: Readonly<Record<string, Part>> = { 0: 'train', 1: 'validation', 2: 'test' };
+
+function inColumn({ annotations }: Samples, source: z.infer<typeof columnsSchema>): SplitChoice | undefined {
+  const values = [...new Set([...valuesIn(annotations, source).values()].flat())];
+  const isNumbered = source.columns[0]!.toLowerCase() === 'partition' && values.length <= 3;
+  return choiceAmong(values, (value) => partOfFolder(value) ?? (isNumbered ? numberedParts[value] : undefined), (value) => ({ ...source, value })); // prettier-ignore
+}

@@ -1,0 +1,203 @@
+/** Decides which files below `--data` are the data, and says which are left out. Layouts of samples are decided in `layouts/layout.ts`. */
+import { stat } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { LockstepError } from '@lockstep/shared';
+import { z } from 'zod';
+import { archivesToOpen, withArchives } from '../archives/open-archives.ts';
+import { createUnpack } from '../archives/unpack.ts';
+import { isIdx } from '../arrays/idx-dataset.ts';
+import type { DataChoices } from '../common/data-request.ts';
+import {
+  baseOf,
+  bytesOf,
+  commonFolder,
+  type FileList,
+  folderOf,
+  isPicture,
+  type ListedFile,
+  listedFile,
+  listFiles,
+  matching,
+  withoutEnding,
+} from '../common/file-list.ts';
+import { refuseData, unreadable } from '../common/refuse-data.ts';
+import { isTable, partOfFolder } from '../common/split-names.ts';
+import { isAbout } from '../common/text-reader.ts';
+import { type Decision, readsAsIn, storedValue } from '../common/understanding.ts';
+import { fileGroups, someFiles } from '../common/wording.ts';
+import { partIn } from '../layouts/folder-names.ts';
+import { layoutOf, type Survey, surveyOf } from '../layouts/layout.ts';
+import type { SampleSets } from '../layouts/sample-set.ts';
+import type { Search } from '../text/text-files.ts';
+import { adviceOn, findFile, findInFolder, findTexts, type FoundData, isArrays } from './find-data.ts';
+import { findFormerly } from './former.ts';
+
+export interface DataSearch extends Search, DataChoices {
+  /** Whether the recipe may read captions. */
+  readonly readsCaptions: boolean;
+}
+
+/** Data with a file for each sample. */
+export interface FoundSets extends SampleSets {
+  readonly format: 'pictures' | 'sample-arrays';
+}
+
+export type UnderstoodData = (FoundData | FoundSets) & { readonly decisions?: readonly Decision[] };
+
+const filesSchema = z.object({
+  /** `whole`: texts, tables and arrays, whose files hold many samples each. */
+  format: z.enum(['pictures', 'sample-arrays', 'whole']),
+  /** The archives in the folder that are opened. */
+  archives: z.array(z.string()),
+  /** The files that are read, if they are few. Files that are put beside them later do not change a run's data. */
+  read: z.array(z.string()).optional(),
+});
+type Files = z.infer<typeof filesSchema>;
+const mostStoredNames = 200;
+
+/** Finds a split of the data. `say` gets a sentence before archives are unpacked. Throws `data-invalid` or `disk`. */
+export async function understandData(search: DataSearch, say?: (sentence: string) => void): Promise<UnderstoodData> {
+  const facts = await stat(search.path).catch((cause: unknown) => unreadable(search.path, cause));
+  if (readsAsIn(search.understood, '0.6.2')) return facts.isDirectory() ? findFormerly(search) : findFile(search);
+  const unpack = createUnpack(say);
+  const [given] = facts.isFile() ? await archivesToOpen([listedFile(basename(search.path), search.path)], search.wanted) : [];
+  if (given === undefined && !facts.isDirectory()) return findFile(search);
+
+  const stored = storedValue(search.understood, 'files', filesSchema);
+  const outer = without(await listFiles(given === undefined ? search.path : await unpack(given)), search.exclude);
+  const archives = stored
+    ? outer.files.filter(({ name }) => stored.archives.includes(name))
+    : await archivesToOpen(outer.files, search.wanted);
+  const list = only(without(await withArchives(outer, archives, unpack), search.exclude), search);
+  const value = { archives: archives.map(({ name }) => name) };
+
+  const samples = stored?.format === 'whole' ? undefined : await findSamples(list, search, archives.length > 0, stored?.format);
+  if (samples !== undefined) {
+    const { format, survey } = samples;
+    const { train, test, read, decisions } = layoutOf(survey, search, search.readsCaptions && format === 'pictures');
+    const files = onFiles(list.files, read, [...survey.companions.values()].flat(), { ...value, format });
+    return { format, train, test, decisions: [files, ...decisions] };
+  }
+
+  // Files beside an archive come before those in it, which are usually the same.
+  const isLoose = ({ name }: ListedFile): boolean => !value.archives.some((archive) => name.startsWith(`${archive}/`));
+  const isPacked =
+    archives.length > 0 &&
+    !list.files.some((file) => isLoose(file) && (isTable(file.name) || /\.(txt|jsonl)$/i.test(file.name)) && !isAbout(baseOf(file.name)));
+  if (isPacked && archives.length > 1)
+    refuseData(
+      `${search.path} has several archives: ${someFiles(archives)}. Name one: --data ${archives[0]!.path}, or unpack them into one folder.`,
+    );
+  const files = isPacked ? list.files : only(outer, search).files;
+  const followed = stored?.read === undefined ? files : files.filter(({ name }) => stored.read!.includes(name));
+  const root = isPacked ? { path: await unpack(archives[0]!), prefix: `${archives[0]!.name}/` } : { path: outer.path, prefix: '' };
+  const inRoot = followed.flatMap((file) =>
+    file.name.startsWith(root.prefix) ? [{ ...file, name: file.name.slice(root.prefix.length) }] : [],
+  );
+  const { found, paths } = await findWhole({ ...search, path: root.path }, inRoot);
+  // An IDX file may have been unpacked into a folder of its name.
+  const read = files.filter(({ path }) => paths.has(path) || paths.has(join(path, '..')));
+  const names = read.length > mostStoredNames ? {} : { read: read.map(({ name }) => name) };
+  return { ...found, decisions: [onFiles(files, read, [], { ...value, format: 'whole', ...names })] };
+}
+
+function without(list: FileList, exclude: string | undefined): FileList {
+  if (exclude === undefined) return list;
+  const isOut = matching(exclude);
+  const unreadable = new Map([...list.unreadable].filter(([name]) => !isOut(name)));
+  return { ...list, files: list.files.filter(({ name }) => !isOut(name)), empty: list.empty.filter((name) => !isOut(name)), unreadable };
+}
+
+function only(list: FileList, { include, path }: DataSearch): FileList {
+  if (include === undefined) return list;
+  const isIn = matching(include);
+  const files = list.files.filter(({ name }) => isIn(name));
+  if (files.length === 0) refuseData(`--include ${include} names none of the files in ${path}: ${someFiles(list.files)}.`);
+  return { ...list, files, empty: list.empty.filter(isIn) };
+}
+
+const isNpy = (name: string): boolean => /\.npy$/i.test(name);
+
+const seeing = (search: Search, files: readonly ListedFile[]): Search => {
+  const paths = new Set(files.map(({ path }) => path));
+  return { ...search, isVisible: (path) => paths.has(path) };
+};
+
+/** Looks for data with a file for each sample. `isUnpacked`: whether archives were opened. `known`: the format of a stored run. */
+async function findSamples(list: FileList, search: DataSearch, isUnpacked: boolean, known: FoundSets['format'] | undefined) {
+  const surveyAs = async (format: FoundSets['format']) => ({
+    format,
+    survey: await surveyOf(list, format === 'pictures' ? isPicture : isNpy, search),
+  });
+  if (known !== undefined) return surveyAs(known);
+  if (list.files.some(({ name }) => isPicture(name))) {
+    const texts = isUnpacked ? undefined : await findTexts(seeing({ ...search, path: list.path, split: 'train' }, list.files));
+    if (texts !== undefined && !texts.paths.every((path) => isAbout(basename(path)))) return undefined;
+    const pictures = await surveyAs('pictures');
+    if (arePicturesTheData(pictures.survey, search, isUnpacked)) return pictures;
+  }
+  return areArraysSamples(list.files.filter(({ name }) => isNpy(name))) ? surveyAs('sample-arrays') : undefined;
+}
+
+/** Images may merely illustrate the tables or arrays beside them. */
+function arePicturesTheData({ list, samples, annotations }: Survey, { wanted }: Search, isUnpacked: boolean): boolean {
+  const stems = new Set(samples.map(({ name }) => withoutEnding(name)));
+  const others = list.files.filter(({ name }) => !stems.has(withoutEnding(name)));
+  const [arrays, tables] = [others.filter(({ name }) => isArrays(baseOf(name))), others.filter(({ name }) => isTable(name))];
+  if (wanted === 'numbers' && arrays.length + tables.length > 0) return false;
+  if (annotations.found.some(({ rows, firstName = '' }) => rows.length > 0 || isPicture(firstName))) return true;
+  if (arrays.some(({ name }) => !name.includes('/') && !/\.npz$/i.test(name)) || bytesOf(arrays) > bytesOf(samples)) return false;
+  const areFew = samples.length < 20 && bytesOf(tables) > 100 * samples.length;
+  const areFar = !isUnpacked && samples.every(({ name }) => name.split('/').length > 2 && partIn(folderOf(name)) === undefined);
+  return !areFew && !(wanted === undefined && areFar && tables.some(({ name }) => !name.includes('/')));
+}
+
+/** Whether each .npy file is one sample, as in folders by class. Otherwise each is a field, and holds all samples. */
+function areArraysSamples(files: readonly ListedFile[]): boolean {
+  const folders = new Set(files.map(({ name }) => folderOf(name)));
+  const classes = [...folders].filter((folder) => partOfFolder(baseOf(folder.slice(0, -1))) === undefined);
+  const areAlike = new Set(files.map(({ size }) => size)).size === 1 || files.length > 8 * folders.size;
+  return (classes.length > 1 && !folders.has('') && areAlike) || files.length > 64 * folders.size;
+}
+
+/** Finds texts, or else the tables or arrays, however deep they lie. `paths`: the files of both splits. */
+async function findWhole(search: Search, files: readonly ListedFile[]): Promise<{ found: FoundData; paths: Set<string> }> {
+  const data = files.map(({ name }) => name).filter((name) => isArrays(baseOf(name)) || isTable(name));
+  const folders = data.length === 0 ? [] : commonFolder(data).split('/').slice(0, -1);
+  const end = folders.findIndex((name) => partOfFolder(name) !== undefined || isIdx(name));
+  const path = join(search.path, ...folders.slice(0, end < 0 ? undefined : end));
+  const find = async (split: Search['split']): Promise<FoundData> => {
+    const own = seeing({ ...search, split }, files);
+    const texts = await findTexts(own);
+    const others = files.filter(({ name }) => !isAbout(baseOf(name))).toSorted((one, other) => other.size - one.size);
+    // A README is the data only if there is nothing else.
+    if (texts !== undefined && (others.length === 0 || !texts.paths.every((each) => isAbout(basename(each)))))
+      return { format: 'text', texts };
+    if (data.length === 0 && others.length > 0)
+      refuseData(`${search.path} has no data that can be read, but ${someFiles(others)}. ${adviceOn(others[0]!.name)}.`);
+    return findInFolder({ ...own, path: folders.length === 0 ? search.path : path });
+  };
+  const found = await find(search.split);
+  const other = await find(search.split === 'train' ? 'test' : 'train').catch((error: unknown) => {
+    if (error instanceof LockstepError) return undefined;
+    throw error;
+  });
+  const pathsOf = (each: FoundData | undefined): readonly string[] => (each?.format === 'text' ? each.texts.paths : (each?.paths ?? []));
+  return { found, paths: new Set([...pathsOf(found), ...pathsOf(other)]) };
+}
+
+/** `companions` have a decision of their own. */
+function onFiles(all: readonly ListedFile[], read: readonly ListedFile[], companions: readonly ListedFile[], value: Files): Decision {
+  const known = new Set([...read, ...companions]);
+  const leftOut = all.filter((file) => !known.has(file));
+  const isWarning = bytesOf(leftOut.filter(({ name }) => !isAbout(baseOf(name)))) > bytesOf(read);
+  const rest = leftOut.length === 0 ? '' : ` ${isWarning ? 'More than that is left out' : 'Left out'}: ${someFiles(leftOut)}.`;
+  return {
+    topic: 'files',
+    option: '--include, --exclude',
+    value,
+    isWarning,
+    summary: `Files: ${someFiles(read)}.${rest}`,
+    details: [...fileGroups(read).map((group) => `read: ${group}`), ...fileGroups(leftOut).map((group) => `left out: ${group}`)],
+  };
+}
