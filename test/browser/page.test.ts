@@ -8,10 +8,12 @@ import { runaway } from '../e2e/exit-codes.ts';
 import {
   endless,
   eventually,
+  needsSignals,
   pauseVariable,
   start,
   startRun,
   startWorker,
+  stopWith,
   temporaryDirectory,
   tinyRecipe,
   within,
@@ -116,7 +118,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
 
     resumed.child.kill('SIGTERM');
     await within(resumed, 'its end', resumed.exited);
-    await shows(page, 'Stopped: stopped by SIGTERM');
+    if (!needsSignals) await shows(page, 'Stopped: stopped by SIGTERM');
   });
 
   test('says whom a run waits for, and why it failed', async (t) => {
@@ -191,8 +193,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
       const watching = start(t, 'coordinator', ['watch', '--run-dir', ...runs]);
       const url = await eventually(watching, 'an address', () => /Live page at (\S+)/.exec(watching.output())?.[1]);
       await (count === 1 ? oneRun : severalRuns)(t, browser, url);
-      watching.child.kill('SIGTERM');
-      assert.equal((await within(watching, 'its end', watching.exited)).code, 0);
+      await stopWith(watching, 'SIGTERM', 0);
     }
   });
 });

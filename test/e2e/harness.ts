@@ -24,6 +24,8 @@ export const bins = {
   coordinator: join(root, 'packages/coordinator/bin/coordinator.js'),
   worker: join(root, 'packages/worker/bin/worker.js'),
 };
+/** Why tests that stop or suspend a process are skipped, for their `skip` option; false but on Windows. */
+export const needsSignals = process.platform === 'win32' && 'needs signals';
 /** Longest time for any wait: generous, since the machine may be busy. */
 const defaultPatienceMs = 90_000;
 const pollMs = 20;
@@ -230,6 +232,13 @@ export async function within<T>(program: Program, what: string, promise: Promise
     timer = setTimeout(() => reject(new Error(`Timed out waiting for ${what} of: ${program.command}\n${lastLines(program)}`)), patienceMs);
   });
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));
+}
+
+/** Asks a program to stop, and checks its exit code. Windows has no signal for that, and kills it. */
+export async function stopWith(program: Program, signal: 'SIGINT' | 'SIGTERM', expectedCode: number): Promise<void> {
+  program.child.kill(signal);
+  const { code } = await within(program, 'its end', program.exited);
+  if (!needsSignals) assert.equal(code, expectedCode);
 }
 
 export function lastLines(program: Program): string {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { describe, test } from 'node:test';
-import { endless, eventually, startRun, start, startWorker, within } from './harness.ts';
+import { endless, eventually, start, startRun, startWorker, stopWith } from './harness.ts';
 import { eventsNamed, quick, spawnTwo, status, stepsDone } from './scenarios.ts';
 
 const get = async (url: string): Promise<{ code: number; type: string | null; text: string }> => {
@@ -51,8 +51,7 @@ describe('HTTP of a run', { concurrency: false }, () => {
       }),
     );
 
-    run.child.kill('SIGINT');
-    assert.equal((await within(run, 'its end', run.exited)).code, 0);
+    await stopWith(run, 'SIGINT', 0);
   });
 
   test('/sd leads to the metrics of everybody: the coordinator, workers it started, and one that says where', async (t) => {
@@ -81,8 +80,7 @@ describe('HTTP of a run', { concurrency: false }, () => {
     }
     const { workers } = JSON.parse((await get(`${url}/status`)).text) as { workers: { each: { name: string }[] } };
     assert.deepEqual(workers.each.map(({ name }) => name).toSorted(), ['by-hand', 'local-0', 'local-1', 'silent']);
-    run.child.kill('SIGTERM');
-    assert.equal((await within(run, 'its end', run.exited)).code, 21);
+    await stopWith(run, 'SIGTERM', 21);
   });
 
   test('training stays live under a flood of scrapes', async (t) => {
@@ -113,8 +111,7 @@ describe('HTTP of a run', { concurrency: false }, () => {
     t.diagnostic(`${calm.toFixed(0)} steps a second, ${flooded.toFixed(0)} under a flood; answers: ${JSON.stringify([...codes])}`);
     assert.ok(codes.get(429)! > 20 && codes.get(200)! >= 20, 'most were refused, some were served');
     assert.ok(flooded > calm / 10, `${flooded} of ${calm} steps a second`);
-    run.child.kill('SIGTERM');
-    assert.equal((await within(run, 'its end', run.exited)).code, 21);
+    await stopWith(run, 'SIGTERM', 21);
   });
 });
 

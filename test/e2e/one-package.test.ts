@@ -57,7 +57,9 @@ before(async () => {
 });
 after(() => rm(place, { recursive: true, force: true }));
 
-describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000 }, () => {
+const skip = process.platform === 'win32' && 'needs symbolic links';
+
+describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, skip }, () => {
   let weights: Summary['weightsSha256'];
 
   test('pnpm installs the tarball of a clean copy, whose programs train a recipe of two files', async () => {

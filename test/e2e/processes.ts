@@ -4,6 +4,7 @@
  * Not responsible for: starting or ending anything (`harness.ts`).
  */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { access, mkdir, readdir, readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { basename, dirname, join } from 'node:path';
@@ -45,6 +46,10 @@ export async function processState(pid: number): Promise<string | undefined> {
 export async function freeze(pid: number): Promise<void> {
   process.kill(pid, 'SIGSTOP');
   await until(`a stopped process ${pid}`, async () => {
+    if (needsProc)
+      return execFileSync('ps', ['-o', 'stat=', '-p', String(pid)], { encoding: 'utf8' })
+        .trim()
+        .startsWith('T');
     const threads = await readdir(`/proc/${pid}/task`);
     const states = await Promise.all(threads.map((thread) => processState(Number(thread))));
     return states.every((state) => state === 'T' || state === undefined);

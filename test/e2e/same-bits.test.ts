@@ -4,7 +4,17 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { largeRecipe } from '../bench/large-recipe.ts';
-import { eventually, type Finished, type Run, startRun, startWorker, type Summary, temporaryDirectory, within } from './harness.ts';
+import {
+  eventually,
+  type Finished,
+  needsSignals,
+  type Run,
+  startRun,
+  startWorker,
+  type Summary,
+  temporaryDirectory,
+  within,
+} from './harness.ts';
 import { trainHere } from './here.ts';
 import { eventsNamed, hold, type Outcome, stepsDone, waitForLate } from './scenarios.ts';
 
@@ -47,10 +57,11 @@ describe('same bits', { concurrency: false }, () => {
   };
 
   for (const [workers, title, carrier, isIpc] of [
-    [2, 'over ipc', 'shm', true],
+    [2, 'over ipc', process.platform === 'linux' ? 'shm' : 'inline', true],
     [3, 'over tcp, tensors in messages', 'inline', false],
   ] as const) {
-    test(`with ${workers} workers ${title}, as with 1; each had shards committed`, async (t) => {
+    const skip = isIpc && process.platform === 'win32' && 'needs ipc://';
+    test(`with ${workers} workers ${title}, as with 1; each had shards committed`, { skip }, async (t) => {
       const bind = isIpc ? { bind: `ipc://${join(await temporaryDirectory(t), 'lockstep.sock')}` } : {};
       const { run, ...outcome } = await train(t, { workers, args: carrier === 'inline' ? ['--carrier', carrier] : [], ...bind });
       assert.deepEqual(bits(outcome), bits(await undisturbed(t)));
@@ -78,27 +89,31 @@ describe('same bits', { concurrency: false }, () => {
     for (const network of Object.keys(reference)) assert.notEqual(bits(other)[network], reference[network]);
   });
 
-  test('when a worker is killed with -9 in the middle, and its shards are reassigned; three threads add up a long network, as one does', async (t) => {
-    const recipe = join(await temporaryDirectory(t), 'large.mjs');
-    await writeFile(recipe, largeRecipe(6e6).text);
-    const args = ['--recipe', recipe, '--batch-size', '4', '--steps', '12'];
-    const one = await outcomeOf(await trainHere(t, { args: [...short, ...args, '--threads', '1'] }));
-    const run = await startRun(t, { args: ['--workers', '2', ...short, ...waitForLate, ...args, '--threads', '3'] });
-    await startWorker(t, run, ['--recipe', recipe, '--name', 'survivor']);
-    const victim = await startWorker(t, run, ['--recipe', recipe, '--name', 'victim']);
-    await stepsDone(run, 5);
-    // Held first, so that it certainly has shards when it dies.
-    await hold(run, { pid: victim.child.pid!, name: 'victim' });
-    victim.child.kill('SIGKILL');
-    assert.deepEqual(bits(await run.completed()), bits(one));
-    const [reassigned] = await eventsNamed(run, 'shards-reassigned');
-    assert.ok((reassigned!['shards'] as number[]).length >= 1, 'at least one shard was reassigned');
-    assert.equal((await eventsNamed(run, 'worker-left'))[0]!['worker'], 'victim');
-    assert.deepEqual(await run.losses(), one.losses);
-    assert.doesNotMatch(run.output(), /thread for arithmetic/);
-  });
+  test(
+    'when a worker is killed with -9 in the middle, and its shards are reassigned; three threads add up a long network, as one does',
+    { skip: needsSignals },
+    async (t) => {
+      const recipe = join(await temporaryDirectory(t), 'large.mjs');
+      await writeFile(recipe, largeRecipe(6e6).text);
+      const args = ['--recipe', recipe, '--batch-size', '4', '--steps', '12'];
+      const one = await outcomeOf(await trainHere(t, { args: [...short, ...args, '--threads', '1'] }));
+      const run = await startRun(t, { args: ['--workers', '2', ...short, ...waitForLate, ...args, '--threads', '3'] });
+      await startWorker(t, run, ['--recipe', recipe, '--name', 'survivor']);
+      const victim = await startWorker(t, run, ['--recipe', recipe, '--name', 'victim']);
+      await stepsDone(run, 5);
+      // Held first, so that it certainly has shards when it dies.
+      await hold(run, { pid: victim.child.pid!, name: 'victim' });
+      victim.child.kill('SIGKILL');
+      assert.deepEqual(bits(await run.completed()), bits(one));
+      const [reassigned] = await eventsNamed(run, 'shards-reassigned');
+      assert.ok((reassigned!['shards'] as number[]).length >= 1, 'at least one shard was reassigned');
+      assert.equal((await eventsNamed(run, 'worker-left'))[0]!['worker'], 'victim');
+      assert.deepEqual(await run.losses(), one.losses);
+      assert.doesNotMatch(run.output(), /thread for arithmetic/);
+    },
+  );
 
-  test('when a worker joins half-way, and shares the work from then on', async (t) => {
+  test('when a worker joins half-way, and shares the work from then on', { skip: needsSignals }, async (t) => {
     const run = await startRun(t, { args: ['--workers', '1', ...short, ...waitForLate, '--steps', String(longSteps)] });
     const first = await startWorker(t, run, ['--name', 'first']);
     await stepsDone(run, 5);
@@ -115,18 +130,22 @@ describe('same bits', { concurrency: false }, () => {
     assert.deepEqual(bits(summary), bits(await undisturbed(t, longSteps)));
   });
 
-  test('when the run is stopped and resumed with another number of workers; the losses are the same lines', async (t) => {
-    const directory = join(await temporaryDirectory(t), 'run');
-    const args = ['--workers', '2', '--spawn', '--backend', 'wasm', ...short, '--steps', String(longSteps)];
-    const first = await startRun(t, { directory, args });
-    await stepsDone(first, 5);
-    first.child.kill('SIGTERM');
-    assert.deepEqual(await within(first, 'an orderly end', first.exited), { code: 21, signal: null });
-    const stoppedAt = (await first.losses()).length;
-    assert.ok(stoppedAt < longSteps, `stopped in the middle, at ${stoppedAt}`);
-    const second = await startRun(t, { directory, args: ['--resume', '--workers', '3', '--spawn'] });
-    const whole = await undisturbed(t, longSteps);
-    assert.deepEqual(bits(await second.completed()), bits(whole));
-    assert.deepEqual(await second.losses(), whole.losses);
-  });
+  test(
+    'when the run is stopped and resumed with another number of workers; the losses are the same lines',
+    { skip: needsSignals },
+    async (t) => {
+      const directory = join(await temporaryDirectory(t), 'run');
+      const args = ['--workers', '2', '--spawn', '--backend', 'wasm', ...short, '--steps', String(longSteps)];
+      const first = await startRun(t, { directory, args });
+      await stepsDone(first, 5);
+      first.child.kill('SIGTERM');
+      assert.deepEqual(await within(first, 'an orderly end', first.exited), { code: 21, signal: null });
+      const stoppedAt = (await first.losses()).length;
+      assert.ok(stoppedAt < longSteps, `stopped in the middle, at ${stoppedAt}`);
+      const second = await startRun(t, { directory, args: ['--resume', '--workers', '3', '--spawn'] });
+      const whole = await undisturbed(t, longSteps);
+      assert.deepEqual(bits(await second.completed()), bits(whole));
+      assert.deepEqual(await second.losses(), whole.losses);
+    },
+  );
 });

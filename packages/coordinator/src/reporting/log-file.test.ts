@@ -45,13 +45,17 @@ test('two files of bounded size hold the newest lines, even when the file of an 
   assert.deepEqual(kept, written.slice(-kept.length));
 });
 
-test('lines are lost while it cannot be written, and their number is reported once it can be', (t) => {
-  const path = join(scratchDirectory(t), 'coordinator.log');
-  mkdirSync(path);
-  const log = createLogFile();
-  log.openAt(path);
-  log.write('lost\n');
-  rmdirSync(path);
-  log.write('there\n');
-  assert.deepEqual(linesOf(path), ['', '(2 lines are missing here: they could not be written.)', 'there', '']);
-});
+test(
+  'lines are lost while it cannot be written, and their number is reported once it can be',
+  { skip: process.platform === 'win32' && 'Windows opens a directory for appending' },
+  (t) => {
+    const path = join(scratchDirectory(t), 'coordinator.log');
+    mkdirSync(path);
+    const log = createLogFile();
+    log.openAt(path);
+    log.write('lost\n');
+    rmdirSync(path);
+    log.write('there\n');
+    assert.deepEqual(linesOf(path), ['', '(2 lines are missing here: they could not be written.)', 'there', '']);
+  },
+);

@@ -40,7 +40,7 @@ function record(t: TestContext, fail?: 'sync' | 'rename'): string[] {
   return calls;
 }
 
-describe('what survives power loss', () => {
+describe('what survives power loss', { skip: process.platform === 'win32' && 'Windows cannot sync a directory' }, () => {
   test('a file is synced, then renamed, then its directory is synced', async (t) => {
     const directory = scratchDirectory(t);
     const calls = record(t);
@@ -122,7 +122,8 @@ test('a directory is made with its parents, and the outermost that was made is t
   writeFileSync(join(directory, 'file'), '');
   for (const path of ['file', 'file/in'])
     await assert.rejects(makeDirectory(join(directory, path)), /there is a file where a directory is needed/);
-  // As of a disk that is not mounted.
+  // As of a disk that is not mounted. On Windows, a link needs a privilege.
+  if (process.platform === 'win32') return;
   symlinkSync(join(directory, 'gone'), join(directory, 'link'));
   await assert.rejects(makeDirectory(join(directory, 'link/in')), /it, or its folder, is gone/);
 });

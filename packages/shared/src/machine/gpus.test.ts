@@ -56,7 +56,7 @@ const faulty = (fault: DriverError['fault'], pattern: RegExp) => (error: unknown
   return unavailable(pattern)(error);
 };
 
-describe('visibleGpus', () => {
+describe('visibleGpus', { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' }, () => {
   it('asks nvidia-smi for a list, and takes all of it without CUDA_VISIBLE_DEVICES', async () => {
     const gpus = await visibleGpus(await machine(`[ "$*" = -L ] || exit 9; ${list}`));
     assert.deepEqual(gpus[0], { index: 0, uuid: 'GPU-aaaa0000-0000', name: 'NVIDIA H100 80GB HBM3' });
@@ -137,7 +137,7 @@ describe('visibleGpus', () => {
   });
 });
 
-describe('chooseGpu', () => {
+describe('chooseGpu', { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' }, () => {
   it('counts among the visible GPUs, not among all', async () => {
     const gpus = await visibleGpus(await machine(list, '2,0'));
     assert.equal(chooseGpu(gpus, '1').uuid, 'GPU-aaaa0000-0000');
@@ -173,7 +173,7 @@ describe('chooseGpu', () => {
   });
 });
 
-describe('gpuEnvironment', () => {
+describe('gpuEnvironment', { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' }, () => {
   it('makes exactly the chosen GPU visible, by its UUID', async () => {
     const chosen = chooseGpu(await visibleGpus(await machine(list, '2,1')), '1');
     const environment = gpuEnvironment(chosen);

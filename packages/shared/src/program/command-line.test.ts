@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { homedir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { checkedCommandLine } from './checked-command-line.ts';
 import { parseCommandLine } from './command-line.ts';
@@ -41,9 +40,9 @@ test('what is no number is shown as it was typed', async () => {
 test('a ~ that the shell has left in a path is the home directory', () => {
   const place = { describe: 'a path', check: filePath } as const;
   const read = (value: string): unknown => checkGiven({ place }, { place: value }).place;
-  assert.equal(read('~/runs/a'), join(homedir(), 'runs/a'));
+  assert.equal(read('~/runs/a'), `${homedir()}/runs/a`);
   assert.equal(read('~'), homedir());
-  assert.equal(read('generator=~/model.json'), `generator=${join(homedir(), 'model.json')}`);
+  assert.equal(read('generator=~/model.json'), `generator=${homedir()}/model.json`);
   for (const path of ['a/~/b', './~', '~backup', 'runs/a~']) assert.equal(read(path), path);
 });
 

@@ -12,7 +12,10 @@ test('errors of memory are told apart from all others', () => {
     'WebAssembly.Memory(): could not allocate memory',
     'Aborted(RangeError: WebAssembly.instantiate(): Out of memory: Cannot allocate Wasm memory for new instance). Build with -sASSERTIONS',
   ])
-    assert.match(memoryError(new RangeError(message))!.message, /does not give the memory .*ulimit -v/);
+    assert.match(
+      memoryError(new RangeError(message))!.message,
+      process.platform === 'win32' ? /does not give the memory/ : /does not give the memory .*ulimit -v/,
+    );
   for (const other of [
     new RangeError('Invalid array length'),
     new LockstepError('usage', 'Out of memory.'),

@@ -3,9 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { describe, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 
-const module = (path: string): string => JSON.stringify(fileURLToPath(new URL(path, import.meta.url)));
+const module = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href);
 
 describe('standard output of a program', () => {
   const program = `

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
+import { sep } from 'node:path';
 import { test } from 'node:test';
 import { cacheFolderOfUser, homeFolder } from './user-folders.ts';
 
@@ -12,7 +13,7 @@ test('a user without a home directory has a cache folder all the same, if not on
   syncBuiltinESMExports();
   try {
     delete process.env['XDG_CACHE_HOME'];
-    assert.deepEqual([homeFolder(), cacheFolderOfUser()], [undefined, '/.cache']);
+    assert.deepEqual([homeFolder(), cacheFolderOfUser()], [undefined, `${sep}.cache`]);
   } finally {
     if (cache !== undefined) process.env['XDG_CACHE_HOME'] = cache;
     context.mock.restoreAll();

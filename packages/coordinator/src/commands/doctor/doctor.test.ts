@@ -51,7 +51,7 @@ const build: NativeBuild = { tensorflow: '2.21.0', isPinned: true, cuda: '12.9.7
 const linesOf = async (environment: NodeJS.ProcessEnv, cuda?: NativeBuild): Promise<string[]> =>
   (await examineGpus(environment, cuda)).findings.map(describeFinding);
 
-describe('GPUs', () => {
+describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => {
   test('one, and eight, that all is well with', async () => {
     assert.deepEqual(await linesOf(await machine([l4]), build), [
       'fine   GPU 0                NVIDIA L4, 85.5 GB, compute capability 8.9.',
@@ -109,7 +109,7 @@ describe('GPUs', () => {
   });
 });
 
-describe('backends', () => {
+describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, () => {
   /** `cuda` answers for each GPU. */
   const linesWith = async (cards: readonly Card[], cuda: (gpu: number) => BackendFinding) => {
     const environment = await machine(cards);

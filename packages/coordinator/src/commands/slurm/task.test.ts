@@ -94,7 +94,7 @@ describe('the arguments of a worker', () => {
     assert.deepEqual(gpuOf(0), ['--backend', 'cuda']);
   });
 
-  test("hold what is the run's, as far as a worker needs it", () => {
+  test("hold what is the run's, as far as a worker needs it", { skip: process.platform !== 'linux' && 'needs Linux' }, () => {
     const given = { ...options, keys: 'keys', recipe: 'mine.mjs', metricsHost: optionTable.metricsHost.default };
     const expected = ['--backend', 'auto', '--key', 'keys/worker.key', '--recipe', 'mine.mjs'];
     assert.deepEqual(workerArguments(task, given, place).slice(6), expected);

@@ -243,17 +243,21 @@ test('clients that are slow to ask are cut off', patience, async (context) => {
   assert.match(await halfway.ended, /^HTTP\/1\.1 408 /);
 });
 
-test('clients that do not take their answer, or whose answer does not come, are cut off', patience, async (context) => {
-  const server = await start(context, { routes: { '/big': big, '/never': never }, limits: { answerMs: 50 } });
-  const stuck = await raw(context, server, 'GET /big HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  await once(stuck.socket, 'data');
-  stuck.socket.pause();
-  const waiting = await raw(context, server, 'GET /never HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  assert.equal(await waiting.ended, '');
-  // The one that waited asked later, so by now the stuck one is cut as well: what it still reads is what was under way.
-  stuck.socket.resume();
-  assert.ok((await stuck.ended).length < bigLength);
-});
+test(
+  'clients that do not take their answer, or whose answer does not come, are cut off',
+  { ...patience, skip: process.platform === 'win32' && 'Windows buffers an answer of any size' },
+  async (context) => {
+    const server = await start(context, { routes: { '/big': big, '/never': never }, limits: { answerMs: 50 } });
+    const stuck = await raw(context, server, 'GET /big HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    await once(stuck.socket, 'data');
+    stuck.socket.pause();
+    const waiting = await raw(context, server, 'GET /never HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    assert.equal(await waiting.ended, '');
+    // The one that waited asked later, so by now the stuck one is cut as well: what it still reads is what was under way.
+    stuck.socket.resume();
+    assert.ok((await stuck.ended).length < bigLength);
+  },
+);
 
 test('connections beyond the limit are dropped', patience, async (context) => {
   const server = await start(context, { limits: { connections: 2 } });
@@ -263,21 +267,25 @@ test('connections beyond the limit are dropped', patience, async (context) => {
   for (const { socket } of held) socket.destroy();
 });
 
-test('closing cuts silent, idle and stuck clients, frees the port, and may be repeated', patience, async (context) => {
-  const server = await start(context, { routes: { '/big': big, '/never': never } });
-  const silent = await raw(context, server);
-  const halfway = await raw(context, server, 'GET /metrics HTTP/1.1\r\nHost:');
-  const waiting = await raw(context, server, 'GET /never HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  const stuck = await raw(context, server, 'GET /big HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  await once(stuck.socket, 'data');
-  stuck.socket.pause();
-  const idle = await raw(context, server, 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  await once(idle.socket, 'data');
-  await Promise.all([server.close(), server.close()]);
-  stuck.socket.resume();
-  for (const { ended } of [silent, halfway, waiting, idle]) await ended;
-  assert.ok((await stuck.ended).length < bigLength);
-  const again = await start(context, { port: server.port });
-  assert.equal(again.port, server.port);
-  await again.close();
-});
+test(
+  'closing cuts silent, idle and stuck clients, frees the port, and may be repeated',
+  { ...patience, skip: process.platform === 'win32' && 'Windows buffers an answer of any size' },
+  async (context) => {
+    const server = await start(context, { routes: { '/big': big, '/never': never } });
+    const silent = await raw(context, server);
+    const halfway = await raw(context, server, 'GET /metrics HTTP/1.1\r\nHost:');
+    const waiting = await raw(context, server, 'GET /never HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    const stuck = await raw(context, server, 'GET /big HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    await once(stuck.socket, 'data');
+    stuck.socket.pause();
+    const idle = await raw(context, server, 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n');
+    await once(idle.socket, 'data');
+    await Promise.all([server.close(), server.close()]);
+    stuck.socket.resume();
+    for (const { ended } of [silent, halfway, waiting, idle]) await ended;
+    assert.ok((await stuck.ended).length < bigLength);
+    const again = await start(context, { port: server.port });
+    assert.equal(again.port, server.port);
+    await again.close();
+  },
+);

@@ -27,7 +27,7 @@ describe('the check of a backend', () => {
     assert.equal(await whyNot('wasm', process.env), undefined);
   });
 
-  test('survives a library that crashes', async () => {
+  test('survives a library that crashes', { skip: process.platform === 'win32' && 'needs signals' }, async () => {
     assert.equal(
       await whyNot('cuda', await withFault("process.kill(process.pid, 'SIGSEGV');")),
       "Backend cuda ended its check with SIGSEGV; 'npx --no -- worker --backend cuda' shows more.",

@@ -25,7 +25,7 @@ async function gpusOf(script: string, backend: 'auto' | 'cuda' | 'wasm' | 'webgp
 
 const two = "printf '%s\\n' 'GPU 0: L4 (UUID: GPU-0a)' 'GPU 1: L4 (UUID: GPU-0b)'";
 
-describe('GPUs of spawned workers', () => {
+describe('GPUs of spawned workers', { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' }, () => {
   test('auto takes GPUs if cuda works and each worker gets one', async () => {
     for (const workers of [1, 2, undefined]) assert.deepEqual(await gpusOf(two, 'auto', workers), { count: 2, said: [] });
   });

@@ -63,7 +63,7 @@ describe('supervision of local workers', () => {
       pass(30_000);
     }
     assert.equal(lives.length, 7);
-    assert.match(failures[0]!.reason, /^Worker local-0 cannot run \(SIGABRT\)\. See its log, \/logs\/local-0\.log\.$/);
+    assert.match(failures[0]!.reason, /^Worker local-0 cannot run \(SIGABRT\)\. See its log, [/\\]logs[/\\]local-0\.log\.$/);
     assert.equal(said.length, 6);
   });
 

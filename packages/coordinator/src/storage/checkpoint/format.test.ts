@@ -166,14 +166,14 @@ describe('the format of a checkpoint', () => {
     const weights = 'generator.weights.bin';
     const json = (change: (text: string) => string) => changed(headerFileName, (bytes) => Buffer.from(change(bytes.toString())));
     const cases: [Map<string, Uint8Array>, RegExp][] = [
-      [changed(weights, () => undefined), /\/run\/generator\.weights\.bin is missing/],
-      [changed(weights, (bytes) => bytes.subarray(0, 100)), /\/run\/generator\.weights\.bin has 100 bytes instead of 1028/],
+      [changed(weights, () => undefined), /run[/\\]generator\.weights\.bin is missing/],
+      [changed(weights, (bytes) => bytes.subarray(0, 100)), /run[/\\]generator\.weights\.bin has 100 bytes instead of 1028/],
       [
         changed(weights, (bytes) => (bytes.writeUint8(bytes[500]! ^ 4, 500), bytes)),
-        /\/run\/generator\.weights\.bin does not match its checksum/,
+        /run[/\\]generator\.weights\.bin does not match its checksum/,
       ],
-      [json((text) => text.slice(0, 50)), /\/run\/checkpoint\.json is not a JSON object \(truncated/],
-      [json((text) => text.replace('"seed": 42', '"seed": 43')), /\/run\/checkpoint\.json does not match its own checksum/],
+      [json((text) => text.slice(0, 50)), /run[/\\]checkpoint\.json is not a JSON object \(truncated/],
+      [json((text) => text.replace('"seed": 42', '"seed": 43')), /run[/\\]checkpoint\.json does not match its own checksum/],
       [
         json((text) => text.replace('"formatVersion": 2', '"formatVersion": 3')),
         /format version 3, written by Lockstep 0\.1\.0; this Lockstep reads versions 1 and 2/,

@@ -7,7 +7,6 @@ import { basename, join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { TestContext } from 'node:test';
 import { setImmediate as turn, setTimeout as pause } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { LockstepError } from '@lockstep/shared';
 import { scratchDirectory, smallDisk } from '../../../../shared/src/disk/testing.ts';
 import { checkpointOfStep, latestCheckpoint, readCheckpoint } from './read.ts';
@@ -236,7 +235,7 @@ describe('a damaged checkpoint', () => {
     damage(t, (path) => rm(path, { recursive: true }).then(() => mkdir(path)), /checkpoint\.json is missing/));
   test('is passed over if it is a file', (t) =>
     damage(t, (path) => rm(path, { recursive: true }).then(() => writeFile(path, 'x')), /checkpoint\.json is missing/));
-  test('is passed over if a file is a pipe', (t) =>
+  test('is passed over if a file is a pipe', { skip: process.platform === 'win32' && 'needs mkfifo' }, (t) =>
     damage(
       t,
       async (path) => {
@@ -244,7 +243,8 @@ describe('a damaged checkpoint', () => {
         execFileSync('mkfifo', [join(path, 'generator.weights.bin')]);
       },
       /generator\.weights\.bin is not a plain file/,
-    ));
+    ),
+  );
   test('is passed over for another format version', (t) =>
     damage(
       t,
@@ -321,7 +321,7 @@ describe('a disk that fails', () => {
 });
 
 describe('kill -9 while writing', () => {
-  const here = (name: string): string => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
+  const here = (name: string): string => JSON.stringify(new URL(name, import.meta.url).href);
   // Five stores at once in one process: each kill hits five of them, at five different points.
   const program = `
     import { latestCheckpoint } from ${here('./read.ts')};

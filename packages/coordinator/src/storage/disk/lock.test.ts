@@ -99,12 +99,14 @@ describe('a lock', () => {
 describe('what is locked', () => {
   test('is the directory, however its path is written, even before it exists', async (t) => {
     const parent = scratchDirectory(t);
-    symlinkSync(parent, join(parent, 'link'), 'junction');
+    // On Windows, where a link needs a privilege, another spelling stands for it.
+    const alias = system.name === 'Windows' ? parent.toUpperCase() : join(parent, 'link');
+    if (system.name !== 'Windows') symlinkSync(parent, alias);
     const lock = await acquireLock('run-directory', join(parent, 'runs', 'one'));
     const refused = inUseBy(`process ${process.pid}`);
-    await assert.rejects(acquireLock('run-directory', join(parent, 'link', 'runs', 'two', '..', 'one')), refused);
+    await assert.rejects(acquireLock('run-directory', join(alias, 'runs', 'two', '..', 'one')), refused);
     mkdirSync(join(parent, 'runs', 'one'), { recursive: true });
-    await assert.rejects(acquireLock('run-directory', join(parent, 'link', 'runs', 'one')), refused);
+    await assert.rejects(acquireLock('run-directory', join(alias, 'runs', 'one')), refused);
     await (await acquireLock('run-directory', join(parent, 'runs', 'two'))).release();
     await lock.release();
   });

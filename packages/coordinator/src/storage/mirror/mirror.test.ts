@@ -127,8 +127,8 @@ test('a run comes back whole, and nowhere else than into its directory', async (
   assert.equal(await restoreRun(directory, bucket), true);
   assert.deepEqual((await readdir(directory, { recursive: true })).toSorted(), [
     'checkpoints',
-    'checkpoints/one',
-    'checkpoints/one/checkpoint.json',
+    join('checkpoints', 'one'),
+    join('checkpoints', 'one', 'checkpoint.json'),
     'config.json',
     'outside',
   ]);

@@ -7,7 +7,7 @@ import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 
 /** In a process of its own, as coordinators are: the path that it claims in `place/runs`. */
 async function claim(place: string, recipe: string): Promise<{ path: string; firstMade: string }> {
-  const program = `import { claimRunDirectory } from ${JSON.stringify(join(import.meta.dirname, 'run-directory.ts'))};
+  const program = `import { claimRunDirectory } from ${JSON.stringify(new URL('run-directory.ts', import.meta.url).href)};
     console.log(JSON.stringify(await claimRunDirectory(${JSON.stringify(recipe)}, new Date(Date.UTC(2026, 0, 2, 3, 4, 5)))));`;
   const child = spawn(
     process.execPath,

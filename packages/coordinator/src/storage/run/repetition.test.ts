@@ -6,7 +6,7 @@ import { changedNumerics, changedSources } from './config-file.ts';
 import type { Base } from '../../options/resolve-options.ts';
 import type { Prepared } from './prepare.ts';
 
-const prepared = { run: { recipe: { name: 'gan', hash: 'r' } }, dataset: { sha256: 'd' } } as Prepared;
+const prepared = { run: { recipe: { name: 'gan', hash: 'r' } }, dataset: { sha256: 'd' }, formerRecipe: {} } as Prepared;
 const baseOf = (file: ConfigFile): Base => ({ path: 'config.json', file });
 const optionsOf = (base: Base, typed: Partial<Options> = {}): Options =>
   resolveOptions({ typed, resume: false, step: undefined, config: base.path }, base);

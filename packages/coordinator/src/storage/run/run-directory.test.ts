@@ -51,7 +51,7 @@ describe('a new run directory', () => {
     const beside = await createRunDirectory(join(place, 'mine'), {});
     await beside.close();
     await beside.remove();
-    assert.deepEqual(readdirSync(place, { recursive: true }), ['mine', 'mine/grids', 'mine/grids/cat.png']);
+    assert.deepEqual(readdirSync(place, { recursive: true }), ['mine', join('mine', 'grids'), join('mine', 'grids', 'cat.png')]);
   });
 
   test('replaces config.json and summary.json as a whole', async (t) => {

@@ -58,19 +58,23 @@ describe('files of keys', () => {
     }
   });
 
-  test('a secret that others can read, and a list that others can change, are refused', async () => {
-    const text = workerKeyText({ ...createKeyPair(), serverKey: createKeyPair().publicKey });
-    for (const mode of [0o644, 0o640, 0o604, 0o660]) {
-      await put(text, mode);
-      await assert.rejects(readWorkerKey(path), refused(new RegExp(`can be read by others \\(mode 0${mode.toString(8)}\\).*chmod 600`)));
-    }
-    await put(text, 0o400);
-    await readWorkerKey(path);
-    await put('# nobody', 0o662);
-    await assert.rejects(readAuthorizedWorkers(path), refused(/can be changed by others \(mode 0662\).*chmod go-w/));
-    await put('# nobody', 0o644);
-    await readAuthorizedWorkers(path);
-  });
+  test(
+    'a secret that others can read, and a list that others can change, are refused',
+    { skip: process.platform === 'win32' && 'needs file modes' },
+    async () => {
+      const text = workerKeyText({ ...createKeyPair(), serverKey: createKeyPair().publicKey });
+      for (const mode of [0o644, 0o640, 0o604, 0o660]) {
+        await put(text, mode);
+        await assert.rejects(readWorkerKey(path), refused(new RegExp(`can be read by others \\(mode 0${mode.toString(8)}\\).*chmod 600`)));
+      }
+      await put(text, 0o400);
+      await readWorkerKey(path);
+      await put('# nobody', 0o662);
+      await assert.rejects(readAuthorizedWorkers(path), refused(/can be changed by others \(mode 0662\).*chmod go-w/));
+      await put('# nobody', 0o644);
+      await readAuthorizedWorkers(path);
+    },
+  );
 
   test("a file of root's may be read by a group, as Kubernetes mounts a Secret, and one of another user is refused", () => {
     const [root, user, other] = [0, 1000, 1001];

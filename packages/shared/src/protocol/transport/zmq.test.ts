@@ -11,9 +11,12 @@ test('the error of an address that cannot be bound says why', async () => {
   await assert.rejects(listen('tcp://127.0.0.1'), { code: 'address-invalid', message: /'tcp:\/\/127\.0\.0\.1': Invalid argument/ });
 });
 
-test('a server with keys whose address is lost while it drops its clients does not keep its process running', async (t) => {
-  const sourceOf = (file: string): string => JSON.stringify(fileURLToPath(new URL(file, import.meta.url)));
-  const program = `
+test(
+  'a server with keys whose address is lost while it drops its clients does not keep its process running',
+  { skip: process.platform === 'win32' && 'needs ipc://' },
+  async (t) => {
+    const sourceOf = (file: string): string => JSON.stringify(fileURLToPath(new URL(file, import.meta.url)));
+    const program = `
     import { mkdtempSync, rmSync } from 'node:fs';
     import { createKeyPair } from ${sourceOf('./curve.ts')};
     import { listen } from ${sourceOf('./zmq.ts')};
@@ -23,14 +26,15 @@ test('a server with keys whose address is lost while it drops its clients does n
     await server.dropAll().catch(({ code }) => console.log(code));
     await server.close(0);
   `;
-  const flags = ['--conditions=source', '--import', 'tsx', '--input-type=module', '--eval', program];
-  const child = spawn(process.execPath, flags, { stdio: ['ignore', 'pipe', 'inherit'], timeout: 60_000 });
-  t.after(() => child.kill('SIGKILL'));
-  let output = '';
-  child.stdout.on('data', (data: Buffer) => (output += data.toString()));
-  assert.deepEqual(await once(child, 'close'), [0, null]);
-  assert.equal(output, 'address-invalid\n');
-});
+    const flags = ['--conditions=source', '--import', 'tsx', '--input-type=module', '--eval', program];
+    const child = spawn(process.execPath, flags, { stdio: ['ignore', 'pipe', 'inherit'], timeout: 60_000 });
+    t.after(() => child.kill('SIGKILL'));
+    let output = '';
+    child.stdout.on('data', (data: Buffer) => (output += data.toString()));
+    assert.deepEqual(await once(child, 'close'), [0, null]);
+    assert.equal(output, 'address-invalid\n');
+  },
+);
 
 test('a client that sends faster than the server reads is down and ignored, and others are still heard', async (t) => {
   const server = await listen('tcp://127.0.0.1:0');
