@@ -8,7 +8,7 @@ import { type TestTensor, writeSafetensors } from '../../packages/models/src/for
 const distinct = 100_003;
 
 /** Writes a folder as transformers does: config.json, `files` safetensors files and their index. */
-export function writeBase(folder: string, { width = 64, layers = 3, files = 2, seed = 1 } = {}): string {
+export function writeBase(folder: string, { width = 64, layers = 3, files = 2, seed = 1, ending = 'safetensors' } = {}): string {
   const next = sequence(seed, 0, 0, 0);
   const matrix = (shape: readonly number[]): TestTensor => {
     const values = Float32Array.from({ length: distinct }, () => ((next() / 2 ** 31 - 1) * 2) / Math.sqrt(shape[1] ?? 1));
@@ -19,7 +19,7 @@ export function writeBase(folder: string, { width = 64, layers = 3, files = 2, s
     ['gain', [width]] as const,
     ...Array.from({ length: layers }, (_, layer) => [`layers.${layer}.weight`, [width, layer === 0 ? 784 : width]] as const),
   ];
-  const fileOf = (index: number): string => `model-${1 + Math.floor((index * files) / shapes.length)}-of-${files}.safetensors`;
+  const fileOf = (index: number): string => `model-${1 + Math.floor((index * files) / shapes.length)}-of-${files}.${ending}`;
   const map = Object.fromEntries(shapes.map(([name], index) => [name, fileOf(index)]));
   mkdirSync(folder, { recursive: true });
   for (const file of new Set(Object.values(map)))

@@ -190,7 +190,14 @@ describe('hostile frames', () => {
     let workId = 0;
     let before = 0;
     let ignored = 0;
-    const receiver = { peer, sharing, takeSlices() {}, sendSegment: answers.sendSegment, ignore: () => void (ignored += 1) };
+    const receiver = {
+      peer,
+      sharing,
+      basePieces: { take() {}, welcomed() {} },
+      takeSlices() {},
+      sendSegment: answers.sendSegment,
+      ignore: () => void (ignored += 1),
+    };
     await forEach((by, index) => {
       if (index === count / 10) before = memory();
       if (state.stage === 'ended') state = fresh();

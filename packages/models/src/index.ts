@@ -12,15 +12,8 @@ export { copyAdvice, copyOf } from './recipes/built-in-copy.ts';
 export { loadBuiltInRecipe, type LoadedRecipe, loadRecipe, recipeModules, recipePlace, whereIn } from './recipes/recipe-file.ts';
 export { type Adapter, adapterOf, mergeAdapter } from './families/llama/adapter.ts';
 export { isLlamaFamily, type LlamaConfig, parseLlamaConfig } from './families/llama/config.ts';
-export {
-  cachedBaseFile,
-  checkBaseConfig,
-  describeBase,
-  findBaseFile,
-  holdsBaseFile,
-  readBaseConfig,
-  tensorsOfBase,
-} from './bases/base-files.ts';
+export { checkBaseConfig, describeBase, findBaseFile, readBaseConfig, tensorsOfBase } from './bases/base-files.ts';
 export { float32Of, listTensors, readTensor, type StoredTensor } from './formats/safetensors.ts';
 export { type AdaptedLlama, adapterFor, adaptLlama, type LlamaOptions } from './families/llama/adapt-llama.ts';
 export { trainedParameters, trainingBytes, type TrainingShape } from './families/llama/memory.ts';
+export { obtainBases } from './bases/obtain-bases.ts';

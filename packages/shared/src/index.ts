@@ -112,6 +112,8 @@ export type {
   Leave,
   Message,
   Need,
+  Piece,
+  Read,
   Ready,
   Refuse,
   SegmentMessage,

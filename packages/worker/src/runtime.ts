@@ -6,18 +6,21 @@ import {
   encode,
   type Frames,
   type Hello,
+  type Log,
   type Parts,
   ready,
   type Stop,
   type Timer,
   withPauses,
 } from '@lockstep/shared';
+import { obtainBases } from '@lockstep/models';
 import { createJobs, type JobsOptions } from './compute/jobs.ts';
-import type { Effect, Event } from './core/events.ts';
+import type { Effect, Event, Run } from './core/events.ts';
 import { createState, nextDeadlineMs, type Options, type State } from './core/state.ts';
 import { step } from './core/step.ts';
 import { noObserver, type Observer } from './metrics/observer.ts';
 import { createAnswers } from './wire/answers.ts';
+import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { receive } from './wire/inbound.ts';
 import type { Sharing } from './wire/sharing.ts';
 
@@ -43,9 +46,15 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   const answers = createAnswers({ sharing, send, longAnswerBytes, clock, observer });
   const { take, close } = createLoop(createState(options, clock.nowMs()), clock, perform);
   const tell = (event: Event): void => take(ready(event));
-  const jobs = createJobs({ ...options, observer, tell });
+  const basePieces = createBasePieces(send, clock);
+  const jobs = createJobs({
+    ...options,
+    observer,
+    tell,
+    createCompute: async (run) => options.createCompute(await withBases(run, basePieces, log)),
+  });
   const ignore = (reason: string): void => log.warn(`Ignored ${reason} from the coordinator.`);
-  const receiver = { peer: identity.peer, sharing, takeSlices: jobs.takeSlices, sendSegment: answers.sendSegment, ignore };
+  const receiver = { peer: identity.peer, sharing, takeSlices: jobs.takeSlices, sendSegment: answers.sendSegment, basePieces, ignore };
   const transport = options.connect({
     up() {
       observer.connected(true);
@@ -83,10 +92,20 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   void options.stopRequested.then((stop) => tell({ type: 'stop', ...stop }));
   const outcome = await ended;
   close();
+  basePieces.close();
   await jobs.close();
   await transport.close(lingerMs);
   sharing.close();
   return outcome;
+}
+
+/** Returns a run with the paths that the files of its bases have on this machine, after fetching those that it lacks. */
+async function withBases(run: Run, { read }: BasePieces, log: Log): Promise<Run> {
+  if (run.bases === undefined) return run;
+  return {
+    ...run,
+    bases: await obtainBases(run.bases, read, (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence)),
+  };
 }
 
 /** Handles a worker's events one at a time. Long messages and answers pause between their parts, so that the process stays responsive. */

@@ -71,7 +71,7 @@ async function trainIn(coordination: Coordination, prepared: Prepared): Promise<
   logFile.openAt(run.directory.logPath);
   let endedWell = false;
   try {
-    const mirror = resolved.mirrorTo === undefined ? undefined : await openMirror(resolved.mirrorTo, run, log);
+    const mirror = resolved.mirrorTo === undefined ? undefined : await openMirror(resolved.mirrorTo, run, log, prepared.run.bases);
     const store = mirror?.follow(run.store) ?? run.store;
     const summary = await trainOrFinish(coordination, prepared, { ...run, store }, access);
     await mirror?.finish();

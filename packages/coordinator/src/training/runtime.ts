@@ -30,6 +30,7 @@ import type { Do, Effect, Event } from './core/events.ts';
 import { type Start, State } from './core/state.ts';
 import { nextDeadlineMs, step } from './core/step.ts';
 import type { EvaluationJudge, TimedPart, Trace, TrainingObserver } from './observers.ts';
+import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { createFetches, type Fetches } from './wire/fetches.ts';
 import { eventOf, type Expected } from './wire/inbound.ts';
 import { slicesMessages } from './wire/mesh-slices.ts';
@@ -70,6 +71,7 @@ export class Runtime {
   private readonly options: RuntimeOptions;
   private readonly trainer: Trainer;
   private readonly fetches: Fetches;
+  private readonly basePieces: BasePieces;
   /** Events that wait to be handled. Messages are read when their turn comes: they are checked against the state that they will change. */
   private readonly queue: Parts<Event | undefined>[] = [];
   private readonly backlog = createBacklog(() => this.backlogBytes());
@@ -87,6 +89,7 @@ export class Runtime {
     this.state = new State(plan, start, clock.nowMs());
     this.trainer = createTrainer(options);
     this.fetches = createFetches({ send: transport.send, release: this.trainer.release });
+    this.basePieces = createBasePieces(plan.run.bases, (frames, to) => this.send(frames, to));
     this.ended = new Promise<Ending>((resolve) => (this.end = resolve)).then((ending) => this.close(ending));
     transport.serve({
       message: (peer, pieces) => this.receive(peer, pieces),
@@ -109,6 +112,7 @@ export class Runtime {
 
   private async close(ending: Ending): Promise<Ending> {
     const { transport, carriers, threads, trace } = this.options;
+    this.basePieces.close();
     await transport.close(lingerMs);
     carriers.close();
     await threads?.close();
@@ -248,6 +252,9 @@ export class Runtime {
         break;
       case 'send-slices':
         yield* this.sendSlices(effect);
+        break;
+      case 'send-piece':
+        this.basePieces.answer(effect.to, effect.read);
         break;
       case 'settle':
         carriers.settle(effect.peer, effect.carrier);

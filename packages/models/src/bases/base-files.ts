@@ -110,15 +110,15 @@ export async function holdsBaseFile(path: string, file: BaseFile, say: Say): Pro
 }
 
 /**
- * Looks for a file of a base on this machine: at `places`, where the run last had it, and in the cache. Undefined if none has its hash.
+ * Looks for a file of a base on this machine: where the run last had it, and in the cache. Undefined if none has its hash.
  *
  * @example
  * const path = (await findBaseFile(file, say)) ?? (await download(file));
  */
-export async function findBaseFile(file: BaseFile, say: Say, places: readonly string[] = []): Promise<string | undefined> {
+export async function findBaseFile(file: BaseFile, say: Say): Promise<string | undefined> {
   // The path may come from another machine, which must not learn the hashes of other files.
   const last = file.path.endsWith('.safetensors') ? [file.path] : [];
-  for (const path of [...places, ...last, cachedBaseFile(file)]) if (await holdsBaseFile(path, file, say)) return path;
+  for (const path of [...last, cachedBaseFile(file)]) if (await holdsBaseFile(path, file, say)) return path;
   return undefined;
 }
 

@@ -29,6 +29,8 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
     payload: { ...payload, lengths: [2] },
   },
   segment: { type: 'segment', ...fence, workId: 1, flat: 0, start: 8 },
+  read: { type: 'read', ...fence, file: 'a'.repeat(64), start: 8 },
+  piece: { type: 'piece', ...fence, file: 'a'.repeat(64), start: 8, checksum: 'b'.repeat(64) },
   fetch: { type: 'fetch', ...fence, workId: 1, flat: 0, start: 8, bytes: 4 },
   need: { type: 'need', ...fence, workId: 1, networks: ['g'] },
   leave: { type: 'leave', ...fence, code: 'stopped', reason: 'x' },
@@ -56,7 +58,7 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
   slices: { type: 'slices', ...fence, exchange: 7, segment: 0, nodes: [{ level: 1, index: 0 }], payload },
 };
 const schemaOf = (type: Message['type']) =>
-  type in { hello: 1, ready: 1, result: 1, segment: 1, need: 1, token: 1, leave: 1 } ? toCoordinator : toWorker;
+  type in { hello: 1, ready: 1, result: 1, segment: 1, need: 1, token: 1, read: 1, leave: 1 } ? toCoordinator : toWorker;
 const decodeAny = (type: Message['type'], frames: readonly Uint8Array[]) => decode<Message>(schemaOf(type) as never, frames);
 const packr = new Packr({ useRecords: false });
 

@@ -77,10 +77,13 @@ const need = z.object({
 /** TOKEN, from a worker before the RESULT of a text that is streamed (`writing.streams`): the token with this index in its first text. */
 const token = z.object({ type: z.literal('token'), ...fence, index: count, token: count });
 
+/** READ, from a worker between WELCOME and READY: send the piece of a base's file that begins at byte `start`. Answered by PIECE. */
+const read = z.object({ type: z.literal('read'), ...fence, file: sha256, start: count });
+
 /** LEAVE, from a worker: I am leaving, for this reason. */
 const leave = z.object({ type: z.literal('leave'), ...fence, code: name, reason: sentence });
 
-export const toCoordinator = z.discriminatedUnion('type', [hello, ready, result, segment, need, token, leave]);
+export const toCoordinator = z.discriminatedUnion('type', [hello, ready, result, segment, need, token, read, leave]);
 export type ToCoordinator = z.infer<typeof toCoordinator>;
 
 /** WELCOME, the coordinator's answer to HELLO, with the run's settings. Answered by READY or LEAVE. */
@@ -104,10 +107,20 @@ const refuse = z.object({ type: z.literal('refuse'), ...fence, code: name, reaso
 /** FETCH, from the coordinator after a RESULT whose arrays the worker keeps: send these bytes of one of them. Answered by SEGMENT. */
 const fetch = z.object({ type: z.literal('fetch'), ...fence, workId: count, flat: count, start: count, bytes: count });
 
+/** PIECE, the coordinator's answer to READ: bytes of the file in a frame, with their `checksum`; or the `problem` why there are none. */
+const piece = z.object({
+  type: z.literal('piece'),
+  ...fence,
+  file: sha256,
+  start: count,
+  checksum: sha256.exactOptional(),
+  problem: sentence.exactOptional(),
+});
+
 /** BYE, from the coordinator: the run is over (`ended`), or wait and say HELLO again. */
 const bye = z.object({ type: z.literal('bye'), ...fence, ended: z.boolean(), reason: sentence });
 
-export const toWorker = z.discriminatedUnion('type', [welcome, refuse, work, slices, fetch, bye]);
+export const toWorker = z.discriminatedUnion('type', [welcome, refuse, work, slices, fetch, piece, bye]);
 export type ToWorker = z.infer<typeof toWorker>;
 
 export type Message = ToCoordinator | ToWorker;
@@ -120,6 +133,8 @@ export type Leave = z.infer<typeof leave>;
 export type Welcome = z.infer<typeof welcome>;
 export type Refuse = z.infer<typeof refuse>;
 export type Bye = z.infer<typeof bye>;
+export type Read = z.infer<typeof read>;
+export type Piece = z.infer<typeof piece>;
 export type Fetch = z.infer<typeof fetch>;
 
 /** The content of a message, without its type, its tensors and the fields that say where it belongs (`Fence`). */

@@ -69,7 +69,7 @@ export const work = z.object({
   versions: z.record(name, count),
   /** Networks whose weights are sent with this message. */
   sends: networkNames,
-  /** Networks of `sends` whose state (moving averages and frozen weights) is sent too, if any have one. */
+  /** Networks of `sends` whose state is sent too, if any: moving averages, then frozen weights if the worker has no earlier version. */
   states: networkNames.exactOptional(),
   /** Networks to use with average weights, which are sent with this message, if any, for `generate` and `evaluate`. */
   averages: networkNames.exactOptional(),

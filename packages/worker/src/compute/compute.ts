@@ -63,7 +63,10 @@ export interface Compute {
   readonly longestGradient: number;
   /** By phase, how many elements of its gradient, from the beginning, are rounded to bfloat16 (`roundedLength`). */
   readonly rounded: readonly number[];
-  /** Replaces a network's weights, and its state, if it has any. The arrays must not change as long as this version is used. */
+  /**
+   * Replaces a network's weights, and its state, if it has any. A state that ends before its frozen weights keeps those that were set last.
+   * The arrays must not change as long as this version is used.
+   */
   setWeights(network: string, version: number, flat: Float32Array, state?: Float32Array): void;
   /** Computes the summed gradients of a job's shards. One call at a time. Throws `compute-failed` when the backend fails. */
   gradient(job: GradientJob): Promise<GradientAnswer>;

@@ -1,5 +1,5 @@
 /** The weights that a worker holds: one version of each network, as tensors. */
-import { LockstepError, memoryError } from '@lockstep/shared';
+import { LockstepError, memoryError, movedLength } from '@lockstep/shared';
 import { recipePlace } from '@lockstep/models';
 import type { Weights } from '../networks/networks.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
@@ -10,19 +10,26 @@ export type Averages = Readonly<Record<string, Float32Array>>;
 export type HeldWeights = ReturnType<typeof createHeldWeights>;
 
 export function createHeldWeights(networks: Networks) {
-  const held = new Map<string, { readonly version: number; readonly tensors: Weights }>();
-  const release = (network: string): void => held.get(network)?.tensors.forEach((tensor) => tensor.dispose());
+  const held = new Map<string, { readonly version: number; readonly changing: Weights }>();
+  /** Weights with `trainable: false`, the last of a state. They outlive versions, so a device gets them once. */
+  const frozen = new Map<string, Weights>();
   const tensorsOf = (network: string): Weights => {
     const weights = held.get(network);
     if (weights === undefined) throw new Error(`network '${network}' has no weights yet`);
-    return weights.tensors;
+    return [...weights.changing, ...(frozen.get(network) ?? [])];
   };
   return {
-    set(network: string, version: number, flat: Float32Array, state?: Float32Array): void {
+    set(network: string, version: number, flat: Float32Array, state: Float32Array = new Float32Array(0)): void {
       if (networks[network] === undefined) throw new Error(`there is no network '${network}'`);
-      const tensors = [...networks[network].split(flat), ...(state === undefined ? [] : networks[network].splitState(state))];
-      release(network);
-      held.set(network, { version, tensors });
+      const { split, splitState, manifest } = networks[network];
+      const moved = manifest.state === undefined ? 0 : movedLength(manifest.state);
+      const changing = [...split(flat), ...splitState(state.subarray(0, moved))];
+      dispose(held.get(network)?.changing);
+      held.set(network, { version, changing });
+      if (state.length === moved) return;
+      dispose(frozen.get(network));
+      // A copy, since the array is freed or overwritten with the next version.
+      frozen.set(network, splitState(state.slice(moved), moved));
     },
     version: (network: string): number | undefined => held.get(network)?.version,
     /** Runs a function of the recipe with the current weights, or averages in place of some. `what` names the function in errors. */
@@ -41,10 +48,16 @@ export function createHeldWeights(networks: Networks) {
         }
       }),
     dispose(): void {
-      for (const network of held.keys()) release(network);
+      for (const { changing } of held.values()) dispose(changing);
+      frozen.forEach((tensors) => dispose(tensors));
       held.clear();
+      frozen.clear();
     },
   };
+}
+
+function dispose(tensors: Weights = []): void {
+  for (const tensor of tensors) tensor.dispose();
 }
 
 /** Text in TensorFlow's errors for an operation with a wrong argument. */

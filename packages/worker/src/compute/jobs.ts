@@ -24,6 +24,8 @@ export interface JobsOptions {
 interface Tools extends Pick<JobsOptions, 'clock' | 'observer' | 'tell'> {
   readonly compute: Compute;
   readonly setWeights: Compute['setWeights'];
+  /** For each network with frozen weights, the run and the term of the coordinator that they came from. */
+  readonly frozenFrom: Map<string, string>;
   readonly shardCount: number;
   readonly mesh: Mesh | undefined;
   readonly kept: KeptSums;
@@ -31,7 +33,7 @@ interface Tools extends Pick<JobsOptions, 'clock' | 'observer' | 'tell'> {
 
 export function createJobs({ createCompute, openMesh, dataSha256, log, ...options }: JobsOptions) {
   const { clock, tell } = options;
-  let current: Pick<Tools, 'compute' | 'setWeights' | 'shardCount'> | undefined;
+  let current: Pick<Tools, 'compute' | 'setWeights' | 'frozenFrom' | 'shardCount'> | undefined;
   let mesh: Mesh | undefined;
   let newest: Order | undefined;
   const kept = createKeptSums();
@@ -50,7 +52,7 @@ export function createJobs({ createCompute, openMesh, dataSha256, log, ...option
         current?.compute.dispose();
         current = undefined;
         const compute = await createCompute(run);
-        current = { compute, setWeights: owningWeights(compute), shardCount: run.shardCount };
+        current = { compute, setWeights: owningWeights(compute), frozenFrom: new Map(), shardCount: run.shardCount };
         const sha256 = dataSha256?.();
         const built = {
           ...(await describeNetworks(compute, run.recipe.name, run.generatesOnly)),
@@ -109,10 +111,17 @@ function failure(error: unknown): Extract<Event, { type: 'failed' }> {
 async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise<void> {
   const { compute, setWeights, clock, observer, tell } = tools;
   const { workId, task, sends, versions, timed, tensors } = order;
+  const { fence } = splitFence(order);
+  const origin = `${fence.runId} ${fence.term}`;
+  const isWhole = (network: string): boolean => (tensors.states[network]?.length ?? 0) === (compute.manifests[network]?.state?.length ?? 0);
+  // The WORK that brought the frozen weights may have been damaged, or dropped for a newer one.
+  if (sends.some((network) => !isWhole(network) && tools.frozenFrom.get(network) !== origin))
+    return tell({ type: 'need', ...fence, workId, networks: sends });
   const weights =
     order.exchange === undefined || sends.length === 0 ? tensors.weights : await gatherWeights(tools.mesh, compute.manifests, order);
   const startMs = clock.nowMs();
   for (const [index, network] of sends.entries()) setWeights(network, versions[network]!, weights[index]!, tensors.states[network]);
+  for (const network of sends.filter((each) => isWhole(each))) tools.frozenFrom.set(network, origin);
   const loadedMs = clock.nowMs();
   observer.spent('load', (loadedMs - startMs) / 1000);
   const shardsMs: number[] = [];
@@ -122,7 +131,7 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
     observer.spent('compute', (computedMs - sinceMs) / 1000);
     const computeSeconds = (computedMs - startMs) / 1000;
     const times = { received: receivedMs, started: startMs, weights: loadedMs, shards: shardsMs, computed: computedMs };
-    const result = { type: 'result', ...splitFence(order).fence, workId, task, computeSeconds, room: compute.longestGradient } as const;
+    const result = { type: 'result', ...fence, workId, task, computeSeconds, room: compute.longestGradient } as const;
     tell({ ...result, nodes: [], outcomes: [], flats: [], rounded: 0, ...found, ...(timed && !found.hasMore ? { times } : {}) });
     sinceMs = clock.nowMs();
   };

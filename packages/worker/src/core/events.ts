@@ -36,7 +36,7 @@ export interface Answer extends Omit<Result, 'payload' | 'times'> {
 
 export type Event =
   | { readonly type: 'up' | 'down' | 'tick' }
-  | Exclude<ToWorker, { type: 'work' | 'slices' | 'fetch' }>
+  | Exclude<ToWorker, { type: 'work' | 'slices' | 'fetch' | 'piece' }>
   | Order
   /** Tensors of a WORK message did not arrive: the worker needs them again. */
   | Need

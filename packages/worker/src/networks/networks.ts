@@ -28,7 +28,8 @@ export interface Network {
   readonly state: readonly object[];
   /** Cuts a flat array into one tensor for each parameter. It must not be written afterwards: a backend may read it later. */
   split(flat: Float32Array): Tensor[];
-  splitState(flat: Float32Array): Tensor[];
+  /** The same for the state, or for the part of it that begins at `start`. */
+  splitState(flat: Float32Array, start?: number): Tensor[];
   withWeights(weights: Weights, pass?: Pass): Apply;
   /** Throws unless a recipe gives the network a tensor for each of its inputs, and nothing else. */
   checkInputs(inputs: readonly unknown[]): void;
@@ -86,7 +87,7 @@ async function buildNetwork(tf: Tf, recipe: Recipe, name: string, arithmetic: nu
     drawsNoise,
     state: [...averages, ...kernels],
     split: (flat) => splitFlat(tf, manifest, flat),
-    splitState: (flat) => splitFlat(tf, manifest.state!, flat),
+    splitState: (flat, start = 0) => splitFlat(tf, partOf(manifest.state, start, flat.length), flat),
     withWeights(weights, pass = plainPass) {
       const used = divided(tf, manifest, kernels, weights, pass);
       const call = (...inputs: Tensor[]): Tensor | Tensor[] => {
@@ -187,6 +188,13 @@ function readLayout(variables: readonly LayerVariable[], where: string): Layout 
     length += elementCount(shape);
   }
   return { parameters, length };
+}
+
+/** The layout of the parameters that lie in a part of a flat. */
+function partOf(layout: Layout | undefined, start: number, length: number): Layout {
+  const within = (layout?.parameters ?? []).filter(({ offset }) => offset >= start && offset < start + length);
+  const parameters = within.map((parameter) => ({ ...parameter, offset: parameter.offset - start }));
+  return { parameters, length: parameters.reduce((sum, { shape }) => sum + elementCount(shape), 0) };
 }
 
 function splitFlat(tf: Tf, manifest: Layout, flat: Float32Array): Tensor[] {

@@ -7,6 +7,8 @@ import {
   type KeyedFlat,
   LockstepError,
   type Log,
+  type Manifest,
+  movedLength,
   type RegionOffer,
 } from '@lockstep/shared';
 import type { GradientAnswer } from '../compute/shard-gradients.ts';
@@ -20,6 +22,18 @@ export interface Weights {
   readonly state: Float32Array | undefined;
   /** Version of these weights within the team. It rises with everything that the team is given: arrays of one number have the same bits. */
   readonly number: number;
+  /** For a network with frozen weights: all of its state, for processes that have no weights of `since` or later. `state` then ends before them. */
+  readonly whole?: { readonly state: Float32Array; readonly since: number };
+}
+
+/** The team's weights of a network after `setWeights`. Frozen ones are kept, since a process that is started again needs them. */
+export function nextWeights(last: Weights | undefined, { state: layout }: Manifest, next: Weights): Weights {
+  if (layout === undefined || movedLength(layout) === layout.length) return next;
+  const { state = new Float32Array(0), number } = next;
+  const whole = state.length === layout.length ? { state: state.slice(), since: number } : last!.whole!;
+  const moved = state.subarray(0, movedLength(layout));
+  whole.state.set(moved);
+  return { ...next, state: moved.length === 0 ? undefined : moved, whole };
 }
 
 export interface Inputs {
@@ -68,7 +82,7 @@ export function createMember(options: MemberOptions) {
       const life = current();
       if (life === undefined) throw new ProcessEnded('before it was asked');
       const missing = [...inputs.weights].filter(([network, { number }]) => life.holds.get(network) !== number);
-      const { cargo, flats } = cargoOf(missing, inputs);
+      const { cargo, flats } = cargoOf(missing, life.holds, inputs);
       const { payload, frames, ...found } = await life.process
         .ask<'compute'>({ ask: 'compute', task, cargo, ...atOnce(carrier().pack(flats)) })
         .catch((error: unknown) => endIfBroken(life, error));
@@ -163,12 +177,17 @@ async function endIfBroken(life: Life, error: unknown): Promise<never> {
 
 function cargoOf(
   missing: readonly (readonly [string, Weights])[],
+  holds: ReadonlyMap<string, number>,
   { averages, samples, number }: Inputs,
 ): { readonly cargo: Cargo; readonly flats: readonly KeyedFlat[] } {
-  const states = missing.filter(([, { state }]) => state !== undefined);
+  const states = missing.flatMap(([network, { number: version, state, whole }]): [string, KeyedFlat][] => {
+    if (whole !== undefined && (holds.get(network) ?? 0) < whole.since)
+      return [[network, { key: `whole state of ${network}`, version, live: whole.state }]];
+    return state === undefined ? [] : [[network, { key: `state of ${network}`, version, live: state }]];
+  });
   const flats: KeyedFlat[] = [
     ...missing.map(([network, { number, flat }]) => ({ key: network, version: number, live: flat })),
-    ...states.map(([network, { number, state }]) => ({ key: `state of ${network}`, version: number, live: state! })),
+    ...states.map(([, flat]) => flat),
     ...Object.entries(averages).map(([network, live]) => ({ key: `average of ${network}`, version: number, live })),
   ];
   if (samples.length > 0) {

@@ -24,7 +24,7 @@ import type { Compute } from '../compute/compute.ts';
 import type { Run } from '../core/events.ts';
 import type { Devices } from './devices.ts';
 import type { Prepared, Task } from './messages.ts';
-import { createMember, type Inputs, type Member, type Weights } from './member.ts';
+import { createMember, type Inputs, type Member, nextWeights, type Weights } from './member.ts';
 import { ProcessEnded, type TeamProcess } from './team-process.ts';
 
 export interface TeamOptions extends Devices {
@@ -88,7 +88,7 @@ function createTeamCompute(team: PreparedTeam): Compute {
     rounded,
     setWeights(network, version, flat, state) {
       number += 1;
-      weights.set(network, { version, flat, state, number });
+      weights.set(network, nextWeights(weights.get(network), manifests[network]!, { version, flat, state, number }));
     },
     async gradient({ shards, samples, shardDone, ...job }) {
       if (!hasWarned && shards.length < members.length)

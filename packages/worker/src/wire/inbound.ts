@@ -12,6 +12,7 @@ import {
 } from '@lockstep/shared';
 import type { Event, WorkTensors } from '../core/events.ts';
 import type { Arrived } from '../mesh/inbox.ts';
+import type { BasePieces } from './base-pieces.ts';
 import type { Sharing } from './sharing.ts';
 
 export interface Receiver {
@@ -19,11 +20,12 @@ export interface Receiver {
   readonly sharing: Sharing;
   readonly takeSlices: (slices: Arrived) => void;
   readonly sendSegment: (fetch: Fetch) => void;
+  readonly basePieces: Pick<BasePieces, 'take' | 'welcomed'>;
   readonly ignore: (reason: string) => void;
 }
 
 export function* receive(pieces: Pieces, receiver: Receiver): Parts<Event | undefined> {
-  const { peer, sharing, takeSlices, sendSegment, ignore } = receiver;
+  const { peer, sharing, takeSlices, sendSegment, basePieces, ignore } = receiver;
   const decoded = decode(toWorker, pieces);
   if (!decoded.ok && decoded.version !== undefined) {
     const reason = `The coordinator speaks protocol version ${decoded.version}, this worker ${protocolVersion}: install the same Lockstep version on both.`;
@@ -37,8 +39,12 @@ export function* receive(pieces: Pieces, receiver: Receiver): Parts<Event | unde
   if (message.type === 'work') return yield* readWork(message, frames, sharing);
   if (message.type === 'slices') takeSlices({ message, frames });
   else if (message.type === 'fetch') sendSegment(message);
+  else if (message.type === 'piece') basePieces.take(message, frames);
   else {
-    if (message.type === 'welcome') sharing.open(message.region);
+    if (message.type === 'welcome') {
+      sharing.open(message.region);
+      basePieces.welcomed(splitFence(message).fence);
+    }
     return message;
   }
   return undefined;

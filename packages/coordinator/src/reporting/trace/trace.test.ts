@@ -30,6 +30,7 @@ const assign = (workId: number): Effect => ({
   shards: [0],
   versions: {},
   sends: [],
+  held: [],
 });
 /** The worker's clock is a second ahead. */
 const result = (workId: number): Event => ({

@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import type { Log } from '@lockstep/shared';
 import type { CheckpointStore } from '../checkpoint/store.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
+import { withOwnCopies } from '../initial-weights/bases.ts';
 import type { Bucket } from './bucket.ts';
 import { createCopy } from './copy.ts';
 import { createMirror } from './mirror.ts';
@@ -147,4 +148,26 @@ test('a store that is slower than checkpoints are removed keeps its last whole o
   };
   await assert.rejects(createCopy(directory, { ...bucket, put })({ whole: false }), /removed faster .* --keep/);
   assert.ok(bucket.objects.has('checkpoints/old/checkpoint.json'));
+});
+
+test('a base that is not from the hub is copied once, before the first checkpoint, and a restored run uses that copy', async (t) => {
+  const [directory, elsewhere, restored] = [scratchDirectory(t), scratchDirectory(t), join(scratchDirectory(t), 'run')];
+  await mkdir(join(directory, 'checkpoints', 'one'), { recursive: true });
+  await writeFile(join(directory, 'checkpoints', 'one', 'checkpoint.json'), '');
+  await writeFile(join(directory, 'config.json'), '{}');
+  const file = { name: 'model.safetensors', bytes: 7, sha256: 'abc', path: join(elsewhere, 'model.safetensors') };
+  await writeFile(file.path, 'weights');
+  const bases = {
+    own: { sha256: 'abc', files: [file] },
+    published: { sha256: 'def', source: 'hf:a/b', files: [{ ...file, sha256: 'def' }] },
+  };
+  const bucket = memoryBucket();
+  await createMirror(directory, bucket, silent, bases).finish();
+  assert.deepEqual(bucket.requests, ['put config.json', 'put bases/abc.safetensors', 'put checkpoints/one/checkpoint.json']);
+  await rm(file.path);
+  await restoreRun(restored, bucket);
+  const found = await withOwnCopies(bases, restored);
+  assert.equal(await readFile(found['own']!.files[0]!.path, 'utf8'), 'weights');
+  await createMirror(restored, bucket, silent, found).finish();
+  assert.equal(bucket.requests.filter((request) => request.includes('bases/')).length, 1);
 });

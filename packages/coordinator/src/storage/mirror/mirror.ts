@@ -1,16 +1,17 @@
 /** Keeps a copy of a run directory in a bucket, for machines whose disk is lost with them. `restore.ts` brings it back. */
 import { text } from 'node:stream/consumers';
-import { LockstepError, type Log, persistently } from '@lockstep/shared';
+import { LockstepError, type Log, persistently, type RunBases } from '@lockstep/shared';
 import type { CheckpointStore } from '../checkpoint/store.ts';
+import { copyNameOf } from '../initial-weights/bases.ts';
 import type { OpenRun } from '../run/open-run.ts';
 import { type Bucket, NoAnswer, openBucket } from './bucket.ts';
 import { createCopy } from './copy.ts';
 
 /** Opens a bucket for the copy of a run. Throws `run-exists` if another run is there, `disk` if the bucket cannot be used. */
-export async function openMirror(url: string, { runId, directory }: Pick<OpenRun, 'runId' | 'directory'>, log: Log) {
+export async function openMirror(url: string, { runId, directory }: Pick<OpenRun, 'runId' | 'directory'>, log: Log, bases?: RunBases) {
   const bucket = await openBucket(url);
   const held = await runIdIn(bucket);
-  if (held === undefined || held === runId) return createMirror(directory.path, bucket, log);
+  if (held === undefined || held === runId) return createMirror(directory.path, bucket, log, bases);
   const sentence = `${url} holds another run, ${held}. Continue that one with --resume and a new --run-dir, or choose another --mirror-to.`;
   throw new LockstepError('run-exists', sentence);
 }
@@ -28,8 +29,10 @@ async function runIdIn(bucket: Bucket): Promise<string | undefined> {
   }
 }
 
-export function createMirror(directory: string, bucket: Bucket, log: Log) {
-  const copy = createCopy(directory, bucket);
+export function createMirror(directory: string, bucket: Bucket, log: Log, bases: RunBases = {}) {
+  // A base from the hub can be fetched there again, by its revision.
+  const files = Object.values(bases).flatMap((base) => (base.source === undefined ? base.files : []));
+  const copy = createCopy(directory, bucket, new Map(files.map((file) => [copyNameOf(file), file.path])));
   let copying: Promise<void> | undefined;
   let isBehind = false;
   const copyWhileBehind = async (): Promise<void> => {

@@ -13,13 +13,13 @@ import { confirm } from './verdicts.ts';
 type Fenced = Extract<Event, { from: PeerId }>;
 type Result = Extract<Event, { type: 'result' }>;
 
-/** Why a worker's message must be ignored; undefined if it counts. READY and LEAVE may come in any round. */
+/** Why a worker's message must be ignored; undefined if it counts. READY, READ and LEAVE may come in any round. */
 export function dropReasonOf({ plan, workers, cursor, task }: State, event: Fenced): DropReason | undefined {
   if (event.runId !== plan.runId) return 'other-run';
   if (event.term !== plan.term) return 'other-term';
   const worker = workers.get(event.from);
   if (event.peer !== worker?.peer) return 'unknown-worker';
-  if (event.type === 'ready' || event.type === 'leave') return undefined;
+  if (event.type === 'ready' || event.type === 'read' || event.type === 'leave') return undefined;
   if (event.round !== cursor.round) return 'other-round';
   if (event.workId !== worker.work?.id) return 'unasked';
   if (worker.work.shards.length === 0) return 'superseded';

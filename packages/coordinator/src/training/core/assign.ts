@@ -67,6 +67,7 @@ function order(
   task.largest = Math.max(task.largest, shards.length);
   const versions = versionsOfTask(state);
   const sends = plan.networks.filter((network) => worker.holds[network] !== versions[network]);
+  const held = sends.filter((network) => worker.holds[network] !== undefined);
   Object.assign(worker.holds, versions);
   const own = exchange?.members.some(({ peer }) => peer === to) ? exchange : undefined;
   const workId = state.nextWorkId;
@@ -84,7 +85,7 @@ function order(
   const keeps = task.isKept ? (auditOf(task, shards) === undefined ? 'sums' : 'hashed') : undefined;
   const hasData = worker.hasData && task.kind === 'gradient' && plan.phases[cursor.phase]!.readsData;
   const message = { workId, task: task.kind, shards, versions, sends, exchange: own, keeps, counted } as const;
-  state.effects.push({ do: 'assign', to, seat, cursor, evaluation, hasData, ...message });
+  state.effects.push({ do: 'assign', to, seat, cursor, evaluation, hasData, held, ...message });
 }
 
 /** How many times longer than other answers texts may take: the model runs once for each token, and all texts are one answer. */

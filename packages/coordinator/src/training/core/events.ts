@@ -16,6 +16,7 @@ import type {
   Leave,
   Need,
   PeerId,
+  Read,
   Ready,
   Refuse,
   Result,
@@ -54,6 +55,7 @@ export type Event =
   | From<Omit<Result, 'payload'> & { readonly payload: Payload; readonly segments?: number }>
   /** NEED of a worker. `damaged`: which tensors arrived damaged, those of the WORK (`sent`) or of its RESULT. */
   | From<Omit<Need, 'damaged'> & { readonly damaged?: 'sent' | 'received' }>
+  | From<Read>
   | From<Leave>
   /** The process at the other end of a connection sent something that could not be used; `reason` says what. */
   | { readonly type: 'malformed'; readonly peer: PeerId; readonly code: RefusalCode; readonly reason: string }
@@ -89,6 +91,8 @@ export type Effect =
       readonly evaluation?: EvaluationBatch | undefined;
       /** Whether the worker reads its samples itself. */
       readonly hasData?: boolean;
+      /** Networks of `sends` of which the worker has an earlier version, and so the frozen weights. */
+      readonly held: readonly string[];
     } & Pick<Draft<Work>, 'workId' | 'task' | 'shards' | 'versions' | 'sends' | 'exchange' | 'keeps' | 'counted'>)
   /** Send each member of the exchange its slices of these networks' weights. Comes after the WORKs of that exchange. */
   | {
@@ -98,6 +102,8 @@ export type Effect =
       readonly round: number;
       readonly networks: readonly string[];
     }
+  /** Answer a worker's READ with a piece of a base. */
+  | { readonly do: 'send-piece'; readonly to: PeerId; readonly read: Read }
   /** From now on, exchange tensors with this worker in this way: within messages, or through shared memory. */
   | { readonly do: 'settle'; readonly peer: PeerId; readonly carrier: CarrierName }
   /** Draw the initial weights of a new run, for the manifests that its first worker has reported. */

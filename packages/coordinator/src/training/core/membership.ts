@@ -67,6 +67,14 @@ function lowestFreeSeat({ workers }: State): number {
   return seat;
 }
 
+/** Has a piece of a base sent to a worker that is joining. The wait for it begins anew: a large base may take longer than any time-out. */
+export function takeRead(state: State, worker: Worker, { from, ...read }: Extract<Event, { type: 'read' }>): void {
+  if (worker.isReady) return;
+  worker.deadlineMs = state.nowMs + state.plan.workerTimeoutMs;
+  if (state.plan.run.bases !== undefined) state.joinDeadlineMs = state.nowMs + state.plan.joinTimeoutMs;
+  state.effects.push({ do: 'send-piece', to: from, read });
+}
+
 /** Lets a worker compute if its networks, arithmetic and data are those of the run, which the first worker sets. */
 export function admit(state: State, worker: Worker, event: Extract<Event, { type: 'ready' }>): void {
   const { manifestKey, manifests, fingerprint, dataSha256, remark, carrier } = event;

@@ -9,7 +9,7 @@ import { isLastOfEvaluation } from './cursor.ts';
 import { checkpoint, finish } from './end.ts';
 import type { Effect, Event } from './events.ts';
 import { endWaiting, failForWorkers, startIfComplete, waitForWorkers } from './gathering.ts';
-import { admit, dismiss, greet, refuse, removeLateWorkers, removeWorker, takeLeave } from './membership.ts';
+import { admit, dismiss, greet, refuse, removeLateWorkers, removeWorker, takeLeave, takeRead } from './membership.ts';
 import { repeatIfBroken } from './mesh.ts';
 import { takeNeed } from './needs.ts';
 import { repeatOrSkip } from './nonfinite.ts';
@@ -41,6 +41,10 @@ function handle(state: State, event: Event): void {
       return takeResult(state, event);
     case 'need':
       return takeNeed(state, event);
+    case 'read': {
+      const worker = senderOf(state, event);
+      return worker && takeRead(state, worker, event);
+    }
     case 'leave': {
       const worker = senderOf(state, event);
       return worker && takeLeave(state, worker, event);

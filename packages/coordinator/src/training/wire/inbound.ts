@@ -75,6 +75,7 @@ function* eventOfMessage(from: PeerId, message: ToCoordinator, frames: readonly 
     case 'token':
       expected.onToken?.(message.token, message.index);
       return undefined;
+    case 'read':
     case 'leave':
       return { ...message, from };
   }

@@ -1,5 +1,15 @@
 /** WORK messages: the core's decision that a worker computes shards, and the tensors that it needs for them. */
-import { checksumOf, copyInParts, type Draft, type KeyedFlat, oneThread, type Parts, type Threads, type Work } from '@lockstep/shared';
+import {
+  checksumOf,
+  copyInParts,
+  type Draft,
+  type KeyedFlat,
+  movedLength,
+  oneThread,
+  type Parts,
+  type Threads,
+  type Work,
+} from '@lockstep/shared';
 import type { Network } from '../arithmetic/model.ts';
 import type { Trainer } from '../arithmetic/trainer.ts';
 import { roundedWeights, weightsToSend } from '../arithmetic/update.ts';
@@ -19,7 +29,7 @@ export function* load(effect: Do<'assign'>, trainer: Trainer, run: Pick<Plan['ru
   yield* trainer.detach();
   const model = trainer.model()!;
   const sent = sends.map((name) => model.get(name)!);
-  const states = sent.filter(({ state }) => state !== undefined);
+  const states = sent.flatMap((network) => stateToSend(network, effect) ?? []);
   const isTraining = task === 'gradient' || task === 'reduce';
   const averages = isTraining ? [] : [...model.values()].filter(({ optimizer }) => optimizer.average !== undefined);
   const samples = trainer.samplesOf(effect);
@@ -34,7 +44,7 @@ export function* load(effect: Do<'assign'>, trainer: Trainer, run: Pick<Plan['ru
   return {
     flats: [
       ...weights,
-      ...states.map(({ name, state }) => copied(`state of ${name}`, versions[name]!, state!)),
+      ...states.map(({ flat }) => flat),
       ...averages.map(({ name, optimizer }) => copied(`average of ${name}`, versions[name]!, optimizer.average!)),
       ...(samples.length === 0 ? [] : [copied(`samples of seat ${seat}`, workId, asFlat(samples), trainer.sampleMemory.length / 4)]),
     ],
@@ -51,6 +61,14 @@ function* weightsOf(network: Network, version: number, isRounded: boolean, threa
   return { key: `rounded ${name}`, version, live: yield* roundedWeights(network), rounded: weights.length, isConstant: true };
 }
 
+/** A network's state for a worker. Frozen weights, at its end, go only to one that has no earlier version; undefined if nothing is left. */
+function stateToSend({ name, manifest, state }: Pick<Network, 'name' | 'manifest' | 'state'>, { held, versions }: Do<'assign'>) {
+  if (state === undefined) return undefined;
+  const moved = movedLength(manifest.state!);
+  if (moved < state.length && !held.includes(name)) return { name, flat: copied(`whole state of ${name}`, versions[name]!, state) };
+  return moved === 0 ? undefined : { name, flat: copied(`state of ${name}`, versions[name]!, state.subarray(0, moved)) };
+}
+
 function copied(key: string, version: number, live: Float32Array, room = live.length): KeyedFlat {
   return { key, version, room, live, snapshot: () => copyInParts(live) };
 }
@@ -65,7 +83,7 @@ function namesOf(networks: readonly { readonly name: string }[]): string[] | und
 
 /** Returns a WORK message. `load`: the fields that describe its tensors. `timed`: whether the worker is to say when it did what. */
 export function workMessage(effect: Do<'assign'>, plan: Plan, load: Omit<Load, 'flats'> & Pick<Work, 'payload'>, timed: boolean) {
-  const { do: _, to: peer, seat: __, cursor, evaluation, hasData, ...order } = effect;
+  const { do: _, to: peer, seat: __, held: ___, cursor, evaluation, hasData, ...order } = effect;
   const { runId, term, pictures, pictureSet, pictureClass, interpolates, writing } = plan;
   const drawing = { pictures, pictureSet, pictureClass, interpolates: interpolates || undefined, writing };
   return {
