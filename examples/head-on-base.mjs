@@ -11,7 +11,8 @@ export default ({ base: { config } }) => ({
   inputs: {},
   bases: { base: {} },
   networks: {
-    head: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'mix', units: config.hidden_size, inputShape: [config.hidden_size] })] }),
+    head: (tf) =>
+      tf.sequential({ layers: [tf.layers.dense({ name: 'mix', units: config.hidden_size, inputShape: [config.hidden_size] })] }),
   },
   phases: [
     {

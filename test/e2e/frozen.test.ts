@@ -84,6 +84,12 @@ test('a run refers to its base: one that is gone or changed gets a sentence, and
   writeBase(base, { seed: 2 });
   await assert.rejects(resume(), { code: 'resume-invalid', message: /base 'backbone' .* is not the model at / });
   assert.deepEqual(await hashesOf(await resume('--init-from', `backbone=${moved}`)), await hashesOf(whole));
+  const to = join(folder, 'export');
+  const exporting = start(t, 'coordinator', ['export', '--run-dir', directory, '--to', to]);
+  assert.equal((await exporting.exited).code, 0, exporting.output());
+  const fromCopy = await trainHere(t, { args: [...onBase, '--init-from', join(to, 'bases/backbone'), '--steps', '4'] });
+  assert.deepEqual(await hashesOf(fromCopy), await hashesOf(whole));
+  await assert.rejects(trainHere(t, { args: onBase }), { message: /It reads `base`: name a pretrained model/ });
   // A run that starts from this one's weights has its base too.
   assert.match(
     (await trainHere(t, { args: [...onBase, '--init-from', directory, '--steps', '1'] })).output(),

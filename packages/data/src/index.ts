@@ -21,3 +21,4 @@ export type { ModelSample } from './tables/new-rows.ts';
 export { readsPackedRows, systemPromptOf } from './chats/chat-dataset.ts';
 export { type ChatFormat, chatFormatOf, readTokenizerConfig, tokenizerConfigName } from './chats/chat-format.ts';
 export type { ChatFacts } from './common/dataset.ts';
+export { UnfitDataError } from './common/refuse-data.ts';

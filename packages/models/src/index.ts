@@ -17,3 +17,4 @@ export { float32Of, listTensors, readTensor, type StoredTensor } from './formats
 export { type AdaptedLlama, adapterFor, adaptLlama, type LlamaOptions } from './families/llama/adapt-llama.ts';
 export { trainedParameters, trainingBytes, type TrainingShape } from './families/llama/memory.ts';
 export { obtainBases } from './bases/obtain-bases.ts';
+export type { Architecture } from './families/family.ts';

@@ -6,6 +6,18 @@ export function refuseData(sentence: string, cause?: unknown): never {
   throw new LockstepError('data-invalid', sentence, { cause });
 }
 
+/** The error for data that can be read, and is not what a recipe asks for. */
+export class UnfitDataError extends LockstepError {
+  constructor(sentence: string) {
+    super('data-invalid', sentence);
+  }
+}
+
+/** Throws the error for data that does not fit a recipe. */
+export function refuseForRecipe(sentence: string): never {
+  throw new UnfitDataError(sentence);
+}
+
 const reasons: Readonly<Record<string, string>> = {
   ENOENT: 'there is no such file',
   ENOTDIR: 'a part of the path is not a directory',

@@ -12,7 +12,7 @@ import {
 import { type Dataset, type Field, idsInPortions } from './dataset.ts';
 import { textField } from './data-kind.ts';
 import { isConverted, isOneHot, isSameOrder, numbersIn, readAs } from './reading.ts';
-import { refuseData, shortList } from './refuse-data.ts';
+import { refuseData, refuseForRecipe, shortList } from './refuse-data.ts';
 
 interface SampleReader {
   /**
@@ -84,7 +84,7 @@ type Described = Pick<Dataset, 'source' | 'fields' | 'unusable'>;
 export function checkFields(recipe: Recipe, dataset: Described, inputs: readonly DataInput[] = dataInputs(recipe)): void {
   for (const input of inputs) {
     const problem = misfitOf(input, dataset);
-    if (problem !== undefined) refuseData(`The recipe '${recipe.name}' ${problem}`);
+    if (problem !== undefined) refuseForRecipe(`The recipe '${recipe.name}' ${problem}`);
   }
 }
 
@@ -159,7 +159,7 @@ export function checkValues(recipe: string, inputs: readonly DataInput[], datase
       const bad = numbers.findIndex((value) => (value < 0 || value >= classes) && value !== missing);
       if (bad < 0) continue;
       const sample = ids[Math.floor((bad * ids.length) / numbers.length)];
-      refuseData(
+      refuseForRecipe(
         `${dataset.source}, field '${field.name}': sample ${sample} has the value ${numbers[bad]}, and the recipe '${recipe}' has ${classes} classes, 0 to ${classes - 1}. Change data.${input.name}.classes in the recipe, or the data.`,
       );
     }

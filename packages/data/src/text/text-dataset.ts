@@ -6,7 +6,7 @@ import { textField } from '../common/data-kind.ts';
 import { type Dataset, distinguished, type Field, type Split } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import { numbersIn } from '../common/reading.ts';
-import { refuseData } from '../common/refuse-data.ts';
+import { refuseData, refuseForRecipe } from '../common/refuse-data.ts';
 import { spellsEndOfText } from './former.ts';
 import { readTokenizer, type StoredTokenizer, tokenizerOf } from './stored-tokenizer.ts';
 import type { TextFiles } from './text-files.ts';
@@ -96,7 +96,7 @@ function cut({ source, tokens, field: spec, share, split }: Text, length: number
 
 /** The number of tokens in each of the recipe's samples. Throws `data-invalid` if it does not read such text. */
 function lengthOf(recipe: ReadingRecipe, { source, field: { name, vocabulary } }: Tokens, stored: StoredTokenizer | undefined): number {
-  const refuse = (problem: string): never => refuseData(`The recipe '${recipe.name}' ${problem}.`);
+  const refuse = (problem: string): never => refuseForRecipe(`The recipe '${recipe.name}' ${problem}.`);
   const inputs = dataInputs(recipe);
   if (inputs.length === 0) return shortestSample;
   const isRow = ({ shape }: { readonly shape: readonly number[] }): boolean => shape.length === 1 && shape[0]! >= shortestSample;

@@ -1,3 +1,4 @@
+/** The list of the families of models, and their built-in recipes. */
 import {
   closestNames,
   givenMnist,
@@ -8,100 +9,23 @@ import {
   type RecipeFunction,
   type RecipeGiven as Given,
 } from '@lockstep/shared';
-import { aae } from './autoencoder/aae.ts';
-import { classifier } from './classifier/classifier.ts';
-import { conditionalGan } from './gan/conditional-gan.ts';
-import { dcgan } from './gan/dcgan.ts';
-import { denseGan } from './gan/dense-gan.ts';
-import { diffusion } from './diffusion/diffusion.ts';
-import { digits } from './autoencoder/digits.ts';
-import { flow } from './diffusion/flow.ts';
-import { gan } from './gan/gan.ts';
-import { gpt } from './gpt/gpt.ts';
-import { llama } from './llama/llama.ts';
-import { numbers } from './tabular/numbers.ts';
-import { pictures } from './diffusion/pictures.ts';
-import { points } from './diffusion/points.ts';
-import { vae } from './autoencoder/vae.ts';
-import { wganGp } from './gan/wgan-gp.ts';
+import { autoencoders } from './autoencoder/index.ts';
+import { classifiers } from './classifier/index.ts';
+import { diffusions } from './diffusion/index.ts';
+import type { Family, PublishedForm } from './family.ts';
+import { gans } from './gan/index.ts';
+import { gpts } from './gpt/index.ts';
+import { llamas } from './llama/index.ts';
+import { tabular } from './tabular/index.ts';
 
-/** Settings of `distilgpt2` and `gpt2`, for fine-tuning published weights, which allow a context of up to 1024 tokens. */
-const published = {
-  heads: 12,
-  width: 768,
-  context: 128,
-  vocabulary: 50_257,
-  batchSize: 8,
-  epochs: 3,
-  optimizer: { kind: 'adam', learningRate: 5e-5, clipNorm: 1 },
-} as const;
+export const families: readonly Family[] = [autoencoders, gans, classifiers, diffusions, tabular, gpts, llamas];
 
-/** Arguments of the functions that make some of the built-in recipes, such as `gan` and `gpt`. */
-export const settings = {
-  // Chosen by the images after 8 epochs. With beta1 0.9, the generator stopped learning within two epochs, at several rates and batch sizes.
-  // A rate of 1e-3 gave clearer digits after 4 epochs than 5e-4 after 8.
-  gan: {
-    name: 'gan',
-    slope: 0.2,
-    batchSize: 256,
-    epochs: 8,
-    optimizer: { kind: 'adam', learningRate: 1e-3, beta1: 0.5 },
-  },
-  // The first settings of the project, which learn slowly.
-  'gan-seed': {
-    name: 'gan-seed',
-    slope: 0,
-    batchSize: 128,
-    epochs: 10,
-    optimizer: { kind: 'adam', learningRate: 1e-4 },
-  },
-  dcgan: 64,
-  'wgan-gp': 512,
-  // For a book of about a megabyte. On ten plays of Shakespeare, the loss after 2,000 steps is 1.74; with batches of 12 and a rate of 1e-3, 1.93.
-  gpt: {
-    name: 'gpt',
-    layers: 4,
-    heads: 4,
-    width: 128,
-    context: 64,
-    vocabulary: 256,
-    batchSize: 32,
-    epochs: 5,
-    optimizer: {
-      kind: 'adamw',
-      learningRate: 2e-3,
-      beta2: 0.99,
-      weightDecay: 0.1,
-      clipNorm: 1,
-      schedule: { kind: 'cosine', warmupSteps: 100, steps: 2000, to: 0.1 },
-    },
-  },
-  distilgpt2: { name: 'distilgpt2', layers: 6, ...published },
-  gpt2: { name: 'gpt2', layers: 12, ...published },
-} as const;
+const all: Family['recipes'] = Object.fromEntries(families.flatMap(({ recipes }) => Object.entries(recipes)));
 
-const all: Readonly<Record<string, Recipe | RecipeFunction>> = {
-  digits,
-  aae,
-  gan: gan(settings.gan),
-  'gan-seed': gan(settings['gan-seed']),
-  dcgan: dcgan(settings.dcgan),
-  'wgan-gp': wganGp(settings['wgan-gp']),
-  'conditional-gan': conditionalGan,
-  vae,
-  classifier,
-  'dense-gan': denseGan,
-  diffusion,
-  flow,
-  // Its settings have fixed types, and `RecipeFunction` takes any.
-  pictures: pictures as unknown as RecipeFunction,
-  numbers,
-  points,
-  gpt: gpt(settings.gpt),
-  distilgpt2: gpt(settings.distilgpt2),
-  gpt2: gpt(settings.gpt2),
-  llama: llama as unknown as RecipeFunction,
-};
+/** How the weights of a published model are translated. Those of no known family get GPT-2's table, which passes other names on. */
+export function publishedFormOf({ model_type: type }: Readonly<Record<string, unknown>>): PublishedForm {
+  return families.find(({ published }) => published?.modelTypes.includes(String(type)))?.published ?? gpts.published!;
+}
 
 export const recipeNames: readonly string[] = Object.keys(all);
 

@@ -2,26 +2,24 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { builtInRecipe, settings } from '../families/index.ts';
+import { builtInRecipe, families } from '../families/index.ts';
 import * as authoring from './authoring.ts';
 
-const families = join(dirname(createRequire(import.meta.url).resolve('@lockstep/models/package.json')), 'src/families');
-
-/** Names of built-in recipes' source files, where they are not that of the recipe. */
-const sources: Readonly<Record<string, string>> = { 'gan-seed': 'gan', distilgpt2: 'gpt', gpt2: 'gpt' };
+const sources = join(dirname(createRequire(import.meta.url).resolve('@lockstep/models/package.json')), 'src/families');
 
 /** Copies a built-in recipe: returns the text of a recipe file in TypeScript. Throws `recipe-invalid` if there is no such recipe. */
 export function copyOf(name: string): string {
   const { name: own } = builtInRecipe(name);
-  const file = sources[own] ?? own;
+  const made = families.find(({ recipes }) => Object.hasOwn(recipes, own))!.made?.[own];
+  const file = made?.file ?? own;
   const imported = new Set<string>();
-  const path = readdirSync(families)
-    .map((family) => join(families, family, `${file}.ts`))
+  const path = readdirSync(sources)
+    .map((family) => join(sources, family, `${file}.ts`))
     .find((each) => existsSync(each))!;
   const text = textOf(path, imported, new Set());
   const names = [...imported].toSorted().map((each) => `  ${each},\n`);
   const exported = file.replaceAll(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
-  const argument = Object.hasOwn(settings, own) ? `(${JSON.stringify(settings[own as keyof typeof settings], undefined, 2)})` : '';
+  const argument = made === undefined ? '' : `(${JSON.stringify(made.argument, undefined, 2)})`;
   // The import follows the comment that begins the file.
   return `${text.replace('*/\n', `*/\nimport {\n${names.join('')}} from 'lockstep';\n`)}\nexport default ${exported}${argument};\n`;
 }

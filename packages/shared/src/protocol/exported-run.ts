@@ -8,6 +8,8 @@ export interface ExportedRun {
   readonly given?: Given;
   /** Name of the recipe's module, a file beside this one. Absent if the recipe is built in. */
   readonly recipeFile?: string;
+  /** The recipe's frozen bases, by name. `from`: `hf:OWNER/NAME@COMMIT`, or a folder of the export. */
+  readonly bases?: Readonly<Record<string, { readonly sha256: string; readonly from: string }>>;
   readonly step: number;
   /** The run's random seed. With the number of a picture or text, it decides the noise. */
   readonly seed: number;

@@ -50,13 +50,18 @@ function parseAs(usual: Settings[string], text: string): Settings[string] | unde
 
 /** Calls a recipe function and returns its recipe. Throws `recipe-invalid`; `lineOf` finds the line in the recipe's file. */
 export function recipeFor(make: RecipeFunction, given: Given, subject: string, lineOf: (error: unknown) => string = () => ''): Recipe {
+  let lacksBase = false;
+  // Not enumerable: a function may go through all that it is given.
+  const watched = given.base === undefined ? Object.defineProperty({ ...given }, 'base', { get: () => void (lacksBase = true) }) : given;
   try {
-    const recipe = make(given);
+    const recipe = make(watched);
     for (const [name, spec] of Object.entries(recipe.data ?? {}) as [string, unknown][])
       if (spec === undefined) throw new Error(`its field '${name}' is undefined`);
     return recipe;
   } catch (error) {
     const message = (error instanceof Error ? error.message : String(error)).split('\n')[0]!.replace(/\.$/, '');
+    const advice = 'It reads `base`: name a pretrained model that has a config.json, with --init-from hf:OWNER/NAME or a folder';
+    if (lacksBase && error instanceof TypeError) throw invalidRecipe(`${subject} failed${lineOf(error)}: ${message}. ${advice}.`, error);
     const fields = Object.entries(given.data).map(([name, { shape }]) => (shape.length === 0 ? name : `${name} (${shape.join(' x ')})`));
     throw invalidRecipe(
       `${subject} failed for this data${lineOf(error)}: ${message}. The data has ${fields.join(', ') || 'no fields'}.`,

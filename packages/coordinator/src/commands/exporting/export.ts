@@ -28,6 +28,7 @@ import { type Export, exportsOf, hashesOf, trainedNetworks } from '../../storage
 import { drawingTable, layoutOf } from '../sampling/drawing.ts';
 import { readTrainedRun, type TrainedRun, trainedRunTable } from '../sampling/trained-run.ts';
 import { checkLoads } from '../trained/load-model.ts';
+import { exportBases } from './export-bases.ts';
 
 const exportTable = {
   ...trainedRunTable,
@@ -71,8 +72,11 @@ async function writeExport(directory: string, run: TrainedRun, log: Log): Promis
   const { recipeFile: source } = run.prepared;
   const copied = [...pageFiles, ...(source === undefined ? [] : [lockstepModule])];
   if (source !== undefined) await writeRecipe(directory, source, run);
-  const description = { ...(await describe(run, exported)), ...(await textsOf(directory, run)) };
+  const bases = await exportBases(directory, run.prepared.run);
+  const description = { ...(await describe(run, exported)), ...bases, ...(await textsOf(directory, run)) };
   await writeFileAtomically(join(directory, 'export.json'), `${JSON.stringify(description, undefined, 2)}\n`);
+  if (bases.bases !== undefined)
+    return log.info(`${join(directory, 'export.json')} says where the bases are. There is no page: browsers cannot load them.`);
   for (const name of copied) await copy(workerFile('dist', 'drawing-page', name), join(directory, name));
   await copy(workerFile('dist', 'drawing-page', 'page.html'), join(directory, 'index.html'));
   log.info(`Page: ${join(directory, 'index.html')}, for a web server: ${system.python} -m http.server --directory ${shellWord(directory)}`);

@@ -95,13 +95,18 @@ export async function findBases(sources: BaseSources, stored: RunBases | undefin
     const before = known?.[name];
     const advice = `name it with --init-from ${specs.length === 1 ? '' : `${name}=`}hf:OWNER/NAME, or with a folder that has model.safetensors`;
     if (before !== undefined) bases[name] = await findAgain(name, before, named?.name === name ? place : undefined, place, say);
-    else if (place !== undefined) bases[name] = await describeBase(place, say);
+    else if (place !== undefined) say(sentenceOn(name, place, (bases[name] = await describeBase(place, say))));
     else throw new LockstepError('usage', `The recipe '${sources.recipe.name}' computes with a pretrained model, '${name}': ${advice}.`);
   }
   const count = Object.values(bases).reduce((sum, { files }) => sum + files.length, 0);
   if (count <= maximumBaseFiles) return bases;
   const advice = "Save them in larger ones, with save_pretrained(max_shard_size='5GB') of transformers.";
   throw new LockstepError('init-invalid', `The bases have ${count} files, and at most ${maximumBaseFiles} are possible. ${advice}`);
+}
+
+function sentenceOn(name: string, place: string, { sha256, source = place, files }: RunBase): string {
+  const megabytes = Math.ceil(files.reduce((sum, { bytes }) => sum + bytes, 0) / 1e6);
+  return `The base '${name}' is ${source}, and stays frozen: ${megabytes} MB, SHA-256 ${sha256.slice(0, 12)}.`;
 }
 
 async function basesOfRun(initFrom: string | undefined): Promise<RunBases | undefined> {

@@ -1,6 +1,6 @@
 /** Starts a new run from given weights (`--init-from`) instead of drawn ones. Pure. */
 import { elementCount, free, LockstepError, type Manifests, nameFirst, type Parameter } from '@lockstep/shared';
-import { type Matches, matchNames, parametersOf, type NamedWeight } from '@lockstep/models';
+import { type Architecture, type Matches, matchNames, type NamedWeight, parametersOf } from '@lockstep/models';
 import type { Optimizer } from '../../training/arithmetic/optimizer/optimizer.ts';
 import { type Classes, copyClasses, describeNew, placeOfClasses } from './classes.ts';
 
@@ -11,14 +11,6 @@ export interface GivenOptimizer {
   /** What the optimizer remembers of each weight, by name of the slot (`m` and `v` of Adam). */
   readonly slots: Readonly<Record<string, readonly NamedWeight[]>>;
   readonly scalars: Readonly<Record<string, number>>;
-}
-
-/** Settings of the layers that the weights come from: with others, weights of the same shapes compute something else. */
-export interface Architecture {
-  readonly heads: number | undefined;
-  readonly activation: string | undefined;
-  /** The small number that layer normalization adds to the variance. */
-  readonly epsilon: number | undefined;
 }
 
 export interface GivenWeights {

@@ -14,7 +14,15 @@ import {
   updatedNetworks,
   usualShardCount,
 } from '@lockstep/shared';
-import { batchBytes, type Decision, newestReading, readTokenizerConfig, sentenceOf, type Understanding } from '@lockstep/data';
+import {
+  batchBytes,
+  type Decision,
+  newestReading,
+  readTokenizerConfig,
+  sentenceOf,
+  type Understanding,
+  UnfitDataError,
+} from '@lockstep/data';
 import { type Options, usualGrids } from '../../options/option-table.ts';
 import { checkBatch } from '../../options/resolve-options.ts';
 import { spansRun, withScheduleSteps } from '../../training/arithmetic/optimizer/schedule.ts';
@@ -119,7 +127,7 @@ function numericSettings({ seed, execution, onNonfinite, wire, arithmetic, preci
 
 /** Says what to do about data that a built-in recipe cannot read. `resumed`: the data's path, if the recipe was made for what it was before. */
 function withAdvice(error: LockstepError, recipe: string, resumed: string | undefined): LockstepError {
-  if (resumed === undefined || !error.message.includes(`recipe '${recipe}'`))
+  if (resumed === undefined || !(error instanceof UnfitDataError))
     return new LockstepError(error.code, copyAdvice(recipe, error.message), { cause: error });
   return new LockstepError(
     'resume-invalid',

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nameHere } from './published-model.ts';
+import { nameHere } from './published.ts';
 
 test('weights of GPT-2 get the names of the recipe, with and without the prefix', () => {
   for (const [there, here] of [
