@@ -70,6 +70,12 @@ export class ColumnProfile {
     this.marks = marks;
   }
 
+  /** Whether the column's words are few enough to be categories. */
+  get hasFewWords(): boolean {
+    const { isFull, counts } = this.words;
+    return !isFull && (counts.size <= 100 || counts.size * 2 <= this.rows);
+  }
+
   add(cell: string, line: number): void {
     this.rows += 1;
     const text = normalized(cell);
@@ -79,7 +85,7 @@ export class ColumnProfile {
       return this.#addNumber(plain, cell, line);
     }
     if (!missingWord.test(text)) this.words.add(text.slice(0, longestWord));
-    if (missingNumber.test(text) || infinite.test(text)) return;
+    if (missingNumber.test(text)) return;
     const withUnit = this.#withUnit(text);
     if (withUnit !== undefined) return this.#addNumber(withUnit, cell, line);
     this.otherCount += 1;
@@ -112,4 +118,3 @@ export class ColumnProfile {
 
 /** The characters by which words are told apart here: long texts would fill the memory. */
 const longestWord = 1024;
-const infinite = /^[+-]?inf(inity)?$/i;

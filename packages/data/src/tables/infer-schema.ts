@@ -2,6 +2,7 @@
 import { shellWord } from '@lockstep/shared';
 import type { TableChoices } from '../common/data-request.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
+import { wereCategories } from '../former/tables.ts';
 import type { ColumnProfile } from './column-profile.ts';
 import { quoted, type Table } from './table.ts';
 import { type ColumnSchema, fieldNames, findColumns, type TableSchema } from './table-schema.ts';
@@ -71,21 +72,19 @@ function columnOf(table: Table, profile: ColumnProfile, chosen: ChosenType | und
 }
 
 function typeOf(profile: ColumnProfile, hasTarget: boolean): ColumnSchema['type'] {
-  const { name, rows, numberCount, otherCount, dateCounts, numbers, words, marks, least, greatest } = profile;
+  const { name, hasFewWords, numberCount, otherCount, dateCounts, numbers, words, marks, least, greatest } = profile;
   if (marks.conflict !== undefined || (numberCount === 0 && words.counts.size === 0)) return 'text';
-  const areClasses = !words.isFull && (words.counts.size <= 100 || words.counts.size * 2 <= rows);
   const areDates = Math.max(dateCounts.dmy, dateCounts.mdy) > 0.9 * (numberCount + otherCount);
   if (numberCount > 0 && otherCount === 0) {
     const areDays = /date|datum/i.test(name) && profile.areWhole && least >= 1900_01_01 && greatest <= 2099_12_31;
     return hasTarget && areDays ? 'date' : 'number';
   }
-  // A recipe of the user's own that names the classes of a column finds them, also if they are 'May 2020' or '5 kg'.
-  if (!hasTarget && !profile.hasPlainNumbers && areClasses && !/^\d+([-/.])\d+\1\d/.test(profile.firstOther?.cell ?? '')) return 'category';
+  if (!hasTarget && wereCategories(profile)) return 'category';
   if (areDates) return 'date';
-  if (numbers.counts.size <= fewNumbers) return areClasses ? 'category' : 'text';
+  if (numbers.counts.size <= fewNumbers) return hasFewWords ? 'category' : 'text';
   // Among many numbers, a word such as 'unknown' or '<5' stands for one that is missing.
   if (otherCount * 10 <= numberCount || (words.counts.size <= 3 && profile.unit === undefined)) return 'number';
-  return areClasses && !numbers.isFull ? 'category' : 'text';
+  return hasFewWords && !numbers.isFull ? 'category' : 'text';
 }
 
 function whyUnreadable(table: Table, { marks, words, firstOther }: ColumnProfile): string {

@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import type { Recipe } from '@lockstep/shared';
+import { type Recipe, sha256 } from '@lockstep/shared';
+import { fromStored } from '../common/understanding.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { describeData } from '../loading/describe-data.ts';
@@ -234,4 +235,15 @@ test('a column that nobody can read as it is says so when it is read', async () 
     dataset.unusable!.map(({ reason }) => reason.slice(reason.indexOf('the column'))),
     ["the column 'a' has a decimal point in line 3 ('2.25') and a decimal comma in line 2 ('1,5').", "the column 'd' is empty."],
   );
+});
+
+test('recipes without a target, and runs of earlier versions, get the categories that they always got', async () => {
+  const content = 'month,day,weight\nMay 2020,2020-01-02,5 kg\nJune 2020,NA,7 kg\n';
+  const namesOf = async (more: Partial<DataRequest>): Promise<unknown[]> =>
+    (await open(content, 'a.csv', more)).fields.map(({ names }) => names);
+  const [months, days] = [['June 2020', 'May 2020'], ['2020-01-02', 'NA']]; // prettier-ignore
+  assert.deepEqual(await namesOf({}), [months, days, undefined]);
+  const understood = fromStored({ lockstepVersion: '0.6.1' });
+  assert.deepEqual(await namesOf({ understood }), [months, days, ['5 kg', '7 kg']]);
+  assert.equal((await open(content, 'a.csv', { understood })).computeSha256(), sha256(content));
 });

@@ -7,7 +7,7 @@ import { type Dataset, distinguished, fieldBytes } from '../common/dataset.ts';
 import { type Column, columnInMemory, fileDataset } from '../common/file-dataset.ts';
 import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
 import { storedValue } from '../common/understanding.ts';
-import { withFormerSha256 } from '../former/tables.ts';
+import { formerColumns, withFormerSha256 } from '../former/tables.ts';
 import { ColumnProfile } from './column-profile.ts';
 import { decimalMarksOf, withMarksOf } from './decimal-marks.ts';
 import { decisionsOn, remarksOn } from './describe-table.ts';
@@ -40,7 +40,18 @@ export async function openTable(paths: readonly string[], options: TableOptions 
   const facts = await Promise.all(paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))));
   const { table: choices = {}, wanted, fields, test } = options;
   const { target, hasTarget, columns, sheet, decimal } = choices;
-  const key = JSON.stringify([identityOf(paths, facts).stamp, stored, target, hasTarget, columns, sheet, decimal, fields, test]);
+  const key = JSON.stringify([
+    identityOf(paths, facts).stamp,
+    options.understood?.reading,
+    stored,
+    target,
+    hasTarget,
+    columns,
+    sheet,
+    decimal,
+    fields,
+    test,
+  ]);
   const last = latest?.key === key ? latest.dataset.deref() : undefined;
   // A table of pixels may be one of columns for a recipe of numbers, and the other way round.
   if (
@@ -66,23 +77,24 @@ async function holdsPixels(table: Table, wanted: DataKind | undefined): Promise<
 }
 
 async function pixelsOf(table: Table): Promise<Dataset> {
-  return withFormerSha256(datasetOf(table, await readPixels(table)), table);
+  return withFormerSha256(datasetOf(table, await readPixels(table)), table, [], undefined);
 }
 
 async function columnsOf(table: Table, stored: TableSchema | undefined, options: TableOptions): Promise<Dataset> {
-  const { table: choices = {}, fields: renames, test = [] } = options;
+  const { table: choices = {}, fields: renames, test = [], understood } = options;
   const profiles = await profilesOf(table, choices);
   const testNames = stored === undefined && choices.hasTarget && test.length > 0 ? await namesIn(test, table.sheets?.read) : undefined;
   // A table with other columns than the run began with is other data, as its SHA-256 will show.
   const isSame = stored?.columns.length === table.names.length;
-  const schema = isSame ? stored : inferSchema({ table, profiles, testNames, renames }, choices);
+  const decided = isSame ? stored : inferSchema({ table, profiles, testNames, renames }, choices);
+  const schema = { ...decided, columns: formerColumns(decided.columns, profiles, understood) };
   const wanted = schema.columns.flatMap((column, index) => (column.role === 'ignored' ? [] : [{ schema: column, index }]));
   const read = await readColumns(table, wanted, profiles[0]!.rows, schema.maximumCategories);
   const dataset = { ...fieldsOf(table, schema, read), decisions: decisionsOn(table, schema, read) };
   const isPlain = targetOf(schema) === undefined && [choices.columns, choices.decimal, schema.sheet].every((each) => each === undefined);
   // The same files give other samples by another schema. Its reasons are for people.
   const variant = JSON.stringify(schema, (name, value: unknown) => (name === 'why' ? undefined : value));
-  return isPlain ? withFormerSha256(dataset, table, profiles) : distinguished(dataset, variant);
+  return isPlain ? withFormerSha256(dataset, table, profiles, understood) : distinguished(dataset, variant);
 }
 
 async function profilesOf(table: Table, { decimal }: TableChoices): Promise<ColumnProfile[]> {
