@@ -13,10 +13,12 @@ export interface GridOptions {
   /** The pixel values of black and of white. Values outside are clamped, and NaN is black. */
   readonly range: readonly [number, number];
   readonly columns: number;
+  /** How many times each side of a picture is enlarged. Default 2. */
+  readonly scale?: number;
+  /** Width of the grey around each picture, in pixels. Default 2. */
+  readonly gutter?: number;
 }
 
-const scale = 2;
-const gutter = 2;
 const groundLevel = 96;
 /** PNG's colour type for each number of channels. */
 const colorTypes = { 1: 0, 3: 2 } as const;
@@ -47,7 +49,7 @@ function greys(shape: readonly number[]): PictureShape | undefined {
 
 /** Encodes pictures, [count, ...shape]. Large grids are drawn in pieces and compressed on another thread, to free the event loop. */
 export async function encodeGrid(pictures: Float32Array, options: GridOptions): Promise<Buffer> {
-  const { count, shape, columns } = options;
+  const { count, shape, columns, scale = 2, gutter = 2 } = options;
   const [height, width, channels = 1] = shape;
   const values = height * width * channels;
   if (pictures.length !== count * values || count < 1 || columns < 1) {
@@ -68,7 +70,7 @@ export async function encodeGrid(pictures: Float32Array, options: GridOptions): 
     const top = gutter + Math.floor(picture / columns) * (height * scale + gutter);
     const left = gutter + (picture % columns) * (width * scale + gutter);
     const target = image.data.subarray((top * image.width + left) * channels);
-    draw(pictures.subarray(picture * values, (picture + 1) * values), options, target, image.width);
+    draw(pictures.subarray(picture * values, (picture + 1) * values), { ...options, scale }, target, image.width);
     drawnBytes += values * scale * scale;
     if (drawnBytes <= smallBytes) continue;
     drawnBytes = 0;
@@ -82,7 +84,7 @@ export async function encodeGrid(pictures: Float32Array, options: GridOptions): 
 }
 
 /** Draws one picture into the pixels of a grid. `target` begins with the picture's first pixel, and its rows are `stride` pixels apart. */
-function draw(picture: Float32Array, { shape, range }: GridOptions, target: Uint8Array, stride: number): void {
+function draw(picture: Float32Array, { shape, range, scale }: GridOptions & { scale: number }, target: Uint8Array, stride: number): void {
   const [height, width, channels = 1] = shape;
   const [black, white] = range;
   for (let y = 0; y < height * scale; y += 1) {

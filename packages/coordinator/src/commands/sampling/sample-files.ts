@@ -6,12 +6,12 @@ import type { Layout } from './drawing.ts';
 
 export type Files = AsyncIterable<readonly [name: string, content: string | Uint8Array]>;
 
-/** A PNG of each picture, a PNG of all, and their values for NumPy. */
+/** A PNG of each picture as the model made it, a grid of all, and their values for NumPy. */
 export async function* pictureFiles(pictures: Float32Array, { count, shape, range, gridCount }: Layout): Files {
   const length = pictures.length / count;
   for (let index = 0; index < count; index += 1) {
     const picture = pictures.subarray(index * length, (index + 1) * length);
-    yield [`${numberOf(index, count)}.png`, await encodeGrid(picture, { count: 1, shape, range, columns: 1 })];
+    yield [`${numberOf(index, count)}.png`, await encodeGrid(picture, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 })];
   }
   // As wide as the grids of the run, if the pictures fit into one.
   const columns = count <= gridCount ? gridColumns : Math.ceil(Math.sqrt(count));
