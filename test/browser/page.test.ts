@@ -239,7 +239,8 @@ async function severalRuns(t: TestContext, browser: Browser, url: string): Promi
   await until(page, 'a curve', () => isDrawn(page));
   assert.equal(await page.locator('#runs tr').count(), 2);
   assert.equal(await page.locator('#pictures figure').count(), 2);
-  assert.equal(await page.locator('.chart').first().locator('.swatch').count(), 4);
+  assert.equal(await page.locator('.chart-group').first().locator('.chart:visible .swatch').count(), 4);
+  assert.equal(await page.locator('.chart', { hasText: 'D(x)' }).locator('.name').textContent(), 'Discriminator');
   assert.deepEqual(await violations(page), []);
   assert.deepEqual(errors, []);
 }

@@ -29,13 +29,15 @@ test('pictures', async (t) => {
   await page.goto(url);
   await page.waitForFunction('document.querySelector("progress")?.position >= 0.9', undefined, { timeout: 10 * minutes, polling: 1000 });
   await page.close();
-  for (const [name, options] of Object.entries(pictures)) {
+  // All at once: the run may end before one is taken after the other.
+  const taking = Object.entries(pictures).map(async ([name, options]) => {
     const context = await browser.newContext({ ...options, bypassCSP });
     const picture = await context.newPage();
     await picture.goto(url);
     await picture.waitForFunction('document.querySelector("#pictures img")?.naturalWidth > 0');
     await picture.screenshot({ path: join(root, 'docs/images', `live-page-${name}.png`), fullPage: true });
     await context.close();
-  }
+  });
+  await Promise.all(taking);
   await run.completed();
 });

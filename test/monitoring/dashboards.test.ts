@@ -41,6 +41,14 @@ describe("the rules of Grafana's dashboard linter", () => {
     }
   });
 
+  test('a panel that is repeated has a row to itself, and selects by a variable that has all its values at first', () => {
+    for (const { panels, templating } of dashboards)
+      for (const { title, repeat, gridPos, targets = [] } of panels.filter((panel) => panel.repeat !== undefined)) {
+        assert.equal(templating.list?.find(({ name }) => name === repeat)?.current?.value, '$__all', title);
+        assert.ok(gridPos.w === 24 && title.endsWith(`$${repeat}`) && targets.every(({ expr }) => expr.includes(`=~"$${repeat}"`)), title);
+      }
+  });
+
   test('every panel has a title, a description and a unit, and asks the data source that was chosen', () => {
     const known = new Set(Object.values(units).map(String));
     assert.ok(drawn.length > 20);

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { eventually, type Run, startRun, temporaryDirectory } from '../e2e/harness.ts';
 import { eventsNamed, recipeFile, stepsDone } from '../e2e/scenarios.ts';
 import { type Pod, type Prometheus, type Series, skipWithoutPrometheus, startPrometheus } from './prometheus.ts';
-import { dashboards, drawn, rules, selectors, substituted } from './sources.ts';
+import { allValues, dashboards, drawn, rules, selectors, substituted } from './sources.ts';
 
 /**
  * How many seconds of a run the questions look back. Scrapes come every second, so that the intervals for rates are as in Grafana: four
@@ -40,7 +40,7 @@ const isThere = ({ points }: Series): boolean => points.some(([, value]) => !Num
  * its parts are asked.
  */
 function questionsAbout(run: string): Question[] {
-  const variables = { job: '.+', run, worker: '.+', ...intervals };
+  const variables = { ...allValues, run, ...intervals };
   const ranged =
     (expr: string): Question['answer'] =>
     async (prometheus) =>

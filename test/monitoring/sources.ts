@@ -12,6 +12,8 @@ export interface Panel {
   readonly type: string;
   readonly title: string;
   readonly description?: string;
+  /** The variable for whose values Grafana repeats the panel. */
+  readonly repeat?: string;
   readonly datasource?: { readonly uid?: string };
   readonly fieldConfig?: {
     readonly defaults: {
@@ -38,6 +40,7 @@ export interface Variable {
   readonly name: string;
   readonly type: string;
   readonly definition?: string;
+  readonly current?: { readonly value: string };
 }
 
 export interface Annotation {
@@ -93,6 +96,9 @@ export function readYaml(path: string): unknown {
 export function substituted(expr: string, values: Readonly<Record<string, string>>): string {
   return expr.replace(/\$\{?(\w+)\}?/g, (variable, name: string) => values[name] ?? variable);
 }
+
+/** The variables of which a reader sees all values at first. */
+export const allValues = { job: '.+', worker: '.+', phase: '.+', metric: '.+', evaluation_metric: '.+' };
 
 const anyInterval = { __rate_interval: '1m', __interval: '1m', __range: '1h' };
 

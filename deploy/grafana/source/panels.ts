@@ -48,11 +48,14 @@ function targets(queries: Queries, adapt: (query: DataqueryBuilder) => Dataquery
   );
 }
 
-/** Lines over time. `stacked`: their sum means something. */
+/**
+ * Lines over time. `stacked`: their sum means something. `forEach`: a variable, for each of whose values Grafana repeats the panel side by
+ * side, so that curves of very different sizes have axes of their own.
+ */
 export function lines(
   text: PanelText,
   queries: Queries,
-  { stacked = false, from }: { stacked?: boolean; from?: number } = {},
+  { stacked = false, from, forEach }: { stacked?: boolean; from?: number; forEach?: string } = {},
 ): Builder<Panel> {
   const panel = new TimeseriesBuilder()
     .title(text.title)
@@ -68,6 +71,7 @@ export function lines(
     .stacking(new StackingConfigBuilder().mode(stacked ? StackingMode.Normal : StackingMode.None))
     .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Multi).sort(SortOrder.Descending))
     .legend(new VizLegendOptionsBuilder().displayMode(LegendDisplayMode.Table).showLegend(true).calcs(['mean', 'lastNotNull', 'max']));
+  if (forEach !== undefined) panel.repeat(forEach).repeatDirection('h').maxPerRow(4);
   return from === undefined ? panel : panel.min(from);
 }
 

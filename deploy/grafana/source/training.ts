@@ -26,6 +26,9 @@ export const training: Dashboard = dashboard(
       .withVariable(labelVariable('job', 'Job', 'label_values(lockstep_run_info, job)', true))
       .withVariable(labelVariable('run', 'Run', 'label_values(lockstep_run_info{job=~"$job"}, run_id)', false))
       .withVariable(labelVariable('worker', 'Worker', `label_values(lockstep_worker_info{${run}}, worker)`, true))
+      .withVariable(labelVariable('phase', 'Phase', `label_values(lockstep_loss{${run}}, phase)`, true))
+      .withVariable(labelVariable('metric', 'Metric', `label_values(lockstep_recipe_metric{${run}}, name)`, true))
+      .withVariable(labelVariable('evaluation_metric', 'Evaluation metric', `label_values(lockstep_evaluation_metric{${run}}, name)`, true))
       .annotation(annotation('Workers that joined', 'green', rises(`lockstep_worker_joins_total{${run}}`), 'A worker joined'))
       .annotation(annotation('Workers that left', 'red', rises(`lockstep_worker_leaves_total{${run}}`), 'A worker left: {{reason}}'))
       .annotation(

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { eventually, root, type Run, startRun } from '../../e2e/harness.ts';
 import { eventsNamed, status, stepsDone } from '../../e2e/scenarios.ts';
 import { type Prometheus, startPrometheus } from '../prometheus.ts';
-import { type Dashboard, dashboards, type Panel, substituted } from '../sources.ts';
+import { allValues, type Dashboard, dashboards, type Panel, substituted } from '../sources.ts';
 import { drawRow, type Named, type Window } from './draw.ts';
 
 /**
@@ -57,7 +57,7 @@ async function drawDashboard({ file, panels }: Dashboard, prometheus: Prometheus
   const rows: { readonly title: string; readonly panels: Panel[] }[] = [];
   for (const panel of panels) {
     if (panel.type === 'row') rows.push({ title: panel.title, panels: [] });
-    else rows.at(-1)?.panels.push(panel);
+    else rows.at(-1)?.panels.push(...(await repeated(panel, prometheus, window)));
   }
   for (const { title, panels } of rows) {
     const withData = await Promise.all(panels.map(async (panel) => ({ panel, data: await dataOf(panel, prometheus, window) })));
@@ -71,8 +71,25 @@ async function drawDashboard({ file, panels }: Dashboard, prometheus: Prometheus
   }
 }
 
+/** A panel once for each value of its variable, side by side, as Grafana repeats it. */
+async function repeated(panel: Panel, prometheus: Prometheus, window: Window): Promise<Panel[]> {
+  const { repeat, gridPos, targets = [] } = panel;
+  if (repeat === undefined) return [panel];
+  const copy = (value: string, title: string): Panel => ({
+    ...panel,
+    title: substituted(panel.title, { [repeat]: title }),
+    targets: targets.map((target) => ({ ...target, expr: substituted(target.expr, { [repeat]: value }) })),
+  });
+  const label = new RegExp(`(\\w+)=~"\\$${repeat}"`).exec(targets[0]!.expr)![1]!;
+  const all = copy('.+', 'All');
+  const values = [...new Set((await dataOf(all, prometheus, window)).map(({ series }) => series.labels[label]!))];
+  if (values.length === 0) return [all];
+  const w = gridPos.w / values.length;
+  return values.map((value, index) => ({ ...copy(value, value), gridPos: { ...gridPos, x: index * w, w } }));
+}
+
 async function dataOf({ targets = [] }: Panel, prometheus: Prometheus, { from, to }: Window): Promise<Named[]> {
-  const variables = { job: '.+', run: '.+', worker: '.+', __rate_interval: '8s', __interval: '1s', __range: `${Math.ceil(to - from)}s` };
+  const variables = { ...allValues, run: '.+', __rate_interval: '8s', __interval: '1s', __range: `${Math.ceil(to - from)}s` };
   const answers = targets.map(async ({ expr, instant, legendFormat = '' }) => {
     const query = substituted(expr, variables);
     const series = instant ? await prometheus.instant(query) : await prometheus.range(query, to - from);

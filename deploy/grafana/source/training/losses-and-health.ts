@@ -6,47 +6,55 @@ export const lossesAndHealth: Row = {
   title: 'Losses and GAN health',
   panels: [
     lines(
-      { title: 'Loss', description: 'Mean over the global batch in the last committed round of each phase.', unit: 'short', width: 12 },
-      { '{{phase}}': `lockstep_loss{${run}}` },
+      {
+        title: 'Loss: $phase',
+        description: 'Mean over the global batch in the last committed round of the phase.',
+        unit: 'short',
+        width: 24,
+      },
+      { '{{network}}': `lockstep_loss{${run}, phase=~"$phase"}` },
+      { forEach: 'phase' },
     ),
     lines(
       {
-        title: 'Scores of the recipe',
+        title: 'Metric: $metric',
         description:
           'What the recipe reports beside its losses. For a GAN, realScore is D(x) and fakeScore is D(G(z)): 1 and 0 mean that the discriminator has won, 0.5 each that it cannot tell.',
         unit: 'short',
-        width: 12,
+        width: 24,
       },
-      { '{{name}}': `lockstep_recipe_metric{${run}}` },
+      { '{{phase}}': `lockstep_recipe_metric{${run}, name=~"$metric"}` },
+      { forEach: 'metric' },
     ),
     lines(
       {
-        title: 'Evaluations',
-        description: 'Figures over a split that is not trained on, such as the test accuracy of a classifier (--evaluate-every).',
+        title: 'Evaluation: $evaluation_metric',
+        description: 'A metric over a split that is not trained on, such as the test accuracy of a classifier (--evaluate-every).',
         unit: 'short',
-        width: 12,
+        width: 24,
       },
-      { '{{evaluation}} {{name}}': `lockstep_evaluation_metric{${run}}` },
+      { '{{evaluation}}': `lockstep_evaluation_metric{${run}, name=~"$evaluation_metric"}` },
+      { forEach: 'evaluation_metric' },
+    ),
+    lines(
+      {
+        title: 'Gradient norm: $phase',
+        description:
+          'Before clipping. A norm that sinks towards 0 means that its network learns nothing any more; one that soars foretells numbers that are not finite.',
+        unit: 'short',
+        width: 24,
+      },
+      { '{{network}}': `lockstep_gradient_norm{${run}, phase=~"$phase"}` },
+      { from: 0, forEach: 'phase' },
     ),
     lines(
       {
         title: 'Learning rates',
         description: 'Of networks whose recipe has a schedule. A rate of 0 trains nothing.',
         unit: 'short',
-        width: 12,
-      },
-      { '{{network}}': `lockstep_learning_rate{${run}}` },
-      { from: 0 },
-    ),
-    lines(
-      {
-        title: 'Gradient norms',
-        description:
-          'Before clipping. A norm that sinks towards 0 means that its network learns nothing any more; one that soars foretells numbers that are not finite.',
-        unit: 'short',
         width: 8,
       },
-      { '{{phase}}': `lockstep_gradient_norm{${run}}` },
+      { '{{network}}': `lockstep_learning_rate{${run}}` },
       { from: 0 },
     ),
     lines(

@@ -1,6 +1,7 @@
 /** Charts over steps. Each curve of one run has its colour; of several runs, each run has its colour, and its curves have different dashes. */
 import UPlot from 'uplot';
 import type { Curves } from '../live/messages.ts';
+import { groupBySize, typicalSize } from './axes.ts';
 import { byId, element, setText } from './elements.ts';
 import { formatFigure, formatTick, perSecond } from './format.ts';
 import type { Run } from './runs.ts';
@@ -9,13 +10,16 @@ interface ChartKind {
   readonly title: (names: readonly string[]) => string;
   readonly curves: (run: Run) => Curves;
   readonly prefix: string;
+  /** A logarithmic axis shows curves of any size. Otherwise those of very different sizes get charts of their own. */
   readonly isLogarithmic?: boolean;
+  /** Whether the values have no noise, so that a running mean would only lag behind them. */
+  readonly isExact?: boolean;
 }
 
 const kinds: readonly ChartKind[] = [
-  { title: () => 'Losses', curves: (run) => run.curves, prefix: 'loss.' },
-  { title: (names) => (isGan(names) ? 'Discriminator' : 'Figures of the recipe'), curves: (run) => run.curves, prefix: 'metrics.' },
-  { title: () => 'Learning rate', curves: (run) => run.curves, prefix: 'learningRate.' },
+  { title: (names) => (names.length === 1 ? 'Loss' : 'Losses'), curves: (run) => run.curves, prefix: 'loss.' },
+  { title: (names) => (isGan(names) ? 'Discriminator' : 'Metrics'), curves: (run) => run.curves, prefix: 'metrics.' },
+  { title: () => 'Learning rate', curves: (run) => run.curves, prefix: 'learningRate.', isExact: true },
   { title: () => 'Evaluations', curves: (run) => run.evaluations, prefix: '' },
   { title: ([rate = '']) => perSecond(rate.replace('PerSecond', '')), curves: (run) => run.speed, prefix: '' },
   { title: () => 'Gradient norms', curves: (run) => run.curves, prefix: 'gradientNorm.', isLogarithmic: true },
@@ -28,8 +32,8 @@ const names: Readonly<Record<string, string>> = {
   tokensPerSecond: 'tokens/s',
   samplesPerSecond: 'samples/s',
 };
-const isGan = (found: readonly string[]): boolean =>
-  found.length > 0 && found.every((name) => name === 'realScore' || name === 'fakeScore');
+const isScore = (name: string): boolean => name === 'realScore' || name === 'fakeScore';
+const isGan = (found: readonly string[]): boolean => found.length > 0 && found.every(isScore);
 const colours = 5;
 const dashes = [[], [7, 5], [2, 4]];
 const height = 190;
@@ -44,21 +48,35 @@ interface Line {
   readonly dash: number;
   readonly steps: readonly number[];
   readonly values: readonly (number | null)[];
+  readonly isSmoothed: boolean;
 }
 
 export function createCharts() {
-  const charts = kinds.map(createChart);
-  matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => charts.forEach((chart) => chart.redraw()));
-  return { draw: (runs: readonly Run[]): void => charts.forEach((chart) => chart.draw(runs)) };
+  // The charts of a kind stand together, however many it comes to need.
+  const groups = kinds.map((kind) => ({ kind, place: element('div', { className: 'chart-group' }), charts: [] as Chart[] }));
+  byId('charts').append(...groups.map(({ place }) => place));
+  const redraw = (): void => groups.flatMap(({ charts }) => charts).forEach((chart) => chart.redraw());
+  matchMedia('(prefers-color-scheme: dark)').addEventListener('change', redraw);
+  return {
+    draw(runs: readonly Run[]): void {
+      for (const { kind, place, charts } of groups) {
+        const byAxis = namesByAxis(kind, runs);
+        while (charts.length < byAxis.length) charts.push(createChart(kind, place));
+        charts.forEach((chart, index) => chart.draw(runs, byAxis[index] ?? []));
+      }
+    },
+  };
 }
 
-function createChart(kind: ChartKind) {
+type Chart = ReturnType<typeof createChart>;
+
+function createChart(kind: ChartKind, place: HTMLElement) {
   const figure = element('figure', { className: 'chart' });
   const caption = element('figcaption');
   const plot = element('div', { className: 'plot' });
   plot.setAttribute('role', 'img');
   figure.append(caption, plot);
-  byId('charts').append(figure);
+  place.append(figure);
   let lines: Line[] = [];
   let shape = '';
   let uplot: UPlot | undefined;
@@ -77,11 +95,11 @@ function createChart(kind: ChartKind) {
   new ResizeObserver(() => uplot?.setSize({ width: plot.clientWidth, height })).observe(plot);
 
   return {
-    draw(runs: readonly Run[]): void {
-      lines = linesOf(kind, runs);
+    draw(runs: readonly Run[], shown: readonly string[]): void {
+      lines = linesOf(kind, runs, shown);
       figure.hidden = lines.length === 0;
       if (figure.hidden) return;
-      const title = kind.title(namesOf(kind, runs));
+      const title = kind.title(shown);
       const nowShape = [title, isSmoothed(lines), ...lines.map(({ label, colour, dash }) => `${label} ${colour} ${dash}`)].join('\n');
       if (nowShape !== shape) begin(title);
       shape = nowShape;
@@ -97,13 +115,21 @@ function createChart(kind: ChartKind) {
   };
 }
 
-function namesOf({ curves, prefix }: ChartKind, runs: readonly Run[]): string[] {
-  const found = runs.flatMap((run) => Object.keys(curves(run).series).filter((name) => name.startsWith(prefix)));
-  return [...new Set(found.map((name) => name.slice(prefix.length)))];
+/** The names of a kind's curves, for each of its charts. */
+function namesByAxis({ curves, prefix, isLogarithmic }: ChartKind, runs: readonly Run[]): string[][] {
+  const sizes = new Map<string, number>();
+  for (const [key, values] of runs.flatMap((run) => Object.entries(curves(run).series))) {
+    if (!key.startsWith(prefix)) continue;
+    const name = key.slice(prefix.length);
+    sizes.set(name, Math.max(sizes.get(name) ?? 0, isLogarithmic === true ? 1 : typicalSize(values)));
+  }
+  // D(x) and D(G(z)) are read against each other, also when one of them is near 0.
+  const scores = [...sizes.keys()].filter(isScore);
+  for (const name of scores) sizes.delete(name);
+  return [...(scores.length === 0 ? [] : [scores]), ...groupBySize(sizes)];
 }
 
-function linesOf(kind: ChartKind, runs: readonly Run[]): Line[] {
-  const found = namesOf(kind, runs);
+function linesOf(kind: ChartKind, runs: readonly Run[], found: readonly string[]): Line[] {
   return runs.flatMap((run, runIndex) => {
     const { steps, series } = kind.curves(run);
     return found.flatMap((name, index) => {
@@ -117,6 +143,7 @@ function linesOf(kind: ChartKind, runs: readonly Run[]): Line[] {
           colour: (isOne ? index : runIndex) % colours,
           dash: isOne ? 0 : index % dashes.length,
           steps,
+          isSmoothed: kind.isExact !== true && values.length >= smoothFrom,
           // A logarithm of 0 cannot be drawn.
           values: kind.isLogarithmic === true ? values.map((value) => (value !== null && value > 0 ? value : null)) : values,
         },
@@ -125,16 +152,17 @@ function linesOf(kind: ChartKind, runs: readonly Run[]): Line[] {
   });
 }
 
-const isSmoothed = (lines: readonly Line[]): boolean => lines.some(({ values }) => values.length >= smoothFrom);
+const isSmoothed = (lines: readonly Line[]): boolean => lines.some((line) => line.isSmoothed);
 
-/** The smooth line over a curve: an exponential mean; nothing for few points. */
-function smoothed({ values }: Line): (number | null)[] {
-  if (values.length < smoothFrom) return values.map(() => null);
+/** The smooth line over a curve: an exponential moving average; nothing for a curve that has none. */
+function smoothed({ values, isSmoothed: hasLine }: Line): (number | null)[] {
+  if (!hasLine) return values.map(() => null);
   const weight = 1 / Math.max(1, values.length * smoothShare);
-  let mean: number | undefined;
+  // Dividing by the sum of the weights keeps the first value from dominating the start, as in TensorBoard.
+  let [sum, weights] = [0, 0];
   return values.map((value) => {
-    if (value !== null) mean = mean === undefined ? value : mean + (value - mean) * weight;
-    return mean ?? null;
+    if (value !== null) [sum, weights] = [sum * (1 - weight) + value, weights * (1 - weight) + 1];
+    return weights === 0 ? null : sum / weights;
   });
 }
 

@@ -13,7 +13,7 @@ export function formatFigure(value: number | null | undefined): string {
   if (value === null || value === undefined) return '';
   const size = Math.abs(value);
   if (size >= 1000) return formatCount(value);
-  return size >= 0.001 || size === 0 ? value.toFixed(size >= 100 ? 0 : 3) : value.toExponential(1);
+  return size >= 0.01 || size === 0 ? value.toFixed(size >= 100 ? 0 : 3) : value.toExponential(1);
 }
 
 const ticks = new Intl.NumberFormat('en', { maximumSignificantDigits: 6 });
