@@ -15,7 +15,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
   coordinator: ['commands', 'session', 'reporting', 'storage', 'training', 'options'],
   worker: ['drawing-page', 'team', 'wire', 'compute', 'mesh', 'networks', 'metrics', 'core', 'options'],
   tensorflow: ['backends', 'wasm-kernels'],
-  models: ['recipes', 'bases', 'hub', 'formats', 'families', 'layers'],
+  models: ['export', 'recipes', 'bases', 'hub', 'formats', 'families', 'layers'],
   data: ['loading', 'archives', 'chats', 'text', 'images', 'layouts', 'tables', 'former', 'arrays', 'common'],
   shared: ['protocol', 'text', 'recipe', 'disk', 'numbers', 'machine', 'program'],
 };

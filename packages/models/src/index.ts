@@ -1,4 +1,7 @@
 /** What the coordinator and the workers import of this package. All of it is internal (docs/upgrading.md). */
+export { type Dtype, dtypes } from './export/dtypes.ts';
+export { type FineTuned, ggufFiles, peftFiles, transformersFiles } from './export/language-model.ts';
+export { writeTensorFile } from './export/tensor-file.ts';
 export { gpt } from './families/gpt/gpt.ts';
 export { builtInRecipe, recipeNames } from './families/index.ts';
 export { readLayersModel } from './formats/layers-model.ts';

@@ -1,12 +1,14 @@
-/** `coordinator export`: writes a trained model for `tf.loadLayersModel`, and a page that draws or writes with it in a browser. */
+/** `coordinator export`: chooses the format, and writes that of TensorFlow.js: the model, and a page that generates with it in a browser. */
 import { copyFile, readdir } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import {
+  choice,
   createLog,
   exists,
   type ExportedRun,
   filePath,
   hashWith,
+  isTemporary,
   LockstepError,
   type Log,
   makeDirectory,
@@ -21,7 +23,7 @@ import {
   tokenizerName,
   writeFileAtomically,
 } from '@lockstep/shared';
-import { recipeModules } from '@lockstep/models';
+import { dtypes, recipeModules } from '@lockstep/models';
 import { workerFile } from '../../session/local-workers/worker-package.ts';
 import { exportNetwork, filesOf } from '../../storage/run/model-export.ts';
 import { type Export, exportsOf, hashesOf, trainedNetworks } from '../../storage/run/results.ts';
@@ -29,18 +31,33 @@ import { drawingTable, layoutOf } from '../sampling/drawing.ts';
 import { readTrainedRun, type TrainedRun, trainedRunTable } from '../sampling/trained-run.ts';
 import { checkLoads } from '../trained/load-model.ts';
 import { exportBases } from './export-bases.ts';
+import { exportLanguageModel, usualFormat } from './language-model.ts';
 
 const exportTable = {
   ...trainedRunTable,
   to: { describe: 'Directory for the files: a new one or an empty one', check: filePath },
+  format: {
+    defaultDescription: 'peft after LoRA, safetensors after fine-tuning all weights of a Llama, else tfjs',
+    describe:
+      'tfjs: the model and a web page. For a fine-tuned Llama, peft: the LoRA adapter; safetensors: the merged model, for transformers; gguf: the merged model, for llama.cpp and Ollama',
+    check: choice(['tfjs', 'peft', 'safetensors', 'gguf'] as const),
+  },
+  dtype: {
+    defaultDescription: "float32 for peft, the base's own for safetensors, float16 for gguf",
+    describe: 'Type of the stored weights. q8_0 quantizes them to 8 bits, for gguf',
+    check: choice(dtypes),
+  },
   logLevel: drawingTable.logLevel,
 } as const satisfies OptionTable;
 
 const usage = {
   name: 'coordinator export',
   synopsis: '--to DIR [OPTIONS]',
-  purpose: 'Writes a trained model for TensorFlow.js, and a page that draws or writes with it in a browser.',
-  examples: [['coordinator export --run-dir runs/mine --to digits', 'write digits/index.html and digits/model/']],
+  purpose: 'Writes a trained model for TensorFlow.js and a browser, or a fine-tuned language model for PEFT, transformers or llama.cpp.',
+  examples: [
+    ['coordinator export --run-dir runs/mine --to digits', 'write digits/index.html and digits/model/'],
+    ['coordinator export --format gguf --to support-bot', 'write model.gguf and a Modelfile for Ollama'],
+  ],
 } as const;
 
 /** Files of the exported page beside index.html. */
@@ -49,14 +66,25 @@ const lockstepModule = 'authoring.js';
 const recipeFile = 'recipe.js';
 
 export async function exportModel(argv: readonly string[]): Promise<number> {
-  const { to, logLevel, ...request } = await readOptions(argv, exportTable, usage);
+  const { to, format: asked, dtype, logLevel, ...request } = await readOptions(argv, exportTable, usage);
   if (to === undefined) throw new LockstepError('usage', 'coordinator export needs a directory that is new or empty: add --to DIR.');
   const log = createLog({ level: logLevel });
   const directory = resolve(to);
-  const names = (await exists(directory)) ? await onDisk(directory, () => readdir(directory)) : [];
+  const found = (await exists(directory)) ? await onDisk(directory, () => readdir(directory)) : [];
+  // An export that was interrupted leaves a temporary file, which the next one replaces.
+  const names = found.filter((name) => !isTemporary(name));
   if (names.length > 0)
     throw new LockstepError('usage', `${directory} is not empty (${names[0]}): give --to a directory that is new or empty.`);
-  await writeExport(directory, await readTrainedRun(request, (sentence) => log.info(sentence)), log);
+  if (dtype === 'q8_0' && asked !== 'gguf') throw new LockstepError('usage', '--dtype q8_0 exists only in GGUF files: add --format gguf.');
+  const run = await readTrainedRun(request, (sentence) => log.info(sentence));
+  const usual = usualFormat(run);
+  const format = asked ?? usual ?? 'tfjs';
+  if (format !== 'tfjs') await exportLanguageModel(run, { directory, format, dtype }, log);
+  else if (usual !== undefined)
+    throw new LockstepError('usage', `TensorFlow.js cannot load a fine-tuned Llama. Use --format ${usual}, or gguf to run it in Node.`);
+  else if ((dtype ?? 'float32') !== 'float32')
+    throw new LockstepError('usage', 'A model for TensorFlow.js is written in float32: leave out --dtype.');
+  else await writeExport(directory, run, log);
   return 0;
 }
 

@@ -1,0 +1,92 @@
+/** Exports a run that has fine-tuned a language model, in the formats of PEFT, transformers and llama.cpp. */
+import { basename, join } from 'node:path';
+import { chatFormatOf, readTokenizerConfig, type StoredTokenizer, systemPromptOf } from '@lockstep/data';
+import { adapterOf, type Dtype, type FineTuned, ggufFiles, peftFiles, transformersFiles, writeTensorFile } from '@lockstep/models';
+import { LockstepError, type Log, makeDirectory, type Say, shellWord, writeFileAtomically } from '@lockstep/shared';
+import { type TrainedNetwork, trainedNetworks } from '../../storage/run/results.ts';
+import type { TrainedRun } from '../sampling/trained-run.ts';
+
+/** For each format, its files, and how its tool opens the directory or the file of weights. */
+const formats = {
+  peft: {
+    filesOf: peftFiles,
+    usage: (directory: string) => `In Python: peft.AutoPeftModelForCausalLM.from_pretrained(${JSON.stringify(directory)})`,
+  },
+  safetensors: {
+    filesOf: transformersFiles,
+    usage: (directory: string) => `In Python: transformers.pipeline("text-generation", ${JSON.stringify(directory)})`,
+  },
+  gguf: {
+    filesOf: ggufFiles,
+    usage: (directory: string, weights: string) =>
+      `Run it with: llama-cli -m ${shellWord(weights)}   or: ollama create my-model -f ${shellWord(join(directory, 'Modelfile'))}`,
+  },
+} as const;
+
+export type LanguageModelFormat = keyof typeof formats;
+
+/** The format that holds what a run has trained and no more. Undefined if it has not fine-tuned a language model. */
+export function usualFormat(run: TrainedRun): LanguageModelFormat | undefined {
+  const network = adapterNetworkOf(run);
+  return network && (adapterOf(network.manifest)!.lora ? 'peft' : 'safetensors');
+}
+
+function adapterNetworkOf({ checkpoint }: TrainedRun): TrainedNetwork | undefined {
+  return trainedNetworks(checkpoint).find(({ manifest }) => adapterOf(manifest) !== undefined);
+}
+
+interface Wanted {
+  readonly directory: string;
+  readonly format: LanguageModelFormat;
+  readonly dtype: Dtype | undefined;
+}
+
+/** The weights come first: if they cannot be written, the directory stays empty for another attempt. */
+export async function exportLanguageModel(run: TrainedRun, { directory, format, dtype }: Wanted, log: Log): Promise<void> {
+  const say: Say = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
+  const { filesOf, usage } = formats[format];
+  const model = await fineTunedOf(run, format, basename(directory));
+  const { weightsName, weights, texts } = await filesOf(model, dtype, say);
+  const path = join(directory, weightsName);
+  await makeDirectory(directory);
+  const bytes = await writeTensorFile(path, weights, say);
+  for (const [name, text] of Object.entries(texts)) await writeFileAtomically(join(directory, name), text);
+  const types = [...new Set(weights.tensors.filter(({ shape }) => shape.length > 1).map((tensor) => tensor.dtype))];
+  log.info(`Model of step ${run.checkpoint.cursor.step}: ${path} (${types.join(' and ')}, ${(bytes / 1e6).toFixed(1)} MB)`);
+  log.info(usage(directory, path));
+  if (model.systemPrompt !== undefined)
+    log.info(`Give it the system prompt that it was trained with: ${JSON.stringify(model.systemPrompt)}`);
+}
+
+async function fineTunedOf(run: TrainedRun, format: string, name: string): Promise<FineTuned> {
+  const { prepared } = run;
+  const refuse = (problem: string): never => {
+    throw new LockstepError('usage', `--format ${format} is for a fine-tuned model of the Llama family, and ${run.path} ${problem}.`);
+  };
+  const network = adapterNetworkOf(run) ?? refuse(`has trained the recipe '${prepared.recipe.name}'. Leave out --format`);
+  const [base] = Object.values(prepared.run.bases ?? {});
+  const config = prepared.run.recipe.given?.base?.config;
+  if (base === undefined || config === undefined || prepared.tokenizer === undefined)
+    return refuse('did not begin with the config.json and tokenizer.json of one. Train with --init-from and its name or folder');
+  return {
+    name,
+    base: { config, paths: base.files.map(({ path }) => path), source: base.source },
+    adapter: { manifest: network.manifest, weights: network.average ?? network.weights },
+    systemPrompt: systemPromptOf(prepared.understood),
+    ...(await tokenizerAndChatOf(prepared.tokenizer)),
+  };
+}
+
+async function tokenizerAndChatOf(stored: StoredTokenizer): Promise<Pick<FineTuned, 'tokenizer' | 'chat'>> {
+  const [format, config] = [await chatFormatOf(stored), await readTokenizerConfig(stored)];
+  const { added_tokens: added = [] } = JSON.parse(stored.json) as { added_tokens?: { id: number; content: string }[] };
+  const [bos, eos] = [config.bos_token, config.eos_token].map(
+    (token) => added.find(({ content }) => content === (typeof token === 'string' ? token : token?.content))?.id,
+  );
+  const templates = config.chat_template ?? undefined;
+  const template = typeof templates === 'string' ? templates : templates?.find(({ name }) => name === 'default')?.template;
+  return {
+    tokenizer: { json: stored.json, config, bos, eos, addsBos: format.textStart.length > 0, stops: format.stops },
+    chat: template ? { template, render: (messages) => format.render({ messages }, true, 'A chat for the export') } : undefined,
+  };
+}

@@ -1,0 +1,173 @@
+/** The files of a fine-tuned language model for other tools: an adapter for PEFT, and the merged model for transformers or llama.cpp. */
+import { dirname } from 'node:path';
+import { elementCount, LockstepError, type Manifest, type Say, tokenizerName } from '@lockstep/shared';
+import { adapterLayer, adapterOf, mergeAdapter } from '../families/llama/adapter.ts';
+import { parseLlamaConfig } from '../families/llama/config.ts';
+import { embeddingsName, type LlamaWeight, llamaWeights } from '../families/llama/weights.ts';
+import { weightsFile } from '../formats/published-model.ts';
+import { float32Of, listTensors, readTensor, type StoredTensor } from '../formats/safetensors.ts';
+import { invalid } from '../formats/source-file.ts';
+import { isCommit, isRemote, parseSource } from '../hub/source.ts';
+import type { Dtype } from './dtypes.ts';
+import { ggufFile } from './gguf-file.ts';
+import { ggufTokenizer, type TokenizerJson } from './gguf-tokenizer.ts';
+import { llamaMetadata, llamaTensors } from './llama-gguf.ts';
+import { modelfileOf, type RenderPrompt } from './modelfile.ts';
+import { safetensorsDtypes, safetensorsFile } from './safetensors-file.ts';
+import type { OutputTensor, TensorFile } from './tensor-file.ts';
+
+export interface FineTuned {
+  /** What tools call the model. */
+  readonly name: string;
+  readonly base: {
+    /** Its config.json. */
+    readonly config: Readonly<Record<string, unknown>>;
+    /** Its safetensors files. */
+    readonly paths: readonly string[];
+    /** `hf:OWNER/NAME@COMMIT`, if it came from the hub. */
+    readonly source?: string | undefined;
+  };
+  /** The network that was trained on top of the base. */
+  readonly adapter: { readonly manifest: Manifest; readonly weights: Float32Array };
+  readonly tokenizer: {
+    /** The contents of tokenizer.json and tokenizer_config.json. */
+    readonly json: string;
+    readonly config: object;
+    /** The ids of `bos_token` and `eos_token`. */
+    readonly bos: number | undefined;
+    readonly eos: number | undefined;
+    /** Whether `bos` is put before a plain text. */
+    readonly addsBos: boolean;
+    /** The tokens at which generation stops, first the one that ends a turn. */
+    readonly stops: readonly number[];
+  };
+  /** The system prompt that all chats of the data had. */
+  readonly systemPrompt?: string | undefined;
+  /** Undefined for a model without a chat template. */
+  readonly chat: { readonly template: string; readonly render: RenderPrompt } | undefined;
+}
+
+/** What an export consists of. Nothing has been read of the weights yet. */
+export interface ModelFiles {
+  readonly weightsName: string;
+  readonly weights: TensorFile;
+  /** The other files, by name. */
+  readonly texts: Readonly<Record<string, string>>;
+}
+
+/** The adapter alone, for `PeftModel.from_pretrained`. */
+export function peftFiles({ base, adapter: { manifest, weights }, tokenizer }: FineTuned, dtype: Dtype = 'float32'): ModelFiles {
+  const adapter = adapterOf(manifest)!;
+  if (!adapter.lora)
+    throw new LockstepError('usage', 'This run has trained all weights, and no LoRA adapter. Use --format safetensors or gguf.');
+  const tensors = manifest.parameters.map(({ name, shape, offset }): OutputTensor => ({
+    name: name.replace(`${adapterLayer}/`, 'base_model.model.'),
+    shape,
+    dtype,
+    pieces: () => [weights.subarray(offset, offset + elementCount(shape))],
+  }));
+  const atHub = base.source !== undefined && isRemote(base.source) ? parseSource(base.source) : undefined;
+  const config = {
+    peft_type: 'LORA',
+    task_type: 'CAUSAL_LM',
+    base_model_name_or_path: atHub?.name ?? dirname(base.paths[0]!),
+    revision: atHub !== undefined && isCommit(atHub.revision) ? atHub.revision : null,
+    r: adapter.rank,
+    lora_alpha: adapter.alpha,
+    lora_dropout: 0,
+    target_modules: adapter.modules,
+    bias: 'none',
+    inference_mode: true,
+  };
+  const texts = { 'adapter_config.json': jsonText(config), ...tokenizerFiles(tokenizer) };
+  return { weightsName: 'adapter_model.safetensors', weights: safetensorsFile(tensors), texts };
+}
+
+/** The merged model, for `AutoModelForCausalLM.from_pretrained`. Default: the type in which the base was published. */
+export async function transformersFiles(model: FineTuned, wanted?: Dtype): Promise<ModelFiles> {
+  const { config, stored, merged } = await openBase(model);
+  const dtype =
+    wanted ?? (Object.keys(safetensorsDtypes).find((each) => safetensorsDtypes[each] === stored(embeddingsName).dtype) as Dtype);
+  const tensors = llamaWeights(config).map((weight): OutputTensor => ({ ...weight, dtype, pieces: () => merged(weight) }));
+  const { bos, stops } = model.tokenizer;
+  const texts = {
+    // transformers 5 has renamed torch_dtype.
+    'config.json': jsonText({ ...model.base.config, torch_dtype: dtype, dtype }),
+    'generation_config.json': jsonText({
+      bos_token_id: bos,
+      ...(stops.length === 0 ? {} : { eos_token_id: stops, pad_token_id: stops[0] }),
+    }),
+    ...tokenizerFiles(model.tokenizer),
+  };
+  return { weightsName: weightsFile, weights: safetensorsFile(tensors), texts };
+}
+
+/** The merged model with its tokenizer and template in one file, for llama.cpp, and a Modelfile for Ollama. */
+export async function ggufFiles(model: FineTuned, dtype: Dtype | undefined, say: Say): Promise<ModelFiles> {
+  const { config, merged } = await openBase(model);
+  const { tokenizer, chat } = model;
+  const vocabulary = ggufTokenizer(JSON.parse(tokenizer.json) as TokenizerJson, config.vocabSize, chat !== undefined, refuseGguf);
+  const tokens = vocabulary['tokenizer.ggml.tokens'] as readonly string[];
+  // Tools add the first token if the file says so, and then leave it out of the template. Each prompt must have it as often as in training.
+  const bosText = tokenizer.addsBos ? tokens[tokenizer.bos!]! : '';
+  const addsBos = tokenizer.addsBos && (chat?.render([{ role: 'user', content: '' }]).startsWith(bosText) ?? true);
+  const metadata = {
+    ...llamaMetadata(config, refuseGguf),
+    'general.name': model.name,
+    ...vocabulary,
+    'tokenizer.ggml.bos_token_id': tokenizer.bos ?? tokenizer.eos ?? tokenizer.stops[0],
+    'tokenizer.ggml.eos_token_id': tokenizer.eos ?? tokenizer.stops[0],
+    'tokenizer.ggml.eot_token_id': tokenizer.stops[0],
+    'tokenizer.ggml.add_bos_token': addsBos,
+    'tokenizer.ggml.add_eos_token': false,
+    'tokenizer.chat_template': chat?.template,
+  };
+  const weightsName = 'model.gguf';
+  const render: RenderPrompt | undefined = chat && ((messages) => chat.render(messages).slice(addsBos ? bosText.length : 0));
+  const stops = tokenizer.stops.flatMap((id) => tokens[id] ?? []);
+  const type = dtype ?? 'float16';
+  const weights = ggufFile(metadata, llamaTensors(config, type, merged), type);
+  return {
+    weightsName,
+    weights,
+    texts: { Modelfile: modelfileOf({ ggufName: weightsName, render, systemPrompt: model.systemPrompt, stops }, say) },
+  };
+}
+
+function refuseGguf(what: string): never {
+  const advice = "Export with --format safetensors, and try llama.cpp's convert_hf_to_gguf.py on that";
+  throw new LockstepError('usage', `Lockstep cannot write GGUF for ${what}. ${advice}.`);
+}
+
+const jsonText = (value: object): string => `${JSON.stringify(value, undefined, 2)}\n`;
+
+function tokenizerFiles({ json, config }: FineTuned['tokenizer']): ModelFiles['texts'] {
+  return { [tokenizerName]: json, 'tokenizer_config.json': jsonText(config) };
+}
+
+/** The most numbers of the embeddings that are in memory at once. Llama 3 has half a billion. */
+const pieceLength = 2 ** 18;
+
+async function openBase({ base, adapter: { manifest, weights } }: FineTuned) {
+  const tensors = new Map((await Promise.all(base.paths.map((path) => listTensors(path)))).flat().map((each) => [each.name, each]));
+  const stored = (name: string): StoredTensor => tensors.get(name) ?? invalid(base.paths[0]!, `it has no tensor '${name}'`);
+  const { lora } = adapterOf(manifest)!;
+  return {
+    config: parseLlamaConfig(base.config, base.source ?? base.paths[0]!),
+    stored,
+    /** The values of a weight, with what was trained added to them. */
+    async *merged({ name, shape, module }: LlamaWeight): AsyncGenerator<Float32Array> {
+      const whole = stored(name);
+      if (whole.shape.join() !== shape.join())
+        invalid(whole.path, `'${name}' has the shape [${whole.shape.join(', ')}], not that of config.json`);
+      const [rows, ...rest] = shape as [number, ...number[]];
+      const isWhole = !lora || module !== undefined || rest.length === 0;
+      const [step, rowBytes] = [isWhole ? rows : Math.ceil(pieceLength / elementCount(rest)), whole.bytes / rows];
+      for (let row = 0; row < rows; row += step) {
+        const count = Math.min(step, rows - row);
+        const bytes = await readTensor({ ...whole, shape: [count, ...rest], start: whole.start + row * rowBytes, bytes: count * rowBytes });
+        yield mergeAdapter(name, float32Of(whole.dtype, bytes), manifest, weights);
+      }
+    },
+  };
+}

@@ -1,0 +1,54 @@
+/** That Ollama makes the same prompts of these templates is tested in test/long/export.test.ts. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { modelfileOf, type RenderPrompt } from './modelfile.ts';
+
+function written(render: RenderPrompt | undefined, systemPrompt?: string): { readonly text: string; readonly warnings: string } {
+  const warnings: string[] = [];
+  const text = modelfileOf({ ggufName: 'model.gguf', render, systemPrompt, stops: ['<end>'] }, (sentence) => warnings.push(sentence));
+  return { text, warnings: warnings.join() };
+}
+
+const turns: RenderPrompt = (messages) => `${messages.map(({ role, content }) => `<${role}>${content}<end>`).join('')}<assistant>`;
+
+test("the template's own system prompt is used unless another is given", () => {
+  const { text, warnings } = written((messages) => (messages[0]!.role === 'system' ? '' : '<system>Be kind.<end>') + turns(messages));
+  assert.ok(
+    text.startsWith(
+      'FROM ./model.gguf\nTEMPLATE """{{ if $.System }}<system>{{ $.System }}<end><user>{{ else }}<system>Be kind.<end><user>{{ end }}',
+    ),
+  );
+  assert.match(text, /\nPARAMETER stop "<end>"\n/);
+  assert.equal(warnings, '');
+});
+
+test('a system prompt may stand before the last question, or nowhere', () => {
+  const beforeLast = written(([first, ...rest]) =>
+    turns(
+      first!.role === 'system'
+        ? rest.with(rest.length - 1, { role: 'user', content: `${first!.content}: ${rest.at(-1)!.content}` })
+        : [first!, ...rest],
+    ),
+  );
+  assert.ok(beforeLast.text.includes('{{ if and $isLast $.System }}{{ $.System }}: {{ end }}{{ .Content }}'));
+  const nowhere = written((messages) => (messages[0]!.role === 'system' ? assert.fail() : turns(messages)));
+  assert.deepEqual([beforeLast.warnings, nowhere.text.includes('System')], ['', false]);
+  assert.match(nowhere.warnings, /no fixed place for a system prompt/);
+});
+
+test('texts that would end the template, or begin code in it, are quoted', () => {
+  assert.ok(written((messages) => `{{"""${turns(messages)}`).text.includes(String.raw`{{ "{{\x22\x22\x22<user>" }}`));
+});
+
+test('the system prompt of the training is the default, if it can be quoted', () => {
+  assert.ok(written(turns, 'Say "yes".\nBe brief.').text.includes('\nSYSTEM """Say "yes".\nBe brief."""\n'));
+  const { text, warnings } = written(turns, 'Say """');
+  assert.deepEqual([text.includes('SYSTEM'), /send it with each chat/.test(warnings)], [false, true]);
+});
+
+test('a template that numbers its turns is left out with a warning, and a model without one continues the prompt', () => {
+  const { text, warnings } = written((messages) => messages.map(({ content }, index) => `${index}: ${content}`).join(''));
+  assert.doesNotMatch(text, /TEMPLATE/);
+  assert.match(warnings, /has no TEMPLATE/);
+  assert.match(written(undefined).text, /TEMPLATE """\{\{ \.Prompt \}\}"""/);
+});

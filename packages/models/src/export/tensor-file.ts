@@ -1,0 +1,77 @@
+/** Writes a file of tensors piece by piece, so that a model need not fit into memory. */
+import { rename, rm } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { elementCount, LockstepError, onDisk, type Say, temporaryPrefix, withFile, writeAt } from '@lockstep/shared';
+import { byteCount, type Dtype, encode, limits } from './dtypes.ts';
+
+export interface OutputTensor {
+  readonly name: string;
+  /** As in PyTorch: the last axis is contiguous. */
+  readonly shape: readonly number[];
+  readonly dtype: Dtype;
+  /** Its values, in pieces of whole rows. */
+  pieces(): AsyncIterable<Float32Array> | Iterable<Float32Array>;
+}
+
+/** A file whose layout is known before any value is computed. */
+export interface TensorFile {
+  readonly header: Uint8Array;
+  readonly tensors: readonly OutputTensor[];
+  /** Where each tensor begins after the header, and last where the file ends. */
+  readonly offsets: readonly number[];
+}
+
+const progressEveryMs = 10_000;
+
+/** The offsets of tensors that follow one another, each at a multiple of `alignment`. */
+export function offsetsOf(tensors: readonly OutputTensor[], alignment: number): number[] {
+  const offsets = [0];
+  for (const { dtype, shape } of tensors) offsets.push(roundUp(offsets.at(-1)! + byteCount(dtype, elementCount(shape)), alignment));
+  return offsets;
+}
+
+export function roundUp(bytes: number, alignment: number): number {
+  return Math.ceil(bytes / alignment) * alignment;
+}
+
+/** Writes a file, which is at `path` only when it is whole. Resolves with its size. */
+export async function writeTensorFile(path: string, { header, tensors, offsets }: TensorFile, say: Say): Promise<number> {
+  const temporary = join(dirname(path), `${temporaryPrefix}${basename(path)}`);
+  const size = header.length + offsets.at(-1)!;
+  let toldMs = performance.now();
+  const write = (): Promise<void> =>
+    withFile(temporary, 'w', async (file) => {
+      await writeAt(file, header, 0);
+      for (const [index, tensor] of tensors.entries()) {
+        let position = header.length + offsets[index]!;
+        for await (const piece of tensor.pieces()) {
+          checkRange(tensor, piece);
+          const bytes = encode(tensor.dtype, piece);
+          await writeAt(file, bytes, position);
+          position += bytes.length;
+        }
+        if (performance.now() - toldMs < progressEveryMs) continue;
+        toldMs = performance.now();
+        say(`Written ${Math.floor((100 * position) / size)} % of ${basename(path)}.`);
+      }
+      // Gaps between tensors and after the last one read as zeros.
+      await file.truncate(size);
+      await file.sync();
+    });
+  try {
+    await onDisk(path, () => write().then(() => rename(temporary, path)));
+    return size;
+  } finally {
+    await rm(temporary, { force: true }).catch(() => {});
+  }
+}
+
+function checkRange({ name, dtype }: OutputTensor, values: Float32Array): void {
+  const limit = limits[dtype];
+  let index = 0;
+  while (index < values.length && Math.abs(values[index]!) < limit) index += 1;
+  const value = values[index];
+  if (value === undefined) return;
+  if (Number.isFinite(value)) throw new LockstepError('usage', `${name} holds ${value}, which ${dtype} cannot store. Add --dtype float32.`);
+  throw new LockstepError('diverged', `${name} holds ${value}, so the model cannot be used. Export an earlier checkpoint with --step.`);
+}
