@@ -35,7 +35,16 @@ export interface Training extends AsyncIterable<TrainingStep> {
   readonly result: Promise<TrainingResult>;
 }
 
-/** Trains from within a program, without the terminal, the signals and the exit code of the `coordinator` program. */
+/**
+ * Trains from within a program, without the terminal, the signals and the exit code of the `coordinator` program.
+ *
+ * @example
+ * import { train } from 'lockstep';
+ *
+ * const training = train({ data: 'photos/', spawn: true, workers: 2, epochs: 5 });
+ * for await (const { step, loss } of training) console.log(step, loss);
+ * const { directory, weightsSha256 } = await training.result;
+ */
 export function train(options: TrainOptions = {}): Training {
   const result: Promise<TrainingResult> = run(options, (line) => steps.push(line));
   const steps = createStepFeed<TrainingStep>(result);

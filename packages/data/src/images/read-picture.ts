@@ -18,7 +18,16 @@ export interface PictureSpec {
 
 const decoders = new Map<PictureFormat, Promise<DecodePicture>>();
 
-/** Reads the file of an image as the input of a network: its pixels, row by row. Throws `data-invalid`. */
+/**
+ * Reads the file of an image as the input of a network: its pixels, row by row. Throws `data-invalid`.
+ *
+ * @example
+ * import { loadTensorFlow, readPicture } from 'lockstep';
+ *
+ * const tf = await loadTensorFlow();
+ * const pixels = await readPicture('photo.jpg', { shape: [48, 48, 3], range: [0, 1], isCropped: true });
+ * const batch = tf.tensor(pixels, [1, 48, 48, 3]);
+ */
 export async function readPicture(path: string, { shape, range, isCropped = false }: PictureSpec): Promise<Float32Array> {
   const [height = 0, width = 0, channels] = shape;
   if (shape.length !== 3 || !(height > 0 && width > 0) || (channels !== 1 && channels !== 3))

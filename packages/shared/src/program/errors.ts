@@ -57,7 +57,20 @@ export function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(errorTable, code);
 }
 
-/** An error for people: says what is wrong, where, and what to do. Printed without a stack. */
+/**
+ * An error for people: says what is wrong, where, and what to do. Printed without a stack.
+ *
+ * @example
+ * import { LockstepError, train } from 'lockstep';
+ *
+ * try {
+ *   await train({ data: 'photos/', spawn: true }).result;
+ * } catch (error) {
+ *   if (!(error instanceof LockstepError)) throw error;
+ *   console.error(error.code, error.message);
+ *   process.exitCode = error.exitCode;
+ * }
+ */
 export class LockstepError extends Error {
   readonly code: ErrorCode;
 

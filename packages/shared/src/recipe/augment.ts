@@ -15,7 +15,16 @@ export interface Augmentation {
 /** The number of uniform random numbers that `augment` takes for each image. Recipes declare an input of this length. */
 export const augmentationDice = 7;
 
-/** Changes images [n, height, width, channels] by uniform random numbers `dice`, [n, augmentationDice]. `range` holds black and white. */
+/**
+ * Changes images [n, height, width, channels] by uniform random numbers `dice`, [n, augmentationDice]. `range` holds black and white.
+ *
+ * @example
+ * import { augment, type PhaseContext } from 'lockstep';
+ *
+ * // The recipe has the input dice: { shape: [augmentationDice], distribution: 'uniform' }.
+ * const realScores = ({ tf, networks, real, dice }: PhaseContext<'discriminator', 'real' | 'dice'>) =>
+ *   networks.discriminator(augment(tf, real, dice, { flip: true, shift: 0.1, colour: 0.5 }));
+ */
 export function augment(
   tf: Tf,
   pictures: Tensor,

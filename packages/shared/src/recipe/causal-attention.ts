@@ -13,11 +13,32 @@ interface CausalAttentionSettings {
   readonly heads: number;
 }
 
+/**
+ * Makes a layer of multi-head self-attention in which each position sees itself and earlier ones. It has no weights: it takes query, key
+ * and value side by side, [n, length, 3 * width], and returns [n, length, width].
+ *
+ * @example
+ * import { causalAttention, type Tf } from 'lockstep';
+ *
+ * function attention(tf: Tf) {
+ *   const queriesKeysValues = tf.layers.dense({ name: 'attention', units: 3 * 128, inputShape: [64, 128] });
+ *   return tf.sequential({ layers: [queriesKeysValues, causalAttention(tf, { name: 'heads', heads: 4 })] });
+ * }
+ */
 export function causalAttention(tf: Tf, settings: CausalAttentionSettings): Layer {
   return new (classFor(tf))(settings);
 }
 
-/** Lets `tf.loadLayersModel` load exported networks that have causal self-attention, or the activation `gelu_new`. */
+/**
+ * Lets `tf.loadLayersModel` load exported networks that have causal self-attention, or the activation `gelu_new`.
+ *
+ * @example
+ * import * as tf from '@tensorflow/tfjs';
+ * import { registerLayers } from 'lockstep';
+ *
+ * registerLayers(tf);
+ * const transformer = await tf.loadLayersModel('model/transformer/model.json');
+ */
 export function registerLayers(tf: Tf): void {
   classFor(tf);
   // TensorFlow.js converts the names in a model.json to camel case, and then does not know this one.

@@ -2,6 +2,7 @@
 import { captionOf } from './captions.ts';
 import type { CaptionSpec, ClassSpec, Recipe } from './recipe.ts';
 
+/** The number of images in each row of a grid. */
 export const gridColumns = 8;
 const usualRows = 8;
 /** The most rows that a grid has by default, for models with many classes. */

@@ -272,8 +272,34 @@ export interface RecipeFunction<S extends Settings = Settings> {
   readonly settings: S;
 }
 
-/** Returns the recipe or recipe function that it is given, so that editors check it: each network, input and field must exist. */
 // Both cases have one return type: with a type for each, the compiler would not mark a typo where it is.
+/**
+ * Returns the recipe or recipe function that it is given, so that editors check it: each network, input and field must exist.
+ *
+ * @example
+ * import { defineRecipe } from 'lockstep';
+ *
+ * export default defineRecipe({
+ *   name: 'linear',
+ *   batchSize: 64,
+ *   epochs: 3,
+ *   data: { image: { shape: [28, 28, 1], range: [0, 1] }, label: { shape: [], dtype: 'int32', classes: 10 } },
+ *   inputs: {},
+ *   networks: {
+ *     classifier: (tf) =>
+ *       tf.sequential({ layers: [tf.layers.flatten({ inputShape: [28, 28, 1] }), tf.layers.dense({ name: 'logits', units: 10 })] }),
+ *   },
+ *   phases: [
+ *     {
+ *       name: 'classify',
+ *       updates: 'classifier',
+ *       inputs: ['image', 'label'],
+ *       loss: ({ tf, networks, image, label }) => ({ loss: tf.losses.softmaxCrossEntropy(tf.oneHot(label, 10), networks.classifier(image)) }),
+ *     },
+ *   ],
+ *   optimizers: { classifier: { kind: 'adam', learningRate: 1e-3 } },
+ * });
+ */
 export function defineRecipe<
   const N extends string,
   const I extends string,
@@ -281,6 +307,15 @@ export function defineRecipe<
   const C extends string = never,
   const B extends string = never,
 >(recipe: Recipe<N, I, D, C, B> | ((given: Given) => Recipe)): Recipe & RecipeFunction;
+/**
+ * Defines a recipe as a function of the data and of settings. `settings` holds their defaults, which `--set width=128` changes.
+ *
+ * @example
+ * import { defineRecipe, type Recipe } from 'lockstep';
+ *
+ * declare function autoencoder(shape: readonly number[], width: number): Recipe;
+ * export default defineRecipe(({ data, settings }) => autoencoder(data['image']!.shape, settings.width), { width: 64 });
+ */
 export function defineRecipe<S extends Settings>(make: (given: Given<S>) => Recipe, settings: S): RecipeFunction<S>;
 export function defineRecipe(recipe: object | ((given: Given) => Recipe), settings: Settings = {}): object {
   return typeof recipe === 'function' ? Object.assign((given: Given) => recipe(given), { settings }) : recipe;

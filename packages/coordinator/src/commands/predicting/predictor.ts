@@ -41,8 +41,10 @@ export interface Predictor {
  * checkpoint, or that of `step`. `recipe` is where the run's recipe file is, if it has moved. Throws `LockstepError`.
  *
  * @example
- * const predictor = await loadPredictor(tf, 'runs/trees');
- * const [{ prediction, probability }] = await predictor.predict([{ length: 4.9, width: 3.1 }]);
+ * import { loadPredictor, loadTensorFlow } from 'lockstep';
+ *
+ * const predictor = await loadPredictor(await loadTensorFlow(), 'runs/trees');
+ * for (const { prediction, probability } of await predictor.predict([{ length: 4.9, width: 3.1 }])) console.log(prediction, probability);
  */
 export async function loadPredictor(tf: Tf, runDir: string, { step, recipe }: { step?: number; recipe?: string } = {}): Promise<Predictor> {
   const task = await readTask({ runDir, step, recipe }, () => {});

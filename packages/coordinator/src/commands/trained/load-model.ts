@@ -10,7 +10,16 @@ interface ModelFile {
   readonly weightsManifest: readonly { readonly paths: readonly string[]; readonly weights: never[] }[];
 }
 
-/** Loads a trained network from its folder, such as `runs/NAME/model/NETWORK`. Throws `init-invalid` if it cannot be read. */
+/**
+ * Loads a trained network from its folder, such as `runs/NAME/model/NETWORK`. Throws `init-invalid` if it cannot be read.
+ *
+ * @example
+ * import { loadModel, loadTensorFlow } from 'lockstep';
+ *
+ * const tf = await loadTensorFlow();
+ * const classifier = await loadModel(tf, 'runs/mine/model/classifier');
+ * const logits = classifier.predict(tf.zeros([1, 28, 28, 1]));
+ */
 export function loadModel(tf: Tf, folder: string): Promise<LayersModel> {
   return modelFrom(tf, (name) =>
     readFile(join(folder, name)).catch((cause: NodeJS.ErrnoException) => {

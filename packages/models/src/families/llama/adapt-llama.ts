@@ -33,12 +33,13 @@ export interface AdaptedLlama {
  * Puts LoRA on a Llama, SmolLM2, Qwen or Mistral. `config`: its config.json, which a recipe function gets as `base.config`.
  *
  * @example
- * const model = adaptLlama(base.config, { rank: 16, modules: 'q_proj,v_proj' });
- * const recipe = {
- *   bases: { base: {} },
- *   networks: { adapter: model.network },
- *   phases: [{ name: 'answer', updates: 'adapter', inputs, loss: (context) => model.decoder(context).loss(context) }],
- * };
+ * import { adaptLlama, type Given, type Recipe } from 'lockstep';
+ *
+ * // A part of a recipe function. `coordinator recipe llama` prints a whole one, whose loss comes from `model.decoder`.
+ * function networksOf({ base }: Given): Pick<Recipe, 'bases' | 'networks'> {
+ *   const model = adaptLlama(base?.config, { rank: 16, modules: 'q_proj,v_proj' });
+ *   return { bases: { base: {} }, networks: { adapter: model.network } };
+ * }
  */
 export function adaptLlama(json: unknown, options: LlamaOptions = {}): AdaptedLlama {
   const [config, adapter] = [parseLlamaConfig(json, 'The base model'), adapterFor(options)];
