@@ -5,6 +5,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { portablePath } from '@lockstep/shared';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 /** Paths of the project's Markdown files, tracked and new ones, as a clone would have them. */
@@ -83,7 +84,7 @@ function linksIn(text: string): string[] {
 
 function leadsSomewhere(document: string, link: string): boolean {
   const [file = '', anchor] = link.split('#');
-  const target = file === '' ? document : relative(root, join(root, dirname(document), file));
+  const target = file === '' ? document : portablePath(relative(root, join(root, dirname(document), file)));
   if (!existsSync(join(root, target))) return false;
   return anchor === undefined || anchorsOf(read(target)).includes(anchor);
 }

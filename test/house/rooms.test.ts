@@ -4,9 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join, normalize } from 'node:path';
+import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { portablePath } from '@lockstep/shared';
 
 const packages = fileURLToPath(new URL('../../packages', import.meta.url));
 
@@ -29,7 +30,7 @@ interface Import {
 /** Source files of a package, relative to its `src`. Tests, and files only for tests, are left out: they may import from anywhere. */
 function sourcesOf(name: string): string[] {
   const files = readdirSync(join(packages, name, 'src'), { recursive: true, encoding: 'utf8' });
-  return files.filter((file) => file.endsWith('.ts') && !/\.test\.ts$|(^|\/)testing(\/|\.ts$)/.test(file));
+  return files.map(portablePath).filter((file) => file.endsWith('.ts') && !/\.test\.ts$|(^|\/)testing(\/|\.ts$)/.test(file));
 }
 
 /** Imports within a package, type imports included. */
@@ -37,7 +38,7 @@ function importsOf(name: string): Import[] {
   return sourcesOf(name).flatMap((from) => {
     const source = readFileSync(join(packages, name, 'src', from), 'utf8');
     const paths = [...source.matchAll(/(?:\bfrom|\bimport\(?)\s*'(\.[^']+)'/g)].map((match) => match[1]!);
-    return paths.map((path) => ({ from, to: normalize(join(dirname(from), path)) }));
+    return paths.map((path) => ({ from, to: portablePath(join(dirname(from), path)) }));
   });
 }
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { LockstepError, type Recipe } from '@lockstep/shared';
+import { LockstepError, portablePath, type Recipe } from '@lockstep/shared';
 import type { DataRequest } from './common/data-request.ts';
 import { type Dataset, fieldBytes } from './common/dataset.ts';
 import { openDataset } from './loading/open-dataset.ts';
@@ -77,7 +77,7 @@ export async function readText(path: string, more: Partial<DataRequest> = {}): P
 export function refused(says: RegExp): (error: unknown) => boolean {
   return (error) => {
     assert.ok(error instanceof LockstepError && error.code === 'data-invalid', String(error));
-    assert.match(error.message, says);
+    assert.match(portablePath(error.message), says);
     return true;
   };
 }

@@ -242,7 +242,7 @@ test('pictures that cannot be used are named in one go, those with the same prob
   await assert.rejects(
     open(),
     refused(
-      /^2 pictures cannot be used: .*0\.jpg \(it is not PNG, JPEG, .*\); .*1\.jpg \(it is TIFF, .* mogrify -format png FILE\).* --exclude '?0\.jpg,1\.jpg/,
+      /^2 pictures cannot be used: .*0\.jpg \(it is not PNG, JPEG, .*\); .*1\.jpg \(it is TIFF, .* mogrify -format png FILE\).* --exclude ['"]?0\.jpg,1\.jpg/,
     ),
   );
 });

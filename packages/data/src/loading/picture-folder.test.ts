@@ -49,13 +49,17 @@ describe('files', () => {
     assert.match(said(dataset), /Left out: README\.md .*, cats\/Thumbs\.db .*, dogs\/desktop\.ini/);
   });
 
-  test('a link to a folder is a folder, and one to a file a file', async () => {
-    await write('elsewhere/cats/a.png', 'set/dogs/b.png');
-    await symlink(join(directory, 'elsewhere/cats'), join(directory, 'set/cats'));
-    await symlink(join(directory, 'elsewhere/cats/a.png'), join(directory, 'set/dogs/c.png'));
-    const dataset = await open({ path: join(directory, 'set') });
-    assert.deepEqual([dataset.count, labelsOf(dataset)], [3, [0, 1, 1]]);
-  });
+  test(
+    'a link to a folder is a folder, and one to a file a file',
+    { skip: process.platform === 'win32' && 'needs symbolic links' },
+    async () => {
+      await write('elsewhere/cats/a.png', 'set/dogs/b.png');
+      await symlink(join(directory, 'elsewhere/cats'), join(directory, 'set/cats'));
+      await symlink(join(directory, 'elsewhere/cats/a.png'), join(directory, 'set/dogs/c.png'));
+      const dataset = await open({ path: join(directory, 'set') });
+      assert.deepEqual([dataset.count, labelsOf(dataset)], [3, [0, 1, 1]]);
+    },
+  );
 
   test('pictures of which nobody could say what they belong to are refused', async () => {
     await write('cats/a.png', 'loose.png');
@@ -78,14 +82,18 @@ describe('files', () => {
     assert.match(said(dataset), /Left out: videos\/c\.mov/);
   });
 
-  test('albums are read together, however deep, if a person says that folders are no classes', async () => {
-    await write('loose.png', '2023/05/a.png', '2023/06/b.png', '2024/train/c.png', 'videos/d.mov');
-    await symlink(directory, join(directory, '2024/all'));
-    const { count, fields } = await open({ folders: 'none' });
-    assert.deepEqual([count, fields.map(({ name }) => name)], [4, ['image']]);
-    await rm(join(directory, 'loose.png'));
-    await assert.rejects(open(), refused(/folders within folders, .*--folders none reads all samples together/));
-  });
+  test(
+    'albums are read together, however deep, if a person says that folders are no classes',
+    { skip: process.platform === 'win32' && 'needs symbolic links' },
+    async () => {
+      await write('loose.png', '2023/05/a.png', '2023/06/b.png', '2024/train/c.png', 'videos/d.mov');
+      await symlink(directory, join(directory, '2024/all'));
+      const { count, fields } = await open({ folders: 'none' });
+      assert.deepEqual([count, fields.map(({ name }) => name)], [4, ['image']]);
+      await rm(join(directory, 'loose.png'));
+      await assert.rejects(open(), refused(/folders within folders, .*--folders none reads all samples together/));
+    },
+  );
 
   test('a data set that lies deeper is found', async () => {
     await write('notes.txt', 'download/pets/cats/a.png', 'download/pets/dogs/b.png');
@@ -138,10 +146,14 @@ describe('splits', () => {
     assert.deepEqual(labelsOf(await open({ folders: 'classes' })), [0, 1, 2, 3]);
   });
 
-  test('two folders for one split are refused', async () => {
-    await write('train/a.png', 'Train/a.png', 'test/a.png');
-    await assert.rejects(open(), refused(/has two folders for one split, Train and train\. Rename one of them, .*.*--folders classes/));
-  });
+  test(
+    'two folders for one split are refused',
+    { skip: process.platform !== 'linux' && 'needs names that differ only in case' },
+    async () => {
+      await write('train/a.png', 'Train/a.png', 'test/a.png');
+      await assert.rejects(open(), refused(/has two folders for one split, Train and train\. Rename one of them, .*.*--folders classes/));
+    },
+  );
 
   test('a picture outside of the classes is refused, or left out with a warning', async () => {
     await write('train/cats/a.png', 'train/loose.png', 'test/cats/b.png');

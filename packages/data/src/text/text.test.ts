@@ -95,7 +95,7 @@ test('names tell what is held out, and the log says it', async () => {
   const texts = { 'train.txt': 'aaa', 'test.txt': 'bbb', 'val.txt': 'ccc' };
   const files = await place(texts);
   const isSplit = { train: 'a', held: 'b' };
-  assert.deepEqual(await splits(join(files, 'train.txt')), { ...isSplit, notes: `The test split is ${files}/test.txt.` });
+  assert.deepEqual(await splits(join(files, 'train.txt')), { ...isSplit, notes: `The test split is ${join(files, 'test.txt')}.` });
   const whole = await splits(files);
   assert.match(whole.notes, /^The test split is .*test\.txt\. Beside the splits, .* has texts that are not read: val\.txt\./);
   assert.deepEqual([whole.train, whole.held], ['a', 'b']);
@@ -130,18 +130,24 @@ test('lines of JSON may call their text otherwise, and recipes too', async () =>
   );
 });
 
-test('a link that leads back to its own folder adds nothing', async () => {
-  const path = await place({ 'a.txt': 'aaa', 'b/c.txt': 'ccc' });
-  await symlink(path, join(path, 'b', 'loop'));
-  assert.equal(await read(path), 'aaa\n\0ccc\n\0');
-});
+test(
+  'a link that leads back to its own folder adds nothing',
+  { skip: process.platform === 'win32' && 'needs symbolic links' },
+  async () => {
+    const path = await place({ 'a.txt': 'aaa', 'b/c.txt': 'ccc' });
+    await symlink(path, join(path, 'b', 'loop'));
+    assert.equal(await read(path), 'aaa\n\0ccc\n\0');
+  },
+);
 
 test('what is no text is refused by its place, with what to do', async () => {
   const latin = Buffer.from('one\r\nzwei \ufffd \ufeff Grüße\n');
   const cases: [Readonly<Record<string, Uint8Array | string>>, RegExp][] = [
     [
       { "an old book's.txt": Buffer.concat([latin, Buffer.from('Köln', 'latin1')]) },
-      /byte 28, in line 3, is not UTF-8.*iconv -f WINDOWS-1252 -t UTF-8 'an old book'\\''s\.txt' > converted/,
+      process.platform === 'win32'
+        ? /byte 28, in line 3, is not UTF-8.*save it again as UTF-8/
+        : /byte 28, in line 3, is not UTF-8.*iconv -f WINDOWS-1252 -t UTF-8 'an old book'\\''s\.txt' > converted/,
     ],
     [{ 'a.txt': Buffer.concat([Buffer.from('abc'), Buffer.from([0xe2, 0x82])]) }, /a\.txt: byte 4, in line 1, is not UTF-8/],
     [{ 'a.txt': Buffer.from([0x50, 0x4b, 3, 4, 0x14, 0, 0xff, 0]) }, /a\.txt: this is not text, whatever its name says/],

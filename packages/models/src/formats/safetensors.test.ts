@@ -107,6 +107,7 @@ describe('refused, with the file and what is wrong:', () => {
     await assert.rejects(readSafetensors(path, all), { message: /its header is not JSON/ });
     await assert.rejects(readSafetensors(join(path, '..'), all), { message: /it is not a plain file/ });
     await assert.rejects(readSafetensors(`${path}.none`, all), { message: /there is no such file/ });
+    if (process.platform === 'win32') return;
     execFileSync('mkfifo', [`${path}.pipe`]);
     await assert.rejects(readSafetensors(`${path}.pipe`, all), { message: /it is not a plain file/ });
   });

@@ -10,9 +10,9 @@
  * A model whose commit is not known lies in a plain folder of Lockstep's own cache.
  */
 import { randomBytes } from 'node:crypto';
-import { constants, copyFile, link, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { constants, copyFile, link, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import { exists, LockstepError, makeDirectory, systemErrorCode } from '@lockstep/shared';
+import { exists, LockstepError, makeDirectory, renamePatiently, systemErrorCode } from '@lockstep/shared';
 import { hasHash } from './file-hash.ts';
 import type { Settings } from './settings.ts';
 import { defaultRevision, isCommit, type Source } from './source.ts';
@@ -48,7 +48,13 @@ export function openCache({ name, revision }: Source, { cache, plainCache }: Set
     async link(hash: string, path: string): Promise<void> {
       const blob = blobOf(hash);
       await placeAtomically(path, (temporary) =>
-        symlink(relative(dirname(path), blob), temporary).catch(() => linkOrCopy(blob, temporary)),
+        symlink(relative(dirname(path), blob), temporary)
+          // Wine reports success, and makes none.
+          .then(() => stat(temporary))
+          .then(
+            () => {},
+            () => linkOrCopy(blob, temporary),
+          ),
       );
     },
   };
@@ -64,7 +70,7 @@ async function placeAtomically(path: string, make: (temporary: string) => Promis
   await makeDirectory(dirname(path));
   try {
     await make(temporary);
-    await rename(temporary, path);
+    await renamePatiently(temporary, path);
   } finally {
     await rm(temporary, { force: true });
   }

@@ -1,8 +1,18 @@
 /** Downloads one file: resumes after a broken connection or a killed process, checks its hash, and puts it in place only when whole. */
-import { type FileHandle, rename, rm, statfs } from 'node:fs/promises';
+import { type FileHandle, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { exists, LockstepError, makeDirectory, type Say, syncDirectory, systemErrorCode, withFile, writeAt } from '@lockstep/shared';
+import {
+  exists,
+  LockstepError,
+  makeDirectory,
+  renamePatiently,
+  type Say,
+  syncDirectory,
+  systemErrorCode,
+  withFile,
+  writeAt,
+} from '@lockstep/shared';
 import { askContent, backoffsMs, type Hub } from './client.ts';
 import { hasHash } from './file-hash.ts';
 import { claimPartial, releasePartial } from './partial-file.ts';
@@ -36,7 +46,7 @@ export async function download(request: Download, say: Say): Promise<void> {
   if (partial === undefined) return;
   try {
     await withFile(partial, 'r+', (handle) => fill(handle, partial, request, progress, sayAboveBar));
-    await rename(partial, destination);
+    await renamePatiently(partial, destination);
     await syncDirectory(dirname(destination));
   } catch (error) {
     const isKept = hash !== undefined && error instanceof LockstepError && error.code === 'init-invalid';

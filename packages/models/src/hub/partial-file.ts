@@ -5,11 +5,11 @@
  * writes, and then take the file over by renaming it. So no lock is left behind by `kill -9`, and a race costs at most a second download.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { exists, ignoring, succeeds, systemErrorCode } from '@lockstep/shared';
+import { exists, ignoring, renamePatiently, succeeds, systemErrorCode } from '@lockstep/shared';
 
 interface PartialFile {
   readonly path: string;
@@ -40,7 +40,7 @@ export async function claimPartial(destination: string, onWait: (bytes: number) 
     const [largest, ...smaller] = others.toSorted((one, other) => other.bytes - one.bytes);
     for (const { path } of smaller) await rm(path, { force: true });
     if (largest !== undefined) {
-      if (await succeeds(rename(largest.path, own), 'ENOENT')) return own;
+      if (await succeeds(renamePatiently(largest.path, own), 'ENOENT')) return own;
       continue;
     }
     await writeFile(own, '');
@@ -52,7 +52,7 @@ export async function claimPartial(destination: string, onWait: (bytes: number) 
 
 /** Leaves a file to the next process that wants it, at once. No process has the id 0. */
 export async function releasePartial(partial: string, destination: string): Promise<void> {
-  await ignoring(rename(partial, pathOf(destination, 0)), 'ENOENT');
+  await ignoring(renamePatiently(partial, pathOf(destination, 0)), 'ENOENT');
 }
 
 async function partialsOf(destination: string): Promise<PartialFile[]> {

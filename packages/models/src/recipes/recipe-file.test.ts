@@ -6,7 +6,7 @@ import path from 'node:path';
 import test, { after } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { register } from 'tsx/esm/api';
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, portablePath } from '@lockstep/shared';
 import { loadRecipe, recipeModules } from './recipe-file.ts';
 
 // Recipes import Lockstep, which is TypeScript here.
@@ -201,7 +201,7 @@ test('a package that cannot be covered is refused, with what to do', async () =>
   const refused = async (name: string, code: string): Promise<string> => {
     const files = { ...withPackages, 'node_modules/@scope/two/two.mjs': code };
     await loadWith(name, files).catch(() => {});
-    return refusal(path.join(folder, name, 'recipe.ts'));
+    return portablePath(await refusal(path.join(folder, name, 'recipe.ts')));
   };
   assert.match(await refused('p', "import 'fs';"), /^Package file \S*two\.mjs imports 'fs' in line 1\. .* or bundle both\.$/);
   assert.match(await refused('q', 'export const two = process.env.TWO;'), /two\.mjs reads 'process', which differs .*: bundle what/);

@@ -69,7 +69,7 @@ async function eventually<T>(probe: () => Promise<T | undefined>): Promise<T> {
 
 test(
   'GPUs are asked when somebody scrapes, every five seconds at most; figures that cannot be had are absent',
-  { timeout: 30_000 },
+  { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi', timeout: 30_000 },
   async (t) => {
     const { directory, say } = await standIn(t);
     await say("echo '0, GPU-a, NVIDIA H100, 50, 100, 1000, 60'");

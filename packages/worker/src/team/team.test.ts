@@ -49,7 +49,8 @@ function play(
         if (met instanceof LockstepError) throw met;
         if (met === 'end') kill('SIGKILL');
         if (met !== undefined) throw new ProcessEnded(await ended);
-        const found = await answer(question);
+        // A copy, as a real process gets: it frees the frames of a message.
+        const found = await answer(structuredClone(question));
         return (found === undefined ? found : change(found, index)) as Answers[Kind];
       },
       ended,
