@@ -52,7 +52,7 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
     },
     'an unknown command': coordinator(
       'foo --spawn',
-      /There is no command 'foo'\. Commands are train, sample, predict, evaluate, export, watch, recipe, doctor, plan, keys, slurm, chaos\. See coordinator --help\./,
+      /There is no command 'foo'\. Commands are train, inspect, sample, predict, evaluate, export, watch, recipe, doctor, plan, keys, slurm, chaos\. See coordinator --help\./,
     ),
     'watch: a place without a run': { ...coordinator('watch', /--run-dir \S+ holds no run: give the directory of one\./), bare: true },
     'watch: an unknown flag': {
@@ -97,7 +97,7 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
     'no such directory': coordinator('--data /nowhere', /\/nowhere: the data cannot be read: there is no such file.*--data/),
     'a directory without data': withFile('empty/notes.pdf', '', (path) => ({
       args: ['--data', join(path, '..')],
-      says: /empty: there is no data set in this directory\. --data takes a folder of pictures, of IDX files \(train-images-idx3-ubyte\)/,
+      says: /empty has no data that can be read, but notes\.pdf \(0 bytes\)\. Save the document as plain text/,
     })),
     'a file that is no data': withFile('data.ods', 'PK\x03\x04\0', (path) => ({
       args: ['--data', path],
@@ -109,7 +109,7 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
     })),
     'a file that only ends like a picture': withFile('data/cats/a.jpg', '', (path) => ({
       args: ['--data', join(path, '../..')],
-      says: /cats\/a\.jpg cannot be used: it is not PNG, JPEG, .* or BMP\. Replace the picture/,
+      says: /cats\/a\.jpg cannot be used: it is empty\. Replace the picture/,
     })),
     'one unreadable picture': truncatedPicture,
     'labels that are out of range': data(
@@ -403,7 +403,7 @@ async function truncatedPicture(_: TestContext, place: string): Promise<Refusal>
   await writeFile(join(place, 'recipe.mjs'), recipe);
   return {
     args: ['--recipe', join(place, 'recipe.mjs'), '--data', join(folder, '..')],
-    says: /cats\/b\.jpg cannot be used: Premature end of JPEG file\. Replace the picture, or take it out of the folder/,
+    says: /cats\/b\.jpg cannot be used: Premature end of JPEG file\. Replace the picture, or give --exclude cats\/b\.jpg/,
   };
 }
 

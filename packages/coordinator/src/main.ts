@@ -29,6 +29,7 @@ const commands: Parameters<typeof runCommand>[0] = {
   watch: async (argv) => (await import('./commands/watch/watch.ts')).watch(argv),
   chaos: async (argv) => (await import('./commands/chaos/chaos.ts')).chaos(argv),
   slurm: async (argv) => (await import('./commands/slurm/slurm.ts')).slurm(argv, train),
+  inspect: async (argv) => (await import('./commands/inspecting/inspect.ts')).inspect(argv),
   sample: async (argv) => (await import('./commands/sampling/sample.ts')).sample(argv),
   predict: async (argv) => (await import('./commands/predicting/predict.ts')).predict(argv),
   evaluate: async (argv) => (await import('./commands/sampling/evaluate.ts')).evaluate(argv),

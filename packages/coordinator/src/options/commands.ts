@@ -3,6 +3,7 @@ import { LockstepError } from '@lockstep/shared';
 
 export const commandPurposes = {
   train: 'Train a model. The command can be left out',
+  inspect: 'Show what is understood of a data set, and some samples',
   sample: 'Draw pictures or write texts with a trained model',
   predict: 'Answer for new rows or pictures with a trained model',
   evaluate: 'Score the pictures that a trained model draws',

@@ -13,6 +13,8 @@ export interface Decision {
   /** The option that overrides the decision: `--labels`. */
   readonly option?: string | undefined;
   readonly isWarning?: boolean | undefined;
+  /** Whether there was nothing to choose from, so that the log leaves the decision out. */
+  readonly isObvious?: boolean | undefined;
   /** What a resume needs to read the data in the same way, as JSON. */
   readonly value?: unknown;
 }

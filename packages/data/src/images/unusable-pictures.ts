@@ -40,7 +40,7 @@ export class UnusablePictures {
     const names = files.filter(({ path }) => unusable.has(path)).map(({ name }) => prefix + name.replaceAll(',', '*'));
     const exclude = `--exclude ${names.length > maximumNamed * maximumProblems ? 'PATTERN,...' : shellWord(names.join())}`;
     if (more.length === 0)
-      refuseData(`${first.path} cannot be used: ${first.problem}. Replace the picture, or leave it out: ${exclude}`, first);
+      refuseData(`${first.path} cannot be used: ${first.problem}. Replace the picture, or give ${exclude} to leave it out.`, first);
     const paths = grouped(this.#found, ({ problem }) => problem);
     const problems = [...paths].slice(0, maximumProblems).map(
       ([problem, of]) =>
@@ -51,7 +51,7 @@ export class UnusablePictures {
     );
     const others = paths.size > maximumProblems ? '; and others' : '';
     refuseData(
-      `${this.#found.length} pictures cannot be used: ${problems.join('; ')}${others}. Replace them, or leave them out: ${exclude}`,
+      `${this.#found.length} pictures cannot be used: ${problems.join('; ')}${others}. Replace them, or give ${exclude} to leave them out.`,
     );
   }
 }

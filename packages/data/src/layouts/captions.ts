@@ -22,9 +22,8 @@ export const captionsNamed = ({ annotations }: Samples, option: string): Caption
 /** Looks for captions of the training split in files: in a column of a usual name, or else in the only one that holds sentences. */
 export function guessCaptions(split: Samples): Columns | undefined {
   const { samples, annotations } = split;
-  const textsIn = (source: Columns): string[] => [...captionsOf(split, source).values()].map(([first]) => first!);
   const isUsable = (source: Columns): boolean => {
-    const texts = textsIn(source);
+    const texts = [...captionsOf(split, source).values()].map(([first]) => first!);
     const isSidecars = annotations.some(({ name, isSidecars: is }) => is && name === source.tables[0]);
     // Texts beside images may be a few notes, or positions of objects, which are numbers.
     const worded = texts.filter((text) => /\p{L}{2}|[^\p{ASCII}]/u.test(text) && !/^(\S+( -?[\d.]+){4,}\s*)+$/.test(text));
@@ -33,8 +32,10 @@ export function guessCaptions(split: Samples): Columns | undefined {
   const usual = columnsCalled(annotations, captionColumns).find(isUsable);
   if (usual !== undefined) return usual;
   const isSentence = (text: string): boolean => text.split(/\s+/).filter((word) => /^\p{L}+\W?$/u.test(word)).length >= 3;
-  const [only, ...more] = allColumns(annotations.filter(({ isSidecars }) => !isSidecars)).filter((source) => {
-    const texts = textsIn(source);
+  // The first rows tell, and a table may have many columns.
+  const starts = annotations.filter(({ isSidecars }) => !isSidecars).map((table) => ({ ...table, rows: table.rows.slice(0, 200) }));
+  const [only, ...more] = allColumns(starts).filter((source) => {
+    const texts = [...valuesIn(starts, source).values()].flat();
     return 2 * texts.filter(isSentence).length > texts.length && new Set(texts).size > 1 && !/^(label|class|category)/.test(source.letters);
   });
   return only === undefined || more.length > 0 ? undefined : { tables: only.tables, columns: only.columns };

@@ -8,8 +8,8 @@ const companionFolder = new RegExp(
   `(?:^|[ _-])(?:${kinds}|labels|ground[ _-]?truth)(?:\\.zip)?$|^(?:segmentation|conditioning|source$)`,
   'i',
 );
-/** `with_mask` and `source` may be classes: the images that they belong to must be in a folder with such a name. */
-const ambiguousFolder = /mask$|^source$/i;
+/** Other such names may be classes (`with_mask`, `alpha`), unless the images that they belong to are in a folder such as `images`. */
+const sureFolder = /masks|trimaps|annotations|labels|segmentation|truth|thumbnails|conditioning/i;
 const mainFolder = /im(?:a?ge?s?)|photos|frames|target/i;
 
 /** The files that are no samples, by the reason for it. */
@@ -44,10 +44,12 @@ function inCompanionFolders(files: readonly ListedFile[]): Set<ListedFile> {
   const others = byFolder.get(undefined) ?? [];
   byFolder.delete(undefined);
   if (byFolder.size === 0) return new Set();
-  const [all, inMain] = [new Set(others.map(keyOf)), new Set(others.filter(({ name }) => mainFolder.test(folderOf(name))).map(keyOf))];
+  const inMain = others.filter(({ name }) => mainFolder.test(folderOf(name)));
+  const folderCount = (some: readonly ListedFile[]): number => new Set(some.map(({ name }) => folderOf(name))).size;
+  const [allKeys, mainKeys, otherFolders] = [new Set(others.map(keyOf)), new Set(inMain.map(keyOf)), folderCount(others)];
   return new Set(
     [...byFolder].flatMap(([folder, own]) => {
-      const keys = ambiguousFolder.test(folder!) ? inMain : all;
+      const keys = sureFolder.test(folder!) && otherFolders <= folderCount(own) ? allKeys : mainKeys;
       const belonging = own.filter((file) => keys.has(keyOf(file)) || keys.has(suffixed.exec(keyOf(file))?.[1] ?? ''));
       return 2 * belonging.length > own.length ? own : [];
     }),

@@ -134,13 +134,18 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
 const noFolders: readonly string[] = [];
 
 const tablesOf = (source: LabelSource | SplitSource | undefined): readonly string[] =>
-  typeof source !== 'object' || 'folder' in source ? [] : 'list' in source ? [source.list] : source.tables;
+  typeof source !== 'object' || 'folder' in source || 'folders' in source ? [] : 'list' in source ? [source.list] : source.tables;
 
-/** The samples of a split, with their folders below that of the split. */
+/** The samples of a split, with their folders below that of the split, or around it. */
 function splitOf(all: Samples, source: SplitSource): Samples {
   const depth = 'folder' in source && source.folder !== '' ? source.folder.split('/').length : 0;
   const samples = samplesIn(all, source);
-  const below = new Map([...new Set(samples.map(all.foldersOf))].map((folders) => [folders, folders.slice(depth)]));
+  const below = new Map(
+    [...new Set(samples.map(all.foldersOf))].map((folders) => [
+      folders,
+      folders.slice(depth).filter((name) => !('folders' in source) || name !== source.folders),
+    ]),
+  );
   return { ...all, samples, foldersOf: (file) => below.get(all.foldersOf(file))! };
 }
 

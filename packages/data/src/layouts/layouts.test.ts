@@ -159,6 +159,10 @@ const cases: Readonly<Record<string, Case>> = {
       'zoo/1.png: zoo',
     ],
   },
+  'classes that sound like further channels': {
+    train: ['alpha/1.png: alpha', 'beta/1.png: beta', 'masks/1.png: masks', 'thumbs/1.png: thumbs', 'zeta/1.png: zeta'],
+  },
+  'masks beside photos': { train: ['input/1.jpg: input'], others: ['masks/1.png'] },
   kohya: {
     train: ['img/10_sks dog/1.png: sks dog', 'img/10_sks dog/2.png: a dog'],
     files: { 'img/10_sks dog/1.txt': 'sks dog', 'img/10_sks dog/2.txt': 'a dog', 'img/10_sks dog/1.npz': 'latents' },
@@ -226,6 +230,16 @@ test('a folder that repeats the data set is left out', async () => {
   const dataset = await open();
   assert.deepEqual(samplesOf(dataset), ['xray/train/ill/1.png: ill', 'xray/train/well/2.png: well']);
   assert.match(said(dataset), /copies in another folder/);
+});
+
+test('splits within folders are never trained on together', async () => {
+  await write(['cats/train/1.png', 'cats/test/2.png', 'dogs/train/3.png', 'dogs/test/4.png']);
+  await assert.rejects(open(), refused(/splits within its folders, .*--include cats\. .*--splits '?train=train,test=test/));
+  assert.deepEqual(samplesOf(await open({ include: 'cats' })), ['cats/train/1.png']);
+  assert.deepEqual(samplesOf(await open({ splits: 'train=train,test=test', split: 'test' })), [
+    'cats/test/2.png: cats',
+    'dogs/test/4.png: dogs',
+  ]);
 });
 
 test('the seed chooses among the captions of an image, each about equally often', async () => {

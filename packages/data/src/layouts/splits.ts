@@ -1,4 +1,5 @@
 /** Decides which samples are for training and which are held out: by their folders, by lists of their names, or by a column. */
+import { shellWord } from '@lockstep/shared';
 import { z } from 'zod';
 import type { FolderMeaning } from '../common/data-request.ts';
 import { baseOf, type ListedFile, matching, withoutEnding } from '../common/file-list.ts';
@@ -11,6 +12,8 @@ import { partIn } from './folder-names.ts';
 const sourceSchema = z.union([
   /** The samples below a folder; '' for all. */
   z.object({ folder: z.string() }),
+  /** The samples below all folders of this name. */
+  z.object({ folders: z.string() }),
   z.object({ list: z.string() }),
   columnsSchema.extend({ value: z.string() }),
 ]);
@@ -38,7 +41,23 @@ export function guessSplits(all: Samples, meaning: FolderMeaning): SplitChoice {
   if (meaning === 'classes' || meaning === 'none') return together;
   const byFolders = inFolders(all, meaning);
   if (byFolders.train !== together.train) return byFolders;
+  checkNoSplitsBelow(all);
   return inLists(all) ?? columnsCalled(all.annotations, splitColumns).map((each) => inColumn(all, each)).find(Boolean) ?? byFolders; // prettier-ignore
+}
+
+/** Refuses to train on test splits: there may be several data sets, or each class may have splits of its own. */
+function checkNoSplitsBelow({ path, samples, foldersOf }: Samples): void {
+  const paths = [...new Set(samples.map(foldersOf))];
+  const named = (part: Part): readonly string[] | undefined => {
+    const found = paths.find((each) => each.some((name) => partOfFolder(name) === part));
+    return found?.slice(0, found.findIndex((name) => partOfFolder(name) === part) + 1);
+  };
+  const [train, test] = [named('train'), named('test') ?? named('validation')];
+  if (train === undefined || test === undefined) return;
+  const one = train.length > 1 ? ` To read one of them alone, give --include ${shellWord(train.at(-2)!)}.` : '';
+  refuseData(
+    `${path} has splits within its folders, such as ${train.join('/')} and ${test.join('/')}.${one} To read all of them, give --splits ${shellWord(`train=${train.at(-1)},test=${test.at(-1)}`)}.`,
+  );
 }
 
 /** Reads `--splits`: `train=A,test=B` with folders or lists, a column, or `none`. Throws `data-invalid`. */
@@ -55,7 +74,8 @@ export function splitsNamed(all: Samples, option: string): SplitChoice {
     const isNamed = matching(name);
     const folders = [...new Set(all.samples.map(all.foldersOf))].flatMap((each) => each.map((_, end) => each.slice(0, end + 1).join('/')));
     const [folder, list] = [folders.find(isNamed), all.annotations.find((each) => isNamed(each.name))?.name];
-    if (folder !== undefined) return { folder };
+    const isOnly = folders.every((each) => !isNamed(each) || `${each}/`.startsWith(`${folder}/`));
+    if (folder !== undefined) return isOnly ? { folder } : { folders: baseOf(folder) };
     return list === undefined
       ? refuseData(`--splits ${option}: ${all.path} has no folder of samples, and no list of them, called ${name}.`)
       : { list };
@@ -67,6 +87,7 @@ export function splitsNamed(all: Samples, option: string): SplitChoice {
 export function samplesIn({ samples, annotations, foldersOf }: Samples, source: SplitSource): readonly ListedFile[] {
   if ('folder' in source)
     return source.folder === '' ? samples : samples.filter((file) => `${foldersOf(file).join('/')}/`.startsWith(`${source.folder}/`));
+  if ('folders' in source) return samples.filter((file) => foldersOf(file).includes(source.folders));
   if ('list' in source) {
     const named = new Set(annotations.find(({ name }) => name === source.list)?.rows.map(([file]) => file));
     return samples.filter((file) => named.has(file));
@@ -77,6 +98,7 @@ export function samplesIn({ samples, annotations, foldersOf }: Samples, source: 
 
 export function describeSplit(source: SplitSource): string {
   if ('folder' in source) return source.folder === '' ? '' : ` in ${source.folder}`;
+  if ('folders' in source) return ` in folders called ${source.folders}`;
   return 'list' in source ? ` that ${source.list} names` : ` with '${source.value}' in ${describeColumns(source)}`;
 }
 

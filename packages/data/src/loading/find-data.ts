@@ -175,7 +175,7 @@ async function areNotes(path: string): Promise<boolean> {
 /** The least mean size of texts that are data, in bytes. Shorter texts describe the images beside them. */
 const shortestBook = 10_000;
 
-export function noSplit(path: string, split: Split): never {
+function noSplit(path: string, split: Split): never {
   const more = split === 'test' ? `, beside ${join(path, 'train')}, or hold out a share of the samples: --hold-out 0.1` : '';
   refuseData(`${path} has no ${split} split. Put it into ${join(path, split)}${more}.`);
 }

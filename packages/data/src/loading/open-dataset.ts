@@ -5,7 +5,7 @@ import { captionField } from '../images/caption-field.ts';
 import { kindReadBy } from '../common/data-kind.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { openSampleArrays } from '../images/sample-arrays.ts';
-import { noSplit } from './find-data.ts';
+import { refuseData } from '../common/refuse-data.ts';
 import { type FoundSets, understandData } from './understand-data.ts';
 import { openIdx } from '../arrays/idx-dataset.ts';
 import { openPictures } from '../images/picture-dataset.ts';
@@ -37,7 +37,9 @@ export async function openDataset(request: DataRequest, opening: OpenOptions = {
 
 async function openSet(found: FoundSets, request: DataRequest & { path: string }, readsCaptions: boolean): Promise<Dataset> {
   const { path, split, pictureSize, recipe, largestPicture: largest } = request;
-  const set = found[split] ?? noSplit(path, split);
+  const set =
+    found[split] ??
+    refuseData(`${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or name one with --splits test=FOLDER.`);
   if (found.format === 'sample-arrays') return openSampleArrays(set);
   return openPictures(set, found.train, { size: sizeGiven(pictureSize, recipe), largest, readsCaptions });
 }

@@ -65,9 +65,11 @@ export async function understandData(search: DataSearch, say?: (sentence: string
 
   const stored = storedValue(search.understood, 'files', filesSchema);
   const outer = without(await listFiles(given === undefined ? search.path : await unpack(given)), search.exclude);
-  const archives = stored
-    ? outer.files.filter(({ name }) => stored.archives.includes(name))
-    : await archivesToOpen(outer.files, search.wanted);
+  // `--include` may name archives, or files in them.
+  const isIncluded = matching(search.include ?? '*');
+  const included = outer.files.filter(({ name }) => isIncluded(name));
+  const named = included.length > 0 ? included : outer.files;
+  const archives = stored ? outer.files.filter(({ name }) => stored.archives.includes(name)) : await archivesToOpen(named, search.wanted);
   const list = only(without(await withArchives(outer, archives, unpack), search.exclude), search);
   const value = { archives: archives.map(({ name }) => name) };
 
@@ -197,6 +199,7 @@ function onFiles(all: readonly ListedFile[], read: readonly ListedFile[], compan
     option: '--include, --exclude',
     value,
     isWarning,
+    isObvious: value.format === 'whole' && leftOut.length === 0,
     summary: `Files: ${someFiles(read)}.${rest}`,
     details: [...fileGroups(read).map((group) => `read: ${group}`), ...fileGroups(leftOut).map((group) => `left out: ${group}`)],
   };

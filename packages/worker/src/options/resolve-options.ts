@@ -11,7 +11,7 @@ const groups: readonly HelpGroup<keyof Options>[] = [
   {
     title: 'Reading the data here instead of receiving it',
     common: [],
-    others: ['data', 'pictureSize', 'fields', 'columns', 'sheet', 'decimal', 'tokenizer', 'holdOut', 'folders'],
+    others: ['data', 'pictureSize', 'fields', 'columns', 'sheet', 'decimal', 'tokenizer', 'runConfig', 'holdOut', 'folders'],
   },
 ];
 const usage = {

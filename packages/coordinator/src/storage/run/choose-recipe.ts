@@ -47,6 +47,7 @@ export async function chooseRecipe(options: Options, about: About | undefined, s
     const heldOut = data.fields.some(isCaption) ? await testSplit(options) : undefined;
     try {
       const given = givenData(data, heldOut);
+      if (options.recipe?.toLowerCase() === 'classifier' && given.data.label.classes === 1) refuseOneClass(data);
       const settings = withFieldNames(settingsOf(defaults, options.set ?? [], 'the recipe'), data);
       const predict = given.target?.field ?? options.target;
       return { ...given, settings: predict !== undefined && 'predict' in defaults ? { ...settings, predict } : settings };
@@ -91,6 +92,15 @@ async function loadOnBase(name: string, give: Give, base: GivenBase, place: stri
   if (loaded.recipe.bases === undefined) return loadRecipe(name, () => given!);
   checkBaseConfig(place, base);
   return loaded;
+}
+
+/** With one class, every answer would be right. */
+function refuseOneClass({ source, decisions = [] }: Dataset): never {
+  const unused = decisions.find(({ topic }) => topic === 'unused')?.summary;
+  throw new LockstepError(
+    'data-invalid',
+    `The recipe 'classifier' needs two classes or more, and ${source} has fewer. ${unused ?? 'Put the samples of each class into a folder, or say where the labels are with --labels or --fields label=NAME.'}`,
+  );
 }
 
 /** Settings may name a column as the table does: 'petal length (cm)' is the field petal_length_cm. */

@@ -16,6 +16,7 @@ import {
 } from '@lockstep/shared';
 import {
   batchBytes,
+  type DataRequest,
   type Decision,
   newestReading,
   readTokenizerConfig,
@@ -32,7 +33,7 @@ import { openHeldOut } from '../../training/data/held-out.ts';
 import { type OpenData, openData, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
 import { findBases, firstNamedBase } from '../initial-weights/bases.ts';
-import { chooseRecipe } from './choose-recipe.ts';
+import { chooseRecipe, type ChosenRecipe } from './choose-recipe.ts';
 import type { About } from './config-file.ts';
 import { findTokenizer, memoryBytes } from './resources.ts';
 
@@ -40,16 +41,14 @@ export type Prepared = Awaited<ReturnType<typeof prepare>>;
 
 /** Loads and checks recipe, data and settings. `about`: what config.json says of a run that is resumed, or whose model is used. */
 export async function prepare(asked: Options, about: About | undefined, say: Say, open = openData) {
-  const { recipe, hash, file, given, decisions = [], pictureSize = asked.pictureSize, ...former } = await chooseRecipe(asked, about, say);
+  const chosen = await chooseRecipe(asked, about, say);
+  const { recipe, hash, file, given, decisions = [], pictureSize = asked.pictureSize, ...former } = chosen;
   const options = { ...asked, pictureSize };
   const batchSize = options.batchSize ?? recipe.batchSize;
   const shardCount = options.shards ?? usualShardCount(batchSize);
   checkBatch(batchSize, shardCount);
   checkBatchMemory(recipe, batchSize, options);
-  const sources = { recipe, recipeFile: file, initFrom: options.initFrom };
-  const tokenizer = await findTokenizer({ ...options, initFrom: options.initFrom ?? firstNamedBase(sources) }, say);
-  const table = tableChoicesOf(options, given?.target !== undefined);
-  const request = { ...requestOf({ ...options, tokenizer: tokenizer?.path }, 'train', recipe, about?.data), table };
+  const { sources, tokenizer, request } = await trainingRequest(asked, chosen, about, say);
   const reading = { request, recipe, seed: options.seed, batchSize, recompute: options.verifyData, say: onceEach(say) };
   const asksFor = evaluationsOf(recipe, options, about === undefined);
   const opened = <T>(opening: Promise<T>): Promise<T> =>
@@ -105,6 +104,21 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
     await dataset.close();
     throw error;
   }
+}
+
+/** How the training split is opened for the chosen recipe, with the tokenizer that it takes. */
+export async function trainingRequest(
+  asked: Options,
+  { recipe, file, given, pictureSize = asked.pictureSize }: ChosenRecipe,
+  about: About | undefined,
+  say: Say,
+) {
+  const options = { ...asked, pictureSize };
+  const sources = { recipe, recipeFile: file, initFrom: options.initFrom };
+  const tokenizer = await findTokenizer({ ...options, initFrom: options.initFrom ?? firstNamedBase(sources) }, say);
+  const table = tableChoicesOf(options, given?.target !== undefined);
+  const request: DataRequest = { ...requestOf({ ...options, tokenizer: tokenizer?.path }, 'train', recipe, about?.data), table };
+  return { sources, tokenizer, request };
 }
 
 /** A stored run keeps its reading, and the decisions that were not made again. */

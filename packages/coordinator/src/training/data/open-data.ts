@@ -68,7 +68,7 @@ export async function openData(reading: Reading): Promise<OpenData> {
   const { recipe, recompute, say } = reading;
   const dataset = await openDataset(reading.request, { recompute, say });
   try {
-    for (const decision of dataset.decisions ?? []) say(sentenceOf(decision), decision.isWarning);
+    for (const decision of dataset.decisions ?? []) if (decision.isObvious !== true) say(sentenceOf(decision), decision.isWarning);
     for (const note of dataset.notes ?? []) say(note);
     checkFields(recipe, dataset);
     const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));

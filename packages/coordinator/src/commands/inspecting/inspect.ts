@@ -1,0 +1,105 @@
+/** `coordinator inspect`: shows what training would understand of the data, and some samples as the model would get them. */
+import {
+  checkGiven,
+  dataInputs,
+  filePath,
+  LockstepError,
+  type OptionTable,
+  parseCommandLine,
+  whole,
+  writeFileAtomically,
+} from '@lockstep/shared';
+import { checkFields, type DataRequest, type Dataset, type Decision, openDataset, sentenceOf, tokenizerOf } from '@lockstep/data';
+import { optionTable } from '../../options/option-table.ts';
+import { resolveOptions } from '../../options/resolve-options.ts';
+import { chooseRecipe } from '../../storage/run/choose-recipe.ts';
+import { aboutOf } from '../../storage/run/config-file.ts';
+import { findOrigin } from '../../storage/run/origin.ts';
+import { trainingRequest } from '../../storage/run/prepare.ts';
+import { gridOf, readSamples, sampleLines } from './samples.ts';
+
+const ownTable = {
+  count: { default: 8, describe: 'Number of samples to show', check: whole(0, 1024) },
+  out: { describe: 'Write the pictures of these samples to this PNG file', check: filePath },
+} as const satisfies OptionTable;
+
+/** The options of training that decide how data is read. */
+const shared = ['data', 'recipe', 'set', 'initFrom', 'tokenizer', 'include', 'exclude', 'folders', 'splits', 'holdOut', 'labels', 'captions', 'pictureSize', 'fields', 'target', 'columns', 'sheet', 'decimal'] as const; // prettier-ignore
+
+const inspectTable = {
+  ...(Object.fromEntries(shared.map((name) => [name, optionTable[name]])) as Pick<typeof optionTable, (typeof shared)[number]>),
+  runDir: { describe: 'Show the data as this run reads it', check: filePath },
+  ...ownTable,
+} as const satisfies OptionTable;
+
+const usage = {
+  name: 'coordinator inspect',
+  purpose: 'Shows what is understood of a data set, and some samples as the model gets them. Trains nothing.',
+  examples: [
+    ['coordinator inspect --data archive.zip --out samples.png', 'files, splits, classes and captions, and a picture of some samples'],
+    ['coordinator inspect --run-dir runs/mine', 'the data of a run'],
+  ],
+} as const;
+
+/** The most lines of details that are shown for a decision, such as classes. */
+const mostDetails = 1000;
+
+/** Control characters in names and texts would steer the terminal. */
+const print = (line = ''): void => void process.stdout.write(`${line.replaceAll(/[^\P{Cc}\n]/gu, '\ufffd')}\n`);
+
+export async function inspect(argv: readonly string[]): Promise<number> {
+  const { count: typedCount, out: typedOut, ...typed } = await parseCommandLine(argv, inspectTable, usage);
+  const { count = ownTable.count.default, out } = checkGiven(ownTable, { count: typedCount, out: typedOut });
+  const commandLine = { typed, resume: typed.runDir !== undefined, step: undefined, config: undefined };
+  const origin = await findOrigin(commandLine);
+  if (commandLine.resume && origin.resumes === undefined)
+    throw new LockstepError('usage', `${String(typed.runDir)} holds no run: give the directory of one with --run-dir, or give --data.`);
+  const about = origin.base && aboutOf(origin.base.file);
+  const say = (sentence: string): void => print(sentence.replace(': training the recipe', ': for the recipe'));
+  const options = resolveOptions(commandLine, origin.base);
+  const chosen = await chooseRecipe(options, about, say);
+  const { request, tokenizer } = await trainingRequest(options, chosen, about, say);
+  const dataset = await openDataset(request, { say });
+  try {
+    print(`\n${dataset.source}`);
+    for (const decision of [...(dataset.decisions ?? []), ...(chosen.decisions ?? [])]) printDecision(decision);
+    for (const note of dataset.notes ?? []) print(note);
+    const inputs = dataInputs(chosen.recipe);
+    print(
+      `\n${await describeTestSplit(request)}\nThe training split has ${dataset.count.toLocaleString('en')} samples, with these fields:`,
+    );
+    for (const { name, shape, dtype } of dataset.fields) print(`    ${name}: ${[shape.join(' x '), dtype].join(' ').trim()}`);
+    checkFields(chosen.recipe, dataset);
+    const samples = readSamples(dataset, inputs, count);
+    if (count > 0) print(`\nSamples, as the recipe ${chosen.recipe.name} reads them:`);
+    for (const line of sampleLines(samples, dataset, tokenizer && (await tokenizerOf(tokenizer)))) print(`    ${line}`);
+    if (out !== undefined) {
+      await writeFileAtomically(out, await gridOf(samples));
+      print(`\nTheir pictures: ${out}`);
+    }
+  } finally {
+    dataset.close();
+  }
+  // The program exits at once, and a pipe may not have taken everything yet.
+  await new Promise((resolve) => process.stdout.write('', resolve));
+  return 0;
+}
+
+function printDecision(decision: Decision): void {
+  const { isWarning, details = [] } = decision;
+  print(`${isWarning === true ? 'Warning: ' : ''}${sentenceOf(decision)}`);
+  for (const line of details.slice(0, mostDetails)) print(`    ${line}`);
+  if (details.length > mostDetails) print(`    and ${details.length - mostDetails} more`);
+}
+
+async function describeTestSplit(request: DataRequest): Promise<string> {
+  let heldOut: Dataset;
+  try {
+    heldOut = await openDataset({ ...request, split: 'test' });
+  } catch (error) {
+    if (!(error instanceof LockstepError)) throw error;
+    return error.message;
+  }
+  heldOut.close();
+  return `The test split has ${heldOut.count.toLocaleString('en')} samples.`;
+}
