@@ -56,16 +56,20 @@ export async function computeFingerprint(parts: Parts, warn?: (sentence: string)
   if ((run.wire ?? 'float32') !== 'float32') hash.update(`wire ${run.wire}\n`);
   try {
     const all = measured(parts, weights);
-    await tryFunctions(parts, weights, all, sizes[0]!);
+    // With a pretrained language model, each pass takes seconds: only those that decide the bits of a step are made.
+    const isThorough = textGenerator(recipe)?.decode === undefined;
+    if (isThorough) await tryFunctions(parts, weights, all, sizes[0]!);
     for (const { what, inputs, meansOf, digestOf } of all) {
       for (const size of new Set(sizes)) {
         const rows = fixedRows(recipe, inputs, size);
         hash.update(await twice(recipe, what, () => digestOf(size, rows)));
       }
-      if (sizes.length > 1 && !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf))) dependent.push(what);
+      if (isThorough && sizes.length > 1 && !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf)))
+        dependent.push(what);
     }
     if (pictureGenerator(recipe) !== undefined) hash.update(await twice(recipe, 'generate', () => digestOfPictures(parts, weights)));
-    if (textGenerator(recipe) !== undefined) hash.update(await twice(recipe, 'generate', () => digestOfLogits(parts, weights)));
+    if (isThorough && textGenerator(recipe) !== undefined)
+      hash.update(await twice(recipe, 'generate', () => digestOfLogits(parts, weights)));
     if (dependent.length > 0) warn?.(dependenceOf(recipe, dependent));
     return hash.digest('hex');
   } finally {
