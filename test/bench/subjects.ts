@@ -1,6 +1,7 @@
 /** What `training`, `strong` and `profile` can train, in Lockstep and in PyTorch (`--recipe`). */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { LockstepError } from '@lockstep/shared';
 import { PNG } from 'pngjs';
 import { temporaryDirectory } from './coordinator.ts';
 import type { DdpRun } from './pytorch.ts';
@@ -16,6 +17,7 @@ export const subjects = {
   'pictures-32': { about: 'the diffusion model (pictures), 32 x 32 in colour,', peer: { recipe: 'pictures', side: 32 } },
   'captions-32': { about: 'the diffusion model with captions (pictures), 32 x 32 in colour,', peer: { recipe: 'captions', side: 32 } },
   'pictures-64': { about: 'the diffusion model (pictures), 64 x 64 in colour,', peer: { recipe: 'pictures', side: 64 } },
+  llama: { about: 'LoRA on SmolLM2-135M', peer: { recipe: 'llama' } },
 } as const satisfies Readonly<Record<string, Subject>>;
 export type SubjectName = keyof typeof subjects;
 
@@ -26,6 +28,7 @@ const [classes, words, vocabulary] = [9, 11, 1792];
 /** The coordinator's flags that train this network. Pictures have random pixels, in a directory that lasts as long as this process. */
 export async function flagsFor(name: SubjectName): Promise<Readonly<Record<string, string>>> {
   const { recipe, side }: Subject['peer'] = subjects[name].peer;
+  if (recipe === 'llama') throw new LockstepError('usage', '--recipe llama is for the benchmark training alone.');
   if (side === undefined) return { recipe };
   const { path } = await temporaryDirectory();
   const pixels = Uint8Array.from({ length: pictures * side * side * 3 }, (_, index) => (Math.imul(index, 0x9e3779b1) >>> 24) & 0xff);

@@ -7,6 +7,7 @@
 import { cpus } from 'node:os';
 import { backendFault, build, train } from './coordinator.ts';
 import { efficiency, efficiencyOnCores } from './efficiency.ts';
+import { lora } from './lora.ts';
 import { backendArgs, type BackendChoice, type Options } from './options.ts';
 import { findPyTorch, type PyTorch, trainWithDdp } from './pytorch.ts';
 import { flagsOf } from './processes.ts';
@@ -27,6 +28,7 @@ interface Setting {
 }
 
 export async function training(options: Options, say: (line: string) => void): Promise<Report> {
+  if (options.recipe === 'llama') return lora(options, say);
   const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({ workers, batchSize: batchPerWorker * workers, shards: workers }));
   const title = `Images per second of training ${subjects[options.recipe].about} with ${batchPerWorker} images a worker and step, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
   return compare('training', title, settings, options, say);
