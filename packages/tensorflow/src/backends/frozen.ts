@@ -75,7 +75,8 @@ export function widenedLate<T extends { readonly nodes: readonly GraphNode[] }>(
   const after = new Map<string, string>();
   for (const { op, input } of graph.nodes) {
     let source = op === 'MatMul' ? byName.get(input[1]!) : undefined;
-    while (source?.op === 'Reshape' || source?.op === 'Cast') source = byName.get(source.input[0]!);
+    // ConcatV2: the matrix has padded rows (padded-products.ts).
+    while (source !== undefined && ['Reshape', 'Cast', 'ConcatV2'].includes(source.op)) source = byName.get(source.input[0]!);
     if (source?.op === 'Bitcast' && !after.has(source.name)) after.set(source.name, input[0]!.split(':')[0]!);
   }
   const order = new Map(graph.nodes.map(({ name }, index) => [name, index]));
