@@ -9,3 +9,4 @@ export { explainRefusal } from './backends/refused-on-gpu.ts';
 export { repairKernels } from './wasm-kernels/index.ts';
 export { setArithmetic } from './wasm-kernels/mixed-types.ts';
 export { frozenTensor, staysPacked, widen } from './backends/frozen.ts';
+export { isNativeInstalled } from './backends/native-addon.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Manifest, Recipe, Schedule, StateParameter } from '@lockstep/shared';
 import type { Prepared } from '../storage/run/prepare.ts';
-import { unsuitableOptions, unsuitableSchedules, unsuitableShards } from './warnings.ts';
+import { unsuitableOptions, unsuitableSchedules, unsuitableShards, workNote } from './warnings.ts';
 
 const initializer = { kind: 'constant', value: 0 } as const;
 const mean: StateParameter = { name: 'norm/moving_mean', shape: [1], offset: 0, initializer, momentum: 0.9 };
@@ -58,4 +58,11 @@ test('a learning rate that is 0 before the run ends is warned of, whatever made 
   assert.match(warningsOf({ kind: 'step', every: 10, factor: 0.1 }, 1200).join(), /is 0 after 4[45]0 steps/);
   assert.match(warningsOf({ kind: 'constant', warmupSteps: 50 }, 50).join(), /still rises when the run ends/);
   assert.deepEqual(warningsOf({ kind: 'constant' }, 50), []);
+});
+
+test('a row of a pretrained language model is enough for a GPU, and each GPU needs one', () => {
+  const gpus = [{ index: 0, uuid: 'GPU-0', name: 'A' }];
+  const sharing = { batchSize: 4, shardCount: 4, shards: undefined, spawn: true, backend: 'auto', gpus, bases: {} } as const;
+  assert.equal(workNote({ ...sharing, workers: 4 }, false), undefined);
+  assert.match(workNote({ ...sharing, workers: 8 }, false)!, /--batch-size 8 --shards 8 would use all/);
 });

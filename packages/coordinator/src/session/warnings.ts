@@ -53,6 +53,8 @@ export function unsuitableShards(manifests: Manifests, { batchSize, shardCount }
 interface Sharing extends Pick<RunSettings, 'batchSize' | 'shardCount'>, Pick<Options, 'spawn' | 'backend' | 'shards'> {
   readonly workers: number;
   readonly gpus: Devices['gpus'];
+  /** With a pretrained base, one sample can keep a GPU busy. */
+  readonly bases?: RunSettings['bases'] | undefined;
 }
 
 /** The fewest samples that keep a GPU busy: a shard with fewer takes it about as long as a larger one. */
@@ -63,7 +65,7 @@ export function workNote(sharing: Sharing, isResumed: boolean): string | undefin
   const { workers, batchSize, shardCount, gpus } = sharing;
   const idle = workers - shardCount;
   const samples = Math.floor(batchSize / shardCount);
-  const isSmall = gpus.length > 0 && samples < fewestGpuSamples;
+  const isSmall = gpus.length > 0 && samples < fewestGpuSamples && sharing.bases === undefined;
   if (idle <= 0 && !isSmall) return undefined;
   const problem =
     idle > 0
@@ -73,9 +75,10 @@ export function workNote(sharing: Sharing, isResumed: boolean): string | undefin
   return idle > 0 ? `${problem} A resumed run keeps its shards: --workers ${shardCount} is enough.` : undefined;
 }
 
-function remedy({ workers, batchSize, shards, spawn, backend, gpus }: Sharing): string {
+function remedy({ workers, batchSize, shards, spawn, backend, gpus, bases }: Sharing): string {
+  if (bases !== undefined && batchSize < workers) return `--batch-size ${workers} --shards ${workers}`;
   const isOnCpu = spawn && gpus.length === 0 && backend !== 'webgpu';
-  if (batchSize / workers >= (isOnCpu ? 1 : fewestGpuSamples)) return `--shards ${workers}`;
+  if (batchSize / workers >= (isOnCpu || bases !== undefined ? 1 : fewestGpuSamples)) return `--shards ${workers}`;
   const larger = workers * usualShardSamples;
   const usual = usualShardCount(larger);
   const isEnough = shards === undefined && usual >= workers && larger / usual >= fewestGpuSamples;

@@ -18,6 +18,12 @@ export function nativeCommand(kind: NativeKind): string {
   return `npx --no -- lockstep-native${kind === 'cuda' ? ' --cuda' : ''}`;
 }
 
+/** Whether there is an addon for TensorFlow on the CPU, by `lockstep-native` or by tfjs-node's own install script. Nothing is loaded. */
+export function isNativeInstalled(): boolean {
+  const stock = attempt(() => createRequire(import.meta.url).resolve(`${packages.tensorflow}/lib/napi-v8/tfjs_binding.node`));
+  return stock !== undefined || existsSync(join(storeDirectory(), 'tensorflow'));
+}
+
 interface Build {
   readonly package: string;
   readonly version: string;

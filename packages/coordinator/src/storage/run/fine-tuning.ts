@@ -19,8 +19,6 @@ import { findTokenizer, memoryBytes } from './resources.ts';
 
 /** The most trained parameters: their gradient is one message frame. */
 const maximumTrained = 2 ** 28;
-/** WebAssembly addresses 4 GiB. Node itself lies outside of them. */
-const wasmBytes = 2 ** 32;
 /** What workers on other hosts are assumed to have for activations, before these are computed again. */
 const usualActivationBytes = 4e9;
 const usualBatchSize = 4;
@@ -46,18 +44,20 @@ export async function givenForFineTuning(
   const given = { ...givenData(dataset), settings, base };
   dataset.close();
   const batchSize = options.batchSize ?? usualBatchSize;
-  const shape = shapeOf(given, Math.ceil(batchSize / (options.shards ?? usualShardCount(batchSize))), options.backend === 'wasm');
   const room = await roomFor(options);
+  const shape = shapeOf(given, Math.ceil(batchSize / (options.shards ?? usualShardCount(batchSize))), room === wasmRoom);
   const [kept, again] = [false, true].map((recompute) => trainingBytes(config, { ...shape, recompute })) as [number, number];
   const isTight = room === undefined ? kept - again > usualActivationBytes : kept > room.bytes / room.sharers;
   const recompute = settings['recompute'] === 'auto' ? isTight : shape.recompute;
   if (room !== undefined) checkFits(config, { ...shape, recompute }, room, options.initFrom!);
-  const trained = `${(trainedParameters(config, shape.adapter) / 1e6).toPrecision(3)} million`;
+  const trained = trainedParameters(config, shape.adapter).toLocaleString('en');
   const what = shape.adapter.lora
     ? `LoRA of rank ${shape.adapter.rank} trains ${trained} parameters`
     : `All ${trained} parameters are trained`;
   const how = recompute ? ', with activations computed again to save some (--set recompute=false keeps them)' : '';
   say(`${what}. A worker will need about ${gigabytes(recompute ? again : kept)} of memory${how}.`);
+  if (room === wasmRoom && options.backend === 'auto')
+    say(`This will be slow on wasm, and several times faster with ${room.advice}.`, true);
   return { ...given, settings: { ...settings, recompute: String(recompute) } };
 }
 
@@ -104,18 +104,21 @@ export interface Room {
   readonly advice: string;
 }
 
+/** WebAssembly addresses 4 GiB. */
+const wasmRoom: Room = {
+  name: 'the backend wasm',
+  bytes: 2 ** 32,
+  sharers: 1,
+  advice: "TensorFlow: 'npx --no -- lockstep-native' installs it, for --backend tensorflow",
+};
+
 /** The memory for workers that the coordinator starts. Undefined if it starts none, or cannot tell. */
 async function roomFor({ spawn, backend, workers = 1 }: Options): Promise<Room | undefined> {
   if (!spawn || backend === 'webgpu') return undefined;
-  if (backend === 'wasm')
-    return {
-      name: 'the backend wasm',
-      bytes: wasmBytes,
-      sharers: 1,
-      advice: "TensorFlow: 'npx --no -- lockstep-native' installs it, for --backend tensorflow",
-    };
   const mayUseGpu = backend === 'auto' || runsOn(backend, 'nvidia-gpu');
   const [gpu] = mayUseGpu ? await visibleGpus(process.env).catch(() => []) : [];
+  const isWasm = backend === 'auto' && gpu === undefined ? !(await import('@lockstep/tensorflow')).isNativeInstalled() : backend === 'wasm';
+  if (isWasm) return wasmRoom;
   if (gpu === undefined) return { name: 'this machine', bytes: memoryBytes(), sharers: workers, advice: 'a machine with more memory' };
   const bytes = (await installedGpus(process.env).catch(() => [])).find(({ uuid }) => uuid === gpu.uuid)?.memoryBytes;
   return bytes === undefined ? undefined : { name: `the GPU ${gpu.name}`, bytes, sharers: 1, advice: 'a GPU with more memory' };

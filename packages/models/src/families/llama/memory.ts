@@ -15,7 +15,7 @@ export interface TrainingShape {
 }
 
 /** Node, TensorFlow, and the graph of a step. */
-const programBytes = 0.5e9;
+const programBytes = 0.65e9;
 /** Copies of the trained weights in a worker: as they arrive, as tensors, for the recording, and their gradients, which are summed. */
 const trainedCopies = 8;
 
