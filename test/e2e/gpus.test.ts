@@ -19,12 +19,12 @@ function linesOf(run: Run, level: string): string[] {
 }
 
 describe('auto on a machine with an NVIDIA driver', { concurrency: 2 }, () => {
-  test('one GPU and two workers train on the CPU, and one line says why', async (t) => {
+  test('one GPU and two workers train on the CPU, and one warning says why', async (t) => {
     const run = await spawnAuto(t, await machine(t, gpus(1)));
     await run.completed();
-    const [line, ...others] = linesOf(run, 'INFO');
+    const [line, ...others] = linesOf(run, 'WARN');
     assert.match(line ?? '', /Workers run on the CPU: there is 1 GPU for 2 workers \(--workers 1 would use it\)\. Backend cuda: /);
-    assert.deepEqual([others, linesOf(run, 'WARN')], [[], []]);
+    assert.deepEqual([others, linesOf(run, 'INFO')], [[], []]);
     const backends = (await eventsNamed(run, 'worker-joined')).map((event) => event['backend']);
     assert.deepEqual(new Set(backends), new Set(['wasm']));
   });
@@ -32,7 +32,7 @@ describe('auto on a machine with an NVIDIA driver', { concurrency: 2 }, () => {
   test('two GPUs without the CUDA addon: the same, with the command that builds it', async (t) => {
     const run = await spawnAuto(t, await machine(t, gpus(2)));
     await run.completed();
-    const [line, ...others] = linesOf(run, 'INFO');
+    const [line, ...others] = linesOf(run, 'WARN');
     assert.match(line ?? '', /Workers run on the CPU: Backend cuda: @tensorflow\/tfjs-node-gpu .*npx --no -- lockstep-native --cuda/);
     assert.deepEqual(others, []);
   });

@@ -5,7 +5,16 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type BackendName, dataInputsOf, initialFlat, type Recipe, sampleBlocks, sampleBytes, streams } from '@lockstep/shared';
+import {
+  type BackendName,
+  dataInputsOf,
+  initialFlat,
+  newestArithmetic,
+  type Recipe,
+  sampleBlocks,
+  sampleBytes,
+  streams,
+} from '@lockstep/shared';
 import { builtInRecipe } from '@lockstep/models';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
@@ -19,7 +28,7 @@ const batchSize = Number(batchText);
 
 /** Gradients of all phases of a recipe, one after the other, computed as often as asked. */
 async function gradientsOf(recipe: Recipe, backend: Backend, times: number): Promise<Buffer[]> {
-  const compute = await createCompute({ backend, recipe, run: { seed, batchSize, shardCount: 1 } });
+  const compute = await createCompute({ backend, recipe, run: { seed, batchSize, shardCount: 1, arithmetic: newestArithmetic } });
   for (const [index, [network, manifest]] of Object.entries(compute.manifests).entries()) {
     const state = manifest.state && initialFlat(manifest.state, seed, streams.initialState);
     compute.setWeights(network, 0, busyWeights(manifest, index), state);

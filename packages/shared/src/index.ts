@@ -3,7 +3,17 @@
  * names are internal, and stay for as long as what they name.
  */
 export type { BackendChoice, BackendName, BackendOn, BackendTraits } from './machine/backends.ts';
-export { autoBackends, autoGpuBackend, backendChoices, backendNames, backendsWhere, backendTable, runsOn } from './machine/backends.ts';
+export {
+  autoBackends,
+  autoGpuBackend,
+  backendChoices,
+  backendNames,
+  backendsWhere,
+  backendTable,
+  type DeviceKind,
+  deviceKindOf,
+  runsOn,
+} from './machine/backends.ts';
 export type { Carrier, FlatMemory, KeyedFlat, LentFlat } from './protocol/carrier/carrier.ts';
 export type { Carriers } from './protocol/carrier/carriers.ts';
 export { carrierBetween, createCarriers } from './protocol/carrier/carriers.ts';
@@ -21,6 +31,7 @@ export {
   arithmeticVariable,
   executions,
   formerPrecision,
+  gpuArithmetic,
   newestArithmetic,
   readRunSettings,
   nonfinitePolicies,
@@ -202,7 +213,15 @@ export type { Parts } from './numbers/parts.ts';
 export { atOnce, inParts, inTurns, partLength, ready, withPauses } from './numbers/parts.ts';
 export { sha256, sha256InPieces } from './numbers/sha256.ts';
 export { elementCount } from './numbers/shape.ts';
-export { assignShards, evaluationShards, shardSizes, shardStarts, usualShardCount, usualShardSamples } from './protocol/shards.ts';
+export {
+  assignShards,
+  evaluationShards,
+  shardSizes,
+  shardStarts,
+  fewestUsualShards,
+  usualShardCount,
+  usualShardSamples,
+} from './protocol/shards.ts';
 export type { Threads, UpdateTask } from './numbers/share.ts';
 export { copyInParts, copyWith, oneThread } from './numbers/share.ts';
 export type { OwnThreads } from './numbers/threads/threads.ts';
@@ -211,7 +230,7 @@ export { createThreads } from './numbers/threads/threads.ts';
 export type { FlatPool } from './numbers/tensor/flat-pool.ts';
 export { createFlatPool } from './numbers/tensor/flat-pool.ts';
 export { createSendMemory } from './numbers/tensor/send-memory.ts';
-export { free } from './numbers/tensor/free.ts';
+export { free, owningBuffer } from './numbers/tensor/free.ts';
 export { initialFlat, initialFlatInParts } from './numbers/tensor/initial-weights.ts';
 export type {
   Constraint,
@@ -226,10 +245,10 @@ export type {
 export { answerLength, movedLength, manifestFault, manifestSchema, maximumParameters, roundedLength } from './numbers/tensor/manifest.ts';
 export { hashOfAnswer } from './protocol/hash-of-answer.ts';
 export { countInSlice, segmentsOf, sliceBounds, sliceOf, usualSegmentBytes } from './numbers/tensor/slices.ts';
-export { sumInParts, sumInto } from './numbers/tensor/sum.ts';
+export { flushTiny, smallestAddend, sumInParts, sumInto } from './numbers/tensor/sum.ts';
 export { canBeOrthogonal } from './numbers/tensor/orthogonal.ts';
 export type { TreeNode } from './numbers/tensor/tree.ts';
-export { childrenOf, cover, isNode, nodeKey, rootOf, shardsUnder } from './numbers/tensor/tree.ts';
+export { childrenOf, cover, foldTree, isNode, nodeKey, rootOf, shardsUnder } from './numbers/tensor/tree.ts';
 export type { TreeSum } from './numbers/tensor/tree-sum.ts';
 export { createTreeSum } from './numbers/tensor/tree-sum.ts';
 export type {

@@ -1,5 +1,5 @@
 /**
- * Where the addon's sources and Node's headers lie: tfjs-node's own in node_modules, and one file of ours beside this one.
+ * Where the addon's sources and Node's headers lie: tfjs-node's own in node_modules, and two files of ours beside this one.
  *
  * Responsible for: finding them, and a hash that changes when they do.
  */
@@ -14,7 +14,7 @@ import { installCommand } from './install-command.mjs';
 // Optional dependencies of this package; wherever npm put them, Node's own resolution finds them from here.
 const require = createRequire(import.meta.url);
 
-const signals = fileURLToPath(new URL('signals.cc', import.meta.url));
+const ownSources = ['signals.cc', 'functions.cc'].map((name) => fileURLToPath(new URL(name, import.meta.url)));
 
 export const packages = { tensorflow: '@tensorflow/tfjs-node', cuda: '@tensorflow/tfjs-node-gpu' };
 
@@ -41,11 +41,11 @@ export async function findAddon(kind) {
       .update(name)
       .update('\0')
       .update(await readFile(join(binding, name)));
-  for (const path of [headersManifest, signals]) hash.update(await readFile(path));
+  for (const path of [headersManifest, ...ownSources]) hash.update(await readFile(path));
   return {
     package: packages[kind],
     version: JSON.parse(await readFile(manifest, 'utf8')).version,
-    sources: [...sources, signals],
+    sources: [...sources, ...ownSources],
     nodeHeaders: join(dirname(headersManifest), 'include'),
     hash: hash.digest('hex'),
   };

@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
+import { cudaFiles } from './cuda-files.mjs';
 import { findAddon } from './addon.mjs';
 import { checkAddon } from './check.mjs';
 import { compile, compileFlags, findCompiler } from './compiler.mjs';
@@ -76,9 +77,9 @@ async function make({ kind }, { addon, compiler, own, wheels, compiled, environm
     ? tellMinutes(`The driver compiles TensorFlow for ${compiled}, once, which may take half an hour`, say)
     : undefined;
   const checked = checkAddon(addon.package, output, { environment, ...(compiled && { checkMinutes: compilingMinutes }) });
-  const { tensorflow, gpu } = await checked.finally(() => clearInterval(minutes));
+  const { tensorflow, gpu, problem } = await checked.finally(() => clearInterval(minutes));
   const files = await Promise.all(
-    [output, ...library.libraries].map(async (path) => ({
+    [output, ...library.libraries, ...cudaFiles(directory)].map(async (path) => ({
       path: own && path !== output ? path : relative(directory, path),
       bytes: (await stat(path)).size,
     })),
@@ -88,6 +89,7 @@ async function make({ kind }, { addon, compiler, own, wheels, compiled, environm
     kind,
     tensorflow,
     gpu,
+    problem,
     package: addon.package,
     version: addon.version,
     compiler: compiler.version,
@@ -121,6 +123,6 @@ async function unpackWheels(kind, wheels, directory, { say, signal }) {
 function report(kind, record, say) {
   say(`Done: ${record.package} ${record.version} now runs on TensorFlow ${record.tensorflow} (${join(storeDirectory, kind)}).`);
   if (kind === 'cuda' && !record.gpu)
-    say('No GPU was usable on this machine just now, so the step was trained on the CPU; --backend cuda will need one.');
+    say(`No GPU was usable just now (${record.problem}), so the step was trained on the CPU; --backend cuda will need one.`);
   say(`Use it with --backend ${kind}, or --backend auto, which prefers it.`);
 }

@@ -10,7 +10,7 @@ import { run } from './process.mjs';
 const child = fileURLToPath(new URL('train-one-step.mjs', import.meta.url));
 const usualMinutes = 5;
 
-/** @returns {Promise<{ tensorflow: string, gpu: boolean }>} */
+/** @returns {Promise<{ tensorflow: string, gpu: boolean, problem?: string }>} */
 export async function checkAddon(packageName, addonPath, { checkMinutes = usualMinutes, environment = {} } = {}) {
   const outcome = await run(process.execPath, [child, packageName, addonPath], {
     timeoutMs: checkMinutes * 60_000,

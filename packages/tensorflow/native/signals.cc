@@ -19,6 +19,9 @@
 #include "tensorflow/c/c_api.h"
 #include "tensorflow/c/eager/c_api.h"
 
+/** For functions.cc. */
+extern TFE_Context *lockstep_context;
+
 namespace {
 
 class SignalsWait {
@@ -44,7 +47,7 @@ extern "C" {
 decltype(TFE_NewContext) __real_TFE_NewContext;
 TFE_Context *__wrap_TFE_NewContext(const TFE_ContextOptions *options, TF_Status *status) {
   SignalsWait wait;
-  return __real_TFE_NewContext(options, status);
+  return lockstep_context = __real_TFE_NewContext(options, status);
 }
 
 decltype(TFE_Execute) __real_TFE_Execute;

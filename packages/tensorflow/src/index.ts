@@ -1,11 +1,13 @@
 /** What computes with tensors, for the worker and for programs: TensorFlow.js on the devices that it knows, with its kernels repaired. */
 export { createRestart } from './backends/arithmetic.ts';
-export type { Backend, CopiedBytes, PhaseFunction, PhaseInputs, PhaseOutputs } from './backends/backend.ts';
+export type { Accelerator, Backend, CopiedBytes, PhaseFunction, PhaseInputs, PhaseOutputs, Replayed } from './backends/backend.ts';
 export { backendFor } from './backends/execution.ts';
+export { gpuFailure } from './backends/gpu-failure.ts';
 export { loadBackend, type LoadedBackend, type Skipped } from './backends/index.ts';
 export { trainKnownStep } from './backends/known-step.ts';
 export { loadTensorFlow, type TensorFlowOptions } from './backends/load-tensorflow.ts';
 export { explainRefusal } from './backends/refused-on-gpu.ts';
+export { setGpuArithmetic } from './backends/tensorflow-kernels/index.ts';
 export { repairKernels } from './wasm-kernels/index.ts';
 export { setArithmetic } from './wasm-kernels/mixed-types.ts';
 export { frozenTensor, staysPacked, widen } from './backends/frozen.ts';

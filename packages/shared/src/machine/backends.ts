@@ -38,3 +38,10 @@ export function runsOn<Device extends BackendTraits['runsOn']>(name: BackendName
 export function backendsWhere(has: (traits: BackendTraits) => boolean): string {
   return backendNames.filter((name) => has(backendTable[name])).join(' or ');
 }
+
+/** What the defaults of a run depend on. `webgpu` has those of CPUs: it has not been measured on GPUs. */
+export type DeviceKind = 'cpu' | 'gpu';
+
+export function deviceKindOf(backend: string): DeviceKind {
+  return backendNames.some((name) => name === backend && runsOn(name, 'nvidia-gpu')) ? 'gpu' : 'cpu';
+}

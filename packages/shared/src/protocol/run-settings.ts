@@ -32,10 +32,13 @@ export const formerPrecision: Precision = 'float32';
  * 3: Embeddings gather rows, and add up their gradients row by row, where they were products with one-hot matrices. GELU takes a shorter way.
  * 4: Gradients within a loss are differentiated in full. Before, what passes through the results of tanh, sigmoid, exp or softmax was left out.
  *    On wasm, whole numbers are computed as such, and a `concat` that would cut others to whole ones is refused.
+ * 5: On cuda, shards are added on the GPU, without elements below 2^-103; batch normalization is fused, and embeddings add rows by segment.
  *
  * A run keeps the version it began with. One that names none began with 1, before there was a choice.
  */
-export const newestArithmetic = 4;
+export const newestArithmetic = 5;
+/** The first arithmetic in which a GPU adds its shards itself, and has the kernels that CPUs have. */
+export const gpuArithmetic = 5;
 
 /** Environment variable with the version of arithmetic that a worker prepares for before it knows the run. Default: the newest. */
 export const arithmeticVariable = 'LOCKSTEP_ARITHMETIC';

@@ -3,7 +3,8 @@ import { childrenOf, cover, shardsUnder, type TreeNode } from '../numbers/tensor
 
 /** Samples in a shard, unless the run says otherwise: fewer do not keep a GPU busy. */
 export const usualShardSamples = 64;
-const fewestUsualShards = 4;
+/** Shards of a small batch, and of a recipe's batch for GPUs: each further one costs a single GPU the launches of all its kernels. */
+export const fewestUsualShards = 4;
 const maxUsualShards = 64;
 
 export function usualShardCount(batchSize: number): number {

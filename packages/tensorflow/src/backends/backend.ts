@@ -34,6 +34,22 @@ export interface CopiedBytes {
   fromDevice: number;
 }
 
+/** What a device with memory of its own offers, so that the host waits for it seldom. Tensors stay there until they are downloaded. */
+export interface Accelerator {
+  /** Makes a function one graph for each set of input shapes. One that cannot be recorded runs eagerly. */
+  readonly compile: (eager: TensorFunction) => Replayed;
+  /** Copies those of these float32 tensors to the device that are not there yet, in one transfer. */
+  upload(tensors: readonly Tensor[]): void;
+  /** Reads float32 tensors in one transfer. The caller frees the arrays. */
+  download(tensors: readonly Tensor[]): Float32Array[];
+  /** Returns `table[byte]` for each byte in the elements of `packed`, in this shape: pixels are uploaded as a quarter of their float32. */
+  lookUp(packed: Tensor, table: Float32Array, shape: readonly number[]): Tensor;
+  /** Makes a shard's gradient fit for `add`: as `flushTiny`, then with its first `rounded` elements rounded to bfloat16. */
+  addend(gradient: Tensor, rounded: number): Tensor;
+  /** Adds two results of `addend` or `add`, with the bits of `sumInto`. */
+  add(left: Tensor, right: Tensor, rounded: number): Tensor;
+}
+
 export interface Backend {
   readonly name: string;
   /** The device's name for people: 'wasm (SIMD)', 'NVIDIA H100 (GPU 0)'. */
@@ -43,6 +59,8 @@ export interface Backend {
   readonly remark?: string;
   /** The number of bytes that phases have copied so far. Absent if they compute in the host's memory. */
   readonly copied?: Readonly<CopiedBytes> | undefined;
+  /** Absent if the backend computes in the host's memory, and for eager runs. */
+  readonly accelerator?: Accelerator | undefined;
   /** Returns the phase in the form that runs fastest here: an eager backend returns it unchanged. */
   compile(eager: PhaseFunction): PhaseFunction;
   /** Makes a function faster that is called often with the same shapes; the bits stay. Absent for eager runs, and if unsupported. */

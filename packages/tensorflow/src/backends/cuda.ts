@@ -1,7 +1,13 @@
 /** Backend `cuda`: TensorFlow's C library on one NVIDIA GPU through @tensorflow/tfjs-node-gpu. */
-import { cudaCacheEnvironment, type Gpu, gpuEnvironment, LockstepError, type Tf } from '@lockstep/shared';
+import { dirname } from 'node:path';
+import { cudaCacheEnvironment, type Gpu, gpuEnvironment, installedGpus, LockstepError, newerDriverNeeded, type Tf } from '@lockstep/shared';
+import { openAccelerator } from './accelerator/accelerator.ts';
 import type { Backend } from './backend.ts';
 import { tfjsNodeBackend } from './compile/backend.ts';
+import { addXlaFlags } from './compile/xla.ts';
+import { driverFault, pinnedStaging } from './cuda-driver.ts';
+import { useCudaLibraries } from './cuda-libraries.ts';
+import { builtAddon, nativeCommand } from './native-addon.ts';
 import { loadNativePackage } from './native-library.ts';
 import { allowTf32 } from './tf32.ts';
 
@@ -13,39 +19,54 @@ const cudaEnvironment = { TF_FORCE_GPU_ALLOW_GROWTH: 'true', TF_CUDNN_DETERMINIS
 /** Makes XLA leave matrix products to cuBLAS: its own would use TF32. TF_DETERMINISTIC_OPS already stops autotuning. */
 const xlaFlags = ['--xla_gpu_enable_triton_gemm=false'];
 
-/** Loads TensorFlow for an NVIDIA GPU. Throws `backend-unavailable` without the package, `gpu-unavailable` if it does not use the GPU. */
+const slowAddon = `This addon of TensorFlow copies the weights to the GPU for every shard. Run '${nativeCommand('cuda')}' for one that keeps them there.`;
+
+/** Loads TensorFlow for an NVIDIA GPU. Throws `backend-unavailable` without its libraries, `gpu-unavailable` if it does not use the GPU. */
 export async function loadCuda(gpu: Gpu): Promise<Backend> {
   // It would override the run's decision about TF32 (`tf32.ts`).
   delete process.env['NVIDIA_TF32_OVERRIDE'];
-  const tf = await loadNativePackage('cuda', packageName, { ...cudaEnvironment, ...gpuEnvironment(gpu) });
-  requireGpu(tf, gpu);
-  requireKernels(tf, gpu);
-  return tfjsNodeBackend('cuda', `${gpu.name} (GPU ${gpu.index})`, tf, { xlaFlags, allowTf32, hasOwnMemory: true });
+  // The driver reads them when it starts.
+  Object.assign(process.env, cudaEnvironment, gpuEnvironment(gpu));
+  const addon = builtAddon('cuda');
+  if (addon !== undefined) useCudaLibraries(dirname(addon));
+  const tf = await loadNativePackage('cuda', packageName);
+  // Before the first kernel is compiled.
+  if (addon !== undefined) addXlaFlags(xlaFlags);
+  const problem = gpuProblem(tf);
+  if (problem !== undefined)
+    throw new LockstepError(
+      'gpu-unavailable',
+      `Backend cuda cannot use GPU ${gpu.index} (${gpu.name}): ${problem}. ${await remedyFor(gpu)}`,
+    );
+  const accelerator = addon === undefined ? undefined : openAccelerator(tf, addon, pinnedStaging());
+  const backend = tfjsNodeBackend('cuda', `${gpu.name} (GPU ${gpu.index})`, tf, { xlaFlags, allowTf32, accelerator });
+  return accelerator === undefined ? { ...backend, remark: slowAddon } : backend;
 }
 
-/** Checks that TensorFlow uses the GPU. If the driver, CUDA or cuDNN does not match, it only logs a line, and computes on the CPU. */
-export function requireGpu(tf: Tf, gpu: Gpu): void {
+/**
+ * Says what keeps TensorFlow from computing on the GPU, if anything. Without a library or a fitting driver it only logs a line, and takes the
+ * CPU. With a driver that cannot read its code it loads, and kernels fail.
+ */
+export function gpuProblem(tf: Tf): string | undefined {
   const { isUsingGpuDevice } = tf.backend() as { isUsingGpuDevice?: boolean };
-  if (isUsingGpuDevice === true) return;
-  throw new LockstepError(
-    'gpu-unavailable',
-    `Backend cuda: ${packageName} loaded, but computes on the CPU instead of GPU ${gpu.index} (${gpu.name}). ` +
-      `Check that NVIDIA's driver, CUDA and cuDNN match its TensorFlow (TF_CPP_MIN_LOG_LEVEL=0 shows what is missing), or choose --backend wasm.`,
-  );
+  if (isUsingGpuDevice !== true) return 'TensorFlow loaded, but computes on the CPU';
+  try {
+    // The library has the code of the first kernel. The second it compiles now, with ptxas and libdevice.
+    tf.tidy(() => tf.relu(tf.add(tf.scalar(1), tf.scalar(2))).dataSync());
+    return undefined;
+  } catch (error) {
+    const reason = (error as Error).message.split('\n').at(-1)!;
+    return `TensorFlow's kernels do not run (${reason.replace(/^Message: /, '')})`;
+  }
 }
 
-/** Checks that the GPU computes: with an old driver that cannot read TensorFlow's code, the library loads and every kernel fails. */
-export function requireKernels(tf: Tf, gpu: Gpu): void {
-  try {
-    tf.tidy(() => tf.add(tf.scalar(1), tf.scalar(2)).dataSync());
-  } catch (cause) {
-    const reason = (cause as Error).message
-      .split('\n')
-      .at(-1)!
-      .replace(/^Message: /, '');
-    const sentence =
-      `Backend cuda: GPU ${gpu.index} (${gpu.name}) cannot run TensorFlow's kernels (${reason}). ` +
-      `The usual cause is an old driver: 'npx --no -- coordinator doctor' says which one it needs.`;
-    throw new LockstepError('gpu-unavailable', sentence, { cause });
-  }
+async function remedyFor({ uuid }: Gpu): Promise<string> {
+  const installed = await installedGpus(process.env).catch(() => []);
+  // A MIG instance has a UUID of its own.
+  const { driver, computeCapability } = installed.find((each) => each.uuid === uuid) ?? installed[0] ?? {};
+  const needed = driver && newerDriverNeeded(driver, computeCapability);
+  if (needed) return `It needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}: update it.`;
+  const fault = driverFault();
+  if (fault !== undefined) return `NVIDIA's driver does not start (${fault}): repair it, or give the container its GPUs.`;
+  return `Run 'npx --no -- coordinator doctor'; with TF_CPP_MIN_LOG_LEVEL=0, TensorFlow logs what it misses.`;
 }

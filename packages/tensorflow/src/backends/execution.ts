@@ -9,7 +9,7 @@ export function backendFor(
 ): Backend {
   if (backend.withPrecision === undefined && precision === 'bf16') return refuse(backend, '--precision bf16', 'hasBfloat16');
   const precise = backend.withPrecision?.(precision) ?? backend;
-  if (execution === 'eager') return { ...precise, compile: (eager) => eager, replay: undefined };
+  if (execution === 'eager') return { ...precise, compile: (eager) => eager, replay: undefined, accelerator: undefined };
   if (execution === 'graph') return precise;
   return precise.withXla?.() ?? refuse(backend, '--execution xla', 'hasXla');
 }

@@ -18,7 +18,7 @@ import type { Backend } from './backend.ts';
 export interface Skipped {
   readonly backend: BackendName;
   readonly reason: string;
-  /** The level at which `reason` is logged: `warn` for a driver that is slow, since a GPU may stay idle. */
+  /** The level at which `reason` is logged: `warn` if the machine has a GPU, or may have one, that stays idle. */
   readonly level: 'debug' | 'warn';
 }
 
@@ -60,13 +60,16 @@ async function loadOne(name: BackendName, gpu: string | undefined, loaders: Load
 async function firstThatWorks(loaders: Loaders): Promise<LoadedBackend> {
   const skipped: Skipped[] = [];
   let failure: unknown;
+  let gpus: Gpu[] = [];
+  const findGpus = async (): Promise<Gpu[]> => (gpus = await loaders.findGpus());
   for (const name of autoBackends) {
     try {
-      return { backend: await loadOne(name, undefined, loaders), skipped };
+      return { backend: await loadOne(name, undefined, { ...loaders, findGpus }), skipped };
     } catch (error) {
       // Any other error is a bug in Lockstep.
       if (!(error instanceof LockstepError)) throw error;
-      const level = error instanceof DriverError && error.fault === 'slow' ? 'warn' : 'debug';
+      const isIdle = error instanceof DriverError ? error.fault !== 'missing' : runsOn(name, 'nvidia-gpu') && gpus.length > 0;
+      const level = isIdle ? 'warn' : 'debug';
       skipped.push({ backend: name, reason: error.message, level });
       failure = error;
     }

@@ -30,17 +30,19 @@ interface Build {
   readonly files: readonly { readonly path: string }[];
 }
 
-/**
- * Makes tfjs-node, if required next, load the addon that `lockstep-native` built. Throws 'backend-unavailable' for a build that does not
- * fit.
- */
-export function useNativeAddon(kind: NativeKind): string | undefined {
+/** The path of the addon that `lockstep-native` built, if it has. Throws 'backend-unavailable' for a build that does not fit. */
+export function builtAddon(kind: NativeKind): string | undefined {
   const directory = join(storeDirectory(), kind);
   if (!existsSync(directory)) return undefined;
   const fault = faultOf(kind, directory);
   if (fault !== undefined) throw new LockstepError('backend-unavailable', fault);
-  const addon = join(directory, 'tfjs_binding.node');
-  redirectAddon(packages[kind], addon);
+  return join(directory, 'tfjs_binding.node');
+}
+
+/** Makes tfjs-node, if required next, load the addon that `lockstep-native` built. Throws as `builtAddon`. */
+export function useNativeAddon(kind: NativeKind): string | undefined {
+  const addon = builtAddon(kind);
+  if (addon !== undefined) redirectAddon(packages[kind], addon);
   return addon;
 }
 

@@ -4,11 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { LockstepError, type Tf } from '@lockstep/shared';
-import { requireGpu, requireKernels } from './cuda.ts';
+import { gpuProblem } from './cuda.ts';
 import { loadNativePackage, restoreUtilFunctions, whyNotLoaded } from './native-library.ts';
-
-const gpu = { index: 1, uuid: 'GPU-a', name: 'NVIDIA L4' };
-const withDevice = (device: object) => ({ backend: () => device }) as unknown as Tf;
 
 describe('loadNativePackage', () => {
   it('fails with a sentence that names the backend, the package, the cause and the cure', async () => {
@@ -82,38 +79,20 @@ describe('restoreUtilFunctions', () => {
   });
 });
 
-describe('requireGpu', () => {
-  it('accepts a library that uses the GPU', () => requireGpu(withDevice({ isUsingGpuDevice: true }), gpu));
+describe('gpuProblem', () => {
+  const library = (isUsingGpuDevice: boolean | undefined, relu = (): unknown => ({ dataSync: () => [3] })) =>
+    ({ backend: () => ({ isUsingGpuDevice }), tidy: (run: () => unknown) => run(), scalar: () => 0, add: () => 0, relu }) as unknown as Tf;
 
-  it('refuses one that fell back to the CPU', () => {
-    for (const device of [{ isUsingGpuDevice: false }, {}]) {
-      assert.throws(
-        () => requireGpu(withDevice(device), gpu),
-        (error: LockstepError) =>
-          error.code === 'gpu-unavailable' && /computes on the CPU instead of GPU 1 \(NVIDIA L4\)/.test(error.message),
-      );
-    }
+  it('is none for a library that computes on the GPU', () => assert.equal(gpuProblem(library(true)), undefined));
+
+  it('names a library that fell back to the CPU', () => {
+    for (const isOnGpu of [false, undefined]) assert.match(gpuProblem(library(isOnGpu))!, /computes on the CPU/);
   });
-});
 
-describe('requireKernels', () => {
-  const adding = (add: () => unknown) => ({ tidy: (run: () => unknown) => run(), scalar: () => 0, add }) as unknown as Tf;
-
-  it('accepts a GPU that adds', () =>
-    requireKernels(
-      adding(() => ({ dataSync: () => [3] })),
-      gpu,
-    ));
-
-  it("passes on why TensorFlow's kernels do not run, and where the driver that they need is said", () => {
-    const refusal = "Invalid TF_Status: 13\nMessage: 'cuLaunchKernel(...)' failed with 'CUDA_ERROR_INVALID_HANDLE'";
-    const add = (): never => {
-      throw new Error(refusal);
+  it("passes on why TensorFlow's kernels do not run", () => {
+    const relu = (): never => {
+      throw new Error("Invalid TF_Status: 13\nMessage: 'cuLaunchKernel(...)' failed with 'CUDA_ERROR_INVALID_HANDLE'");
     };
-    assert.throws(
-      () => requireKernels(adding(add), gpu),
-      (error: LockstepError) =>
-        error.code === 'gpu-unavailable' && /GPU 1 \(NVIDIA L4\).*CUDA_ERROR_INVALID_HANDLE.*coordinator doctor/.test(error.message),
-    );
+    assert.match(gpuProblem(library(true, relu))!, /kernels do not run \('cuLaunchKernel.*CUDA_ERROR_INVALID_HANDLE'\)$/);
   });
 });

@@ -3,7 +3,7 @@
  * runs it before it assigns GPUs to workers, or resumes a run on its backend; `coordinator doctor` also has it train. It is a process of its
  * own, since a loaded library cannot be unloaded, and one that does not match the driver may hang or crash.
  */
-import { type BackendName, LockstepError } from '@lockstep/shared';
+import { type BackendName, LockstepError, newestArithmetic } from '@lockstep/shared';
 import { builtInRecipe } from '@lockstep/models';
 import { type Backend, backendFor, loadBackend, trainKnownStep } from '@lockstep/tensorflow';
 
@@ -35,9 +35,9 @@ async function train(backend: Backend): Promise<Finding> {
     await trainKnownStep(backend.tf);
     const recipe = builtInRecipe('classifier');
     const compute = await createCompute({
-      backend: backendFor({ execution: 'eager' }, backend),
+      backend: backendFor({ execution: backend.accelerator === undefined ? 'eager' : 'graph' }, backend),
       recipe,
-      run: { seed: 1, batchSize: 8, shardCount: 1 },
+      run: { seed: 1, batchSize: 8, shardCount: 1, arithmetic: newestArithmetic },
     });
     const { binding } = backend.tf.backend() as { binding?: { TF_Version?: string } };
     return { fingerprint: await compute.fingerprint(), ...(binding?.TF_Version && { tensorflow: binding.TF_Version }) };

@@ -2,6 +2,7 @@
 import type { Manifests, Recipe, RunSettings, ShardOutcome, Work } from '@lockstep/shared';
 import {
   answerLength,
+  dataInputsOf,
   evaluationShards,
   LockstepError,
   roundedLength,
@@ -12,7 +13,7 @@ import {
   updatedNetworks,
   withAugmentation,
 } from '@lockstep/shared';
-import { type Backend, setArithmetic } from '@lockstep/tensorflow';
+import { type Backend, setArithmetic, setGpuArithmetic } from '@lockstep/tensorflow';
 import { openBases } from '../networks/base.ts';
 import { buildNetworks, manifestsOf } from '../networks/networks.ts';
 import { createDecode } from './decode-texts.ts';
@@ -22,7 +23,7 @@ import { computeFingerprint } from './fingerprint.ts';
 import { setGradients } from './gradients.ts';
 import { type Averages, createHeldWeights, type HeldWeights } from './held-weights.ts';
 import type { Networks } from './recipe-functions.ts';
-import { createDataInputs, createDeclaredInputs, drawInputs } from './rows.ts';
+import { createDataRows, createDeclaredInputs, cutSamples, drawInputs } from './rows.ts';
 import { ascending, createGradient, type GradientAnswer, type GradientJob, type ShardsJob } from './shard-gradients.ts';
 
 export interface ComputeOptions {
@@ -107,6 +108,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   await backend.tf.ready();
   setGradients(backend.tf, arithmetic);
   setArithmetic(backend.tf, arithmetic);
+  setGpuArithmetic(backend.tf, arithmetic);
   const trained = await buildNetworks(backend.tf, recipe, arithmetic);
   const manifests = manifestsOf(trained);
   const networks = { ...trained, ...(await openBases(backend.tf, run.bases)) };
@@ -161,13 +163,14 @@ function createEvaluate({ recipe, run: { seed, shardCount }, evaluator, held }: 
     const cut = evaluationShards(rows.count, shardCount);
     const sizes = shardSizes(rows.count, cut);
     const starts = shardStarts(rows.count, cut);
-    const data = createDataInputs(recipe, sizes)(spec, job.sampled ?? shards, samples);
+    const fieldsOf = cutSamples(dataInputsOf(recipe, spec), sizes, job.sampled ?? shards, samples);
+    const dataRows = createDataRows();
     return held.run(`evaluation '${spec.name}'`, averages, async (weights) => {
       const outcomes: ShardOutcome[] = [];
       for (const shard of shards) {
         const [start, count] = [rows.start + starts[shard]!, sizes[shard]!];
         const declared = drawInputs(recipe, spec.inputs, { seed, stream: streams.evaluations, round: evaluation, start, count });
-        const figures = await evaluator.evaluation(evaluation, weights)(count, { ...declared, ...data(shard) });
+        const figures = await evaluator.evaluation(evaluation, weights)(count, { ...declared, ...dataRows(fieldsOf(shard)) });
         outcomes.push({ shard, loss: 0, ...figures });
         shardDone?.();
       }

@@ -1,8 +1,8 @@
 /** Each shard gets its own rows of every field, whichever shards a WORK has. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { dataInputs, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/shared';
-import { createDataInputs } from './rows.ts';
+import { dataInputs, dataInputsOf, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/shared';
+import { createDataRows, cutSamples } from './rows.ts';
 
 const recipe = {
   data: {
@@ -28,8 +28,13 @@ function samplesOf(rows: readonly number[]): Uint8Array {
   return samples;
 }
 
+const dataRows = createDataRows();
+function dataOf(phase: Recipe['phases'][number], shards: number[], samples: Uint8Array) {
+  const fieldsOf = cutSamples(dataInputsOf(recipe, phase), sizes, shards, samples);
+  return (shard: number) => dataRows(fieldsOf(shard));
+}
+
 test('rows of every field, for any shards', () => {
-  const dataOf = createDataInputs(recipe, sizes);
   for (const shards of [[0, 1, 2], [1], [0, 2], [2]]) {
     const rows = shards.flatMap((shard) => Array.from({ length: sizes[shard]! }, (_, index) => starts[shard]! + index));
     const data = dataOf(all!, shards, samplesOf(rows));
@@ -47,7 +52,6 @@ test('rows of every field, for any shards', () => {
 });
 
 test('a phase that reads no data gets none, and samples of another length are a mistake', () => {
-  const dataOf = createDataInputs(recipe, sizes);
   assert.deepEqual(dataOf(none!, [0], new Uint8Array(0))(0), {});
   assert.throws(() => dataOf(all!, [0], new Uint8Array(5)), /5 bytes of samples for shards 0, which take 48/);
 });

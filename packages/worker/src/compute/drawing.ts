@@ -18,7 +18,7 @@ import { applyAll, type WeightsByNetwork } from './recipe-functions.ts';
 import { createGrowingTexts } from './growing-texts.ts';
 import { checked, logitsOf, read } from './recipe-logits.ts';
 import { dataRows, drawInputs } from './rows.ts';
-import { writeTexts } from './write-texts.ts';
+import { type NextLogits, writeTexts } from './write-texts.ts';
 
 /** Creates the function that generates pictures. The recipe's `generate` gets whole grids, one at a time: no more memory than in training. */
 export function createGenerate({ recipe, evaluator, held, run }: Parts): Compute['generate'] {
@@ -60,7 +60,14 @@ export function interpolate(rows: Float32Array, length: number, distribution: In
 }
 
 /** Creates the function that writes texts, as tokens [texts, length] without the prompt. Texts that end early are filled up with `end`. */
-export function createWrite({ backend: { tf }, recipe, networks, held, run }: Parts): Compute['generate'] {
+export function createWrite(parts: Parts): Compute['generate'] {
+  const {
+    backend: { tf, accelerator },
+    recipe,
+    networks,
+    held,
+    run,
+  } = parts;
   // As many texts at a time as a shard has samples: no more memory is needed than in training.
   const [portion] = shardSizes(run.batchSize, run.shardCount);
   return ({ pictures: texts, pictureSet: set = 0, averages, writing }) =>
@@ -71,9 +78,10 @@ export function createWrite({ backend: { tf }, recipe, networks, held, run }: Pa
       for (let start = 0; start < texts; start += portion!) {
         const count = Math.min(portion!, texts - start);
         const growing = createGrowingTexts(tf, recipe, () => applyAll(networks, weights, inferencePass));
+        const next = accelerator === undefined || recipe.bases !== undefined ? growing.next : logitsInGraph(parts, weights);
         let written = 0;
         try {
-          for await (const tokens of writeTexts({ seed: run.seed, set, start, count }, writing!, context, growing.next)) {
+          for await (const tokens of writeTexts({ seed: run.seed, set, start, count }, writing!, context, next)) {
             tokens.forEach((token, text) => (all[(start + text) * length + written] = token));
             written += 1;
           }
@@ -83,6 +91,23 @@ export function createWrite({ backend: { tf }, recipe, networks, held, run }: Pa
       }
       return all;
     });
+}
+
+/**
+ * On a GPU, a token of a small model costs the launches of its kernels, whatever their size: one graph for whole texts is then faster than
+ * a KV cache that grows. A pretrained base may be a hundred times as large, and keeps the cache.
+ */
+function logitsInGraph({ backend: { tf }, recipe, evaluator }: Parts, weights: WeightsByNetwork): NextLogits {
+  return async (tokens, count, position) => {
+    const inputs = () => ({
+      tokens: tf.tensor2d(tokens, [count, tokens.length / count], 'int32'),
+      position: tf.tensor1d([position], 'int32'),
+    });
+    const { logits } = await evaluator.infer('next token', weights, inputs, (networks, given) => ({
+      logits: tf.gather(logitsOf(tf, recipe, networks, given['tokens']!), given['position']!, 1),
+    }));
+    return logits!;
+  };
 }
 
 /** Computes the logits of the next token at every position: from tokens [count, length] to [count, length, vocabulary]. */
@@ -101,7 +126,7 @@ export function createLogits({ backend: { tf }, recipe, networks }: Pick<Parts, 
 /** Most samples whose features and class probabilities are computed at a time: bounds memory, whatever their number. */
 const describedPortion = 250;
 
-export function createDescribe({ backend: { tf }, recipe, networks, held }: Parts): Compute['describe'] {
+export function createDescribe({ backend: { tf }, recipe, evaluator, held }: Parts): Compute['describe'] {
   return ({ samples, count, averages }) =>
     held.run('describe', averages, async (weights) => {
       const { input: name, features, classes } = recipe.describe!;
@@ -110,12 +135,11 @@ export function createDescribe({ backend: { tf }, recipe, networks, held }: Part
       for (let start = 0; start < count; start += describedPortion) {
         const rows = Math.min(describedPortion, count - start);
         const values = dataRows(input, samples.subarray(start * input.rowBytes, (start + rows) * input.rowBytes));
-        const described = tf.tidy(() => {
-          const given = { [name]: tf.tensor(values, [rows, ...input.spec.shape]) };
-          const context = { tf, networks: applyAll(networks, weights, inferencePass), ...given };
-          return describedBy(recipe, context as unknown as DescribeContext<string, string>, rows);
-        });
-        all.set(await read(described), start * (features + classes));
+        const inputs = () => ({ [name]: tf.tensor(values, [rows, ...input.spec.shape]) });
+        const { described } = await evaluator.infer(`describe ${rows}`, weights, inputs, (networks, given) => ({
+          described: describedBy(recipe, { tf, networks, ...given } as unknown as DescribeContext<string, string>, rows),
+        }));
+        all.set(described!, start * (features + classes));
       }
       return all;
     });

@@ -22,8 +22,9 @@ import {
   textGenerator,
 } from '@lockstep/shared';
 import { whereIn } from '@lockstep/models';
-import { explainRefusal } from '@lockstep/tensorflow';
+import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import type { Parts } from './compute.ts';
+import { addingAccelerator, checkedSums } from './device-sums.ts';
 import { createLogits } from './drawing.ts';
 import type { Figures, Rows } from './tensors.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
@@ -54,7 +55,9 @@ export async function computeFingerprint(parts: Parts, warn?: (sentence: string)
   if (backend.mode !== undefined) hash.update(`mode ${backend.mode}\n`);
   // Gradients are hashed before they are rounded: rounding would hide that two devices differ.
   if ((run.wire ?? 'float32') !== 'float32') hash.update(`wire ${run.wire}\n`);
+  const accelerator = addingAccelerator(parts);
   try {
+    if (accelerator !== undefined) hash.update(digest([['sums', checkedSums(backend.tf, accelerator)]]));
     const all = measured(parts, weights);
     // With a pretrained language model, each pass takes seconds: only those that decide the bits of a step are made.
     const isThorough = textGenerator(recipe)?.decode === undefined;
@@ -118,12 +121,13 @@ async function tryFunctions(
   }
 }
 
-/** Runs functions of the recipe, and turns any error into `recipe-invalid`: nothing else can fail here. */
+/** Runs functions of the recipe, and turns any error but a GPU's into `recipe-invalid`: nothing else can fail here. */
 async function refusing<T>(where: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
-    if (error instanceof LockstepError) throw error;
+    const known = error instanceof LockstepError ? error : gpuFailure(error);
+    if (known !== undefined) throw known;
     const message = error instanceof Error ? error.message : String(error);
     throw new LockstepError('recipe-invalid', `${where} failed${whereIn(error)}: ${explainRefusal(message) ?? message}`, { cause: error });
   }

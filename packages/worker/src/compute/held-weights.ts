@@ -1,6 +1,7 @@
 /** The weights that a worker holds: one version of each network, as tensors. */
 import { LockstepError, memoryError, movedLength } from '@lockstep/shared';
 import { recipePlace } from '@lockstep/models';
+import { gpuFailure } from '@lockstep/tensorflow';
 import type { Weights } from '../networks/networks.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
 
@@ -68,7 +69,8 @@ async function failingAs<T>(what: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
-    if (error instanceof LockstepError) throw error;
+    const known = error instanceof LockstepError ? error : gpuFailure(error);
+    if (known !== undefined) throw known;
     const message = error instanceof Error ? error.message : String(error);
     const where = isOfDevice(error, message) ? undefined : recipePlace(error);
     if (where === undefined) throw new LockstepError('compute-failed', `The backend failed in ${what}: ${message}`, { cause: error });

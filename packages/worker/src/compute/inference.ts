@@ -1,16 +1,52 @@
-/** Networks as drawing and evaluations call them. From the second call on, a recording is replayed if the backend can. */
+/**
+ * Runs the functions of a recipe that train nothing: evaluations and sampling. On a GPU each is one graph. On wasm, the recordings of its
+ * networks are replayed from the second call on.
+ */
 import type { Apply, Tensor } from '@lockstep/shared';
-import type { Backend } from '@lockstep/tensorflow';
+import type { Accelerator, Backend, PhaseInputs, Replayed } from '@lockstep/tensorflow';
 import type { Network, Weights } from '../networks/networks.ts';
 import { inferencePass } from '../networks/pass.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
+import { readAll } from './tensors.ts';
+
+type Tensors = Record<string, Tensor>;
+type Call = (networks: Record<string, Apply>, inputs: Tensors) => Tensors;
 
 export function createInference(backend: Backend, networks: Networks) {
+  const { tf, accelerator } = backend;
   const all = Object.entries(networks).map(([name, network]) => [name, inferenceOf(backend, network)] as const);
+  const withWeights = (weights: WeightsByNetwork): Record<string, Apply> =>
+    Object.fromEntries(all.map(([name, { withWeights }]) => [name, withWeights(weights[name]!)]));
+  const graphs = new Map<string, Replayed & { names: string[] }>();
+  const inGraph = (compile: Accelerator['compile'], key: string, call: Call, given: PhaseInputs): Tensors => {
+    const graph = graphs.get(key) ?? {
+      names: [],
+      ...compile(({ weights, inputs }) => {
+        const results = call(withWeights(weights), inputs);
+        graphs.get(key)!.names = Object.keys(results);
+        return Object.values(results);
+      }),
+    };
+    graphs.set(key, graph);
+    return Object.fromEntries(graph.run(given).map((result, index) => [graph.names[index]!, result]));
+  };
   return {
-    withWeights: (weights: WeightsByNetwork): Record<string, Apply> =>
-      Object.fromEntries(all.map(([name, { withWeights }]) => [name, withWeights(weights[name]!)])),
-    dispose: (): void => all.forEach(([, { dispose }]) => dispose()),
+    /** Calls a function with the networks, and reads its results. Calls with the same `key` must compute the same from their tensors. */
+    async run(key: string, weights: WeightsByNetwork, inputsOf: () => Tensors, call: Call): Promise<Record<string, Float32Array>> {
+      const results = tf.tidy(() => {
+        const inputs = inputsOf();
+        const found =
+          accelerator === undefined ? call(withWeights(weights), inputs) : inGraph(accelerator.compile, key, call, { weights, inputs });
+        // Clones, since one of them may be a parameter, which is still needed.
+        return Object.fromEntries(Object.entries(found).map(([name, each]) => [name, each.clone()]));
+      });
+      const values = await readAll(backend, Object.values(results));
+      return Object.fromEntries(Object.keys(results).map((name, index) => [name, values[index]!]));
+    },
+    dispose(): void {
+      for (const [, { dispose }] of all) dispose();
+      for (const { close } of graphs.values()) close();
+    },
   };
 }
 

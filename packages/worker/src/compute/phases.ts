@@ -35,20 +35,27 @@ export function createPhases(
   /** A compiled function for each phase and shard size. A run has at most two shard sizes. */
   const phases = new Map<string, ReturnType<typeof compile>>();
 
+  /** The compiled phase, and the noise that its layers draw. The first call for a shard size runs the loss on `rows` to find it. */
+  const compiledFor = (phase: number, count: number, weights: WeightsByNetwork, rows: () => Rows): ReturnType<typeof compile> => {
+    const key = `${phase}/${count}`;
+    if (!phases.has(key))
+      tf.tidy(() => void phases.set(key, compile(recipe.phases[phase]!, count, { weights, inputs: tensors(rows(), count) })));
+    return phases.get(key)!;
+  };
+
   return {
+    compiledFor,
     /** Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for layers that draw any. */
     async phase(phase: number, count: number, weights: WeightsByNetwork, rows: Rows, drawNoise: DrawNoise): Promise<PhaseFigures> {
-      const drawn: Float32Array[] = [];
-      const { gradient, loss, metrics } = tf.tidy(() => {
-        const inputs = tensors(rows, count);
-        const key = `${phase}/${count}`;
-        const compiled = phases.get(key) ?? compile(recipe.phases[phase]!, count, { weights, inputs });
-        phases.set(key, compiled);
-        const { noise, run } = compiled;
-        drawn.push(...noise.map(({ spec }, index) => drawNoise(spec, index)));
-        return { ...run({ weights, inputs: { ...inputs, ...noiseInputs(tf, noise, drawn) } }) };
-      });
-      const [flat, [value], ...values] = (await readAll([gradient, loss, ...Object.values(metrics)])) as [Float32Array, Float32Array];
+      const { noise, run } = compiledFor(phase, count, weights, () => rows);
+      const drawn = noise.map(({ spec }, index) => drawNoise(spec, index));
+      const { gradient, loss, metrics } = tf.tidy(() => ({
+        ...run({ weights, inputs: { ...tensors(rows, count), ...noiseInputs(tf, noise, drawn) } }),
+      }));
+      const [flat, [value], ...values] = (await readAll(backend, [gradient, loss, ...Object.values(metrics)])) as [
+        Float32Array,
+        Float32Array,
+      ];
       drawn.forEach(free);
       const spec = recipe.phases[phase]!;
       const isEmpty = (): Promise<boolean> => countNothing(recipe, spec.inputs, count, rows, lossOf(phase, weights));

@@ -1,8 +1,8 @@
 /** The rows that enter a phase or an evaluation, as plain arrays: samples as numbers, and declared inputs, which are drawn. */
-import type { DataInput, Phase, Recipe, RunSettings, SampleBlock } from '@lockstep/shared';
+import type { DataInput, InputSpec, Recipe, RunSettings } from '@lockstep/shared';
 import {
-  dataInputsOf,
   dataTypes,
+  free,
   inputRows,
   realRows,
   sampleBlocks,
@@ -10,8 +10,10 @@ import {
   shardSizes,
   shardStarts,
   standardized,
+  stepName,
   streams,
 } from '@lockstep/shared';
+import type { DrawNoise } from './phase-pass.ts';
 import type { Rows } from './tensors.ts';
 
 type DrawnRows = Readonly<Record<string, Float32Array>>;
@@ -43,20 +45,42 @@ export function createDeclaredInputs(
 ) {
   const sizes = shardSizes(batchSize, shardCount);
   const starts = shardStarts(batchSize, shardCount);
-  /** Random inputs that were drawn ahead, by shard, for the round that may come next. */
-  let ahead: { readonly round: number; readonly rows: Map<number, DrawnRows> } = { round: -1, rows: new Map() };
-  const draw = (round: number, shard: number, names: readonly string[]): DrawnRows =>
-    drawInputs(recipe, names, { seed, stream: streams.inputs, round, start: starts[shard]!, count: sizes[shard]! });
+  const roundsPerStep = recipe.phases.reduce((sum, phase) => sum + (phase.repeat ?? 1), 0);
+  /** The noise that layers have asked for, such as dropout's, by the round's position in a step: each step asks for the same. */
+  const layerNoise = Array.from({ length: roundsPerStep }, (): InputSpec[] => []);
+  /** What was drawn ahead for the round that may come next, by shard and random stream. */
+  let ahead = { round: -1, rows: new Map<string, Float32Array>() };
+  const taken = (round: number, key: string): Float32Array | undefined => {
+    if (ahead.round !== round) return undefined;
+    const rows = ahead.rows.get(key);
+    ahead.rows.delete(key);
+    return rows;
+  };
+  const draw = (round: number, shard: number, spec: InputSpec, stream: number): Float32Array =>
+    inputRows(spec, seed, stream, round, starts[shard]!, sizes[shard]!);
+  const declared = Object.entries(recipe.inputs).map(([name, spec], index) => ({ name, spec, stream: streams.inputs + index }));
   return {
-    /** Returns the named inputs of a shard, drawn now or ahead. The caller frees them. */
+    /** Returns the named inputs of a shard, drawn now or ahead, and the step if it is named. The caller frees them. */
     take(round: number, shard: number, names: readonly string[]): DrawnRows {
-      const rows = ahead.round === round ? ahead.rows.get(shard) : undefined;
-      if (rows === undefined) return draw(round, shard, names);
-      ahead.rows.delete(shard);
-      return Object.fromEntries(names.filter((name) => rows[name] !== undefined).map((name) => [name, rows[name]!]));
+      const rows = declared
+        .filter(({ name }) => names.includes(name))
+        .map(({ name, spec, stream }) => [name, taken(round, `${shard} ${stream}`) ?? draw(round, shard, spec, stream)] as const);
+      const step = names.includes(stepName) ? { [stepName]: Float32Array.of(Math.floor(round / roundsPerStep)) } : {};
+      return { ...Object.fromEntries(rows), ...step };
     },
+    noiseOf:
+      (round: number, shard: number): DrawNoise =>
+      (spec, index) => {
+        layerNoise[round % roundsPerStep]![index] = spec;
+        return taken(round, `${shard} ${streams.layers + index}`) ?? draw(round, shard, spec, streams.layers + index);
+      },
     drawAhead({ round, shards }: { readonly round: number; readonly shards: readonly number[] }): void {
-      ahead = { round, rows: new Map(shards.map((shard) => [shard, draw(round, shard, Object.keys(recipe.inputs))])) };
+      ahead.rows.forEach(free);
+      const wanted = [...declared, ...layerNoise[round % roundsPerStep]!.map((spec, index) => ({ spec, stream: streams.layers + index }))];
+      const rows = shards.flatMap((shard) =>
+        wanted.map(({ spec, stream }) => [`${shard} ${stream}`, draw(round, shard, spec, stream)] as const),
+      );
+      ahead = { round, rows: new Map(rows) };
     },
   };
 }
@@ -74,30 +98,43 @@ export function dataRows({ spec, dtype }: DataInput, samples: Uint8Array, memory
   return spec.standardize === true ? standardized(spec, values) : values;
 }
 
-/** Creates the function that cuts the samples of a WORK into shards. Its results are valid until those of the next shard are asked for. */
-export function createDataInputs(recipe: Recipe, sizes: readonly number[]) {
-  /** Memory for converted samples, by input. It is used again, since new memory of this size costs more than filling it. */
+/** The samples of one shard, of one field of the data. */
+export interface FieldBytes {
+  readonly input: DataInput;
+  readonly bytes: Uint8Array;
+}
+
+/** Returns the function that finds a shard's part of the samples of a WORK, which has those of `shards`. */
+export function cutSamples(
+  inputs: readonly DataInput[],
+  sizes: readonly number[],
+  shards: readonly number[],
+  samples: Uint8Array,
+): (shard: number) => FieldBytes[] {
+  const firstRows = new Map<number, number>();
+  let rows = 0;
+  for (const shard of shards) {
+    firstRows.set(shard, rows);
+    rows += sizes[shard]!;
+  }
+  const blocks = sampleBlocks(inputs, rows);
+  if (sampleBytes(blocks) !== samples.length)
+    throw new Error(`${samples.length} bytes of samples for shards ${shards.join(', ')}, which take ${sampleBytes(blocks)}`);
+  return (shard) =>
+    blocks.map(({ input, start }) => {
+      const from = start + firstRows.get(shard)! * input.rowBytes;
+      return { input, bytes: samples.subarray(from, from + sizes[shard]! * input.rowBytes) };
+    });
+}
+
+/** Creates the function that converts a shard's samples to numbers. Its results are valid until it is called again. */
+export function createDataRows(): (fields: readonly FieldBytes[]) => Rows {
+  /** Memory for converted pixels, by input. It is used again, since new memory of this size costs more than filling it. */
   const memories = new Map<string, Float32Array>();
-  const cut = ({ input, start }: SampleBlock, samples: Uint8Array, firstRow: number, rows: number): Rows[string] => {
-    const { name, dtype, rowBytes } = input;
-    const from = start + firstRow * rowBytes;
-    const bytes = samples.subarray(from, from + rows * rowBytes);
-    if (dtype !== 'uint8') return dataRows(input, bytes);
-    const memory = memories.get(name) ?? new Float32Array(Math.max(...sizes) * rowBytes);
-    memories.set(name, memory);
-    return dataRows(input, bytes, memory);
+  const memoryFor = ({ input: { name, dtype }, bytes }: FieldBytes): Float32Array | undefined => {
+    if (dtype !== 'uint8') return undefined;
+    if ((memories.get(name)?.length ?? 0) < bytes.length) memories.set(name, new Float32Array(bytes.length));
+    return memories.get(name);
   };
-  return (reader: Pick<Phase, 'inputs'>, shards: readonly number[], samples: Uint8Array): ((shard: number) => Rows) => {
-    const firstRows = new Map<number, number>();
-    let rows = 0;
-    for (const shard of shards) {
-      firstRows.set(shard, rows);
-      rows += sizes[shard]!;
-    }
-    const blocks = sampleBlocks(dataInputsOf(recipe, reader), rows);
-    if (sampleBytes(blocks) !== samples.length)
-      throw new Error(`${samples.length} bytes of samples for shards ${shards.join(', ')}, which take ${sampleBytes(blocks)}`);
-    return (shard) =>
-      Object.fromEntries(blocks.map((block) => [block.input.name, cut(block, samples, firstRows.get(shard)!, sizes[shard]!)]));
-  };
+  return (fields) => Object.fromEntries(fields.map((field) => [field.input.name, dataRows(field.input, field.bytes, memoryFor(field))]));
 }

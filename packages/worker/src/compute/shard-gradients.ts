@@ -1,22 +1,12 @@
 /** The gradient of each shard that a worker was given, summed as far as the worker has whole subtrees. */
 import type { ShardOutcome, TreeNode, Work } from '@lockstep/shared';
-import {
-  atOnce,
-  childrenOf,
-  cover,
-  free,
-  inputRows,
-  roundToBfloat16,
-  shardSizes,
-  shardStarts,
-  stepName,
-  streams,
-  sumInto,
-} from '@lockstep/shared';
+import { atOnce, cover, dataInputsOf, flushTiny, foldTree, free, roundToBfloat16, shardSizes, sumInto } from '@lockstep/shared';
 import type { CopiedBytes } from '@lockstep/tensorflow';
 import type { Compute, Parts } from './compute.ts';
+import { addingAccelerator, sumOnDevice } from './device-sums.ts';
 import type { DrawNoise } from './phase-pass.ts';
-import { createDataInputs, type DeclaredInputs } from './rows.ts';
+import type { WeightsByNetwork } from './recipe-functions.ts';
+import { createDataRows, cutSamples, type DeclaredInputs, type FieldBytes } from './rows.ts';
 
 export interface ShardsJob {
   readonly shards: readonly number[];
@@ -40,63 +30,78 @@ export interface GradientAnswer {
   readonly copied?: Readonly<CopiedBytes>;
 }
 
-export function createGradient(
-  { backend, recipe, run, evaluator, held }: Parts,
-  inputs: DeclaredInputs,
-  roundedIn: readonly number[],
-): Compute['gradient'] {
-  const sizes = shardSizes(run.batchSize, run.shardCount);
-  const starts = shardStarts(run.batchSize, run.shardCount);
-  const dataOf = createDataInputs(recipe, sizes);
-  const roundsPerStep = recipe.phases.reduce((sum, phase) => sum + (phase.repeat ?? 1), 0);
-  return async (job) => {
-    const shards = ascending(job.shards);
-    const phase = recipe.phases[job.phase]!;
-    const rounded = roundedIn[job.phase]!;
-    const data = dataOf(phase, job.sampled ?? shards, job.samples);
-    const step = phase.inputs.includes(stepName) ? { [stepName]: Float32Array.of(Math.floor(job.round / roundsPerStep)) } : {};
-    const before = { ...backend.copied };
-    const outcomes: ShardOutcome[] = [];
-    const nodes = cover(shards, sizes.length);
-    const flats = await held.run(`phase '${phase.name}'`, undefined, async (weights) => {
-      const ofShard = async (shard: number): Promise<Float32Array> => {
-        const [start, count] = [starts[shard]!, sizes[shard]!];
-        const declared = inputs.take(job.round, shard, phase.inputs);
-        const drawNoise: DrawNoise = (spec, index) => inputRows(spec, run.seed, streams.layers + index, job.round, start, count);
-        const rows = { ...declared, ...data(shard), ...step };
-        const { flat, ...means } = await evaluator.phase(job.phase, count, weights, rows, drawNoise);
-        Object.values(declared).forEach(free);
-        outcomes.push({ shard, ...means });
-        atOnce(roundToBfloat16(flat, rounded));
-        job.shardDone?.();
-        return flat;
-      };
-      const sums: Float32Array[] = [];
-      for (const node of nodes) sums.push(await sumOf(node, sizes.length, rounded, ofShard));
-      return sums;
-    });
-    const { copied } = backend;
-    if (copied === undefined) return { nodes, flats, outcomes };
-    const [toDevice, fromDevice] = [copied.toDevice - before.toDevice!, copied.fromDevice - before.fromDevice!];
-    return { nodes, flats, outcomes, copied: { toDevice, fromDevice } };
-  };
+/** The shards of one WORK, with all that their gradients are computed from. */
+export interface ShardsToSum extends Pick<GradientJob, 'phase' | 'shards' | 'shardDone'> {
+  readonly nodes: readonly TreeNode[];
+  /** Samples in each shard of the batch. */
+  readonly sizes: readonly number[];
+  /** How many elements of each gradient and sum are rounded to bfloat16. */
+  readonly rounded: number;
+  readonly weights: WeightsByNetwork;
+  readonly fieldsOf: (shard: number) => FieldBytes[];
+  /** The random inputs that the recipe declares, which the caller frees. */
+  readonly declaredOf: (shard: number) => Readonly<Record<string, Float32Array>>;
+  readonly noiseOf: (shard: number) => DrawNoise;
 }
 
-/** Sums the gradients under a node of the summation tree, left half first: so at most one array per level is alive. */
-async function sumOf(
-  node: TreeNode,
-  shardCount: number,
-  rounded: number,
-  ofShard: (shard: number) => Promise<Float32Array>,
-): Promise<Float32Array> {
-  if (node.level === 0) return ofShard(node.index);
-  const [left, right] = childrenOf(node, shardCount);
-  const sum = await sumOf(left!, shardCount, rounded, ofShard);
-  if (right === undefined) return sum;
-  const addend = await sumOf(right, shardCount, rounded, ofShard);
-  sumInto(sum, [sum, addend], rounded);
-  free(addend);
-  return sum;
+export type Sums = Pick<GradientAnswer, 'flats' | 'outcomes'>;
+
+export function createGradient(parts: Parts, inputs: DeclaredInputs, roundedIn: readonly number[]): Compute['gradient'] {
+  const { backend, recipe, run, evaluator, held } = parts;
+  const sizes = shardSizes(run.batchSize, run.shardCount);
+  const accelerator = addingAccelerator(parts);
+  const dataRows = createDataRows();
+
+  const sumOnHost = async ({ phase, nodes, rounded, weights, fieldsOf, declaredOf, noiseOf, shardDone }: ShardsToSum): Promise<Sums> => {
+    const outcomes: ShardOutcome[] = [];
+    const ofShard = async (shard: number): Promise<Float32Array> => {
+      const declared = declaredOf(shard);
+      const rows = { ...declared, ...dataRows(fieldsOf(shard)) };
+      const { flat, ...means } = await evaluator.phase(phase, sizes[shard]!, weights, rows, noiseOf(shard));
+      Object.values(declared).forEach(free);
+      outcomes.push({ shard, ...means });
+      if (accelerator !== undefined) flushTiny(flat);
+      atOnce(roundToBfloat16(flat, rounded));
+      shardDone?.();
+      return flat;
+    };
+    const add = (sum: Float32Array, addend: Float32Array): Float32Array => {
+      sumInto(sum, [sum, addend], rounded);
+      free(addend);
+      return sum;
+    };
+    const flats: Float32Array[] = [];
+    for (const node of nodes) flats.push(await foldTree(node, sizes.length, ofShard, add));
+    return { flats, outcomes };
+  };
+
+  return async ({ phase, round, sampled, samples, shardDone, ...job }) => {
+    const shards = ascending(job.shards);
+    const spec = recipe.phases[phase]!;
+    const fieldsOf = cutSamples(dataInputsOf(recipe, spec), sizes, sampled ?? shards, samples);
+    const before = { ...backend.copied };
+    const nodes = cover(shards, sizes.length);
+    const sums = await held.run(`phase '${spec.name}'`, undefined, async (weights) => {
+      const all: ShardsToSum = {
+        phase,
+        shards,
+        nodes,
+        sizes,
+        rounded: roundedIn[phase]!,
+        weights,
+        fieldsOf,
+        declaredOf: (shard) => inputs.take(round, shard, spec.inputs),
+        noiseOf: (shard) => inputs.noiseOf(round, shard),
+        shardDone,
+      };
+      if (accelerator === undefined) return sumOnHost(all);
+      return (await sumOnDevice(accelerator, parts, all)) ?? sumOnHost({ ...all, shardDone: undefined });
+    });
+    const { copied } = backend;
+    if (copied === undefined) return { nodes, ...sums };
+    const [toDevice, fromDevice] = [copied.toDevice - before.toDevice!, copied.fromDevice - before.fromDevice!];
+    return { nodes, ...sums, copied: { toDevice, fromDevice } };
+  };
 }
 
 export function ascending(shards: readonly number[]): readonly number[] {

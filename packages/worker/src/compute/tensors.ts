@@ -1,5 +1,6 @@
 /** Inputs and results of a recipe's functions: from plain arrays to tensors, and back. */
 import { dataInputs, type PhaseResult, type Recipe, stepName, type Tensor, type Tf } from '@lockstep/shared';
+import type { Backend } from '@lockstep/tensorflow';
 
 /** Values of the inputs of a recipe's function, by name; row-major, samples first. `step` is one number. */
 export type Rows = Readonly<Record<string, Float32Array | Int32Array>>;
@@ -26,10 +27,10 @@ export function createInputTensors(tf: Tf, recipe: Recipe): (rows: Rows, count: 
   };
 }
 
-/** Reads the values of tensors and disposes them. Requests all downloads before it awaits any, so that a GPU is waited for only once. */
-export async function readAll(tensors: readonly Tensor[]): Promise<Float32Array[]> {
+/** Reads the values of tensors and disposes them. A GPU is waited for only once: all downloads are requested before any is awaited. */
+export async function readAll({ accelerator }: Pick<Backend, 'accelerator'>, tensors: readonly Tensor[]): Promise<Float32Array[]> {
   try {
-    return await Promise.all(tensors.map((tensor) => tensor.data<'float32'>()));
+    return accelerator?.download(tensors) ?? (await Promise.all(tensors.map((tensor) => tensor.data<'float32'>())));
   } finally {
     for (const tensor of tensors) tensor.dispose();
   }

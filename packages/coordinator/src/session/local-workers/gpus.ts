@@ -2,9 +2,9 @@ import { DriverError, type Gpu, type Log, runsOn, visibleGpus } from '@lockstep/
 import type { Options } from '../../options/option-table.ts';
 import { whyNot } from './backend-check.ts';
 
-const levels = { missing: 'debug', broken: 'info', slow: 'warn' } as const;
+const levels = { missing: 'debug', broken: 'warn', slow: 'warn' } as const;
 
-/** The GPUs for spawned workers, one each. For `auto`: none, and the log says why, unless cuda works and there are enough for all. */
+/** The GPUs for spawned workers, one each. For `auto`: none, and a warning says why, unless cuda works and there are enough for all. */
 export async function gpusForWorkers(
   { backend, workers }: Pick<Options, 'backend' | 'workers'>,
   environment: NodeJS.ProcessEnv,
@@ -16,7 +16,7 @@ export async function gpusForWorkers(
   if (gpus.length === 0) return [];
   const reasons = [tooFew(gpus.length, workers), await check('cuda', environment)].filter((reason) => reason !== undefined);
   if (reasons.length === 0) return gpus;
-  log.info(`Workers run on the CPU: ${reasons.join(' ')}`);
+  log.warn(`Workers run on the CPU: ${reasons.join(' ')}`);
   return [];
 }
 

@@ -5,9 +5,18 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-/** Frees the memory of an array now, which then has length 0. Does nothing if it is a part of a larger buffer. */
+/** Arrays that are the only users of a buffer that is longer than they are. */
+const owners = new WeakSet<Float32Array | Uint8Array>();
+
+/** Frees the memory of an array now, which then has length 0. Does nothing if it is a part of a larger buffer that it does not own. */
 export function free(view: Float32Array | Uint8Array): void {
-  if (view.byteLength > 0 && view.byteLength === view.buffer.byteLength) transfer.call(view.buffer as ArrayBuffer, 0);
+  if (view.byteLength > 0 && (view.byteLength === view.buffer.byteLength || owners.has(view))) transfer.call(view.buffer as ArrayBuffer, 0);
+}
+
+/** Lets `free` take the whole buffer with this part of it, since nothing uses the rest. */
+export function owningBuffer(view: Float32Array): Float32Array {
+  owners.add(view);
+  return view;
 }
 
 /** Moves the first `byteLength` bytes into a new buffer, and frees the rest (ECMAScript 2024). */

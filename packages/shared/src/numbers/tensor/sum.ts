@@ -1,7 +1,7 @@
 /**
- * The only function that adds gradients, in workers and in the coordinator. `tree-sum.ts` decides the order.
+ * The only function that adds gradients on a processor, in workers and in the coordinator. `tree-sum.ts` decides the order.
  *
- * `tf.add` would give other bits: TensorFlow flushes denormals to zero on its threads, where V8 and WebAssembly follow IEEE 754.
+ * TensorFlow flushes denormals to zero, where V8 and WebAssembly follow IEEE 754. A GPU gives the same bits only after `flushTiny`.
  *
  * WebAssembly's `f32x4.add` gives the bits of a plain JavaScript loop, which adds in float64 and rounds to float32 when it stores: rounding
  * twice is innocuous here (Figueroa, "When is double rounding innocuous?", 1995), since 53 >= 2 * 24 + 2 bits, for +, -, *, / and square
@@ -32,4 +32,12 @@ export function* sumInParts(
   if (sources.indexOf(target, 1) !== -1) throw new Error('sumInto: the target would change while it is added');
   const work = (start: number, end: number): void => sumPart(target, sources, rounded, start, end);
   yield* threads.share(target.length, work, { do: 'sum', flats: [target, ...sources], rounded });
+}
+
+/** A float32 of this size or more is a multiple of the smallest normal number, 2^-126. So is every sum of such: none is a denormal. */
+export const smallestAddend = 2 ** -103;
+
+/** Sets the elements below `smallestAddend` to zero. */
+export function flushTiny(flat: Float32Array): void {
+  for (let index = 0; index < flat.length; index += 1) if (Math.abs(flat[index]!) < smallestAddend) flat[index] = 0;
 }

@@ -62,3 +62,16 @@ export function childrenOf(node: TreeNode, shardCount: number): TreeNode[] {
   const right = { level, index: node.index * 2 + 1 };
   return right.index < nodesOnLevel(shardCount, level) ? [left, right] : [left];
 }
+
+/** Adds what `ofShard` gives for the shards under a node, left half first: so at most one sum for each level is alive. */
+export async function foldTree<Sum>(
+  node: TreeNode,
+  shardCount: number,
+  ofShard: (shard: number) => Promise<Sum> | Sum,
+  add: (left: Sum, right: Sum) => Sum,
+): Promise<Sum> {
+  if (node.level === 0) return ofShard(node.index);
+  const [left, right] = childrenOf(node, shardCount);
+  const sum = await foldTree(left!, shardCount, ofShard, add);
+  return right === undefined ? sum : add(sum, await foldTree(right, shardCount, ofShard, add));
+}

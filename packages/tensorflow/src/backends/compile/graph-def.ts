@@ -22,7 +22,7 @@ const schema = `
   message TensorProto { int32 dtype = 1; TensorShapeProto tensor_shape = 2; bytes tensor_content = 4; repeated float float_val = 5; }
 `;
 
-const savedModelType = protobuf.parse(schema, { keepCase: true }).root.lookupType('SavedModel');
+const { root } = protobuf.parse(schema, { keepCase: true });
 
 /** TensorFlow's numbers for the types that a graph may use (tensorflow/core/framework/types.proto). */
 export const dataTypes = { float32: 1, int32: 3, int64: 9, bool: 10 } as const;
@@ -84,11 +84,20 @@ export function tensorValue(dtype: number, shape: readonly number[], elements: A
   return { ...tensor, tensor_content: new Uint8Array(buffer.slice(byteOffset, byteOffset + byteLength)) };
 }
 
+/** Encodes a graph as the bytes of a GraphDef. */
+export function encodeGraph(nodes: readonly GraphNode[]): Uint8Array {
+  return encode('GraphDef', graphDefOf(nodes));
+}
+
 /** Encodes a graph as the bytes of `saved_model.pb`. Equal nodes give equal bytes. */
 export function encodeSavedModel(nodes: readonly GraphNode[]): Uint8Array {
-  const graph = {
-    meta_info_def: { tags: [graphTag], tensorflow_version: '2.9.1' },
-    graph_def: { node: nodes, versions: { producer: graphVersion } },
-  };
-  return savedModelType.encode(savedModelType.fromObject({ saved_model_schema_version: 1, meta_graphs: [graph] })).finish();
+  const graph = { meta_info_def: { tags: [graphTag], tensorflow_version: '2.9.1' }, graph_def: graphDefOf(nodes) };
+  return encode('SavedModel', { saved_model_schema_version: 1, meta_graphs: [graph] });
+}
+
+const graphDefOf = (nodes: readonly GraphNode[]): object => ({ node: nodes, versions: { producer: graphVersion } });
+
+function encode(typeName: string, message: object): Uint8Array {
+  const type = root.lookupType(typeName);
+  return type.encode(type.fromObject(message)).finish();
 }

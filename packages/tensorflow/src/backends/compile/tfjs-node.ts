@@ -41,8 +41,15 @@ export interface Addon {
   runSavedModel(id: number, inputIds: readonly number[], inputNames: string, outputNames: string): OutputDescription[];
 }
 
+/** Where a tensor's elements are: `values` in JavaScript until an operation first uses them, then in the addon's tensor `id`. */
+export interface TensorData {
+  values: Values | null;
+  id: number;
+}
+
 export interface NodeBackend {
   readonly binding: Addon;
+  readonly tensorMap: { get(dataId: object): TensorData };
   getInputTensorIds(tensors: readonly OpInput[]): number[];
   createOutputTensor(description: OutputDescription): Tensor;
   executeSingleOutput(name: string, attributes: readonly OpAttribute[], inputs: readonly OpInput[]): Tensor;

@@ -26,13 +26,15 @@ export function recordableOps(backend: NodeBackend): Recordable<Attributes> {
       const multiple = backend.executeMultipleOutputs.bind(backend);
       const watched: { -readonly [Member in keyof NodeBackend]?: NodeBackend[Member] } = backend;
       watched.executeSingleOutput = (name, attributes, inputs) => {
+        const given = inputs.map((input) => described(backend, input));
         const output = single(name, attributes, inputs);
-        ran(name, toAttributes(backend.binding, attributes), inputs.map(described), [output]);
+        ran(name, toAttributes(backend.binding, attributes), given, [output]);
         return output;
       };
       watched.executeMultipleOutputs = (name, attributes, inputs, count) => {
+        const given = inputs.map((input) => described(backend, input));
         const outputs = multiple(name, attributes, inputs, count);
-        ran(name, toAttributes(backend.binding, attributes), inputs.map(described), outputs);
+        ran(name, toAttributes(backend.binding, attributes), given, outputs);
         return outputs;
       };
       return {
@@ -45,8 +47,10 @@ export function recordableOps(backend: NodeBackend): Recordable<Attributes> {
   };
 }
 
-function described({ dataId, shape, dtype, valueArray }: OpInput): Described {
-  return { shape, dtype: valueArray ? 'int64' : dtype, ...(dataId && { dataId }), ...(valueArray && { values: valueArray }) };
+/** Describes an input before its op runs: the values of a new constant are then still in JavaScript, and need not be read from a GPU. */
+function described({ tensorMap }: NodeBackend, { dataId, shape, dtype, valueArray }: OpInput): Described {
+  const values = valueArray ?? (dataId && tensorMap.get(dataId).values);
+  return { shape, dtype: valueArray ? 'int64' : dtype, ...(dataId && { dataId }), ...(values && { values }) };
 }
 
 /** Turns an op's attributes into those of a graph's node. Those that only eager execution infers are missing. */

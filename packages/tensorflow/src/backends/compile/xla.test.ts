@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isOlder } from '@lockstep/shared';
-import { setXlaFlags, withXla } from './xla.ts';
+import { addXlaFlags, withXla } from './xla.ts';
 
 test('every node but the inputs is given to XLA, with its other attributes', () => {
   const graph = {
@@ -28,10 +28,10 @@ test("flags are added to the user's own, once", (context) => {
   const before = process.env['XLA_FLAGS'];
   context.after(() => (before === undefined ? delete process.env['XLA_FLAGS'] : (process.env['XLA_FLAGS'] = before)));
   process.env['XLA_FLAGS'] = '--mine=1';
-  setXlaFlags(['--ours=2']);
-  setXlaFlags(['--ours=2']);
+  addXlaFlags(['--ours=2']);
+  addXlaFlags(['--ours=2']);
   assert.equal(process.env['XLA_FLAGS'], '--mine=1 --ours=2');
   delete process.env['XLA_FLAGS'];
-  setXlaFlags([]);
+  addXlaFlags([]);
   assert.equal(process.env['XLA_FLAGS'], undefined);
 });

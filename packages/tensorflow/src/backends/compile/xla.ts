@@ -30,10 +30,11 @@ export function requireXla(tf: Tf): void {
   );
 }
 
-/** Adds flags for XLA to the user's. TensorFlow reads XLA_FLAGS when XLA first compiles. */
-export function setXlaFlags(flags: readonly string[]): void {
-  const given = (process.env['XLA_FLAGS'] ?? '').split(' ').filter((flag) => flag !== '');
-  if (flags.length > 0) process.env['XLA_FLAGS'] = [...new Set([...given, ...flags])].join(' ');
+/** Adds flags for XLA behind the user's, once. TensorFlow reads XLA_FLAGS when it first compiles, on a GPU also for kernels outside XLA. */
+export function addXlaFlags(flags: readonly string[]): void {
+  const given = process.env['XLA_FLAGS'] ?? '';
+  const added = flags.filter((flag) => !given.includes(flag));
+  if (added.length > 0) process.env['XLA_FLAGS'] = [given, ...added].join(' ').trim();
 }
 
 /** Whether TensorFlow has an op. Runs it without its inputs, which always fails: the error tells whether the op exists. */

@@ -11,8 +11,8 @@ export interface Session {
 }
 
 export interface Recorder<Call> extends Recordable<Call> {
-  /** Makes recorded operations ready to run. The first `weightCount` inputs are weights. */
-  open(recording: Recording<Call>, weightCount: number): Session;
+  /** Makes recorded operations ready to run. */
+  open(recording: Recording<Call>): Session;
   /** Whether a function that cannot be recorded runs eagerly, where that gives the same bits. Other backends refuse it. */
   readonly isOptional?: boolean;
 }
@@ -62,7 +62,7 @@ export function compileFunction<Call>(tf: Tf, eager: TensorFunction, recorder: R
     };
     const recording = recordOnce(1, 0);
     requireEqual(recording, recordOnce(0.5, 0.125));
-    const session = recorder.open(recording, Object.values(given.weights).flat().length);
+    const session = recorder.open(recording);
     return { run: (inputs) => session.run(listInputs(inputs)), close: session.close };
   };
 

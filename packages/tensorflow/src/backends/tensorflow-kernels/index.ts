@@ -1,6 +1,6 @@
 /** Replaces kernels and gradients of TF.js on tfjs-node by TensorFlow ops that do the same in one step, or faster, or where TF.js refuses. */
-import type { Tensor, Tf } from '@lockstep/shared';
-import type { BatchMatMulAttrs, GatherV2Attrs, TensorInfo, UnsortedSegmentSumAttrs } from '@tensorflow/tfjs';
+import { gpuArithmetic, type Tensor, type Tf } from '@lockstep/shared';
+import type { BatchMatMulAttrs, GatherV2Attrs, PadV2Attrs, RangeAttrs, TensorInfo, UnsortedSegmentSumAttrs } from '@tensorflow/tfjs';
 import { countingKernels, onNumbers } from '../../wasm-kernels/arithmetic-on-bools.ts';
 import { usesOneDnn } from '../arithmetic.ts';
 import type { NativeKind } from '../native-addon.ts';
@@ -9,6 +9,8 @@ import { avoidStridedPoints, tuneFewChannels } from './convolution-gradients.ts'
 import { float32, int32, replaceKernel, runOp } from './node-op.ts';
 
 const tuned = new WeakSet<Tf>();
+/** For TF.js on a GPU: the function that removes the kernels that depend on a run's arithmetic. */
+const onGpu = new WeakMap<Tf, () => void>();
 
 /** Replaces kernels of TF.js by faster ones of TensorFlow, once per TF.js instance. `tf` must run on tfjs-node. */
 export function tuneKernels(tf: Tf, kind: NativeKind): void {
@@ -18,11 +20,23 @@ export function tuneKernels(tf: Tf, kind: NativeKind): void {
   tuneMatMul(tf);
   gatherUnread(tf);
   countBools(tf);
-  if (kind === 'cuda') return sumSegmentsByProducts(tf);
-  // No GPU has been measured with these.
+  if (kind === 'cuda') {
+    avoidReadingBack(tf);
+    onGpu.set(tf, addBatchNormalization(tf));
+    return;
+  }
   addBatchNormalization(tf);
+  // No GPU has been measured with these.
   tuneFewChannels(tf);
   if (usesOneDnn) avoidStridedPoints(tf);
+}
+
+/** Gives a GPU the kernels of a run's arithmetic. Does nothing on other devices. */
+export function setGpuArithmetic(tf: Tf, arithmetic: number): void {
+  const remove = onGpu.get(tf);
+  if (remove === undefined) return;
+  remove();
+  onGpu.set(tf, arithmetic >= gpuArithmetic ? addBatchNormalization(tf) : sumSegmentsByProducts(tf));
 }
 
 /** Multiplies two matrices by TensorFlow's MatMul, which is faster for them than BatchMatMulV2, which TF.js uses for every rank. */
@@ -48,10 +62,26 @@ function gatherUnread(tf: Tf): void {
   });
 }
 
-/** Sums rows by segment as a product with one-hot rows: on GPUs TensorFlow refuses the op (`refused-on-gpu.ts`). */
-function sumSegmentsByProducts(tf: Tf): void {
+/** Replaces two kernels that read a number back from the GPU, for which the host would wait until all before them is computed. */
+function avoidReadingBack(tf: Tf): void {
+  replaceKernel(tf, 'PadV2', (backend, { x }: { readonly x: Tensor }, { paddings, constantValue }: PadV2Attrs) => {
+    if (x.dtype !== 'float32' || !Object.is(constantValue, 0)) return undefined;
+    return tf.tidy(
+      () => runOp(backend, 'Pad', [x, tf.tensor2d(paddings, [paddings.length, 2], 'int32')], { T: float32, Tpaddings: int32 }) as Tensor,
+    );
+  });
+  replaceKernel(tf, 'Range', (_, _inputs: Record<string, never>, { start, stop, step, dtype }: RangeAttrs) => {
+    const isExact = [start, stop, step].every((each) => Number.isInteger(each) && Math.abs(each) < 2 ** 24);
+    if (!isExact || step <= 0 || stop <= start) return undefined;
+    const values = Array.from({ length: Math.ceil((stop - start) / step) }, (_, index) => start + index * step);
+    return tf.tensor1d(values, dtype);
+  });
+}
+
+/** Sums rows by segment as a product with one-hot rows, as runs with an older arithmetic do on GPUs. */
+function sumSegmentsByProducts(tf: Tf): () => void {
   type Inputs = { readonly x: Tensor; readonly segmentIds: Tensor };
-  replaceKernel(tf, 'UnsortedSegmentSum', (_, { x, segmentIds }: Inputs, { numSegments }: UnsortedSegmentSumAttrs) => {
+  return replaceKernel(tf, 'UnsortedSegmentSum', (_, { x, segmentIds }: Inputs, { numSegments }: UnsortedSegmentSumAttrs) => {
     if (x.dtype !== 'float32') return undefined;
     return tf.tidy((): Tensor => {
       const oneHot = tf.oneHot(tf.reshape(segmentIds, [-1]), numSegments, 1, 0, 'float32');
@@ -80,11 +110,11 @@ function countBools(tf: Tf): void {
 /**
  * Adds kernels for batch normalization of pictures by their own statistics, in place of some thirty passes over the data. The worker's
  * `networks/batch-normalization.ts` calls these kernels. Inputs and outputs have TensorFlow's names; `none` is empty, in place of the
- * averages that training does not read.
+ * averages that training does not read. Returns the function that removes them.
  */
-function addBatchNormalization(tf: Tf): void {
+function addBatchNormalization(tf: Tf): () => void {
   type Names = 'x' | 'scale' | 'offset' | 'none' | 'dy' | 'reserve1' | 'reserve2' | 'reserve3';
-  const add = (kernelName: string, names: readonly Names[], outputCount: number): void => {
+  const add = (kernelName: string, names: readonly Names[], outputCount: number): (() => void) =>
     replaceKernel(tf, kernelName, (backend, inputs: Readonly<Record<Names, Tensor>>, { epsilon }: { readonly epsilon: number }) =>
       runOp(
         backend,
@@ -100,8 +130,10 @@ function addBatchNormalization(tf: Tf): void {
         outputCount,
       ),
     );
-  };
-  add('FusedBatchNormV3', ['x', 'scale', 'offset', 'none', 'none'], 6);
-  // The last two outputs are empty.
-  add('FusedBatchNormGradV3', ['dy', 'x', 'scale', 'reserve1', 'reserve2', 'reserve3'], 5);
+  const removers = [
+    add('FusedBatchNormV3', ['x', 'scale', 'offset', 'none', 'none'], 6),
+    // The last two outputs are empty.
+    add('FusedBatchNormGradV3', ['dy', 'x', 'scale', 'reserve1', 'reserve2', 'reserve3'], 5),
+  ];
+  return () => removers.forEach((remove) => remove());
 }

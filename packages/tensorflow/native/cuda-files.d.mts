@@ -1,0 +1,1 @@
+export function cudaFiles(build: string): string[];

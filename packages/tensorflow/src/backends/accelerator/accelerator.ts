@@ -1,0 +1,48 @@
+/** A device with memory of its own under tfjs-node: a GPU, or in tests the CPU, on which the same code computes numbers. */
+import type { Tf } from '@lockstep/shared';
+import type { Accelerator, CopiedBytes } from '../backend.ts';
+import { nodeBackendOf } from '../compile/tfjs-node.ts';
+import { type Graph, graphOf, recordableOps } from '../compile/trace.ts';
+import { widenedLate } from '../frozen.ts';
+import { compileFunction, type Session } from '../recording/compile.ts';
+import { openFunctions } from './functions.ts';
+import { createSums } from './sums.ts';
+import { createTransfers, type Staging } from './transfers.ts';
+
+export interface NativeAccelerator extends Accelerator {
+  readonly copied: Readonly<CopiedBytes>;
+  /** Makes the graph of a phase ready to run on the device. */
+  openPhase(graph: Graph): Session;
+}
+
+/** Returns undefined if the addon cannot run graphs with their tensors on the device (`functions.ts`). */
+export function openAccelerator(tf: Tf, addonPath: string, staging: Staging): NativeAccelerator | undefined {
+  const backend = nodeBackendOf(tf);
+  const functions = openFunctions(backend, addonPath);
+  if (functions === undefined) return undefined;
+  const copied = { toDevice: 0, fromDevice: 0 };
+  const transfers = createTransfers(tf, functions, staging, copied);
+  const open = (graph: Graph, isOptimized: boolean): Session => {
+    const { run, close } = functions.open(graph, isOptimized);
+    return {
+      run(inputs) {
+        transfers.upload(inputs);
+        return run(inputs);
+      },
+      close,
+    };
+  };
+  return {
+    ...transfers,
+    ...createSums(functions),
+    copied,
+    openPhase: (graph) => open(graph, true),
+    // Without Grappler, which would take longer than these functions run: the graph of a diffusion's sampler has thousands of nodes.
+    compile: (eager) =>
+      compileFunction(tf, eager, {
+        ...recordableOps(backend),
+        isOptional: true,
+        open: (recording) => open(widenedLate(graphOf(recording)), false),
+      }),
+  };
+}

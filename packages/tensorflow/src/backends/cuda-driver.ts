@@ -1,0 +1,66 @@
+/** What Lockstep asks of NVIDIA's driver itself, past TensorFlow: why it does not start, and pinned memory. */
+import { loadKoffi, LockstepError } from '@lockstep/shared';
+import type { Staging } from './accelerator/transfers.ts';
+
+const library = 'libcuda.so.1';
+/** cuMemHostAlloc's flag for memory that is pinned for every context. */
+const portable = 1;
+
+function openDriver() {
+  const koffi = loadKoffi();
+  if (koffi === undefined) throw new Error('the package koffi has no binary for this system');
+  const driver = koffi.load(library);
+  const errorName = driver.func('int cuGetErrorName(int, _Out_ const char **)');
+  /** Calls a function of the driver. Throws the name of its error. */
+  const call = (prototype: string, ...given: unknown[]): void => {
+    const result = driver.func(`int ${prototype}`)(...given) as number;
+    if (result === 0) return;
+    const name: (string | null)[] = [null];
+    errorName(result, name);
+    throw new Error(`${prototype.split('(')[0]} gives ${name[0] ?? `error ${result}`}`);
+  };
+  return { call, view: koffi.view };
+}
+
+/** Says why NVIDIA's driver cannot be used, such as 'cuInit gives CUDA_ERROR_NO_DEVICE'; undefined if it starts. */
+export function driverFault(): string | undefined {
+  try {
+    openDriver().call('cuInit(unsigned int)', 0);
+    return undefined;
+  } catch (error) {
+    return (error as Error).message.replace(/^Failed to load shared library: /, '');
+  }
+}
+
+/**
+ * Returns pinned memory for uploads, which a GPU reads by itself. From other memory the driver copies piece by piece, through a buffer of its
+ * own. The memory grows to the largest upload, and is used again.
+ */
+export function pinnedStaging(): Staging {
+  const address: unknown[] = [null];
+  let memory = new Float32Array(0);
+  const allocate = (length: number): Float32Array<ArrayBuffer> => {
+    const { call, view } = openDriver();
+    const context: unknown[] = [null];
+    // TensorFlow's context, of the one GPU that this process sees.
+    call('cuDevicePrimaryCtxRetain(_Out_ void **, int)', context, 0);
+    call('cuCtxPushCurrent_v2(void *)', context[0]);
+    try {
+      if (memory.length > 0) call('cuMemFreeHost(void *)', address[0]);
+      memory = new Float32Array(0);
+      call('cuMemHostAlloc(_Out_ void **, size_t, unsigned int)', address, 4 * length, portable);
+      return new Float32Array(view(address[0], 4 * length));
+    } finally {
+      call('cuCtxPopCurrent_v2(_Out_ void **)', context);
+    }
+  };
+  return (length) => {
+    try {
+      if (length > memory.length) memory = allocate(length);
+    } catch (cause) {
+      const sentence = `${Math.ceil(length / 2 ** 18)} MiB of pinned memory, for copies to the GPU, are not to be had: ${(cause as Error).message}.`;
+      throw new LockstepError('compute-failed', sentence, { cause });
+    }
+    return memory.subarray(0, length);
+  };
+}

@@ -1,0 +1,35 @@
+/**
+ * Makes TensorFlow use the CUDA that `lockstep-native --cuda` has installed, whatever the system has.
+ *
+ * TensorFlow opens libraries by their names. Its search path lacks cuSOLVER's folder, without which it takes no GPU, and LD_LIBRARY_PATH
+ * comes before that path. But a library that is loaded already is found first: so each is loaded here, by its path.
+ */
+import { existsSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { loadKoffi, LockstepError } from '@lockstep/shared';
+import { cudaFiles } from '../../native/cuda-files.mjs';
+import { addXlaFlags } from './compile/xla.ts';
+import { driverFault } from './cuda-driver.ts';
+
+/** Loaded libraries: koffi unloads one that nothing refers to. */
+const loaded: unknown[] = [];
+
+/** Loads the CUDA libraries of a build, before TensorFlow is. Throws `backend-unavailable` with the one that is missing or does not load. */
+export function useCudaLibraries(build: string): void {
+  const files = cudaFiles(build);
+  const refuse = (problem: string): never => {
+    throw new LockstepError('backend-unavailable', `Backend cuda: ${problem}. Run 'npx --no -- lockstep-native --cuda'.`);
+  };
+  const missing = files.filter((file) => !existsSync(file));
+  if (missing.length > 0) refuse(`TensorFlow needs ${missing.join(', ')}, which ${missing.length === 1 ? 'is' : 'are'} missing`);
+  // Images are built on machines without a driver, which cuDNN needs to load.
+  if (files.length === 0 || driverFault() !== undefined) return;
+  addXlaFlags([`--xla_gpu_cuda_data_dir="${join(build, 'nvidia/cuda_nvcc')}"`]);
+  for (const file of files.filter((each) => basename(each).includes('.so.'))) {
+    try {
+      loaded.push(loadKoffi()!.load(file, { lazy: true }));
+    } catch (error) {
+      refuse(`${file} does not load (${(error as Error).message})`);
+    }
+  }
+}

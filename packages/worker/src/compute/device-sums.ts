@@ -1,0 +1,141 @@
+/** The gradients of a worker's shards on a GPU: one upload, sums in the tree of `tree.ts` on the device, one download. */
+import type { ShardOutcome, Tensor, Tf } from '@lockstep/shared';
+import {
+  atOnce,
+  flushTiny,
+  foldTree,
+  free,
+  gpuArithmetic,
+  LockstepError,
+  realRows,
+  roundToBfloat16,
+  smallestAddend,
+  sumInto,
+} from '@lockstep/shared';
+import type { Accelerator } from '@lockstep/tensorflow';
+import type { Parts } from './compute.ts';
+import { noiseInputs } from './phase-pass.ts';
+import { createDataRows, type FieldBytes } from './rows.ts';
+import type { ShardsToSum, Sums } from './shard-gradients.ts';
+import { createInputTensors, figuresOf } from './tensors.ts';
+
+/** The device that adds a worker's shards, if the backend has one and the run's arithmetic lets it. */
+export function addingAccelerator({ backend, run: { arithmetic = 1 } }: Pick<Parts, 'backend' | 'run'>): Accelerator | undefined {
+  return arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
+}
+
+/**
+ * Computes and sums shards on the device. Returns undefined if a shard may have had no sample that counts, and its gradient of NaN has
+ * spoilt a sum: only the host can tell, shard by shard.
+ */
+export async function sumOnDevice(accelerator: Accelerator, parts: Parts, all: ShardsToSum): Promise<Sums | undefined> {
+  const { tf } = parts.backend;
+  const { shards, nodes, sizes, rounded, weights, shardDone } = all;
+  /** Tensors that outlive a `tf.tidy`, and arrays that they were made of. */
+  const [tensors, arrays] = [[] as Tensor[], [] as Float32Array[]];
+  const kept = <Found extends Tensor>(tensor: Found): Found => (tensors.push(tensor), tensor);
+  try {
+    const prepared = new Map(shards.map((shard) => [shard, prepareShard(accelerator, parts, all, shard, tensors, arrays)]));
+    accelerator.upload([...Object.values(weights).flat(), ...tensors]);
+    const scalars: Tensor[] = [];
+    let names: string[] = [];
+    const ofShard = (shard: number): Tensor => {
+      const { addend, loss, metrics } = tf.tidy(() => {
+        const { gradient, ...means } = prepared.get(shard)!();
+        return { addend: accelerator.addend(gradient, rounded), ...means };
+      });
+      names = Object.keys(metrics);
+      scalars.push(...[loss, ...Object.values(metrics)].map(kept));
+      shardDone?.();
+      return kept(addend);
+    };
+    const add = (left: Tensor, right: Tensor): Tensor => {
+      const sum = kept(accelerator.add(left, right, rounded));
+      tf.dispose([left, right]);
+      return sum;
+    };
+    const sums: Tensor[] = [];
+    for (const node of nodes) sums.push(await foldTree(node, sizes.length, ofShard, add));
+    const values = accelerator.download([...sums, ...scalars]);
+    const flats = values.splice(0, sums.length);
+    const outcomes = shards.map((shard): ShardOutcome => {
+      const [loss, ...metrics] = values.splice(0, 1 + names.length);
+      const figures = figuresOf(names, metrics);
+      return { shard, loss: figures.weight === 0 ? 0 : loss![0]!, ...figures };
+    });
+    const isSpoilt = ({ loss, weight }: ShardOutcome): boolean =>
+      Number.isNaN(loss) || (weight === 0 && flats.some((flat) => flat.some(Number.isNaN)));
+    if (!outcomes.some(isSpoilt)) return { flats, outcomes };
+    flats.forEach(free);
+    return undefined;
+  } finally {
+    tf.dispose(tensors);
+    arrays.forEach(free);
+  }
+}
+
+/** Makes a shard's inputs, still on the host, and adds them to `tensors` and `arrays`. Returns the function that runs its phase. */
+function prepareShard(
+  accelerator: Accelerator,
+  { backend: { tf }, recipe, evaluator }: Parts,
+  { phase, sizes, weights, fieldsOf, declaredOf, noiseOf }: ShardsToSum,
+  shard: number,
+  tensors: Tensor[],
+  arrays: Float32Array[],
+) {
+  const count = sizes[shard]!;
+  const [declared, fields] = [declaredOf(shard), fieldsOf(shard)];
+  const rowsOf = (some: readonly FieldBytes[]) => ({ ...declared, ...createDataRows()(some) });
+  const { noise, run } = evaluator.compiledFor(phase, count, weights, () => rowsOf(fields));
+  const drawn = noise.map(({ spec }, index) => noiseOf(shard)(spec, index));
+  const numbers = rowsOf(fields.filter(({ input }) => !('range' in input.spec)));
+  const inputs = { ...createInputTensors(tf, recipe)(numbers, count), ...noiseInputs(tf, noise, drawn) };
+  // Pixels travel as bytes, and become numbers on the device.
+  const images = fields.flatMap(({ input: { name, spec }, bytes }) => {
+    if (!('range' in spec)) return [];
+    const memory = new Float32Array(Math.ceil(bytes.length / 4));
+    new Uint8Array(memory.buffer).set(bytes);
+    arrays.push(memory);
+    return { name, packed: tf.tensor1d(memory), table: realRows(spec, everyByte), shape: [count, ...spec.shape] };
+  });
+  tensors.push(...Object.values(inputs), ...images.map(({ packed }) => packed));
+  arrays.push(...Object.values(declared), ...drawn);
+  return () => {
+    const pixels = images.map(({ name, packed, table, shape }) => [name, accelerator.lookUp(packed, table, shape)] as const);
+    return run({ weights, inputs: { ...inputs, ...Object.fromEntries(pixels) } });
+  };
+}
+
+const everyByte = Uint8Array.from({ length: 256 }, (_, byte) => byte);
+
+/** Numbers at which additions of float32 and bfloat16 may go wrong: zeros, denormals, sums that would be denormal, ties, overflow. */
+const hardNumbers = [0, 2 ** -149, 2 ** -126, 1.5 * 2 ** -126, 1, 1 + 2 ** -23, 1 + 2 ** -8, 1 + 3 * 2 ** -8, 2 ** -24, Math.PI, 3e38]
+  .concat([1 - 2 ** -24, 1, 1 + 2 ** -23, 1 + 2 ** -7].map((factor) => factor * smallestAddend))
+  .flatMap((number) => [number, -number]);
+
+/**
+ * Adds every pair of hard numbers on the device, as float32 and as bfloat16, and returns the sums. Throws `numerics-mismatch` unless the
+ * host gets the same bits: the coordinator adds what one worker with more shards adds itself.
+ */
+export function checkedSums(tf: Tf, accelerator: Accelerator): Float32Array {
+  const { length } = hardNumbers;
+  const rounded = length * length;
+  const numbers = (placeOf: (index: number) => number): Tensor =>
+    tf.tensor1d(Float32Array.from({ length: 2 * rounded }, (_, index) => hardNumbers[placeOf(index) % length]!));
+  const [found, left, right] = tf.tidy(() => {
+    const terms = [numbers((index) => index), numbers((index) => Math.floor(index / length))];
+    const [first, second] = terms.map((each) => accelerator.addend(each, rounded));
+    return accelerator.download([accelerator.add(first!, second!, rounded), ...terms]);
+  }) as [Float32Array, Float32Array, Float32Array];
+  for (const term of [left, right]) {
+    flushTiny(term);
+    atOnce(roundToBfloat16(term, rounded));
+  }
+  sumInto(left, [left, right], rounded);
+  const wrong = found.findIndex((sum, index) => !Object.is(sum, left[index]));
+  if (wrong < 0) return found;
+  throw new LockstepError(
+    'numerics-mismatch',
+    `This GPU adds gradients otherwise than the coordinator (${found[wrong]} instead of ${left[wrong]}). Start the run with --arithmetic ${gpuArithmetic - 1}, in which the host adds them, and please report it.`,
+  );
+}

@@ -1,0 +1,219 @@
+/**
+ * What `cuda` does with a device of its own (packages/tensorflow/src/backends/accelerator), on TensorFlow's CPU device, where it computes
+ * numbers: uploads, graphs as functions, sums and downloads. Like a GPU, that device takes denormals for zero.
+ */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { builtInRecipe } from '@lockstep/models';
+import {
+  dataInputsOf,
+  defineRecipe,
+  elementCount,
+  flushTiny,
+  initialFlat,
+  newestArithmetic,
+  sampleBlocks,
+  sampleBytes,
+  streams,
+  sumInto,
+  textGenerator,
+  updatedNetworks,
+} from '@lockstep/shared';
+import { openAccelerator } from '../../packages/tensorflow/src/backends/accelerator/accelerator.ts';
+import { tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
+import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
+import { builtAddon } from '../../packages/tensorflow/src/backends/native-addon.ts';
+import { loadNativePackage } from '../../packages/tensorflow/src/backends/native-library.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import { checkedSums } from '../../packages/worker/src/compute/device-sums.ts';
+import { fixedSamples } from '../../packages/worker/src/compute/fixed-rows.ts';
+import { busyWeights, relativeDistance } from '../numerics/setup.ts';
+import { requireBuild } from './tensorflow.ts';
+import type { Recipe, RunSettings, Tensor } from '@lockstep/shared';
+import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
+import type { LocalCompute } from '../../packages/worker/src/compute/compute.ts';
+
+const run = { seed: 5, batchSize: 8, shardCount: 4, arithmetic: newestArithmetic };
+const all = [0, 1, 2, 3];
+
+/** The CPU with the kernels of `cuda`: as a backend without memory of its own, and with it. */
+async function load(t: TestContext) {
+  if (!requireBuild(t)) return undefined;
+  const tf = await loadNativePackage('tensorflow', '@tensorflow/tfjs-node', { CUDA_VISIBLE_DEVICES: '-1' }, 'cuda');
+  // New memory for each upload, since this device shares it.
+  const accelerator = openAccelerator(tf, builtAddon('tensorflow')!, (length) => new Float32Array(length));
+  assert.ok(accelerator, 'the addon is older than its sources: run npm run native');
+  return { tf, accelerator, host: tfjsNodeBackend('cuda', '', tf), device: tfjsNodeBackend('cuda', '', tf, { accelerator }) };
+}
+
+function setWeights(compute: LocalCompute, network: string, version: number) {
+  const manifest = compute.manifests[network]!;
+  const state = manifest.state && initialFlat(manifest.state, version, streams.initialState);
+  compute.setWeights(network, version, busyWeights(manifest, version), state);
+}
+
+async function ready(backend: Backend, recipe: Recipe, settings: Partial<RunSettings> = {}) {
+  const compute = await createCompute({ backend, recipe, run: { ...run, ...settings } });
+  for (const network of Object.keys(compute.manifests)) setWeights(compute, network, 0);
+  return compute;
+}
+
+function samplesFor(recipe: Recipe, reader: Pick<Recipe['phases'][number], 'inputs'>) {
+  const blocks = sampleBlocks(dataInputsOf(recipe, reader), run.batchSize);
+  const samples = new Uint8Array(sampleBytes(blocks));
+  for (const { input, start } of blocks) samples.set(fixedSamples(input, run.batchSize), start);
+  return samples;
+}
+
+const gradientOf = (compute: LocalCompute, recipe: Recipe, phase: number, round = 0, shards = all) =>
+  compute.gradient({ phase, round, shards, sampled: all, samples: samplesFor(recipe, recipe.phases[phase]!) });
+
+const ways: [string, Pick<RunSettings, 'execution' | 'precision' | 'wire'>][] = [
+  ['gan', { execution: 'graph' }],
+  ['dcgan', { execution: 'graph', wire: 'bf16' }],
+  ['classifier', { execution: 'graph' }],
+  ['gpt', { execution: 'graph' }],
+  ['gan', { execution: 'xla' }],
+  ['gan', { execution: 'graph', precision: 'bf16' }],
+];
+for (const [name, way] of ways)
+  test(`${name}, ${Object.values(way).join(', ')}: the device's sums have the bits of the host's, and the gradient of a session`, async (t) => {
+    const loaded = await load(t);
+    if (loaded === undefined) return;
+    const recipe = builtInRecipe(name);
+    const [host, device] = [
+      await ready(backendFor(way, loaded.host), recipe, way),
+      await ready(backendFor(way, loaded.device), recipe, way),
+    ];
+    for (const version of [1, 2])
+      for (const [index, phase] of recipe.phases.entries()) {
+        device.drawAhead({ round: version, shards: [1, 2] });
+        const together = await gradientOf(device, recipe, index, version);
+        // As the coordinator adds what two workers send, one with three shards.
+        const [three, one] = [
+          await gradientOf(device, recipe, index, version, [0, 1, 2]),
+          await gradientOf(device, recipe, index, version, [3]),
+        ];
+        const [left, third, fourth] = [...three.flats, ...one.flats];
+        sumInto(third!, [third!, fourth!], device.rounded[index]);
+        sumInto(left!, [left!, third!], device.rounded[index]);
+        assert.deepEqual(together.outcomes, [...three.outcomes, ...one.outcomes]);
+        assert.equal(
+          together.flats[0]!.findIndex((sum, at) => !Object.is(sum, left![at])),
+          -1,
+        );
+        const { flats } = await gradientOf(host, recipe, index, version);
+        const distance = relativeDistance(left!, flats[0]!);
+        assert.ok(distance < (way.wire === undefined ? 1e-5 : 1e-3), String(distance));
+        for (const network of updatedNetworks(phase)) for (const compute of [host, device]) setWeights(compute, network, version);
+      }
+    for (const compute of [host, device]) compute.dispose();
+  });
+
+test('the check of sums passes here, and fails if denormals reach the addition', async (t) => {
+  const loaded = await load(t);
+  if (loaded === undefined) return;
+  const { tf, accelerator } = loaded;
+  assert.ok(checkedSums(tf, accelerator).includes(2));
+  const unflushed = { ...accelerator, addend: (gradient: Parameters<typeof accelerator.addend>[0]) => gradient.clone() };
+  assert.throws(() => checkedSums(tf, unflushed), { code: 'numerics-mismatch', message: /--arithmetic 4/ });
+});
+
+for (const name of ['conditional-gan', 'pictures', 'gpt', 'classifier'])
+  test(`${name}: evaluations and samples as graphs are those of single operations`, async (t) => {
+    const loaded = await load(t);
+    if (loaded === undefined) return;
+    const recipe = builtInRecipe(name);
+    const results = [];
+    for (const backend of [loaded.host, loaded.device]) {
+      const compute = await ready(backend, recipe);
+      const found: number[] = [];
+      for (const [evaluation, spec] of (recipe.evaluations ?? []).entries()) {
+        const job = { evaluation, rows: { start: 0, count: run.batchSize }, shards: all, samples: samplesFor(recipe, spec) };
+        found.push(...(await compute.evaluate(job)).flatMap(({ metrics }) => Object.values(metrics)));
+      }
+      const writing = textGenerator(recipe) && { writing: { prompt: [1, 2, 3], length: 16, temperature: 1 } };
+      if (recipe.generate !== undefined) found.push(...(await compute.generate({ pictures: 2, ...writing })));
+      if (recipe.describe !== undefined) found.push(...(await compute.describe({ samples: new Uint8Array(2 * 784).fill(99), count: 2 })));
+      results.push(found);
+      compute.dispose();
+    }
+    const distance = relativeDistance(results[1]!, results[0]!);
+    assert.ok(distance < 1e-4, String(distance));
+  });
+
+test('a shard without a sample that counts adds nothing, with or without a weight', async (t) => {
+  const loaded = await load(t);
+  if (loaded === undefined) return;
+  for (const hasWeight of [true, false]) {
+    const recipe = defineRecipe({
+      name: 'masked',
+      batchSize: 8,
+      epochs: 1,
+      data: { mask: { shape: [], dtype: 'float32' } },
+      inputs: {},
+      networks: { line: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'line', units: 1, inputShape: [1] })] }) },
+      phases: [
+        {
+          name: 'fit',
+          updates: 'line',
+          inputs: ['mask'],
+          loss({ tf, networks, mask }) {
+            const errors = tf.mul(tf.square(networks.line(tf.reshape(mask, [-1, 1])) as Tensor).flatten(), mask);
+            return { loss: tf.div(tf.sum(errors), tf.sum(mask)), ...(hasWeight && { weight: tf.sum(mask) }) };
+          },
+        },
+      ],
+      optimizers: { line: { kind: 'sgd', learningRate: 1 } },
+    });
+    const job = { phase: 0, round: 0, shards: all, samples: new Uint8Array(Float32Array.of(1, 1, 0, 0, 1, 0, 1, 1).buffer) };
+    const answers = [];
+    for (const backend of [loaded.host, loaded.device]) {
+      const compute = await ready(backend, recipe);
+      const { flats, outcomes } = await compute.gradient(job);
+      flushTiny(flats[0]!);
+      answers.push({ flats, outcomes });
+      compute.dispose();
+    }
+    assert.deepEqual(answers[1], answers[0]);
+    assert.ok(answers[1]!.flats[0]!.every(Number.isFinite));
+  }
+});
+
+test('four shards upload the weights that have changed, pixels as bytes, and download one gradient', async (t) => {
+  const loaded = await load(t);
+  if (loaded === undefined) return;
+  const recipe = builtInRecipe('gan');
+  const compute = await ready(loaded.device, recipe);
+  const bytesOf = (network: string) => 4 * compute.manifests[network]!.length;
+  const inputBytes = run.batchSize * (elementCount(recipe.real!.shape) + 4 * elementCount(recipe.inputs['z']!.shape));
+  const metrics = Object.keys((await gradientOf(compute, recipe, 0)).outcomes[0]!.metrics).length;
+  const fromDevice = bytesOf('discriminator') + all.length * 4 * (1 + metrics);
+  for (const networks of [[], ['discriminator'], ['generator'], ['discriminator', 'generator']]) {
+    for (const network of networks) setWeights(compute, network, 1);
+    const toDevice = networks.reduce((sum, network) => sum + bytesOf(network), inputBytes);
+    assert.deepEqual((await gradientOf(compute, recipe, 0, 2)).copied, { toDevice, fromDevice }, networks.join());
+  }
+  compute.dispose();
+});
+
+test('eight versions leave no tensor behind', async (t) => {
+  const loaded = await load(t);
+  if (loaded === undefined) return;
+  const { tf } = loaded;
+  const addon = (tf.backend() as unknown as { binding: { getNumOfTensors(): number } }).binding;
+  const counts = () => [tf.memory().numTensors, addon.getNumOfTensors()];
+  const before = counts();
+  const recipe = builtInRecipe('gan');
+  const compute = await ready(loaded.device, recipe);
+  const seen = new Set<string>();
+  for (let version = 1; version <= 8; version += 1) {
+    for (const network of Object.keys(compute.manifests)) setWeights(compute, network, version);
+    for (const phase of recipe.phases.keys()) await gradientOf(compute, recipe, phase, version);
+    await compute.generate({ pictures: 8 });
+    seen.add(counts().join());
+  }
+  assert.equal(seen.size, 1, [...seen].join('; '));
+  compute.dispose();
+  assert.deepEqual(counts(), before);
+});
