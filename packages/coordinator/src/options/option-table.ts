@@ -43,7 +43,11 @@ export const usualGrids = { gridEverySteps: 250, earlyGrids: [10, 50] } as const
 const fixedTable = {
   set: { describe: 'Settings of the recipe, such as --set width=64 dropout=0.1', placeholder: 'NAME=VALUE ...', check: listOf(text) },
   scheduleSteps: { describe: "Steps that the recipe's schedules span: the run's first length", isHidden: true, check: whole(1, 2 ** 31) },
-  batchSize: { defaultDescription: "the recipe's", describe: 'Samples in a batch, which all workers share', check: whole(1, 2 ** 20) },
+  batchSize: {
+    defaultDescription: "the recipe's, which may be larger on GPUs",
+    describe: 'Samples in a batch, which all workers share',
+    check: whole(1, 2 ** 20),
+  },
   shards: {
     defaultDescription: 'one for each 64 samples of the batch, from 4 to 64',
     describe: 'Number of slices of a batch. One worker may compute several; workers beyond this number are spares',

@@ -14,6 +14,7 @@ import { type Origin, runsNear } from '../storage/run/origin.ts';
 import { checkEvaluated, prepare, type Prepared, release } from '../storage/run/prepare.ts';
 import type { BestEvaluation, Summary } from '../storage/run/summary.ts';
 import { finishRun } from './conclude.ts';
+import { expectDevices, type ExpectedDevices, OtherDevices } from './expected-devices.ts';
 import { openRunKeys } from './keys/run-keys.ts';
 import { chooseBackend } from './local-workers/backend-check.ts';
 import { type Devices, findDevices, planLocalWorkers, sharingNote, workersOnCpu } from './local-workers/plan-local-workers.ts';
@@ -38,7 +39,8 @@ export async function coordinate(coordination: Coordination): Promise<Coordinate
   if (origin.choice !== undefined) log.info(origin.choice);
   if (commandLine.resume && origin.resumes === undefined) log.warn(await describeMissing(resolved));
   const about = origin.resumes === undefined ? undefined : aboutOf(origin.base!.file);
-  const preparing = prepare(resolved, about, (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence));
+  const expected = await expectDevices(resolved, origin, log);
+  const preparing = prepare(resolved, about, (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence), expected.kind);
   // It may take minutes to read the data.
   const prepared = await Promise.race([preparing, coordination.stop.then(() => undefined)]);
   if (prepared === undefined) {
@@ -46,7 +48,7 @@ export async function coordinate(coordination: Coordination): Promise<Coordinate
     return undefined;
   }
   try {
-    return await trainIn(coordination, prepared);
+    return await trainIn(coordination, prepared, expected);
   } finally {
     await release(prepared);
   }
@@ -60,20 +62,35 @@ async function describeMissing({ runDir, recipe, data }: Options): Promise<strin
   return `${runDir ?? 'The directory runs/'} holds no run yet: starting a new one, which trains ${trained}.${meant}`;
 }
 
-async function trainIn(coordination: Coordination, prepared: Prepared): Promise<Coordinated> {
+type Access = Pick<SessionOptions, 'keys' | 'metricsToken'>;
+
+async function trainIn(coordination: Coordination, prepared: Prepared, expected: ExpectedDevices): Promise<Coordinated> {
   checkEvaluated(prepared);
   const { origin, resolved, logFile, log } = coordination;
-  const access = {
+  const openAccess = async (): Promise<Access> => ({
     keys: resolved.keys === undefined ? undefined : await openRunKeys(resolved.keys, log),
     metricsToken: resolved.metricsToken === undefined ? undefined : await readToken(resolved.metricsToken),
-  };
+  });
+  const access = await openAccess();
   const run = await openRun(origin, resolved, prepared, log);
   logFile.openAt(run.directory.logPath);
   let endedWell = false;
   try {
     const mirror = resolved.mirrorTo === undefined ? undefined : await openMirror(resolved.mirrorTo, run, log, prepared.run.bases);
     const store = mirror?.follow(run.store) ?? run.store;
-    const summary = await trainOrFinish(coordination, prepared, { ...run, store }, access);
+    const summary = await trainOrFinish(coordination, prepared, { ...run, store }, access, expected).catch(async (error: unknown) => {
+      if (!(error instanceof OtherDevices)) throw error;
+      log.info(error.message);
+      // What there is to say of the data was said.
+      const other = await prepare(resolved, undefined, () => {}, error.kind);
+      try {
+        await run.replan(other);
+        const again = { ...coordination, resolved: { ...resolved, ...error.addresses } };
+        return await trainOrFinish(again, other, { ...run, store }, await openAccess(), { kind: error.kind, isGuess: false });
+      } finally {
+        await release(other);
+      }
+    });
     await mirror?.finish();
     endedWell = true;
     return { directory: run.directory.path, summary };
@@ -89,7 +106,8 @@ async function trainOrFinish(
   { origin, resolved, log, startProgress, stop, isOneJob, onStep }: Coordination,
   wanted: Prepared,
   run: OpenRun,
-  access: Pick<SessionOptions, 'keys' | 'metricsToken'>,
+  access: Access,
+  expected: ExpectedDevices,
 ): Promise<Summary | undefined> {
   const { checkpoint, directory } = run;
   const best = await openBest(resolved, wanted, run, log);
@@ -106,7 +124,7 @@ async function trainOrFinish(
   }
   const known = { checkpoint: checkpoint?.backend, config: origin.base && aboutOf(origin.base.file).backend };
   const options = { ...resolved, backend: await chooseBackend(resolved, known, log.info) };
-  const devices = await devicesFor(options, prepared, run, log);
+  const devices = await devicesFor(options, prepared, run, expected, log);
   const notes = [
     sharingNote(options, devices),
     workNote({ ...options, ...prepared.run, ...devices }, origin.resumes !== undefined),
@@ -114,7 +132,8 @@ async function trainOrFinish(
     ...unsuitableSchedules(prepared, options.learningRate),
   ];
   for (const note of notes) if (note !== undefined) log.warn(note);
-  return runSession({ options, prepared, run, devices, best, ...access, log, startProgress, stop, isOneJob, onStep });
+  const guessedDevices = expected.isGuess && prepared.dependsOnDevices ? expected.kind : undefined;
+  return runSession({ options, prepared, run, devices, guessedDevices, best, ...access, log, startProgress, stop, isOneJob, onStep });
 }
 
 async function openBest(
@@ -138,6 +157,7 @@ async function devicesFor(
   options: Options,
   { recipeFile, run: { shardCount: shards, batchSize, recipe } }: Prepared,
   { checkpoint, initialWeights }: OpenRun,
+  { gpus }: ExpectedDevices,
   log: Log,
 ): Promise<Devices> {
   if (!options.spawn) return { workers: options.workers ?? usualWorkers, gpus: [], cores: [] };
@@ -145,7 +165,7 @@ async function devicesFor(
   const weights = checkpoint?.networks.map((network) => network.weights) ?? given;
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
   const workerBytes = fineTuningBytes(recipe.given, Math.ceil(batchSize / shards));
-  const devices = await findDevices(options, process.env, log, workersOnCpu(options, { shards, weightBytes, workerBytes }));
+  const devices = await findDevices(options, process.env, log, workersOnCpu(options, { shards, weightBytes, workerBytes }), gpus);
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
   return devices;

@@ -26,6 +26,7 @@ import {
 import { type Options, usualGrids } from '../options/option-table.ts';
 import { announce } from '../reporting/announce.ts';
 import type { Console } from '../reporting/console.ts';
+import { createGpuAdvice } from '../reporting/gpu-advice.ts';
 import { createRoutes } from '../reporting/http/routes.ts';
 import { type HttpServer, startHttpServer } from '../reporting/http/server.ts';
 import { createLivePage } from '../reporting/live/live-page.ts';
@@ -46,6 +47,7 @@ import type { Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
 import type { Runtime } from '../training/runtime.ts';
 import { conclude } from './conclude.ts';
+import { OtherDevices } from './expected-devices.ts';
 import type { RunKeys } from './keys/run-keys.ts';
 import { type Devices, planLocalWorkers, reachableLocally } from './local-workers/plan-local-workers.ts';
 import { type LocalWorkers, startLocalWorkers } from './local-workers/processes.ts';
@@ -64,6 +66,7 @@ export interface SessionOptions extends Console {
   /** Resolves when a person or a scheduler asks to stop the run. */
   readonly stop: Promise<Omit<Stop, 'code'>>;
   readonly isOneJob?: Plan['isOneJob'] | undefined;
+  readonly guessedDevices: Plan['guessedDevices'];
   readonly onStep?: ((step: TrainingStep) => void) | undefined;
 }
 
@@ -72,7 +75,7 @@ const workerGraceMs = 800;
 /** Functions that stop the servers, locks and local workers of a run, the last one first. */
 type Ends = (() => unknown)[];
 
-/** Trains a run until it ends. Resolves with its summary, or with undefined if it was stopped. */
+/** Trains a run until it ends. Resolves with its summary, or with undefined if it was stopped. Throws `OtherDevices`. */
 export async function runSession(session: SessionOptions): Promise<Summary | undefined> {
   const { options, prepared, run, keys, best, log } = session;
   const { directory } = run;
@@ -114,6 +117,7 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
     void session.stop.then(runtime.stop);
     const ending = await Promise.race([runtime.ended, run.lost.then((error) => Promise.reject(error))]);
     progress.stop();
+    if (ending.replanFor !== undefined) throw new OtherDevices(ending.reason, ending.replanFor, { bind: endpoint, metricsPort: http.port });
     await localWorkers?.stop(workerGraceMs);
     return await conclude({ ending, ...served, best, directory, prepared, options, log });
   } finally {
@@ -153,6 +157,7 @@ async function startReporting(session: SessionOptions, plan: Plan, step: number,
   const tensorboard = { directory: join(directory.path, 'tensorboard'), term: plan.term, step, log };
   const sinks = [
     live.figures,
+    createGpuAdvice(plan.run, log),
     ...(options.tensorboard ? [createTensorBoardWriter(tensorboard)] : []),
     ...(onStep === undefined ? [] : [createTrainingSteps({ plan, samples: dataset.count, tell: onStep })]),
   ];
@@ -176,7 +181,7 @@ async function bind({ options, keys, log }: SessionOptions, refused: NonNullable
 }
 
 /** The plan of the run, and where training starts in it. Writes the new term to disk, since no worker may see it before. */
-async function planOf({ options, prepared, run, devices, isOneJob = false }: SessionOptions, endpoint: string) {
+async function planOf({ options, prepared, run, devices, guessedDevices, isOneJob = false }: SessionOptions, endpoint: string) {
   const { recipe, recipeFile, heldOut, evaluateEvery } = prepared;
   const { directory, checkpoint, runId } = run;
   const { checkpointEvery } = options;
@@ -204,6 +209,7 @@ async function planOf({ options, prepared, run, devices, isOneJob = false }: Ses
     ...(format === undefined ? { pictures } : { pictures: format.count, writing: format.writing }),
     ...(evaluations === undefined ? {} : { evaluate: { everySteps: evaluateEvery, evaluations } }),
     mesh: options.topology === 'mesh' ? { segmentBytes: usualSegmentBytes } : undefined,
+    guessedDevices,
     allowMixedNumerics: options.allowMixedNumerics,
     auditRate: options.audit,
     workerCommand: options.spawn ? undefined : `npx --no -- worker --connect ${reachable}${flags}`,

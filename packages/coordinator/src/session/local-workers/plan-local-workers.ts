@@ -44,14 +44,18 @@ export interface LocalWorkerOptions extends Pick<Options, 'backend' | 'arithmeti
   readonly key?: string | undefined;
 }
 
-/** Decides how many workers to start, on which GPUs or CPU cores. `usualWorkers`: their number without --workers and NVIDIA GPUs. */
+/**
+ * Decides how many workers to start, on which GPUs or CPU cores. `usualWorkers`: their number without --workers and NVIDIA GPUs. `known`:
+ * what `gpusForWorkers` has found, if it was asked already.
+ */
 export async function findDevices(
   options: Pick<Options, 'backend' | 'workers' | 'allowMixedNumerics'>,
   environment: NodeJS.ProcessEnv,
   log: Log,
   usualWorkers = 1,
+  known?: readonly Gpu[],
 ): Promise<Devices> {
-  const found = await gpusForWorkers(options, environment, log);
+  const found = known ?? (await gpusForWorkers(options, environment, log));
   const gpus = options.workers === undefined && !options.allowMixedNumerics ? gpusOfOneModel(found, log) : found;
   const workers = options.workers ?? (gpus.length || usualWorkers);
   return { workers, gpus, cores: gpus.length > 0 || sharesGpu(options.backend) ? [] : await coresFor(workers) };

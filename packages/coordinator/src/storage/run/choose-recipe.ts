@@ -1,4 +1,5 @@
 import {
+  type DeviceKind,
   elementCount,
   type Give,
   type GivenBase,
@@ -6,11 +7,9 @@ import {
   LockstepError,
   maximumFields,
   type RecipeGiven,
-  runsOn,
   type Say,
   type Settings,
   settingsOf,
-  visibleGpus,
 } from '@lockstep/shared';
 import { checkBaseConfig, isLlamaFamily, type LoadedRecipe, loadRecipe } from '@lockstep/models';
 import { type Dataset, type Decision, describeData, givenData, isCaption, openDataset } from '@lockstep/data';
@@ -33,12 +32,12 @@ const usualRecipe = 'gan';
 const largestPicture = { gpu: 64, cpu: 32 } as const;
 
 /** Loads the recipe of a run, which the data decides if there is no `--recipe`. `about`: what config.json says of a run that is resumed. */
-export async function chooseRecipe(options: Options, about: About | undefined, say: Say): Promise<ChosenRecipe> {
+export async function chooseRecipe(options: Options, about: About | undefined, say: Say, devices: DeviceKind): Promise<ChosenRecipe> {
   let dataset: Dataset | undefined;
   const base = about === undefined ? await givenBase(options, say) : undefined;
   const open = async (hasTarget: boolean): Promise<Dataset> => {
     const request = { ...requestOf(options, 'train', undefined, about?.data), table: tableChoicesOf(options, hasTarget) };
-    return (dataset ??= await openDataset({ ...request, largestPicture: await largestFor(options) }, { say }));
+    return (dataset ??= await openDataset({ ...request, largestPicture: largestPicture[devices] }, { say }));
   };
   const give: Give = async (defaults) => {
     if (about !== undefined) return about.given ?? givenMnist(defaults);
@@ -141,11 +140,4 @@ function recipeForFields({ source, fields, unusable = [] }: Dataset, kind: 'pict
   // One of several columns can be predicted from the others.
   if (kind === 'numbers') return fields.some(({ shape }) => shape.length === 0) ? 'numbers' : 'points';
   return fields.some(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) === 28 * 28) ? usualRecipe : 'pictures';
-}
-
-/** The longest side to choose for pictures. Only GPUs of this machine count: what other hosts have is not known yet. */
-async function largestFor({ spawn, backend }: Options): Promise<number> {
-  const mayUseGpu = spawn && (backend === 'auto' || runsOn(backend, 'nvidia-gpu'));
-  const gpus = mayUseGpu ? await visibleGpus(process.env).catch(() => []) : [];
-  return gpus.length > 0 ? largestPicture.gpu : largestPicture.cpu;
 }

@@ -80,7 +80,7 @@ export async function openRun({ resumes, step, base }: Origin, asked: Options, p
 /** Opens a run that no other coordinator uses, on this host (lock) or another (lease). `open` gets the outermost directory made. */
 async function openLocked(
   path: string,
-  { base, options, prepared, log }: Opening,
+  { base, options, prepared: first, log }: Opening,
   initialSha256: string | undefined,
   open: (firstMade: string | undefined) => Promise<Opened>,
 ) {
@@ -95,6 +95,7 @@ async function openLocked(
     releases.push(lease.release);
     const run = await open(firstMade);
     const { runId, directory } = run;
+    let prepared = first;
     let hasBegun = false;
     let noting: Promise<void> | undefined;
     return {
@@ -105,6 +106,11 @@ async function openLocked(
       async begun(): Promise<void> {
         hasBegun = true;
         await run.noteOptions?.();
+      },
+      /** Gives a run that has not trained yet the defaults of another kind of device. */
+      async replan(other: Prepared): Promise<void> {
+        prepared = other;
+        await directory.writeConfig(configOf(options, prepared, { runId, initialSha256 }));
       },
       /** Records in config.json which backend computes the run. Call it once the first worker of a run without a checkpoint is ready. */
       computesWith(numerics: Numerics): void {

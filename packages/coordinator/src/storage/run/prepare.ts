@@ -3,6 +3,8 @@ import { constants } from 'node:buffer';
 import { copyAdvice } from '@lockstep/models';
 import {
   dataInputsOf,
+  type DeviceKind,
+  fewestUsualShards,
   formerPrecision,
   judgedMetric,
   LockstepError,
@@ -40,12 +42,13 @@ import { findTokenizer, memoryBytes } from './resources.ts';
 export type Prepared = Awaited<ReturnType<typeof prepare>>;
 
 /** Loads and checks recipe, data and settings. `about`: what config.json says of a run that is resumed, or whose model is used. */
-export async function prepare(asked: Options, about: About | undefined, say: Say, open = openData) {
-  const chosen = await chooseRecipe(asked, about, say);
+export async function prepare(asked: Options, about: About | undefined, say: Say, devices: DeviceKind = 'cpu', open = openData) {
+  const chosen = await chooseRecipe(asked, about, say, devices);
   const { recipe, hash, file, given, decisions = [], pictureSize = asked.pictureSize, ...former } = chosen;
   const options = { ...asked, pictureSize };
-  const batchSize = options.batchSize ?? recipe.batchSize;
-  const shardCount = options.shards ?? usualShardCount(batchSize);
+  const onGpu = devices === 'gpu' && options.batchSize === undefined ? recipe.onGpu : undefined;
+  const batchSize = options.batchSize ?? onGpu?.batchSize ?? recipe.batchSize;
+  const shardCount = options.shards ?? (onGpu === undefined ? usualShardCount(batchSize) : Math.min(batchSize, fewestUsualShards));
   checkBatch(batchSize, shardCount);
   checkBatchMemory(recipe, batchSize, options);
   const { sources, tokenizer, request } = await trainingRequest(asked, chosen, about, say);
@@ -60,7 +63,7 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
     for (const decision of decisions) say(sentenceOf(decision), decision.isWarning);
     const phases = phasesOf(recipe);
     const stepImages = imagesPerStep(phases, batchSize);
-    const totalSteps = options.steps ?? stepsOf(options.epochs, recipe, dataset, stepImages);
+    const totalSteps = options.steps ?? stepsOf(options.epochs, onGpu?.epochs ?? recipe.epochs, dataset, stepImages);
     const epochSteps = Math.max(1, Math.round(dataset.count / stepImages));
     // Fine-tuning is evaluated unasked, since it soon learns its data by heart.
     const usualEvery = dataset.chats?.hasTestSplit === true ? Math.min(epochSteps, usualGrids.gridEverySteps) : undefined;
@@ -87,6 +90,8 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
       run,
       /** The size of the data's pictures: `--picture-size`, or the one that was chosen. */
       pictureSize,
+      /** Whether the run would have another batch, or images of another size, on the other kind of device. */
+      dependsOnDevices: pictureSize !== asked.pictureSize || (options.batchSize === undefined && recipe.onGpu !== undefined),
       dataset,
       /** What was understood of the data. Whoever opens the data again passes it to `requestOf`. */
       understood: understandingOf(about?.data, [...(dataset.decisions ?? []), ...decisions]),
@@ -157,10 +162,10 @@ function phasesOf(recipe: Recipe): PlannedPhase[] {
   });
 }
 
-function stepsOf(epochs: number | undefined, recipe: Recipe, { count }: OpenData, stepImages: number): number {
-  const steps = Math.floor(((epochs ?? recipe.epochs) * count) / stepImages);
+function stepsOf(epochs: number | undefined, usualEpochs: number, { count }: OpenData, stepImages: number): number {
+  const steps = Math.floor(((epochs ?? usualEpochs) * count) / stepImages);
   if (steps > 0) return steps;
-  const length = epochs === undefined ? `The data has ${count} samples, and ${recipe.epochs} epochs of them are` : `--epochs ${epochs} is`;
+  const length = epochs === undefined ? `The data has ${count} samples, and ${usualEpochs} epochs of them are` : `--epochs ${epochs} is`;
   const advice = 'Lower --batch-size, or give more --epochs or --steps.';
   throw new LockstepError('usage', `${length} less than one step of ${stepImages} images. ${advice}`);
 }

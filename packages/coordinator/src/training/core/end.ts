@@ -1,6 +1,6 @@
 /** The end of a run, and the checkpoint from which it can be resumed. */
-import { type ErrorCode, type ErrorEntry, errorTable } from '@lockstep/shared';
-import type { Do } from './events.ts';
+import { deviceKindOf, type ErrorCode, type ErrorEntry, errorTable } from '@lockstep/shared';
+import type { Do, Event } from './events.ts';
 import { dismiss } from './membership.ts';
 import type { State } from './state.ts';
 
@@ -28,6 +28,22 @@ export function finish(state: State, end: End): void {
   const farewell = state.isPaused ? `The coordinator ends, and the run is to go on: ${reason}` : `The run is over: ${reason}`;
   for (const peer of state.workers.keys()) dismiss(state, peer, farewell, !state.isPaused);
   state.effects.push({ do: 'finish', outcome, reason, ...(code === undefined ? {} : { code }) });
+}
+
+type Hello = Pick<Extract<Event, { type: 'hello' }>, 'name' | 'backend'>;
+
+/** Whether the first worker of a run shows that it was planned for the wrong kind of device. */
+export function hasOtherDevices({ plan: { guessedDevices }, workers, manifestKey }: State, { backend }: Hello): boolean {
+  return guessedDevices !== undefined && workers.size === 0 && manifestKey === undefined && deviceKindOf(backend) !== guessedDevices;
+}
+
+/** Ends a run in which nothing has happened yet, without an answer to the worker: it greets the next coordinator at this address. */
+export function finishToReplan(state: State, { name, backend }: Hello): void {
+  const replanFor = deviceKindOf(backend);
+  const reason = `Worker '${name}' computes with ${backend}, so the run takes the defaults for ${replanFor.toUpperCase()}s.`;
+  state.stage = 'ended';
+  state.isPaused = true;
+  state.effects.push({ do: 'finish', outcome: 'stopped', reason, replanFor });
 }
 
 function isToGoOn({ outcome, code, isPause }: End): boolean {

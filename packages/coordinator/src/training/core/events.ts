@@ -6,6 +6,7 @@
  * model itself, so no commit comes before `checkpoint-taken`. An effect that fails is answered by `effect-failed`.
  */
 import type {
+  DeviceKind,
   Bye,
   CarrierName,
   Draft,
@@ -153,6 +154,8 @@ export type Effect =
       readonly reason: string;
       /** The code of the error that ended the run, if one did. Absent for a bug of Lockstep. */
       readonly code?: ErrorCode;
+      /** The kind of device for which the run is to be planned again (`Plan.guessedDevices`). */
+      readonly replanFor?: DeviceKind;
     }
   | Report;
 

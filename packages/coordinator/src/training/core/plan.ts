@@ -1,5 +1,5 @@
 /** The facts of a run that the core needs: numbers and names, fixed before the first event. */
-import type { Draft, RunSettings, Work } from '@lockstep/shared';
+import type { DeviceKind, Draft, RunSettings, Work } from '@lockstep/shared';
 
 export interface PlannedPhase {
   readonly name: string;
@@ -39,6 +39,8 @@ export interface Plan extends Pick<Draft<Work>, 'pictureSet' | 'pictureClass' | 
   readonly evaluate?: { readonly everySteps: number; readonly evaluations: readonly { readonly name: string; readonly samples: number }[] };
   /** Set if workers exchange tensors among themselves (`mesh.ts`). Segments of slices are at least so long, unless links are slow. */
   readonly mesh?: { readonly segmentBytes: number } | undefined;
+  /** The kind of device whose defaults the run has, if that was a guess: a first worker of the other kind ends this session. */
+  readonly guessedDevices?: DeviceKind | undefined;
   readonly allowMixedNumerics: boolean;
   /** The share of shards that a second worker computes as well; above 0, `minWorkers` is at least 2. */
   readonly auditRate: number;

@@ -6,7 +6,7 @@ import { assign, beginReduce, beginTask } from './assign.ts';
 import { senderOf, takeResult } from './answers.ts';
 import { undecidedAudit } from './audit.ts';
 import { isLastOfEvaluation } from './cursor.ts';
-import { checkpoint, finish } from './end.ts';
+import { checkpoint, finish, finishToReplan, hasOtherDevices } from './end.ts';
 import type { Effect, Event } from './events.ts';
 import { endWaiting, failForWorkers, startIfComplete, waitForWorkers } from './gathering.ts';
 import { admit, dismiss, greet, refuse, removeLateWorkers, removeWorker, takeLeave, takeRead } from './membership.ts';
@@ -32,7 +32,7 @@ function handle(state: State, event: Event): void {
   switch (event.type) {
     case 'hello':
       state.spawnGaveUp = undefined;
-      return greet(state, event);
+      return hasOtherDevices(state, event) ? finishToReplan(state, event) : greet(state, event);
     case 'ready': {
       const worker = senderOf(state, event);
       return worker && admit(state, worker, event);

@@ -34,6 +34,7 @@ export const diffusion = defineRecipe(({ real, samples }) => {
     name: 'diffusion',
     batchSize,
     epochs,
+    onGpu: { batchSize: 4 * batchSize, epochs: 4 * epochs },
     real: { shape, range: [-mean / deviation, (1 - mean) / deviation] },
     inputs: {
       noise: { shape, distribution: 'normal' },

@@ -38,6 +38,7 @@ export const flow = defineRecipe(({ real: { shape }, samples }) => {
     name: 'flow',
     batchSize,
     epochs,
+    onGpu: { batchSize: 4 * batchSize, epochs: 4 * epochs },
     real: { shape, range: [0, 255] },
     inputs: {
       z: { shape: grid, distribution: 'normal' },

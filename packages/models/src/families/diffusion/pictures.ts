@@ -51,10 +51,12 @@ export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings
   const field = caption === undefined ? 'label' : 'caption';
   const conditionFrom = (tf: Tf, values: Tensor): Tensor => (caption === undefined ? oneHot(tf, values, label.classes) : values);
   const augment = { flip: settings.flip, ...(samples < manyImages ? { shift: 0.05, zoom: 0.05 } : {}) };
+  const epochs = Math.min(mostEpochs, Math.ceil(imagesRead / samples));
   return defineRecipe({
     name: 'pictures',
     batchSize: 64,
-    epochs: Math.min(mostEpochs, Math.ceil(imagesRead / samples)),
+    epochs,
+    onGpu: { batchSize: 256, epochs: 4 * epochs },
     data: { image: { ...data.image, range, augment }, [field]: caption ?? label },
     inputs: {
       noise: { shape: data.image.shape, distribution: 'normal' },

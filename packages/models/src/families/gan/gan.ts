@@ -8,19 +8,23 @@ export interface GanSettings {
   readonly slope: number;
   readonly batchSize: number;
   readonly epochs: number;
+  /** How many times as large a batch is on GPUs, in as many steps. */
+  readonly gpuFactor?: number;
   readonly optimizer: OptimizerSpec;
 }
 
 const noiseLength = 100;
 
-export function gan({ name, batchSize, epochs, optimizer, slope }: GanSettings): RecipeFunction {
+export function gan({ name, batchSize, epochs: mnistEpochs, gpuFactor, optimizer, slope }: GanSettings): RecipeFunction {
   return defineRecipe(({ real: { shape }, samples }) => {
     const pixels = elementCount(shape);
+    // At least as many steps as on the 60,000 images of MNIST.
+    const epochs = mnistEpochs * Math.max(1, 60_000 / samples);
     return defineRecipe({
       name,
       batchSize,
-      // At least as many steps as on the 60,000 images of MNIST.
-      epochs: epochs * Math.max(1, 60_000 / samples),
+      epochs,
+      ...(gpuFactor && { onGpu: { batchSize: gpuFactor * batchSize, epochs: gpuFactor * epochs } }),
       real: { shape: [pixels], range: [-1, 1] },
       inputs: { z: { shape: [noiseLength], distribution: 'normal' } },
       networks: {

@@ -14,6 +14,7 @@ const settings = {
     slope: 0.2,
     batchSize: 256,
     epochs: 8,
+    gpuFactor: 4,
     optimizer: { kind: 'adam', learningRate: 1e-3, beta1: 0.5 },
   },
   // The first settings of the project, which learn slowly.

@@ -22,15 +22,17 @@ export interface GptSettings {
   readonly vocabulary: number;
   readonly batchSize: number;
   readonly epochs: number;
+  readonly onGpu?: Recipe['onGpu'];
   readonly optimizer: OptimizerSpec;
 }
 
 export function gpt(settings: GptSettings): Recipe {
-  const { name, context, vocabulary, batchSize, epochs, optimizer } = settings;
+  const { name, context, vocabulary, batchSize, epochs, onGpu, optimizer } = settings;
   return defineRecipe({
     name,
     batchSize,
     epochs,
+    ...(onGpu && { onGpu }),
     // One token more than the context, since the network predicts the next token at each position.
     data: { tokens: { shape: [context + 1], dtype: 'int32', classes: vocabulary } },
     inputs: {},

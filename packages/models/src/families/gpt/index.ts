@@ -11,6 +11,7 @@ const pretrained = {
   vocabulary: 50_257,
   batchSize: 8,
   epochs: 3,
+  onGpu: { batchSize: 32 },
   optimizer: { kind: 'adam', learningRate: 5e-5, clipNorm: 1 },
 } as const;
 
@@ -25,6 +26,7 @@ const sizes = {
     vocabulary: 256,
     batchSize: 32,
     epochs: 5,
+    onGpu: { batchSize: 128, epochs: 20 },
     optimizer: {
       kind: 'adamw',
       learningRate: 2e-3,

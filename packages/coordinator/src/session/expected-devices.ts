@@ -1,0 +1,39 @@
+/**
+ * Which kind of device a new run is planned for, since GPUs get larger batches and images by default.
+ *
+ * Workers that the coordinator starts are known. Others are not, when the run is planned: the guess is that they are like this machine, and
+ * the first that joins decides. So the defaults follow the workers' backend, however they were started.
+ */
+import { type DeviceKind, type Gpu, type Log, visibleGpus } from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
+import type { Origin } from '../storage/run/origin.ts';
+import { gpusForWorkers } from './local-workers/gpus.ts';
+
+export interface ExpectedDevices {
+  readonly kind: DeviceKind;
+  readonly isGuess: boolean;
+  /** The GPUs for the workers of `--spawn`, if they were looked for. */
+  readonly gpus?: readonly Gpu[];
+}
+
+export async function expectDevices(options: Options, { resumes, base }: Origin, log: Log): Promise<ExpectedDevices> {
+  // The config.json of a run has its batch, shards and size of images.
+  if (resumes !== undefined || base?.file.about !== undefined) return { kind: 'cpu', isGuess: false };
+  if (!options.spawn) return { kind: kindOf(await visibleGpus(process.env).catch(() => [])), isGuess: true };
+  const gpus = await gpusForWorkers(options, process.env, log);
+  return { kind: kindOf(gpus), isGuess: false, gpus };
+}
+
+const kindOf = (gpus: readonly Gpu[]): DeviceKind => (gpus.length > 0 ? 'gpu' : 'cpu');
+
+/** Ends a session whose first worker has another kind of device than was guessed. The next one listens at the same addresses. */
+export class OtherDevices extends Error {
+  readonly kind: DeviceKind;
+  readonly addresses: Pick<Options, 'bind' | 'metricsPort'>;
+
+  constructor(sentence: string, kind: DeviceKind, addresses: OtherDevices['addresses']) {
+    super(sentence);
+    this.kind = kind;
+    this.addresses = addresses;
+  }
+}
