@@ -6,6 +6,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { runProgram } from '@lockstep/shared';
 import { replaceBlock } from './document.ts';
+import { gpu } from './gpu.ts';
 import { kernels } from './kernels.ts';
 import { large } from './large.ts';
 import { busyWarning, describeMachine, machineLine } from './machine.ts';
@@ -30,6 +31,7 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
   scaling: { about: 'cost of a step with 1 to 64 workers that sleep instead of computing', run: scaling },
   links: { about: "what a star, a mesh and Gloo's all_reduce need over slow links", run: links },
   stragglers: { about: 'what one slow, pausing or frozen worker of four costs a step', run: stragglers },
+  gpu: { about: 'what a step asks of a GPU and of its host, on the stand-in, and what that predicts', run: gpu },
   wasm: { about: "a worker's step on Lockstep's wasm backend against TF.js's own, and by kernel", run: wasm },
   large: { about: 'a round with networks of 100 MB and 1 GB: time, longest wait for /healthz, memory', run: large },
   kernels: { about: "the coordinator's sum and optimizer", run: kernels },

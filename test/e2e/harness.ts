@@ -211,8 +211,9 @@ export async function eventually<T>(
   program: Program,
   what: string,
   probe: () => T | undefined | null | false | Promise<T | undefined | null | false>,
+  patienceMs = defaultPatienceMs,
 ): Promise<T> {
-  const deadline = performance.now() + defaultPatienceMs;
+  const deadline = performance.now() + patienceMs;
   for (;;) {
     const found = await probe();
     if (found !== undefined && found !== null && found !== false) return found;

@@ -1,0 +1,151 @@
+/**
+ * What a step with the defaults costs the host, on the stand-in for NVIDIA's driver (test/gpu/stand-in), and what that predicts for A100s.
+ *
+ * Real programs train on TensorFlow's real CUDA build. Processor times are measured; the GPU's time is a model (`gpu-prediction.ts`).
+ */
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { type Counts, countsBetween, countsOf, standIn, withoutCuda } from '../gpu/stand-in/stand-in.ts';
+import { bins, serve, type Serving, temporaryDirectory } from './coordinator.ts';
+import { a100, predictedSeconds, type StepCosts } from './gpu-prediction.ts';
+import type { Options } from './options.ts';
+import { processorSeconds } from './process-usage.ts';
+import { flagsOf, kill, lastLines, type Program, root, start } from './processes.ts';
+import { total } from './prometheus.ts';
+import type { Report } from './report.ts';
+import { median, whole } from './statistics.ts';
+import { flagsFor } from './subjects.ts';
+
+/** Steps of a repeat: seconds of processor time, which Linux counts in hundredths. */
+const subjects = { gan: 100, 'pictures-64': 25, gpt: 50, gpt2: 2 } as const;
+type Subject = keyof typeof subjects;
+
+const patienceMs = 900_000;
+const pollMs = 100;
+
+interface Measured {
+  readonly subject: Subject;
+  readonly workers: number;
+  readonly batchSize: number;
+  readonly shards: number;
+  readonly costs: StepCosts;
+}
+
+export async function gpu(options: Options, say: (line: string) => void): Promise<Report> {
+  const title = 'A step with the defaults for GPUs, on the stand-in. Counts and processor times are measured, the rest is predicted.';
+  if (withoutCuda !== false) return { name: 'gpu', title, tables: [], notes: [`Skipped: ${withoutCuda}.`], results: [] };
+  const results: Measured[] = [];
+  for (const subject of (Object.keys(subjects) as Subject[]).filter((each) => !options.quick || each !== 'gpt2')) {
+    let shardSeconds: number | undefined;
+    for (const workers of options.workers ?? [1, 4]) {
+      say(`${subject}, workers ${workers}`);
+      const measured = await measure(subject, workers, options.repeats, shardSeconds);
+      shardSeconds = measured.costs.deviceSeconds / Math.ceil(measured.shards / workers);
+      results.push(measured);
+      say(`  ${JSON.stringify(measured)}`);
+    }
+  }
+  const ms = (seconds: number): string => (seconds < 0.1 ? (1000 * seconds).toFixed(1) : whole(1000 * seconds));
+  const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(1);
+  const nameOf = ({ subject, batchSize, workers }: Measured): string =>
+    `${subject}, batch ${batchSize}, ${workers} GPU${workers > 1 ? 's' : ''}`;
+  const first = ({ subject }: Measured): Measured => results.find((each) => each.subject === subject)!;
+  const measured = results.map((each) => {
+    const { launches, uploads, uploadedBytes, downloads, downloadedBytes, workerSeconds, coordinatorSeconds } = each.costs;
+    const copies = [`${Math.round(uploads)} (${megabytes(uploadedBytes)})`, `${Math.round(downloads)} (${megabytes(downloadedBytes)})`];
+    return [nameOf(each), whole(launches), ...copies, ms(workerSeconds), ms(coordinatorSeconds)];
+  });
+  const predicted = results.map((each) => {
+    const seconds = predictedSeconds(each.costs);
+    const speedUp = (predictedSeconds(first(each).costs) / seconds).toFixed(1);
+    return [nameOf(each), ms(each.costs.deviceSeconds), ms(seconds), whole(each.batchSize / seconds), speedUp];
+  });
+  return {
+    name: 'gpu',
+    title,
+    tables: [
+      {
+        caption: 'Measured: a step, for each worker',
+        columns: ['', 'launches', 'uploads (MB)', 'downloads (MB)', 'worker, ms', 'coordinator, ms'],
+        rows: measured,
+      },
+      { caption: 'Predicted for A100s', columns: ['', 'GPU, ms', 'a step, ms', 'samples/s', 'speed-up'], rows: predicted },
+    ],
+    notes: [
+      `The model: each operation takes the longest of its arithmetic at ${a100.flopsPerSecond / 1e12} TFLOP/s, its memory traffic at ${a100.memoryBytesPerSecond / 1e12} TB/s, and ${a100.kernelSeconds * 1e6} µs. A launch costs the worker ${a100.launchSeconds * 1e6} µs more than on the stand-in, and copies move ${a100.busBytesPerSecond / 1e9} GB/s.`,
+      "A step is the longer of the worker's and the GPU's time, the copies, and the coordinator's processor time as if it had one thread.",
+    ],
+    results,
+  };
+}
+
+async function flagsOfSubject(subject: Subject, directory: string): Promise<string[]> {
+  if (subject === 'gan') return [];
+  if (subject === 'pictures-64') return flagsOf(await flagsFor(subject));
+  const text = join(directory, 'text.txt');
+  await writeFile(text, (await readFile(join(root, 'LICENSE'), 'utf8')).repeat(20));
+  return flagsOf({ recipe: subject, data: text });
+}
+
+/** `shardSeconds`: the GPU's time for a shard of each round, if it is known already. */
+async function measure(subject: Subject, workers: number, repeats: number, shardSeconds: number | undefined): Promise<Measured> {
+  const { path, remove } = await temporaryDirectory();
+  const environment = await standIn(path, { gpus: workers });
+  const flags = flagsOf({ workers, steps: 1_000_000, 'join-timeout': patienceMs / 1000, 'worker-timeout': patienceMs / 1000 });
+  const enter = ['env', `PATH=${environment['PATH']}`];
+  const coordinator = await serve([...(await flagsOfSubject(subject, path)), ...flags], `ipc://${path}/coordinator`, path, { enter });
+  const programs = Array.from({ length: workers }, (_, index) =>
+    start(process.execPath, [bins.worker, ...flagsOf({ gpu: index, connect: coordinator.endpoint })], { environment }),
+  );
+  const samples: Omit<StepCosts, 'deviceSeconds'>[] = [];
+  try {
+    let before = await usageAfter(3, coordinator, programs, path);
+    for (let repeat = 0; repeat < repeats; repeat += 1) {
+      const after = await usageAfter(before.steps + subjects[subject], coordinator, programs, path);
+      const steps = after.steps - before.steps;
+      const counts = countsBetween(before.counts, after.counts, steps);
+      const workerSeconds = (after.workerSeconds - before.workerSeconds) / steps - counts.ownNanoseconds / 1e9;
+      samples.push({ ...counts, workerSeconds, coordinatorSeconds: (after.coordinatorSeconds - before.coordinatorSeconds) / steps });
+      before = after;
+    }
+  } finally {
+    await Promise.all(programs.map(({ child, ended }) => kill(child, ended, 0)));
+    await coordinator.stop();
+  }
+  const config = join(path, 'run/config.json');
+  const { batchSize, shards } = JSON.parse(await readFile(config, 'utf8')) as Measured;
+  const deviceSeconds = Math.ceil(shards / workers) * (shardSeconds ?? (await modelled(config, environment)));
+  await remove();
+  const names = Object.keys(samples[0]!) as (keyof (typeof samples)[number])[];
+  const medians = Object.fromEntries(names.map((name) => [name, median(samples.map((each) => each[name]))]));
+  return { subject, workers, batchSize, shards, costs: { ...medians, deviceSeconds } as StepCosts };
+}
+
+/** Waits until so many steps are done. Returns what has been used by the end of a step: of one worker, the mean of all. */
+async function usageAfter(wanted: number, coordinator: Serving, workers: readonly Program[], directory: string) {
+  const deadlineMs = performance.now() + patienceMs;
+  const pids = workers.map(({ child }) => child.pid!);
+  for (;;) {
+    // From the file, since questions would cost the coordinator processor time.
+    const steps = (await readFile(join(directory, 'run/losses.jsonl'), 'utf8').catch(() => '')).split('\n').length - 1;
+    if (steps >= wanted) break;
+    coordinator.check();
+    const ended = workers.find(({ child }) => child.exitCode !== null || child.signalCode !== null);
+    if (ended !== undefined || performance.now() > deadlineMs)
+      throw new Error(`A worker does not train:\n${lastLines(ended ?? workers[0]!)}`);
+    await sleep(pollMs);
+  }
+  const steps = total(await coordinator.scrape(), 'lockstep_steps_total');
+  const counts: Counts = countsOf(directory, pids[0]!);
+  const [workerSeconds, coordinatorSeconds] = await Promise.all([processorSeconds(pids), processorSeconds([coordinator.pid])]);
+  return { steps, counts, workerSeconds: workerSeconds! / pids.length, coordinatorSeconds: coordinatorSeconds! };
+}
+
+async function modelled(config: string, environment: Readonly<Record<string, string>>): Promise<number> {
+  const file = fileURLToPath(new URL('gpu-model.ts', import.meta.url));
+  const program = start(process.execPath, ['--conditions=source', '--import', 'tsx', file, config], { environment });
+  if ((await program.ended).code !== 0) throw new Error(`The model of the GPU failed:\n${lastLines(program)}`);
+  return Number(program.stdout());
+}

@@ -1,0 +1,93 @@
+/**
+ * A program for the stand-in: runs recipes on `cuda` as a worker does, and prints a line of JSON for each, with what a step, an evaluation
+ * and samples ask of the GPU. Arguments: recipes, as NAME or NAME:EXECUTION:PRECISION.
+ */
+import { builtInRecipe } from '@lockstep/models';
+import type { Execution, Phase, Precision, Recipe } from '@lockstep/shared';
+import {
+  dataInputsOf,
+  gridPictures,
+  initialFlat,
+  newestArithmetic,
+  pictureGenerator,
+  sampleBlocks,
+  sampleBytes,
+  streams,
+  textGenerator,
+  updatedNetworks,
+} from '@lockstep/shared';
+import { backendFor, loadBackend } from '@lockstep/tensorflow';
+import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
+import { type Counts, countsBetween, countsOf } from './stand-in.ts';
+
+export interface Exercised {
+  readonly name: string;
+  readonly rounds: number;
+  /** Bytes of the gradients of a step, each once. */
+  readonly gradientBytes: number;
+  readonly step: Counts;
+  /** Of one shard of each evaluation. */
+  readonly evaluations: readonly Counts[];
+  /** Of one grid, or of one token. */
+  readonly samples: Counts | undefined;
+}
+
+const run = { seed: 1, batchSize: 16, shardCount: 4, arithmetic: newestArithmetic };
+const shards = [0, 1, 2, 3];
+const { backend } = await loadBackend('cuda', undefined);
+
+/** Counts the second call: the first makes graphs. */
+async function counted(work: () => Promise<unknown>): Promise<Counts> {
+  const now = (): Counts => countsOf(process.env['STAND_IN_DIRECTORY']!, process.pid);
+  await work();
+  const before = now();
+  await work();
+  return countsBetween(before, now());
+}
+
+async function exercise(name: string, recipe: Recipe, execution: Execution, precision: Precision): Promise<Exercised> {
+  const compute = await createCompute({ backend: backendFor({ execution, precision }, backend), recipe, run });
+  await compute.fingerprint();
+  const renew = (network: string): void => {
+    const manifest = compute.manifests[network]!;
+    compute.setWeights(network, 0, initialFlat(manifest, 1, 0), manifest.state && initialFlat(manifest.state, 1, streams.initialState));
+  };
+  const samplesFor = (reader: Pick<Phase, 'inputs'>, count: number): Uint8Array =>
+    new Uint8Array(sampleBytes(sampleBlocks(dataInputsOf(recipe, reader), count)));
+  const rounds = recipe.phases.flatMap((spec, phase) => Array.from({ length: spec.repeat ?? 1 }, () => ({ spec, phase })));
+  let gradientBytes = 0;
+  const oneStep = async (): Promise<void> => {
+    gradientBytes = 0;
+    for (const [round, { spec, phase }] of rounds.entries()) {
+      const { flats } = await compute.gradient({ phase, round, shards, samples: samplesFor(spec, run.batchSize) });
+      gradientBytes += flats[0]!.byteLength;
+      updatedNetworks(spec).forEach(renew);
+    }
+  };
+  Object.keys(compute.manifests).forEach(renew);
+  await oneStep();
+  const step = await counted(oneStep);
+  const evaluations: Counts[] = [];
+  for (const [evaluation, spec] of (recipe.evaluations ?? []).entries()) {
+    const job = {
+      evaluation,
+      rows: { start: 0, count: run.batchSize },
+      shards: [0],
+      samples: samplesFor(spec, run.batchSize / shards.length),
+    };
+    evaluations.push(await counted(() => compute.evaluate(job)));
+  }
+  const job = textGenerator(recipe)
+    ? { pictures: 4, writing: { prompt: [1, 2, 3], length: 1, temperature: 1 } }
+    : pictureGenerator(recipe) && { pictures: gridPictures(recipe) };
+  const samples = job && (await counted(() => compute.generate(job)));
+  compute.dispose();
+  return { name, rounds: rounds.length, gradientBytes, step, evaluations, samples };
+}
+
+for (const argument of process.argv.slice(2)) {
+  const [name, execution = 'graph', precision = 'tf32'] = argument.split(':') as [string, Execution?, Precision?];
+  console.log(JSON.stringify(await exercise(argument, builtInRecipe(name), execution, precision)));
+}
+// Native libraries keep threads of their own.
+process.exit();

@@ -1,0 +1,145 @@
+/** The programs, with TensorFlow's CUDA build, on machines that the stand-in plays: what takes its GPU, and what is said where nothing can. */
+import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { cp, mkdir, readdir, readFile, realpath, symlink, writeFile } from 'node:fs/promises';
+import { delimiter, join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import { storeDirectory } from '../../../packages/tensorflow/native/store-directory.mjs';
+import { eventually, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
+import { workerPid } from '../../e2e/processes.ts';
+import { eventsNamed } from '../../e2e/scenarios.ts';
+import { isLong } from '../../form.ts';
+import { skipWithoutPrometheus, startPrometheus } from '../../monitoring/prometheus.ts';
+import { breakGpu, type Machine, standIn, withoutCuda } from './stand-in.ts';
+
+/** TensorFlow's CUDA build takes a core some seconds to load, and four workers share the cores with other tests. */
+const patienceMs = 600_000;
+const waiting = ['--join-timeout', '600', '--worker-timeout', '600'];
+
+async function machine(t: TestContext, differences: Partial<Machine> = {}) {
+  const directory = await temporaryDirectory(t);
+  return { directory, environment: await standIn(directory, differences) };
+}
+
+/** Starts a worker for GPU 0 that finds no coordinator, and waits until it has its backend or has ended. */
+async function loadedWorker(t: TestContext, environment: NodeJS.ProcessEnv, flags = ['--gpu', '0']) {
+  const worker = start(t, 'worker', [...flags, '--connect', `ipc://${await temporaryDirectory(t)}/nobody`], environment);
+  const isLoaded = eventually(worker, 'a backend', () => /Backend \w+ on /.test(worker.output()), patienceMs);
+  await isLoaded.catch(() => worker.exited);
+  return worker;
+}
+
+describe('on the stand-in', { skip: withoutCuda }, () => {
+  test(
+    'four workers train the GAN on four GPUs, Prometheus shows it, and the run outlives a GPU that fails',
+    { skip: skipWithoutPrometheus },
+    async (t) => {
+      const { directory, environment } = await machine(t, { gpus: 4 });
+      // The coordinator has no GPU, and plans for CPUs until its first worker joins.
+      const run = await startRun(t, { args: ['--recipe', 'gan', '--workers', '4', '--steps', '100000', ...waiting], patienceMs });
+      const [endpoint, metricsUrl] = [await run.endpoint(), await run.metricsUrl()];
+      const flags = (gpu: number) => ['--gpu', String(gpu), '--name', `gpu-${gpu}`, '--connect', endpoint, '--reconnect-timeout', '600'];
+      const workers = [0, 1, 2, 3].map((gpu) => start(t, 'worker', flags(gpu), environment));
+      await eventually(run, 'a step', async () => (await run.losses()).length > 0, patienceMs);
+      assert.match(run.output(), /computes with cuda, so the run takes the defaults for GPUs\.[^]*steps of batch 1024 in 4 shards/);
+      const config = JSON.parse(await readFile(join(run.directory, 'config.json'), 'utf8')) as { batchSize: number };
+      assert.equal(config.batchSize, 1024);
+      const joined = (await eventsNamed(run, 'worker-joined')).map(({ backend, device }) => `${String(backend)} ${String(device)}`);
+      assert.deepEqual(
+        joined.toSorted(),
+        [0, 1, 2, 3].map((gpu) => `cuda Stand-in A100 (GPU ${gpu})`),
+      );
+
+      const prometheus = await startPrometheus(t, new URL('/sd', metricsUrl).href);
+      const valuesOf = async (query: string) => (await prometheus.instant(query)).map(({ points }) => points[0]![1]);
+      await eventually(
+        run,
+        'throughput in Prometheus',
+        async () => (await valuesOf('rate(lockstep_images_total[30s])'))[0]! > 0,
+        patienceMs,
+      );
+      assert.deepEqual(await valuesOf('sum(lockstep_workers)'), [4]);
+      const losses = await prometheus.instant('lockstep_loss');
+      assert.deepEqual(losses.map(({ labels }) => labels['phase']!).toSorted(), ['discriminator', 'generator']);
+
+      breakGpu(directory, (await workerPid(run, 'gpu-2'))!);
+      assert.notEqual((await workers[2]!.exited).code, 0);
+      assert.match(workers[2]!.output(), /CUDA_ERROR_ECC_UNCORRECTABLE|the GPU has failed/);
+      const steps = (await run.losses()).length;
+      await eventually(run, 'steps on three GPUs', async () => (await run.losses()).length > steps + 5, patienceMs);
+      run.child.kill('SIGTERM');
+      await run.exited;
+      assert.match(run.output(), /Stopped after step \d+/);
+    },
+  );
+
+  test("the installed libraries and compilers are taken, whatever the system's search paths have", async (t) => {
+    const { directory, environment } = await machine(t);
+    const system = join(directory, 'system');
+    await mkdir(system);
+    for (const name of ['libcusolver.so.11', 'libcufft.so.11', 'libcusparse.so.12']) await writeFile(join(system, name), 'of another CUDA');
+    await writeFile(join(system, 'ptxas'), `#!/bin/sh\n: > '${system}/used'\nexit 1\n`, { mode: 0o755 });
+    const first = (variable: string) => ({ [variable]: `${system}${delimiter}${environment[variable]}` });
+    const worker = await loadedWorker(t, { ...environment, ...first('PATH'), ...first('LD_LIBRARY_PATH'), CUDA_HOME: system });
+    assert.match(worker.output(), /Backend cuda on Stand-in A100 \(GPU 0\)/);
+    assert.doesNotMatch(worker.output(), /WARN/);
+    const solver = /\S+libcusolver\.so\.11/.exec(await readFile(`/proc/${worker.child.pid}/maps`, 'utf8'))![0];
+    assert.equal(solver, await realpath(join(storeDirectory(), 'cuda/nvidia/cusolver/lib/libcusolver.so.11')));
+    assert.equal(existsSync(join(system, 'used')), false);
+  });
+
+  test('a library that is gone is named, in a warning where the worker takes the CPU instead', async (t) => {
+    const { directory, environment } = await machine(t);
+    const [whole, damaged] = [join(storeDirectory(), 'cuda'), join(directory, 'native/cuda')];
+    await mkdir(join(damaged, 'nvidia'), { recursive: true });
+    for (const name of ['build.json', 'tfjs_binding.node']) await cp(join(whole, name), join(damaged, name));
+    const folders = (await readdir(join(whole, 'nvidia'))).filter((name) => name !== 'cusolver').map((name) => join('nvidia', name));
+    for (const name of ['tensorflow', ...folders]) await symlink(join(whole, name), join(damaged, name));
+    const worker = await loadedWorker(t, { ...environment, LOCKSTEP_NATIVE_DIR: join(directory, 'native') }, []);
+    assert.match(worker.output(), /WARN Backend cuda was skipped: .*libcusolver\.so\.11.*lockstep-native --cuda[^]*Backend wasm on/);
+  });
+
+  const generations = {
+    '6.0': '525.60.13',
+    '7.0': '525.60.13',
+    '7.5': '535.183.01',
+    '8.9': '550.54.15',
+    '9.0': '555.42.02',
+    '10.0': '570.86.10',
+    '12.0': '575.57.08',
+  };
+  for (const [computeCapability, driver] of Object.entries(generations).filter(([each]) => isLong || each === '7.5' || each === '12.0'))
+    test(`compute capability ${computeCapability} trains with driver ${driver}`, async (t) => {
+      const { environment } = await machine(t, { computeCapability, driver });
+      const run = await startRun(t, {
+        args: ['--recipe', isLong ? 'dcgan' : 'gan', '--spawn', '--steps', '2', ...waiting],
+        environment,
+        patienceMs,
+      });
+      await run.completed();
+      assert.deepEqual(
+        (await eventsNamed(run, 'worker-joined')).map(({ backend }) => backend),
+        ['cuda'],
+      );
+    });
+
+  for (const [computeCapability, driver, needed] of [
+    ['8.0', '470.256.02', '525.60'],
+    ['9.0', '535.183.01', '555'],
+  ] as const)
+    test(`driver ${driver} is too old for compute capability ${computeCapability}, and the worker says which is not`, async (t) => {
+      const worker = await loadedWorker(t, (await machine(t, { computeCapability, driver })).environment);
+      assert.ok(worker.output().includes(`It needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}`), worker.output());
+      assert.equal((await worker.exited).code, 12);
+    });
+
+  test('a shard that does not fit into the GPU ends the run with what to do', async (t) => {
+    const { environment } = await machine(t, { memoryMebibytes: 1024 });
+    const run = await startRun(t, {
+      args: ['--recipe', 'dcgan', '--spawn', '--batch-size', '8192', '--shards', '1', ...waiting],
+      environment,
+    });
+    assert.notEqual((await run.exited).code, 0);
+    assert.match(run.output(), /The GPU's memory is full.*--shards/);
+  });
+});

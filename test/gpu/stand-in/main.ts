@@ -1,0 +1,35 @@
+/** `npm run stand-in -- [--gpus N] [--compute-capability 8.0] [--driver 575.57] -- COMMAND...`: runs a command on GPUs that are not there. */
+import { spawnSync } from 'node:child_process';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { LockstepError, runProgram } from '@lockstep/shared';
+import { oneA100, standIn, withoutCuda } from './stand-in.ts';
+
+async function main(): Promise<number> {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: {
+      gpus: { type: 'string', default: String(oneA100.gpus) },
+      'compute-capability': { type: 'string', default: oneA100.computeCapability },
+      driver: { type: 'string', default: oneA100.driver },
+    },
+  });
+  const [command, ...args] = positionals;
+  if (command === undefined)
+    throw new LockstepError('usage', 'Name a command: npm run stand-in -- --gpus 4 -- npx --no -- coordinator doctor');
+  if (withoutCuda !== false) throw new LockstepError('backend-unavailable', `There is ${withoutCuda}.`);
+  const directory = await mkdtemp(join(tmpdir(), 'lockstep-stand-in-'));
+  try {
+    const machine = { gpus: Number(values.gpus), computeCapability: values['compute-capability'], driver: values.driver };
+    const env = { ...process.env, ...(await standIn(directory, machine)) };
+    const { status, error } = spawnSync(command, args, { env, stdio: 'inherit' });
+    if (error !== undefined) throw new LockstepError('usage', `${command} could not be started: ${error.message}.`);
+    return status ?? 1;
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+}
+
+process.exitCode = await runProgram('stand-in', main);

@@ -1,0 +1,59 @@
+/** What the built-in recipes ask of a GPU, by TensorFlow's CUDA build on the stand-in: nothing that it refuses, and few copies. */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { recipeNames } from '@lockstep/models';
+import { launch, temporaryDirectory } from '../../e2e/harness.ts';
+import { isLong, longOnly } from '../../form.ts';
+import { largeRecipes } from '../../numerics/setup.ts';
+import type { Exercised } from './exercise.ts';
+import { standIn, withoutCuda } from './stand-in.ts';
+
+const program = fileURLToPath(new URL('exercise.ts', import.meta.url));
+
+/**
+ * Numbers that a kernel reads back from the GPU, and waits for, by recipe: in a step of four shards, and in a shard of an evaluation. Any
+ * other download shows an operation that fell to the CPU. `classifier` moves its images by CropAndResize, which asks whether its indices are
+ * valid. Accuracies compare int32, which TensorFlow does on the host.
+ */
+const readBack: Record<string, { step?: number; evaluation?: number }> = {
+  classifier: { step: 4, evaluation: 1 },
+  gpt: { evaluation: 1 },
+  distilgpt2: { evaluation: 1 },
+  gpt2: { evaluation: 1 },
+};
+/** Recipes without whole numbers among their inputs. Those stay on the host, and each operation that reads some uploads them. */
+const onlyFloats = ['gan', 'gan-seed', 'dcgan', 'wgan-gp', 'dense-gan', 'vae'];
+
+async function exercise(t: TestContext, recipes: readonly string[]) {
+  const environment = await standIn(await temporaryDirectory(t));
+  const run = launch(t, [process.execPath, '--conditions=source', '--import', 'tsx', program, ...recipes], environment);
+  assert.equal((await run.exited).code, 0, run.output());
+  const lines = run.output().match(/^\{.*/gm)!;
+  assert.equal(lines.length, recipes.length);
+  for (const line of lines) {
+    const { name, rounds, gradientBytes, step, evaluations, samples } = JSON.parse(line) as Exercised;
+    const extra = { step: 0, evaluation: 0, ...readBack[name.split(':')[0]!] };
+    await t.test(name, () => {
+      assert.ok(step.launches > 0, line);
+      assert.equal(step.downloads, rounds + extra.step, line);
+      // Beside each gradient come the losses and metrics of its shards.
+      assert.ok(step.downloadedBytes - gradientBytes < 200 * rounds, line);
+      assert.ok(step.pageableBytes < 1000, line);
+      if (onlyFloats.includes(name)) assert.equal(step.uploads, rounds, line);
+      for (const { downloads } of evaluations) assert.ok(downloads <= 1 + extra.evaluation, line);
+      if (samples !== undefined) assert.equal(samples.downloads, 1, line);
+    });
+  }
+}
+
+/** Between them they have every kind of layer, and of sampling, that the others have. */
+const representatives = ['gan', 'dcgan', 'classifier', 'pictures', 'gpt'];
+
+test('phases, evaluations and samples run on the GPU, and each downloads its result once', { skip: withoutCuda }, (t) =>
+  exercise(t, isLong ? recipeNames.filter((name) => !largeRecipes.includes(name) || name === 'distilgpt2') : representatives),
+);
+
+test('so they do with XLA, and in every precision', { skip: withoutCuda || longOnly }, (t) =>
+  exercise(t, ['gan:xla', 'dcgan:xla', 'gan:graph:bf16', 'dcgan:graph:bf16', 'gan:graph:float32']),
+);
