@@ -19,9 +19,13 @@ export interface ExpectedDevices {
 export async function expectDevices(options: Options, { resumes, base }: Origin, log: Log): Promise<ExpectedDevices> {
   // The config.json of a run has its batch, shards and size of images.
   if (resumes !== undefined || base?.file.about !== undefined) return { kind: 'cpu', isGuess: false };
-  if (!options.spawn) return { kind: kindOf(await visibleGpus(process.env).catch(() => [])), isGuess: true };
+  if (!options.spawn) return { kind: await kindOfThisMachine(), isGuess: true };
   const gpus = await gpusForWorkers(options, process.env, log);
   return { kind: kindOf(gpus), isGuess: false, gpus };
+}
+
+export async function kindOfThisMachine(): Promise<DeviceKind> {
+  return kindOf(await visibleGpus(process.env).catch(() => []));
 }
 
 const kindOf = (gpus: readonly Gpu[]): DeviceKind => (gpus.length > 0 ? 'gpu' : 'cpu');

@@ -12,6 +12,7 @@ import {
 import { checkFields, type DataRequest, type Dataset, type Decision, openDataset, sentenceOf, tokenizerOf } from '@lockstep/data';
 import { optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
+import { kindOfThisMachine } from '../../session/expected-devices.ts';
 import { chooseRecipe } from '../../storage/run/choose-recipe.ts';
 import { aboutOf } from '../../storage/run/config-file.ts';
 import { findOrigin } from '../../storage/run/origin.ts';
@@ -57,7 +58,7 @@ export async function inspect(argv: readonly string[]): Promise<number> {
   const about = origin.base && aboutOf(origin.base.file);
   const say = (sentence: string): void => print(sentence.replace(': training the recipe', ': for the recipe'));
   const options = resolveOptions(commandLine, origin.base);
-  const chosen = await chooseRecipe(options, about, say);
+  const chosen = await chooseRecipe(options, about, say, await kindOfThisMachine());
   const { request, tokenizer } = await trainingRequest(options, chosen, about, say);
   const dataset = await openDataset(request, { say });
   try {
