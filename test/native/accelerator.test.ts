@@ -159,7 +159,8 @@ test('a shard without a sample that counts adds nothing, with or without a weigh
           updates: 'line',
           inputs: ['mask'],
           loss({ tf, networks, mask }) {
-            const errors = tf.mul(tf.square(networks.line(tf.reshape(mask, [-1, 1])) as Tensor).flatten(), mask);
+            const outputs: Tensor = networks.line(tf.reshape(mask, [-1, 1]));
+            const errors = tf.mul(tf.square(outputs).flatten(), mask);
             return { loss: tf.div(tf.sum(errors), tf.sum(mask)), ...(hasWeight && { weight: tf.sum(mask) }) };
           },
         },
