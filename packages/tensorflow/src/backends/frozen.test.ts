@@ -1,0 +1,29 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { widenedLate } from './frozen.ts';
+
+const node = (name: string, op: string, ...input: string[]) => ({ name, op, input, attr: {} });
+const widening = (name: string) => [
+  node(`${name}-halves`, 'Bitcast', 'packed'),
+  node(`${name}-wide`, 'Cast', `${name}-halves`),
+  node(name, 'Reshape', `${name}-wide`, 'shape'),
+];
+
+test('a matrix is widened after the other factor of its product, padded or not, unless that comes later', () => {
+  const { nodes } = widenedLate({
+    nodes: [
+      node('x', 'Split'),
+      ...widening('first'),
+      node('y', 'MatMul', 'x:1', 'first'),
+      ...widening('second'),
+      node('padded', 'ConcatV2', 'second', 'zeros', 'axis'),
+      node('z', 'MatMul', 'y', 'padded'),
+      ...widening('third'),
+      node('square', 'MatMul', 'third', 'third'),
+    ],
+  });
+  assert.deepEqual(
+    nodes.filter(({ op }) => op === 'Bitcast').map(({ input }) => input),
+    [['packed', '^x'], ['packed', '^y'], ['packed']],
+  );
+});
