@@ -16,6 +16,7 @@ import { type Dataset, type Decision, describeData, givenData, isCaption, openDa
 import type { Options } from '../../options/option-table.ts';
 import { requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { givenBase } from '../initial-weights/bases.ts';
+import { partsOf } from '../initial-weights/read.ts';
 import type { About } from './config-file.ts';
 import { finetunesLanguageModel, givenForFineTuning } from './fine-tuning.ts';
 
@@ -88,7 +89,9 @@ async function loadOnBase(name: string, give: Give, base: GivenBase, place: stri
   let given: RecipeGiven | undefined;
   const loaded = await loadRecipe(name, async (defaults) => ({ ...(given = await give(defaults)), base }));
   if (given === undefined) return loaded;
-  if (loaded.recipe.bases === undefined) return loadRecipe(name, () => given!);
+  const { named } = partsOf(place);
+  const { bases } = loaded.recipe;
+  if (bases === undefined || (named !== undefined && !Object.hasOwn(bases, named))) return loadRecipe(name, () => given!);
   checkBaseConfig(place, base);
   return loaded;
 }
