@@ -22,7 +22,7 @@ test('a base that was trained on other digits is taken, and stays as it is, for 
   const hashes = await hashesOf(one);
   assert.match(
     one.output(),
-    /classifier takes 6 of 8 \(not there, so drawn: digits\/kernel, digits\/bias; not used: logits\/kernel, logits\/bias\)\./,
+    /classifier takes 6 of 8 \(missing, so newly initialized: digits\/kernel, digits\/bias; not used: logits\/kernel, logits\/bias\)\./,
   );
   const base = await readFile(join(one.directory, 'model/classifier/state.bin'));
   const before = await readFile(join(pretrained.directory, 'model/classifier/weights.bin'));

@@ -163,7 +163,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
   'npx --no -- coordinator sample --prompt "a red heart" --count 16': async (place) => {
     const { code, output } = await place.run('npx --no -- coordinator sample --prompt "a red heart" --count 16');
     assert.equal(code, 0, output);
-    assert.match(output, /has not learned a, heart\..*It draws the other words/);
+    assert.match(output, /has not learned a, heart\..*It uses the other words/);
   },
   'npx --no -- coordinator --spawn --data book.txt': async (place) => {
     const { code, output } = await place.run(

@@ -38,7 +38,7 @@ test('a model of text writes as it trains, and afterwards: the same seed the sam
 
   const refused = start(t, 'coordinator', ['evaluate', '--run-dir', run.directory]);
   assert.deepEqual(await refused.exited, { code: 2, signal: null });
-  assert.match(refused.output(), /The recipe 'tiny-text' draws no pictures: it writes text\./);
+  assert.match(refused.output(), /The recipe 'tiny-text' generates no pictures: it generates text\./);
 });
 
 test('what is for text is refused for pictures', async (t) => {

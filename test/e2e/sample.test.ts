@@ -78,7 +78,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
       refused.output(),
       /--classifier \S+: its recipe 'tiny-gan' has no describe\. Give the run directory of a trained classifier\./,
     );
-    assert.doesNotMatch(refused.output(), /Drawing/, 'before any picture is drawn');
+    assert.doesNotMatch(refused.output(), /Generating/, 'before any picture is drawn');
   });
 
   test('a run that has learned all of its pictures is not scored, which is said before any is drawn', async (t) => {
@@ -90,7 +90,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     const refused = start(t, 'coordinator', ['evaluate', '--run-dir', run.directory]);
     assert.deepEqual(await refused.exited, { code: 4, signal: null });
     assert.match(refused.output(), /photos has no test split\. .*--hold-out 0\.1\. A run keeps .*, so --hold-out takes a new one\./);
-    assert.doesNotMatch(refused.output(), /Drawing/);
+    assert.doesNotMatch(refused.output(), /Generating/);
   });
 
   test('a recipe that draws nothing is refused, and a person who stops it does not wait', async (t) => {
@@ -99,7 +99,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     await run.completed();
     const refused = start(t, 'coordinator', ['sample', '--run-dir', run.directory]);
     assert.deepEqual(await refused.exited, { code: 2, signal: null });
-    assert.match(refused.output(), /The recipe 'tiny-classifier' draws no pictures: it has no generate\./);
+    assert.match(refused.output(), /The recipe 'tiny-classifier' generates no pictures: it has no generate\./);
 
     const drawing = await trainHere(t, { args: training });
     await drawing.completed();

@@ -7,7 +7,7 @@ import { type Fault, notSurvived } from './table.ts';
 /** What the tests of each fault came to, by its number: `survived`, or what was skipped or failed. */
 export type Outcomes = ReadonlyMap<number, string>;
 
-const introduction = `# Faults
+const introduction = `# Fault tolerance
 
 <!-- Made from test/faults/table.ts by \`npm run test:faults -- --write\`, which runs every test it names. Do not edit. -->
 
@@ -29,7 +29,7 @@ The table names files below \`test/\` or \`packages/\`, without \`.test.ts\`; [t
 
     npm run test:faults                                           # all faults that need real processes
     npm run test:faults -- --network mesh,keys,slow               # the same in a mesh, encrypted, over links of 1 Gbit/s and 20 ms
-    npm run test:faults -- --nemesis 30m --carrier shm --seed 7   # random faults for half an hour; the same seed draws the same ones
+    npm run test:faults -- --nemesis 30m --carrier shm --seed 7   # random faults for half an hour; the same seed gives the same ones
 `;
 
 /** Writes the whole of docs/faults.md. */

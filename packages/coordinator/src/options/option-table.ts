@@ -45,12 +45,12 @@ const fixedTable = {
   scheduleSteps: { describe: "Steps that the recipe's schedules span: the run's first length", isHidden: true, check: whole(1, 2 ** 31) },
   batchSize: {
     defaultDescription: "the recipe's, which may be larger on GPUs",
-    describe: 'Samples in a batch, which all workers share',
+    describe: 'Global batch size: the samples of a step, which all workers share',
     check: whole(1, 2 ** 20),
   },
   shards: {
     defaultDescription: 'one for each 64 samples of the batch, from 4 to 64',
-    describe: 'Number of slices of a batch. One worker may compute several; workers beyond this number are spares',
+    describe: 'Number of micro-batches in a batch. One worker may compute several; workers beyond this number are spares',
     check: whole(1, 1024),
   },
   seed: { default: 1, describe: 'Random seed. Equal seeds give equal weights, bit for bit', check: whole(0, Number.MAX_SAFE_INTEGER) },
@@ -107,7 +107,7 @@ const fixedTable = {
   },
   holdOut: {
     defaultDescription: "the data's own test split, or the last tenth of a text",
-    describe: 'Share of the samples that is kept for evaluations and not trained on, such as 0.1',
+    describe: 'Validation split: the share of the samples that is kept for evaluations and not trained on, such as 0.1',
     check: real(1e-6, 0.999999),
   },
   execution: {
@@ -129,7 +129,7 @@ const fixedTable = {
   precision: {
     default: 'tf32',
     describe:
-      'Precision of products of tensors: tf32 (TF32 on GPUs that have it, otherwise float32), float32, or bf16 (faster on recent GPUs, less exact). Weights and sums stay float32',
+      'Precision of products of tensors: tf32 (TF32 on GPUs that have it, otherwise float32), float32, or bf16 (mixed precision: faster on recent GPUs, less exact). Weights and sums stay float32',
     check: choice(precisions),
   },
   allowMixedNumerics: { describe: 'Let workers join whose last bits differ. Then the same seed may give other weights', check: truth },
@@ -160,7 +160,7 @@ const changeableTable = {
   initFrom: {
     defaultDescription: 'random weights',
     describe:
-      'Start from trained weights: a run directory, a model.json, a folder with model.safetensors, or hf:OWNER/NAME[@REVISION] at huggingface.co. NAME=PATH if the recipe has several networks or bases. A recipe with a base keeps the model frozen',
+      'Fine-tune from trained weights: a run directory, a model.json, a folder with model.safetensors, or hf:OWNER/NAME[@REVISION] at huggingface.co. NAME=PATH if the recipe has several networks or bases. A recipe with a base keeps the model frozen',
     check: filePath,
   },
   bind: { default: 'tcp://127.0.0.1:5555', describe: 'Where workers connect: tcp://HOST:PORT (0: any free) or ipc://PATH', check: address },
@@ -211,7 +211,10 @@ const changeableTable = {
     placeholder: 'METRIC',
     check: orderedMetric,
   },
-  patience: { describe: 'End the run after this many evaluations in a row without a better --keep-best metric', check: whole(1, 1e6) },
+  patience: {
+    describe: 'Early stopping: end the run after this many evaluations without a better --keep-best metric',
+    check: whole(1, 1e6),
+  },
   tensorboard: { describe: 'Also write losses, metrics and pictures for TensorBoard, to tensorboard/ in the run directory', check: truth },
   trace: { describe: 'Write a timeline of the coordinator and all workers to trace.json in the run directory', check: truth },
   data: {
@@ -236,7 +239,8 @@ const changeableTable = {
   },
   topology: {
     default: 'star',
-    describe: 'How tensors travel: between the coordinator and each worker (star), or among workers too (mesh), for many hosts',
+    describe:
+      'How tensors travel: between the coordinator and each worker (star, a parameter server), or among workers too (mesh, an all-reduce), for many hosts',
     check: choice(['star', 'mesh'] as const),
   },
   threads: {

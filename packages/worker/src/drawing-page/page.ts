@@ -39,7 +39,7 @@ async function start(): Promise<void> {
     return showModels(run);
   }
   if (pictures === undefined) {
-    byId('state').textContent = `The recipe '${run.recipe}' draws no pictures. Its networks are here, for TensorFlow.js to load:`;
+    byId('state').textContent = `The recipe '${run.recipe}' generates no pictures. Its networks are here, for TensorFlow.js to load:`;
     return showModels(run);
   }
   const latent = latentOf(recipe, run.seed);
@@ -49,7 +49,7 @@ async function start(): Promise<void> {
   const option = conditionOf(recipe).captions === undefined ? (hasClasses ? ' --class NAME' : '') : ' --prompt TEXT';
   const isRowByRow = hasClasses && recipe.conditionedOn === undefined;
   const same = isRowByRow ? '' : ` "coordinator sample${option}" with the same seed gives the same picture.`;
-  byId('about').textContent = `Drawn here, by TensorFlow.js on ${model.backend}.${same}`;
+  byId('about').textContent = `Generated here, by TensorFlow.js on ${model.backend}.${same}`;
   showModels(run);
 }
 
@@ -99,7 +99,7 @@ function showControls(recipe: Recipe, latent: Latent, model: Model, pictures: No
     showPicture(canvas, model.draw([shown], wanted())[0]!, pictures);
     const ofClass = captions === undefined ? (label.hidden ? '' : ` of class ${label.value}`) : ofCaption(wordsOf(caption.value), captions);
     byId('state').textContent = `Picture ${seed.value}${ofClass}${isMoved ? ', moved' : ''}.`;
-    canvas.setAttribute('aria-label', `Picture ${seed.value}${ofClass}, as the model draws it`);
+    canvas.setAttribute('aria-label', `Picture ${seed.value}${ofClass}, as the model generates it`);
   }
   function show(number: number): void {
     seed.valueAsNumber = number;

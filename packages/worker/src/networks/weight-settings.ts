@@ -69,7 +69,7 @@ function patchAddWeight(tf: Tf): void {
       constrained === undefined
         ? `has a constraint on '${name}' that Lockstep does not know: use one of nonNeg, unitNorm, maxNorm, minMaxNorm`
         : known === undefined
-          ? `initializes '${name}' [${shape.join(', ')}] with ${initializer.getClassName()}, which Lockstep cannot draw: use one of ${knownInitializers}`
+          ? `initializes '${name}' [${shape.join(', ')}] with ${initializer.getClassName()}, which Lockstep does not implement: use one of ${knownInitializers}`
           : undefined;
     const variable = original.call(this, name, shape, dtype, zeros, undefined, trainable) as LayerVariable;
     const described = problem === undefined ? undefined : `layer '${this.name}' ${problem}`;

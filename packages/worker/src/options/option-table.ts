@@ -63,7 +63,7 @@ export const optionTable = {
   },
   metricsPort: {
     defaultDescription: 'no metrics',
-    describe: 'HTTP port of /metrics, with figures of this worker and its GPUs (0: any free one)',
+    describe: 'HTTP port of /metrics, with the metrics of this worker and its GPUs (0: any free one)',
     check: whole(0, 65535),
   },
   metricsHost: { default: '127.0.0.1', describe: 'Address of the HTTP port', placeholder: 'HOST', check: text },

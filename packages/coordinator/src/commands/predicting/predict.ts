@@ -32,7 +32,7 @@ const usage = {
   name: 'coordinator predict',
   synopsis: '--data PATH [OPTIONS]',
   purpose:
-    'Answers for new rows or pictures with a trained model. Writes them as CSV, each with the predicted number, or class and its probability.',
+    'Predicts for new rows or pictures with a trained model. Writes them as CSV, each with the predicted number, or class and its probability.',
   examples: [
     ['coordinator predict --data new.csv', 'the rows of new.csv, with the answers of the newest run'],
     ['coordinator predict --run-dir runs/pets --data photos --to pets.csv', 'the class of each picture in a folder'],

@@ -86,12 +86,13 @@ export type Layout = ReturnType<typeof layoutOf>;
 export function layoutOf({ prepared: { recipe, dataset } }: TrainedRun, count: number) {
   const input = pictureInput(recipe);
   if (pictureGenerator(recipe) === undefined || input === undefined) {
-    const why = recipe.generate === undefined ? 'has no generate' : textGenerator(recipe) === undefined ? 'draws numbers' : 'writes text';
+    const why =
+      recipe.generate === undefined ? 'has no generate' : textGenerator(recipe) === undefined ? 'generates numbers' : 'generates text';
     const advice =
       recipe.generate === undefined && recipe.evaluations !== undefined
         ? `To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.${(recipe.predict ?? recipe.describe) ? " 'npx --no -- coordinator predict --data PATH' answers for new samples." : ''}`
         : 'Give --run-dir a run that does.';
-    throw new LockstepError('usage', `The recipe '${recipe.name}' draws no pictures: it ${why}. ${advice}`);
+    throw new LockstepError('usage', `The recipe '${recipe.name}' generates no pictures: it ${why}. ${advice}`);
   }
   const { shape, range } = input.spec;
   const field = fieldOf(input, dataset);

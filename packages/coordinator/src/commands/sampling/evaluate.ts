@@ -32,18 +32,19 @@ const maximumTraining = 60_000;
 const evaluateTable = {
   ...drawingTable,
   data: { ...optionTable.data, defaultDescription: 'where the run had it', describe: 'Where the data of the run is now, if it has moved' },
-  count: { default: 10_000, describe: 'Number of pictures to draw and compare', check: whole(64, 50_000) },
+  count: { default: 10_000, describe: 'Number of pictures to generate and compare', check: whole(64, 50_000) },
   test: { default: 10_000, describe: 'Most pictures of the test split to compare with', check: whole(1, 1_000_000) },
   classifier: {
     defaultDescription: 'no such scores',
-    describe: 'Run directory of a classifier, for scores in its features (--recipe classifier trains one for MNIST)',
+    describe: 'Run directory of a classifier, for FID-like scores in its features (--recipe classifier trains one for MNIST)',
     check: filePath,
   },
 } as const satisfies OptionTable;
 
 const usage = {
   name: 'coordinator evaluate',
-  purpose: 'Scores what a trained model draws: evaluation.json, and report.html with pictures and how each score was computed.',
+  purpose:
+    'Scores the pictures that a trained model generates: evaluation.json, and report.html with pictures and how each score was computed.',
   examples: [['coordinator evaluate --run-dir runs/mine', 'scores of the newest checkpoint']],
 } as const;
 
@@ -57,7 +58,7 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
     // First, since drawing may take long, and there may be no test split.
     log.info(`Reading the pictures to compare with: ${run.prepared.dataset.source}.`);
     const real = await realPictures(run, test);
-    log.info(`Drawing ${count} pictures with ${run.prepared.recipe.name} after step ${run.checkpoint.cursor.step}, seed ${seed}.`);
+    log.info(`Generating ${count} pictures with ${run.prepared.recipe.name} after step ${run.checkpoint.cursor.step}, seed ${seed}.`);
     const drawn = await draw({ pictures: count, pictureSet: seed });
     const compared: Compared = { ...real, samples: samplesOf(layout, drawn), shape: layout.shape };
     const classified = classifier && (await classifierScores(classifier, compared, trained));
@@ -150,7 +151,7 @@ function shown({ classifier, ...facts }: Awaited<ReturnType<typeof factsOf>>): (
     ['Weights, SHA-256', hashes(facts.weightsSha256)],
     ['Classifier', judge ?? 'none'],
     ['Data', `${facts.dataset}, SHA-256 ${facts.datasetSha256}`],
-    ['Pictures', `${facts.samples}, seed ${facts.seed}, drawn by ${facts.backend}`],
+    ['Pictures', `${facts.samples}, seed ${facts.seed}, generated on ${facts.backend}`],
   ];
 }
 

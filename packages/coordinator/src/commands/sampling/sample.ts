@@ -35,12 +35,12 @@ const sampleTable = {
   count: { defaultDescription: '64 pictures, 1000 rows of numbers, or one text', describe: 'Number of samples', check: whole(1, 50_000) },
   class: {
     defaultDescription: 'eight of each class in turn',
-    describe: 'For pictures of several classes: name or number of the class to draw',
+    describe: 'For pictures of several classes: name or number of the class to generate',
     placeholder: 'CLASS',
     check: text,
   },
   prompt: {
-    describe: 'For pictures learned with captions: what to draw. For chats: the message. For text: the beginning',
+    describe: 'For pictures learned with captions: what to generate. For chats: the message. For text: the beginning',
     check: (flag: string, value: unknown): string => (value === '' ? value : text(flag, value)),
   },
   system: {
@@ -54,7 +54,7 @@ const sampleTable = {
     check: real(0, 100),
   },
   topK: { default: usualTexts.topK, describe: 'For text: choose each token among this many of the likeliest', check: whole(1, 2 ** 31) },
-  length: { default: usualTexts.length, describe: 'For text: most tokens to write', check: whole(1, maximumWritten) },
+  length: { default: usualTexts.length, describe: 'For text: most tokens to generate', check: whole(1, maximumWritten) },
 } as const satisfies OptionTable;
 
 /** Options that apply only to some kinds of samples, each with these kinds. */
@@ -72,7 +72,7 @@ type SampleOptions = ValuesOf<typeof sampleTable>;
 const usage = {
   name: 'coordinator sample',
   purpose:
-    'Draws or writes with a trained model. Pictures: a PNG of each, one of all, and their values in samples.npy. Numbers: a table, samples.csv. Texts: on standard output, and a file of each.',
+    'Generates samples with a trained model. Pictures: a PNG of each, one of all, and their values in samples.npy. Numbers: a table, samples.csv. Texts: on standard output, and a file of each.',
   examples: [
     ['coordinator sample', 'pictures, numbers or a text of the newest run'],
     ['coordinator sample --run-dir runs/mine --count 100 --seed 1', 'a hundred other pictures'],

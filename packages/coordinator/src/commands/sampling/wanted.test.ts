@@ -16,7 +16,7 @@ test('a class is found however its accents are stored, and in any letter case', 
   assert.equal(wantedOf(recipe, { class: 'café', prompt: undefined }, log), 1);
   assert.throws(
     () => wantedOf(recipe, { class: 'Bar', prompt: undefined }, log),
-    /--class Bar: the model has no such class\. It draws Thé, /,
+    /--class Bar: the model has no such class\. Its classes are Thé, /,
   );
 });
 

@@ -42,7 +42,7 @@ function captionFor(prompt: string, captions: CaptionSpec, log: Log): readonly n
   const guess = near.length === 0 ? '' : ` Similar words that it knows: ${near.join(', ')}.`;
   const sentence = `--prompt ${JSON.stringify(prompt)}: the model has not learned ${unknown.join(', ')}.${guess}`;
   if (words.length > 0 && unknown.length === words.length) throw new LockstepError('usage', sentence);
-  if (unknown.length > 0) log.warn(`${sentence} It draws the other words.`);
+  if (unknown.length > 0) log.warn(`${sentence} It uses the other words.`);
   return tokensOf(words, captions);
 }
 
@@ -54,5 +54,5 @@ function classNamed(wanted: string, { names = [], classes }: ClassSpec): number 
   if (found >= 0) return found;
   if (/^\d+$/.test(wanted) && Number(wanted) < classes) return Number(wanted);
   const known = names.length > 0 ? nameFirst(names, 32) : `0 to ${classes - 1}`;
-  throw new LockstepError('usage', `--class ${wanted}: the model has no such class. It draws ${known}.`);
+  throw new LockstepError('usage', `--class ${wanted}: the model has no such class. Its classes are ${known}.`);
 }

@@ -83,7 +83,7 @@ function showRun(figure: HTMLElement, run: Run, index: number, step: number, isA
   });
   if (isText) void showText(text, address);
   else if (picture.getAttribute('src') !== address) picture.src = address;
-  picture.alt = `Pictures that ${run.head.name} draws after step ${newest}`;
+  picture.alt = `Pictures that ${run.head.name} generates after step ${newest}`;
   setText(figure.querySelector('figcaption')!, isAlone ? '' : `${run.head.name}, step ${formatCount(newest)}`);
 }
 

@@ -53,7 +53,7 @@ test('weights and state are taken by name, from whichever flat they were in, and
   assert.deepEqual([...head], [-8]);
   assert.equal(
     sentence,
-    'Starting from the weights of old: base takes 4 of 5 (not there, so drawn: new; not used: gone); head takes 0 of 1. Not used: other.',
+    'Starting from the weights of old: base takes 4 of 5 (missing, so newly initialized: new; not used: gone); head takes 0 of 1. Not used: other.',
   );
   assert.equal(isWhole, false);
   assert.equal(takeWeights(given({ head: [weight('a', 1)] }), { head: manifests.head }).isWhole, true);

@@ -167,7 +167,7 @@ interface Pair {
   readonly wanted: readonly Parameter[];
 }
 
-/** Says how many weights a network takes: 'takes 6 of 8 (not there, so drawn: logits/kernel, logits/bias; not used: old/kernel)'. */
+/** Says how many weights a network takes: 'takes 6 of 8 (missing, so newly initialized: logits/kernel, logits/bias; not used: old/kernel)'. */
 function described({ weights, given, wanted }: Pair): string {
   const absent = wanted.filter(({ name }) => !given.has(name)).map(({ name }) => name);
   const used = new Set(given.values());
@@ -175,7 +175,7 @@ function described({ weights, given, wanted }: Pair): string {
   const rows = wanted.find((weight) => given.has(weight.name) && hasSpareRows(given.get(weight.name)!, weight));
   const notes = [
     ...(rows === undefined ? [] : [`of ${rows.name} the first ${rows.shape[0]} of ${given.get(rows.name)!.shape[0]} rows`]),
-    ...(absent.length > 0 && absent.length < wanted.length ? [`not there, so drawn: ${nameFirst(absent, maximumNamed)}`] : []),
+    ...(absent.length > 0 && absent.length < wanted.length ? [`missing, so newly initialized: ${nameFirst(absent, maximumNamed)}`] : []),
     ...(unused.length > 0 ? [`not used: ${nameFirst(unused, maximumNamed)}`] : []),
   ];
   const count = absent.length === 0 ? `all ${wanted.length}` : `${wanted.length - absent.length} of ${wanted.length}`;
