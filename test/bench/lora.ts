@@ -17,7 +17,7 @@ import { median, spreadOf, withRange } from './statistics.ts';
 import { type Contestant, type Measured, skipNotes, takeTurns } from './turns.ts';
 
 const source = 'hf:HuggingFaceTB/SmolLM2-135M-Instruct';
-const shape = { rows: 4, length: 128, predictions: 24 };
+const shape = { rows: 4, length: 128, predictions: 32 };
 const mostSteps = 10;
 const peerName = 'PEFT';
 const patienceMs = 1_800_000;

@@ -25,7 +25,7 @@ def train(rank, options, rendezvous):
     optimizer = torch.optim.Adam(trained, lr=1e-3)
     if options.workers > 1:
         distributed.init_process_group("gloo", init_method=f"file://{rendezvous}/file", rank=rank, world_size=options.workers)
-        model = torch.nn.parallel.DistributedDataParallel(model, broadcast_buffers=False)
+        model = torch.nn.parallel.DistributedDataParallel(model)
     ends = []
     for _ in range(options.steps + 1):
         tokens = torch.randint(base.config.vocab_size, (options.rows // options.workers, options.length + 1))

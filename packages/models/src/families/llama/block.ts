@@ -89,12 +89,13 @@ function mlp(tf: Tf, prefix: string): Differentiable {
     forward(pass, x) {
       const [gate, up] = linear(pass, widening, x) as [Tensor, Tensor];
       const sigmoid = tf.sigmoid(gate);
-      const silu = mul(gate, sigmoid);
-      Object.assign(pass.saved, { sigmoid, silu, up });
-      return linear(pass, down, mul(silu, up))[0]!;
+      Object.assign(pass.saved, { sigmoid, gate, up });
+      // Not gate * sigmoid first: TensorFlow fuses that, with other last bits, wherever the sigmoid is not saved for the backward pass.
+      return linear(pass, down, mul(mul(gate, up), sigmoid))[0]!;
     },
     backward(pass, dy) {
-      const { sigmoid, silu, up } = pass.saved as Record<'sigmoid' | 'silu' | 'up', Tensor>;
+      const { sigmoid, gate, up } = pass.saved as Record<'sigmoid' | 'gate' | 'up', Tensor>;
+      const silu = mul(gate, sigmoid);
       const dProduct = linearBack(pass, down, [dy]);
       const slope = add(mul(sub(1, sigmoid), silu), sigmoid);
       return linearBack(pass, widening, [mul(mul(dProduct, up), slope), mul(dProduct, silu)]);

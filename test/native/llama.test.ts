@@ -1,0 +1,23 @@
+/** TensorFlow rewrites graphs, and could do so differently for a forward pass whose activations are not kept. */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
+import { startRun, temporaryDirectory } from '../e2e/harness.ts';
+import { cacheIn } from '../e2e/here.ts';
+import { requireBuild } from './tensorflow.ts';
+
+test('in graphs, two workers that compute activations again give the adapter of one that keeps them', async (t) => {
+  if (!requireBuild(t)) return;
+  const folder = await temporaryDirectory(t);
+  cacheIn(t, folder);
+  const model = await writeTinyLlama(join(folder, 'model'), { config: { model_type: 'qwen3', attention_bias: true } });
+  await writeFile(join(folder, 'chats.jsonl'), tinyChats(9));
+  const args = ['--recipe', 'llama', '--init-from', model, '--data', join(folder, 'chats.jsonl'), '--steps', '4'];
+  const train = async (workers: number, recompute: boolean) => {
+    const own = ['--spawn', '--backend', 'tensorflow', '--workers', String(workers), '--set', `recompute=${recompute}`];
+    return (await (await startRun(t, { args: [...args, ...own] })).completed()).weightsSha256;
+  };
+  assert.deepEqual(await train(2, true), await train(1, false));
+});
