@@ -2,10 +2,12 @@
  * A program for the stand-in: runs recipes on `cuda` as a worker does, and prints a line of JSON for each, with what a step, an evaluation
  * and samples ask of the GPU. Arguments: recipes, as NAME or NAME:EXECUTION:PRECISION.
  */
-import { builtInRecipe } from '@lockstep/models';
+import { join } from 'node:path';
+import { builtInRecipe, describeBase } from '@lockstep/models';
 import type { Execution, Phase, Precision, Recipe } from '@lockstep/shared';
 import {
   dataInputsOf,
+  givenMnist,
   gridPictures,
   initialFlat,
   newestArithmetic,
@@ -17,6 +19,7 @@ import {
   updatedNetworks,
 } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
+import { tinyConfig, writeTinyLlama } from '../../../packages/models/src/families/llama/testing.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { type Counts, countsBetween, countsOf } from './stand-in.ts';
 
@@ -46,7 +49,9 @@ async function counted(work: () => Promise<unknown>): Promise<Counts> {
 }
 
 async function exercise(name: string, recipe: Recipe, execution: Execution, precision: Precision): Promise<Exercised> {
-  const compute = await createCompute({ backend: backendFor({ execution, precision }, backend), recipe, run });
+  const tiny = recipe.bases && (await writeTinyLlama(join(process.env['STAND_IN_DIRECTORY']!, 'model')));
+  const bases = tiny === undefined ? {} : { bases: { base: await describeBase(tiny, () => {}) } };
+  const compute = await createCompute({ backend: backendFor({ execution, precision }, backend), recipe, run: { ...run, ...bases } });
   await compute.fingerprint();
   const renew = (network: string): void => {
     const manifest = compute.manifests[network]!;
@@ -78,16 +83,24 @@ async function exercise(name: string, recipe: Recipe, execution: Execution, prec
     evaluations.push(await counted(() => compute.evaluate(job)));
   }
   const job = textGenerator(recipe)
-    ? { pictures: 4, writing: { prompt: [1, 2, 3], length: 1, temperature: 1 } }
+    ? { pictures: 4, writing: { prompt: [1, 2, 3], length: recipe.bases ? 3 : 1, temperature: 1 } }
     : pictureGenerator(recipe) && { pictures: gridPictures(recipe) };
   const samples = job && (await counted(() => compute.generate(job)));
   compute.dispose();
   return { name, rounds: rounds.length, gradientBytes, step, evaluations, samples };
 }
 
+/** `llama` on a tiny base, for chats in rows of 32 tokens. */
+function llama(): Recipe {
+  const given = givenMnist({ lora: true, recompute: 'true' });
+  const field = (length: number) => ({ shape: [length], dtype: 'int32' }) as const;
+  const data = { ...given.data, tokens: field(32), indices: field(8), targets: field(8) };
+  return builtInRecipe('llama', { ...given, data, base: { config: tinyConfig } });
+}
+
 for (const argument of process.argv.slice(2)) {
   const [name, execution = 'graph', precision = 'tf32'] = argument.split(':') as [string, Execution?, Precision?];
-  console.log(JSON.stringify(await exercise(argument, builtInRecipe(name), execution, precision)));
+  console.log(JSON.stringify(await exercise(argument, name === 'llama' ? llama() : builtInRecipe(name), execution, precision)));
 }
 // Native libraries keep threads of their own.
 process.exit();

@@ -57,3 +57,14 @@ test('phases, evaluations and samples run on the GPU, and each downloads its res
 test('so they do with XLA, and in every precision', { skip: withoutCuda || longOnly }, (t) =>
   exercise(t, ['gan:xla', 'dcgan:xla', 'gan:graph:bf16', 'dcgan:graph:bf16', 'gan:graph:float32']),
 );
+
+test('a step of LoRA moves the adapter, its gradient and tokens, and each generated token its logits', { skip: withoutCuda }, async (t) => {
+  const environment = await standIn(await temporaryDirectory(t));
+  const run = launch(t, [process.execPath, '--conditions=source', '--import', 'tsx', program, 'llama'], environment);
+  assert.equal((await run.exited).code, 0, run.output());
+  const [line] = run.output().match(/^\{.*/m)!;
+  const { gradientBytes, step, samples } = JSON.parse(line) as Exercised;
+  // The base has 54 kB.
+  assert.ok(step.uploadedBytes - gradientBytes < 12_000 && step.downloadedBytes - gradientBytes < 200, line);
+  assert.deepEqual([step.downloads, samples!.downloads], [1, 3], line);
+});

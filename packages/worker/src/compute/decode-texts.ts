@@ -22,7 +22,7 @@ export function createDecode(parts: Parts): Compute['generate'] {
   return (job) =>
     held.run('generate', job.averages, async (weights) => {
       const eager = stepOf(parts);
-      const compiled = backend.replay?.(eager);
+      const compiled = (backend.accelerator?.compile ?? backend.replay)?.(eager);
       const generate = (used: WeightsByNetwork, count: number): Promise<Float32Array> =>
         decodeAll(parts, { ...job, pictures: count }, used, { prompt: eager, token: compiled?.run ?? eager });
       const zeros: Record<string, Tensor[]> = {};
