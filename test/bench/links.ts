@@ -1,15 +1,19 @@
 /**
  * Benchmark `links`: what hosts with links of a given speed need to synchronise, in a star, in a mesh, and with Gloo's `all_reduce`. zeromq.js alone
- * moves the bytes of an all-reduce, and does nothing else (`all-reduce-bare.ts`).
+ * moves the bytes of an all-reduce, and does nothing else (`all-reduce-bare.ts`). Rows "computing" are whole steps, beside PyTorch's DDP.
  *
  * Hosts are namespaces of this machine (`hosts.ts`), one for each worker and one for the coordinator. Programs, messages, sums and optimizer are
- * the real ones, but workers compute nothing: with the cores of one machine for all hosts, computing would be all that is measured.
+ * the real ones, but workers sleep or do nothing: with the cores of one machine for all hosts, computing would be all that is measured.
  */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { LockstepError, type WireFormat } from '@lockstep/shared';
 import { estimate } from '../../packages/coordinator/src/commands/planning/estimate.ts';
+import { bundleTests } from '../../scripts/bundle-tests.mjs';
 import { type Host, type Hosts, needsHosts, openHosts } from '../e2e/hosts.ts';
 import { carriers } from './carriers.ts';
 import { build } from './coordinator.ts';
-import { forkFile, type Forked } from './processes.ts';
+import { forkFile, type Forked, root } from './processes.ts';
 import { allReduceContestant, findPyTorch, type PyTorch } from './pytorch.ts';
 import type { Options } from './options.ts';
 import type { Report, Table } from './report.ts';
@@ -19,23 +23,56 @@ import { elements } from './synchronisation.ts';
 import type { Answer, Request } from './synchronisation-hub.ts';
 import { type Contestant, type Measured, skipNotes, takeTurns } from './turns.ts';
 
-/** Measured speeds of a host's link, in megabits a second. */
-const speeds = [100, 1000] as const;
-/**
- * Unmeasured steps for each link speed, until V8 has optimized the programs. Slow links hide that, and take up to six seconds for a step.
- */
-const burnInSteps = { 100: 3, 1000: 30 };
+/** How long a worker of the rows "computing" sleeps in a step, over the GAN's two phases. */
+const [computingMs, phases] = [400, 2];
+
+interface Variant {
+  readonly topology: 'star' | 'mesh';
+  readonly wire: WireFormat;
+  readonly stepMs: number;
+}
+
+/** Rows of Lockstep, and below those of all contestants, by the names that `--rows` takes. */
+const variants = {
+  star: { topology: 'star', wire: 'float32', stepMs: 0 },
+  mesh: { topology: 'mesh', wire: 'float32', stepMs: 0 },
+  'mesh-bf16': { topology: 'mesh', wire: 'bf16-both', stepMs: 0 },
+  computing: { topology: 'mesh', wire: 'bf16-both', stepMs: computingMs },
+} as const satisfies Readonly<Record<string, Variant>>;
+const titles = {
+  star: 'Lockstep star',
+  mesh: 'Lockstep mesh',
+  'mesh-bf16': 'Lockstep mesh, bf16-both',
+  zeromq: 'zeromq.js alone',
+  gloo: 'Gloo all_reduce, float32',
+  computing: 'computing: Lockstep mesh, bf16-both',
+  ddp: 'computing: DDP',
+  'ddp-16': 'computing: DDP, 16-bit hook',
+} as const;
+type Row = keyof typeof titles;
+
+/** Milliseconds a step, and the processor time in it of the coordinator and all workers together. */
+interface Sample {
+  readonly step: number;
+  readonly processor?: number;
+}
 
 export async function links(options: Options, say: (line: string) => void): Promise<Report> {
-  const title = `Synchronising the seed GAN's ${((4 * elements) / 1e6).toFixed(1)} MB of parameters between a coordinator and workers, each on a host of its own. Workers compute nothing.`;
+  const title = `Synchronising the seed GAN's ${((4 * elements) / 1e6).toFixed(1)} MB of parameters between a coordinator and workers, each on a host of its own. Workers compute nothing; in the rows "computing" they sleep ${computingMs} ms a step.`;
   if (needsHosts !== false) return { name: 'links', title, tables: [], notes: [`Not measured: ${needsHosts}.`], results: [] };
+  const rows = (options.rows ?? Object.keys(titles)) as readonly Row[];
+  const unknown = rows.find((row) => !Object.hasOwn(titles, row));
+  if (unknown !== undefined) throw new LockstepError('usage', `--rows takes ${Object.keys(titles).join(', ')}, not '${unknown}'.`);
   await build();
+  // Bundled, as installed workers are: from the sources, each message costs more.
+  const [worker] = await bundleTests({ worker: join(root, 'test/bench/links-worker.ts') }, join(root, 'node_modules/.cache/links'));
   const counts = options.workers ?? [2, 4, 8];
-  const pyTorch = await findPyTorch(options.python);
-  const reports: { readonly speed: number; readonly measured: readonly Measured<number>[]; readonly notes: readonly string[] }[] = [];
-  for (const speed of speeds) {
+  const pyTorch = rows.some((row) => /gloo|ddp/.test(row)) ? await findPyTorch(options.python) : 'not needed';
+  const reports: { readonly speed: number; readonly measured: readonly Measured<Sample>[]; readonly notes: readonly string[] }[] = [];
+  for (const speed of options.speeds) {
     const network = await openHosts(Math.max(...counts) + 1, { megabits: speed });
-    const all = counts.flatMap((workers) => contestants(network, workers, burnInSteps[speed], pyTorch, options));
+    const setting = { network, speed, pyTorch, options, program: pathToFileURL(worker!).href };
+    const all = counts.flatMap((workers) => rows.map((row) => ({ ...contestantOf(row, workers, setting), name: titles[row] })));
     try {
       const { measured, skipped } = await takeTurns(all, options.repeats, (line) => say(`${speed} Mb/s, ${line}`));
       reports.push({ speed, measured, notes: skipNotes(skipped) });
@@ -43,45 +80,54 @@ export async function links(options: Options, say: (line: string) => void): Prom
       await network.close();
     }
   }
+  const resultOf = ({ name, workers, samples }: Measured<Sample>) => ({
+    name,
+    workers,
+    samples,
+    ...spreadOf(samples.map(({ step }) => step)),
+  });
   return {
     name: 'links',
     title,
-    tables: reports.map(({ speed, measured }) => tableOf(speed, counts, measured)),
+    tables: reports.map(({ speed, measured }) => tableOf(speed, counts, rows, measured)),
     notes: [...(typeof pyTorch === 'string' ? [] : [`PyTorch ${pyTorch.version}.`]), ...new Set(reports.flatMap(({ notes }) => notes))],
-    results: reports.flatMap(({ speed, measured }) => measured.map((each) => ({ ...each, speed, unit: 'ms', ...spreadOf(each.samples) }))),
+    results: reports.flatMap(({ speed, measured }) => measured.map((each) => ({ ...resultOf(each), speed, unit: 'ms' }))),
   };
 }
 
-function contestants(
-  network: Hosts,
-  workers: number,
-  burnIn: number,
-  pyTorch: PyTorch | string,
-  { python, quick }: Options,
-): Contestant<number>[] {
-  const lockstep = (['star', 'mesh'] as const).map((topology): Contestant<number> => {
-    const measure = async (steps: number): Promise<number> => {
-      const carrier = carriers.find(({ name }) => name === 'inline-tcp')!;
-      const shape = { carrier, workers, shards: workers, sleepMs: 0, network, topology };
-      return (await measureScaling({ ...shape, burnInSteps: burnIn, steps, minimumSeconds: 1 })).step;
+interface Setting {
+  readonly network: Hosts;
+  /** Of each link, in megabits a second. */
+  readonly speed: number;
+  readonly pyTorch: PyTorch | string;
+  readonly options: Options;
+  /** URL of the workers' program. */
+  readonly program: string;
+}
+
+function contestantOf(row: Row, workers: number, { network, speed, pyTorch, options, program }: Setting): Contestant<Sample> {
+  const isSlow = speed < 1000 || /computing|ddp/.test(row);
+  // Unmeasured steps, until V8 has optimized the programs. Slow steps hide that.
+  const burnIn = isSlow ? 2 : 30;
+  const steps = Math.min(options.steps, options.quick ? 3 : isSlow ? 10 : 20);
+  if (Object.hasOwn(variants, row)) {
+    const { stepMs, ...variant }: Variant = variants[row as keyof typeof variants];
+    const carrier = carriers.find(({ name }) => name === 'inline-tcp')!;
+    const shape = { ...variant, carrier, workers, shards: workers, sleepMs: stepMs / phases, network, program };
+    const measure = async (): Promise<Sample> => {
+      const sample = await measureScaling({ ...shape, burnInSteps: burnIn, steps, minimumSeconds: 1 });
+      return { step: sample.step, processor: sample.coordinatorProcessor + sample.workersProcessor! };
     };
-    return {
-      name: `Lockstep ${topology}`,
-      workers,
-      burnIn: async () => {
-        await measure(1);
-        return undefined;
-      },
-      measure: () => measure(quick ? 3 : 20),
-    };
-  });
+    // Each measurement starts its own programs, and leaves out their first steps.
+    return { name: row, workers, burnIn: async () => undefined, measure };
+  }
   const hosts = network.hosts.slice(1, workers + 1);
-  const rounds = quick ? 3 : 10;
-  return [
-    ...lockstep,
-    bareContestant(hosts, rounds, burnIn),
-    allReduceContestant({ python, found: pyTorch, workers, elements, rounds, hosts }),
-  ];
+  const ddp = row.startsWith('ddp') ? ({ stepMs: computingMs, bits: row === 'ddp' ? 32 : 16 } as const) : undefined;
+  const peer =
+    row === 'zeromq'
+      ? bareContestant(hosts, steps, burnIn)
+      : allReduceContestant({ python: options.python, found: pyTorch, workers, elements, rounds: steps, hosts, ddp });
+  return { ...peer, measure: async () => ({ step: await peer.measure() }) };
 }
 
 function bareContestant(hosts: readonly Host[], rounds: number, burnIn: number): Contestant<number> {
@@ -108,30 +154,30 @@ function bareContestant(hosts: readonly Host[], rounds: number, burnIn: number):
   };
 }
 
-function tableOf(speed: number, counts: readonly number[], measured: readonly Measured<number>[]): Table {
-  const row = (name: string, cell: (workers: number) => string): string[] => [name, ...counts.map(cell)];
-  const measuredMs = (name: string): string[] =>
-    row(name, (workers) => {
-      const found = measured.find((each) => each.name === name && each.workers === workers);
-      return found === undefined ? '-' : withRange(spreadOf(found.samples), 0);
-    });
-  const planned = (topology: 'star' | 'mesh'): string[] => row('planned', (workers) => plannedMs(speed, workers, topology).toFixed(0));
+function tableOf(speed: number, counts: readonly number[], rows: readonly Row[], measured: readonly Measured<Sample>[]): Table {
+  const line = (title: string, cell: (workers: number) => string): string[] => [title, ...counts.map(cell)];
+  const linesOf = (row: Row): string[][] => {
+    const cellOf = (figure: keyof Sample) => (workers: number) => {
+      const found = measured.find((each) => each.name === titles[row] && each.workers === workers);
+      return found === undefined ? '-' : withRange(spreadOf(found.samples.map((sample) => sample[figure]!)), 0);
+    };
+    const variant = (variants as Partial<Record<Row, Variant>>)[row];
+    if (variant === undefined || variant.stepMs > 0) return [line(titles[row], cellOf('step'))];
+    return [
+      line(titles[row], cellOf('step')),
+      line('- planned', (workers) => plannedMs(speed, workers, variant).toFixed(0)),
+      line('- processor time', cellOf('processor')),
+    ];
+  };
   return {
-    caption: `Links of ${speed.toLocaleString('en-US')} Mb/s: milliseconds a step, median (range), and what \`coordinator plan\` says`,
+    caption: `Links of ${speed.toLocaleString('en-US')} Mb/s: milliseconds a step, median (range); what \`coordinator plan\` says; processor time of all hosts together`,
     columns: ['ms', ...counts.map((count) => `${count} workers`)],
-    rows: [
-      measuredMs('Lockstep star'),
-      planned('star'),
-      measuredMs('Lockstep mesh'),
-      planned('mesh'),
-      measuredMs('zeromq.js alone'),
-      measuredMs('Gloo all_reduce'),
-    ],
+    rows: rows.flatMap(linesOf),
   };
 }
 
 /** Milliseconds a step that `coordinator plan` estimates for workers on hosts of their own, with the coordinator on another. */
-function plannedMs(speed: number, workers: number, topology: 'star' | 'mesh'): number {
-  const cluster = { hosts: workers + 1, gpus: 1, parameters: elements, linkBitsPerSecond: speed * 1e6, computeSeconds: 0 };
+function plannedMs(speed: number, workers: number, { topology, wire }: Variant): number {
+  const cluster = { hosts: workers + 1, gpus: 1, parameters: elements, linkBitsPerSecond: speed * 1e6, computeSeconds: 0, wire };
   return 1000 * estimate(cluster, { topology, isHostOneWorker: false }).stepSeconds;
 }

@@ -20,6 +20,10 @@ export interface Options {
   readonly steps: number;
   /** How long a worker of `observation` sleeps for each phase, instead of computing. */
   readonly computeMs: number;
+  /** Speeds of the links that `links` measures, in megabits a second. */
+  readonly speeds: readonly number[];
+  /** Names of the rows that `links` measures; undefined: all. */
+  readonly rows: readonly string[] | undefined;
   /** Name of the network that the benchmarks `training`, `strong` and `profile` train. */
   readonly recipe: SubjectName;
   /** Lockstep's backends to measure: keys of `backendArgs`. */
@@ -45,7 +49,7 @@ export const backendArgs = {
 } as const satisfies Readonly<Record<string, readonly string[]>>;
 export type BackendChoice = keyof typeof backendArgs;
 
-const maximum = { repeats: 100, workers: 256, threads: 64, steps: 1_000_000, computeMs: 10_000 };
+const maximum = { repeats: 100, workers: 256, threads: 64, steps: 1_000_000, computeMs: 10_000, speed: 100_000 };
 
 /** Parses the command line of `npm run bench`. Without names, all of the `known` benchmarks run. Throws LockstepError('usage'). */
 export function parseOptions(args: readonly string[], known: readonly string[]): Options {
@@ -64,6 +68,8 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
     threads: values.threads?.split(',').map((each) => whole('--threads', each, maximum.threads)),
     steps: whole('--steps', values.steps ?? (quick ? '40' : '600'), maximum.steps),
     computeMs: whole('--compute-ms', values['compute-ms'] ?? '2', maximum.computeMs),
+    speeds: (values.speeds ?? '100,1000').split(',').map((each) => whole('--speeds', each, maximum.speed)),
+    rows: values.rows?.split(','),
     recipe: recipe(values.recipe ?? 'gan-seed'),
     backends: (values.backends ?? 'wasm,tensorflow').split(',').map(backend),
     carriers: values.carriers?.split(',').map(carrier) ?? carriers,
@@ -86,6 +92,8 @@ function parse(args: readonly string[]) {
     threads: text,
     steps: text,
     'compute-ms': text,
+    speeds: text,
+    rows: text,
     recipe: text,
     backends: text,
     carriers: text,

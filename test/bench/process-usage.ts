@@ -24,3 +24,8 @@ export async function memoryBytes(pid: number): Promise<{ now: number; peak: num
   const field = (name: string): number => 1024 * Number(new RegExp(`^${name}:\\s+(\\d+) kB$`, 'm').exec(text!)?.[1]);
   return text === undefined ? undefined : { now: field('VmRSS'), peak: field('VmHWM') };
 }
+
+/** The only child of a process. */
+export async function childOf(pid: number): Promise<number> {
+  return Number(await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8'));
+}

@@ -82,6 +82,8 @@ export interface AllReduce {
   readonly rounds: number;
   /** Hosts with one worker on each. Default: all workers on this machine. */
   readonly hosts?: readonly Host[];
+  /** Measures whole steps of DDP instead, whose layers sleep `stepMs` in all, with gradients of so many bits. */
+  readonly ddp?: { readonly stepMs: number; readonly bits: 16 | 32 } | undefined;
 }
 
 /** Measures Gloo's `all_reduce` of one array of numbers, in milliseconds a round. */
@@ -103,9 +105,14 @@ export function allReduceContestant(options: AllReduce): Contestant<number> {
   };
 }
 
-async function startAllReduce({ python, workers, elements, hosts }: AllReduce) {
+async function startAllReduce({ python, workers, elements, hosts, ddp }: AllReduce) {
   const directory = await temporaryDirectory();
-  const shape = flagsOf({ workers, elements, rendezvous: join(directory.path, 'rendezvous') });
+  const shape = flagsOf({
+    workers,
+    elements,
+    ...(ddp && { 'step-ms': ddp.stepMs, bits: ddp.bits }),
+    rendezvous: join(directory.path, 'rendezvous'),
+  });
   const programs = Array.from({ length: workers }, (_, rank): Program => {
     const [file, ...args] = [...(hosts?.[rank]!.enter ?? []), python, peer('gloo_all_reduce.py'), ...shape, '--rank', String(rank)];
     return start(file, args, { input: true, environment: hosts === undefined ? {} : { GLOO_SOCKET_IFNAME: 'eth0' } });

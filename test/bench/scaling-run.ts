@@ -5,11 +5,12 @@
  * is what counts. Memory and processor time come from /proc.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { WireFormat } from '@lockstep/shared';
 import type { CarrierEntry } from './carriers.ts';
 import type { Hosts } from '../e2e/hosts.ts';
 import { type Serving, serve, temporaryDirectory } from './coordinator.ts';
 import { flagsOf, forkFile } from './processes.ts';
-import { memoryBytes, processorSeconds } from './process-usage.ts';
+import { childOf, memoryBytes, processorSeconds } from './process-usage.ts';
 import { type Page, total } from './prometheus.ts';
 
 export interface ScalingSetting {
@@ -25,6 +26,9 @@ export interface ScalingSetting {
   /** Hosts to measure on: the coordinator on the first, and a worker on each of the others. Default: all on this machine. */
   readonly network?: Hosts;
   readonly topology?: 'star' | 'mesh';
+  readonly wire?: WireFormat;
+  /** The workers' program, which takes the arguments of the default, `sleep-worker.ts`. */
+  readonly program?: string;
   readonly burnInSteps: number;
   /** Fewest steps to measure; measuring also lasts at least `minimumSeconds`. */
   readonly steps: number;
@@ -57,11 +61,11 @@ const pollMs = 500;
 const patienceMs = 120_000;
 
 export async function measureScaling(setting: ScalingSetting): Promise<ScalingSample> {
-  const { carrier, workers, shards, sleepMs, network, topology = 'star' } = setting;
+  const { carrier, workers, shards, sleepMs, network, topology = 'star', wire = 'float32', program = 'sleep-worker.ts' } = setting;
   const directory = await temporaryDirectory();
   // One sample per shard: a worker that sleeps must cost next to nothing, since all of them share this machine.
   const run = { recipe: 'gan-seed', workers, shards, 'batch-size': shards, steps: 1_000_000 };
-  const flags = flagsOf({ ...run, topology, carrier: carrier.choice, 'log-level': 'info' });
+  const flags = flagsOf({ ...run, topology, wire, carrier: carrier.choice, 'log-level': 'info' });
   const args = network === undefined ? flags : [...flags, '--insecure'];
   const bind = network === undefined ? carrier.bind(directory.path) : `tcp://${network.hosts[0]!.address}:0`;
   let serving: Serving | undefined;
@@ -70,7 +74,7 @@ export async function measureScaling(setting: ScalingSetting): Promise<ScalingSa
     serving = await serve(args, bind, directory.path, { enter: network?.hosts[0]!.enter });
     for (let index = 0; index < workers; index += 1) {
       const sleeps = index === workers - 1 ? sleepMs * (setting.slowness ?? 1) : sleepMs;
-      processes.push(forkFile('sleep-worker.ts', [serving.endpoint, `sleeper-${index}`, String(sleeps)], network?.hosts[index + 1]!.enter));
+      processes.push(forkFile(program, [serving.endpoint, `sleeper-${index}`, String(sleeps)], network?.hosts[index + 1]!.enter));
     }
     return await observe(
       serving,
@@ -96,10 +100,12 @@ async function observe(serving: Serving, workers: readonly number[], setting: Sc
 }
 
 async function measureFrom(before: Page, serving: Serving, workers: readonly number[], setting: ScalingSetting): Promise<ScalingSample> {
-  const workersBefore = await processorSeconds(workers);
+  // On a host, a worker is the child of the program that entered it.
+  const pids = setting.network === undefined ? workers : await Promise.all(workers.map(childOf));
+  const workersBefore = await processorSeconds(pids);
   await sleep(1000 * setting.minimumSeconds);
   const after = await scrapeAfter(serving, total(before, stepCount) + setting.steps);
-  const workersAfter = await processorSeconds(workers);
+  const workersAfter = await processorSeconds(pids);
   const memory = await memoryBytes(serving.pid);
   const steps = total(after, stepCount) - total(before, stepCount);
   const perStep = (name: string, label?: string): number => (total(after, name, label) - total(before, name, label)) / steps;

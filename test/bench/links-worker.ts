@@ -1,0 +1,61 @@
+/**
+ * A worker of `links`: Lockstep's own runtime, transport and mesh, with networks of the seed GAN's sizes. It sleeps instead of computing,
+ * which blocks its thread as a backend does, and loads no TensorFlow.js.
+ */
+import { randomBytes } from 'node:crypto';
+import { hostname } from 'node:os';
+import { connect, cover, createLog, type Manifest, roundedLength, type RunSettings, type Stop, systemClock } from '@lockstep/shared';
+import type { Compute } from '../../packages/worker/src/compute/compute.ts';
+import { openListener } from '../../packages/worker/src/mesh/listener.ts';
+import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
+import { runWorker } from '../../packages/worker/src/runtime.ts';
+import { noSharing } from '../../packages/worker/src/wire/sharing.ts';
+
+function manifestOf(length: number): Manifest {
+  const initializer = { kind: 'uniform', min: -0.1, max: 0.1 } as const;
+  return { parameters: [{ name: 'all', shape: [length], offset: 0, initializer }], length, topology: {} };
+}
+
+function sleeping({ shardCount, wire }: RunSettings, shardMs: number): Compute {
+  const manifests = { generator: manifestOf(579_728), discriminator: manifestOf(566_273) };
+  const byPhase = [manifests.discriminator, manifests.generator];
+  const unused = () => Promise.reject(new Error('the benchmark only trains'));
+  return {
+    manifests,
+    longestGradient: manifests.generator.length,
+    rounded: byPhase.map((manifest) => roundedLength(wire, [manifest])),
+    setWeights: () => {},
+    async gradient({ phase, shards }) {
+      const endMs = performance.now() + shardMs * shards.length;
+      const nodes = cover(shards, shardCount);
+      // New memory for every answer, as a backend has it. The value is a bfloat16.
+      const flats = nodes.map(() => new Float32Array(byPhase[phase]!.length).fill(2 ** -10));
+      if (shardMs > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, endMs - performance.now());
+      return { nodes, flats, outcomes: shards.map((shard) => ({ shard, loss: 1, metrics: {} })) };
+    },
+    generate: async ({ pictures }) => new Float32Array(pictures * 784),
+    evaluate: unused,
+    describe: unused,
+    fingerprint: async () => '0'.repeat(64),
+    dispose: () => {},
+  };
+}
+
+const [endpoint, name, milliseconds] = process.argv.slice(2) as [string, string, string];
+const peer = randomBytes(8).toString('hex');
+// However the benchmark ends, its channel closes.
+const stop = new Promise<Stop>((resolve) => process.once('disconnect', () => resolve({ reason: 'the benchmark is over' })));
+const { code, reason } = await runWorker({
+  endpoint,
+  connect: (events) => connect(endpoint, peer, events),
+  identity: { peer, name, host: hostname(), pid: process.pid, backend: 'none', device: 'none' },
+  reconnectTimeoutMs: 60_000,
+  sharing: noSharing,
+  openMesh: async () => createMesh(peer, await openListener(endpoint, peer, undefined), systemClock),
+  createCompute: async (run) => sleeping(run, Number(milliseconds)),
+  clock: systemClock,
+  log: createLog({ level: 'error' }),
+  stopRequested: stop,
+});
+if (code !== undefined) console.error(`${name}: ${reason}`);
+process.exit(code === undefined ? 0 : 1);
