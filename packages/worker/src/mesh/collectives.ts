@@ -8,6 +8,7 @@ import {
   countInSlice,
   createFlatPool,
   createTreeSum,
+  emptyFlat,
   free,
   isNode,
   segmentsOf,
@@ -90,7 +91,7 @@ export interface Whole {
 /** Completes arrays of weights: the coordinator sends each worker one slice, and the workers exchange them. */
 export async function gather(mesh: Mesh, order: ExchangeOrder, expected: readonly Whole[]): Promise<Float32Array[]> {
   const { members, segmentBytes } = order.exchange;
-  const wholes = expected.map(({ length }) => new Float32Array(length));
+  const wholes = expected.map(({ length }) => emptyFlat(length));
   const segments = segmentsOf(Math.max(...expected.map(({ length }) => length)), members.length, segmentBytes);
   const gatherSegment = async (segment: number): Promise<void> => {
     /** Returns the part of each array of weights that a member sends in this segment. */

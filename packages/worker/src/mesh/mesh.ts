@@ -56,13 +56,17 @@ interface Sent {
 /** How long to try to connect to another worker. One that cannot be reached by then is behind a firewall, or its host is gone. */
 const connectTimeoutMs = 10_000;
 
+/** Most slices of one exchange whose memory is used again. */
+const maximumSlices = 256;
+
 export type Mesh = ReturnType<typeof createMesh>;
 
 export function createMesh(own: PeerId, listener: MeshListener, clock: Clock) {
   const links = createLinks(listener.connect);
   const inbox = createInbox(listener.server);
   const pause = (goOn: () => void): void => void clock.after(0, goOn);
-  const passedOn = createSendMemory();
+  // A new exchange of weights, or of gradients, means that the slices of the last such one are no longer needed.
+  const [passedOn, gradients] = [createSendMemory(maximumSlices), createSendMemory(maximumSlices)];
   return {
     contact: listener.contact,
     /** Sends slices to all other members, and resolves with those of each member, in the members' order. Rejects with `MissingSlices`. */
@@ -78,9 +82,15 @@ export function createMesh(own: PeerId, listener: MeshListener, clock: Clock) {
       const endWait = limitWait(expected, timeoutMs, links, clock);
       try {
         await Promise.race([sendAfter, expected.messages]);
-        const messageWith = createWriter({ ...fence, peer: own, ...segmentId }, pause);
-        for (const [index, member] of members.entries())
-          if (member.peer !== own) links.send(member, id, await messageWith(slicesFor(index)));
+        const messageWith = createWriter({ ...fence, peer: own, ...segmentId }, pause, (nodes) =>
+          nodes.length === 0 ? passedOn : gradients,
+        );
+        // Each member begins with its right neighbour: if all began with the same one, its link would be full and the others idle.
+        const place = members.findIndex(({ peer }) => peer === own);
+        for (let distance = 1; distance < members.length; distance += 1) {
+          const index = (place + distance) % members.length;
+          links.send(members[index]!, id, await messageWith(slicesFor(index)));
+        }
         const arrived = await expected.messages;
         const received: SlicesOf[] = [];
         for (const [index, { peer }] of members.entries()) {
@@ -100,7 +110,6 @@ export function createMesh(own: PeerId, listener: MeshListener, clock: Clock) {
     /** Resolves with the slices of weights that the coordinator has sent to be passed on. Rejects with `MissingSlices`. */
     async own({ fence: { runId, term }, exchange: { id }, segment }: ExchangeOrder & { readonly segment: number }): Promise<SlicesOf> {
       const { messages } = inbox.expect({ runId, term, exchange: id, segment }, [own]);
-      // A new exchange means that the slices of the last one are no longer needed.
       const memory: FlatMemory = { take: (length) => passedOn.take(length, String(id)), give() {} };
       const slices = await inTurns(unpack((await messages).get(own)!, memory), pause);
       if (slices === undefined) throw new MissingSlices('damaged');
@@ -131,17 +140,30 @@ function limitWait({ absent, fail }: Expected, timeoutMs: number, links: Links, 
   };
 }
 
+type SendMemory = ReturnType<typeof createSendMemory>;
+
 /** Creates the function that packs slices into messages. Slices that several members get, as weights are, are packed once. */
-function createWriter(header: Fence & SegmentId, pause: (goOn: () => void) => void): (slices: SlicesOf) => Promise<Frames> {
+function createWriter(
+  header: Fence & SegmentId,
+  pause: (goOn: () => void) => void,
+  memoryOf: (nodes: SlicesOf['nodes']) => SendMemory,
+): (slices: SlicesOf) => Promise<Frames> {
   let last: { readonly slices: SlicesOf; readonly frames: Frames } | undefined;
   return async (slices) => {
-    if (last?.slices !== slices) last = { slices, frames: await inTurns(pack(slices, header), pause) };
+    if (last?.slices !== slices) last = { slices, frames: await inTurns(pack(slices, header, memoryOf(slices.nodes)), pause) };
     return last.frames;
   };
 }
 
-function* pack({ nodes, flats, rounded = 0 }: SlicesOf, header: Fence & SegmentId): Parts<Frames> {
-  const keyed = flats.map((flat, index) => ({ key: String(index), version: 0, rounded: Math.min(rounded, flat.length), live: flat }));
+function* pack({ nodes, flats, rounded = 0 }: SlicesOf, header: Fence & SegmentId, memory: SendMemory): Parts<Frames> {
+  const allocate = (length: number): Float32Array => memory.take(length, String(header.exchange));
+  const keyed = flats.map((flat, index) => ({
+    key: String(index),
+    version: 0,
+    rounded: Math.min(rounded, flat.length),
+    live: flat,
+    allocate,
+  }));
   const { payload, frames } = yield* inlineCarrier.pack(keyed);
   return encode({ type: 'slices', ...header, nodes, payload }, frames);
 }

@@ -40,6 +40,7 @@ export function createAnswers({ sharing, send, longAnswerBytes, clock, observer 
       rounded,
       live: flat,
       // The coordinator sends the next WORK when it has this answer, or no longer needs it.
+      allocate: (length: number) => memory.take(length, String(version)),
       *snapshot() {
         const copy = memory.take(flat.length, String(version));
         yield* copyWithChecksum(copy, flat);

@@ -67,7 +67,7 @@ describe('a mesh', () => {
     ]);
   });
 
-  test('cuts slices shorter while their segments take long, and never longer than planned', () => {
+  test('cuts slices shorter while their segments take long, and longer while they are quick, within bounds', () => {
     const state = create({ mesh: { segmentBytes: 64 }, workersWanted: 2, totalSteps: 100, checkpointEverySteps: 0 });
     let nowMs = 0;
     join(state, 'a', 'b');
@@ -80,8 +80,8 @@ describe('a mesh', () => {
       const [order] = orders(step(state, { type: 'committed' }, nowMs));
       return order!.exchange!.segmentBytes;
     };
-    assert.deepEqual([500, 50, 500, 500].map(segmentBytesAfter), [32, 32, 16, 16]);
-    assert.deepEqual([50, 5, 5, 5].map(segmentBytesAfter), [16, 32, 64, 64]);
+    assert.deepEqual([500, 7, 500, 500].map(segmentBytesAfter), [32, 32, 16, 16]);
+    assert.deepEqual([7, 1, 1, 1, 1, 1, 1, 1].map(segmentBytesAfter), [16, 32, 64, 128, 256, 512, 1024, 1024]);
   });
 
   test('computes again only what a lost worker kept, while others still compute', () => {

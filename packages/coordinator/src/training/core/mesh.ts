@@ -21,19 +21,20 @@ export function isMesh(state: State): boolean {
   return workers > 1 && workers <= maxWorkers;
 }
 
-/** Time above which the next segments of exchanged tensors are shorter: a long one keeps workers waiting who could pass it on. */
-const slowSegmentMs = 60;
-/** Time below which the next segments of exchanged tensors are longer: short ones are not worth a message. */
-const quickSegmentMs = 30;
-/** How often segments may be halved. Where latency takes the time, and not the bytes, shorter ones do not help. */
-const maxHalvings = 2;
+/**
+ * The time that a segment should take, for each member of its exchange: the more members, the more messages each segment costs a worker.
+ * A longer one keeps workers waiting who could pass it on. One of less than half that is not worth its messages.
+ */
+const segmentMsPerMember = 5;
+/** How much shorter and longer than usual segments may become. Where latency takes the time, and not the bytes, shorter ones do not help. */
+const [shortestSegments, longestSegments] = [1 / 4, 16];
 
 /** Adapts the length of exchanged segments to the workers' links. It changes no bit. */
 function adaptSegments(state: State, segments: number, tookMs: number): void {
-  const { segmentBytes: longest } = state.plan.mesh!;
-  const segmentMs = tookMs / segments;
-  if (segmentMs > slowSegmentMs) state.segmentBytes = Math.max(longest / 2 ** maxHalvings, state.segmentBytes / 2);
-  else if (segmentMs < quickSegmentMs) state.segmentBytes = Math.min(longest, state.segmentBytes * 2);
+  const { segmentBytes: usual } = state.plan.mesh!;
+  const slowness = tookMs / segments / (segmentMsPerMember * state.task!.shards.length);
+  if (slowness > 1) state.segmentBytes = Math.max(usual * shortestSegments, state.segmentBytes / 2);
+  else if (slowness < 1 / 2) state.segmentBytes = Math.min(usual * longestSegments, state.segmentBytes * 2);
 }
 
 export function exchangeAmong(state: State, workers: readonly Worker[]): Exchange {

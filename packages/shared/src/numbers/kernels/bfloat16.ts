@@ -21,10 +21,19 @@ export function packedBytes(length: number, rounded: number): number {
   return length * 4 - rounded * 2;
 }
 
-/** Packs an array for a message: the upper halves of the first `rounded` elements, which are bfloat16, then the other elements. */
-export function* packBfloat16(flat: Float32Array, rounded: number): Parts<Buffer> {
-  const packed = Buffer.from(new ArrayBuffer(packedBytes(flat.length, rounded)));
-  const halves = new Uint16Array(packed.buffer, 0, rounded);
+/**
+ * Packs an array for a message: the upper halves of the first `rounded` elements, which are bfloat16, then the other elements. `allocate`
+ * gives the memory.
+ */
+export function* packBfloat16(
+  flat: Float32Array,
+  rounded: number,
+  allocate = (length: number): Float32Array => new Float32Array(length),
+): Parts<Buffer> {
+  const bytes = packedBytes(flat.length, rounded);
+  const { buffer, byteOffset } = allocate(Math.ceil(bytes / 4));
+  const packed = Buffer.from(buffer, byteOffset, bytes);
+  const halves = new Uint16Array(buffer, byteOffset, rounded);
   yield* inBlocks(rounded, (start, end) => {
     const { kernels, target, source } = scratch();
     source.set(flat.subarray(start, end));

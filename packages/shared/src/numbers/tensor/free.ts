@@ -33,3 +33,14 @@ function transferOfNode20(): Transfer {
     setFlagsFromString('--no-harmony-rab-gsab-transfer');
   }
 }
+
+/**
+ * Allocates an array whose content is undefined, for one that is overwritten at once. Clearing it first takes as long as filling it.
+ *
+ * @example
+ * const copy = emptyFlat(flat.length);
+ * copy.set(flat);
+ */
+export function emptyFlat(length: number): Float32Array {
+  return new Float32Array(Buffer.allocUnsafeSlow(length * Float32Array.BYTES_PER_ELEMENT).buffer, 0, length);
+}

@@ -4,10 +4,8 @@
  */
 import { createFlatPool } from './flat-pool.ts';
 
-/** Most arrays whose memory is kept for the next messages. The garbage collector frees any others. */
-const maximumFlats = 16;
-
-export function createSendMemory() {
+/** `maximumFlats`: most arrays whose memory is kept for the next messages. The garbage collector frees any others. */
+export function createSendMemory(maximumFlats = 16) {
   const pool = createFlatPool(maximumFlats);
   let current = '';
   let taken: Float32Array[] = [];

@@ -10,7 +10,7 @@ export function countInSlice({ start, end }: ReturnType<typeof sliceBounds>, cou
   return Math.min(Math.max(count - start, 0), end - start);
 }
 
-/** Usual size of a segment, a message's part of a slice. It takes a millisecond at 1 Gbit/s, where shorter ones save no time. */
+/** Size of a segment, a message's part of a slice, with which a run begins. The coordinator adapts it to the links. */
 export const usualSegmentBytes = 128 * 1024;
 const usualSegments = 8;
 /** Greatest size of a segment, which is held in memory whole. */

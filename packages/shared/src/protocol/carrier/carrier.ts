@@ -30,6 +30,8 @@ export interface KeyedFlat {
   readonly rounded?: number;
   /** Whether this view of the array never changes: then its bfloat16 elements are packed once for all receivers. */
   readonly isConstant?: boolean;
+  /** Gives the memory into which an array with bfloat16 elements is packed, and which ZeroMQ reads later. Default: new memory. */
+  readonly allocate?: (length: number) => Float32Array;
   /** The array itself, not a copy. With a `snapshot` it may change after `pack`. */
   readonly live: LentFlat;
   /** Returns the array in memory that does not change until ZeroMQ has sent it. Default: `live`, which must not change until then. */

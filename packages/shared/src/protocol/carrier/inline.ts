@@ -5,7 +5,7 @@
 import { packBfloat16, packedBytes, unpackBfloat16 } from '../../numbers/kernels/bfloat16.ts';
 import { checksum, checksumOf, createChecksum } from '../../numbers/kernels/checksum.ts';
 import type { Parts } from '../../numbers/parts.ts';
-import { free } from '../../numbers/tensor/free.ts';
+import { emptyFlat, free } from '../../numbers/tensor/free.ts';
 import { byteLengthOf, copyTo } from '../transport/pieces.ts';
 import type { Carrier, LentFlat } from './carrier.ts';
 import { isConsistent, type Payload } from './payload.ts';
@@ -18,8 +18,8 @@ interface PackedFlat {
 /** Frames of constant arrays with bfloat16 elements, by view. */
 const packedOnce = new WeakMap<LentFlat, PackedFlat>();
 
-function* packWithChecksum(flat: Float32Array, rounded: number): Parts<PackedFlat> {
-  const frame = yield* packBfloat16(flat, rounded);
+function* packWithChecksum(flat: Float32Array, rounded: number, allocate: typeof emptyFlat): Parts<PackedFlat> {
+  const frame = yield* packBfloat16(flat, rounded, allocate);
   return { frame, checksum: yield* checksum(frame) };
 }
 
@@ -29,9 +29,9 @@ export const inlineCarrier: Carrier = {
   *pack(flats) {
     const rounded = flats.map((flat) => flat.rounded ?? 0);
     const [checksums, frames]: [number[], Buffer[]] = [[], []];
-    for (const [index, { live, snapshot, isConstant }] of flats.entries()) {
+    for (const [index, { live, snapshot, isConstant, allocate = emptyFlat }] of flats.entries()) {
       if (rounded[index]! > 0) {
-        const packed = packedOnce.get(live) ?? (yield* packWithChecksum(live, rounded[index]!));
+        const packed = packedOnce.get(live) ?? (yield* packWithChecksum(live, rounded[index]!, allocate));
         if (isConstant === true) packedOnce.set(live, packed);
         checksums.push(packed.checksum);
         frames.push(packed.frame);
@@ -45,7 +45,7 @@ export const inlineCarrier: Carrier = {
     return { payload: rounded.some((count) => count > 0) ? { ...payload, rounded } : payload, frames };
   },
 
-  *unpack(payload, frames, memory = { take: (length) => new Float32Array(length), give: free }) {
+  *unpack(payload, frames, memory = { take: emptyFlat, give: free }) {
     if (payload.carrier !== 'inline' || !isConsistent(payload)) return undefined;
     const { lengths, checksums, rounded = lengths.map(() => 0) } = payload;
     const fits = (length: number, index: number): boolean => byteLengthOf(frames[index]!) === packedBytes(length, rounded[index]!);
