@@ -31,6 +31,7 @@ import { createRoutes } from '../reporting/http/routes.ts';
 import { type HttpServer, startHttpServer } from '../reporting/http/server.ts';
 import { createLivePage } from '../reporting/live/live-page.ts';
 import { createMetrics } from '../reporting/metrics/metrics.ts';
+import { createNetworkAdvice } from '../reporting/network-advice.ts';
 import { statusOf } from '../reporting/status.ts';
 import { targetsOf } from '../reporting/targets.ts';
 import { createTensorBoardWriter } from '../reporting/tensorboard/writer.ts';
@@ -158,6 +159,7 @@ async function startReporting(session: SessionOptions, plan: Plan, step: number,
   const sinks = [
     live.figures,
     createGpuAdvice(plan.run, log),
+    createNetworkAdvice(plan, hostname(), log),
     ...(options.tensorboard ? [createTensorBoardWriter(tensorboard)] : []),
     ...(onStep === undefined ? [] : [createTrainingSteps({ plan, samples: dataset.count, tell: onStep })]),
   ];

@@ -1,0 +1,45 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Log } from '@lockstep/shared';
+import type { Plan } from '../training/core/plan.ts';
+import type { Fact } from './fact.ts';
+import { adviceFor, createNetworkAdvice } from './network-advice.ts';
+
+const star = { run: {} } as Plan;
+const best = { mesh: { segmentBytes: 1 }, run: { wire: 'bf16-both' } } as Plan;
+const hosts = ['a', 'b', 'c', 'd'];
+const slow = { rounds: 10, seconds: 20, networkSeconds: 16, sentBytes: 1e8, receivedBytes: 1e8 };
+
+test('a star on slow links is told what a mesh and bfloat16 gain, alone and together', () => {
+  assert.match(
+    adviceFor(star, hosts, slow)!,
+    /^Training waits 80 % .* 2\.2 times with --topology mesh [^;]*; 1\.7 times with --wire bf16-both [^;]*; 3\.1 times with these together/,
+  );
+});
+
+test('options are named only where they help', () => {
+  assert.doesNotMatch(adviceFor(star, ['a'], slow)!, /mesh|--processes|--data|together/);
+  assert.match(adviceFor(best, ['a', 'a', 'b', 'b'], slow)!, /speed: 1\.7 times with one worker a host[^;]*$/);
+  assert.match(adviceFor(best, hosts, { ...slow, receivedBytes: 1e6 })!, /speed: 4\.\d times with a copy of the data[^;]*$/);
+  assert.equal(adviceFor(best, hosts, slow), undefined, 'nothing is left to choose');
+  assert.equal(adviceFor(star, hosts, { ...slow, networkSeconds: 4 }), undefined, 'it mostly computes');
+  assert.equal(adviceFor(star, hosts, { ...slow, sentBytes: 1e5, receivedBytes: 1e5 }), undefined, 'latency, not bytes');
+});
+
+test('the log says it once, and not of workers on the same host', () => {
+  const linesWith = (host: string): string[] => {
+    const lines: string[] = [];
+    const sink = createNetworkAdvice(star, 'own', { info: (line: string) => void lines.push(line) } as Log);
+    sink.tell({ do: 'record', entry: { event: 'worker-joined', worker: 'w', host } } as Fact);
+    for (let step = 0; step < 100; step += 1) {
+      for (const direction of ['sent', 'received'] as const) sink.tell({ do: 'move-bytes', carrier: 'inline', direction, bytes: 1e6 });
+      sink.tell({ do: 'time-round', seconds: { idle: 5, compute: 0.5, wait: 0.5 } } as Fact);
+      sink.tell({ do: 'report-step' } as Fact);
+    }
+    return lines;
+  };
+  assert.deepEqual(linesWith('own'), []);
+  const [line, ...others] = linesWith('other');
+  assert.match(line!, /^Training waits 50 %/);
+  assert.deepEqual(others, []);
+});

@@ -1,0 +1,100 @@
+/** Says once, in the log, which options would speed up a run that spends much of its time on the network, and by how much. */
+import { type Log, wireBytes } from '@lockstep/shared';
+import type { Plan } from '../training/core/plan.ts';
+import { type RunSink, sinkOf } from './fact.ts';
+
+/** What a stretch of training took. */
+export interface Traffic {
+  rounds: number;
+  seconds: number;
+  /** Of these, waiting for messages. */
+  networkSeconds: number;
+  /** Bytes of messages that the coordinator sent, and received. */
+  sentBytes: number;
+  receivedBytes: number;
+}
+
+/** A run is judged by stretches of this length. Its first step, in which workers connect and compile, is left out. */
+const stretch = { seconds: 20, rounds: 3 };
+/** Share of the time on the network from which a run gets advice, and the least speed-up that is worth it. */
+const [muchShare, leastSpeedup] = [0.3, 1.1];
+/** Time of a round that fewer bytes would not save, and the fewest bytes of a round that take a link longer than its latency. */
+const [tripSeconds, leastRoundBytes] = [0.003, 256 * 1024];
+/** A mesh is this much slower than its bytes alone: the first segment of each exchange overlaps with nothing. */
+const meshOverhead = 1.25;
+
+/** Creates the reporter. `ownHost`: the coordinator's host name; workers there use no network. */
+export function createNetworkAdvice(plan: Pick<Plan, 'mesh' | 'run'>, ownHost: string, log: Log): RunSink {
+  const none = (): Traffic => ({ rounds: 0, seconds: 0, networkSeconds: 0, sentBytes: 0, receivedBytes: 0 });
+  const hosts = new Map<string, string>();
+  let traffic: Traffic | undefined;
+  let hasAdvised = false;
+  return sinkOf({
+    record({ entry }) {
+      if (entry.event === 'worker-joined' && entry.host !== ownHost) hosts.set(entry.worker, entry.host);
+      else if (entry.event === 'worker-left') hosts.delete(entry.worker);
+      else return;
+      traffic = undefined;
+    },
+    'move-bytes'({ carrier, direction, bytes }) {
+      if (traffic !== undefined && carrier === 'inline') traffic[`${direction}Bytes`] += bytes;
+    },
+    'time-round'({ seconds: { idle: _, ...parts } }) {
+      if (traffic === undefined) return;
+      traffic.rounds += 1;
+      traffic.seconds += Object.values(parts).reduce((sum, seconds) => sum + seconds, 0);
+      traffic.networkSeconds += parts.wait;
+    },
+    'report-step'() {
+      if (hasAdvised || hosts.size === 0) return;
+      traffic ??= none();
+      if (traffic.seconds < stretch.seconds || traffic.rounds < stretch.rounds) return;
+      const advice = adviceFor(plan, [...hosts.values()], traffic);
+      if (advice !== undefined) log.info(advice);
+      hasAdvised = advice !== undefined;
+      traffic = undefined;
+    },
+  });
+}
+
+/** An option, and the share of the bytes of gradients and weights (`tensors`) or of samples that it leaves on the busiest link. */
+interface Remedy {
+  readonly words: string;
+  readonly tensors?: number;
+  readonly samples?: number;
+}
+
+/**
+ * Predicts what each option would gain, if the time on the network is that of the bytes on the coordinator's link. Undefined if the run
+ * waits little, or no option helps. `hosts`: the host of each worker that is not on the coordinator's.
+ */
+export function adviceFor(plan: Pick<Plan, 'mesh' | 'run'>, hosts: readonly string[], traffic: Traffic): string | undefined {
+  const { rounds, seconds, networkSeconds, sentBytes, receivedBytes } = traffic;
+  const bytes = sentBytes + receivedBytes;
+  if (networkSeconds < muchShare * seconds || bytes < rounds * leastRoundBytes) return undefined;
+  const { gradient, weight } = wireBytes[plan.run.wire ?? 'float32'];
+  // As many weights go out as gradients come in. The rest is samples.
+  const sampleShare = Math.max(0, sentBytes - (receivedBytes * weight) / gradient) / bytes;
+  const linkSeconds = Math.max(0, networkSeconds - rounds * tripSeconds);
+  const speedupOf = (remedies: readonly Remedy[]): number => {
+    const left = (part: 'tensors' | 'samples'): number => remedies.reduce((share, remedy) => share * (remedy[part] ?? 1), 1);
+    return seconds / (seconds - linkSeconds * (1 - (1 - sampleShare) * left('tensors') - sampleShare * left('samples')));
+  };
+  const helpful = remediesFor(plan, hosts).filter((remedy) => speedupOf([remedy]) >= leastSpeedup);
+  if (helpful.length === 0) return undefined;
+  const gains = helpful.map((remedy) => `${speedupOf([remedy]).toFixed(1)} times with ${remedy.words}`);
+  if (helpful.length > 1) gains.push(`${speedupOf(helpful).toFixed(1)} times with these together`);
+  const share = Math.round((100 * networkSeconds) / seconds);
+  return `Training waits ${share} % of its time for the network. Predicted speed: ${gains.join('; ')} (docs/topology.md).`;
+}
+
+function remediesFor({ mesh, run: { wire = 'float32' } }: Pick<Plan, 'mesh' | 'run'>, hosts: readonly string[]): Remedy[] {
+  const hostCount = new Set(hosts).size;
+  const bytesOf = ({ gradient, weight }: (typeof wireBytes)['float32']): number => gradient + weight;
+  return [
+    ...(mesh === undefined ? [{ words: '--topology mesh (same weights, also on --resume)', tensors: meshOverhead / hostCount }] : []),
+    { words: 'one worker a host, worker --processes 0 (same weights)', tensors: hostCount / hosts.length },
+    { words: '--wire bf16-both (other weights, for a new run)', tensors: bytesOf(wireBytes['bf16-both']) / bytesOf(wireBytes[wire]) },
+    { words: 'a copy of the data on each host, worker --data (same weights)', samples: 0 },
+  ];
+}
