@@ -83,7 +83,7 @@ export async function links(options: Options, say: (line: string) => void): Prom
   const resultOf = ({ name, workers, samples }: Measured<Sample>) => ({
     name,
     workers,
-    samples,
+    processor: samples.map(({ processor }) => processor),
     ...spreadOf(samples.map(({ step }) => step)),
   });
   return {
