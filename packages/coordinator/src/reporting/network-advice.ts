@@ -39,10 +39,10 @@ export function createNetworkAdvice(plan: Pick<Plan, 'mesh' | 'run'>, ownHost: s
     'move-bytes'({ carrier, direction, bytes }) {
       if (traffic !== undefined && carrier === 'inline') traffic[`${direction}Bytes`] += bytes;
     },
-    'time-round'({ seconds: { idle: _, ...parts } }) {
+    'time-round'({ seconds: parts }) {
       if (traffic === undefined) return;
       traffic.rounds += 1;
-      traffic.seconds += Object.values(parts).reduce((sum, seconds) => sum + seconds, 0);
+      traffic.seconds += Object.values(parts).reduce((sum, seconds) => sum + seconds, -parts.idle);
       traffic.networkSeconds += parts.wait;
     },
     'report-step'() {
