@@ -107,8 +107,8 @@ interface Setting {
 
 function contestantOf(row: Row, workers: number, { network, speed, pyTorch, options, program }: Setting): Contestant<Sample> {
   const isSlow = speed < 1000 || /computing|ddp/.test(row);
-  // Unmeasured steps, until V8 has optimized the programs. Slow steps hide that.
-  const burnIn = isSlow ? 2 : 30;
+  // Unmeasured steps, until V8 has optimized the programs and a mesh has found its segments. The long steps of a star hide that.
+  const burnIn = isSlow ? (row === 'star' ? 3 : 12) : 30;
   const steps = Math.min(options.steps, options.quick ? 3 : isSlow ? 10 : 20);
   if (Object.hasOwn(variants, row)) {
     const { stepMs, ...variant }: Variant = variants[row as keyof typeof variants];

@@ -98,7 +98,7 @@ export function toWorker(fence: Fence, workId: number, by: Chance): Sent {
     sampleBytes: 8,
     payload,
   } as const;
-  const exchange = { id: 1, members: [{ peer: 'w', address: 'tcp://a:1' }], timeoutMs: 1, segmentBytes: 8 };
+  const exchange = { id: 1, members: [{ peer: 'w', address: 'tcp://a:1' }], timeoutMs: 1, segments: 2, segmentBytes: 8 };
   return by.of<() => Sent>([
     () => ({
       message: { type: 'welcome', ...fence, run, region: { pid: process.pid, descriptor: by.below(40), token: 'a'.repeat(32) } },

@@ -19,7 +19,7 @@ import {
   type Stop,
   systemClock,
   threadsBeside,
-  usualSegmentBytes,
+  leastSegmentBytes,
   version,
   type ZmqServer,
 } from '@lockstep/shared';
@@ -210,7 +210,7 @@ async function planOf({ options, prepared, run, devices, guessedDevices, isOneJo
     ...(options.gridEvery === undefined ? usualGrids : { gridEverySteps: options.gridEvery }),
     ...(format === undefined ? { pictures } : { pictures: format.count, writing: format.writing }),
     ...(evaluations === undefined ? {} : { evaluate: { everySteps: evaluateEvery, evaluations } }),
-    mesh: options.topology === 'mesh' ? { segmentBytes: usualSegmentBytes } : undefined,
+    mesh: options.topology === 'mesh' ? { segmentBytes: leastSegmentBytes } : undefined,
     guessedDevices,
     allowMixedNumerics: options.allowMixedNumerics,
     auditRate: options.audit,

@@ -31,7 +31,9 @@ export const exchange = z.object({
     .readonly(),
   /** How long a worker waits for the slices of the others. */
   timeoutMs: count,
-  /** Least size of the segments in which slices are sent. */
+  /** Into how many segments slices are cut, as far as their size allows (`segmentsOf`). */
+  segments: whole.max(64),
+  /** Least size of a segment. */
   segmentBytes: whole,
 });
 export type Exchange = Readonly<z.infer<typeof exchange>>;

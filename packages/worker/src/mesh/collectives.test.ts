@@ -46,14 +46,14 @@ async function createTeam(size: number, segmentBytes = 8): Promise<Team> {
   );
   const members = peers.map((peer) => ({ peer, address: addressOf(peer) }));
   const order = (member: number, id = 1, timeoutMs = 20_000): Order => {
-    const exchange: Exchange = { id, members, timeoutMs, segmentBytes };
+    const exchange: Exchange = { id, members, timeoutMs, segments: 8, segmentBytes };
     return { fence: { runId: 'r', term: 1, peer: peers[member]!, round: id }, exchange };
   };
   return {
     meshes,
     order,
     sendSlices(flats, id = 1, change = (slices) => slices) {
-      const segments = segmentsOf(Math.max(...flats.map(({ length }) => length)), size, segmentBytes);
+      const segments = segmentsOf(Math.max(...flats.map(({ length }) => length)), size, order(0).exchange);
       for (const [member, mesh] of meshes.entries())
         for (let segment = 0; segment < segments; segment += 1) {
           const own = flats.map((flat) => sliceOf(flat, size * segments, member * segments + segment).slice());

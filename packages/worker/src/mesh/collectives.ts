@@ -37,8 +37,8 @@ export async function* reduceSlice(
   own: SlicesOf,
   shardCount: number,
 ): AsyncGenerator<Segment, void, undefined> {
-  const { members, segmentBytes } = order.exchange;
-  const segments = segmentsOf(own.flats[0]!.length, members.length, segmentBytes);
+  const { members } = order.exchange;
+  const segments = segmentsOf(own.flats[0]!.length, members.length, order.exchange);
   const count = members.length * segments;
   const index = indexIn(order);
   const sums: Promise<Segment>[] = [];
@@ -90,9 +90,9 @@ export interface Whole {
 
 /** Completes arrays of weights: the coordinator sends each worker one slice, and the workers exchange them. */
 export async function gather(mesh: Mesh, order: ExchangeOrder, expected: readonly Whole[]): Promise<Float32Array[]> {
-  const { members, segmentBytes } = order.exchange;
+  const { members } = order.exchange;
   const wholes = expected.map(({ length }) => emptyFlat(length));
-  const segments = segmentsOf(Math.max(...expected.map(({ length }) => length)), members.length, segmentBytes);
+  const segments = segmentsOf(Math.max(...expected.map(({ length }) => length)), members.length, order.exchange);
   const gatherSegment = async (segment: number): Promise<void> => {
     /** Returns the part of each array of weights that a member sends in this segment. */
     const slicesOf = (member: number): Float32Array[] =>

@@ -2,7 +2,7 @@
 import { assignShards, evaluationShards, type Exchange } from '@lockstep/shared';
 import { auditOf, beginAudit, endAuditsOfOne, shardsToAudit } from './audit.ts';
 import type { TaskKind } from './events.ts';
-import { exchangeAmong, isMesh, keepers, weightsExchange } from './mesh.ts';
+import { exchangeAmong, isMesh, keepers, trialsOf, weightsExchange } from './mesh.ts';
 import { idleWorkers, lateAfterMs, lateShards } from './pace.ts';
 import type { ShardState, State, Worker } from './state.ts';
 import { versionsOfTask } from './versions.ts';
@@ -106,6 +106,7 @@ export function beginReduce(state: State): void {
   const members = keepers(state);
   if (members === undefined) return;
   const { kept } = state.task!;
+  state.segments = trialsOf(state, members.length).next;
   const exchange = exchangeAmong(state, members);
   createTask(state, 'reduce', members.length);
   for (const [index, worker] of members.entries()) {

@@ -67,21 +67,20 @@ describe('a mesh', () => {
     ]);
   });
 
-  test('cuts slices shorter while their segments take long, and longer while they are quick, within bounds', () => {
+  test('tries fewer segments in each phase, and sends weights in as many as their gradients had', () => {
     const state = create({ mesh: { segmentBytes: 64 }, workersWanted: 2, totalSteps: 100, checkpointEverySteps: 0 });
     let nowMs = 0;
     join(state, 'a', 'b');
-    const segmentBytesAfter = (tookMs: number): number => {
+    const segmentsAfter = (tookMs: number): number => {
       const all = (): Event[] =>
         ['a', 'b'].map((peer) => result(state, peer, [...state.workers.get(peer)!.work!.shards], {}, state.task!.kind));
       for (const event of all()) step(state, event, nowMs);
       nowMs += tookMs;
       for (const event of all()) step(state, event, nowMs);
       const [order] = orders(step(state, { type: 'committed' }, nowMs));
-      return order!.exchange!.segmentBytes;
+      return order!.exchange!.segments;
     };
-    assert.deepEqual([500, 7, 500, 500].map(segmentBytesAfter), [32, 32, 16, 16]);
-    assert.deepEqual([7, 1, 1, 1, 1, 1, 1, 1].map(segmentBytesAfter), [16, 32, 64, 128, 256, 512, 1024, 1024]);
+    assert.deepEqual([50, 50, 20, 90, 10, 30].map(segmentsAfter), [4, 4, 2, 2, 1, 8]);
   });
 
   test('computes again only what a lost worker kept, while others still compute', () => {

@@ -5,6 +5,7 @@
 import { type Exchange, maximumMembers, type PeerId } from '@lockstep/shared';
 import { unassign } from './audit.ts';
 import type { Event } from './events.ts';
+import { createSegmentTrials, noteExchange, type SegmentTrials } from './segments.ts';
 import { isIdle, readyWorkers, shardsOwed, type State, type Worker } from './state.ts';
 import { versionsOfTask } from './versions.ts';
 
@@ -21,20 +22,11 @@ export function isMesh(state: State): boolean {
   return workers > 1 && workers <= maxWorkers;
 }
 
-/**
- * The time that a segment should take, for each member of its exchange: the more members, the more messages each segment costs a worker.
- * A longer one keeps workers waiting who could pass it on. One of less than half that is not worth its messages.
- */
-const segmentMsPerMember = 5;
-/** How much shorter and longer than usual segments may become. Where latency takes the time, and not the bytes, shorter ones do not help. */
-const [shortestSegments, longestSegments] = [1 / 4, 16];
-
-/** Adapts the length of exchanged segments to the workers' links. It changes no bit. */
-function adaptSegments(state: State, segments: number, tookMs: number): void {
-  const { segmentBytes: usual } = state.plan.mesh!;
-  const slowness = tookMs / segments / (segmentMsPerMember * state.task!.shards.length);
-  if (slowness > 1) state.segmentBytes = Math.max(usual * shortestSegments, state.segmentBytes / 2);
-  else if (slowness < 1 / 2) state.segmentBytes = Math.min(usual * longestSegments, state.segmentBytes * 2);
+/** The trials of segments for the phase under way, among so many members. */
+export function trialsOf({ segmentTrials, cursor }: State, members: number): SegmentTrials {
+  const key = `${cursor.phase} ${members}`;
+  if (!segmentTrials.has(key)) segmentTrials.set(key, createSegmentTrials());
+  return segmentTrials.get(key)!;
 }
 
 export function exchangeAmong(state: State, workers: readonly Worker[]): Exchange {
@@ -44,7 +36,8 @@ export function exchangeAmong(state: State, workers: readonly Worker[]): Exchang
     members: workers.map(({ peer, contact }) => ({ peer, ...contact! })),
     // Long before the coordinator gives up on those who wait, they say for whom.
     timeoutMs: Math.floor(state.plan.workerTimeoutMs / 6),
-    segmentBytes: state.segmentBytes,
+    segments: state.segments,
+    segmentBytes: state.plan.mesh!.segmentBytes,
   };
 }
 
@@ -113,6 +106,6 @@ export function takeSlice(state: State, worker: Worker, { segments = 1, payload 
   work.segmentsTaken += 1;
   if (work.segmentsTaken < segments) return;
   shards[index!] = 'done';
-  if (shards.every((shard) => shard === 'done')) adaptSegments(state, segments, state.nowMs - work.sinceMs);
+  if (shards.every((shard) => shard === 'done')) noteExchange(trialsOf(state, shards.length), state.nowMs - work.sinceMs);
   worker.work = undefined;
 }

@@ -37,7 +37,7 @@ export interface Plan extends Pick<Draft<Work>, 'pictureSet' | 'pictureClass' | 
   readonly interpolates?: boolean;
   /** The evaluations, in the recipe's order, with the sizes of their splits, and after how many steps they are done (0: only at the end). */
   readonly evaluate?: { readonly everySteps: number; readonly evaluations: readonly { readonly name: string; readonly samples: number }[] };
-  /** Set if workers exchange tensors among themselves (`mesh.ts`). Segments of slices are at least so long, unless links are slow. */
+  /** Set if workers exchange tensors among themselves (`mesh.ts`). Segments of slices are at least so long. */
   readonly mesh?: { readonly segmentBytes: number } | undefined;
   /** The kind of device whose defaults the run has, if that was a guess: a first worker of the other kind ends this session. */
   readonly guessedDevices?: DeviceKind | undefined;

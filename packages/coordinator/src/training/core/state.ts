@@ -6,6 +6,7 @@ import type { Effect, Payload, TaskKind } from './events.ts';
 import type { Pace, WorkerPace } from './pace.ts';
 import type { Plan } from './plan.ts';
 import type { Reliability } from './quarantine.ts';
+import type { SegmentTrials } from './segments.ts';
 
 /** Shards that a worker was given to compute (WORK), and has not answered yet. */
 export interface Work {
@@ -112,8 +113,9 @@ export class State {
   /** In a mesh: the round until which tensors go by way of the coordinator, since exchanges between workers have failed. */
   starUntilRound = 0;
   failedExchanges = 0;
-  /** In a mesh: the least length of the segments in which workers pass slices on, for now. */
-  segmentBytes: number;
+  /** Into how many segments a mesh cuts slices: those of gradients in the last `reduce`, and then those of the weights that follow from them. */
+  segments = 1;
+  readonly segmentTrials = new Map<string, SegmentTrials>();
 
   /** Names of workers that an audit has found wrong, in the whole run. */
   readonly wrong: Set<string>;
@@ -154,7 +156,6 @@ export class State {
     this.cursor = start.cursor;
     this.versions = { ...start.versions };
     this.skippedRounds = start.skippedRounds ?? 0;
-    this.segmentBytes = plan.mesh?.segmentBytes ?? 0;
     this.wrong = new Set(start.wrongWorkers);
     this.startStep = start.cursor.step;
     this.checkpointStep = start.cursor.step;

@@ -153,5 +153,5 @@ function fits(from: PeerId, { task, nodes, segment = 0, payload }: Result, expec
 
 /** The number of answers in which each slice of a sum of gradients comes. */
 function segmentsOfSum({ state, trainer }: Expected): number {
-  return segmentsOf(trainer.answerLength(), state.task!.shards.length, state.segmentBytes);
+  return segmentsOf(trainer.answerLength(), state.task!.shards.length, { ...state.plan.mesh!, segments: state.segments });
 }

@@ -16,8 +16,8 @@ export function* slicesMessages(
   const weights: Float32Array[] = [];
   const isRounded = hasRoundedWeights(run, task);
   for (const name of networks) weights.push(yield* isRounded ? roundedWeights(model.get(name)!) : weightsToSend(model.get(name)!, threads));
-  const { members, segmentBytes, id } = exchange;
-  const segments = segmentsOf(Math.max(...weights.map(({ length }) => length)), members.length, segmentBytes);
+  const { members, id } = exchange;
+  const segments = segmentsOf(Math.max(...weights.map(({ length }) => length)), members.length, exchange);
   const messages = [];
   for (let segment = 0; segment < segments; segment += 1)
     for (const [index, { peer }] of members.entries()) {

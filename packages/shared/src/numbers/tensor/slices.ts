@@ -10,16 +10,15 @@ export function countInSlice({ start, end }: ReturnType<typeof sliceBounds>, cou
   return Math.min(Math.max(count - start, 0), end - start);
 }
 
-/** Size of a segment, a message's part of a slice, with which a run begins. The coordinator adapts it to the links. */
-export const usualSegmentBytes = 128 * 1024;
-const usualSegments = 8;
+/** Least size of a segment, a message's part of a slice. Where latency takes the time, and not the bytes, shorter ones do not help. */
+export const leastSegmentBytes = 32 * 1024;
 /** Greatest size of a segment, which is held in memory whole. */
 const longestSegmentBytes = 16 * 1024 * 1024;
 
 /** How many segments each of `count` slices of an array has. A worker forwards a segment while it receives the next. */
-export function segmentsOf(length: number, count: number, segmentBytes: number): number {
+export function segmentsOf(length: number, count: number, wanted: { readonly segments: number; readonly segmentBytes: number }): number {
   const bytes = (length * Float32Array.BYTES_PER_ELEMENT) / count;
-  return Math.max(1, Math.min(usualSegments, Math.floor(bytes / segmentBytes)), Math.ceil(bytes / longestSegmentBytes));
+  return Math.max(1, Math.min(wanted.segments, Math.floor(bytes / wanted.segmentBytes)), Math.ceil(bytes / longestSegmentBytes));
 }
 
 export function sliceOf(flat: Float32Array, count: number, index: number): Float32Array {
