@@ -82,3 +82,24 @@ for (const [name, system] of Object.entries(systems)) {
     assert.doesNotMatch(output, /lockstep-native|apt-get/);
   });
 }
+
+// Wine never tells a process that its console closes, so Node's event for that is raised by hand.
+const closing = `import { existsSync } from 'node:fs';
+  const timer = setInterval(() => existsSync('closed') && (clearInterval(timer), process.emit('SIGHUP')), 50).unref();`;
+
+test(
+  'on Windows, a run whose console is closed stops with a checkpoint',
+  { skip: process.platform !== 'win32' && windows.skip },
+  async (t) => {
+    const system = process.platform === 'win32' ? real : windows;
+    const { cwd } = await projectOn(t, system);
+    await writeFile(join(cwd, 'closing.mjs'), closing);
+    const flags = ['--recipe', './recipe.mjs', ...quick, '--workers', '1', '--spawn', '--backend', 'wasm', '--steps', '100000'];
+    const run = await startOn(t, system, ['--import', './closing.mjs', bins.coordinator, ...flags, '--run-dir', 'run', ...free], { cwd });
+    const files = filesOf(join(cwd, 'run'));
+    await until('a step', async () => run.child.exitCode !== null || (await files.losses()).length > 0, patienceMs);
+    await writeFile(join(cwd, 'closed'), '');
+    assert.match(await outputOf(run, errorTable.stopped.exitCode), /its console was closed\. Resume with: /);
+    assert.equal((await eventsNamed(files, 'checkpoint')).at(-1)?.['step'], (await files.losses()).length);
+  },
+);
