@@ -36,7 +36,8 @@ windows() {
   for each in usr/lib/wine/wine64 usr/lib/wine/wineserver64; do
     "$loader" --library-path "$libraries" usr/bin/patchelf --set-interpreter "$loader" --force-rpath --set-rpath "$libraries" "$each"
   done
-  sed -i "s|=/usr/lib/wine|=$PWD/usr/lib/wine|" usr/lib/wine/wineserver
+  # Its server stays for ten seconds after the last program, so that a test's next command need not boot Windows again.
+  sed -i "s|=/usr/lib/wine|=$PWD/usr/lib/wine|; s|-p0|-p10|" usr/lib/wine/wineserver
   # As Debian's script of installation does: Wine takes only a library that bears this mark for one of its own.
   cp usr/x86_64-w64-mingw32/lib/zlib1.dll "$libraries/wine/x86_64-windows"
   { printf 'Wine builtin DLL'; head -c 16 /dev/zero; } | dd of="$libraries/wine/x86_64-windows/zlib1.dll" bs=1 seek=64 conv=notrunc status=none

@@ -26,7 +26,8 @@ describe('HTTP of a run', { concurrency: false }, () => {
     assert.equal((await status(run)).state, 'waiting');
 
     // The command it gave, as typed, twice.
-    const [program, ...args] = command.split(' ') as ['worker', ...string[]];
+    const words = [...command.matchAll(/(['"])(.*?)\1|\S+/g)].map(([word, , quoted]) => quoted ?? word);
+    const [program, ...args] = words as ['worker', ...string[]];
     for (const name of ['a', 'b']) start(t, program, [...args, '--name', name, '--backend', 'wasm']);
     await stepsDone(run, 4);
     assert.deepEqual(await get(`${url}/readyz`).then(({ code, text }) => [code, text.split(':')[0]]), [200, 'training']);

@@ -108,7 +108,7 @@ test('names tell what is held out, and the log says it', async () => {
   assert.deepEqual(await splits(published), {
     train: 'a',
     held: 'c',
-    notes: `The test split is ${published}/data/validation-0.jsonl. The first text begins: "aaa"`,
+    notes: `The test split is ${join(published, 'data', 'validation-0.jsonl')}. The first text begins: "aaa"`,
   });
   const folder = await place({ 'train/x/1.txt': 'aaa', 'train/2.txt': 'ddd', 'Test/1.md': 'bbb' });
   assert.deepEqual(await splits(folder), { train: 'd', held: 'b', notes: `The test split is ${folder}/Test.` });

@@ -163,6 +163,8 @@ describe('parts of a model', () => {
     assert.ok(!downloads().some((line) => line.endsWith('.safetensors')));
     await fetchModel(source, quiet);
     assert.equal(readFileSync(join(folder, 'two.safetensors'), 'utf8'), '22');
+    // The hash of a cached file is told by its symbolic link, which Windows may refuse.
+    if (process.platform === 'win32') return;
     hub.asAnotherProcess();
     assert.deepEqual(await listWeightFiles(source, quiet), files);
   });

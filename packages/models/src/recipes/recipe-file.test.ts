@@ -237,7 +237,7 @@ test('for a browser, the files of a recipe are modules that import each other an
 test('what is wrong in a file that a recipe imports is told of that file', async () => {
   const refused = async (name: string, files: Record<string, string>): Promise<string> => {
     await loadWith(name, { ...several, ...files }).catch(() => {});
-    return refusal(path.join(folder, name, 'recipe.ts'));
+    return portablePath(await refusal(path.join(folder, name, 'recipe.ts')));
   };
   assert.match(
     await refused('a', { 'two.mjs': "\nthrow new Error('no luck');" }),

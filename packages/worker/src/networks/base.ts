@@ -10,6 +10,7 @@ import {
   LockstepError,
   type RunBase,
   type RunBases,
+  system,
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
@@ -34,10 +35,13 @@ export async function openBases(tf: Tf, bases: RunBases = {}): Promise<Record<st
 async function openBase(tf: Tf, name: string, { files }: RunBase): Promise<Network> {
   const stored = await tensorsOfBase(files.map(({ path }) => path));
   const count = stored.reduce((sum, { shape }) => sum + elementCount(shape), 0);
+  const remedy = system.hasNativeBackends
+    ? "Install TensorFlow with 'npx --no -- lockstep-native', and use --backend tensorflow."
+    : 'Use a smaller model, or --backend tensorflow on Linux.';
   if (tf.getBackend() === 'wasm' && count > maximumOnWasm)
     throw new LockstepError(
       'backend-unavailable',
-      `The base '${name}' has ${count} parameters, and the backend wasm holds at most ${maximumOnWasm}. Install TensorFlow with 'npx --no -- lockstep-native', and use --backend tensorflow.`,
+      `The base '${name}' has ${count} parameters, and the backend wasm holds at most ${maximumOnWasm}. ${remedy}`,
     );
   const frozen: Tensor[] = [];
   // One at a time, so that no more than one weight is in memory twice.

@@ -10,6 +10,7 @@ import {
   type Say,
   type Settings,
   settingsOf,
+  system,
   usualShardCount,
   visibleGpus,
 } from '@lockstep/shared';
@@ -109,7 +110,9 @@ const wasmRoom: Room = {
   name: 'the backend wasm',
   bytes: 2 ** 32,
   sharers: 1,
-  advice: "TensorFlow: 'npx --no -- lockstep-native' installs it, for --backend tensorflow",
+  advice: system.hasNativeBackends
+    ? "TensorFlow: 'npx --no -- lockstep-native' installs it, for --backend tensorflow"
+    : '--backend tensorflow, which needs Linux',
 };
 
 /** The memory for workers that the coordinator starts. Undefined if it starts none, or cannot tell. */
