@@ -25,7 +25,7 @@ export interface Understanding {
   readonly decisions: readonly Decision[];
 }
 
-/** The last release of each former reading, oldest first. Their rules are in the `former.ts` of each folder. */
+/** The last release of each former reading, oldest first. Their rules are in the files called `former`. */
 const lastReleases = ['0.4.2', '0.6.0', '0.6.1', '0.6.2'] as const;
 
 /** The reading of new runs. If the same files and stored decisions come to give other samples, add a release to the list above. */

@@ -53,7 +53,7 @@ export function guessLabels(split: Samples, hasCaptions: boolean): LabelSource {
   const { samples, annotations } = split;
   const folders = labelsOf(split, 'folders');
   const isOneEach = (source: Columns): boolean => [...valuesIn(annotations, source).values()].every(({ length }) => length === 1);
-  const column = columnsCalled(annotations, labelColumns).find((source) => isOneEach(source) && classCount(labelsOf(split, source)) > 1);
+  const column = columnsCalled(annotations, labelColumns).find((source) => isOneEach(source) && areClasses(labelsOf(split, source)));
   // A table knows better than folders, which may be parts of a download. If both agree, folders have the better names.
   if (column !== undefined && (classCount(folders) < 2 || isOtherGrouping(labelsOf(split, column), folders))) return column;
   const paths = classPaths(split, []);
@@ -68,12 +68,17 @@ export function guessLabels(split: Samples, hasCaptions: boolean): LabelSource {
   // The only column of a table, whatever its name, if it has few and short values.
   const [only, ...more] = allColumns(annotations.filter(({ isSidecars }) => !isSidecars));
   const values = only === undefined || more.length > 0 || !isOneEach(only) ? new Map<ListedFile, string>() : labelsOf(split, only);
-  const areClasses = repeats(values) && [...values.values()].every((value) => /^\S+( \S+)?$/.test(value) && !/^-?\d*\.\d+$/.test(value));
-  if (areClasses && !hasCaptions && !/^(partition|split)$/.test(only!.letters)) return { tables: only!.tables, columns: only!.columns };
+  const areShort = repeats(values) && [...values.values()].every((value) => /^\S+( \S+)?$/.test(value));
+  if (areShort && areClasses(values) && !hasCaptions && !/^(partition|split)$/.test(only!.letters))
+    return { tables: only!.tables, columns: only!.columns };
   return classCount(folders) === 1 && !hasCaptions ? 'folders' : 'none';
 }
 
 const classCount = (labels: LabelMap): number => new Set(labels.values()).size;
+
+/** Fractions are measurements, such as scores. */
+const areClasses = (labels: LabelMap): boolean =>
+  classCount(labels) > 1 && ![...labels.values()].some((label) => /^-?\d*\.\d*[1-9]\d*$/.test(label));
 
 /** Whether a table labels nearly all samples that are in folders, and groups them otherwise. */
 function isOtherGrouping(table: LabelMap, folders: LabelMap): boolean {
@@ -116,7 +121,9 @@ export function labelsOf(split: Samples, source: LabelSource, trained: readonly 
   for (const column of allColumns(annotations)) {
     const values = valuesIn(annotations, column);
     const labels = each((file) => values.get(file)?.map((value) => (indexOf(value) < 0 ? value.split(' ')[0]! : value))[0]);
-    if (labels.size > 0 && [...labels.values()].every((label) => indexOf(label) >= 0 && /\D/.test(label))) return labels;
+    // Any column of small numbers would fit classes that are numbers.
+    const isClass = (label: string): boolean => indexOf(label) >= 0 && (/\D/.test(label) || labelColumns.includes(column.letters));
+    if (labels.size > 0 && [...labels.values()].every(isClass)) return labels;
   }
   return classCount(byFolders) > 1 ? byFolders : new Map();
 }

@@ -3,7 +3,7 @@
  * says, or else a guess. All three go the same way from there.
  */
 import { join } from 'node:path';
-import { nameFirst, shellWord } from '@lockstep/shared';
+import { nameFirst } from '@lockstep/shared';
 import type { DataChoices } from '../common/data-request.ts';
 import { type FileList, folderOf, type ListedFile } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
@@ -232,10 +232,8 @@ function onCaptions(source: CaptionSource, { captions = [], files }: SampleSet, 
 
 function onUnused(unused: readonly Annotation[], damaged: Annotations['damaged']): Decision[] {
   const named = unused.map(({ name, columns }) => (columns.length === 0 ? name : `${name} (${nameFirst(columns, 6)})`));
-  const example = unused.find(({ columns }) => columns.length > 0);
-  const column = example === undefined ? '' : shellWord(`${example.name}:${example.columns[0]}`);
-  const advice =
-    example === undefined ? '--splits train=FILE,test=FILE reads lists' : `--labels or --captions reads a column, as in --labels ${column}`;
+  const hasColumns = unused.some(({ columns }) => columns.length > 0);
+  const advice = hasColumns ? '--labels COLUMN or --captions COLUMN reads one' : '--splits train=FILE,test=FILE reads lists';
   // Notes in prose are no tables, and need not be.
   const errors = [...damaged].filter(([name]) => !name.endsWith('.txt') || name.includes('*')).map(([, error]) => error.message);
   const summary = `Not used, although ${named.length === 1 ? 'it names' : 'they name'} samples: ${nameFirst(named)}. ${advice}.`;

@@ -143,6 +143,17 @@ const cases: Readonly<Record<string, Case>> = {
     train: ['train_images/1.jpg: 10', 'train_images/2.jpg: 2', 'train_images/3.jpg: 1'],
     files: { 'train.csv': 'label,image_id\n10,1\n2,2\n1,3\n' },
   },
+  GTSRB: {
+    train: ['Train/0/0_1.png: 0', 'Train/1/1_1.png: 1'],
+    test: ['Test/00000.png: 1'],
+    others: ['Meta/0.png'],
+    files: { 'Test.csv': 'Width,ClassId,Path\n0,1,Test/00000.png\n' },
+  },
+  'scores, which are no classes': {
+    train: ['train/1.jpg', 'train/2.jpg'],
+    files: { 'train.csv': 'id,target\n1,0.31\n2,0.52\n' },
+    warns: /Not used, .*train\.csv \(target\)/,
+  },
   'Pascal VOC': { train: ['JPEGImages/1.jpg', 'JPEGImages/2.jpg'], others: ['SegmentationClass/1.png', 'SegmentationObject/1.png'] },
   YOLO: {
     train: ['images/train/1.jpg'],
@@ -272,6 +283,16 @@ test('what outweighs the data is named, and a README is never the data beside ot
 test('a table is the data beside a few figures, and is found below folders', async () => {
   await write(['download/plot.png'], { 'download/homes.csv': `rooms,price\n${'3,100\n4,200\n'.repeat(20)}` });
   assert.equal((await open()).count, 40);
+});
+
+test('a table of texts below a README is text, and options for images are not passed over', async () => {
+  const rows = Array.from(
+    { length: 30 },
+    (_, row) => `The story ${row} goes on and on for a while so that it is clearly a text and no class\n`,
+  );
+  await writeFiles(directory, { 'README.md': 'A card', 'data/train.csv': `text\n${rows.join('')}` });
+  assert.match(said(await open()), /The first text begins: "The story 0/);
+  await assert.rejects(open({ labels: 'text' }), refused(/--labels is for data with a file for each sample/));
 });
 
 test('an option that names nothing is refused with what there is', async () => {

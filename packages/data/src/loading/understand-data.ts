@@ -1,7 +1,7 @@
 /** Decides which files below `--data` are the data, and says which are left out. Layouts of samples are decided in `layouts/layout.ts`. */
 import { stat } from 'node:fs/promises';
-import { basename, join } from 'node:path';
-import { LockstepError } from '@lockstep/shared';
+import { basename, dirname, join } from 'node:path';
+import { LockstepError, shellWord } from '@lockstep/shared';
 import { z } from 'zod';
 import { archivesToOpen, withArchives } from '../archives/open-archives.ts';
 import { createUnpack } from '../archives/unpack.ts';
@@ -57,6 +57,14 @@ const mostStoredNames = 200;
 
 /** Finds a split of the data. `say` gets a sentence before archives are unpacked. Throws `data-invalid` or `disk`. */
 export async function understandData(search: DataSearch, say?: (sentence: string) => void): Promise<UnderstoodData> {
+  const option = (['labels', 'captions', 'splits'] as const).find((name) => search[name] !== undefined);
+  if (option === undefined) return findAny(search, say);
+  const found = await findAny({ ...search, wanted: search.wanted ?? 'pictures' }, say);
+  if (found.format === 'pictures' || found.format === 'sample-arrays') return found;
+  return refuseData(`--${option} is for data with a file for each sample, and ${search.path} holds texts, tables or arrays. Drop it.`);
+}
+
+async function findAny(search: DataSearch, say: ((sentence: string) => void) | undefined): Promise<UnderstoodData> {
   const facts = await stat(search.path).catch((cause: unknown) => unreadable(search.path, cause));
   if (readsAsIn(search.understood, '0.6.2')) return facts.isDirectory() ? findFormerly(search) : findFile(search);
   const unpack = createUnpack(say);
@@ -81,24 +89,24 @@ export async function understandData(search: DataSearch, say?: (sentence: string
     return { format, train, test, decisions: [files, ...decisions] };
   }
 
-  // Files beside an archive come before those in it, which are usually the same.
-  const isLoose = ({ name }: ListedFile): boolean => !value.archives.some((archive) => name.startsWith(`${archive}/`));
-  const isPacked =
-    archives.length > 0 &&
-    !list.files.some((file) => isLoose(file) && (isTable(file.name) || /\.(txt|jsonl)$/i.test(file.name)) && !isAbout(baseOf(file.name)));
-  if (isPacked && archives.length > 1)
+  // Tables and texts beside an archive come before those in it, which are usually the same.
+  const hasLoose = included.some(({ name }) => (/\.(txt|jsonl)$/i.test(name) ? !isAbout(baseOf(name)) : isTable(name)));
+  const [archive, other] = hasLoose ? [] : archives;
+  if (other !== undefined) {
+    const best = archives.find(({ name }) => partIn(name) === 'train') ?? archive!;
     refuseData(
-      `${search.path} has several archives: ${someFiles(archives)}. Name one: --data ${archives[0]!.path}, or unpack them into one folder.`,
+      `${search.path} has several archives: ${someFiles(archives)}. Name one: --data ${shellWord(best.path)}, or unpack them into one folder.`,
     );
-  const files = isPacked ? list.files : only(outer, search).files;
-  const followed = stored?.read === undefined ? files : files.filter(({ name }) => stored.read!.includes(name));
-  const root = isPacked ? { path: await unpack(archives[0]!), prefix: `${archives[0]!.name}/` } : { path: outer.path, prefix: '' };
-  const inRoot = followed.flatMap((file) =>
-    file.name.startsWith(root.prefix) ? [{ ...file, name: file.name.slice(root.prefix.length) }] : [],
+  }
+  const { files } = archive === undefined ? only(outer, search) : list;
+  const [path, prefix] = archive === undefined ? [outer.path, ''] : [await unpack(archive), `${archive.name}/`];
+  const followed = files.filter(({ name }) => name.startsWith(prefix) && (stored?.read?.includes(name) ?? true));
+  const { found, paths } = await findWhole(
+    { ...search, path },
+    followed.map((file) => ({ ...file, name: file.name.slice(prefix.length) })),
   );
-  const { found, paths } = await findWhole({ ...search, path: root.path }, inRoot);
   // An IDX file may have been unpacked into a folder of its name.
-  const read = files.filter(({ path }) => paths.has(path) || paths.has(join(path, '..')));
+  const read = files.filter((file) => paths.has(file.path) || paths.has(dirname(file.path)));
   const names = read.length > mostStoredNames ? {} : { read: read.map(({ name }) => name) };
   return { ...found, decisions: [onFiles(files, read, [], { ...value, format: 'whole', ...names })] };
 }
@@ -168,6 +176,12 @@ async function findWhole(search: Search, files: readonly ListedFile[]): Promise<
   const folders = data.length === 0 ? [] : commonFolder(data).split('/').slice(0, -1);
   const end = folders.findIndex((name) => partOfFolder(name) !== undefined || isIdx(name));
   const path = join(search.path, ...folders.slice(0, end < 0 ? undefined : end));
+  const npz = data.filter((name) => /\.npz$/i.test(name));
+  const isSpread = npz.some((name) => folderOf(name) !== folderOf(npz[0]!) && partIn(name) === undefined);
+  if (isSpread && npz.length === data.length && data.every((name) => name.includes('/')))
+    refuseData(
+      `${search.path} has .npz files in several folders. If each is a sample, save it with numpy.save, as .npy; otherwise give --data one of them.`,
+    );
   const find = async (split: Search['split']): Promise<FoundData> => {
     const own = seeing({ ...search, split }, files);
     const texts = await findTexts(own);
@@ -177,16 +191,27 @@ async function findWhole(search: Search, files: readonly ListedFile[]): Promise<
       return { format: 'text', texts };
     if (data.length === 0 && others.length > 0)
       refuseData(`${search.path} has no data that can be read, but ${someFiles(others)}. ${adviceOn(others[0]!.name)}.`);
-    return findInFolder({ ...own, path: folders.length === 0 ? search.path : path });
+    const rows = (await areTablesTexts(own, files)) ? await findTexts({ ...own, wanted: 'text' }) : undefined;
+    return rows?.paths.every(isTable) !== true
+      ? findInFolder({ ...own, path: folders.length === 0 ? search.path : path })
+      : { format: 'text', texts: rows };
   };
   const found = await find(search.split);
   const other = await find(search.split === 'train' ? 'test' : 'train').catch((error: unknown) => {
     if (error instanceof LockstepError) return undefined;
     throw error;
   });
-  const pathsOf = (each: FoundData | undefined): readonly string[] => (each?.format === 'text' ? each.texts.paths : (each?.paths ?? []));
   return { found, paths: new Set([...pathsOf(found), ...pathsOf(other)]) };
 }
+
+/** Whether a folder holds tables alone, and the largest would be read as texts if `--data` named it. */
+async function areTablesTexts(search: Search, files: readonly ListedFile[]): Promise<boolean> {
+  const [largest] = files.filter(({ name }) => isTable(name)).toSorted((one, other) => other.size - one.size);
+  if (search.wanted !== undefined || largest === undefined || files.some(({ name }) => isArrays(baseOf(name)))) return false;
+  return (await findFile({ ...search, path: largest.path, split: 'train' })).format === 'text';
+}
+
+const pathsOf = (found: FoundData | undefined): readonly string[] => (found?.format === 'text' ? found.texts.paths : (found?.paths ?? []));
 
 /** `companions` have a decision of their own. */
 function onFiles(all: readonly ListedFile[], read: readonly ListedFile[], companions: readonly ListedFile[], value: Files): Decision {
