@@ -67,7 +67,7 @@ const usage = {
   groups,
   examples: [
     ['coordinator --workers 4 --spawn', 'train on this machine with four workers'],
-    ['coordinator --data photos --spawn', 'train a model of a folder of pictures, on every GPU'],
+    ['coordinator --data photos --spawn', 'train a model of a folder of images, on every GPU'],
     ['coordinator --workers 4 --bind tcp://0.0.0.0:5555 --keys keys', 'wait for four workers from any machine that has a key'],
     ['coordinator --resume --epochs 20', 'continue the newest run, to 20 epochs in total'],
     ['coordinator --config runs/mine/config.json --spawn', 'repeat a run, with the same weights'],

@@ -4,9 +4,9 @@ import { LockstepError } from '@lockstep/shared';
 export const commandPurposes = {
   train: 'Train a model. The command can be left out',
   inspect: 'Show what is understood of a data set, and some samples',
-  sample: 'Generate pictures or texts with a trained model',
-  predict: 'Predict for new rows or pictures with a trained model',
-  evaluate: 'Score the pictures that a trained model generates',
+  sample: 'Generate images or texts with a trained model',
+  predict: 'Predict for new rows or images with a trained model',
+  evaluate: 'Score the images that a trained model generates',
   export: 'Write a trained model and a web page that uses it',
   watch: 'Show runs in a browser, and compare them',
   recipe: 'Print a built-in recipe as a file to change',

@@ -57,8 +57,8 @@ const fixedTable = {
   initOptimizer: { describe: "With --init-from RUN: also take over the state of its optimizers, such as Adam's moments", check: truth },
   learningRate: { defaultDescription: "the recipe's", describe: 'Learning rate of all networks', check: real(1e-12, 1e3) },
   pictureSize: {
-    defaultDescription: "the recipe's, or one that fits the pictures",
-    describe: 'Size to scale the pictures of a folder to: 64 crops the middle of each to a square, 64x48 keeps all of it',
+    defaultDescription: "the recipe's, or one that fits the images",
+    describe: 'Size to scale the images of a folder to: 64 crops the middle of each to a square, 64x48 keeps all of it',
     placeholder: 'SIZE',
     check: matching(/^[1-9]\d{0,3}(x[1-9]\d{0,3})?$/, 'the side of a square, such as 64, or WIDTHxHEIGHT, such as 64x48'),
   },
@@ -89,19 +89,19 @@ const fixedTable = {
   exclude: { describe: "Files or folders below --data that are not read, such as 'masks,*.gif'", placeholder: 'PATTERN,...', check: text },
   splits: {
     defaultDescription: 'by the names of folders, lists and columns',
-    describe: 'Which pictures are held out: train=A,test=B with folders or lists of names, [FILE:]COLUMN, or none',
+    describe: 'Which images are held out: train=A,test=B with folders or lists of names, [FILE:]COLUMN, or none',
     placeholder: 'SOURCE',
     check: text,
   },
   labels: {
     defaultDescription: 'what is found',
-    describe: 'Where the classes of pictures come from: folders, subfolders, names, [FILE:]COLUMN, or none',
+    describe: 'Where the classes of images come from: folders, subfolders, names, [FILE:]COLUMN, or none',
     placeholder: 'SOURCE',
     check: text,
   },
   captions: {
     defaultDescription: 'what is found',
-    describe: "Where the captions of pictures come from: [FILE:]COLUMN, files such as '*.txt', names, or none",
+    describe: "Where the captions of images come from: [FILE:]COLUMN, files such as '*.txt', names, or none",
     placeholder: 'SOURCE',
     check: text,
   },
@@ -198,7 +198,7 @@ const changeableTable = {
   keep: { default: 3, describe: 'Number of checkpoints to keep', check: whole(1, 1e6) },
   gridEvery: {
     defaultDescription: `${usualGrids.gridEverySteps}, and after steps ${usualGrids.earlyGrids.join(' and ')}`,
-    describe: 'Steps between pictures or texts that show what the model has learned (0: only at the end)',
+    describe: 'Steps between images or texts that show what the model has learned (0: only at the end)',
     check: whole(0, 2 ** 31),
   },
   evaluateEvery: {
@@ -215,18 +215,18 @@ const changeableTable = {
     describe: 'Early stopping: end the run after this many evaluations without a better --keep-best metric',
     check: whole(1, 1e6),
   },
-  tensorboard: { describe: 'Also write losses, metrics and pictures for TensorBoard, to tensorboard/ in the run directory', check: truth },
+  tensorboard: { describe: 'Also write losses, metrics and images for TensorBoard, to tensorboard/ in the run directory', check: truth },
   trace: { describe: 'Write a timeline of the coordinator and all workers to trace.json in the run directory', check: truth },
   data: {
     defaultDescription: 'MNIST, which is included',
     describe:
-      'Data set (docs/data.md): a folder or archive of pictures, text, IDX, .npy or CIFAR-10 files, one such file, a table, or a module',
+      'Data set (docs/data.md): a folder or archive of images, text, IDX, .npy or CIFAR-10 files, one such file, a table, or a module',
     check: filePath,
   },
   folders: {
     default: 'auto',
     describe:
-      'What folders called train, test and the like are: splits of the data, or classes. auto decides by the folders beside them. none: no folder is either, and all pictures below --data are read together',
+      'What folders called train, test and the like are: splits of the data, or classes. auto decides by the folders beside them. none: no folder is either, and all images below --data are read together',
     check: choice(['auto', 'splits', 'classes', 'none'] as const),
   },
   verifyData: { describe: 'Compute the SHA-256 of large data again, even if its files seem unchanged', check: truth },

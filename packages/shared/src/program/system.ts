@@ -1,5 +1,5 @@
 /**
- * What differs between Linux, macOS and Windows. No other source asks which system it runs on (`test/house/systems.test.ts`): it asks
+ * What differs between Linux, macOS and Windows. No other source asks which system it runs on (a lint rule enforces this): it asks
  * `system` for the trait that it depends on, or calls a function of this file.
  */
 import type { ChildProcess } from 'node:child_process';

@@ -56,11 +56,11 @@ const common = {
   learningRate: positive,
   schedule: schedule.optional(),
   reduceOnPlateau: reduceOnPlateau.optional(),
-  /** The largest L2 norm of the network's gradient. Larger gradients are scaled down to it. */
+  /** Gradient clipping: the largest L2 norm of the network's gradient. Larger gradients are scaled down to it. */
   clipNorm: positive.optional(),
   /** Clips each element of the gradient to [-clipValue, clipValue]. Not together with `clipNorm`. */
   clipValue: positive.optional(),
-  /** Keeps a moving average of the weights, which grids, evaluations and exported models use. Each update changes it by 1 - decay. */
+  /** Keeps an exponential moving average (EMA) of the weights, which grids, evaluations and exported models use. Each update changes it by 1 - decay. */
   average: z.strictObject({ decay: fraction }).optional(),
 };
 

@@ -47,7 +47,7 @@ export interface NumberSpec {
   /** Number of classes, for int32: values are 0 to `classes` - 1. Data with other values is refused. */
   readonly classes?: number;
   readonly names?: readonly string[];
-  /** Captions that grids are drawn for, one for each row, as the classes of their words. */
+  /** Captions that grids are generated for, one for each row, as the classes of their words. */
   readonly examples?: readonly (readonly number[])[];
   /** Replaces missing values: a number, or the mean of the column. Without it, data with missing values is refused. */
   readonly missing?: number | 'mean';
@@ -105,7 +105,7 @@ export type DescribeContext<N extends string, D extends string, B extends string
 export interface PhaseResult {
   /** The value to minimize: a scalar, the mean over the samples. */
   readonly loss: Tensor;
-  /** Further figures to be logged, each a mean over the samples. */
+  /** Further metrics to be logged, each a mean over the samples. */
   readonly metrics?: Readonly<Record<string, Tensor>>;
   /** What the loss was divided by, if not by the number of samples, such as `tf.sum(mask)`. With 0, loss and metrics are ignored. */
   readonly weight?: Tensor;
@@ -216,11 +216,11 @@ export interface Recipe<
   /** Networks whose kernels are divided by their largest singular value (Miyato et al. 2018). */
   readonly spectralNormalization?: readonly NoInfer<N>[];
   /**
-   * Draws samples [n, ...shape] from random inputs: images like `real` or the first field of `data` with a range, or else numbers like the
-   * first field of float32. For text, an object. Without it, the run draws no grids.
+   * Generates samples [n, ...shape] from random inputs: images like `real` or the first field of `data` with a range, or else numbers like the
+   * first field of float32. For text, an object. Without it, the run makes no grids.
    */
   readonly generate?: ((context: GenerateContext<N, NoInfer<I | C>, NoInfer<B>>) => Tensor) | TextSpec<N, NoInfer<D>, NoInfer<B>>;
-  /** A field of `data` with classes or captions. `generate` gets the class or caption of each sample to draw, by the field's name. */
+  /** A field of `data` with classes or captions. `generate` gets the class or caption of each sample to generate, by the field's name. */
   readonly conditionedOn?: C;
   readonly describe?: DescribeSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
   readonly predict?: PredictSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;

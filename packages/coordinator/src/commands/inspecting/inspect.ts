@@ -21,7 +21,7 @@ import { gridOf, readSamples, sampleLines } from './samples.ts';
 
 const ownTable = {
   count: { default: 8, describe: 'Number of samples to show', check: whole(0, 1024) },
-  out: { describe: 'Write the pictures of these samples to this PNG file', check: filePath },
+  out: { describe: 'Write the images of these samples to this PNG file', check: filePath },
 } as const satisfies OptionTable;
 
 /** The options of training that decide how data is read. */
@@ -37,7 +37,7 @@ const usage = {
   name: 'coordinator inspect',
   purpose: 'Shows what is understood of a data set, and some samples as the model gets them. Trains nothing.',
   examples: [
-    ['coordinator inspect --data archive.zip --out samples.png', 'files, splits, classes and captions, and a picture of some samples'],
+    ['coordinator inspect --data archive.zip --out samples.png', 'files, splits, classes and captions, and a grid of some samples'],
     ['coordinator inspect --run-dir runs/mine', 'the data of a run'],
   ],
 } as const;

@@ -20,7 +20,7 @@ import { csvLine } from './csv-lines.ts';
 import { type Answering, loadAnswering, type Prediction, readTask, type Task } from './predictor.ts';
 
 const predictTable = {
-  data: { describe: 'A table (.csv, .parquet, .xlsx), or for a classifier of images a picture or a folder of them', check: filePath },
+  data: { describe: 'A table (.csv, .parquet, .xlsx), or for a classifier of images, one image or a folder of them', check: filePath },
   to: { defaultDescription: 'standard output', describe: 'CSV file to write', placeholder: 'FILE', check: filePath },
   ...trainedRunTable,
   sheet: tableOptions.sheet,
@@ -32,10 +32,10 @@ const usage = {
   name: 'coordinator predict',
   synopsis: '--data PATH [OPTIONS]',
   purpose:
-    'Predicts for new rows or pictures with a trained model. Writes them as CSV, each with the predicted number, or class and its probability.',
+    'Predicts for new rows or images with a trained model. Writes them as CSV, each with the predicted number, or class and its probability.',
   examples: [
     ['coordinator predict --data new.csv', 'the rows of new.csv, with the answers of the newest run'],
-    ['coordinator predict --run-dir runs/pets --data photos --to pets.csv', 'the class of each picture in a folder'],
+    ['coordinator predict --run-dir runs/pets --data photos --to pets.csv', 'the class of each image in a folder'],
   ],
 } as const;
 

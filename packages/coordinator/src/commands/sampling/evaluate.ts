@@ -32,8 +32,8 @@ const maximumTraining = 60_000;
 const evaluateTable = {
   ...drawingTable,
   data: { ...optionTable.data, defaultDescription: 'where the run had it', describe: 'Where the data of the run is now, if it has moved' },
-  count: { default: 10_000, describe: 'Number of pictures to generate and compare', check: whole(64, 50_000) },
-  test: { default: 10_000, describe: 'Most pictures of the test split to compare with', check: whole(1, 1_000_000) },
+  count: { default: 10_000, describe: 'Number of images to generate and compare', check: whole(64, 50_000) },
+  test: { default: 10_000, describe: 'Most images of the test split to compare with', check: whole(1, 1_000_000) },
   classifier: {
     defaultDescription: 'no such scores',
     describe: 'Run directory of a classifier, for FID-like scores in its features (--recipe classifier trains one for MNIST)',
@@ -44,7 +44,7 @@ const evaluateTable = {
 const usage = {
   name: 'coordinator evaluate',
   purpose:
-    'Scores the pictures that a trained model generates: evaluation.json, and report.html with pictures and how each score was computed.',
+    'Scores the images that a trained model generates: evaluation.json, and report.html with images and how each score was computed.',
   examples: [['coordinator evaluate --run-dir runs/mine', 'scores of the newest checkpoint']],
 } as const;
 

@@ -32,15 +32,15 @@ import { wantedOf } from './wanted.ts';
 
 const sampleTable = {
   ...drawingTable,
-  count: { defaultDescription: '64 pictures, 1000 rows of numbers, or one text', describe: 'Number of samples', check: whole(1, 50_000) },
+  count: { defaultDescription: '64 images, 1000 rows of numbers, or one text', describe: 'Number of samples', check: whole(1, 50_000) },
   class: {
     defaultDescription: 'eight of each class in turn',
-    describe: 'For pictures of several classes: name or number of the class to generate',
+    describe: 'For images of several classes: name or number of the class to generate',
     placeholder: 'CLASS',
     check: text,
   },
   prompt: {
-    describe: 'For pictures learned with captions: what to generate. For chats: the message. For text: the beginning',
+    describe: 'For images learned with captions: what to generate. For chats: the message. For text: the beginning',
     check: (flag: string, value: unknown): string => (value === '' ? value : text(flag, value)),
   },
   system: {
@@ -72,12 +72,12 @@ type SampleOptions = ValuesOf<typeof sampleTable>;
 const usage = {
   name: 'coordinator sample',
   purpose:
-    'Generates samples with a trained model. Pictures: a PNG of each, one of all, and their values in samples.npy. Numbers: a table, samples.csv. Texts: on standard output, and a file of each.',
+    'Generates samples with a trained model. Images: a PNG of each, one of all, and their values in samples.npy. Numbers: a table, samples.csv. Texts: on standard output, and a file of each.',
   examples: [
     ['coordinator sample', 'pictures, numbers or a text of the newest run'],
-    ['coordinator sample --run-dir runs/mine --count 100 --seed 1', 'a hundred other pictures'],
+    ['coordinator sample --run-dir runs/mine --count 100 --seed 1', 'a hundred other images'],
     ['coordinator sample --class cat --count 16', 'cats, from a model of a folder with classes'],
-    ["coordinator sample --prompt 'a red heart' --count 16", 'hearts, from a model of pictures with captions'],
+    ["coordinator sample --prompt 'a red heart' --count 16", 'hearts, from a model of images with captions'],
     ["coordinator sample --prompt 'Where is my parcel?'", 'the answer of a model that was fine-tuned on chats'],
     ["coordinator sample --prompt 'Once upon' --length 500", 'a longer text'],
   ],
