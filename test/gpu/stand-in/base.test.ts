@@ -1,0 +1,25 @@
+/** A frozen base on the stand-in: it goes to the GPU once, in its 16 bits, for the fingerprint and all steps together. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { endless, root, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
+import { writeBase } from '../../e2e/made-up-base.ts';
+import { stepsDone } from '../../e2e/scenarios.ts';
+import { countsOf, standIn, withoutCuda } from './stand-in.ts';
+
+test('a base is uploaded once', { skip: withoutCuda }, async (t) => {
+  const directory = await temporaryDirectory(t);
+  const cache = { XDG_CACHE_HOME: join(directory, 'cache') };
+  const [width, layers] = [2048, 9];
+  const baseBytes = 2 * width * (784 + (layers - 1) * width);
+  const base = writeBase(join(directory, 'base'), { width, layers });
+  const recipe = ['--recipe', join(root, 'test/fixtures/on-base.mjs')];
+  const run = await startRun(t, { args: [...recipe, ...endless, '--init-from', base, '--workers', '1'], environment: cache });
+  const environment = { ...(await standIn(directory)), ...cache };
+  const { child } = start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'cuda', ...recipe], environment);
+  await stepsDone(run, 3);
+  const { uploadedBytes, downloadedBytes } = countsOf(directory, child.pid!);
+  const counts = `${uploadedBytes} bytes up and ${downloadedBytes} down in ${(await run.losses()).length} steps; the base has ${baseBytes}`;
+  t.diagnostic(counts);
+  assert.ok(uploadedBytes >= baseBytes && uploadedBytes < 1.5 * baseBytes && downloadedBytes < baseBytes / 2, counts);
+});
