@@ -38,7 +38,7 @@ export function readsPackedRows(recipe: DataSpecs | undefined): boolean {
 /** Opens a split, in rows of the recipe's size, or else of `request.packing`. Throws `data-invalid`. */
 export async function openChats(files: TextFiles, request: DataRequest, { say }: OpenOptions): Promise<Dataset> {
   const { recipe, tokenizer, split } = request;
-  const source = files.source.replace(/^the text /, '');
+  const source = files.source.replace(/^(the text( in)?|\d+ texts in) /, '');
   if (tokenizer === undefined)
     refuseData(`The model of --init-from has no tokenizer.json, which ${source} needs. Give one with --tokenizer.`);
   const examples = await readExamples(files.paths, tokenizer, request.fields, say);
