@@ -100,6 +100,7 @@ test(
     await until('a step', async () => run.child.exitCode !== null || (await files.losses()).length > 0, patienceMs);
     await writeFile(join(cwd, 'closed'), '');
     assert.match(await outputOf(run, errorTable.stopped.exitCode), /its console was closed\. Resume with: /);
-    assert.equal((await eventsNamed(files, 'checkpoint')).at(-1)?.['step'], (await files.losses()).length);
+    const lastStep = String((await files.losses()).length).padStart(6, '0');
+    assert.ok(existsSync(join(cwd, 'run/checkpoints', `step-${lastStep}`)));
   },
 );
