@@ -12,3 +12,4 @@ export { repairKernels } from './wasm-kernels/index.ts';
 export { setArithmetic } from './wasm-kernels/mixed-types.ts';
 export { frozenTensor, staysPacked, widen } from './backends/frozen.ts';
 export { isNativeInstalled } from './backends/native-addon.ts';
+export { setCorrections } from './backends/corrections.ts';

@@ -13,7 +13,7 @@ import {
   updatedNetworks,
   withAugmentation,
 } from '@lockstep/shared';
-import { type Backend, setArithmetic, setGpuArithmetic } from '@lockstep/tensorflow';
+import { type Backend, setArithmetic, setCorrections, setGpuArithmetic } from '@lockstep/tensorflow';
 import { openBases } from '../networks/base.ts';
 import { buildNetworks, manifestsOf } from '../networks/networks.ts';
 import { createDecode } from './decode-texts.ts';
@@ -109,6 +109,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   setGradients(backend.tf, arithmetic);
   setArithmetic(backend.tf, arithmetic);
   setGpuArithmetic(backend.tf, arithmetic);
+  setCorrections(backend.tf, arithmetic);
   const trained = await buildNetworks(backend.tf, recipe, arithmetic);
   const manifests = manifestsOf(trained);
   const networks = { ...trained, ...(await openBases(backend.tf, run.bases)) };

@@ -18,7 +18,80 @@ const resizeGradient: GradientOf = (tf, stock) => (dy, saved, attributes) => {
   return { images: () => tf.mul(averages(), factors[0] * factors[1]) };
 };
 
-const gradients: Readonly<Record<string, GradientOf>> = { Tile: tileGradient, ResizeNearestNeighbor: resizeGradient };
+/**
+ * The gradient of an operation that is linear along each of some axes: `dy` times the transposed matrix of each. `matrixOf` makes the
+ * matrix [after, before] of an axis from the identity, by the operation itself, and returns undefined for axes that stay.
+ */
+function linearGradient(
+  tf: Tf,
+  dy: Tensor,
+  shape: readonly number[],
+  matrixOf: (identity: () => Tensor, axis: number) => Tensor | undefined,
+): Tensor {
+  return shape.reduce((gradient, size, axis) => {
+    const matrix = matrixOf(() => tf.eye(size), axis);
+    if (matrix === undefined) return gradient;
+    const order = [...shape.keys()].with(axis, shape.length - 1).with(shape.length - 1, axis);
+    const moved = tf.transpose(gradient, order);
+    const rows = tf.matMul(tf.reshape(moved, [-1, moved.shape.at(-1)!]), tf.reshape(matrix, [-1, size]));
+    return tf.transpose(tf.reshape(rows, moved.shape.with(shape.length - 1, size)), order);
+  }, dy);
+}
+
+/**
+ * TF.js's gradients of resizing ignore `halfPixelCenters`, and with `alignCorners` divide by zero for a side of one pixel. Enlarging by
+ * whole factors to the nearest pixel is the same with any centres.
+ */
+const centredResizeGradient =
+  (resize: 'resizeBilinear' | 'resizeNearestNeighbor'): GradientOf =>
+  (tf, former) =>
+  (dy, saved, attributes) => {
+    const [from, to] = [saved[0]!.shape, (dy as Tensor).shape];
+    const isRepeating = resize === 'resizeNearestNeighbor' && [1, 2].every((axis) => Number.isInteger(to[axis]! / from[axis]!));
+    const [alignCorners, halfPixelCenters] = [attributes['alignCorners'] === true, attributes['halfPixelCenters'] === true];
+    const hasOnePixel = [from[1], from[2], to[1], to[2]].includes(1);
+    if (!(halfPixelCenters && !isRepeating) && !(alignCorners && hasOnePixel)) return former.gradFunc(dy, saved, attributes);
+    const matrixOf = (identity: () => Tensor, axis: number): Tensor | undefined =>
+      from[axis] === to[axis]
+        ? undefined
+        : tf.image[resize](tf.expandDims<ReturnType<Tf['tensor3d']>>(identity(), 1), [to[axis]!, 1], alignCorners, halfPixelCenters);
+    return { images: () => linearGradient(tf, dy as Tensor, from, matrixOf) };
+  };
+
+/** TF.js's gradient leaves out what the mirrored elements add. */
+const mirrorPadGradient: GradientOf =
+  (tf) =>
+  (dy, [x], attributes) => {
+    const { paddings, mode } = attributes as unknown as { paddings: [number, number][]; mode: 'reflect' | 'symmetric' };
+    const matrixOf = (identity: () => Tensor, axis: number): Tensor | undefined =>
+      paddings[axis]!.every((each) => each === 0) ? undefined : tf.mirrorPad(identity(), [paddings[axis]!, [0, 0]], mode); // prettier-ignore
+    return { x: () => linearGradient(tf, dy as Tensor, x!.shape, matrixOf) };
+  };
+
+/** TF.js's gradient is transposed unless the sums go along the last axis. */
+const cumsumGradient: GradientOf = (tf) => (dy, _, attributes) => {
+  const { axis, exclusive, reverse } = attributes as unknown as { axis: number; exclusive: boolean; reverse: boolean };
+  return { x: () => tf.cumsum(dy as Tensor, axis, exclusive, !reverse) };
+};
+
+/** Whole numbers change in steps, so their gradient is zero. TF.js's are those of a division and of a copy. */
+const floorDivGradient: GradientOf =
+  (tf) =>
+  (_, [a, b]) => ({ a: () => tf.zeros(a!.shape), b: () => tf.zeros(b!.shape) });
+const castGradient: GradientOf = (tf, former) => (dy, saved, attributes) =>
+  attributes['dtype'] === 'int32' ? { x: () => tf.zeros((dy as Tensor).shape) } : former.gradFunc(dy, saved, attributes);
+
+/** Our gradients: the kernel, the first arithmetic that has it, and what it makes of the gradient before it. */
+const gradients: readonly (readonly [string, number, GradientOf])[] = [
+  ['Tile', 2, tileGradient],
+  ['ResizeNearestNeighbor', 2, resizeGradient],
+  ['ResizeNearestNeighbor', 5, centredResizeGradient('resizeNearestNeighbor')],
+  ['ResizeBilinear', 5, centredResizeGradient('resizeBilinear')],
+  ['MirrorPad', 5, mirrorPadGradient],
+  ['Cumsum', 5, cumsumGradient],
+  ['FloorDiv', 5, floorDivGradient],
+  ['Cast', 5, castGradient],
+];
 
 /** Operations that give true or false, with the names of their inputs. Their gradient is zero; TF.js refuses to differentiate them. */
 const decisions = {
@@ -32,11 +105,13 @@ const stockGradients = new WeakMap<Tf, ReadonlyMap<string, Gradient>>();
 
 /** Registers the gradients of an arithmetic: a run keeps the one it began with (`shared/src/protocol/run-settings.ts`). */
 export function setGradients(tf: Tf, arithmetic: number): void {
-  const areOurs = arithmetic > 1;
   if (!stockGradients.has(tf)) passDecisions(tf);
-  const stock = stockGradients.get(tf) ?? new Map(Object.keys(gradients).map((kernel) => [kernel, tf.getGradient(kernel)]));
+  const stock = stockGradients.get(tf) ?? new Map(gradients.map(([kernel]) => [kernel, tf.getGradient(kernel)]));
   stockGradients.set(tf, stock);
-  for (const [kernel, theirs] of stock) tf.registerGradient(areOurs ? { ...theirs, gradFunc: gradients[kernel]!(tf, theirs) } : theirs);
+  const own = new Map(stock);
+  for (const [kernel, first, gradientOf] of gradients)
+    if (arithmetic >= first) own.set(kernel, { ...own.get(kernel)!, gradFunc: gradientOf(tf, own.get(kernel)!) });
+  for (const gradient of own.values()) tf.registerGradient(gradient);
   orderTape(tf, arithmetic > 3);
 }
 

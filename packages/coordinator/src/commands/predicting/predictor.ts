@@ -13,6 +13,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { type ModelSample, type SampleSource, sampleSourceFor } from '@lockstep/data';
+import { setCorrections } from '@lockstep/tensorflow';
 import { filesOf } from '../../storage/run/model-export.ts';
 import { exportsOf, trainedNetworks } from '../../storage/run/results.ts';
 import { readTrainedRun, type TrainedRun, type TrainedRunRequest } from '../sampling/trained-run.ts';
@@ -85,6 +86,11 @@ export async function readTask(request: TrainedRunRequest, say: Say): Promise<Ta
   const run = await readTrainedRun({ ...request, ignoresData: true }, say);
   const { recipe, understood, run: settings } = run.prepared;
   const { name, target, inputs: names, output } = predictionOf(recipe);
+  if (recipe.bases !== undefined)
+    throw new LockstepError(
+      'usage',
+      `The recipe '${recipe.name}' has a frozen base, which predict does not load. Its evaluations measure it.`,
+    );
   const inputs = dataInputs(recipe).filter((input) => names.includes(input.name));
   const numbers = inputs.reduce((sum, { spec }) => sum + (('classes' in spec && spec.classes) || elementCount(spec.shape)), 0);
   return {
@@ -143,6 +149,7 @@ export async function loadAnswering(tf: Tf, { run, target, inputs, output }: Tas
       samples.forEach((sample, row) => values.set(sample.values[index]!, row * length));
       return [name, tf.tensor(values, [samples.length, ...spec.shape])] as const;
     });
+    setCorrections(tf, run.prepared.run.arithmetic ?? 1);
     try {
       const found = tf.reshape(output({ tf, networks, ...Object.fromEntries(tensors) } as Parameters<typeof output>[0]), [
         samples.length,
@@ -154,6 +161,9 @@ export async function loadAnswering(tf: Tf, { run, target, inputs, output }: Tas
       throw new LockstepError('recipe-invalid', `Recipe '${recipe.name}' must predict [n, ${width}] numbers, and failed: ${why}.`, {
         cause,
       });
+    } finally {
+      // The rest of the program computes as it did.
+      setCorrections(tf, 1);
     }
   };
   return {

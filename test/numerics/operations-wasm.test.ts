@@ -1,0 +1,3 @@
+import { operationProperties } from './operation-properties.ts';
+
+await operationProperties('wasm', { required: true });
