@@ -28,6 +28,7 @@ test('the largest sheet of a workbook is read, below its title, or the one that 
   assert.equal(cars.decisions![0]!.summary, "The sheet 'Cars' is read, and not 'Notes', 'Shops'.");
   assert.deepEqual(read(await openDataset({ path, split: 'train', table: { sheet: 'shops' } })), { size: [1], town: ['Ulm'] });
   await assert.rejects(openDataset({ path, split: 'train', table: { sheet: 'Vans' } }), refused(/no sheet 'Vans', but Notes, Cars, Shops/));
+  await assert.rejects(openDataset({ path: fixture('stray.xlsx'), split: 'train' }), refused(/the value in XFD1048576, a sheet spans/));
   await writeFiles(directory, { 'locked.xlsx': Uint8Array.of(0xd0, 0xcf, 0x11, 0xe0) });
   await assert.rejects(openDataset({ path: join(directory, 'locked.xlsx'), split: 'train' }), refused(/If it has a password/));
 });

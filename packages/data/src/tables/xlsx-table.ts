@@ -1,5 +1,6 @@
 /** Tables in workbooks of Excel. Formulas are read as their stored results, and errors such as #DIV/0! as empty cells. */
 import { stat } from 'node:fs/promises';
+import { text } from 'node:stream/consumers';
 import { LockstepError } from '@lockstep/shared';
 import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
 import { cellOf, identityOf, quoted, refuseTable, type Table } from './table.ts';
@@ -7,6 +8,9 @@ import { filled, headerOf, type Row, sampledRows } from './table-rows.ts';
 
 /** The most bytes that a workbook may unpack to: about three million cells. It is read whole, into several times as much memory. */
 const maximumBytes = 128 * 2 ** 20;
+
+/** The most cells between A1 and the last values of a sheet. Empty ones take memory too. */
+const maximumCells = 2 ** 25;
 
 /** Reads the sheet of this name, or else the one with the most cells. */
 export async function readXlsxTable(path: string, sheet: string | undefined): Promise<Table> {
@@ -60,11 +64,9 @@ interface Sheet {
 }
 
 async function sheetsOf(path: string): Promise<Sheet[]> {
-  // Imported here, since few data sets need them.
-  const [{ openPromise }, { default: readWorkbook }] = await Promise.all([import('yauzl'), import('read-excel-file/node')]);
-  let bytes = 0;
-  for await (const entry of (await openPromise(path, { lazyEntries: true })).eachEntry()) bytes += entry.uncompressedSize;
-  if (bytes > maximumBytes) refuseTable(path, 'it unpacks to more than 128 MiB. Save the sheet as CSV, and give --data that file');
+  // Imported here, since few data sets need it.
+  const { default: readWorkbook } = await import('read-excel-file/node');
+  await checkSize(path);
   return (await readWorkbook(path)).map(({ sheet: name, data }) => {
     const margin = (data[0] ?? []).findIndex((_, column) => data.some((row) => row[column] !== null));
     const rows = data
@@ -72,4 +74,26 @@ async function sheetsOf(path: string): Promise<Sheet[]> {
       .filter(({ cells }) => filled(cells) > 0);
     return { name, rows, cellCount: rows.reduce((sum, { cells }) => sum + filled(cells), 0) };
   });
+}
+
+/** Refuses a workbook that would fill the memory, before it is parsed. */
+async function checkSize(path: string): Promise<void> {
+  const zip = await (await import('yauzl')).openPromise(path, { lazyEntries: true });
+  let bytes = 0;
+  for await (const entry of zip.eachEntry()) {
+    bytes += entry.uncompressedSize;
+    if (bytes > maximumBytes) refuseTable(path, 'it unpacks to more than 128 MiB. Save the sheet as CSV, and give --data that file');
+    if (!entry.fileName.endsWith('.xml')) continue;
+    let [rows, columns] = [0, 0];
+    // Matches the cells that hold something.
+    for (const [, letters, row] of (await text(await zip.openReadStreamPromise(entry))).matchAll(/<(?:\w+:)?c r="([A-Z]+)(\d+)"[^>/]*>/g)) {
+      rows = Math.max(rows, Number(row));
+      columns = Math.max(columns, letters!.split('').reduce((column, letter) => column * 26 + letter.charCodeAt(0) - 64, 0)); // prettier-ignore
+      if (rows * columns > maximumCells)
+        refuseTable(
+          path,
+          `with the value in ${letters}${row}, a sheet spans ${rows} rows of ${columns} columns. Delete values that lie far from the table`,
+        );
+    }
+  }
 }
