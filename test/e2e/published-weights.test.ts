@@ -7,9 +7,9 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { copyOf } from '@lockstep/models';
-import { useMockHub } from '../../packages/models/src/hub/testing.ts';
+import { startMockHub, useMockHub } from '../../packages/models/src/hub/testing.ts';
 import { writeGpt2 } from '../numerics/random-gpt2.ts';
-import { temporaryDirectory } from './harness.ts';
+import { eventually, needsSignals, start, temporaryDirectory, within } from './harness.ts';
 import { trainHere } from './here.ts';
 
 const vocabulary = ['h', 'i', 'Ġ', 'Ċ', 'hi', 'Ġhi', '<|endoftext|>'];
@@ -68,4 +68,16 @@ test('a run records the commit of a model from the hub, and its command resumes 
   await trainHere(t, { args: [...args, '--steps', '2'], directory });
   const config = JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as { initFrom: string; steps: number };
   assert.deepEqual([config.initFrom, config.steps, hub.requests], [`hf:someone/tiny@${commit}`, 2, []]);
+});
+
+test('Ctrl-C ends a download at once', { skip: needsSignals }, async (t) => {
+  const { model, text, recipe } = await writeFiles(t);
+  const files = { 'config.json': '{}', 'tokenizer.json': JSON.stringify(tokenizer), 'model.safetensors': 'never sent' };
+  const hub = await startMockHub(t, { 'someone/tiny': files });
+  hub.intercept = (line) => line.startsWith('CDN');
+  const args = ['--recipe', recipe, '--data', text, '--init-from', 'hf:someone/tiny', '--run-dir', join(model, 'run')];
+  const program = start(t, 'coordinator', args, hub.environment);
+  await eventually(program, 'the download', () => hub.requests.includes('CDN model.safetensors'));
+  program.child.kill('SIGINT');
+  assert.equal((await within(program, 'its exit', program.exited)).code, 0);
 });

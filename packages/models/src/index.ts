@@ -10,6 +10,7 @@ export type { NamedWeight } from './formats/named-weight.ts';
 export { indexFile, isPublishedModel, readPublishedModel, weightsFile } from './formats/published-model.ts';
 export { invalid } from './formats/source-file.ts';
 export { fetchConfig, fetchFile, fetchModel, fetchTokenizer, listWeightFiles, pinRevision } from './hub/hugging-face.ts';
+export { sizeText } from './hub/progress-bar.ts';
 export { asRemote, isRemote } from './hub/source.ts';
 export { copyAdvice, copyOf } from './recipes/built-in-copy.ts';
 export { loadBuiltInRecipe, type LoadedRecipe, loadRecipe, recipeModules, recipePlace, whereIn } from './recipes/recipe-file.ts';

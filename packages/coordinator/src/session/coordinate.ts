@@ -1,11 +1,12 @@
 /** One run from its options to its end, for `main.ts` and `train`. What can be refused is refused before a port is opened. */
-import { type Log, readToken } from '@lockstep/shared';
+import { type Log, readToken, type Say } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, usualWorkers } from '../options/resolve-options.ts';
 import type { LogFile } from '../reporting/log-file.ts';
 import { openMirror } from '../storage/mirror/mirror.ts';
 import { type Best, createBest } from '../storage/run/best.ts';
+import { localPath } from '../storage/initial-weights/read.ts';
 import { aboutOf } from '../storage/run/config-file.ts';
 import { readEvaluations } from '../storage/run/line-files.ts';
 import { fineTuningBytes } from '../storage/run/fine-tuning.ts';
@@ -40,8 +41,11 @@ export async function coordinate(coordination: Coordination): Promise<Coordinate
   if (commandLine.resume && origin.resumes === undefined) log.warn(await describeMissing(resolved));
   const about = origin.resumes === undefined ? undefined : aboutOf(origin.base!.file);
   const expected = await expectDevices(resolved, origin, log);
-  const preparing = prepare(resolved, about, (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence), expected.kind);
-  // It may take minutes to read the data.
+  const say: Say = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
+  const preparing = prepare(resolved, about, say, expected.kind).then((prepared) =>
+    about === undefined ? withDownload(prepared, resolved, say) : prepared,
+  );
+  // It may take minutes to read the data and to download a model.
   const prepared = await Promise.race([preparing, coordination.stop.then(() => undefined)]);
   if (prepared === undefined) {
     void preparing.then(release).catch(() => {});
@@ -51,6 +55,17 @@ export async function coordinate(coordination: Coordination): Promise<Coordinate
     return await trainIn(coordination, prepared, expected);
   } finally {
     await release(prepared);
+  }
+}
+
+/** Downloads the model of --init-from, once all else is known to be fine, and while a signal still ends the program at once. */
+async function withDownload(prepared: Prepared, { initFrom }: Options, say: Say): Promise<Prepared> {
+  try {
+    if (initFrom !== undefined) await localPath(initFrom, say);
+    return prepared;
+  } catch (error) {
+    await release(prepared);
+    throw error;
   }
 }
 

@@ -1,7 +1,16 @@
 /** Exports a run that has fine-tuned a language model, in the formats of PEFT, transformers and llama.cpp. */
 import { basename, join } from 'node:path';
 import { chatFormatOf, readTokenizerConfig, type StoredTokenizer, systemPromptOf } from '@lockstep/data';
-import { adapterOf, type Dtype, type FineTuned, ggufFiles, peftFiles, transformersFiles, writeTensorFile } from '@lockstep/models';
+import {
+  adapterOf,
+  type Dtype,
+  type FineTuned,
+  ggufFiles,
+  peftFiles,
+  sizeText,
+  transformersFiles,
+  writeTensorFile,
+} from '@lockstep/models';
 import { LockstepError, type Log, makeDirectory, type Say, shellWord, writeFileAtomically } from '@lockstep/shared';
 import { type TrainedNetwork, trainedNetworks } from '../../storage/run/results.ts';
 import type { TrainedRun } from '../sampling/trained-run.ts';
@@ -52,7 +61,7 @@ export async function exportLanguageModel(run: TrainedRun, { directory, format, 
   const bytes = await writeTensorFile(path, weights, say);
   for (const [name, text] of Object.entries(texts)) await writeFileAtomically(join(directory, name), text);
   const types = [...new Set(weights.tensors.filter(({ shape }) => shape.length > 1).map((tensor) => tensor.dtype))];
-  log.info(`Model of step ${run.checkpoint.cursor.step}: ${path} (${types.join(' and ')}, ${(bytes / 1e6).toFixed(1)} MB)`);
+  log.info(`Model of step ${run.checkpoint.cursor.step}: ${path} (${types.join(' and ')}, ${sizeText(bytes)})`);
   log.info(usage(directory, path));
   if (model.systemPrompt !== undefined)
     log.info(`Give it the system prompt that it was trained with: ${JSON.stringify(model.systemPrompt)}`);

@@ -55,7 +55,8 @@ export async function tokenizerBeside(source: string, say: Say): Promise<string 
   return (await exists(tokenizer)) ? tokenizer : undefined;
 }
 
-async function localPath(source: string, say: Say): Promise<string> {
+/** The path of what follows --init-from. A model from the hub is downloaded, unless it is cached. */
+export async function localPath(source: string, say: Say): Promise<string> {
   const { place } = partsOf(source);
   return isRemote(place) ? fetchModel(place, say) : place;
 }
