@@ -106,7 +106,7 @@ def is_quantized_alike(case):
 
 
 def in_ollama(folder, tokenizer, prompts):
-    """Whether the Modelfile gives the prompts of the model's own template, and as many tokens."""
+    """Whether the Modelfile gives the prompts of the model's own template, and as many tokens. It must have no SYSTEM."""
     with tempfile.TemporaryDirectory() as home, serving(lambda _: ["ollama", "serve"], "api/version", HOME=home, OLLAMA_NO_CLOUD="1") as (ask, environment):
         subprocess.run(["ollama", "create", "tuned", "-f", folder / "Modelfile"], env=environment, check=True, capture_output=True, timeout=300)
         asked = {"model": "tuned", "stream": False, "options": {"num_predict": 1, "num_thread": 1, "num_ctx": 256}}
