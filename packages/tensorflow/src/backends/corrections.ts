@@ -210,10 +210,10 @@ const sliding = /^(Fused)?(Depthwise)?Conv[23][Dd](Native)?$|^(Avg|Max)Pool(3D|W
 function checkWindow(
   name: string,
   { x, filter }: Inputs,
-  { pad, filterSize, strides, dilations = 1, dataFormat }: Pooling & { dilations?: Sizes; dataFormat?: string },
+  { pad, filterSize, strides, dilations, dataFormat }: Pooling & { dilations?: Sizes | null; dataFormat?: string },
 ): void {
   const sides = dataFormat === 'NCHW' || dataFormat === 'NCDHW' ? x!.shape.slice(2) : x!.shape.slice(1, -1);
-  const window = sides.map((_, axis) => (along(filter?.shape ?? filterSize, axis) - 1) * along(dilations, axis) + 1);
+  const window = sides.map((_, axis) => (along(filter?.shape ?? filterSize, axis) - 1) * along(dilations ?? 1, axis) + 1);
   if (typeof pad === 'number' && sides.length === 2 && (window[0] !== window[1] || along(strides, 0) !== along(strides, 1)))
     refuse(
       `with a number as its padding, ${name} of TF.js takes the height of its window and of its strides for the width too: use tf.pad and 'valid'`,
