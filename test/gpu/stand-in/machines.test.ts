@@ -139,7 +139,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
       args: ['--recipe', 'dcgan', '--spawn', '--batch-size', '8192', '--shards', '1', ...waiting],
       environment,
     });
-    assert.notEqual((await run.exited).code, 0);
+    assert.equal((await run.exited).code, 12);
     assert.match(run.output(), /The GPU's memory is full.*--shards/);
   });
 });

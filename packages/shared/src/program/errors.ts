@@ -24,7 +24,7 @@ export const errorTable = {
   'resume-invalid': { exitCode: 9, meaning: 'there is no valid checkpoint, or a flag contradicts the run being resumed' },
   disk: { exitCode: 10, meaning: "the run directory, its copy (`--mirror-to`) or the user's cache cannot be written", passing: true },
   'backend-unavailable': { exitCode: 11, meaning: 'the chosen backend cannot be loaded on this machine' },
-  'gpu-unavailable': { exitCode: 12, meaning: 'the GPU asked for does not exist or cannot be used', passing: true },
+  'gpu-unavailable': { exitCode: 12, meaning: 'the GPU asked for does not exist, cannot be used, or has too little memory', passing: true },
   'workers-missing': { exitCode: 13, meaning: 'fewer healthy workers than --min-workers for longer than --join-timeout', passing: true },
   'coordinator-unreachable': {
     exitCode: 14,

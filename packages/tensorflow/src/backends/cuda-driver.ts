@@ -1,4 +1,4 @@
-/** What Lockstep asks of NVIDIA's driver itself, past TensorFlow: why it does not start, and pinned memory. */
+/** What Lockstep asks of NVIDIA's driver itself, past TensorFlow: whether it starts, its version, and pinned memory. */
 import { loadKoffi, LockstepError } from '@lockstep/shared';
 import type { Staging } from './accelerator/transfers.ts';
 
@@ -30,6 +30,14 @@ export function driverFault(): string | undefined {
   } catch (error) {
     return (error as Error).message.replace(/^Failed to load shared library: /, '');
   }
+}
+
+/** Whether the driver starts, and supports no CUDA 12. TensorFlow for CUDA 12 would end the process while it loads. */
+export function isBeforeCuda12(): boolean {
+  if (driverFault() !== undefined) return false;
+  const version = [0];
+  openDriver().call('cuDriverGetVersion(_Out_ int *)', version);
+  return version[0]! < 12_000;
 }
 
 /**

@@ -14,8 +14,11 @@ import { driverFault } from './cuda-driver.ts';
 /** Loaded libraries: koffi unloads one that nothing refers to. */
 const loaded: unknown[] = [];
 
-/** Loads the CUDA libraries of a build, before TensorFlow is. Throws `backend-unavailable` with the one that is missing or does not load. */
-export function useCudaLibraries(build: string): void {
+/**
+ * Loads the CUDA libraries of a build, before TensorFlow is, and returns whether it did. Throws `backend-unavailable` with the one that is
+ * missing or does not load.
+ */
+export function useCudaLibraries(build: string): boolean {
   const files = cudaFiles(build);
   const refuse = (problem: string): never => {
     throw new LockstepError('backend-unavailable', `Backend cuda: ${problem}. Run 'npx --no -- lockstep-native --cuda'.`);
@@ -23,7 +26,7 @@ export function useCudaLibraries(build: string): void {
   const missing = files.filter((file) => !existsSync(file));
   if (missing.length > 0) refuse(`TensorFlow needs ${missing.join(', ')}, which ${missing.length === 1 ? 'is' : 'are'} missing`);
   // Images are built on machines without a driver, which cuDNN needs to load.
-  if (files.length === 0 || driverFault() !== undefined) return;
+  if (files.length === 0 || driverFault() !== undefined) return false;
   addXlaFlags([`--xla_gpu_cuda_data_dir="${join(build, 'nvidia/cuda_nvcc')}"`]);
   for (const file of files.filter((each) => basename(each).includes('.so.'))) {
     try {
@@ -32,4 +35,5 @@ export function useCudaLibraries(build: string): void {
       refuse(`${file} does not load (${(error as Error).message})`);
     }
   }
+  return true;
 }

@@ -5,7 +5,7 @@ import { openAccelerator } from './accelerator/accelerator.ts';
 import type { Backend } from './backend.ts';
 import { tfjsNodeBackend } from './compile/backend.ts';
 import { addXlaFlags } from './compile/xla.ts';
-import { driverFault, pinnedStaging } from './cuda-driver.ts';
+import { driverFault, isBeforeCuda12, pinnedStaging } from './cuda-driver.ts';
 import { useCudaLibraries } from './cuda-libraries.ts';
 import { builtAddon, nativeCommand } from './native-addon.ts';
 import { loadNativePackage } from './native-library.ts';
@@ -28,16 +28,16 @@ export async function loadCuda(gpu: Gpu): Promise<Backend> {
   // The driver reads them when it starts.
   Object.assign(process.env, cudaEnvironment, gpuEnvironment(gpu));
   const addon = builtAddon('cuda');
-  if (addon !== undefined) useCudaLibraries(dirname(addon));
+  const refuse = async (problem: string): Promise<never> => {
+    throw new LockstepError('gpu-unavailable', `Backend cuda cannot use GPU ${gpu.index} (${gpu.name}): ${problem}. ${await remedyFor(gpu)}`);
+  };
+  const hasOwnCuda = addon !== undefined && useCudaLibraries(dirname(addon));
+  if (hasOwnCuda && isBeforeCuda12()) await refuse('the driver does not support CUDA 12');
   const tf = await loadNativePackage('cuda', packageName);
   // Before the first kernel is compiled.
   if (addon !== undefined) addXlaFlags(xlaFlags);
   const problem = gpuProblem(tf);
-  if (problem !== undefined)
-    throw new LockstepError(
-      'gpu-unavailable',
-      `Backend cuda cannot use GPU ${gpu.index} (${gpu.name}): ${problem}. ${await remedyFor(gpu)}`,
-    );
+  if (problem !== undefined) await refuse(problem);
   const accelerator = addon === undefined ? undefined : openAccelerator(tf, addon, pinnedStaging());
   const backend = tfjsNodeBackend('cuda', `${gpu.name} (GPU ${gpu.index})`, tf, { xlaFlags, allowTf32, accelerator });
   return accelerator === undefined ? { ...backend, remark: slowAddon } : backend;
