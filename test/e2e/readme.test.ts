@@ -9,6 +9,7 @@ import { spawn } from 'node:child_process';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { isLong } from '../form.ts';
 import { copyProject, linkPackages, projectFiles } from './clean-copy.ts';
 import { root, temporaryDirectory } from './harness.ts';
@@ -129,14 +130,13 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
     assert.match(output, /This machine can train with .*wasm/);
   },
-  // test/e2e/one-package.test.ts and packages.test.ts do these, in projects of their own.
-  'npm install --ignore-scripts $(npm pack --silent /path/to/lockstep)': async () => {},
+  // test/e2e/packages.test.ts does this, in a project of its own.
   'npx --no -- lockstep-native': async () => {},
   // Downloads 3.4 GB. What it chooses for which GPU: test/native/gpu-needs.test.ts.
   'npx --no -- lockstep-native --cuda': async () => {},
   'npx --no -- coordinator --spawn --recipe ./classes.ts': async (place) => {
-    const readme = await readFile(join(root, 'README.md'), 'utf8');
-    await writeFile(join(place.directory, 'classes.ts'), /```ts\n(.*?)```/s.exec(readme)![1]!);
+    const page = await readFile(join(root, 'docs/own-project.md'), 'utf8');
+    await writeFile(join(place.directory, 'classes.ts'), /```ts\n(.*?)```/s.exec(page)![1]!);
     const { code, output } = await place.run(`npx --no -- coordinator --spawn --workers 2 --recipe ./classes.ts ${spawned}`);
     assert.equal(code, 0, output);
     assert.match(output, /Weights of classifier: sha256/);
@@ -147,6 +147,11 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     const { code, output } = await place.run(line);
     assert.equal(code, 0, output);
     assert.match(output, /photos\/ holds 8 pictures in 2 folders: training the recipe pictures/);
+  },
+  'npx --no -- coordinator inspect --data photos/': async (place) => {
+    const { code, output } = await place.run('npx --no -- coordinator inspect --data photos/');
+    assert.equal(code, 0, output);
+    assert.match(output, /cat/);
   },
   'npx --no -- coordinator sample --class cat --count 16': async (place) => {
     const { code, output } = await place.run('npx --no -- coordinator sample --class cat --count 16');
@@ -177,13 +182,39 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
     assert.match(output, /Once upon a time/);
   },
-  'npx --no -- coordinator --spawn --batch-size 1024': async (place) => {
-    const { code, output } = await place.run(
-      `npx --no -- coordinator --spawn --batch-size 1024 --steps 1 --grid-every 0 --metrics-port 0 ${anyPort}`,
-    );
+  'npx --no -- coordinator --spawn --data examples/cars.csv': async (place) => {
+    const { code, output } = await place.run(`npx --no -- coordinator --spawn --data examples/cars.csv --workers 1 ${spawned}`);
     assert.equal(code, 0, output);
-    assert.match(output, /in 16 shards/);
+    assert.match(output, /training the recipe numbers/);
   },
+  'npx --no -- coordinator predict --data examples/cars.csv': async (place) => {
+    const { code, output } = await place.run('npx --no -- coordinator predict --data examples/cars.csv');
+    assert.equal(code, 0, output);
+  },
+  // A tiny model stands for the published one.
+  'npx --no -- coordinator --spawn --init-from hf:HuggingFaceTB/SmolLM2-135M-Instruct --data chats.jsonl': async (place) => {
+    await writeTinyLlama(join(place.directory, 'tiny'));
+    await writeFile(join(place.directory, 'chats.jsonl'), '{"prompt": "Where is it?", "completion": "Here."}\n'.repeat(8));
+    const flags = `--backend wasm --workers 1 --steps 1 --set context=48 --metrics-port 0 ${anyPort}`;
+    const { code, output } = await place.run(`npx --no -- coordinator --spawn --init-from tiny --data chats.jsonl ${flags}`);
+    assert.equal(code, 0, output);
+  },
+  'npx --no -- coordinator sample --prompt "Where is my parcel?"': async (place) => {
+    const { code, output } = await place.run('npx --no -- coordinator sample --prompt "Where is my parcel?" --length 4');
+    assert.equal(code, 0, output);
+  },
+  'npx --no -- coordinator export --format gguf --to support-bot': async (place) => {
+    const { code, output } = await place.run('npx --no -- coordinator export --format gguf --to support-bot && ls support-bot/model.gguf');
+    assert.equal(code, 0, output);
+  },
+  'npx --no -- coordinator --spawn': async (place) => {
+    const { code, output } = await place.run(`npx --no -- coordinator --spawn --steps 1 --grid-every 0 --metrics-port 0 ${anyPort}`);
+    assert.equal(code, 0, output);
+    assert.match(output, /Recipe gan: 1 steps? of batch 256 in 4 shards/);
+  },
+  // test/gpu/stand-in/machines.test.ts runs both, on four GPUs and with Prometheus.
+  'npx --no -- coordinator --workers 4': async () => {},
+  'npx --no -- worker --gpu 0': async () => {},
   'npx --no -- coordinator watch --run-dir DIR': async (place) => {
     const { output: newest } = await place.run('ls -t runs | head -1');
     // Ctrl-C after it has served its page once.
@@ -213,8 +244,6 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
   'npm install --no-save emoji-datasource-google@16.0.0': async () => {},
   // test/gpu/gpu.test.ts runs its smallest form.
   'npm run test:gpu': async () => {},
-  // Run by test/native and by .ci/run, which sets it up: its download is too large for a copy of its own.
-  'npm run native': async (place) => assert.match((await place.run('npm run native -- --help')).output, /tensorflow/i),
   // This very suite.
   'npm ci && npm test': async () => {},
 };
