@@ -73,6 +73,17 @@ function rotated(words: v128): v128 {
   return v128.or(i32x4.shl(words, 5), i32x4.shr_u(words, 27));
 }
 
+/** A moving average: average[i] = f(average[i] + f(share * f(weights[i] - average[i]))). */
+export function moveAverage(average: usize, weights: usize, count: u32, share: f32): void {
+  const shares = f32x4.splat(share);
+  for (let left = count; left >= 4; left -= 4) {
+    const before = v128.load(average);
+    v128.store(average, f32x4.add(before, f32x4.mul(shares, f32x4.sub(v128.load(weights), before))));
+    average += 16;
+    weights += 16;
+  }
+}
+
 /** Gradient descent, with d = f(gradient[i] * scale): weights[i] = f(f(negativeRate * d) + weights[i]). */
 export function descend(weights: usize, gradient: usize, count: u32, scale: f32, negativeRate: f32): void {
   const scales = f32x4.splat(scale);

@@ -5,7 +5,7 @@
  * WebAssembly's limit of 4 GiB allows three flats of 2^28 elements, the most that a manifest has.
  */
 import { type Kernels, wholeLanes } from './module.ts';
-import { blockLength, createWorkspace, restStart, type Workspace } from './workspace.ts';
+import { blockLength, createWorkspace, restStart, scratch, type Workspace } from './workspace.ts';
 
 /** Updates `count` weights. `weights` and `gradient` are addresses, `offset` the bytes before the elements in each array of state. */
 export type Update = (kernels: Kernels, weights: number, gradient: number, offset: number, count: number) => void;
@@ -69,8 +69,12 @@ export function updateBlock(
 
 /** Moves an average towards the weights. With f for float32: average[i] = f(average[i] + f(share * f(weights[i] - average[i]))). */
 export function moveAverage(average: Float32Array, weights: Float32Array, share: number): void {
-  for (let index = 0; index < average.length; index += 1) {
-    const before = average[index]!;
-    average[index] = before + Math.fround(share * Math.fround(weights[index]! - before));
+  const { kernels, target, source } = scratch();
+  for (let start = 0; start < average.length; start += blockLength) {
+    const count = Math.min(blockLength, average.length - start);
+    target.set(average.subarray(start, start + count));
+    source.set(weights.subarray(start, start + count));
+    kernels.moveAverage(target.byteOffset, source.byteOffset, wholeLanes(count), share);
+    average.set(target.subarray(0, count), start);
   }
 }
