@@ -15,6 +15,8 @@ export const a100 = {
 export interface StepCosts extends Counts {
   readonly workerSeconds: number;
   readonly coordinatorSeconds: number;
+  /** The part of it that workers wait for: not what other threads do meanwhile, such as reading the next batch. */
+  readonly mainThreadSeconds: number;
   /** Predicted (`gpu-model.ts`). */
   readonly deviceSeconds: number;
 }
@@ -23,5 +25,5 @@ export interface StepCosts extends Counts {
 export function predictedSeconds(costs: StepCosts): number {
   const host = costs.workerSeconds + costs.launches * a100.launchSeconds;
   const copies = (costs.uploadedBytes + costs.downloadedBytes) / a100.busBytesPerSecond;
-  return Math.max(host, costs.deviceSeconds) + copies + costs.coordinatorSeconds;
+  return Math.max(host, costs.deviceSeconds) + copies + costs.mainThreadSeconds;
 }

@@ -11,14 +11,14 @@ import { type Counts, countsBetween, countsOf, standIn, withoutCuda } from '../g
 import { bins, serve, type Serving, temporaryDirectory } from './coordinator.ts';
 import { a100, predictedSeconds, type StepCosts } from './gpu-prediction.ts';
 import type { Options } from './options.ts';
-import { processorSeconds } from './process-usage.ts';
+import { mainThreadSeconds, processorSeconds } from './process-usage.ts';
 import { flagsOf, kill, lastLines, type Program, root, start } from './processes.ts';
 import { total } from './prometheus.ts';
 import type { Report } from './report.ts';
 import { median, whole } from './statistics.ts';
 import { flagsFor } from './subjects.ts';
 
-/** Steps of a repeat: seconds of processor time, which Linux counts in hundredths. */
+/** Steps of the warm-up, and of a repeat: seconds of processor time, which Linux counts in hundredths. */
 const subjects = { gan: 100, 'pictures-64': 25, gpt: 50, gpt2: 2 } as const;
 type Subject = keyof typeof subjects;
 
@@ -55,7 +55,7 @@ export async function gpu(options: Options, say: (line: string) => void): Promis
   const measured = results.map((each) => {
     const { launches, uploads, uploadedBytes, downloads, downloadedBytes, workerSeconds, coordinatorSeconds } = each.costs;
     const copies = [`${Math.round(uploads)} (${megabytes(uploadedBytes)})`, `${Math.round(downloads)} (${megabytes(downloadedBytes)})`];
-    return [nameOf(each), whole(launches), ...copies, ms(workerSeconds), ms(coordinatorSeconds)];
+    return [nameOf(each), whole(launches), ...copies, ms(workerSeconds), `${ms(coordinatorSeconds)} (${ms(each.costs.mainThreadSeconds)})`];
   });
   const predicted = results.map((each) => {
     const seconds = predictedSeconds(each.costs);
@@ -68,14 +68,14 @@ export async function gpu(options: Options, say: (line: string) => void): Promis
     tables: [
       {
         caption: 'Measured: a step, for each worker',
-        columns: ['', 'launches', 'uploads (MB)', 'downloads (MB)', 'worker, ms', 'coordinator, ms'],
+        columns: ['', 'launches', 'uploads (MB)', 'downloads (MB)', 'worker, ms', 'coordinator (main thread), ms'],
         rows: measured,
       },
       { caption: 'Predicted for A100s', columns: ['', 'GPU, ms', 'a step, ms', 'samples/s', 'speed-up'], rows: predicted },
     ],
     notes: [
       `The model: each operation takes the longest of its arithmetic at ${a100.flopsPerSecond / 1e12} TFLOP/s, its memory traffic at ${a100.memoryBytesPerSecond / 1e12} TB/s, and ${a100.kernelSeconds * 1e6} µs. A launch costs the worker ${a100.launchSeconds * 1e6} µs more than on the stand-in, and copies move ${a100.busBytesPerSecond / 1e9} GB/s.`,
-      "A step is the longer of the worker's and the GPU's time, the copies, and the coordinator's processor time as if it had one thread.",
+      "A step is the longer of the worker's and the GPU's time, the copies, and the processor time of the coordinator's main thread, which has no helpers here.",
     ],
     results,
   };
@@ -101,13 +101,18 @@ async function measure(subject: Subject, workers: number, repeats: number, shard
   );
   const samples: Omit<StepCosts, 'deviceSeconds'>[] = [];
   try {
-    let before = await usageAfter(3, coordinator, programs, path);
+    let before = await usageAfter(subjects[subject], coordinator, programs, path);
     for (let repeat = 0; repeat < repeats; repeat += 1) {
       const after = await usageAfter(before.steps + subjects[subject], coordinator, programs, path);
       const steps = after.steps - before.steps;
       const counts = countsBetween(before.counts, after.counts, steps);
       const workerSeconds = (after.workerSeconds - before.workerSeconds) / steps - counts.ownNanoseconds / 1e9;
-      samples.push({ ...counts, workerSeconds, coordinatorSeconds: (after.coordinatorSeconds - before.coordinatorSeconds) / steps });
+      samples.push({
+        ...counts,
+        workerSeconds,
+        coordinatorSeconds: (after.coordinatorSeconds - before.coordinatorSeconds) / steps,
+        mainThreadSeconds: (after.mainSeconds - before.mainSeconds) / steps,
+      });
       before = after;
     }
   } finally {
@@ -140,7 +145,13 @@ async function usageAfter(wanted: number, coordinator: Serving, workers: readonl
   const steps = total(await coordinator.scrape(), 'lockstep_steps_total');
   const counts: Counts = countsOf(directory, pids[0]!);
   const [workerSeconds, coordinatorSeconds] = await Promise.all([processorSeconds(pids), processorSeconds([coordinator.pid])]);
-  return { steps, counts, workerSeconds: workerSeconds! / pids.length, coordinatorSeconds: coordinatorSeconds! };
+  return {
+    steps,
+    counts,
+    workerSeconds: workerSeconds! / pids.length,
+    coordinatorSeconds: coordinatorSeconds!,
+    mainSeconds: (await mainThreadSeconds(coordinator.pid))!,
+  };
 }
 
 async function modelled(config: string, environment: Readonly<Record<string, string>>): Promise<number> {

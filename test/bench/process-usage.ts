@@ -11,7 +11,13 @@ export async function processorSeconds(pids: readonly number[]): Promise<number 
   return each.reduce((sum: number, ticks) => sum + ticks!, 0) / ticksPerSecond;
 }
 
-async function ticksOf(pid: number): Promise<number | undefined> {
+/** The same for the main thread of a process alone. */
+export async function mainThreadSeconds(pid: number): Promise<number | undefined> {
+  const ticks = await ticksOf(`${pid}/task/${pid}`);
+  return ticks && ticks / ticksPerSecond;
+}
+
+async function ticksOf(pid: number | string): Promise<number | undefined> {
   const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
   // proc(5): fields 14 and 15, counted from the state (field 3) that follows the name in brackets.
   const fields = text?.slice(text.lastIndexOf(')') + 2).split(' ');

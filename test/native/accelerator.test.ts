@@ -9,7 +9,6 @@ import {
   dataInputsOf,
   defineRecipe,
   elementCount,
-  flushTiny,
   initialFlat,
   newestArithmetic,
   sampleBlocks,
@@ -142,7 +141,7 @@ for (const name of ['conditional-gan', 'pictures', 'gpt', 'classifier'])
     assert.ok(distance < 1e-4, String(distance));
   });
 
-test('a shard without a sample that counts adds nothing, with or without a weight', async (t) => {
+test('a shard without a sample that counts adds nothing, with or without a weight, and large noise is that of the host', async (t) => {
   const loaded = await load(t);
   if (loaded === undefined) return;
   for (const hasWeight of [true, false]) {
@@ -151,15 +150,15 @@ test('a shard without a sample that counts adds nothing, with or without a weigh
       batchSize: 8,
       epochs: 1,
       data: { mask: { shape: [], dtype: 'float32' } },
-      inputs: {},
-      networks: { line: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'line', units: 1, inputShape: [1] })] }) },
+      inputs: { noise: { shape: [1024], distribution: 'normal' } },
+      networks: { line: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'line', units: 1, inputShape: [3] })] }) },
       phases: [
         {
           name: 'fit',
           updates: 'line',
-          inputs: ['mask'],
-          loss({ tf, networks, mask }) {
-            const outputs: Tensor = networks.line(tf.reshape(mask, [-1, 1]));
+          inputs: ['mask', 'noise'],
+          loss({ tf, networks, mask, noise }) {
+            const outputs: Tensor = networks.line(tf.slice(noise, [0, 1021], [-1, 3]));
             const errors = tf.mul(tf.square(outputs).flatten(), mask);
             return { loss: tf.div(tf.sum(errors), tf.sum(mask)), ...(hasWeight && { weight: tf.sum(mask) }) };
           },
@@ -168,16 +167,21 @@ test('a shard without a sample that counts adds nothing, with or without a weigh
       optimizers: { line: { kind: 'sgd', learningRate: 1 } },
     });
     const job = { phase: 0, round: 0, shards: all, samples: new Uint8Array(Float32Array.of(1, 1, 0, 0, 1, 0, 1, 1).buffer) };
-    const answers = [];
-    for (const backend of [loaded.host, loaded.device]) {
-      const compute = await ready(backend, recipe);
-      const { flats, outcomes } = await compute.gradient(job);
-      flushTiny(flats[0]!);
-      answers.push({ flats, outcomes });
-      compute.dispose();
-    }
-    assert.deepEqual(answers[1], answers[0]);
-    assert.ok(answers[1]!.flats[0]!.every(Number.isFinite));
+    const host: LocalCompute = await ready(loaded.host, recipe);
+    const device: LocalCompute = await ready(loaded.device, recipe);
+    const { flats, outcomes } = await device.gradient(job);
+    // The host's normals differ in their last bits.
+    assert.ok(relativeDistance(flats[0]!, (await host.gradient(job)).flats[0]!) < 1e-5);
+    assert.deepEqual(outcomes[1], { shard: 1, loss: 0, metrics: {}, weight: 0 });
+    // The last two shards, by themselves, need no second try on the host.
+    const halves = [
+      await device.gradient({ ...job, sampled: all, shards: [0, 1] }),
+      await device.gradient({ ...job, sampled: all, shards: [2, 3] }),
+    ];
+    const [left, right] = halves.map((each) => each.flats[0]!);
+    sumInto(left!, [left!, right!]);
+    assert.deepEqual(flats, [left]);
+    for (const compute of [host, device]) compute.dispose();
   }
 });
 

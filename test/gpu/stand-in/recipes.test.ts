@@ -17,13 +17,13 @@ const program = fileURLToPath(new URL('exercise.ts', import.meta.url));
  * valid. Accuracies compare int32, which TensorFlow does on the host.
  */
 const readBack: Record<string, { step?: number; evaluation?: number }> = {
-  classifier: { step: 4, evaluation: 1 },
+  classifier: { step: 8, evaluation: 1 },
   gpt: { evaluation: 1 },
   distilgpt2: { evaluation: 1 },
   gpt2: { evaluation: 1 },
 };
 /** Recipes without whole numbers among their inputs. Those stay on the host, and each operation that reads some uploads them. */
-const onlyFloats = ['gan', 'gan-seed', 'dcgan', 'wgan-gp', 'dense-gan', 'vae'];
+const onlyFloats = ['gan', 'gan-seed', 'dcgan', 'wgan-gp', 'vae'];
 
 async function exercise(t: TestContext, recipes: readonly string[]) {
   const environment = await standIn(await temporaryDirectory(t));

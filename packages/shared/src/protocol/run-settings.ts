@@ -32,7 +32,8 @@ export const formerPrecision: Precision = 'float32';
  * 3: Embeddings gather rows, and add up their gradients row by row, where they were products with one-hot matrices. GELU takes a shorter way.
  * 4: Gradients within a loss are differentiated in full. Before, what passes through the results of tanh, sigmoid, exp or softmax was left out.
  *    On wasm, whole numbers are computed as such, and a `concat` that would cut others to whole ones is refused.
- * 5: On cuda, shards are added on the GPU, without elements below 2^-103; batch normalization is fused, and embeddings add rows by segment.
+ * 5: On cuda, shards are added on the GPU, without elements below 2^-103, and it makes large noise normal. Batch normalization is fused,
+ *    and embeddings add rows by segment.
  *    Everywhere, calls and gradients that TF.js gets wrong are corrected or refused (`tensorflow/src/backends/corrections.ts`).
  *
  * A run keeps the version it began with. One that names none began with 1, before there was a choice.

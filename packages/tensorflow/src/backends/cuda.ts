@@ -29,7 +29,10 @@ export async function loadCuda(gpu: Gpu): Promise<Backend> {
   Object.assign(process.env, cudaEnvironment, gpuEnvironment(gpu));
   const addon = builtAddon('cuda');
   const refuse = async (problem: string): Promise<never> => {
-    throw new LockstepError('gpu-unavailable', `Backend cuda cannot use GPU ${gpu.index} (${gpu.name}): ${problem}. ${await remedyFor(gpu)}`);
+    throw new LockstepError(
+      'gpu-unavailable',
+      `Backend cuda cannot use GPU ${gpu.index} (${gpu.name}): ${problem}. ${await remedyFor(gpu)}`,
+    );
   };
   const hasOwnCuda = addon !== undefined && useCudaLibraries(dirname(addon));
   if (hasOwnCuda && isBeforeCuda12()) await refuse('the driver does not support CUDA 12');

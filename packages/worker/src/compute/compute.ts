@@ -4,6 +4,7 @@ import {
   answerLength,
   dataInputsOf,
   evaluationShards,
+  gpuArithmetic,
   LockstepError,
   roundedLength,
   shardSizes,
@@ -17,6 +18,8 @@ import { type Backend, setArithmetic, setCorrections, setGpuArithmetic } from '@
 import { openBases } from '../networks/base.ts';
 import { buildNetworks, manifestsOf } from '../networks/networks.ts';
 import { createDecode } from './decode-texts.ts';
+import { createDeviceNoise } from './device-noise.ts';
+import type { Device } from './device-sums.ts';
 import { createDescribe, createGenerate, createWrite } from './drawing.ts';
 import { createEvaluator, type Evaluator } from './evaluate.ts';
 import { computeFingerprint } from './fingerprint.ts';
@@ -36,6 +39,8 @@ export interface Parts extends ComputeOptions {
   readonly networks: Networks;
   readonly evaluator: Evaluator;
   readonly held: HeldWeights;
+  /** The GPU that adds shards and makes noise, if the backend has one and the run's arithmetic lets it. */
+  readonly device: Device | undefined;
 }
 
 /** Which pictures or texts to draw, as a WORK says it. */
@@ -115,8 +120,10 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   const networks = { ...trained, ...(await openBases(backend.tf, run.bases)) };
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
   const held = createHeldWeights(networks);
-  const parts = { backend, recipe, run, networks, evaluator, held };
-  const inputs = createDeclaredInputs(recipe, run);
+  const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
+  const device = accelerator && { accelerator, noise: createDeviceNoise(backend.tf, accelerator, recipe) };
+  const parts = { backend, recipe, run, networks, evaluator, held, device };
+  const inputs = createDeclaredInputs(recipe, run, device?.noise.names);
   const updated = recipe.phases.map((phase) => updatedNetworks(phase).map((network) => manifests[network]!));
   const rounded = updated.map((each) => roundedLength(run.wire, each));
   return {
@@ -134,6 +141,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
     tensorCount: () => backend.tf.memory().numTensors,
     dispose() {
       evaluator.dispose();
+      device?.noise.close();
       held.dispose();
       for (const network of Object.values(networks)) network.dispose();
     },

@@ -14,28 +14,30 @@ import {
 } from '@lockstep/shared';
 import type { Accelerator } from '@lockstep/tensorflow';
 import type { Parts } from './compute.ts';
+import type { DeviceNoise } from './device-noise.ts';
 import { noiseInputs } from './phase-pass.ts';
 import { createDataRows, type FieldBytes } from './rows.ts';
 import type { ShardsToSum, Sums } from './shard-gradients.ts';
 import { createInputTensors, figuresOf } from './tensors.ts';
 
-/** The device that adds a worker's shards, if the backend has one and the run's arithmetic lets it. */
-export function addingAccelerator({ backend, run: { arithmetic = 1 } }: Pick<Parts, 'backend' | 'run'>): Accelerator | undefined {
-  return arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
+export interface Device {
+  readonly accelerator: Accelerator;
+  readonly noise: DeviceNoise;
 }
 
 /**
  * Computes and sums shards on the device. Returns undefined if a shard may have had no sample that counts, and its gradient of NaN has
  * spoilt a sum: only the host can tell, shard by shard.
  */
-export async function sumOnDevice(accelerator: Accelerator, parts: Parts, all: ShardsToSum): Promise<Sums | undefined> {
+export async function sumOnDevice(device: Device, parts: Parts, all: ShardsToSum): Promise<Sums | undefined> {
+  const { accelerator } = device;
   const { tf } = parts.backend;
   const { shards, nodes, sizes, rounded, weights, shardDone } = all;
   /** Tensors that outlive a `tf.tidy`, and arrays that they were made of. */
   const [tensors, arrays] = [[] as Tensor[], [] as Float32Array[]];
   const kept = <Found extends Tensor>(tensor: Found): Found => (tensors.push(tensor), tensor);
   try {
-    const prepared = new Map(shards.map((shard) => [shard, prepareShard(accelerator, parts, all, shard, tensors, arrays)]));
+    const prepared = new Map(shards.map((shard) => [shard, prepareShard(device, parts, all, shard, tensors, arrays)]));
     accelerator.upload([...Object.values(weights).flat(), ...tensors]);
     const scalars: Tensor[] = [];
     let names: string[] = [];
@@ -76,7 +78,7 @@ export async function sumOnDevice(accelerator: Accelerator, parts: Parts, all: S
 
 /** Makes a shard's inputs, still on the host, and adds them to `tensors` and `arrays`. Returns the function that runs its phase. */
 function prepareShard(
-  accelerator: Accelerator,
+  { accelerator, noise: { names, normalsOf } }: Device,
   { backend: { tf }, recipe, evaluator }: Parts,
   { phase, sizes, weights, fieldsOf, declaredOf, noiseOf }: ShardsToSum,
   shard: number,
@@ -102,8 +104,17 @@ function prepareShard(
   arrays.push(...Object.values(declared), ...drawn);
   return () => {
     const pixels = images.map(({ name, packed, table, shape }) => [name, accelerator.lookUp(packed, table, shape)] as const);
-    return run({ weights, inputs: { ...inputs, ...Object.fromEntries(pixels) } });
+    const normals = names.filter((name) => name in inputs).map((name) => [name, normalsOf(inputs[name]!)] as const);
+    return run({ weights, inputs: { ...inputs, ...Object.fromEntries([...pixels, ...normals]) } });
   };
+}
+
+/** Reads back the normals that the device makes of these uniform numbers. */
+export function normalsFromDevice(tf: Tf, { accelerator, noise }: Device, uniforms: Float32Array): Float32Array {
+  const normals = tf.tidy(() => noise.normalsOf(tf.tensor1d(uniforms)));
+  const [values] = accelerator.download([normals]);
+  normals.dispose();
+  return values!;
 }
 
 const everyByte = Uint8Array.from({ length: 256 }, (_, byte) => byte);

@@ -7,7 +7,7 @@
  * The constants below are part of the definition: changing them makes old checkpoints' fingerprints differ.
  */
 import { createHash } from 'node:crypto';
-import type { Recipe } from '@lockstep/shared';
+import type { Recipe, Tf } from '@lockstep/shared';
 import {
   conditionRows,
   gridColumns,
@@ -24,7 +24,7 @@ import {
 import { whereIn } from '@lockstep/models';
 import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import type { Parts } from './compute.ts';
-import { addingAccelerator, checkedSums } from './device-sums.ts';
+import { checkedSums, type Device, normalsFromDevice } from './device-sums.ts';
 import { createLogits } from './drawing.ts';
 import type { Figures, Rows } from './tensors.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
@@ -55,9 +55,8 @@ export async function computeFingerprint(parts: Parts, warn?: (sentence: string)
   if (backend.mode !== undefined) hash.update(`mode ${backend.mode}\n`);
   // Gradients are hashed before they are rounded: rounding would hide that two devices differ.
   if ((run.wire ?? 'float32') !== 'float32') hash.update(`wire ${run.wire}\n`);
-  const accelerator = addingAccelerator(parts);
   try {
-    if (accelerator !== undefined) hash.update(digest([['sums', checkedSums(backend.tf, accelerator)]]));
+    if (parts.device !== undefined) hash.update(digestOfDevice(backend.tf, parts.device));
     const all = measured(parts, weights);
     // With a pretrained language model, each pass takes seconds: only those that decide the bits of a step are made.
     const isThorough = textGenerator(recipe)?.decode === undefined;
@@ -154,6 +153,14 @@ async function twice(recipe: Recipe, what: string, evaluate: () => Promise<strin
     'numerics-mismatch',
     `${where} gave two different results for the same inputs: either it draws random numbers itself (tf.random*, Math.random: declare them in the recipe's inputs), or this device does not compute deterministically.`,
   );
+}
+
+function digestOfDevice(tf: Tf, device: Device): string {
+  const uniforms = inputRows({ shape: [4096], distribution: 'uniform' }, seed, noiseStream, 0, 0, 1);
+  return digest([
+    ['sums', checkedSums(tf, device.accelerator)],
+    ['normals', normalsFromDevice(tf, device, uniforms)],
+  ]);
 }
 
 function fixedWeights(networks: Networks): WeightsByNetwork {

@@ -38,10 +38,14 @@ export function drawInputs(recipe: Recipe, names: readonly string[], draw: Draw)
 
 export type DeclaredInputs = ReturnType<typeof createDeclaredInputs>;
 
-/** Draws the random inputs of a run's shards, also ahead of time: a draw depends only on the seed, the round and the place in the batch. */
+/**
+ * Draws the random inputs of a run's shards, also ahead of time: a draw depends only on the seed, the round and the place in the batch.
+ * `asUniforms`: inputs that a GPU makes normal (`device-noise.ts`).
+ */
 export function createDeclaredInputs(
   recipe: Recipe,
   { seed, batchSize, shardCount }: Pick<RunSettings, 'seed' | 'batchSize' | 'shardCount'>,
+  asUniforms: readonly string[] = [],
 ) {
   const sizes = shardSizes(batchSize, shardCount);
   const starts = shardStarts(batchSize, shardCount);
@@ -58,7 +62,11 @@ export function createDeclaredInputs(
   };
   const draw = (round: number, shard: number, spec: InputSpec, stream: number): Float32Array =>
     inputRows(spec, seed, stream, round, starts[shard]!, sizes[shard]!);
-  const declared = Object.entries(recipe.inputs).map(([name, spec], index) => ({ name, spec, stream: streams.inputs + index }));
+  const declared = Object.entries(recipe.inputs).map(([name, spec], index) => ({
+    name,
+    spec: asUniforms.includes(name) ? { ...spec, distribution: 'uniform' as const } : spec,
+    stream: streams.inputs + index,
+  }));
   return {
     /** Returns the named inputs of a shard, drawn now or ahead, and the step if it is named. The caller frees them. */
     take(round: number, shard: number, names: readonly string[]): DrawnRows {

@@ -3,7 +3,7 @@ import type { ShardOutcome, TreeNode, Work } from '@lockstep/shared';
 import { atOnce, cover, dataInputsOf, flushTiny, foldTree, free, roundToBfloat16, shardSizes, sumInto } from '@lockstep/shared';
 import type { CopiedBytes } from '@lockstep/tensorflow';
 import type { Compute, Parts } from './compute.ts';
-import { addingAccelerator, sumOnDevice } from './device-sums.ts';
+import { normalsFromDevice, sumOnDevice } from './device-sums.ts';
 import type { DrawNoise } from './phase-pass.ts';
 import type { WeightsByNetwork } from './recipe-functions.ts';
 import { createDataRows, cutSamples, type DeclaredInputs, type FieldBytes } from './rows.ts';
@@ -47,9 +47,8 @@ export interface ShardsToSum extends Pick<GradientJob, 'phase' | 'shards' | 'sha
 export type Sums = Pick<GradientAnswer, 'flats' | 'outcomes'>;
 
 export function createGradient(parts: Parts, inputs: DeclaredInputs, roundedIn: readonly number[]): Compute['gradient'] {
-  const { backend, recipe, run, evaluator, held } = parts;
+  const { backend, recipe, run, evaluator, held, device } = parts;
   const sizes = shardSizes(run.batchSize, run.shardCount);
-  const accelerator = addingAccelerator(parts);
   const dataRows = createDataRows();
 
   const sumOnHost = async ({ phase, nodes, rounded, weights, fieldsOf, declaredOf, noiseOf, shardDone }: ShardsToSum): Promise<Sums> => {
@@ -57,10 +56,12 @@ export function createGradient(parts: Parts, inputs: DeclaredInputs, roundedIn: 
     const ofShard = async (shard: number): Promise<Float32Array> => {
       const declared = declaredOf(shard);
       const rows = { ...declared, ...dataRows(fieldsOf(shard)) };
+      for (const name of device?.noise.names.filter((each) => each in declared) ?? [])
+        rows[name] = normalsFromDevice(backend.tf, device!, declared[name]!);
       const { flat, ...means } = await evaluator.phase(phase, sizes[shard]!, weights, rows, noiseOf(shard));
       Object.values(declared).forEach(free);
       outcomes.push({ shard, ...means });
-      if (accelerator !== undefined) flushTiny(flat);
+      if (device !== undefined) flushTiny(flat);
       atOnce(roundToBfloat16(flat, rounded));
       shardDone?.();
       return flat;
@@ -94,8 +95,8 @@ export function createGradient(parts: Parts, inputs: DeclaredInputs, roundedIn: 
         noiseOf: (shard) => inputs.noiseOf(round, shard),
         shardDone,
       };
-      if (accelerator === undefined) return sumOnHost(all);
-      return (await sumOnDevice(accelerator, parts, all)) ?? sumOnHost({ ...all, shardDone: undefined });
+      if (device === undefined) return sumOnHost(all);
+      return (await sumOnDevice(device, parts, all)) ?? sumOnHost({ ...all, shardDone: undefined });
     });
     const { copied } = backend;
     if (copied === undefined) return { nodes, ...sums };
