@@ -101,6 +101,7 @@ test(
     await writeFile(join(cwd, 'closed'), '');
     assert.match(await outputOf(run, errorTable.stopped.exitCode), /its console was closed\. Resume with: /);
     const lastStep = String((await files.losses()).length).padStart(6, '0');
-    assert.ok(existsSync(join(cwd, 'run/checkpoints', `step-${lastStep}`)));
+    // One from the middle of the next step has more in its name.
+    assert.match((await readdir(join(cwd, 'run/checkpoints'))).join(), new RegExp(`step-${lastStep}`));
   },
 );
