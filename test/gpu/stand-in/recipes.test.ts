@@ -19,6 +19,7 @@ const program = fileURLToPath(new URL('exercise.ts', import.meta.url));
 const readBack: Record<string, { step?: number; evaluation?: number }> = {
   classifier: { step: 8, evaluation: 1 },
   gpt: { evaluation: 1 },
+  numbers: { evaluation: 1 },
   distilgpt2: { evaluation: 1 },
   gpt2: { evaluation: 1 },
 };
