@@ -86,7 +86,7 @@ async function flagsOfSubject(subject: Subject, directory: string): Promise<stri
   if (subject === 'pictures-64') return flagsOf(await flagsFor(subject));
   const text = join(directory, 'text.txt');
   await writeFile(text, (await readFile(join(root, 'LICENSE'), 'utf8')).repeat(20));
-  return flagsOf({ recipe: subject, data: text });
+  return flagsOf({ recipe: subject, data: text, ...(subject === 'gpt2' && { tokenizer: 'hf:openai-community/gpt2' }) });
 }
 
 /** `shardSeconds`: the GPU's time for a shard of each round, if it is known already. */
