@@ -26,7 +26,7 @@ const choices = ['--labels', 'shade', '--captions', 'about.csv:title'];
 const recipe = `export default {
   name: 'words', batchSize: 4, epochs: 1, inputs: {},
   data: { image: { shape: [4, 4, 3], range: [0, 1] }, caption: { shape: [1], dtype: 'int32' } },
-  networks: { line: (tf) => tf.sequential({ layers: [tf.layers.flatten({ inputShape: [4, 4, 3] }), tf.layers.dense({ units: 1 })] }) },
+  networks: { line: (tf) => tf.sequential({ layers: [tf.layers.flatten({ inputShape: [4, 4, 3] }), tf.layers.dense({ name: 'word', units: 1 })] }) },
   phases: [{ name: 'fit', updates: 'line', inputs: ['image', 'caption'],
     loss: ({ tf, networks, image, caption }) => ({ loss: tf.mean(tf.square(tf.sub(networks.line(image), tf.cast(caption, 'float32')))) }) }],
   optimizers: { line: { kind: 'sgd', learningRate: 0.01 } },
