@@ -1,9 +1,9 @@
 """The task of emoji-chats.mjs with transformers and PEFT: scores the base model and an exported adapter, or trains one of its own.
 
     python3 test/quality/emoji_peft.py MODEL FOLDER --adapter EXPORT
-    python3 test/quality/emoji_peft.py MODEL FOLDER --steps N
+    python3 test/quality/emoji_peft.py MODEL FOLDER --steps N --epochs N
 
-Training has the settings of the recipe `llama`, and spreads three epochs over as many steps as that took. Chats are padded, not packed.
+Training has the settings of the recipe `llama`, and spreads as many epochs over as many steps as that took. Chats are padded, not packed.
 """
 
 import argparse
@@ -21,6 +21,7 @@ parser.add_argument("model")
 parser.add_argument("folder", type=Path)
 parser.add_argument("--adapter")
 parser.add_argument("--steps", type=int)
+parser.add_argument("--epochs", type=int)
 options = parser.parse_args()
 torch.set_num_threads(1)
 torch.manual_seed(1)
@@ -70,7 +71,7 @@ else:
     trained = [weight for weight in model.parameters() if weight.requires_grad]
     optimizer = torch.optim.Adam(trained)
     chats, warmup, started = list(read("train.jsonl")), math.ceil(0.05 * options.steps), time.process_time()
-    for step, batch in enumerate(torch.cat([torch.randperm(len(chats)) for _ in range(3)]).tensor_split(options.steps)):
+    for step, batch in enumerate(torch.cat([torch.randperm(len(chats)) for _ in range(options.epochs)]).tensor_split(options.steps)):
         cosine = 0.1 + 0.45 * (1 + math.cos(math.pi * (step - warmup) / (options.steps - warmup)))
         optimizer.param_groups[0]["lr"] = 1e-3 * ((step + 1) / warmup if step < warmup else cosine)
         logits, labels = forward([chats[index] for index in batch])
