@@ -19,7 +19,7 @@ import { median, whole } from './statistics.ts';
 import { flagsFor } from './subjects.ts';
 
 /** Steps of the warm-up, and of a repeat: seconds of processor time, which Linux counts in hundredths. */
-const subjects = { gan: 100, 'pictures-64': 25, gpt: 50, gpt2: 2 } as const;
+const subjects = { gan: 100, 'pictures-64': 25, gpt: 50, gpt2: 3 } as const;
 type Subject = keyof typeof subjects;
 
 const patienceMs = 900_000;
@@ -142,6 +142,9 @@ async function usageAfter(wanted: number, coordinator: Serving, workers: readonl
       throw new Error(`A worker does not train:\n${lastLines(ended ?? workers[0]!)}`);
     await sleep(pollMs);
   }
+  // At the same place in a step each time: a large model has few steps in a repeat.
+  const { downloads } = countsOf(directory, pids[0]!);
+  while (countsOf(directory, pids[0]!).downloads === downloads && performance.now() < deadlineMs) await sleep(1);
   const steps = total(await coordinator.scrape(), 'lockstep_steps_total');
   const counts: Counts = countsOf(directory, pids[0]!);
   const [workerSeconds, coordinatorSeconds] = await Promise.all([processorSeconds(pids), processorSeconds([coordinator.pid])]);

@@ -1,8 +1,9 @@
 /** What the figures were measured on: without it a figure means nothing. */
 import { spawnSync } from 'node:child_process';
 import { createRequire } from 'node:module';
-import { arch, cpus, loadavg, release, totalmem, type } from 'node:os';
-import { version } from '@lockstep/shared';
+import { arch, cpus, release, totalmem, type } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { LockstepError, version } from '@lockstep/shared';
 import { version as zeromqVersion } from 'zeromq';
 import { root } from './processes.ts';
 
@@ -17,8 +18,6 @@ export interface Machine {
   readonly commit?: string;
   readonly libzmq: string;
   readonly tensorflowJs: string;
-  /** Load average of the machine in the last minute before the benchmark: above 1, figures suffer. */
-  readonly loadBefore: number;
 }
 
 export function describeMachine(): Machine {
@@ -35,7 +34,6 @@ export function describeMachine(): Machine {
     ...(commit === undefined ? {} : { commit }),
     libzmq: zeromqVersion,
     tensorflowJs: packageVersion('@tensorflow/tfjs'),
-    loadBefore: Math.round(loadavg()[0]! * 100) / 100,
   };
 }
 
@@ -46,10 +44,21 @@ export function machineLine(machine: Machine): string {
   return `${cpu}, ${cores} cores, ${memoryGigabytes} GB; ${system}; Node ${node}, Lockstep ${lockstep}${at}, TF.js ${tensorflowJs}, libzmq ${libzmq}`;
 }
 
-/** A warning if something else was running on the machine before the benchmark; undefined if nothing was. */
-export function busyWarning({ loadBefore, cores }: Machine): string | undefined {
-  if (loadBefore < 0.5) return undefined;
-  return `The machine was busy: load ${loadBefore} on ${cores} cores before the start. Figures from a quiet machine will differ.`;
+/** Cores that other programs may keep busy on a machine that counts as quiet. */
+const quietCores = 0.15;
+const [lookMs, longestWaitMs] = [2000, 600_000];
+
+/** Waits until nothing else runs. It looks at the processors, since the load average remembers the build for a minute. Throws `usage`. */
+export async function untilQuiet(say: (line: string) => void): Promise<void> {
+  const busyMs = (): number => cpus().reduce((sum, { times: { user, nice, sys, irq } }) => sum + user + nice + sys + irq, 0);
+  for (let waitedMs = 0; waitedMs < longestWaitMs; waitedMs += lookMs) {
+    const before = busyMs();
+    await sleep(lookMs);
+    const cores = (busyMs() - before) / lookMs;
+    if (cores <= quietCores) return;
+    if (waitedMs === 0) say(`waiting for a quiet machine: other programs use ${cores.toFixed(1)} cores`);
+  }
+  throw new LockstepError('usage', 'The machine has been busy for ten minutes. Close other programs, or take rough figures with --quick.');
 }
 
 function packageVersion(name: string): string {

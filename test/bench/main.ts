@@ -9,7 +9,7 @@ import { replaceBlock } from './document.ts';
 import { gpu } from './gpu.ts';
 import { kernels } from './kernels.ts';
 import { large } from './large.ts';
-import { busyWarning, describeMachine, machineLine } from './machine.ts';
+import { describeMachine, machineLine, untilQuiet } from './machine.ts';
 import { observation } from './observation.ts';
 import { links } from './links.ts';
 import { type Options, parseOptions } from './options.ts';
@@ -44,7 +44,7 @@ ${Object.entries(benchmarks)
   .map(([name, { about }]) => `  ${name.padEnd(16)} ${about}`)
   .join('\n')}
 
-  --quick            a short look: 40 steps, 2 repeats, fewer workers
+  --quick            a short look, also on a busy machine: 40 steps, 2 repeats, fewer workers
   --repeats N        times each contestant is measured, in turn with the others [5]
   --workers N,N,...  numbers of workers [each benchmark's own]
   --threads N,N,...  threads for which kernels measures what coordinator plan counts with [none]
@@ -61,7 +61,7 @@ ${Object.entries(benchmarks)
   --json FILE        write every sample
   --markdown FILE    put the tables between the markers of this file
 
-Close other programs first. Without names everything runs, which takes hours; --quick takes minutes.
+Each benchmark waits until no other program is busy. Without names everything runs, which takes hours; --quick takes minutes.
 `;
 
 async function main(): Promise<number> {
@@ -72,14 +72,14 @@ async function main(): Promise<number> {
     return 0;
   }
   const machine = describeMachine();
-  const warning = busyWarning(machine);
   const date = new Date().toISOString().slice(0, 10);
-  process.stdout.write(`${machineLine(machine)}\n${warning === undefined ? '' : `${warning}\n`}`);
+  process.stdout.write(`${machineLine(machine)}\n`);
   const reports: (Report & { readonly seconds: number })[] = [];
   for (const name of options.names) {
     const startMs = performance.now();
     const say = (line: string): void =>
       void process.stderr.write(`[${name}, ${Math.round((performance.now() - startMs) / 1000)} s] ${line}\n`);
+    if (!options.quick) await untilQuiet(say);
     const report = await benchmarks[name]!.run(options, say);
     reports.push({ ...report, seconds: Math.round((performance.now() - startMs) / 1000) });
     process.stdout.write(`\n== ${name} ==\n${textOf(report)}\n`);
@@ -87,13 +87,13 @@ async function main(): Promise<number> {
     if (options.json !== undefined)
       await writeFile(options.json, `${JSON.stringify({ date, machine, args, options, reports }, null, 2)}\n`);
     if (options.markdown !== undefined)
-      await publish(options.markdown, report, [`${date}, ${machineLine(machine)}.`, warning, commandLine(name, args)]);
+      await publish(options.markdown, report, [`${date}, ${machineLine(machine)}.`, commandLine(name, args)]);
   }
   return 0;
 }
 
-async function publish(path: string, report: Report, facts: readonly (string | undefined)[]): Promise<void> {
-  const about = facts.filter((fact) => fact !== undefined).join('\n');
+async function publish(path: string, report: Report, facts: readonly string[]): Promise<void> {
+  const about = facts.join('\n');
   await writeFile(path, replaceBlock(await readFile(path, 'utf8'), report.name, `${markdownOf(report)}\n\n${about}`));
 }
 

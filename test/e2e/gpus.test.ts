@@ -94,3 +94,12 @@ test('doctor has every backend train, on each of two GPUs, and says that these c
   assert.equal(found('equal bits')!.found, 'All 2 GPUs compute the same.');
   assert.match(found('backend tensorflow')!.found, /npx --no -- lockstep-native/);
 });
+
+test('a coordinator beside a GPU gives a worker on a CPU the defaults of CPUs, and so its weights', async (t) => {
+  const args = ['--recipe', 'gan', '--steps', '1', '--grid-every', '0'];
+  const run = await startRun(t, { args, environment: await machine(t, gpus(1)) });
+  start(t, 'worker', ['--backend', 'wasm', '--connect', await run.endpoint()]);
+  const elsewhere = await startRun(t, { args: [...args, '--spawn', '--backend', 'wasm', '--workers', '1'] });
+  assert.deepEqual((await run.completed()).weightsSha256, (await elsewhere.completed()).weightsSha256);
+  assert.match(run.output(), /batch 1024 in 4 shards[^]*so the run takes the defaults for CPUs\.\n.*batch 256 in 4 shards/);
+});

@@ -160,7 +160,7 @@ describe('coordinator options', () => {
     const arithmeticOf = async (file: ConfigFile): Promise<number> => (await parse('', file)).arithmetic;
     assert.deepEqual(
       [await arithmeticOf({ about: {} }), await arithmeticOf({ about: {}, arithmetic: 2 }), await arithmeticOf({})],
-      [1, 2, 4],
+      [1, 2, 5],
     );
   });
 

@@ -28,7 +28,7 @@ export function driverFault(): string | undefined {
     openDriver().call('cuInit(unsigned int)', 0);
     return undefined;
   } catch (error) {
-    return (error as Error).message.replace(/^Failed to load shared library: /, '');
+    return (error as Error).message.replace(/^Failed to load shared library/, library);
   }
 }
 
