@@ -53,21 +53,21 @@ describe('loadBackend auto', () => {
     ]);
   });
 
-  it('warns of a driver that is slow, and of no other', async () => {
+  it('warns of a driver that is slow or broken, and not of a machine without one', async () => {
     for (const [fault, level] of [
       ['slow', 'warn'],
       ['missing', 'debug'],
-      ['broken', 'debug'],
+      ['broken', 'warn'],
     ] as const) {
       const { skipped } = await loadBackend('auto', undefined, loaders({ findGpus: new DriverError(fault, 'no answer') }).all);
       assert.deepEqual(skipped, [{ backend: 'cuda', reason: 'no answer', level }]);
     }
   });
 
-  it('tries tensorflow next when the package for GPUs is missing', async () => {
+  it('tries tensorflow next when the package for GPUs is missing, and warns that the GPU stays idle', async () => {
     const { tried, all } = loaders({ cuda: missing('cuda') });
-    assert.equal((await loadBackend('auto', undefined, all)).backend.name, 'tensorflow');
-    assert.deepEqual(tried, ['cuda 0', 'tensorflow']);
+    const { backend, skipped } = await loadBackend('auto', undefined, all);
+    assert.deepEqual([backend.name, tried, skipped[0]!.level], ['tensorflow', ['cuda 0', 'tensorflow'], 'warn']);
   });
 
   it('takes wasm where the TensorFlow for GPUs was loaded and computes on the CPU', async () => {

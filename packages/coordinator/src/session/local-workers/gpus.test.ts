@@ -31,17 +31,17 @@ describe('GPUs of spawned workers', { skip: process.platform === 'win32' && 'nee
   });
 
   test('auto says once why it takes the CPU, and everything that would change that', async () => {
-    const few = 'info: Workers run on the CPU: there are 2 GPUs for 4 workers (--workers 2 would use them).';
+    const few = 'warn: Workers run on the CPU: there are 2 GPUs for 4 workers (--workers 2 would use them).';
     assert.deepEqual(await gpusOf(two, 'auto', 4), { count: 0, said: [few] });
-    assert.deepEqual(await gpusOf(two, 'auto', 2, 'No addon.'), { count: 0, said: ['info: Workers run on the CPU: No addon.'] });
-    assert.deepEqual(await gpusOf(two, 'auto', undefined, 'No addon.'), { count: 0, said: ['info: Workers run on the CPU: No addon.'] });
+    assert.deepEqual(await gpusOf(two, 'auto', 2, 'No addon.'), { count: 0, said: ['warn: Workers run on the CPU: No addon.'] });
+    assert.deepEqual(await gpusOf(two, 'auto', undefined, 'No addon.'), { count: 0, said: ['warn: Workers run on the CPU: No addon.'] });
     assert.deepEqual(await gpusOf(two, 'auto', 4, 'No addon.'), { count: 0, said: [`${few} No addon.`] });
   });
 
   test('auto says that a driver is broken, and says nothing if there is no GPU', async () => {
     const broken = await gpusOf('echo "No devices were found"; exit 6', 'auto', 4);
     assert.equal(broken.count, 0);
-    assert.match(broken.said.join('\n'), /^info: Workers run on the CPU: nvidia-smi failed \('No devices were found'\)\.[^\n]*$/);
+    assert.match(broken.said.join('\n'), /^warn: Workers run on the CPU: nvidia-smi failed \('No devices were found'\)\.[^\n]*$/);
     assert.deepEqual(await gpusOf('', 'auto', 4), { count: 0, said: [] });
   });
 

@@ -16,6 +16,7 @@ const tensor = (shape: number[] = [2], dtype = 'float32'): Fake => ({ dataId: {}
 class FakeBackend {
   readonly binding = { TF_ATTR_STRING: 0, TF_ATTR_INT: 1, TF_ATTR_FLOAT: 2, TF_ATTR_BOOL: 3, TF_ATTR_TYPE: 4, TF_ATTR_SHAPE: 5 } as Addon;
   readonly values = new Map<object, ArrayBufferView>();
+  readonly tensorMap = { get: (dataId: object) => ({ values: this.values.get(dataId) ?? null }) };
 
   constant(values: ArrayBufferView, dtype = 'float32'): Fake {
     const made = tensor([values.byteLength / 4], dtype);
