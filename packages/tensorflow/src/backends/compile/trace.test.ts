@@ -81,7 +81,7 @@ test('the backend is restored afterwards, even if the run throws', () => {
   const fake = new FakeBackend();
   run(fake, [], (backend) => [backend.executeSingleOutput('Fill', [], [])]);
   assert.throws(() => run(fake, [], () => assert.fail('the run failed')), /the run failed/);
-  assert.deepEqual(Object.keys(fake), ['binding', 'values']);
+  assert.deepEqual(Object.keys(fake), ['binding', 'values', 'tensorMap']);
 });
 
 test('reading an input or anything computed is refused; reading a literal is not', () => {
