@@ -85,7 +85,18 @@ test('shows in which kernels a step on wasm spends its time', { skip: longOnly }
 });
 
 test('compares a coordinator that is watched with one that is not', { skip: longOnly }, async () => {
-  const { code, output } = await bench(['observation', '--quick', '--repeats', '1', '--steps', '5', '--workers', '1', '--carriers', 'inline-tcp']);
+  const { code, output } = await bench([
+    'observation',
+    '--quick',
+    '--repeats',
+    '1',
+    '--steps',
+    '5',
+    '--workers',
+    '1',
+    '--carriers',
+    'inline-tcp',
+  ]);
   assert.equal(code, 0, output);
   assert.match(output, /^inline-tcp, 1 workers( +[\d.]+){3} +-?[\d.]+ % +-?[\d.]+ ms$/m);
 });

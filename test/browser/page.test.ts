@@ -64,7 +64,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     await writeFile(file, 'a-token-of-some-length\n', { mode: 0o600 });
     const run = await startRun(t, { args: [...goesOn, '--metrics-token', file] });
     const url = await run.metricsUrl();
-    const link = /Live page at (\S+)/.exec(run.output())![1]!;
+    const link = await eventually(run, 'its link', () => /Live page at (\S+)/.exec(run.output())?.[1]);
     const { page, errors } = await openPage(t, browser, link);
     assert.equal(page.url(), `${url}/`);
     await shows(page, 'Training');
