@@ -143,7 +143,7 @@ describe('keys', { concurrency: false }, () => {
     assert.equal(workers.length, 2);
     for (const worker of workers) assert.deepEqual(await codes(`http://${worker}/metrics`), [401, 200], worker);
     assert.ok(!run.output().includes(token));
-    const link = /Live page at (\S+)/.exec(run.output())![1]!;
+    const link = await eventually(run, 'its link', () => /Live page at (\S+)/.exec(run.output())?.[1]);
     assert.deepEqual([(await fetch(link, { redirect: 'manual' })).status, (await fetch(link)).status], [303, 401]);
     await eventually(run, 'the next link', () => /Live page for another browser at http:\S+\?link=/.test(run.output()));
     const watch = start(t, 'coordinator', ['watch', '--run-dir', run.directory, '--metrics-token', file]);
