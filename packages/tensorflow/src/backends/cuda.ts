@@ -71,5 +71,5 @@ async function remedyFor({ uuid }: Gpu): Promise<string> {
   if (needed) return `It needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}: update it.`;
   const fault = driverFault();
   if (fault !== undefined) return `NVIDIA's driver does not start (${fault}): repair it, or give the container its GPUs.`;
-  return `Run 'npx --no -- coordinator doctor'; with TF_CPP_MIN_LOG_LEVEL=0, TensorFlow logs what it misses.`;
+  return 'With TF_CPP_MIN_LOG_LEVEL=0, TensorFlow logs what it misses.';
 }
