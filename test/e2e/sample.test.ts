@@ -89,7 +89,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     await run.completed();
     const refused = start(t, 'coordinator', ['evaluate', '--run-dir', run.directory]);
     assert.deepEqual(await refused.exited, { code: 4, signal: null });
-    assert.match(refused.output(), /photos has no test split\. .*--hold-out 0\.1\. A run keeps .*, so --hold-out takes a new one\./);
+    assert.match(refused.output(), /photos has no test split\. .*--hold-out 0\.1; or .*\. A run keeps .*, so --hold-out takes a new one\./);
     assert.doesNotMatch(refused.output(), /Generating/);
   });
 

@@ -2,9 +2,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { endless, root, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
+import { endless, eventually, root, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
 import { writeBase } from '../../e2e/made-up-base.ts';
-import { stepsDone } from '../../e2e/scenarios.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
 
 test('a base is uploaded once', { skip: withoutCuda }, async (t) => {
@@ -17,7 +16,7 @@ test('a base is uploaded once', { skip: withoutCuda }, async (t) => {
   const run = await startRun(t, { args: [...recipe, ...endless, '--init-from', base, '--workers', '1'], environment: cache });
   const environment = { ...(await standIn(directory)), ...cache };
   const { child } = start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'cuda', ...recipe], environment);
-  await stepsDone(run, 3);
+  await eventually(run, 'three steps', async () => (await run.losses()).length >= 3, 600_000);
   const { uploadedBytes, downloadedBytes } = countsOf(directory, child.pid!);
   const counts = `${uploadedBytes} bytes up and ${downloadedBytes} down in ${(await run.losses()).length} steps; the base has ${baseBytes}`;
   t.diagnostic(counts);

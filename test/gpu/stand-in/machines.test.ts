@@ -58,9 +58,10 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         async () => (await valuesOf('rate(lockstep_images_total[30s])'))[0]! > 0,
         patienceMs,
       );
-      assert.deepEqual(await valuesOf('sum(lockstep_workers)'), [4]);
-      const losses = await prometheus.instant('lockstep_loss');
-      assert.deepEqual(losses.map(({ labels }) => labels['phase']!).toSorted(), ['discriminator', 'generator']);
+      // A scrape that times out on a busy machine leaves a gap.
+      await eventually(run, 'four workers in Prometheus', async () => (await valuesOf('sum(lockstep_workers)'))[0] === 4, patienceMs);
+      const phases = async () => (await prometheus.instant('lockstep_loss')).map(({ labels }) => labels['phase']!).toSorted();
+      await eventually(run, 'both losses in Prometheus', async () => (await phases()).join() === 'discriminator,generator', patienceMs);
 
       breakGpu(directory, (await workerPid(run, 'gpu-2'))!);
       assert.notEqual((await workers[2]!.exited).code, 0);
