@@ -11,9 +11,11 @@ export const seed = 11;
 export const largeRecipes: readonly string[] = ['distilgpt2', 'gpt2', 'llama'];
 let loaded: Promise<Backend> | undefined;
 
-export function wasm(): Promise<Backend> {
-  loaded ??= loadWasm();
-  return loaded;
+/** Makes wasm the current backend. Tests share a process, and another file may have chosen `cpu`, which is a hundred times as slow. */
+export async function wasm(): Promise<Backend> {
+  const backend = await (loaded ??= loadWasm());
+  if (backend.tf.getBackend() !== 'wasm') await backend.tf.setBackend('wasm');
+  return backend;
 }
 
 /** Initial weights of a network, with biases that are not 0: a zero hides errors. */
