@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { ClientTransport } from './transport.ts';
 import { connect, listen } from './zmq.ts';
@@ -38,7 +39,6 @@ test(
 
 test('a client that sends faster than the server reads is down and ignored, and others are still heard', async (t) => {
   const server = await listen('tcp://127.0.0.1:0');
-  t.after(() => server.close(0));
   const [count, size] = [200, 2 ** 20 - 1];
   let [delivered, isDown] = [0, false];
   const join = (name: string) =>
@@ -47,6 +47,8 @@ test('a client that sends faster than the server reads is down and ignored, and 
       t.after(() => client.close(0));
     });
   const [flooder, other] = [await join('flooder'), await join('other')];
+  // Well after the clients: libzmq aborts if a socket in the middle of a message is closed and loses its peer at the same moment.
+  t.after(() => setTimeout(200).then(() => server.close(0)));
   const heard = new Promise<void>((resolve) =>
     server.serve({
       backlogBytes: () => 4 * size,
