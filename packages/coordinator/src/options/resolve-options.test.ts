@@ -127,6 +127,7 @@ describe('coordinator options', () => {
   test('a config file is checked like flags, by key', async () => {
     await refused('', 'config-invalid', /config\.json: 'shrads' is not an option/, { shrads: 8 } as ConfigFile);
     await refused('', 'config-invalid', /config\.json: 'shards' takes a whole number/, { shards: 'eight' });
+    await refused('', 'config-invalid', /not the text "2": leave out the quotes/, { shards: '2' });
     await refused('', 'config-invalid', /config\.json: 'spawn' is on or off/, { spawn: 'yes' });
   });
 

@@ -56,7 +56,9 @@ const within = (minimum: number, maximum: number, isWhole: boolean) =>
       const fits = typeof value === 'number' && value >= minimum && value <= maximum && (!isWhole || Number.isInteger(value));
       if (fits) return value;
       const kind = isWhole ? 'a whole number' : 'a number';
-      throw new LockstepError('usage', `${flag} takes ${kind} from ${minimum} to ${maximum}, not '${String(value)}'.`);
+      const isQuoted = typeof value === 'string' && /^-?\d+(\.\d+)?(e-?\d+)?$/i.test(value);
+      const given = isQuoted ? `the text "${value}": leave out the quotes` : `'${String(value)}'`;
+      throw new LockstepError('usage', `${flag} takes ${kind} from ${minimum} to ${maximum}, not ${given}.`);
     },
     { type: 'number', placeholder: 'N' } as const,
   );
