@@ -3,6 +3,10 @@ import { type DataType, elementCount, LockstepError } from '@lockstep/shared';
 import type { DataFile } from '../common/data-file.ts';
 import type { StoredAs } from '../common/file-dataset.ts';
 
+/** NumPy makes an array of objects of samples whose lengths differ. */
+const raggedAdvice =
+  "If the samples differ in length, cut them or numpy.pad them to one shape; then save numpy.stack(samples).astype('float32')";
+
 interface NpyHeader {
   readonly shape: readonly [number, ...number[]];
   readonly dtype: DataType;
@@ -64,7 +68,7 @@ export function readNpyHeader(file: DataFile): NpyHeader {
   const type = /^[<>|=]/.test(descr) && Object.hasOwn(types, descr.slice(1)) ? types[descr.slice(1)] : undefined;
   if (type === undefined)
     return fail(
-      `its type is '${descr}'; ${Object.keys(types).join(', ')} can be read. Save x.astype('float32') or 'int32'`,
+      `its type is '${descr}'; ${Object.keys(types).join(', ')} can be read. ${descr === '|O' ? raggedAdvice : "Save x.astype('float32') or 'int32'"}`,
       /^[<>|=]?[OSUVMm]/.test(descr) ? NoSamples : LockstepError,
     );
   const { bytes, dtype, get, isNative } = type;

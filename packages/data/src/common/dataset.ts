@@ -14,6 +14,8 @@ export interface Field {
   readonly path?: string;
   /** The field's name in its file, if that is another: `x_train`. Recipes may use it too. */
   readonly storedName?: string;
+  /** The files give the field no name, so a recipe may call it anything. */
+  readonly isUnnamed?: true;
   readonly names?: readonly string[];
   /** The field is the column of a table that is predicted from the others. */
   readonly isTarget?: true;

@@ -140,3 +140,14 @@ for (const [what, data, says] of refused) {
     );
   });
 }
+
+test('an unnamed field is read by the one input of its shape, and arrays that are samples are told from fields', () => {
+  const fit = (data, found) => checkFields({ ...reading(data, Object.keys(data)), real: undefined }, found);
+  const sound = { shape: [8, 4], dtype: 'float32' };
+  const unnamed = { source: 'files', fields: [{ name: 'x', ...sound, isUnnamed: true }] };
+  fit({ sound }, unnamed);
+  assert.throws(() => fit({ sound, clean: sound }, unnamed), /reads sound and clean, but/);
+  assert.throws(() => fit({ sound: { ...sound, shape: [4, 8] } }, unnamed), /has only x/);
+  const few = { source: 'files', fields: ['a', 'b', 'c'].map((name) => ({ name, shape: [4], dtype: 'float32' })) };
+  assert.throws(() => fit({ sound }, few), /each array seems to be one.*numpy\.stack/);
+});

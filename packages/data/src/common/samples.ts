@@ -62,14 +62,20 @@ export function batchBytes(inputs: readonly (readonly DataInput[])[], batchSize:
   return Math.ceil(Math.max(...inputs.map((ofPhase) => sampleBytes(sampleBlocks(ofPhase, batchSize)))) / 4) * 4;
 }
 
-/** The field that an input of a recipe reads: that of its name; for `real`, the first images, preferably with as many pixels. */
+/**
+ * The field that an input of a recipe reads: that of its name, or else an unnamed one of its shape; for `real`, the first images,
+ * preferably with as many pixels.
+ */
 export function fieldOf(input: Pick<DataInput, 'name'> & Partial<DataInput>, { fields }: Pick<Dataset, 'fields'>): Field | undefined {
   const { name, spec } = input;
-  if (name !== realName) return named(name, fields);
+  if (name !== realName)
+    return named(name, fields) ?? fields.find(({ isUnnamed, shape }) => isUnnamed && shape.length > 0 && isSameShape(shape, spec?.shape));
   const fits = ({ shape }: Field): boolean => spec !== undefined && elementCount(shape) === elementCount(spec.shape);
   const images = fields.filter(({ dtype, shape }) => dtype === 'uint8' && shape.length > 0);
   return images.find(fits) ?? fields.find((field) => field.shape.length > 0 && fits(field)) ?? images[0];
 }
+
+const isSameShape = (one: readonly number[], other: readonly number[] | undefined): boolean => one.join() === other?.join();
 
 /** Finds a field by its name, by its name in the file, or in another letter case if that is unique. */
 export function named(name: string, fields: readonly Field[]): Field | undefined {
@@ -86,6 +92,11 @@ export function checkFields(recipe: Recipe, dataset: Described, inputs: readonly
     const problem = misfitOf(input, dataset);
     if (problem !== undefined) refuseForRecipe(`The recipe '${recipe.name}' ${problem}`);
   }
+  const sharing = [...new Set(inputs.filter((input) => fieldOf(input, dataset)?.isUnnamed).map(({ name }) => name))];
+  if (sharing.length > 1)
+    refuseForRecipe(
+      `The recipe '${recipe.name}' reads ${sharing.join(' and ')}, but ${dataset.source} has one array for each sample. Save one array for each field, named after it, with numpy.savez.`,
+    );
 }
 
 /** Says why an input of a recipe cannot read the data, and what to do, as the end of a sentence. Undefined if it can. */
@@ -101,6 +112,8 @@ function misfitOf(input: DataInput, { source, fields, unusable = [] }: Described
     if ('classes' in spec && spec.classes === 1) return undefined;
     if (name === textField && dtype === 'int32')
       return `reads text, but ${source} is not text. Give --data a .txt, .md or .jsonl file, or a folder of them; or, if the data has tokens, say which field they are with --fields ${textField}=NAME.`;
+    if (fields.length > 2 && fields.every(({ shape }) => shape.length === spec.shape.length - 1) && spec.shape.length > 1)
+      return `reads samples of ${spec.shape.join(' x ')}, and each array seems to be one. Give them that shape, and put the files into folders by class or make one array of them: numpy.save('${name}.npy', numpy.stack(arrays)). As it is, ${source} is read as ${fields.length} fields: ${shortList(fields.map((each) => each.name))}.`;
     const wanted = isReal ? 'a field of pixels (uint8)' : `a field '${name}'`;
     const advice = `Say which it is with --fields ${isReal ? 'image' : name}=NAME, or change ${place} in the recipe, or --data`;
     return `reads ${wanted}, but ${source} has only ${fields.map((each) => each.name).join(', ')}. ${advice}.`;

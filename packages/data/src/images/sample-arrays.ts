@@ -17,7 +17,7 @@ function columnOf({ path }: ListedFile, bytes: Uint8Array): Column {
   const file = residentFile(path, bytes);
   const { shape, dtype, isBoolean, storedAs, offset } = readNpyHeader(file);
   const name = dtype === 'uint8' && shape.length > 1 ? 'image' : 'x';
-  return { field: { name, shape, dtype, ...(isBoolean && { isBoolean }) }, file, offset, storedAs };
+  return { field: { name, shape, dtype, isUnnamed: true, ...(isBoolean && { isBoolean }) }, file, offset, storedAs };
 }
 
 const described = ({ shape, dtype }: Field): string => `${shape.join(' x ')} ${dtype}`;
