@@ -142,8 +142,9 @@ for (const [what, data, says] of refused) {
 }
 
 test('an unnamed field is read by the one input of its shape, and arrays that are samples are told from fields', () => {
-  const fit = (data, found) => checkFields({ ...reading(data, Object.keys(data)), real: undefined }, found);
-  const sound = { shape: [8, 4], dtype: 'float32' };
+  const fit = (data: NonNullable<Recipe['data']>, found: object) =>
+    checkFields({ name: 'r', data, phases: [{ inputs: Object.keys(data) }] } as unknown as Recipe, found as typeof dataset);
+  const sound = { shape: [8, 4], dtype: 'float32' } as const;
   const unnamed = { source: 'files', fields: [{ name: 'x', ...sound, isUnnamed: true }] };
   fit({ sound }, unnamed);
   assert.throws(() => fit({ sound, clean: sound }, unnamed), /reads sound and clean, but/);
