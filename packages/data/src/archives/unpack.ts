@@ -6,6 +6,7 @@ import { closeSync, existsSync, mkdirSync, openSync, readdirSync, renameSync, rm
 import { basename, dirname, join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { LockstepError, sha256 } from '@lockstep/shared';
+import { writingToCache } from '../common/cache-writing.ts';
 import { cacheFolder, makeCacheFolder } from '../common/cache.ts';
 import { archiveEnding, type ListedFile } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
@@ -125,17 +126,7 @@ function createTarget(archive: string, folder: string, budget: Budget): Target &
 }
 
 function inCache(archive: string, work: () => void): void {
-  try {
-    work();
-  } catch (cause) {
-    const { code, message } = cause as NodeJS.ErrnoException;
-    const reason = code === 'ENOSPC' || code === 'EDQUOT' ? 'the disk is full' : message;
-    throw new LockstepError(
-      'disk',
-      `${archive} cannot be unpacked into ${cacheFolder('unpacked')}: ${reason}. Make room there, or name a folder on another disk with XDG_CACHE_HOME.`,
-      { cause },
-    );
-  }
+  writingToCache(`${archive} cannot be unpacked into ${cacheFolder('unpacked')}`, work);
 }
 
 /** Removes what no run has opened for a month, and what was left unfinished: those folders have a dot in their names. */

@@ -1,7 +1,7 @@
 /** Files of tokens in the user's cache folder. They are removed if they have not been read for a month. */
 import { closeSync, openSync, readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { LockstepError } from '@lockstep/shared';
+import { writingToCache } from '../common/cache-writing.ts';
 import { makeCacheFolder } from '../common/cache.ts';
 import { type DataFile, maximumResidentBytes, openByPosition, residentFile } from '../common/data-file.ts';
 
@@ -92,17 +92,7 @@ export function createWriter(path: string, memoryBytes = maximumResidentBytes): 
 }
 
 function onDisk(path: string, work: () => void): void {
-  try {
-    work();
-  } catch (cause) {
-    const { code, message } = cause as NodeJS.ErrnoException;
-    const reason = code === 'ENOSPC' || code === 'EDQUOT' ? 'the disk is full' : message;
-    throw new LockstepError(
-      'disk',
-      `The tokens of this text are too many for memory, and cannot be written to ${dirname(path)}: ${reason}. Make room there, or name a folder on another disk with XDG_CACHE_HOME.`,
-      { cause },
-    );
-  }
+  writingToCache(`The tokens of this text are too many for memory, and cannot be written to ${dirname(path)}`, work);
 }
 
 function removeOld(folder: string): void {
