@@ -1,8 +1,13 @@
 import { test } from 'node:test';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { checkBase } from '../conformance/base-suite.ts';
+import { checkResNet } from '../conformance/resnet-suite.ts';
 import { requireBuild } from './tensorflow.ts';
 
 test('a base whose matrices stay in 16 bits computes as plain tensors do, eager and compiled', async (t) => {
   if (requireBuild(t)) await checkBase(t, await loadTensorflow());
+});
+
+test('a ResNet computes as timm does', async (t) => {
+  if (requireBuild(t)) await checkResNet(t, await loadTensorflow());
 });

@@ -1,5 +1,8 @@
 import { test } from 'node:test';
 import { checkBase } from '../conformance/base-suite.ts';
+import { checkResNet } from '../conformance/resnet-suite.ts';
 import { wasm } from './setup.ts';
 
 test('a base computes as plain tensors do, on wasm', async (t) => checkBase(t, await wasm()));
+
+test('a ResNet computes as timm does, on wasm', async (t) => checkResNet(t, await wasm()));

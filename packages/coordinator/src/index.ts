@@ -4,6 +4,8 @@ export type {
   Augmentation,
   Base,
   BaseSpec,
+  BaseWeight,
+  BaseWeights,
   CaptionSpec,
   ClassSpec,
   DataSpec,
@@ -37,7 +39,7 @@ export {
   registerLayers,
 } from '@lockstep/shared';
 export { type PictureSpec, readPicture } from '@lockstep/data';
-export { type AdaptedLlama, adaptLlama, type LlamaOptions } from '@lockstep/models';
+export { type AdaptedLlama, adaptLlama, type LlamaOptions, resnetBase, resnetFeatures, type ResNetOptions } from '@lockstep/models';
 export { loadTensorFlow, type TensorFlowOptions } from '@lockstep/tensorflow';
 export type { StepLine } from './reporting/fact.ts';
 export type { TrainingStep } from './reporting/training-steps.ts';

@@ -20,5 +20,6 @@ export { checkBaseConfig, describeBase, findBaseFile, readBaseConfig, tensorsOfB
 export { float32Of, listTensors, readTensor, type StoredTensor } from './formats/safetensors.ts';
 export { type AdaptedLlama, adapterFor, adaptLlama, type LlamaOptions } from './families/llama/adapt-llama.ts';
 export { trainedParameters, trainingBytes, type TrainingShape } from './families/llama/memory.ts';
+export { resnetBase, resnetFeatures, type ResNetOptions } from './families/resnet/resnet.ts';
 export { obtainBases } from './bases/obtain-bases.ts';
 export type { Architecture } from './families/family.ts';

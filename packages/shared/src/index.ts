@@ -164,7 +164,7 @@ export type {
   TextSpec,
   Tf,
 } from './recipe/recipe.ts';
-export type { Base, BaseFile, BaseSpec, GivenBase, RunBase, RunBases } from './recipe/base.ts';
+export type { Base, BaseFile, BaseSpec, BaseWeight, BaseWeights, GivenBase, RunBase, RunBases } from './recipe/base.ts';
 export { maximumBaseFiles, runBasesSchema } from './recipe/base.ts';
 export type { Augmentation } from './recipe/augment.ts';
 export { withAugmentation } from './recipe/augment.ts';

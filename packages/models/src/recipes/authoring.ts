@@ -14,3 +14,4 @@ export {
   updatedNetworks,
 } from '@lockstep/shared';
 export { adaptLlama } from '../families/llama/adapt-llama.ts';
+export { resnetBase, resnetFeatures } from '../families/resnet/resnet.ts';

@@ -31,7 +31,7 @@ function textOf(path: string, imported: Set<string>, copied: Set<string>): strin
   let beside = '';
   const imports = /^import (type )?\{([^}]*)\} from '([^']+)';\n/gm;
   const text = readFileSync(path, 'utf8').replaceAll(imports, (_, type: string = '', names: string, from: string) => {
-    const isPublic = Object.hasOwn(authoring, names.trim());
+    const isPublic = names.split(',').every((name) => Object.hasOwn(authoring, name.trim()));
     if (from.startsWith('.') && !isPublic) beside += textOf(join(dirname(path), from), imported, copied);
     else for (const name of names.match(/(type )?\w+/g)!) imported.add(type + name);
     return '';

@@ -6,7 +6,18 @@ import { z } from 'zod';
 export interface BaseSpec {
   /** `hf:OWNER/NAME`, or the path of a folder or a safetensors file, relative to the recipe's file. Without it, `--init-from` is needed. */
   readonly from?: string;
+  /**
+   * Turns the published weights into those that the recipe computes with, once in each worker: other layouts, folded layers. It must be
+   * pure. All weights are float32 in memory for it, so it is not for large models.
+   */
+  readonly convert?: (published: BaseWeights) => BaseWeights;
 }
+
+export interface BaseWeight {
+  readonly shape: readonly number[];
+  readonly values: Float32Array;
+}
+export type BaseWeights = Readonly<Record<string, BaseWeight>>;
 
 /**
  * The frozen weights of a base, by the names that they have in its files. Recipes find it among their `networks`.

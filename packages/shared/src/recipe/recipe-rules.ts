@@ -111,7 +111,12 @@ const fields = z.strictObject({
   real: z.strictObject({ shape, range, augment }).optional(),
   inputs: record(z.strictObject({ shape, distribution: z.enum(['normal', 'uniform']) }), 0, maximumInputs, 'inputs'),
   networks: record(method, 1, maximumNetworks, 'networks'),
-  bases: record(z.strictObject({ from: z.string().min(1).max(4096).optional() }), 1, maximumBases, 'bases').optional(),
+  bases: record(
+    z.strictObject({ from: z.string().min(1).max(4096).optional(), convert: method.optional() }),
+    1,
+    maximumBases,
+    'bases',
+  ).optional(),
   phases: z.array(phase).min(1).max(32),
   optimizers: z.record(name, optimizer),
   evaluations: z.array(evaluation).max(16).optional(),

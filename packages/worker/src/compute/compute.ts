@@ -117,7 +117,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   setCorrections(backend.tf, arithmetic);
   const trained = await buildNetworks(backend.tf, recipe, arithmetic);
   const manifests = manifestsOf(trained);
-  const networks = { ...trained, ...(await openBases(backend.tf, run.bases)) };
+  const networks = { ...trained, ...(await openBases(backend.tf, run.bases, recipe.bases)) };
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
   const held = createHeldWeights(networks);
   const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;

@@ -3,6 +3,8 @@ import { float32Of, readTensor, type StoredTensor, tensorsOfBase } from '@lockst
 import {
   type Apply,
   type Base,
+  type BaseSpec,
+  type BaseWeight,
   closestNames,
   elementCount,
   flatFromLittleEndian,
@@ -24,15 +26,19 @@ const maximumOnWasm = 2 ** 29;
  * Loads the bases of a run, whose files this machine has at their `path`. Throws `init-invalid` or `backend-unavailable`.
  *
  * @example
- * const networks = { ...(await buildNetworks(tf, recipe)), ...(await openBases(tf, run.bases)) };
+ * const networks = { ...(await buildNetworks(tf, recipe)), ...(await openBases(tf, run.bases, recipe.bases)) };
  */
-export async function openBases(tf: Tf, bases: RunBases = {}): Promise<Record<string, Network>> {
+export async function openBases(
+  tf: Tf,
+  bases: RunBases = {},
+  specs: Readonly<Record<string, BaseSpec>> = {},
+): Promise<Record<string, Network>> {
   const opened: Record<string, Network> = {};
-  for (const [name, base] of Object.entries(bases)) opened[name] = await openBase(tf, name, base);
+  for (const [name, base] of Object.entries(bases)) opened[name] = await openBase(tf, name, base, specs[name]);
   return opened;
 }
 
-async function openBase(tf: Tf, name: string, { files }: RunBase): Promise<Network> {
+async function openBase(tf: Tf, name: string, { files }: RunBase, { convert }: BaseSpec = {}): Promise<Network> {
   const stored = await tensorsOfBase(files.map(({ path }) => path));
   const count = stored.reduce((sum, { shape }) => sum + elementCount(shape), 0);
   const remedy = system.hasNativeBackends
@@ -43,16 +49,17 @@ async function openBase(tf: Tf, name: string, { files }: RunBase): Promise<Netwo
       'backend-unavailable',
       `The base '${name}' has ${count} parameters, and the backend wasm holds at most ${maximumOnWasm}. ${remedy}`,
     );
-  const frozen: Tensor[] = [];
+  const loaded: Found[] = convert === undefined ? [] : await loadConverted(tf, name, stored, convert);
   // One at a time, so that no more than one weight is in memory twice.
-  for (const each of stored) frozen.push(await load(tf, each));
-  const indices = new Map(stored.map((each, index) => [each.name, index]));
-  const shapes = Object.fromEntries(stored.map((each) => [each.name, each.shape]));
+  if (convert === undefined) for (const each of stored) loaded.push({ ...each, tensor: await load(tf, each) });
+  const frozen = loaded.map(({ tensor }) => tensor);
+  const indices = new Map(loaded.map((each, index) => [each.name, index]));
+  const shapes = Object.fromEntries(loaded.map((each) => [each.name, each.shape]));
   const find = (weights: Weights, weight: string): Found => {
     const index = indices.get(weight);
-    if (index !== undefined) return { ...stored[index]!, tensor: weights[index]! };
-    const [near = stored[0]?.name] = closestNames(weight, [...indices.keys()]);
-    throw new Error(`the base '${name}' has no weight '${weight}'. It has ${stored.length} others, such as '${near}'`);
+    if (index !== undefined) return { ...loaded[index]!, tensor: weights[index]! };
+    const [near = loaded[0]?.name] = closestNames(weight, [...indices.keys()]);
+    throw new Error(`the base '${name}' has no weight '${weight}'. It has ${loaded.length} others, such as '${near}'`);
   };
   return {
     frozen,
@@ -77,7 +84,29 @@ async function load(tf: Tf, stored: StoredTensor): Promise<Tensor> {
   return frozenTensor(tf, values, shape);
 }
 
-interface Found extends StoredTensor {
+async function loadConverted(
+  tf: Tf,
+  base: string,
+  stored: readonly StoredTensor[],
+  convert: Required<BaseSpec>['convert'],
+): Promise<Found[]> {
+  const published: Record<string, BaseWeight> = {};
+  for (const each of stored) published[each.name] = { shape: each.shape, values: float32Of(each.dtype, await readTensor(each)) };
+  try {
+    // Copies, since a tensor takes its array away and weights may share one.
+    return Object.entries(convert(published)).map(([name, { shape, values }]) => ({
+      name,
+      shape,
+      dtype: 'F32',
+      tensor: frozenTensor(tf, values.slice(), shape),
+    }));
+  } catch (cause) {
+    const problem = cause instanceof Error ? cause.message : String(cause);
+    throw new LockstepError('recipe-invalid', `The recipe cannot use its base '${base}': ${problem}.`, { cause });
+  }
+}
+
+interface Found extends Pick<StoredTensor, 'name' | 'dtype' | 'shape'> {
   readonly tensor: Tensor;
 }
 
