@@ -579,7 +579,7 @@ export const faults: readonly Fault[] = [
   {
     id: 40,
     fault: 'A GPU that is lost',
-    expected: 'The worker ends with a code of its own; others go on.',
+    expected: 'The worker ends with a code of its own, unless TensorFlow aborts it; others go on.',
     tests: [e2e('exit-codes', 'a backend that breaks down after it was checked')],
     untested: 'On a GPU itself.',
   },

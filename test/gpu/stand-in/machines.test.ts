@@ -64,8 +64,8 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
       await eventually(run, 'both losses in Prometheus', async () => (await phases()).join() === 'discriminator,generator', patienceMs);
 
       breakGpu(directory, (await workerPid(run, 'gpu-2'))!);
+      // What it says depends on the call that meets the fault first, and in some TensorFlow aborts the process (gpu-failure.test.ts).
       assert.notEqual((await workers[2]!.exited).code, 0);
-      assert.match(workers[2]!.output(), /CUDA_ERROR_ECC_UNCORRECTABLE|the GPU has failed/);
       const steps = (await run.losses()).length;
       await eventually(run, 'steps on three GPUs', async () => (await run.losses()).length > steps + 5, patienceMs);
       run.child.kill('SIGTERM');

@@ -119,7 +119,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   const manifests = manifestsOf(trained);
   const networks = { ...trained, ...(await openBases(backend.tf, run.bases, recipe.bases)) };
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
-  const held = createHeldWeights(networks);
+  const held = createHeldWeights(networks, backend);
   const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
   const device = accelerator && { accelerator, noise: createDeviceNoise(backend.tf, accelerator, recipe) };
   const parts = { backend, recipe, run, networks, evaluator, held, device };

@@ -22,7 +22,7 @@ import {
   textGenerator,
 } from '@lockstep/shared';
 import { whereIn } from '@lockstep/models';
-import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
+import { type Backend, explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import type { Parts } from './compute.ts';
 import { checkedSums, type Device, normalsFromDevice } from './device-sums.ts';
 import { createLogits } from './drawing.ts';
@@ -64,14 +64,14 @@ export async function computeFingerprint(parts: Parts, warn?: (sentence: string)
     for (const { what, inputs, meansOf, digestOf } of all) {
       for (const size of new Set(sizes)) {
         const rows = fixedRows(recipe, inputs, size);
-        hash.update(await twice(recipe, what, () => digestOf(size, rows)));
+        hash.update(await twice(parts, what, () => digestOf(size, rows)));
       }
       if (isThorough && sizes.length > 1 && !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf)))
         dependent.push(what);
     }
-    if (pictureGenerator(recipe) !== undefined) hash.update(await twice(recipe, 'generate', () => digestOfPictures(parts, weights)));
+    if (pictureGenerator(recipe) !== undefined) hash.update(await twice(parts, 'generate', () => digestOfPictures(parts, weights)));
     if (isThorough && textGenerator(recipe) !== undefined)
-      hash.update(await twice(recipe, 'generate', () => digestOfLogits(parts, weights)));
+      hash.update(await twice(parts, 'generate', () => digestOfLogits(parts, weights)));
     if (dependent.length > 0) warn?.(dependenceOf(recipe, dependent));
     return hash.digest('hex');
   } finally {
@@ -101,7 +101,7 @@ function measured({ recipe, evaluator }: Parts, weights: WeightsByNetwork): Meas
 
 /** Calls every function of the recipe once with few samples: one that fails is refused within a second, and not after minutes. */
 async function tryFunctions(
-  { recipe, evaluator }: Parts,
+  { recipe, evaluator, backend }: Parts,
   weights: WeightsByNetwork,
   all: readonly Measured[],
   shardSize: number,
@@ -116,16 +116,16 @@ async function tryFunctions(
   for (const { what, inputs, counts, call } of pictureGenerator(recipe) === undefined ? tried : [...tried, generate]) {
     const [few, many] = counts.map((count) => () => call(count, fixedRows(recipe, inputs, count)));
     // A function may need as many rows as it gets in the run.
-    await few!().catch(() => refusing(`Recipe '${recipe.name}', ${what}`, many!));
+    await few!().catch(() => refusing(backend, `Recipe '${recipe.name}', ${what}`, many!));
   }
 }
 
 /** Runs functions of the recipe, and turns any error but a GPU's into `recipe-invalid`: nothing else can fail here. */
-async function refusing<T>(where: string, run: () => Promise<T>): Promise<T> {
+async function refusing<T>(backend: Backend, where: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
-    const known = error instanceof LockstepError ? error : gpuFailure(error);
+    const known = error instanceof LockstepError ? error : gpuFailure(error, backend);
     if (known !== undefined) throw known;
     const message = error instanceof Error ? error.message : String(error);
     throw new LockstepError('recipe-invalid', `${where} failed${whereIn(error)}: ${explainRefusal(message) ?? message}`, { cause: error });
@@ -145,9 +145,9 @@ function dependenceOf({ name }: Recipe, functions: readonly string[]): string {
   return `${what} Perhaps it ${shapes}, takes the root of a mean (return the mean), ${others}: docs/recipes.md.`;
 }
 
-async function twice(recipe: Recipe, what: string, evaluate: () => Promise<string>): Promise<string> {
+async function twice({ recipe, backend }: Parts, what: string, evaluate: () => Promise<string>): Promise<string> {
   const where = `Recipe '${recipe.name}', ${what}`;
-  const [first, second] = await refusing(where, async () => [await evaluate(), await evaluate()]);
+  const [first, second] = await refusing(backend, where, async () => [await evaluate(), await evaluate()]);
   if (first === second) return first;
   throw new LockstepError(
     'numerics-mismatch',

@@ -1,7 +1,7 @@
 /** The weights that a worker holds: one version of each network, as tensors. */
 import { LockstepError, memoryError, movedLength } from '@lockstep/shared';
 import { recipePlace } from '@lockstep/models';
-import { gpuFailure } from '@lockstep/tensorflow';
+import { type Backend, gpuFailure } from '@lockstep/tensorflow';
 import type { Weights } from '../networks/networks.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
 
@@ -10,7 +10,7 @@ export type Averages = Readonly<Record<string, Float32Array>>;
 
 export type HeldWeights = ReturnType<typeof createHeldWeights>;
 
-export function createHeldWeights(networks: Networks) {
+export function createHeldWeights(networks: Networks, backend: Backend) {
   const held = new Map<string, { readonly version: number; readonly changing: Weights }>();
   /** Weights with `trainable: false`, the last of a state. They outlive versions, so a device gets them once. */
   const frozen = new Map<string, Weights>();
@@ -35,7 +35,7 @@ export function createHeldWeights(networks: Networks) {
     version: (network: string): number | undefined => held.get(network)?.version,
     /** Runs a function of the recipe with the current weights, or averages in place of some. `what` names the function in errors. */
     run: <T>(what: string, averages: Averages = {}, run: (weights: WeightsByNetwork) => Promise<T>): Promise<T> =>
-      failingAs(what, async () => {
+      failingAs(backend, what, async () => {
         const weights = Object.fromEntries(
           Object.keys(networks).map((network) => [network, networks[network]!.frozen ?? tensorsOf(network)]),
         );
@@ -65,11 +65,11 @@ function dispose(tensors: Weights = []): void {
 const wrongArgument = 'Invalid TF_Status: 3';
 
 /** Tells errors of the recipe's code, which would come again with the same samples, from those of the backend, such as a lost device. */
-async function failingAs<T>(what: string, run: () => Promise<T>): Promise<T> {
+async function failingAs<T>(backend: Backend, what: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
-    const known = error instanceof LockstepError ? error : gpuFailure(error);
+    const known = error instanceof LockstepError ? error : gpuFailure(error, backend);
     if (known !== undefined) throw known;
     const message = error instanceof Error ? error.message : String(error);
     const where = isOfDevice(error, message) ? undefined : recipePlace(error);
