@@ -6,7 +6,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { builtInRecipe } from '@lockstep/models';
-import type { RecipeGiven } from '@lockstep/shared';
+import type { RecipeGiven, RunSettings } from '@lockstep/shared';
 import { dataInputsOf, elementCount, initialFlat, newestArithmetic, sampleBlocks, sampleBytes, streams } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
@@ -34,11 +34,12 @@ const config = JSON.parse(readFileSync(process.argv[2]!, 'utf8')) as {
   recipe: string;
   batchSize: number;
   shards: number;
-  about: { given?: RecipeGiven };
+  about: { given?: RecipeGiven; bases?: RunSettings['bases'] };
 };
 const recipe = builtInRecipe(config.recipe, config.about.given);
 const { backend } = await loadBackend('cuda', undefined);
-const run = { seed: 1, batchSize: config.batchSize, shardCount: config.shards, arithmetic: newestArithmetic };
+const { bases } = config.about;
+const run = { seed: 1, batchSize: config.batchSize, shardCount: config.shards, arithmetic: newestArithmetic, ...(bases && { bases }) };
 const compute = await createCompute({ backend: backendFor({ execution: 'eager' }, backend), recipe, run });
 for (const [network, manifest] of Object.entries(compute.manifests))
   compute.setWeights(network, 0, initialFlat(manifest, 1, 0), manifest.state && initialFlat(manifest.state, 1, streams.initialState));

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { type Counts, countsBetween, countsOf, standIn, withoutCuda } from '../gpu/stand-in/stand-in.ts';
 import { bins, serve, type Serving, temporaryDirectory } from './coordinator.ts';
 import { a100, predictedSeconds, type StepCosts } from './gpu-prediction.ts';
+import { smolLm } from './lora.ts';
 import type { Options } from './options.ts';
 import { mainThreadSeconds, processorSeconds } from './process-usage.ts';
 import { flagsOf, kill, lastLines, type Program, root, start } from './processes.ts';
@@ -19,8 +20,9 @@ import { median, whole } from './statistics.ts';
 import { flagsFor } from './subjects.ts';
 
 /** Steps of the warm-up, and of a repeat: seconds of processor time, which Linux counts in hundredths. */
-const subjects = { gan: 100, 'pictures-64': 25, gpt: 50, gpt2: 3 } as const;
+const subjects = { gan: 100, 'pictures-64': 25, gpt: 50, gpt2: 3, llama: 2 } as const;
 type Subject = keyof typeof subjects;
+const downloading: readonly Subject[] = ['gpt2', 'llama'];
 
 const patienceMs = 900_000;
 const pollMs = 100;
@@ -37,7 +39,8 @@ export async function gpu(options: Options, say: (line: string) => void): Promis
   const title = 'A step with the defaults for GPUs, on the stand-in. Counts and processor times are measured, the rest is predicted.';
   if (withoutCuda !== false) return { name: 'gpu', title, tables: [], notes: [`Skipped: ${withoutCuda}.`], results: [] };
   const results: Measured[] = [];
-  for (const subject of (Object.keys(subjects) as Subject[]).filter((each) => !options.quick || each !== 'gpt2')) {
+  const isWanted = (name: Subject): boolean => options.rows?.includes(name) ?? (!options.quick || !downloading.includes(name));
+  for (const subject of (Object.keys(subjects) as Subject[]).filter(isWanted)) {
     let shardSeconds: number | undefined;
     for (const workers of options.workers ?? [1, 4]) {
       say(`${subject}, workers ${workers}`);
@@ -84,9 +87,19 @@ export async function gpu(options: Options, say: (line: string) => void): Promis
 async function flagsOfSubject(subject: Subject, directory: string): Promise<string[]> {
   if (subject === 'gan') return [];
   if (subject === 'pictures-64') return flagsOf(await flagsFor(subject));
+  if (subject === 'llama')
+    return flagsOf({ 'init-from': smolLm, data: await writeChats(directory), set: 'context=512', 'evaluate-every': 0 });
   const text = join(directory, 'text.txt');
   await writeFile(text, (await readFile(join(root, 'LICENSE'), 'utf8')).repeat(20));
   return flagsOf({ recipe: subject, data: text, ...(subject === 'gpt2' && { tokenizer: 'hf:openai-community/gpt2' }) });
+}
+
+/** Chats of about 160 tokens, half of them answers: three fill a row, and all give the largest batch that GPUs take. */
+async function writeChats(directory: string): Promise<string> {
+  const chat = (index: number): string => JSON.stringify({ prompt: `${index}${' cat'.repeat(60)}`, completion: `A${' dog'.repeat(75)}` });
+  const file = join(directory, 'chats.jsonl');
+  await writeFile(file, Array.from({ length: 13_000 }, (_, index) => `${chat(index)}\n`).join(''));
+  return file;
 }
 
 /** `shardSeconds`: the GPU's time for a shard of each round, if it is known already. */

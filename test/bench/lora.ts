@@ -16,7 +16,7 @@ import type { Report } from './report.ts';
 import { median, spreadOf, withRange } from './statistics.ts';
 import { type Contestant, type Measured, skipNotes, takeTurns } from './turns.ts';
 
-const source = 'hf:HuggingFaceTB/SmolLM2-135M-Instruct';
+export const smolLm = 'hf:HuggingFaceTB/SmolLM2-135M-Instruct';
 const shape = { rows: 4, length: 128, predictions: 32 };
 const mostSteps = 10;
 const peerName = 'PEFT';
@@ -35,7 +35,7 @@ interface Sample {
 export async function lora(options: Options, say: (line: string) => void): Promise<Report> {
   await build();
   const { python } = options;
-  const [model, steps] = [await fetchModel(source, say), Math.min(mostSteps, options.steps)];
+  const [model, steps] = [await fetchModel(smolLm, say), Math.min(mostSteps, options.steps)];
   const pyTorch = await findPyTorch(python);
   const versions = await run(python, [
     '-c',

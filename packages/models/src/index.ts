@@ -19,6 +19,7 @@ export { isLlamaFamily, type LlamaConfig, parseLlamaConfig } from './families/ll
 export { checkBaseConfig, describeBase, findBaseFile, readBaseConfig, tensorsOfBase } from './bases/base-files.ts';
 export { float32Of, listTensors, readTensor, type StoredTensor } from './formats/safetensors.ts';
 export { type AdaptedLlama, adapterFor, adaptLlama, type LlamaOptions } from './families/llama/adapt-llama.ts';
+export { gpuBatch } from './families/llama/gpu-batch.ts';
 export { trainedParameters, trainingBytes, type TrainingShape } from './families/llama/memory.ts';
 export { resnetBase, resnetFeatures, type ResNetOptions } from './families/resnet/resnet.ts';
 export { obtainBases } from './bases/obtain-bases.ts';

@@ -106,7 +106,9 @@ const fields = z.strictObject({
   name,
   batchSize: whole(1, 2 ** 20),
   epochs: z.number().positive().max(1e6),
-  onGpu: z.strictObject({ batchSize: whole(1, 2 ** 20), epochs: z.number().positive().optional() }).optional(),
+  onGpu: z
+    .strictObject({ batchSize: whole(1, 2 ** 20), shards: whole(1, 4096).optional(), epochs: z.number().positive().optional() })
+    .optional(),
   data: record(field, 0, maximumFields, 'fields').optional(),
   real: z.strictObject({ shape, range, augment }).optional(),
   inputs: record(z.strictObject({ shape, distribution: z.enum(['normal', 'uniform']) }), 0, maximumInputs, 'inputs'),

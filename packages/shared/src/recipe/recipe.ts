@@ -199,8 +199,8 @@ export interface Recipe<
   readonly batchSize: number;
   /** Number of epochs that a run trains, if `--epochs` does not say it. */
   readonly epochs: number;
-  /** Defaults on NVIDIA GPUs, which need more samples at a time than a CPU: they hold for a run without `--batch-size`, in four shards. */
-  readonly onGpu?: { readonly batchSize: number; readonly epochs?: number };
+  /** Defaults on NVIDIA GPUs, which need more samples at a time than a CPU: they hold for a run without `--batch-size`. `shards`: 4. */
+  readonly onGpu?: { readonly batchSize: number; readonly shards?: number; readonly epochs?: number };
   /** The fields of the data set that losses read, such as `image` and `label`. */
   readonly data?: Readonly<Record<D, DataSpec>>;
   /** The first field of images, whatever its name. Losses read it as `real`. */

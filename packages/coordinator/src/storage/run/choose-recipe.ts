@@ -42,7 +42,7 @@ export async function chooseRecipe(options: Options, about: About | undefined, s
   };
   const give: Give = async (defaults) => {
     if (about !== undefined) return about.given ?? givenMnist(defaults);
-    if (finetunesLanguageModel(defaults)) return givenForFineTuning(options, base, defaults, say);
+    if (finetunesLanguageModel(defaults)) return givenForFineTuning(options, base, defaults, devices, say);
     const data = await open(typeof defaults['predict'] === 'string');
     const heldOut = data.fields.some(isCaption) ? await testSplit(options) : undefined;
     try {

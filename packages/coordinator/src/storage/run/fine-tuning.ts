@@ -1,7 +1,16 @@
 /** Fits the fine-tuning of a language model to its data and to this machine's memory, before any weights are downloaded. */
 import { givenData, openDataset } from '@lockstep/data';
-import { adapterFor, type LlamaConfig, parseLlamaConfig, trainedParameters, trainingBytes, type TrainingShape } from '@lockstep/models';
 import {
+  adapterFor,
+  gpuBatch,
+  type LlamaConfig,
+  parseLlamaConfig,
+  trainedParameters,
+  trainingBytes,
+  type TrainingShape,
+} from '@lockstep/models';
+import {
+  type DeviceKind,
   type GivenBase,
   installedGpus,
   LockstepError,
@@ -32,6 +41,7 @@ export async function givenForFineTuning(
   options: Options,
   base: GivenBase | undefined,
   defaults: Settings,
+  devices: DeviceKind,
   say: Say,
 ): Promise<RecipeGiven> {
   const example = '--init-from hf:HuggingFaceTB/SmolLM2-135M-Instruct --data chats.jsonl';
@@ -44,9 +54,8 @@ export async function givenForFineTuning(
   const dataset = await openDataset({ ...requestOf({ ...options, tokenizer }, 'train'), packing }, { say });
   const given = { ...givenData(dataset), settings, base };
   dataset.close();
-  const batchSize = options.batchSize ?? usualBatchSize;
   const room = await roomFor(options);
-  const shape = shapeOf(given, Math.ceil(batchSize / (options.shards ?? usualShardCount(batchSize))), room === wasmRoom);
+  const shape = shapeOf(given, shardRows(options, given, devices), room === wasmRoom);
   const [kept, again] = [false, true].map((recompute) => trainingBytes(config, { ...shape, recompute })) as [number, number];
   const isTight = room === undefined ? kept - again > usualActivationBytes : kept > room.bytes / room.sharers;
   const recompute = settings['recompute'] === 'auto' ? isTight : shape.recompute;
@@ -87,6 +96,13 @@ function checked(settings: Settings, config: LlamaConfig): Settings {
   if (trained > maximumTrained)
     refuse(`${setting} would train ${trained} parameters, and at most ${maximumTrained} are possible. ${advice}`);
   return settings;
+}
+
+/** The rows in a shard, if the recipe has the batches of `llama`. */
+function shardRows(options: Options, { samples, data }: RecipeGiven, devices: DeviceKind): number {
+  const onGpu = devices === 'gpu' && options.batchSize === undefined ? gpuBatch(samples, data['tokens']?.shape[0] ?? 1) : undefined;
+  const batchSize = options.batchSize ?? onGpu?.batchSize ?? usualBatchSize;
+  return Math.ceil(batchSize / (options.shards ?? onGpu?.shards ?? usualShardCount(batchSize)));
 }
 
 function shapeOf({ data, settings, base }: RecipeGiven, rows: number, isWasm: boolean): TrainingShape {

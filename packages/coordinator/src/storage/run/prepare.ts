@@ -48,7 +48,8 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
   const options = { ...asked, pictureSize };
   const onGpu = devices === 'gpu' && options.batchSize === undefined ? recipe.onGpu : undefined;
   const batchSize = options.batchSize ?? onGpu?.batchSize ?? recipe.batchSize;
-  const shardCount = options.shards ?? (onGpu === undefined ? usualShardCount(batchSize) : Math.min(batchSize, fewestUsualShards));
+  const shardCount =
+    options.shards ?? (onGpu === undefined ? usualShardCount(batchSize) : Math.min(batchSize, onGpu.shards ?? fewestUsualShards));
   checkBatch(batchSize, shardCount);
   checkBatchMemory(recipe, batchSize, options);
   const { sources, tokenizer, request } = await trainingRequest(asked, chosen, about, say);

@@ -1,8 +1,9 @@
 /** What a recipe needs to train an adapter on a model of the Llama family. */
-import type { Apply, Base, LayersModel, TextSpec, Tf } from '@lockstep/shared';
+import type { Apply, Base, LayersModel, Recipe, TextSpec, Tf } from '@lockstep/shared';
 import { type Adapter, adapterLayer, adapterNetwork } from './adapter.ts';
 import { type LlamaConfig, parseLlamaConfig } from './config.ts';
 import { createDecoder, type Decoder } from './decoder.ts';
+import { gpuBatch } from './gpu-batch.ts';
 import { type LinearModule, linearModules } from './weights.ts';
 
 export interface LlamaOptions {
@@ -27,6 +28,8 @@ export interface AdaptedLlama {
   readonly decoder: (context: { readonly tf: Tf; readonly networks: object }) => Decoder;
   /** The recipe's `generate`. `isChat`: whether prompts go through the chat template. */
   readonly generate: (isChat: boolean) => TextSpec<string, 'tokens'>;
+  /** The recipe's `onGpu`, for data of `rows` rows of `length` tokens. Undefined if that is too little for a larger batch. */
+  readonly onGpu: (rows: number, length: number) => Recipe['onGpu'];
 }
 
 /**
@@ -56,6 +59,7 @@ export function adaptLlama(json: unknown, options: LlamaOptions = {}): AdaptedLl
     adapter,
     network: (tf) => adapterNetwork(tf, config, adapter),
     decoder,
+    onGpu: gpuBatch,
     generate: (isChat) => ({
       continues: 'tokens',
       context: Math.min(maxPositions, 2 ** 16),

@@ -30,12 +30,14 @@ export const llama = defineRecipe(
     // Wider models need lower rates: 1e-3 for SmolLM2-135M, 1.5e-4 for Llama 3 8B. All weights need a twentieth of that.
     const learningRate = Math.min(1e-3, 0.6 / hiddenSize) / (settings.lora ? 1 : 20);
     const warmupSteps = Math.min(10, Math.ceil((0.05 * epochs * samples) / batchSize));
+    const onGpu = model.onGpu(samples, length);
     type Batch = Parameters<ReturnType<typeof model.decoder>['loss']>[0];
     const batchOf = (context: object): Batch => context as Batch;
     const recipe: Recipe = {
       name: 'llama',
       batchSize,
       epochs,
+      ...(onGpu && { onGpu }),
       data: fields,
       inputs: {},
       bases: { base: {} },
