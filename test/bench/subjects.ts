@@ -3,12 +3,15 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
 import { PNG } from 'pngjs';
+import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { temporaryDirectory } from './coordinator.ts';
 import type { DdpRun } from './pytorch.ts';
 
-interface Subject {
+export interface Subject {
   readonly about: string;
   readonly peer: Pick<DdpRun, 'recipe' | 'side'>;
+  /** Images for each worker in `training`, if the recipe is made for fewer than usual. */
+  readonly batchPerWorker?: number;
 }
 
 export const subjects = {
@@ -17,6 +20,7 @@ export const subjects = {
   'pictures-32': { about: 'the diffusion model (pictures), 32 x 32 in colour,', peer: { recipe: 'pictures', side: 32 } },
   'captions-32': { about: 'the diffusion model with captions (pictures), 32 x 32 in colour,', peer: { recipe: 'captions', side: 32 } },
   'pictures-64': { about: 'the diffusion model (pictures), 64 x 64 in colour,', peer: { recipe: 'pictures', side: 64 } },
+  stylegan: { about: 'stylegan, 64 x 64 in colour,', peer: { recipe: 'stylegan', side: 64 }, batchPerWorker: 8 },
   llama: { about: 'LoRA on SmolLM2-135M', peer: { recipe: 'llama' } },
 } as const satisfies Readonly<Record<string, Subject>>;
 export type SubjectName = keyof typeof subjects;
@@ -44,7 +48,9 @@ export async function flagsFor(name: SubjectName): Promise<Readonly<Record<strin
       Uint8Array.from({ length: pictures }, (_, index) => index % classes),
     ),
   );
-  return { recipe, data: path };
+  if (recipe !== 'stylegan') return { recipe, data: path };
+  const resnet = await writeTinyResNet((await temporaryDirectory()).path, { width: 64, blocks: [2, 2, 2, 2] });
+  return { recipe, data: path, 'init-from': resnet, set: 'warmStart=0' };
 }
 
 async function writeCaptioned(path: string, pixels: Uint8Array, side: number): Promise<void> {

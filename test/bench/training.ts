@@ -13,10 +13,10 @@ import { findPyTorch, type PyTorch, trainWithDdp } from './pytorch.ts';
 import { flagsOf } from './processes.ts';
 import type { Report, Table } from './report.ts';
 import { median, percent, spreadOf, withRange } from './statistics.ts';
-import { flagsFor, subjects } from './subjects.ts';
+import { flagsFor, type Subject, subjects } from './subjects.ts';
 import { type Contestant, type Measured, skipNotes, takeTurns } from './turns.ts';
 
-const batchPerWorker = 128;
+const usualBatchPerWorker = 128;
 const strongBatch = 512;
 const burnInSteps = 20;
 
@@ -29,6 +29,7 @@ interface Setting {
 
 export async function training(options: Options, say: (line: string) => void): Promise<Report> {
   if (options.recipe === 'llama') return lora(options, say);
+  const { batchPerWorker = usualBatchPerWorker }: Subject = subjects[options.recipe];
   const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({ workers, batchSize: batchPerWorker * workers, shards: workers }));
   const title = `Images per second of training ${subjects[options.recipe].about} with ${batchPerWorker} images a worker and step, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
   return compare('training', title, settings, options, say);

@@ -1,14 +1,15 @@
 /** The page beside an exported model, in a real browser: it draws what `coordinator sample` draws, and can be used by everybody. */
 import assert from 'node:assert/strict';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
-import { inputRows, streams } from '@lockstep/shared';
+import { framesPerLeg, inputRows, splitRows, streams } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import type { Browser, Page } from 'playwright-core';
 import { root, start, temporaryDirectory } from '../e2e/harness.ts';
 import { trainHere } from '../e2e/here.ts';
 import { recipeFile, writeCaptioned, writePictures } from '../e2e/scenarios.ts';
+import { tinyStylegan } from '../e2e/tiny-stylegan.ts';
 import { focused, isSideways, noChromium, openPage, serve, startBrowser, violations } from './browser.ts';
 import { longOnly } from '../form.ts';
 
@@ -93,6 +94,35 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
       assert.deepEqual(errors, []);
     });
   }
+
+  test('truncates and mixes the styles of stylegan as coordinator sample does, and plays a path, without the ResNet', async (t) => {
+    const exported = await trainAndExport(t, [...(await tinyStylegan(t)), '--steps', '12', '--picture-size', '32']);
+    assert.ok(!(await readdir(exported.directory)).includes('bases'));
+    const { page, errors } = await openPage(t, browser, exported.url);
+    await state(page, 'Picture 0 of class cat.');
+    const plain = await pixels(page);
+    await page.locator('#truncation').fill('0.5');
+    const length = 32 * 32 * 3;
+    const flags = ['--truncation', '0.5', '--class', 'cat', '--path', '2'];
+    const to = await temporaryDirectory(t);
+    await start(t, 'coordinator', ['sample', '--run-dir', exported.runDirectory, '--to', to, ...flags]).exited;
+    const bytes = (await readFile(join(to, 'samples.npy'))).subarray(-4 * length * 2 * framesPerLeg);
+    const frames = splitRows(new Float32Array(Uint8Array.from(bytes).buffer), 2 * framesPerLeg);
+    const shown = [plain, await pixels(page)];
+    assertSame(shown[1]!, bytesOf(frames[0]!, -1, 3), 'truncated');
+    for (const style of ['fine', 'coarse']) {
+      await page.locator(`#${style}`).fill('1');
+      shown.push(await pixels(page));
+    }
+    assertSame(shown[3]!, bytesOf(frames[framesPerLeg]!, -1, 3), 'the other picture');
+    assert.equal(new Set(shown.map(String)).size, 4, 'each slider changes the picture');
+    await page.locator('#play').click();
+    await page.locator('#play[aria-pressed=true]').waitFor(patience);
+    while ((await page.locator('#fine').inputValue()) === '1');
+    await page.locator('#play').click();
+    assert.deepEqual(await violations(page), []);
+    assert.deepEqual(errors, []);
+  });
 
   test('draws the class that a person chooses, as plain TF.js does with the exported model', async (t) => {
     const { url, directory } = await trainAndExport(t, ['--recipe', 'conditional-gan']);

@@ -36,6 +36,7 @@ export {
   elementCount,
   gridColumns,
   LockstepError,
+  modulatedConv2d,
   registerLayers,
 } from '@lockstep/shared';
 export { type PictureSpec, readPicture } from '@lockstep/data';

@@ -166,6 +166,19 @@ export type {
 } from './recipe/recipe.ts';
 export type { Base, BaseFile, BaseSpec, BaseWeight, BaseWeights, GivenBase, RunBase, RunBases } from './recipe/base.ts';
 export { maximumBaseFiles, runBasesSchema } from './recipe/base.ts';
+export type { Arrangement, Blend, Styling } from './recipe/styles.ts';
+export {
+  blendsOf,
+  eased,
+  framesPerLeg,
+  joinRows,
+  lerp,
+  maximumSources,
+  meanOf,
+  meanStyleSamples,
+  splitRows,
+  unblended,
+} from './recipe/styles.ts';
 export type { Augmentation } from './recipe/augment.ts';
 export { withAugmentation } from './recipe/augment.ts';
 export {
@@ -175,6 +188,7 @@ export {
   defineRecipe,
   gridColumns,
   gridPictures,
+  modulatedConv2d,
   pictureGenerator,
   registerLayers,
   stepName,

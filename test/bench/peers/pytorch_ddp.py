@@ -2,7 +2,7 @@
 
 The same work as Lockstep's recipe `gan`, `gan-seed` or `dcgan`: architecture, losses (from logits, non-saturating), optimizer, 128 images a
 worker, one process a worker with one thread each, MNIST drawn without replacement, fresh noise for each phase. `large` is the autoencoder of
-`large-recipe.ts`, and `pictures` and `captions` the recipe `pictures`, for random pixels of `--side` x `--side` in colour, with classes or captions. On CPUs gradients are summed by Gloo, in float32; with `--device cuda` by NCCL, one GPU for each worker, and products are
+`large-recipe.ts`, and `pictures` and `captions` the recipe `pictures`, for random pixels of `--side` x `--side` in colour, with classes or captions; `stylegan` is that recipe, for 64 x 64. On CPUs gradients are summed by Gloo, in float32; with `--device cuda` by NCCL, one GPU for each worker, and products are
 in TF32, as Lockstep's are there unless a run says otherwise.
 
 Choices in PyTorch's favour, so that the comparison is not won by a slow script: no DataLoader (images lie in memory, a batch is one
@@ -33,6 +33,7 @@ from torch.nn.functional import mse_loss, softplus
 from torch.nn.parallel import DistributedDataParallel as DDP
 
 import pictures_network
+import stylegan_network
 
 NOISE = 100
 PIXELS = 784
@@ -97,6 +98,7 @@ RECIPES = {
     "dcgan": {"networks": dcgan, "adam": {"lr": 2e-4, "betas": (0.5, 0.999)}, "shape": (1, 28, 28)},
     "pictures": {"networks": lambda side: (pictures_network.Network(side),), "adam": {"lr": 3e-3, "betas": (0.9, 0.999)}, "shape": None},
     "captions": {"networks": lambda side: (pictures_network.Network(side, reads=True),), "adam": {"lr": 3e-3, "betas": (0.9, 0.999)}, "shape": None},
+    "stylegan": {"networks": lambda: (stylegan_network.Networks(),), "adam": {"lr": 3e-3, "betas": (0.8, 0.99)}, "shape": None},
 }
 
 
@@ -210,7 +212,18 @@ class Captions(Pictures):
         return [torch.cat(waves, 1), words * self.shown()]
 
 
-TRAINERS = {"large": Autoencoder, "pictures": Pictures, "captions": Captions}
+class StyleGan(Pictures):
+    def step(self):
+        label = torch.randint(0, stylegan_network.CLASSES, (self.batch,), device=self.device)
+        classes = nn.functional.one_hot(label, stylegan_network.CLASSES).float()
+        self.adams[0].zero_grad(set_to_none=True)
+        loss = self.replicas[0](self.real().contiguous(memory_format=torch.channels_last), classes)
+        loss.backward()
+        self.adams[0].step()
+        return (loss.detach(),)
+
+
+TRAINERS = {"large": Autoencoder, "pictures": Pictures, "captions": Captions, "stylegan": StyleGan}
 
 
 def work(rank, options, rendezvous):

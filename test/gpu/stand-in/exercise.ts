@@ -20,6 +20,7 @@ import {
 } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { tinyConfig, writeTinyLlama } from '../../../packages/models/src/families/llama/testing.ts';
+import { writeTinyResNet } from '../../../packages/models/src/families/resnet/testing.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { type Counts, countsBetween, countsOf } from './stand-in.ts';
 
@@ -49,8 +50,10 @@ async function counted(work: () => Promise<unknown>): Promise<Counts> {
 }
 
 async function exercise(name: string, recipe: Recipe, execution: Execution, precision: Precision): Promise<Exercised> {
-  const tiny = recipe.bases && (await writeTinyLlama(join(process.env['STAND_IN_DIRECTORY']!, 'model')));
-  const bases = tiny === undefined ? {} : { bases: { base: await describeBase(tiny, () => {}) } };
+  const [base] = Object.keys(recipe.bases ?? {});
+  const write = base === 'resnet' ? writeTinyResNet : writeTinyLlama;
+  const tiny = base && (await write(join(process.env['STAND_IN_DIRECTORY']!, base)));
+  const bases = tiny === undefined ? {} : { bases: { [base!]: await describeBase(tiny, () => {}) } };
   const compute = await createCompute({ backend: backendFor({ execution, precision }, backend), recipe, run: { ...run, ...bases } });
   await compute.fingerprint();
   const renew = (network: string): void => {

@@ -49,10 +49,13 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
 }
 
 /** Between them they have every kind of layer, and of sampling, that the others have. */
-const representatives = ['gan', 'dcgan', 'classifier', 'pictures', 'gpt'];
+const representatives = ['gan', 'dcgan', 'classifier', 'pictures', 'stylegan', 'gpt'];
 
 test('phases, evaluations and samples run on the GPU, and each downloads its result once', { skip: withoutCuda }, (t) =>
-  exercise(t, isLong ? recipeNames.filter((name) => !largeRecipes.includes(name) || name === 'distilgpt2') : representatives),
+  exercise(
+    t,
+    isLong ? recipeNames.filter((name) => !largeRecipes.includes(name) || ['distilgpt2', 'stylegan'].includes(name)) : representatives,
+  ),
 );
 
 test('so they do with XLA, and in every precision', { skip: withoutCuda || longOnly }, (t) =>

@@ -26,6 +26,7 @@ import {
 import { type Options, usualGrids } from '../options/option-table.ts';
 import { announce } from '../reporting/announce.ts';
 import type { Console } from '../reporting/console.ts';
+import { createCopyWarning } from '../reporting/copy-warning.ts';
 import { createGpuAdvice } from '../reporting/gpu-advice.ts';
 import { createRoutes } from '../reporting/http/routes.ts';
 import { type HttpServer, startHttpServer } from '../reporting/http/server.ts';
@@ -160,6 +161,7 @@ async function startReporting(session: SessionOptions, plan: Plan, step: number,
     live.figures,
     createGpuAdvice(plan.run, log),
     createNetworkAdvice(plan, hostname(), log),
+    createCopyWarning({ recipe, request: prepared.request, samples: dataset.count, pictures: plan.pictures, log }),
     ...(options.tensorboard ? [createTensorBoardWriter(tensorboard)] : []),
     ...(onStep === undefined ? [] : [createTrainingSteps({ plan, samples: dataset.count, tell: onStep })]),
   ];

@@ -7,6 +7,7 @@ export {
   elementCount,
   gridColumns,
   gridPictures,
+  modulatedConv2d,
   pictureGenerator,
   registerLayers,
   stepName,

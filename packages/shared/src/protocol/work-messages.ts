@@ -1,6 +1,7 @@
 /** WORK and RESULT: the messages of every training step. Evaluations and pictures are ordered and answered with them, too. */
 import { z } from 'zod';
 import { mostWords } from '../recipe/captions.ts';
+import { stylingSchema } from '../recipe/styles.ts';
 import { maximumNetworks } from '../recipe/recipe-rules.ts';
 import { maximumPrompt } from '../text/texts.ts';
 import { payload } from './carrier/payload.ts';
@@ -64,6 +65,8 @@ export const work = z.object({
   pictureClass: z.union([count, listOf(count, mostWords)]).exactOptional(),
   /** Whether the pictures in each row of a grid change gradually from the first to the last, for `generate`. */
   interpolates: flag,
+  /** For `generate` with a recipe that has `styles`: what is done with them. */
+  styling: stylingSchema.exactOptional(),
   writing: writing.exactOptional(),
   /** The version of each network's weights to compute with. */
   versions: z.record(name, count),

@@ -6,6 +6,8 @@ import { z } from 'zod';
 export interface BaseSpec {
   /** `hf:OWNER/NAME`, or the path of a folder or a safetensors file, relative to the recipe's file. Without it, `--init-from` is needed. */
   readonly from?: string;
+  /** Whether only losses and evaluations use it. An export then leaves it out, and has a page for browsers. */
+  readonly onlyInTraining?: boolean;
   /**
    * Turns the published weights into those that the recipe computes with, once in each worker: other layouts, folded layers. It must be
    * pure. All weights are float32 in memory for it, so it is not for large models.

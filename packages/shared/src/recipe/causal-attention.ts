@@ -3,6 +3,7 @@
  * key and value of each position, [n, length, 3 * width], to [n, length, width].
  */
 import type { layers } from '@tensorflow/tfjs';
+import { modulatedConv2dClass } from './modulated-conv2d.ts';
 import type { Tensor, Tf } from './recipe.ts';
 
 type Layer = layers.Layer;
@@ -30,7 +31,7 @@ export function causalAttention(tf: Tf, settings: CausalAttentionSettings): Laye
 }
 
 /**
- * Lets `tf.loadLayersModel` load exported networks that have causal self-attention, or the activation `gelu_new`.
+ * Lets `tf.loadLayersModel` load exported networks that have causal self-attention, modulated convolutions, or the activation `gelu_new`.
  *
  * @example
  * import * as tf from '@tensorflow/tfjs';
@@ -41,6 +42,7 @@ export function causalAttention(tf: Tf, settings: CausalAttentionSettings): Laye
  */
 export function registerLayers(tf: Tf): void {
   classFor(tf);
+  modulatedConv2dClass(tf);
   // TensorFlow.js converts the names in a model.json to camel case, and then does not know this one.
   const { classNameMap } = tf.serialization.SerializationMap.getMap();
   classNameMap['geluNew'] ??= classNameMap['gelu_new']!;

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { LockstepError } from '../program/errors.ts';
 import { maximumBases } from './base.ts';
 import { mostWords } from './captions.ts';
-import { maximumFigures, realName, sampleInput } from './data-inputs.ts';
+import { maximumFigures, pictureInput, realName, sampleInput } from './data-inputs.ts';
 import { optimizer } from './optimizers.ts';
 import { type Given, type Recipe, stepName, textGenerator } from './recipe.ts';
 
@@ -114,7 +114,7 @@ const fields = z.strictObject({
   inputs: record(z.strictObject({ shape, distribution: z.enum(['normal', 'uniform']) }), 0, maximumInputs, 'inputs'),
   networks: record(method, 1, maximumNetworks, 'networks'),
   bases: record(
-    z.strictObject({ from: z.string().min(1).max(4096).optional(), convert: method.optional() }),
+    z.strictObject({ from: z.string().min(1).max(4096).optional(), convert: method.optional(), onlyInTraining: z.boolean().optional() }),
     1,
     maximumBases,
     'bases',
@@ -124,6 +124,8 @@ const fields = z.strictObject({
   evaluations: z.array(evaluation).max(16).optional(),
   spectralNormalization: z.array(name).max(maximumNetworks).optional(),
   generate: method.optional(),
+  styles: z.strictObject({ inputs: z.array(z.string()).min(1).max(maximumInputs), map: method, synthesize: method }).optional(),
+  warnsOfCopies: z.boolean().optional(),
   describe: describe.optional(),
   predict: predict.optional(),
   conditionedOn: z.string().optional(),
@@ -145,6 +147,7 @@ export function checkRecipe(value: unknown, subject: string): Recipe {
     return fail(z.core.toDotPath(issue.path), problemOf(issue, found));
   }
   checkNames(parsed.data, fail);
+  checkImageFields(parsed.data, fail);
   return value as Recipe;
 }
 
@@ -212,6 +215,15 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
     named.forEach(({ name }, index) => {
       if (named.findIndex((other) => other.name === name) !== index) fail(`${field}[${index}].name`, `'${name}' is used twice`);
     });
+}
+
+/** Throws if a recipe has fields that are for generators of images, and is none. */
+function checkImageFields(recipe: Fields, fail: (field: string, problem: string) => never): void {
+  for (const field of ['styles', 'warnsOfCopies'] as const)
+    if (recipe[field] && (typeof recipe.generate !== 'function' || pictureInput(recipe as unknown as Recipe) === undefined))
+      fail(field, 'is for recipes that generate images');
+  for (const input of recipe.styles?.inputs ?? [])
+    if (!Object.hasOwn(recipe.inputs, input)) fail('styles.inputs', `names no random input: '${input}'`);
 }
 
 /** Says what is wrong with a field of a recipe: the end of a sentence that begins with the field's name. */

@@ -187,6 +187,16 @@ export interface DescribeSpec<N extends string = string, D extends string = stri
   readonly outputs: (context: DescribeContext<N, D, B>) => { readonly features: Tensor; readonly logits: Tensor };
 }
 
+/** `generate` of a style-based generator in two halves, for `coordinator sample --truncation`, `--mix` and `--path`, and the exported page. */
+export interface StylesSpec<N extends string = string, I extends string = string, C extends string = string, B extends string = never> {
+  /** The random inputs that `map` reads. The page's sliders move these alone. */
+  readonly inputs: readonly I[];
+  /** Computes a style for each image, [n, length], from what `generate` gets. */
+  readonly map: (context: GenerateContext<N, I | C, B>) => Tensor;
+  /** Generates images from the random inputs and two styles, which are equal unless they are mixed. */
+  readonly synthesize: (context: GenerateContext<N, I | 'coarse' | 'fine', B>) => Tensor;
+}
+
 export interface Recipe<
   N extends string = string,
   I extends string = string,
@@ -222,6 +232,9 @@ export interface Recipe<
   readonly generate?: ((context: GenerateContext<N, NoInfer<I | C>, NoInfer<B>>) => Tensor) | TextSpec<N, NoInfer<D>, NoInfer<B>>;
   /** A field of `data` with classes or captions. `generate` gets the class or caption of each sample to generate, by the field's name. */
   readonly conditionedOn?: C;
+  readonly styles?: StylesSpec<NoInfer<N>, NoInfer<I>, NoInfer<C>, NoInfer<B>>;
+  /** Whether each grid is compared with the training images, for a warning when the model begins to copy them. */
+  readonly warnsOfCopies?: boolean;
   readonly describe?: DescribeSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
   readonly predict?: PredictSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
   /** Number of rows in a grid, of `gridColumns` images each. Default 8, or a multiple of the number of classes. */
@@ -241,6 +254,7 @@ export function textGenerator({ generate }: Pick<Recipe, 'generate'>): TextSpec 
 export { elementCount } from '../numbers/shape.ts';
 export { augment, type Augmentation, augmentationDice } from './augment.ts';
 export { causalAttention, registerLayers } from './causal-attention.ts';
+export { modulatedConv2d } from './modulated-conv2d.ts';
 
 /** The recipe's own settings, which `--set NAME=VALUE` changes. */
 export type Settings = Readonly<Record<string, number | string | boolean>>;

@@ -28,6 +28,7 @@ import { type Averages, createHeldWeights, type HeldWeights } from './held-weigh
 import type { Networks } from './recipe-functions.ts';
 import { createDataRows, createDeclaredInputs, cutSamples, drawInputs } from './rows.ts';
 import { ascending, createGradient, type GradientAnswer, type GradientJob, type ShardsJob } from './shard-gradients.ts';
+import { styledPictures } from './styled-pictures.ts';
 
 export interface ComputeOptions {
   readonly backend: Backend;
@@ -44,7 +45,7 @@ export interface Parts extends ComputeOptions {
 }
 
 /** Which pictures or texts to draw, as a WORK says it. */
-export interface DrawingJob extends Pick<Work, 'pictures' | 'pictureSet' | 'pictureClass' | 'interpolates' | 'writing'> {
+export interface DrawingJob extends Pick<Work, 'pictures' | 'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'> {
   readonly averages?: Averages;
   /** Called with each token of the first text, as soon as it is chosen. */
   readonly onToken?: (token: number, index: number) => void;
@@ -150,8 +151,12 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
 
 function generatorOf(parts: Parts): Compute['generate'] {
   const text = textGenerator(parts.recipe);
-  if (text === undefined) return createGenerate(parts);
-  return text.decode === undefined ? createWrite(parts) : createDecode(parts);
+  if (text !== undefined) return text.decode === undefined ? createWrite(parts) : createDecode(parts);
+  const generate = createGenerate(parts);
+  return ({ styling, ...job }) =>
+    styling === undefined
+      ? generate(job)
+      : parts.held.run('generate', job.averages, (weights) => styledPictures(parts, weights, job, styling));
 }
 
 function longestGradient(recipe: Recipe, lengths: readonly number[]): number {

@@ -1,26 +1,32 @@
 /** Latent space: all declared inputs of one picture, as one vector. */
-import { elementCount, inputRows, type Recipe, streams } from '@lockstep/shared';
+import { elementCount, inputRows, type Recipe, splitRows, streams } from '@lockstep/shared';
 
 export type Latent = ReturnType<typeof latentOf>;
 
 const uniformDeviation = 1 / Math.sqrt(12);
 
 /** Creates functions for vectors of a recipe's latent space. `seed` is the run's. */
-export function latentOf({ inputs }: Pick<Recipe, 'inputs'>, seed: number) {
+export function latentOf({ inputs, styles }: Pick<Recipe, 'inputs' | 'styles'>, seed: number) {
   const parts: { readonly name: string; readonly start: number; readonly end: number }[] = [];
   let length = 0;
   for (const [name, { shape }] of Object.entries(inputs)) parts.push({ name, start: length, end: (length += elementCount(shape)) });
+  const moving = parts.filter(({ name }) => styles?.inputs.includes(name) ?? true);
   return {
-    length,
-    /** Returns the latent vector of the first picture that `coordinator sample --seed number` draws. */
-    vectorOf(number: number): Float32Array<ArrayBuffer> {
+    /** The number of dimensions in which a picture can be moved. */
+    length: moving.reduce((sum, { start, end }) => sum + end - start, 0),
+    /** Returns the latent vector of a picture, by default the first, that `coordinator sample --seed number` draws. */
+    vectorOf(number: number, picture = 0): Float32Array<ArrayBuffer> {
       const vector = new Float32Array(length);
-      parts.forEach(({ name, start }, index) => vector.set(inputRows(inputs[name]!, seed, streams.samples + index, number, 0, 1), start));
+      parts.forEach(({ name, start }, index) =>
+        vector.set(inputRows(inputs[name]!, seed, streams.samples + index, number, picture, 1), start),
+      );
       return vector;
     },
     normals(count: number): Float32Array[] {
       const rows = inputRows({ shape: [length], distribution: 'normal' }, seed, streams.samples + parts.length, 0, 0, count);
-      return Array.from({ length: count }, (_, row) => rows.subarray(row * length, (row + 1) * length));
+      const vectors = splitRows(rows, count);
+      for (const part of parts) if (!moving.includes(part)) for (const vector of vectors) vector.fill(0, part.start, part.end);
+      return vectors;
     },
     /** Returns a latent vector moved by `change`, which is in standard deviations. Uniform numbers stay between 0 and 1. */
     moved(vector: Float32Array, change: Float32Array): Float32Array {

@@ -20,6 +20,7 @@ import { repairKernels } from '@lockstep/tensorflow';
 import { composeAttention, composeLayerNormalization } from '../networks/layers.ts';
 import { watchPositions } from '../networks/kv-cache.ts';
 import type { Latent } from './latent.ts';
+import { drawStyledWith } from './styles.ts';
 
 export type Model = Awaited<ReturnType<typeof loadModel>>;
 
@@ -33,12 +34,12 @@ export function classesOf(recipe: Recipe): number {
 }
 
 export async function loadModel(recipe: Recipe, { networks: paths }: ExportedRun, latent: Latent) {
-  const { backend, made: draw } = await withNetworks(paths, (networks) => {
+  const { backend, made } = await withNetworks(paths, (networks) => {
     const draw = drawWith(recipe, networks, latent);
     draw([latent.vectorOf(0)], 0);
-    return draw;
+    return { draw, drawStyled: recipe.styles && drawStyledWith(recipe, networks, latent) };
   });
-  return { backend, draw };
+  return { backend, ...made };
 }
 
 /** Calls `make` with the exported networks on the first backend on which it does not fail. */

@@ -16,6 +16,7 @@ import {
 import { combination, mainDirections, orthonormal } from './directions.ts';
 import { type Latent, latentOf } from './latent.ts';
 import { classesOf, loadModel, type Model } from './model.ts';
+import { showStyleControls } from './styles.ts';
 import { showWriting } from './writing.ts';
 
 const sliders = 6;
@@ -89,6 +90,7 @@ function showControls(recipe: Recipe, latent: Latent, model: Model, pictures: No
     waiting = setTimeout(draw, 50);
   });
 
+  const styles = model.drawStyled && showStyleControls(latent, draw);
   const wanted = (): Wanted => (captions === undefined ? label.selectedIndex : tokensOf(wordsOf(caption.value), captions));
 
   function draw(): void {
@@ -96,7 +98,8 @@ function showControls(recipe: Recipe, latent: Latent, model: Model, pictures: No
     const isMoved = amounts.some((amount) => amount !== 0);
     if (isMoved) directions ??= findDirections(model, latent, vector, wanted());
     const shown = isMoved ? latent.moved(vector, combination(directions!, amounts)) : vector;
-    showPicture(canvas, model.draw([shown], wanted())[0]!, pictures);
+    const picture = model.drawStyled?.(shown, wanted(), styles!(seed.valueAsNumber)) ?? model.draw([shown], wanted())[0]!;
+    showPicture(canvas, picture, pictures);
     const ofClass = captions === undefined ? (label.hidden ? '' : ` of class ${label.value}`) : ofCaption(wordsOf(caption.value), captions);
     byId('state').textContent = `Picture ${seed.value}${ofClass}${isMoved ? ', moved' : ''}.`;
     canvas.setAttribute('aria-label', `Picture ${seed.value}${ofClass}, as the model generates it`);

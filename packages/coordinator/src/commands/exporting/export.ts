@@ -2,6 +2,7 @@
 import { copyFile, readdir } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import {
+  type BaseSpec,
   choice,
   createLog,
   exists,
@@ -100,7 +101,8 @@ async function writeExport(directory: string, run: TrainedRun, log: Log): Promis
   const { recipeFile: source } = run.prepared;
   const copied = [...pageFiles, ...(source === undefined ? [] : [lockstepModule])];
   if (source !== undefined) await writeRecipe(directory, source, run);
-  const bases = await exportBases(directory, run.prepared.run);
+  const needsBases = Object.values<BaseSpec>(run.prepared.recipe.bases ?? {}).some(({ onlyInTraining }) => onlyInTraining !== true);
+  const bases = needsBases ? await exportBases(directory, run.prepared.run) : {};
   const description = { ...(await describe(run, exported)), ...bases, ...(await textsOf(directory, run)) };
   await writeFileAtomically(join(directory, 'export.json'), `${JSON.stringify(description, undefined, 2)}\n`);
   if (bases.bases !== undefined)

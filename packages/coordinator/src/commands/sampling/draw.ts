@@ -27,7 +27,7 @@ import { Runtime, type RuntimeOptions } from '../../training/runtime.ts';
 import type { TrainedRun } from './trained-run.ts';
 
 /** How many pictures or texts a model makes, and of what. `pictureSet` chooses its random inputs: 0 gives the pictures of the run's grids. */
-export interface DrawRequest extends Pick<Plan, 'pictures' | 'pictureSet' | 'pictureClass' | 'interpolates' | 'writing'> {
+export interface DrawRequest extends Pick<Plan, 'pictures' | 'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'> {
   /** Pictures for a classifier to describe instead, with the recipe's `describe`: [count, ...shape] of its input. */
   readonly samples?: Uint8Array;
   /** Hears the tokens of the first text as they come, with `writing.streams`. */

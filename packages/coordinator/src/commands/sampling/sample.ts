@@ -27,6 +27,7 @@ import type { DrawRequest } from './draw.ts';
 import { drawingTable, layoutOf, type Trained, withTrained } from './drawing.ts';
 import { answersOf } from './sample-answers.ts';
 import { type Files, numberFiles, pictureFiles, textFiles } from './sample-files.ts';
+import { styledOf, stylesTable } from './sample-styles.ts';
 import type { TrainedRun } from './trained-run.ts';
 import { wantedOf } from './wanted.ts';
 
@@ -43,6 +44,7 @@ const sampleTable = {
     describe: 'For images learned with captions: what to generate. For chats: the message. For text: the beginning',
     check: (flag: string, value: unknown): string => (value === '' ? value : text(flag, value)),
   },
+  ...stylesTable,
   system: {
     defaultDescription: 'the one that all chats of the data have',
     describe: 'For chats: the system prompt',
@@ -78,6 +80,7 @@ const usage = {
     ['coordinator sample --run-dir runs/mine --count 100 --seed 1', 'a hundred other images'],
     ['coordinator sample --class cat --count 16', 'cats, from a model of a folder with classes'],
     ["coordinator sample --prompt 'a red heart' --count 16", 'hearts, from a model of images with captions'],
+    ['coordinator sample --path 4 --truncation 0.8', 'an animation through four typical images, from stylegan'],
     ["coordinator sample --prompt 'Where is my parcel?'", 'the answer of a model that was fine-tuned on chats'],
     ["coordinator sample --prompt 'Once upon' --length 500", 'a longer text'],
   ],
@@ -120,6 +123,7 @@ interface Samples {
 /** `isRandom`: whether a seed or a temperature was asked for. */
 async function samplesOf(run: TrainedRun, options: SampleOptions, log: Log, isRandom: boolean): Promise<Samples> {
   const { recipe } = run.prepared;
+  const styled = styledOf(recipe, options);
   const decode = textGenerator(recipe)?.decode;
   if (decode !== undefined) {
     const { count = 1, prompt = '', system, topK, length } = options;
@@ -140,9 +144,11 @@ async function samplesOf(run: TrainedRun, options: SampleOptions, log: Log, isRa
     const { count = 1000 } = options;
     return { what: 'rows of numbers', request: { pictures: count }, files: (values) => numberFiles(values, count, recipe) };
   }
-  const { count = 64, prompt, class: className } = options;
+  const { count = styled?.count ?? 64, prompt, class: className } = options;
   const layout = layoutOf(run, count);
   const pictureClass = wantedOf(recipe, options, log);
-  const suffix = (prompt ?? className)?.slice(0, 64).replaceAll(/[^\p{L}\p{N}-]/gu, '-');
-  return { what: 'pictures', request: { pictures: count, pictureClass }, suffix, files: (pictures) => pictureFiles(pictures, layout) };
+  const named = (prompt ?? className)?.slice(0, 64).replaceAll(/[^\p{L}\p{N}-]/gu, '-');
+  const suffix = [named, styled?.suffix].filter(Boolean).join('-') || undefined;
+  const request = { pictures: count, pictureClass, styling: styled?.styling };
+  return { what: 'pictures', request, suffix, files: (pictures) => (styled?.files ?? pictureFiles)(pictures, layout) };
 }

@@ -36,14 +36,14 @@ const largestPicture = { gpu: 64, cpu: 32 } as const;
 export async function chooseRecipe(options: Options, about: About | undefined, say: Say, devices: DeviceKind): Promise<ChosenRecipe> {
   let dataset: Dataset | undefined;
   const base = about === undefined ? await givenBase(options, say) : undefined;
-  const open = async (hasTarget: boolean): Promise<Dataset> => {
+  const open = async (hasTarget: boolean, largest: number = largestPicture[devices]): Promise<Dataset> => {
     const request = { ...requestOf(options, 'train', undefined, about?.data), table: tableChoicesOf(options, hasTarget) };
-    return (dataset ??= await openDataset({ ...request, largestPicture: largestPicture[devices] }, { say }));
+    return (dataset ??= await openDataset({ ...request, largestPicture: largest }, { say }));
   };
   const give: Give = async (defaults) => {
     if (about !== undefined) return about.given ?? givenMnist(defaults);
     if (finetunesLanguageModel(defaults)) return givenForFineTuning(options, base, defaults, devices, say);
-    const data = await open(typeof defaults['predict'] === 'string');
+    const data = await open(typeof defaults['predict'] === 'string', largestSideOf(defaults, options));
     const heldOut = data.fields.some(isCaption) ? await testSplit(options) : undefined;
     try {
       const given = givenData(data, heldOut);
@@ -74,6 +74,14 @@ export async function chooseRecipe(options: Options, about: About | undefined, s
   } finally {
     dataset?.close();
   }
+}
+
+/** The setting `largestSide` of a recipe, which replaces `largestPicture`. */
+function largestSideOf(defaults: Settings, { set = [] }: Options): number | undefined {
+  if (typeof defaults['largestSide'] !== 'number') return undefined;
+  const side = settingsOf(defaults, set, 'the recipe')['largestSide'] as number;
+  if (Number.isInteger(side) && side >= 8) return side;
+  throw new LockstepError('usage', `--set largestSide=${side}: this setting takes a whole number of pixels, at least 8.`);
 }
 
 /** The recipe that the model of `--init-from` calls for, if any. A language model that is not implemented is refused by that recipe. */

@@ -94,6 +94,8 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
       /** Whether the run would have another batch, or images of another size, on the other kind of device. */
       dependsOnDevices: pictureSize !== asked.pictureSize || (options.batchSize === undefined && recipe.onGpu !== undefined),
       dataset,
+      /** How `dataset` was opened. */
+      request,
       /** What was understood of the data. Whoever opens the data again passes it to `requestOf`. */
       understood: understandingOf(about?.data, [...(dataset.decisions ?? []), ...decisions]),
       tokenizer,

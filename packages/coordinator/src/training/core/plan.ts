@@ -9,7 +9,7 @@ export interface PlannedPhase {
   readonly readsData: boolean;
 }
 
-export interface Plan extends Pick<Draft<Work>, 'pictureSet' | 'pictureClass' | 'writing'> {
+export interface Plan extends Pick<Draft<Work>, 'pictureSet' | 'pictureClass' | 'styling' | 'writing'> {
   readonly runId: string;
   readonly term: number;
   /** SHA-256 of the training data. Undefined where nothing is trained. */

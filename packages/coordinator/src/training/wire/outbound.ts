@@ -84,8 +84,8 @@ function namesOf(networks: readonly { readonly name: string }[]): string[] | und
 /** Returns a WORK message. `load`: the fields that describe its tensors. `timed`: whether the worker is to say when it did what. */
 export function workMessage(effect: Do<'assign'>, plan: Plan, load: Omit<Load, 'flats'> & Pick<Work, 'payload'>, timed: boolean) {
   const { do: _, to: peer, seat: __, held: ___, cursor, evaluation, hasData, ...order } = effect;
-  const { runId, term, pictures, pictureSet, pictureClass, interpolates, writing } = plan;
-  const drawing = { pictures, pictureSet, pictureClass, interpolates: interpolates || undefined, writing };
+  const { runId, term, pictures, pictureSet, pictureClass, interpolates, styling, writing } = plan;
+  const drawing = { pictures, pictureSet, pictureClass, interpolates: interpolates || undefined, styling, writing };
   return {
     type: 'work',
     runId,

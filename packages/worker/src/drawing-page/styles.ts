@@ -1,0 +1,90 @@
+/** The page's controls for a recipe with `styles`: truncation, styles of a second picture, and the path to it as an animation. */
+import {
+  type Apply,
+  conditionRows,
+  eased,
+  framesPerLeg,
+  lerp,
+  meanOf,
+  meanStyleSamples,
+  type Recipe,
+  splitRows,
+  type Tensor,
+  type Wanted,
+} from '@lockstep/shared';
+import * as tf from '@tensorflow/tfjs';
+import type { Latent } from './latent.ts';
+
+/** `coarse` and `fine`: how far each style is on its way to that of the latent vector `other`, from 0 to 1. */
+export interface StyleChoice {
+  readonly truncation: number;
+  readonly other: Float32Array;
+  readonly coarse: number;
+  readonly fine: number;
+}
+
+const frameMs = 50;
+
+/** Creates the function that generates one picture as `coordinator sample` does with `--truncation`, `--mix` and `--path`. */
+export function drawStyledWith(recipe: Recipe, networks: Readonly<Record<string, Apply>>, latent: Latent) {
+  const { map, synthesize } = recipe.styles!;
+  const inputsOf = (vectors: readonly Float32Array[]): Record<string, Tensor> =>
+    Object.fromEntries(Object.entries(latent.rowsOf(vectors)).map(([name, { values, shape }]) => [name, tf.tensor(values, shape)]));
+  const stylesOf = (vectors: readonly Float32Array[], wanted: Wanted): Float32Array[] => {
+    const values = tf.tidy(() => {
+      const inputs = inputsOf(vectors);
+      for (const [name, rows] of Object.entries(conditionRows(recipe, 0, vectors.length, wanted)))
+        inputs[name] = tf.tensor(rows, [vectors.length, ...recipe.data![name]!.shape]);
+      return map({ tf, networks, ...inputs } as never).dataSync<'float32'>();
+    });
+    return splitRows(values, vectors.length);
+  };
+  const means = new Map<string, Float32Array>();
+  const meanFor = (wanted: Wanted): Float32Array => {
+    if (!means.has(String(wanted))) {
+      const vectors = Array.from({ length: meanStyleSamples }, (_, row) => latent.vectorOf(0, row));
+      means.set(String(wanted), meanOf(stylesOf(vectors, wanted)));
+    }
+    return means.get(String(wanted))!;
+  };
+  return (vector: Float32Array, wanted: Wanted, { truncation, other, coarse, fine }: StyleChoice): Float32Array => {
+    const [own, others] = stylesOf([vector, other], wanted).map((style) => lerp(meanFor(wanted), style, truncation));
+    return tf.tidy(() => {
+      const style = (share: number): Tensor => tf.tensor(lerp(own!, others!, share), [1, own!.length]);
+      const inputs = { ...inputsOf([lerp(vector, other, coarse)]), coarse: style(coarse), fine: style(fine) };
+      return synthesize({ tf, networks, ...inputs } as never).dataSync<'float32'>();
+    });
+  };
+}
+
+/** Shows the controls, which call `changed`. Returns the function that reads them, given the seed of the picture. */
+export function showStyleControls(latent: Latent, changed: () => void): (seed: number) => StyleChoice {
+  const input = (id: string): HTMLInputElement => document.getElementById(id) as HTMLInputElement;
+  const [truncation, other, coarse, fine] = [input('truncation'), input('other'), input('coarse'), input('fine')];
+  const play = document.getElementById('play')!;
+  let playing: ReturnType<typeof setInterval> | undefined;
+  const stop = (): void => {
+    clearInterval(playing);
+    playing = undefined;
+    play.setAttribute('aria-pressed', 'false');
+  };
+  for (const each of [truncation, other, coarse, fine]) each.addEventListener('input', changed);
+  for (const each of [coarse, fine]) each.addEventListener('input', stop);
+  play.addEventListener('click', () => {
+    if (playing !== undefined) return stop();
+    play.setAttribute('aria-pressed', 'true');
+    let frame = 0;
+    playing = setInterval(() => {
+      frame = (frame + 1) % (2 * framesPerLeg);
+      coarse.valueAsNumber = fine.valueAsNumber = eased(1 - Math.abs(frame / framesPerLeg - 1));
+      changed();
+    }, frameMs);
+  });
+  document.getElementById('styles')!.hidden = false;
+  return (seed) => ({
+    truncation: truncation.valueAsNumber,
+    other: latent.vectorOf(seed, Math.min(Number(other.max), Math.max(0, Math.floor(other.valueAsNumber) || 0))),
+    coarse: coarse.valueAsNumber,
+    fine: fine.valueAsNumber,
+  });
+}
