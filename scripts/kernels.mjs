@@ -12,9 +12,19 @@ import { fileURLToPath } from 'node:url';
 import asc from 'assemblyscript/asc';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const sourceFiles = ['kernels', 'bfloat16', 'distances', 'normals', 'philox', 'gelu', 'attention', 'vector', 'product', 'patches'].map(
-  (name) => `packages/shared/assembly/${name}.ts`,
-);
+const sourceFiles = [
+  'kernels',
+  'bfloat16',
+  'int8',
+  'distances',
+  'normals',
+  'philox',
+  'gelu',
+  'attention',
+  'vector',
+  'product',
+  'patches',
+].map((name) => `packages/shared/assembly/${name}.ts`);
 const targetFile = 'packages/shared/src/numbers/kernels/kernels.wasm.ts';
 // No runtime: the kernels allocate nothing, and the code that instantiates them provides the memory.
 const simple = ['--optimizeLevel', '3', '--runtime', 'stub', '--noAssert', '--importMemory', '--enable', 'simd'];

@@ -16,6 +16,7 @@ import {
   inlineCarrier,
   inTurns,
   listen,
+  notRounded,
   type OwnThreads,
   type Parts,
   ready,
@@ -67,7 +68,7 @@ export async function measureConstants(
       yield* threads.share(elements, part, task);
       complete();
     }
-    const added = await secondsOf(() => sumInParts(gradient, [gradient, other], 0, threads));
+    const added = await secondsOf(() => sumInParts(gradient, [gradient, other], notRounded, threads));
     const updated = await secondsOf(update);
     await threads.close();
     constants.push({ threads: count, added: added / (4 * elements), updated: updated / (4 * elements), message });

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { connect, cover, createLog, type Manifests, type RunSettings, type Stop, systemClock } from '@lockstep/shared';
+import { connect, cover, createLog, type Manifests, notRounded, type RunSettings, type Stop, systemClock } from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
@@ -21,7 +21,7 @@ function computeNothing({ shardCount }: RunSettings, length: number): Compute {
   return {
     manifests,
     longestGradient: length,
-    rounded: [0],
+    rounded: [notRounded],
     setWeights: (_network, _version, flat) => {
       if (!Number.isFinite(flat[0]! + flat.at(-1)!)) throw new Error('the weights that arrived are wrong');
     },

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { connect, cover, createLog, type Manifest, roundedLength, type RunSettings, type Stop, systemClock } from '@lockstep/shared';
+import { connect, cover, createLog, type Manifest, roundedPart, type RunSettings, type Stop, systemClock } from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
@@ -23,12 +23,12 @@ function sleeping({ shardCount, wire }: RunSettings, shardMs: number): Compute {
   return {
     manifests,
     longestGradient: manifests.generator.length,
-    rounded: byPhase.map((manifest) => roundedLength(wire, [manifest])),
+    rounded: byPhase.map((manifest) => roundedPart(wire, [manifest])),
     setWeights: () => {},
     async gradient({ phase, shards }) {
       const endMs = performance.now() + shardMs * shards.length;
       const nodes = cover(shards, shardCount);
-      // New memory for every answer, as a backend has it. The value is a bfloat16.
+      // New memory for every answer, as a backend has it. Every format holds the value.
       const flats = nodes.map(() => new Float32Array(byPhase[phase]!.length).fill(2 ** -10));
       if (shardMs > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, endMs - performance.now());
       return { nodes, flats, outcomes: shards.map((shard) => ({ shard, loss: 1, metrics: {} })) };

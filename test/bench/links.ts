@@ -37,15 +37,17 @@ const variants = {
   star: { topology: 'star', wire: 'float32', stepMs: 0 },
   mesh: { topology: 'mesh', wire: 'float32', stepMs: 0 },
   'mesh-bf16': { topology: 'mesh', wire: 'bf16-both', stepMs: 0 },
-  computing: { topology: 'mesh', wire: 'bf16-both', stepMs: computingMs },
+  'mesh-int8': { topology: 'mesh', wire: 'int8-both', stepMs: 0 },
+  computing: { topology: 'mesh', wire: 'int8-both', stepMs: computingMs },
 } as const satisfies Readonly<Record<string, Variant>>;
 const titles = {
   star: 'Lockstep star',
   mesh: 'Lockstep mesh',
   'mesh-bf16': 'Lockstep mesh, bf16-both',
+  'mesh-int8': 'Lockstep mesh, int8-both',
   zeromq: 'zeromq.js alone',
   gloo: 'Gloo all_reduce, float32',
-  computing: 'computing: Lockstep mesh, bf16-both',
+  computing: 'computing: Lockstep mesh, int8-both',
   ddp: 'computing: DDP',
   'ddp-16': 'computing: DDP, 16-bit hook',
 } as const;

@@ -11,16 +11,18 @@ import { runInNewContext } from 'node:vm';
 import {
   atOnce,
   type Carrier,
+  carrierBetween,
   createFlatPool,
   createRegion,
-  carrierBetween,
   inlineCarrier,
   type KeyedFlat,
+  notRounded,
   openRegion,
   partLength,
   type Pieces,
   ready,
   type RegionWriter,
+  roundFlat,
 } from '@lockstep/shared';
 import fc from 'fast-check';
 
@@ -86,25 +88,35 @@ for (const [name, pair] of Object.entries(pairs)) {
   });
 }
 
-test('carrier inline sends two bytes of a bfloat16, however many of a flat are', () => {
-  fc.assert(
-    fc.property(fc.uint32Array({ minLength: 1, maxLength: 50 }), fc.nat(), (words, part) => {
-      const rounded = part % (words.length + 1);
-      words.set(words.subarray(0, rounded).map((word) => word & 0xffff0000));
-      const flat = new Float32Array(words.buffer, words.byteOffset, words.length);
-      const { payload, frames } = atOnce(inlineCarrier.pack([{ ...keyed('a', flat), rounded }, keyed('b', flat)]));
-      assert.deepEqual(
-        frames.map((frame) => frame.length),
-        [4 * words.length - 2 * rounded, 4 * words.length],
-      );
-      for (const wrong of [rounded + 1, words.length + 2])
-        assert.equal(atOnce(inlineCarrier.unpack({ ...payload, rounded: [wrong, 0] } as typeof payload, inPieces(frames))), undefined);
-      const arrived = atOnce(inlineCarrier.unpack(payload, inPieces(frames)));
-      assert.ok(arrived !== undefined && arrived !== 'damaged');
-      assert.deepEqual(arrived.map(bitsOf), [[...words], [...words]]);
-    }),
-  );
-});
+for (const [format, bytes] of [
+  ['bf16', 2],
+  ['int8', 33 / 32],
+] as const)
+  test(`carrier inline sends ${bytes} bytes of a number in ${format}, however many of a flat are`, () => {
+    fc.assert(
+      fc.property(fc.uint32Array({ minLength: 1, maxLength: 50 }), fc.nat(), (words, part) => {
+        const count = part % (words.length + 1);
+        const rounded = { format, count };
+        const flat = new Float32Array(words.buffer, words.byteOffset, words.length);
+        atOnce(roundFlat(flat, rounded));
+        const { payload, frames } = atOnce(inlineCarrier.pack([{ ...keyed('a', flat), rounded }, keyed('b', flat)]));
+        assert.deepEqual(
+          frames.map((frame) => frame.length),
+          [4 * (words.length - count) + Math.ceil(bytes * count), 4 * words.length],
+        );
+        for (const wrong of [count + 1, words.length + 2])
+          assert.equal(
+            atOnce(
+              inlineCarrier.unpack({ ...payload, rounded: [{ format, count: wrong }, notRounded] } as typeof payload, inPieces(frames)),
+            ),
+            undefined,
+          );
+        const arrived = atOnce(inlineCarrier.unpack(payload, inPieces(frames)));
+        assert.ok(arrived !== undefined && arrived !== 'damaged');
+        assert.deepEqual(arrived.map(bitsOf), [[...words], [...words]]);
+      }),
+    );
+  });
 
 test('carrier inline notices any bit that changes on the way', () => {
   fc.assert(

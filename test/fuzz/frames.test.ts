@@ -18,6 +18,7 @@ import {
   type Fence,
   type Frames,
   maximumSentence,
+  notRounded,
   type ServerEvents,
   systemClock,
   type ToWorker,
@@ -209,7 +210,7 @@ describe('hostile frames', () => {
         else if (effect.do === 'compute') {
           const { type: _, runId, term, round, workId, task } = effect.order;
           const result = { type: 'result', runId, term, peer, round, workId, task, nodes: [], outcomes: [], computeSeconds: 0 } as const;
-          const answer = { ...result, flats: [new Float32Array(2)], rounded: 0, room: 2 };
+          const answer = { ...result, flats: [new Float32Array(2)], rounded: notRounded, room: 2 };
           for (const answered of workerStep(state, answer, 0)) if (answered.do === 'answer') atOnce(answers.send(answer, answered.isLast));
         } else if (effect.do === 'exit') assert.ok(effect.reason.length < 2 * maximumSentence);
       }

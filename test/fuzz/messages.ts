@@ -27,7 +27,13 @@ function tensors(count: number): { payload: Extract<Message, { type: 'work' }>['
   return atOnce(
     // Some as in a run with `--wire bf16`.
     inlineCarrier.pack(
-      flats.map((flat, index) => ({ key: String(index), version: 0, rounded: index % 2, live: flat, snapshot: () => ready(flat) })),
+      flats.map((flat, index) => ({
+        key: String(index),
+        version: 0,
+        rounded: { format: index % 4 === 1 ? 'bf16' : 'int8', count: index % 2 } as const,
+        live: flat,
+        snapshot: () => ready(flat),
+      })),
     ),
   );
 }

@@ -70,6 +70,7 @@ const gradientOf = (compute: LocalCompute, recipe: Recipe, phase: number, round 
 const ways: [string, Pick<RunSettings, 'execution' | 'precision' | 'wire'>][] = [
   ['gan', { execution: 'graph' }],
   ['dcgan', { execution: 'graph', wire: 'bf16' }],
+  ['dcgan', { execution: 'graph', wire: 'int8-both' }],
   ['classifier', { execution: 'graph' }],
   ['gpt', { execution: 'graph' }],
   ['gan', { execution: 'xla' }],

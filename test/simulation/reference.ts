@@ -4,9 +4,9 @@
  * It adds with `Math.fround` along the tree, so that a mistake in the project's own sums is not repeated here. Optimizers and the data
  * order are the project's: suites of their own check them.
  */
-import { initialFlat, shardSizes, shardStarts, squaredNorm, streams } from '@lockstep/shared';
+import { formatsOf, initialFlat, shardSizes, shardStarts, squaredNorm, streams } from '@lockstep/shared';
 import { createIdStream } from '@lockstep/data';
-import { nearestBfloat16 } from '../../packages/shared/src/numbers/kernels/testing/reference.ts';
+import { roundedReference } from '../../packages/shared/src/numbers/kernels/testing/reference.ts';
 import { clipScale } from '../../packages/coordinator/src/training/arithmetic/optimizer/optimizer.ts';
 import { createTrained } from '../../packages/coordinator/src/training/arithmetic/optimizer/testing.ts';
 import {
@@ -153,8 +153,10 @@ function batchGradient(
 ): { total: Float32Array; loss: number; score: number } {
   const sizes = shardSizes(run.batchSize, run.shardCount);
   const starts = shardStarts(run.batchSize, run.shardCount);
-  const rounded = (value: number): number => ((run.wire ?? 'float32') === 'float32' ? Math.fround(value) : nearestBfloat16(value));
-  const seen = run.wire === 'bf16-both' ? new Map([...weights].map(([name, flat]) => [name, flat.map(nearestBfloat16)])) : weights;
+  const { gradient, weight } = formatsOf(run.wire);
+  const rounded = (flat: Float32Array, format = gradient): Float32Array =>
+    format === undefined ? flat : roundedReference(flat, { format, count: flat.length });
+  const seen = weight === undefined ? weights : new Map([...weights].map(([name, flat]) => [name, rounded(flat, weight)]));
   let loss = 0;
   let score = 0;
   let level = sizes.map((size, shard) => {
@@ -164,13 +166,13 @@ function batchGradient(
     const { flat, outcome } = gradientOfShard(run, seen, { phase, round, shard }, pixels);
     loss += outcome.loss * size;
     score += outcome.metrics['score']! * size;
-    return flat.map(rounded);
+    return rounded(flat);
   });
   while (level.length > 1) {
     level = level.flatMap((flat, index) => {
       if (index % 2 === 1) return [];
       const sibling = level[index + 1];
-      return [sibling === undefined ? flat : flat.map((value, at) => rounded(Math.fround(value + sibling[at]!)))];
+      return [sibling === undefined ? flat : rounded(flat.map((value, at) => value + sibling[at]!))];
     });
   }
   return { total: level[0]!, loss: loss / run.batchSize, score: score / run.batchSize };

@@ -11,8 +11,9 @@ import {
   type Manifests,
   evaluationShards,
   type Recipe,
-  roundedLength,
-  roundToBfloat16,
+  type Rounded,
+  roundedPart,
+  roundFlat,
   shardSizes,
   shardStarts,
   type ShardOutcome,
@@ -66,8 +67,8 @@ export const networks = Object.keys(recipe.networks);
 export const recipeHash = createHash('sha256').update('simulated').digest('hex');
 export const fingerprint = createHash('sha256').update('fingerprint').digest('hex');
 
-/** Parameters of the two networks. Their numbers are no multiples of the kernels' lanes. */
-export const manifests: Manifests = { generator: manifestOf('generator', 7), discriminator: manifestOf('discriminator', 11) };
+/** Parameters of the two networks. They fill several slices of a mesh, and no whole number of the kernels' lanes. */
+export const manifests: Manifests = { generator: manifestOf('generator', 71), discriminator: manifestOf('discriminator', 107) };
 
 export const longestGradient = manifests['generator']!.length + manifests['discriminator']!.length;
 
@@ -109,9 +110,9 @@ export interface Run {
   readonly wire?: WireFormat;
 }
 
-/** Number of a phase's gradient elements that travel as bfloat16. */
-export function roundedIn({ wire }: Run, phase: number): number {
-  return roundedLength(
+/** The part of a phase's gradient that is rounded. */
+export function roundedIn({ wire }: Run, phase: number): Rounded {
+  return roundedPart(
     wire,
     phases[phase]!.updates.map((name) => manifests[name]!),
   );
@@ -139,7 +140,7 @@ export function gradientOfShard(
   let state = mix(mix(mix(run.seed + 1, at.round), at.shard), at.phase);
   for (const pixel of pixelsOfShard) state = mix(state, pixel);
   let sum = 0;
-  for (const flat of weights.values()) for (const [index, value] of flat.entries()) sum += value * (index + 1);
+  for (const flat of weights.values()) for (const [index, value] of flat.entries()) sum += value * ((index % 7) + 1);
   const share = size / run.batchSize;
   const updated = phases[at.phase]!.updates.flatMap((name) => [...weights.get(name)!]);
   const flat = Float32Array.from(updated, (value, index) => {
@@ -168,7 +169,7 @@ export function gradientOfShards(
     const end = start + (phases[job.phase]!.readsData ? sizes[shard]! * pixels : 0);
     const { flat, outcome } = gradientOfShard(run, weights, { ...job, shard }, job.samples.subarray(start, end));
     start = end;
-    atOnce(roundToBfloat16(flat, rounded));
+    atOnce(roundFlat(flat, rounded));
     flats.set(shard, flat);
     outcomes.push(outcome);
   }
@@ -177,7 +178,12 @@ export function gradientOfShards(
   return { nodes, flats: nodes.map((node) => sumUnder(node, run.shardCount, flats, rounded)), outcomes };
 }
 
-function sumUnder({ level, index }: TreeNode, shardCount: number, flats: ReadonlyMap<number, Float32Array>, rounded: number): Float32Array {
+function sumUnder(
+  { level, index }: TreeNode,
+  shardCount: number,
+  flats: ReadonlyMap<number, Float32Array>,
+  rounded: Rounded,
+): Float32Array {
   if (level === 0) return flats.get(index)!;
   const left = sumUnder({ level: level - 1, index: 2 * index }, shardCount, flats, rounded);
   if ((2 * index + 1) << (level - 1) >= shardCount) return left;

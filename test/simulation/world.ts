@@ -146,7 +146,7 @@ function drawSettings(random: Random): Settings {
     shardCount,
     execution: 'graph',
     ...(random.chance(30) ? { onNonfinite: 'skip' } : {}),
-    ...(random.chance(30) ? { wire: shardCount % 3 === 0 ? 'bf16' : 'bf16-both' } : {}),
+    ...(random.chance(30) ? { wire: (['bf16', 'bf16-both', 'int8-both'] as const)[shardCount % 3]! } : {}),
   };
   const [totalSteps, minWorkers, checkpointEverySteps] = [
     random.between(1, 4),

@@ -37,7 +37,16 @@ export {
   nonfinitePolicies,
   precisions,
 } from './protocol/run-settings.ts';
-export { wireBytes, type WireFormat, wireFormats } from './numbers/wire-format.ts';
+export {
+  formatsOf,
+  notRounded,
+  type Rounded,
+  scaledBlock,
+  type ShortFormat,
+  wireBytes,
+  type WireFormat,
+  wireFormats,
+} from './numbers/wire-format.ts';
 export { memoryError } from './program/memory.ts';
 export { errorTable, isErrorCode, LockstepError } from './program/errors.ts';
 export {
@@ -51,7 +60,7 @@ export {
 } from './protocol/keys/key-file.ts';
 export { createArena } from './numbers/kernels/workspace.ts';
 export { checksumOf, copyWithChecksum } from './numbers/kernels/checksum.ts';
-export { roundToBfloat16 } from './numbers/kernels/bfloat16.ts';
+export { roundFlat } from './numbers/kernels/rounding.ts';
 export { createDistanceBlocks } from './numbers/kernels/distances.ts';
 export { type Kernels, kernelsOver } from './numbers/kernels/module.ts';
 export type { ResidentFlats, Update as ResidentUpdate, UpdateKernel } from './numbers/kernels/resident.ts';
@@ -256,9 +265,9 @@ export type {
   Parameter,
   StateParameter,
 } from './numbers/tensor/manifest.ts';
-export { answerLength, movedLength, manifestFault, manifestSchema, maximumParameters, roundedLength } from './numbers/tensor/manifest.ts';
+export { answerLength, movedLength, manifestFault, manifestSchema, maximumParameters, roundedPart } from './numbers/tensor/manifest.ts';
 export { hashOfAnswer } from './protocol/hash-of-answer.ts';
-export { countInSlice, segmentsOf, sliceBounds, sliceOf, leastSegmentBytes } from './numbers/tensor/slices.ts';
+export { roundedInSlice, segmentsOf, sliceBounds, sliceOf, leastSegmentBytes } from './numbers/tensor/slices.ts';
 export { flushTiny, smallestAddend, sumInParts, sumInto } from './numbers/tensor/sum.ts';
 export { canBeOrthogonal } from './numbers/tensor/orthogonal.ts';
 export type { TreeNode } from './numbers/tensor/tree.ts';

@@ -10,12 +10,13 @@ import {
   type Frames,
   inlineCarrier,
   type Message,
+  notRounded,
   partLength,
   ready,
   type RunSettings,
   systemClock,
-  toCoordinator,
   type ToCoordinator,
+  toCoordinator,
 } from '@lockstep/shared';
 import type { Compute } from './compute/compute.ts';
 import { runWorker } from './runtime.ts';
@@ -29,7 +30,7 @@ function computeOnes(length: number, note: (what: string) => void): Compute {
   return {
     manifests: { only: { parameters: [{ name: 'only/kernel', shape: [length], offset: 0, initializer }], length, topology: {} } },
     longestGradient: length,
-    rounded: [0],
+    rounded: [notRounded],
     setWeights: (_, version, flat) => note(`weights ${version}: ${flat[0]} to ${flat.at(-1)}`),
     gradient: async () => ({
       nodes: [{ level: 0, index: 0 }],

@@ -135,7 +135,8 @@ const fixedTable = {
   allowMixedNumerics: { describe: 'Let workers join whose last bits differ. Then the same seed may give other weights', check: truth },
   wire: {
     default: 'float32',
-    describe: 'Precision in which tensors travel. bf16: gradients in half the bytes; bf16-both: weights too. Each gives other weights',
+    describe:
+      'Precision in which tensors travel. bf16: gradients in half the bytes; bf16-both: weights too; int8-both: both in a quarter. Each gives other weights',
     check: choice(wireFormats),
   },
 } as const satisfies OptionTable;

@@ -6,7 +6,7 @@ import type { Fact } from './fact.ts';
 import { adviceFor, createNetworkAdvice } from './network-advice.ts';
 
 const star = { run: {} } as Plan;
-const best = { mesh: { segmentBytes: 1 }, run: { wire: 'bf16-both' } } as Plan;
+const best = { mesh: { segmentBytes: 1 }, run: { wire: 'int8-both' } } as Plan;
 const hosts = ['a', 'b', 'c', 'd'];
 const slow = { rounds: 10, seconds: 20, networkSeconds: 16, sentBytes: 1e8, receivedBytes: 1e8 };
 

@@ -1,5 +1,5 @@
 /** Says once, in the log, which options would speed up a run that spends much of its time on the network, and by how much. */
-import { type Log, wireBytes } from '@lockstep/shared';
+import { type Log, wireBytes, type WireFormat } from '@lockstep/shared';
 import type { Plan } from '../training/core/plan.ts';
 import { type RunSink, sinkOf } from './fact.ts';
 
@@ -72,7 +72,7 @@ export function adviceFor(plan: Pick<Plan, 'mesh' | 'run'>, hosts: readonly stri
   const { rounds, seconds, networkSeconds, sentBytes, receivedBytes } = traffic;
   const bytes = sentBytes + receivedBytes;
   if (networkSeconds < muchShare * seconds || bytes < rounds * leastRoundBytes) return undefined;
-  const { gradient, weight } = wireBytes[plan.run.wire ?? 'float32'];
+  const { gradient, weight } = wireBytes(plan.run.wire);
   // As many weights go out as gradients come in. The rest is samples.
   const sampleShare = Math.max(0, sentBytes - (receivedBytes * weight) / gradient) / bytes;
   const linkSeconds = Math.max(0, networkSeconds - rounds * tripSeconds);
@@ -90,11 +90,13 @@ export function adviceFor(plan: Pick<Plan, 'mesh' | 'run'>, hosts: readonly stri
 
 function remediesFor({ mesh, run: { wire = 'float32' } }: Pick<Plan, 'mesh' | 'run'>, hosts: readonly string[]): Remedy[] {
   const hostCount = new Set(hosts).size;
-  const bytesOf = ({ gradient, weight }: (typeof wireBytes)['float32']): number => gradient + weight;
+  const bytesOf = (format: WireFormat): number => wireBytes(format).gradient + wireBytes(format).weight;
+  // One step at a time, since each costs precision.
+  const shorter = wire === 'float32' || wire === 'bf16' ? 'bf16-both' : 'int8-both';
   return [
     ...(mesh === undefined ? [{ words: '--topology mesh (same weights, also on --resume)', tensors: meshOverhead / hostCount }] : []),
     { words: 'one worker a host, worker --processes 0 (same weights)', tensors: hostCount / hosts.length },
-    { words: '--wire bf16-both (other weights, for a new run)', tensors: bytesOf(wireBytes['bf16-both']) / bytesOf(wireBytes[wire]) },
+    { words: `--wire ${shorter} (other weights, for a new run)`, tensors: bytesOf(shorter) / bytesOf(wire) },
     { words: 'a copy of the data on each host, worker --data (same weights)', samples: 0 },
   ];
 }

@@ -212,7 +212,7 @@ async function planOf({ options, prepared, run, devices, guessedDevices, isOneJo
     ...(options.gridEvery === undefined ? usualGrids : { gridEverySteps: options.gridEvery }),
     ...(format === undefined ? { pictures } : { pictures: format.count, writing: format.writing }),
     ...(evaluations === undefined ? {} : { evaluate: { everySteps: evaluateEvery, evaluations } }),
-    mesh: options.topology === 'mesh' ? { segmentBytes: leastSegmentBytes } : undefined,
+    mesh: options.topology === 'mesh' ? { segmentBytes: leastSegmentBytes(options.wire) } : undefined,
     guessedDevices,
     allowMixedNumerics: options.allowMixedNumerics,
     auditRate: options.audit,

@@ -1,11 +1,12 @@
-/** Element-wise work on flats that several threads can share. Any cut between threads gives the same bits, since elements are independent. */
+/** Element-wise work on flats that several threads can share. They cut it between parts, which changes no bit. */
 import type { UpdateKernel } from './kernels/resident.ts';
 import { inParts, type Parts } from './parts.ts';
+import type { Rounded } from './wire-format.ts';
 
 /** Element-wise work on arrays of one length, as data that can be sent to other threads. */
 export type Task =
-  /** Adds arrays: `target` = the sum of `sources`, from the left, each sum rounded to bfloat16 in the first `rounded` elements. */
-  | { readonly do: 'sum'; readonly flats: readonly [target: Float32Array, ...sources: Float32Array[]]; readonly rounded: number }
+  /** Adds arrays: `target` = the sum of `sources`, from the left, each sum rounded as `rounded` says. */
+  | { readonly do: 'sum'; readonly flats: readonly [target: Float32Array, ...sources: Float32Array[]]; readonly rounded: Rounded }
   | { readonly do: 'copy'; readonly flats: readonly [target: Float32Array, source: Float32Array] }
   | UpdateTask;
 

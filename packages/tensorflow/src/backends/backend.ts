@@ -1,5 +1,5 @@
 /** The interface of backends: a device, TF.js on it, and its way of running a phase. */
-import type { Precision, Tensor, Tf } from '@lockstep/shared';
+import type { Precision, Rounded, Tensor, Tf } from '@lockstep/shared';
 
 export interface PhaseInputs {
   /** The parameters of every network by its name, in manifest order. */
@@ -44,10 +44,10 @@ export interface Accelerator {
   download(tensors: readonly Tensor[]): Float32Array[];
   /** Returns `table[byte]` for each byte in the elements of `packed`, in this shape: pixels are uploaded as a quarter of their float32. */
   lookUp(packed: Tensor, table: Float32Array, shape: readonly number[]): Tensor;
-  /** Makes a shard's gradient fit for `add`: as `flushTiny`, then with its first `rounded` elements rounded to bfloat16. */
-  addend(gradient: Tensor, rounded: number): Tensor;
+  /** Makes a shard's gradient fit for `add`: as `flushTiny`, then as `roundFlat`. */
+  addend(gradient: Tensor, rounded: Rounded): Tensor;
   /** Adds two results of `addend` or `add`, with the bits of `sumInto`. */
-  add(left: Tensor, right: Tensor, rounded: number): Tensor;
+  add(left: Tensor, right: Tensor, rounded: Rounded): Tensor;
 }
 
 export interface Backend {

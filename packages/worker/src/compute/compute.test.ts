@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Apply, LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
-import { atOnce, cover, initialFlat, roundToBfloat16, sequence, shardSizes, streams, sumInto } from '@lockstep/shared';
+import { atOnce, cover, initialFlat, roundFlat, sequence, shardSizes, streams, sumInto } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { LocalCompute } from './compute.ts';
 import { createCompute } from './compute.ts';
@@ -68,24 +68,28 @@ function levelByLevel(leaves: readonly Float32Array[], level: number, index: num
   return current[index]!;
 }
 
-test('with --wire bf16 each shard is rounded, and each sum', async () => {
-  const [exact, compute] = [await ready(), await ready({ wire: 'bf16' })];
-  const of = async (from: LocalCompute, shards: readonly number[]): Promise<Float32Array> =>
-    (await from.gradient({ phase: 0, round: 3, shards, samples: samplesOf(shards, 10, 4) })).flats[0]!;
-  const rounded = (flat: Float32Array): Float32Array => {
-    atOnce(roundToBfloat16(flat, flat.length));
-    return flat;
-  };
-  const leaves = await Promise.all([0, 1, 2, 3].map((shard) => of(exact, [shard])));
-  assert.notDeepEqual(rounded(leaves[0]!.slice()), leaves[0]);
-  leaves.forEach(rounded);
-  assert.deepEqual(await of(compute, [2]), leaves[2]);
-  const pair = (left: Float32Array, right: Float32Array): Float32Array => rounded(left.map((value, index) => value + right[index]!));
-  assert.deepEqual(await of(compute, [0, 1, 2, 3]), pair(pair(leaves[0]!, leaves[1]!), pair(leaves[2]!, leaves[3]!)));
-  assert.equal(compute.rounded[0], compute.manifests['discriminator']!.length);
-  assert.equal(exact.rounded[0], 0);
-  assert.notEqual(await compute.fingerprint(), await exact.fingerprint());
-});
+for (const [wire, format] of [
+  ['bf16', 'bf16'],
+  ['int8-both', 'int8'],
+] as const)
+  test(`with --wire ${wire} each shard is rounded, and each sum`, async () => {
+    const [exact, compute] = [await ready(), await ready({ wire })];
+    const of = async (from: LocalCompute, shards: readonly number[]): Promise<Float32Array> =>
+      (await from.gradient({ phase: 0, round: 3, shards, samples: samplesOf(shards, 10, 4) })).flats[0]!;
+    const rounded = (flat: Float32Array): Float32Array => {
+      atOnce(roundFlat(flat, { format, count: flat.length }));
+      return flat;
+    };
+    const leaves = await Promise.all([0, 1, 2, 3].map((shard) => of(exact, [shard])));
+    assert.notDeepEqual(rounded(leaves[0]!.slice()), leaves[0]);
+    leaves.forEach(rounded);
+    assert.deepEqual(await of(compute, [2]), leaves[2]);
+    const pair = (left: Float32Array, right: Float32Array): Float32Array => rounded(left.map((value, index) => value + right[index]!));
+    assert.deepEqual(await of(compute, [0, 1, 2, 3]), pair(pair(leaves[0]!, leaves[1]!), pair(leaves[2]!, leaves[3]!)));
+    assert.equal(compute.rounded[0]!.count, compute.manifests['discriminator']!.length);
+    assert.equal(exact.rounded[0]!.count, 0);
+    assert.notEqual(await compute.fingerprint(), await exact.fingerprint());
+  });
 
 test('gradients are weighted by the shard, losses and metrics are not', async () => {
   const whole = await ready({ batchSize: 10, shardCount: 1 });

@@ -6,7 +6,8 @@ import {
   evaluationShards,
   gpuArithmetic,
   LockstepError,
-  roundedLength,
+  type Rounded,
+  roundedPart,
   shardSizes,
   shardStarts,
   streams,
@@ -68,8 +69,8 @@ export interface Compute {
   readonly manifests: Manifests;
   /** Number of elements of the longest sum that `gradient` returns in any phase, batch statistics included. */
   readonly longestGradient: number;
-  /** By phase, how many elements of its gradient, from the beginning, are rounded to bfloat16 (`roundedLength`). */
-  readonly rounded: readonly number[];
+  /** By phase, the part of its gradient that `--wire` rounds. */
+  readonly rounded: readonly Rounded[];
   /**
    * Replaces a network's weights, and its state, if it has any. A state that ends before its frozen weights keeps those that were set last.
    * The arrays must not change as long as this version is used.
@@ -126,7 +127,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   const parts = { backend, recipe, run, networks, evaluator, held, device };
   const inputs = createDeclaredInputs(recipe, run, device?.noise.names);
   const updated = recipe.phases.map((phase) => updatedNetworks(phase).map((network) => manifests[network]!));
-  const rounded = updated.map((each) => roundedLength(run.wire, each));
+  const rounded = updated.map((each) => roundedPart(run.wire, each));
   return {
     manifests,
     longestGradient: longestGradient(recipe, updated.map(answerLength)),

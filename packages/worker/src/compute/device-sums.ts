@@ -1,5 +1,5 @@
 /** The gradients of a worker's shards on a GPU: one upload, sums in the tree of `tree.ts` on the device, one download. */
-import type { ShardOutcome, Tensor, Tf } from '@lockstep/shared';
+import type { ShardOutcome, ShortFormat, Tensor, Tf } from '@lockstep/shared';
 import {
   atOnce,
   flushTiny,
@@ -8,7 +8,7 @@ import {
   gpuArithmetic,
   LockstepError,
   realRows,
-  roundToBfloat16,
+  roundFlat,
   smallestAddend,
   sumInto,
 } from '@lockstep/shared';
@@ -125,14 +125,14 @@ const hardNumbers = [0, 2 ** -149, 2 ** -126, 1.5 * 2 ** -126, 1, 1 + 2 ** -23, 
   .flatMap((number) => [number, -number]);
 
 /**
- * Adds every pair of hard numbers on the device, as float32 and as bfloat16, and returns the sums. Throws `numerics-mismatch` unless the
+ * Adds every pair of hard numbers on the device, as float32 and in a short format, and returns the sums. Throws `numerics-mismatch` unless the
  * host gets the same bits: the coordinator adds what one worker with more shards adds itself.
  */
-export function checkedSums(tf: Tf, accelerator: Accelerator): Float32Array {
+export function checkedSums(tf: Tf, accelerator: Accelerator, format: ShortFormat = 'bf16'): Float32Array {
   const { length } = hardNumbers;
-  const rounded = length * length;
+  const rounded = { format, count: length * length };
   const numbers = (placeOf: (index: number) => number): Tensor =>
-    tf.tensor1d(Float32Array.from({ length: 2 * rounded }, (_, index) => hardNumbers[placeOf(index) % length]!));
+    tf.tensor1d(Float32Array.from({ length: 2 * rounded.count }, (_, index) => hardNumbers[placeOf(index) % length]!));
   const [found, left, right] = tf.tidy(() => {
     const terms = [numbers((index) => index), numbers((index) => Math.floor(index / length))];
     const [first, second] = terms.map((each) => accelerator.addend(each, rounded));
@@ -140,7 +140,7 @@ export function checkedSums(tf: Tf, accelerator: Accelerator): Float32Array {
   }) as [Float32Array, Float32Array, Float32Array];
   for (const term of [left, right]) {
     flushTiny(term);
-    atOnce(roundToBfloat16(term, rounded));
+    atOnce(roundFlat(term, rounded));
   }
   sumInto(left, [left, right], rounded);
   const wrong = found.findIndex((sum, index) => !Object.is(sum, left[index]));

@@ -7,7 +7,7 @@
  * The constants below are part of the definition: changing them makes old checkpoints' fingerprints differ.
  */
 import { createHash } from 'node:crypto';
-import type { Recipe, Tf } from '@lockstep/shared';
+import { formatsOf, type Recipe, type Tf, type WireFormat } from '@lockstep/shared';
 import {
   conditionRows,
   gridColumns,
@@ -56,7 +56,7 @@ export async function computeFingerprint(parts: Parts, warn?: (sentence: string)
   // Gradients are hashed before they are rounded: rounding would hide that two devices differ.
   if ((run.wire ?? 'float32') !== 'float32') hash.update(`wire ${run.wire}\n`);
   try {
-    if (parts.device !== undefined) hash.update(digestOfDevice(backend.tf, parts.device));
+    if (parts.device !== undefined) hash.update(digestOfDevice(backend.tf, parts.device, run.wire));
     const all = measured(parts, weights);
     // With a pretrained language model, each pass takes seconds: only those that decide the bits of a step are made.
     const isThorough = textGenerator(recipe)?.decode === undefined;
@@ -155,10 +155,10 @@ async function twice({ recipe, backend }: Parts, what: string, evaluate: () => P
   );
 }
 
-function digestOfDevice(tf: Tf, device: Device): string {
+function digestOfDevice(tf: Tf, device: Device, wire: WireFormat | undefined): string {
   const uniforms = inputRows({ shape: [4096], distribution: 'uniform' }, seed, noiseStream, 0, 0, 1);
   return digest([
-    ['sums', checkedSums(tf, device.accelerator)],
+    ['sums', checkedSums(tf, device.accelerator, formatsOf(wire).gradient)],
     ['normals', normalsFromDevice(tf, device, uniforms)],
   ]);
 }

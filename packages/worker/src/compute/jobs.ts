@@ -1,6 +1,6 @@
 /** Computes what the core orders, one job at a time, in the order of the requests. */
 import { setImmediate } from 'node:timers/promises';
-import { type Clock, free, hashOfAnswer, inTurns, LockstepError, type Log, splitFence, stackOf } from '@lockstep/shared';
+import { type Clock, free, hashOfAnswer, inTurns, LockstepError, type Log, notRounded, splitFence, stackOf } from '@lockstep/shared';
 import type { Answer, Event, Order, Run } from '../core/events.ts';
 import { type Arrived, MissingSlices } from '../mesh/inbox.ts';
 import { createKeptSums, type KeptSums } from '../mesh/kept-sums.ts';
@@ -132,7 +132,7 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
     const computeSeconds = (computedMs - startMs) / 1000;
     const times = { received: receivedMs, started: startMs, weights: loadedMs, shards: shardsMs, computed: computedMs };
     const result = { type: 'result', ...fence, workId, task, computeSeconds, room: compute.longestGradient } as const;
-    tell({ ...result, nodes: [], outcomes: [], flats: [], rounded: 0, ...found, ...(timed && !found.hasMore ? { times } : {}) });
+    tell({ ...result, nodes: [], outcomes: [], flats: [], rounded: notRounded, ...found, ...(timed && !found.hasMore ? { times } : {}) });
     sinceMs = clock.nowMs();
   };
   if (task === 'reduce') await reduce(tools.mesh, tools.kept, tools.shardCount, order, answer);

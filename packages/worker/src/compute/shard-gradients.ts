@@ -1,6 +1,6 @@
 /** The gradient of each shard that a worker was given, summed as far as the worker has whole subtrees. */
-import type { ShardOutcome, TreeNode, Work } from '@lockstep/shared';
-import { atOnce, cover, dataInputsOf, flushTiny, foldTree, free, roundToBfloat16, shardSizes, sumInto } from '@lockstep/shared';
+import type { Rounded, ShardOutcome, TreeNode, Work } from '@lockstep/shared';
+import { atOnce, cover, dataInputsOf, flushTiny, foldTree, free, roundFlat, shardSizes, sumInto } from '@lockstep/shared';
 import type { CopiedBytes } from '@lockstep/tensorflow';
 import type { Compute, Parts } from './compute.ts';
 import { normalsFromDevice, sumOnDevice } from './device-sums.ts';
@@ -35,8 +35,8 @@ export interface ShardsToSum extends Pick<GradientJob, 'phase' | 'shards' | 'sha
   readonly nodes: readonly TreeNode[];
   /** Samples in each shard of the batch. */
   readonly sizes: readonly number[];
-  /** How many elements of each gradient and sum are rounded to bfloat16. */
-  readonly rounded: number;
+  /** The part of each gradient and sum that is rounded. */
+  readonly rounded: Rounded;
   readonly weights: WeightsByNetwork;
   readonly fieldsOf: (shard: number) => FieldBytes[];
   /** The random inputs that the recipe declares, which the caller frees. */
@@ -46,7 +46,7 @@ export interface ShardsToSum extends Pick<GradientJob, 'phase' | 'shards' | 'sha
 
 export type Sums = Pick<GradientAnswer, 'flats' | 'outcomes'>;
 
-export function createGradient(parts: Parts, inputs: DeclaredInputs, roundedIn: readonly number[]): Compute['gradient'] {
+export function createGradient(parts: Parts, inputs: DeclaredInputs, roundedIn: readonly Rounded[]): Compute['gradient'] {
   const { backend, recipe, run, evaluator, held, device } = parts;
   const sizes = shardSizes(run.batchSize, run.shardCount);
   const dataRows = createDataRows();
@@ -62,7 +62,7 @@ export function createGradient(parts: Parts, inputs: DeclaredInputs, roundedIn: 
       Object.values(declared).forEach(free);
       outcomes.push({ shard, ...means });
       if (device !== undefined) flushTiny(flat);
-      atOnce(roundToBfloat16(flat, rounded));
+      atOnce(roundFlat(flat, rounded));
       shardDone?.();
       return flat;
     };

@@ -1,5 +1,18 @@
 /** What can happen to the worker's core, and what it asks the runtime to do. Messages are those of the protocol. */
-import type { Body, ErrorCode, Leave, Need, Ready, Result, RunSettings, TokenMessage, ToWorker, Work, WorkTimes } from '@lockstep/shared';
+import type {
+  Body,
+  ErrorCode,
+  Leave,
+  Need,
+  Ready,
+  Result,
+  Rounded,
+  RunSettings,
+  TokenMessage,
+  ToWorker,
+  Work,
+  WorkTimes,
+} from '@lockstep/shared';
 
 /** Settings of the run that the worker takes part in. `isMesh`: the workers of the run connect to one another. */
 export type Run = RunSettings & { readonly isMesh?: true };
@@ -26,8 +39,8 @@ export interface WorkTensors {
 export interface Answer extends Omit<Result, 'payload' | 'times'> {
   /** Tensors of the answer as flat arrays, freed once they are copied. */
   readonly flats: readonly Float32Array[];
-  /** Number of elements of each array in `flats`, from its beginning, that are bfloat16. */
-  readonly rounded: number;
+  /** The part of each array in `flats` that is rounded. */
+  readonly rounded: Rounded;
   /** Number of elements of the longest array in any answer of this run: space to reserve in shared memory. */
   readonly room: number;
   readonly times?: Omit<WorkTimes, 'sent'>;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { RunSettings } from '@lockstep/shared';
+import { notRounded, type RunSettings } from '@lockstep/shared';
 import type { Answer, Built, Effect, Event, Order } from './events.ts';
 import { createState, nextDeadlineMs, type State } from './state.ts';
 import { step } from './step.ts';
@@ -32,7 +32,7 @@ const answerTo = (workId = 5, work = fence()): Answer => ({
   outcomes: [],
   computeSeconds: 0,
   flats: [],
-  rounded: 0,
+  rounded: notRounded,
   room: 0,
 });
 const create = (): State => createState({ reconnectTimeoutMs: 1000, endpoint: 'tcp://c:1' }, 0);

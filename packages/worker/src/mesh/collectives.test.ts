@@ -9,7 +9,8 @@ import {
   free,
   inlineCarrier,
   ready,
-  roundToBfloat16,
+  type Rounded,
+  roundFlat,
   segmentsOf,
   shardsUnder,
   sliceOf,
@@ -70,14 +71,13 @@ async function createTeam(size: number, segmentBytes = 8): Promise<Team> {
   };
 }
 
-/** With bfloat16 in the place of the first `rounded` elements. */
-function roundedTo(flat: Float32Array, rounded: number): Float32Array {
-  atOnce(roundToBfloat16(flat, rounded));
+function roundedTo(flat: Float32Array, rounded: Rounded): Float32Array {
+  atOnce(roundFlat(flat, rounded));
   return flat;
 }
 
 /** The definition of the tree: pair neighbours level by level; an odd last one moves up. */
-function pairwise(flats: readonly Float32Array[], rounded: number): Float32Array {
+function pairwise(flats: readonly Float32Array[], rounded: Rounded): Float32Array {
   if (flats.length === 1) return flats[0]!;
   const next = flats.flatMap((left, index) => {
     const right = flats[index + 1];
@@ -102,14 +102,15 @@ describe('workers of a mesh', () => {
     const cases = fc.record({
       // Who has which shard.
       takers: fc.array(fc.nat({ max: 3 }), { minLength: 1, maxLength: 9 }),
-      length: fc.nat({ max: 40 }),
+      length: fc.nat({ max: 400 }),
+      format: fc.constantFrom('bf16' as const, 'int8' as const),
       seed: fc.nat(),
-      /** What part of the elements is bfloat16. */
+      /** What part of the elements is rounded. */
       part: fc.integer({ min: 0, max: 11 }).map((elevenths) => elevenths / 11),
     });
     await fc.assert(
-      fc.asyncProperty(cases, async ({ takers, length, seed, part }) => {
-        const rounded = Math.round(part * length);
+      fc.asyncProperty(cases, async ({ takers, length, format, seed, part }) => {
+        const rounded = { format, count: Math.round(part * length) };
         const shardCount = takers.length;
         const flats = takers.map((_, shard) =>
           roundedTo(

@@ -5,12 +5,14 @@
 import {
   atOnce,
   checksumOf,
-  countInSlice,
   createFlatPool,
   createTreeSum,
   emptyFlat,
   free,
   isNode,
+  notRounded,
+  type Rounded,
+  roundedInSlice,
   segmentsOf,
   shardsUnder,
   sliceBounds,
@@ -22,8 +24,7 @@ import type { ExchangeOrder, Mesh, SlicesOf } from './mesh.ts';
 export interface Segment {
   readonly segment: number;
   readonly flat: Float32Array;
-  /** How many elements of `flat`, from the first, are bfloat16. */
-  readonly rounded: number;
+  readonly rounded: Rounded;
   readonly isLast: boolean;
 }
 
@@ -45,7 +46,7 @@ export async function* reduceSlice(
   const reduceSegment = async (segment: number): Promise<Segment> => {
     const partOf = (member: number): number => member * segments + segment;
     const boundsOf = (member: number) => sliceBounds(own.flats[0]!.length, count, partOf(member));
-    const roundedFor = (member: number): number => countInSlice(boundsOf(member), own.rounded ?? 0);
+    const roundedFor = (member: number): Rounded => roundedInSlice(boundsOf(member), own.rounded ?? notRounded);
     const { start, end } = boundsOf(index);
     const received = await mesh.exchange({
       ...order,

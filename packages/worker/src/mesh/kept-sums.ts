@@ -28,7 +28,7 @@ export function createKeptSums() {
       const found = roundOf(fence) === round ? workIds.flatMap((workId) => sums.get(workId) ?? []) : [];
       const flats = found.flatMap((each) => each.flats);
       if (found.length < workIds.length || flats.length === 0) throw new MissingSlices([]);
-      return { nodes: found.flatMap((each) => each.nodes), flats, rounded: found[0]!.rounded ?? 0 };
+      return { ...found[0]!, nodes: found.flatMap((each) => each.nodes), flats };
     },
   };
 }

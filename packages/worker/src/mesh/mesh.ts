@@ -13,8 +13,10 @@ import {
   inlineCarrier,
   inTurns,
   lengthsOf,
+  notRounded,
   type Parts,
   type PeerId,
+  type Rounded,
   type TreeNode,
 } from '@lockstep/shared';
 import type { MeshListener } from './listener.ts';
@@ -25,8 +27,8 @@ import { createLinks, type Links } from './links.ts';
 export interface SlicesOf {
   readonly nodes: readonly TreeNode[];
   readonly flats: readonly Float32Array[];
-  /** How many elements of each array, from its beginning, are bfloat16. Default: 0. */
-  readonly rounded?: number;
+  /** The part of each array that is rounded, as far as the array reaches. Default: none. */
+  readonly rounded?: Rounded;
 }
 
 /** An exchange between workers, as a WORK asks for it. */
@@ -155,12 +157,12 @@ function createWriter(
   };
 }
 
-function* pack({ nodes, flats, rounded = 0 }: SlicesOf, header: Fence & SegmentId, memory: SendMemory): Parts<Frames> {
+function* pack({ nodes, flats, rounded = notRounded }: SlicesOf, header: Fence & SegmentId, memory: SendMemory): Parts<Frames> {
   const allocate = (length: number): Float32Array => memory.take(length, String(header.exchange));
   const keyed = flats.map((flat, index) => ({
     key: String(index),
     version: 0,
-    rounded: Math.min(rounded, flat.length),
+    rounded: { ...rounded, count: Math.min(rounded.count, flat.length) },
     live: flat,
     allocate,
   }));
@@ -181,6 +183,6 @@ function* unpack(
   const { nodes, payload } = message;
   if (!fits({ nodes, lengths: lengthsOf(payload) })) return undefined;
   const flats = yield* inlineCarrier.unpack(payload, frames, memory);
-  const rounded = Math.max(0, ...((payload.carrier === 'inline' && payload.rounded) || []));
+  const [rounded = notRounded] = ((payload.carrier === 'inline' && payload.rounded) || []).toSorted((a, b) => b.count - a.count);
   return flats === undefined || flats === 'damaged' ? undefined : { nodes, flats, rounded };
 }

@@ -11,6 +11,7 @@ import {
   type Manifests,
   type Payload,
   type RegionOffer,
+  type Rounded,
   type Work,
 } from '@lockstep/shared';
 import type { Skipped } from '@lockstep/tensorflow';
@@ -50,8 +51,8 @@ export interface Loaded {
 export interface Prepared {
   readonly manifests: Manifests;
   readonly longestGradient: number;
-  /** Elements of the gradient that are rounded to bfloat16, by phase (`Compute.rounded`). */
-  readonly rounded: readonly number[];
+  /** The part of the gradient that is rounded, by phase (`Compute.rounded`). */
+  readonly rounded: readonly Rounded[];
   readonly fingerprint: string;
   /** Warning about the recipe, if the fingerprint gave one. */
   readonly remark: string | undefined;

@@ -14,6 +14,7 @@ import {
   evaluationShards,
   LockstepError,
   type Log,
+  notRounded,
   type ShardOutcome,
   type Threads,
   threadsBeside,
@@ -135,7 +136,7 @@ async function computeShards(
   shards: readonly number[],
   shardCount: number,
   ask: Ask,
-  rounded = 0,
+  rounded = notRounded,
 ): Promise<GradientAnswer> {
   const sum = createTreeSum(shardCount, createFlatPool(0), rounded, threads);
   const outcomes: ShardOutcome[] = [];

@@ -101,8 +101,8 @@ function advice({ hosts, gpus, wire }: Cluster, best: Estimate, batches: readonl
       ? `Take the largest batch that your model learns well from, up to ${last.size}.`
       : 'No batch of a sensible size makes up for that: take fewer GPUs.';
   const fewer =
-    limit === 'the network' && wire !== 'bf16-both'
-      ? ['--wire bf16-both sends gradients and weights in half the bytes (docs/topology.md).']
+    limit === 'the network' && wire !== 'int8-both'
+      ? ['--wire bf16-both sends gradients and weights in half the bytes, int8-both in a quarter (docs/topology.md).']
       : [];
   return [...arrangement, wait, remedy, ...fewer].join(' ');
 }

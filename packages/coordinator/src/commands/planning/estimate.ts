@@ -45,7 +45,7 @@ export function estimate(cluster: Cluster, arrangement: Arrangement) {
   const isStar = topology === 'star';
   // In a mesh, each worker of the host exchanges its slices, and the coordinator receives one gradient and sends the weights once.
   const elements = (isStar ? workers : hostWorkers + 1) * away * parameters;
-  const [weightBytes, gradientBytes] = [elements * wireBytes[wire].weight, elements * wireBytes[wire].gradient];
+  const [weightBytes, gradientBytes] = [elements * wireBytes(wire).weight, elements * wireBytes(wire).gradient];
   const linkSeconds = (8 * (gradientBytes + weightBytes)) / linkBitsPerSecond;
   // Each worker reads the weights from shared memory and writes a gradient.
   const copySeconds = hosts === 1 || isHostOneWorker ? 2 * model * single.added : 0;

@@ -27,7 +27,7 @@ export interface Network {
   readonly state: Float32Array | undefined;
   /** The weights as messages to workers carry them (the array itself or a copy), until the next commit. */
   sent: Float32Array | undefined;
-  /** A copy of the weights in bfloat16, for `--wire bf16-both`. After a commit it is stale, and only its memory is used again. */
+  /** A rounded copy of the weights, if `--wire` asks for one. After a commit it is stale, and only its memory is used again. */
   rounded?: { readonly flat: Float32Array; isStale: boolean };
 }
 

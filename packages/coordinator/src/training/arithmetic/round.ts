@@ -8,7 +8,7 @@ import {
   oneThread,
   type Parts,
   type Recipe,
-  roundedLength,
+  roundedPart,
   type RunSettings,
   shardSizes,
   shardStarts,
@@ -63,7 +63,7 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
   const sizes = shardSizes(batchSize, shardCount);
   const starts = shardStarts(batchSize, shardCount);
   const batch = options.batches.at(cursor);
-  const sum = createTreeSum(shardCount, pool, roundedLength(wire, manifests), threads);
+  const sum = createTreeSum(shardCount, pool, roundedPart(wire, manifests), threads);
   const outcomes: ShardOutcome[] = Array.from({ length: shardCount });
   /** The sum of gradients, if workers have added it up among themselves (in a mesh): it arrives in slices. */
   let assembled: Float32Array | undefined;

@@ -7,7 +7,8 @@ import {
   partLength,
   type Parts,
   type Recipe,
-  roundToBfloat16,
+  roundFlat,
+  type ShortFormat,
   squaredNorm,
   squaredNormInParts,
   type Threads,
@@ -24,13 +25,13 @@ export function* weightsToSend(network: Network, threads = oneThread): Parts<Flo
   return network.sent;
 }
 
-/** The weights rounded to bfloat16, in memory that the next version overwrites: carriers copy them. */
-export function* roundedWeights(network: Network): Parts<Float32Array> {
+/** The weights rounded to the run's format, in memory that the next version overwrites: carriers copy them. */
+export function* roundedWeights(network: Network, format: ShortFormat): Parts<Float32Array> {
   const { weights, rounded } = network;
   if (rounded?.isStale === false) return rounded.flat;
   // A view of its own for each version, as above.
   const flat = rounded?.flat.subarray() ?? new Float32Array(weights.length);
-  yield* roundToBfloat16(weights, weights.length, flat);
+  yield* roundFlat(weights, { format, count: weights.length }, flat);
   network.rounded = { flat, isStale: false };
   return flat;
 }

@@ -1,19 +1,19 @@
 /**
- * Which weights a WORK is computed with. With `--wire bf16-both` each version of a network has two forms, and a worker holds one of them:
- * WORK names the float32 weights after v commits 2v, and their copy in bfloat16 2v + 1.
+ * Which weights a WORK is computed with. Where `--wire` rounds weights, each version of a network has two forms, and a worker holds one of them:
+ * WORK names the float32 weights after v commits 2v, and their rounded copy 2v + 1.
  */
-import type { RunSettings } from '@lockstep/shared';
+import { formatsOf, type RunSettings, type ShortFormat } from '@lockstep/shared';
 import type { TaskKind } from './events.ts';
 import type { State } from './state.ts';
 
-/** Whether a task is computed with weights that are rounded to bfloat16. Evaluations and generated samples never are. */
-export function hasRoundedWeights({ wire }: Pick<RunSettings, 'wire'>, task: TaskKind): boolean {
-  return wire === 'bf16-both' && (task === 'gradient' || task === 'reduce');
+/** The format of the weights that a task is computed with. Undefined for float32, which evaluations and generated samples always have. */
+export function weightFormat({ wire }: Pick<RunSettings, 'wire'>, task: TaskKind): ShortFormat | undefined {
+  return task === 'gradient' || task === 'reduce' ? formatsOf(wire).weight : undefined;
 }
 
 /** The version of each network that the WORKs of the task under way name. */
 export function versionsOfTask({ plan, versions, task }: State): Record<string, number> {
-  if (plan.run.wire !== 'bf16-both') return { ...versions };
-  const form = hasRoundedWeights(plan.run, task!.kind) ? 1 : 0;
+  if (formatsOf(plan.run.wire).weight === undefined) return { ...versions };
+  const form = weightFormat(plan.run, task!.kind) === undefined ? 0 : 1;
   return Object.fromEntries(Object.entries(versions).map(([network, version]) => [network, 2 * version + form]));
 }

@@ -11,9 +11,11 @@ import {
   type Frames,
   inlineCarrier,
   type Message,
+  notRounded,
   partLength,
   type Payload,
   ready,
+  roundFlat,
   splitFence,
   toWorker,
 } from '@lockstep/shared';
@@ -50,7 +52,7 @@ function begin(length: number, carrier: Carrier = inlineCarrier) {
 const answerOf = (state: State, more: object): Message =>
   ({ ...result(state, 'a', [0, 1, 2, 3]), ...fence(state, 'a'), ...more }) as unknown as Message;
 
-function pack(flat: Float32Array, rounded = 0): { readonly payload: Payload; readonly frames: readonly Uint8Array[] } {
+function pack(flat: Float32Array, rounded = notRounded): { readonly payload: Payload; readonly frames: readonly Uint8Array[] } {
   return atOnce(inlineCarrier.pack([{ key: '', version: 0, rounded, live: flat, snapshot: () => ready(flat) }]));
 }
 
@@ -88,9 +90,9 @@ test('a long answer is read in parts, into the memory that is provided', () => {
 test('what a worker holds is fetched, a bounded part at a time, and arrives with its bits although messages come twice', () => {
   fc.assert(
     fc.property(fc.uint32Array({ minLength: 1, maxLength: 60 }), fc.nat(), fc.nat({ max: 3 }), (words, part, repeated) => {
-      const rounded = part % (words.length + 1);
-      words.set(words.subarray(0, rounded).map((word) => word & 0xffff0000));
+      const rounded = { format: repeated % 2 === 0 ? 'bf16' : 'int8', count: part % (words.length + 1) } as const;
       const flat = new Float32Array(words.buffer, words.byteOffset, words.length);
+      atOnce(roundFlat(flat, rounded));
       const { state, asked, released, hear } = begin(flat.length);
       const { payload, frames } = pack(flat, rounded);
       const answer = answerOf(state, { payload: { ...payload, isHeld: true } });

@@ -4,7 +4,7 @@ import type { Model } from '../arithmetic/model.ts';
 import { roundedWeights, weightsToSend } from '../arithmetic/update.ts';
 import type { Do } from '../core/events.ts';
 import type { Plan } from '../core/plan.ts';
-import { hasRoundedWeights } from '../core/versions.ts';
+import { weightFormat } from '../core/versions.ts';
 
 /** The messages that give each member of an exchange its slices of weights. Every member gets a segment before any gets the next. */
 export function* slicesMessages(
@@ -14,15 +14,16 @@ export function* slicesMessages(
   threads?: Threads,
 ): Parts<{ readonly to: PeerId; readonly frames: Frames }[]> {
   const weights: Float32Array[] = [];
-  const isRounded = hasRoundedWeights(run, task);
-  for (const name of networks) weights.push(yield* isRounded ? roundedWeights(model.get(name)!) : weightsToSend(model.get(name)!, threads));
+  const format = weightFormat(run, task);
+  for (const name of networks)
+    weights.push(yield* format === undefined ? weightsToSend(model.get(name)!, threads) : roundedWeights(model.get(name)!, format));
   const { members, id } = exchange;
   const segments = segmentsOf(Math.max(...weights.map(({ length }) => length)), members.length, exchange);
   const messages = [];
   for (let segment = 0; segment < segments; segment += 1)
     for (const [index, { peer }] of members.entries()) {
       const slices = weights.map((flat) => sliceOf(flat, members.length * segments, index * segments + segment));
-      const keyed = slices.map((flat) => ({ key: '', version: 0, live: flat, rounded: isRounded ? flat.length : 0 }));
+      const keyed = slices.map((flat) => ({ key: '', version: 0, live: flat, ...(format && { rounded: { format, count: flat.length } }) }));
       const { payload, frames } = yield* inlineCarrier.pack(keyed);
       const header = { type: 'slices', runId, term, peer, round, exchange: id, segment, nodes: [], payload } as const;
       messages.push({ to: peer, frames: encode(header, frames) });

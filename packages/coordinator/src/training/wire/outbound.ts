@@ -7,6 +7,7 @@ import {
   movedLength,
   oneThread,
   type Parts,
+  type ShortFormat,
   type Threads,
   type Work,
 } from '@lockstep/shared';
@@ -15,7 +16,7 @@ import type { Trainer } from '../arithmetic/trainer.ts';
 import { roundedWeights, weightsToSend } from '../arithmetic/update.ts';
 import type { Do } from '../core/events.ts';
 import type { Plan } from '../core/plan.ts';
-import { hasRoundedWeights } from '../core/versions.ts';
+import { weightFormat } from '../core/versions.ts';
 
 /** The tensors of a WORK, in its order: weights, states, averages, samples. The other fields are those of the message. */
 interface Load extends Pick<Draft<Work>, 'states' | 'averages' | 'checksums' | 'sampleBytes'> {
@@ -37,7 +38,7 @@ export function* load(effect: Do<'assign'>, trainer: Trainer, run: Pick<Plan['ru
   const weights: KeyedFlat[] = [];
   const checksums: number[] = [];
   for (const network of sent) {
-    const keyed = yield* weightsOf(network, versions[network.name]!, hasRoundedWeights(run, task), threads);
+    const keyed = yield* weightsOf(network, versions[network.name]!, weightFormat(run, task), threads);
     if (exchange === undefined) weights.push(keyed);
     else checksums.push(yield* checksumOf(keyed.snapshot === undefined ? keyed.live : yield* keyed.snapshot()));
   }
@@ -55,10 +56,16 @@ export function* load(effect: Do<'assign'>, trainer: Trainer, run: Pick<Plan['ru
   };
 }
 
-function* weightsOf(network: Network, version: number, isRounded: boolean, threads: Threads): Parts<KeyedFlat> {
+function* weightsOf(network: Network, version: number, format: ShortFormat | undefined, threads: Threads): Parts<KeyedFlat> {
   const { name, weights } = network;
-  if (!isRounded) return { key: name, version, live: weights, snapshot: () => weightsToSend(network, threads) };
-  return { key: `rounded ${name}`, version, live: yield* roundedWeights(network), rounded: weights.length, isConstant: true };
+  if (format === undefined) return { key: name, version, live: weights, snapshot: () => weightsToSend(network, threads) };
+  return {
+    key: `rounded ${name}`,
+    version,
+    live: yield* roundedWeights(network, format),
+    rounded: { format, count: weights.length },
+    isConstant: true,
+  };
 }
 
 /** A network's state for a worker. Frozen weights, at its end, go only to one that has no earlier version; undefined if nothing is left. */

@@ -6,8 +6,8 @@ import { partLength } from '../parts.ts';
 import { sumInto } from '../tensor/sum.ts';
 import { createArena } from './workspace.ts';
 import { squaredNorm } from './sums.ts';
-import { anyFloat, anyLength, bitsOf, finiteFloat, flatsOf } from './testing/bits.ts';
-import { addIntoReference, nearestBfloat16, squaredNormReference } from './testing/reference.ts';
+import { anyFloat, anyFormat, anyLength, bitsOf, finiteFloat, flatsOf } from './testing/bits.ts';
+import { addIntoReference, roundedReference, squaredNormReference } from './testing/reference.ts';
 
 const someValues = (float: fc.Arbitrary<number>): fc.Arbitrary<number[]> => fc.array(float, { minLength: 1, maxLength: 97 });
 const offsets = fc.integer({ min: 0, max: 9 });
@@ -70,21 +70,28 @@ test('the same in place, in an arena, whichever sources lie elsewhere, and into 
   fc.assert(property, { numRuns: 300 });
 });
 
-test('the sums of the first elements are rounded to bfloat16 one by one, those of the others are not, in an arena and outside', () => {
-  const property = fc.property(someValues(anyFloat), anyLength, fc.integer({ min: 2, max: 5 }), fc.nat(), (values, length, count, part) => {
-    const rounded = part % (length + 1);
-    const flats = flatsOf(values, length, count, 0) as [Float32Array, ...Float32Array[]];
-    for (const flat of flats) flat.set(flat.subarray(0, rounded).map(nearestBfloat16));
-    const expected = flats[0].slice();
-    for (const source of flats.slice(1)) {
-      addIntoReference(expected, source);
-      expected.set(expected.subarray(0, rounded).map(nearestBfloat16));
-    }
-    for (const [first, ...sources] of [inArena(flats, 3), flats] as (typeof flats)[]) {
-      sumInto(first, [first, ...sources], rounded);
-      assert.deepEqual(bitsOf(first), bitsOf(expected));
-    }
-  });
+test('the sums of the first elements are rounded one by one, those of the others are not, in an arena and outside', () => {
+  const property = fc.property(
+    someValues(anyFloat),
+    anyLength,
+    fc.integer({ min: 2, max: 5 }),
+    fc.nat(),
+    anyFormat,
+    (values, length, count, part, format) => {
+      const rounded = { format, count: part % (length + 1) };
+      const flats = flatsOf(values, length, count, 0) as [Float32Array, ...Float32Array[]];
+      for (const flat of flats) flat.set(roundedReference(flat, rounded));
+      const expected = flats[0].slice();
+      for (const source of flats.slice(1)) {
+        addIntoReference(expected, source);
+        expected.set(roundedReference(expected, rounded));
+      }
+      for (const [first, ...sources] of [inArena(flats, 3), flats] as (typeof flats)[]) {
+        sumInto(first, [first, ...sources], rounded);
+        assert.deepEqual(bitsOf(first), bitsOf(expected));
+      }
+    },
+  );
   fc.assert(property, { numRuns: 500 });
 });
 

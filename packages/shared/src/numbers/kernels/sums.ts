@@ -1,29 +1,31 @@
 /** Sums over flats, wherever they lie (`workspace.ts`). */
 import { atOnce, inParts, type Parts } from '../parts.ts';
+import type { Rounded } from '../wire-format.ts';
 import { lanes, wholeLanes } from './module.ts';
+import { roundInPlace, wholeBlocks } from './rounding.ts';
 import { blockLength, reaches, workspaceOf } from './workspace.ts';
 
 /**
  * Adds arrays of one length from element `start` to `end`, without the checks of `sumInto`: target[i] = f(...f(f(sources[0][i]) +
- * sources[1][i])...). f rounds to float32, and then, before element `rounded`, to bfloat16.
+ * sources[1][i])...). f rounds to float32, and then as `rounded` says. `start` is where a block of that format begins.
  */
-export function sumPart(target: Float32Array, sources: readonly Float32Array[], rounded: number, start: number, end: number): void {
+export function sumPart(target: Float32Array, sources: readonly Float32Array[], rounded: Rounded, start: number, end: number): void {
   const workspace = workspaceOf(target);
   const { kernels, source } = workspace;
   const [first, ...others] = sources.map((flat) => ({ flat, isReached: reaches(workspace, flat) }));
   // Block by block, so that the target's block stays in the cache for all sources.
   for (let from = start, to = start; from < end; from = to) {
-    const isRounded = from < rounded;
-    to = Math.min(end, from + blockLength, isRounded ? rounded : end);
+    const isRounded = from < rounded.count;
+    to = Math.min(end, from + blockLength, isRounded ? rounded.count : end);
     // The last block may not fill its lanes. What the kernels compute beyond the end of a copy is never read.
-    const isInPlace = reaches(workspace, target) && (to - from) % lanes === 0;
+    const isInPlace = reaches(workspace, target) && wholeBlocks(to - from) === to - from;
     const sum = isInPlace ? target.subarray(from, to) : workspace.target.subarray(0, to - from);
     if (!isInPlace || first!.flat !== target) sum.set(first!.flat.subarray(from, to));
     for (const { flat, isReached } of others) {
       if (!isReached || !isInPlace) source.set(flat.subarray(from, to));
       const addend = isReached && isInPlace ? flat.byteOffset + from * 4 : source.byteOffset;
       kernels.add(sum.byteOffset, addend, wholeLanes(to - from));
-      if (isRounded) kernels.roundToBfloat16(sum.byteOffset, wholeLanes(to - from));
+      if (isRounded) roundInPlace(kernels, sum, { format: rounded.format, count: to - from });
     }
     if (!isInPlace) target.set(sum, from);
   }

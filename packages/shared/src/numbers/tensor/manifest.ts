@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { elementCount } from '../shape.ts';
-import type { WireFormat } from '../wire-format.ts';
+import { formatsOf, notRounded, type Rounded, type WireFormat } from '../wire-format.ts';
 
 type Immutable<T> = T extends object ? { readonly [Key in keyof T]: Immutable<T[Key]> } : T;
 
@@ -109,9 +109,10 @@ export function answerLength(manifests: readonly Manifest[]): number {
   return manifests.reduce((sum, { length, state }) => sum + length + (state === undefined ? 0 : movedLength(state)), 0);
 }
 
-/** How many elements of an answer, from the first, are bfloat16: gradients. Batch statistics are not, since states change by little. */
-export function roundedLength(wire: WireFormat | undefined, manifests: readonly Manifest[]): number {
-  return (wire ?? 'float32') === 'float32' ? 0 : manifests.reduce((sum, { length }) => sum + length, 0);
+/** The part of an answer that `--wire` rounds: gradients. Batch statistics are not, since states change by little. */
+export function roundedPart(wire: WireFormat | undefined, manifests: readonly Manifest[]): Rounded {
+  const { gradient: format } = formatsOf(wire);
+  return format === undefined ? notRounded : { format, count: manifests.reduce((sum, { length }) => sum + length, 0) };
 }
 
 /** How many elements of a network's state commits change: those before the first frozen parameter. */

@@ -1,17 +1,24 @@
-/** Slices of a flat, one for each worker of an exchange, of nearly equal length. Where they begin changes no bit. */
+/** Slices of a flat, one for each worker of an exchange, of nearly equal length. They hold whole blocks of `int8`, so where they begin changes no bit. */
+import { type Rounded, scaledBlock, wireBytes, type WireFormat } from '../wire-format.ts';
 
 /** Returns which elements of an array are in slice `index` of `count`: from `start` to before `end`. */
 export function sliceBounds(length: number, count: number, index: number): { readonly start: number; readonly end: number } {
-  return { start: Math.floor((length * index) / count), end: Math.floor((length * (index + 1)) / count) };
+  const blocks = Math.ceil(length / scaledBlock);
+  const startOf = (slice: number): number => Math.min(length, scaledBlock * Math.floor((blocks * slice) / count));
+  return { start: startOf(index), end: startOf(index + 1) };
 }
 
-/** How many elements of a slice are among the first `count` of the whole array. */
-export function countInSlice({ start, end }: ReturnType<typeof sliceBounds>, count: number): number {
-  return Math.min(Math.max(count - start, 0), end - start);
+/** The rounded part of a slice, from that of the whole array. */
+export function roundedInSlice({ start, end }: ReturnType<typeof sliceBounds>, { format, count }: Rounded): Rounded {
+  return { format, count: Math.min(Math.max(count - start, 0), end - start) };
 }
 
 /** Least size of a segment, a message's part of a slice. Where latency takes the time, and not the bytes, shorter ones do not help. */
-export const leastSegmentBytes = 32 * 1024;
+const leastMessageBytes = 32 * 1024;
+
+/** The bytes in memory of the shortest segment: more, if fewer of them travel. */
+export const leastSegmentBytes = (wire?: WireFormat): number => Math.floor((4 * leastMessageBytes) / wireBytes(wire).gradient);
+
 /** Greatest size of a segment, which is held in memory whole. */
 const longestSegmentBytes = 16 * 1024 * 1024;
 

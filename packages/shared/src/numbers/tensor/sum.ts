@@ -10,13 +10,14 @@
 import { sumPart } from '../kernels/sums.ts';
 import { atOnce, type Parts } from '../parts.ts';
 import { oneThread } from '../share.ts';
+import { notRounded } from '../wire-format.ts';
 
 /**
- * Adds arrays: target[i] = sources[0][i] + sources[1][i] + ..., from the left, each sum rounded to float32. In the first `rounded`
- * elements, each sum is then rounded to bfloat16, as the sources must be already. The target may be the first source. Throws, and changes
+ * Adds arrays: target[i] = sources[0][i] + sources[1][i] + ..., from the left, each sum rounded to float32. Each sum is then
+ * rounded as `rounded` says, as the sources must be already. The target may be the first source. Throws, and changes
  * nothing, if it is another source, or the lengths differ.
  */
-export function sumInto(target: Float32Array, sources: readonly [Float32Array, ...Float32Array[]], rounded = 0): void {
+export function sumInto(target: Float32Array, sources: readonly [Float32Array, ...Float32Array[]], rounded = notRounded): void {
   atOnce(sumInParts(target, sources, rounded));
 }
 
@@ -24,7 +25,7 @@ export function sumInto(target: Float32Array, sources: readonly [Float32Array, .
 export function* sumInParts(
   target: Float32Array,
   sources: readonly [Float32Array, ...Float32Array[]],
-  rounded = 0,
+  rounded = notRounded,
   threads = oneThread,
 ): Parts<void> {
   const wrong = sources.find((source) => source.length !== target.length);

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { nearestBfloat16 } from '../kernels/testing/reference.ts';
+import { roundedReference } from '../kernels/testing/reference.ts';
+import { type Rounded, shortFormats } from '../wire-format.ts';
 import { atOnce } from '../parts.ts';
 import { createFlatPool } from './flat-pool.ts';
 import { cover, type TreeNode } from './tree.ts';
@@ -10,14 +11,10 @@ import { createTreeSum, type TreeSum } from './tree-sum.ts';
 
 const length = 5;
 
-const treeSum = (shardCount: number, rounded?: number): TreeSum => createTreeSum(shardCount, createFlatPool(shardCount), rounded);
-
-/** With bfloat16 in the place of the first `rounded` elements. */
-const roundedTo = (flat: Float32Array, rounded: number): Float32Array =>
-  flat.map((value, element) => (element < rounded ? nearestBfloat16(value) : value));
+const treeSum = (shardCount: number, rounded?: Rounded): TreeSum => createTreeSum(shardCount, createFlatPool(shardCount), rounded);
 
 /** The definition, written independently: pair neighbours level by level; an odd last one moves up. */
-function pairwise(flats: readonly Float32Array[], rounded: number): Float32Array {
+function pairwise(flats: readonly Float32Array[], rounded: Rounded): Float32Array {
   if (flats.length === 1) return flats[0]!.slice();
   const next: Float32Array[] = [];
   for (let index = 0; index < flats.length; index += 2) {
@@ -26,7 +23,7 @@ function pairwise(flats: readonly Float32Array[], rounded: number): Float32Array
     next.push(
       right === undefined
         ? left
-        : roundedTo(
+        : roundedReference(
             left.map((value, element) => value + right[element]!),
             rounded,
           ),
@@ -44,7 +41,7 @@ function bitsOf(flat: Float32Array | undefined): string[] {
 }
 
 /** What a worker sends for a node: its shards summed in the same tree. A node is aligned, so its subtree is a tree of its own. */
-function presum(node: TreeNode, flats: readonly Float32Array[], rounded: number): Float32Array {
+function presum(node: TreeNode, flats: readonly Float32Array[], rounded: Rounded): Float32Array {
   const first = node.index * 2 ** node.level;
   return pairwise(flats.slice(first, first + 2 ** node.level), rounded);
 }
@@ -66,13 +63,13 @@ const rounds = fc.integer({ min: 1, max: 19 }).chain((shardCount) =>
     ranks: fc.array(fc.nat(), { minLength: shardCount, maxLength: shardCount }),
     keeps: fc.array(fc.boolean(), { minLength: shardCount, maxLength: shardCount }),
     /** 0: a run without `--wire bf16`. */
-    rounded: fc.nat({ max: length }),
+    rounded: fc.record({ format: fc.constantFrom(...shortFormats), count: fc.nat({ max: length }) }),
   }),
 );
 
 test('the same bits for any assignment, grouping and order of arrival, even if the memory of flats is overwritten after detach', () => {
   const property = fc.property(rounds, ({ owners, whole, ranks, keeps, rounded, ...round }) => {
-    const flats = round.flats.map((shard) => roundedTo(shard, rounded));
+    const flats = round.flats.map((shard) => roundedReference(shard, rounded));
     const shardCount = flats.length;
     const nodes = [...new Set(owners)].flatMap((owner) => {
       const shards = owners.flatMap((candidate, shard) => (candidate === owner ? [shard] : []));

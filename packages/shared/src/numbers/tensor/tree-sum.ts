@@ -8,6 +8,7 @@
  */
 import type { Parts } from '../parts.ts';
 import { copyWith, oneThread } from '../share.ts';
+import { notRounded } from '../wire-format.ts';
 import type { FlatPool } from './flat-pool.ts';
 import { sumInParts } from './sum.ts';
 import { childrenOf, isNode, nodeKey, rootOf, shardsUnder, type TreeNode } from './tree.ts';
@@ -21,9 +22,9 @@ export interface NodeSum {
 
 /**
  * Creates an empty sum of `shardCount` gradients of one length. Arrays of the pool return to it after they were added; at most
- * ceil(shardCount / 2) are held. Every sum is rounded to bfloat16 in its first `rounded` elements, as the arrays must be already.
+ * ceil(shardCount / 2) are held. Every sum is rounded as `rounded` says, as the arrays must be already.
  */
-export function createTreeSum(shardCount: number, pool: FlatPool, rounded = 0, threads = oneThread) {
+export function createTreeSum(shardCount: number, pool: FlatPool, rounded = notRounded, threads = oneThread) {
   const root = rootOf(shardCount);
   const covered = new Uint8Array(shardCount);
   /** Sums of gradients that wait for their sibling in the summation tree, by node. */

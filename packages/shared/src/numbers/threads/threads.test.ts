@@ -22,7 +22,7 @@ test('sums and copies that are cut anywhere, each part done by this thread or by
       fc.double({ min: 0, max: 1, noNaN: true }),
       fc.infiniteStream(fc.boolean()),
       async (values, length, others, share, isOurs) => {
-        const rounded = Math.floor(length * share);
+        const rounded = { format: 'bf16', count: Math.floor(length * share) } as const;
         const [target, ...sources] = flatsOf(values, length, 1 + others, 1) as [Float32Array, ...Float32Array[]];
         const expected = target.slice();
         sumInto(expected, [expected, ...sources], rounded);

@@ -13,6 +13,7 @@
  */
 import type { Parts } from '../../numbers/parts.ts';
 import type { FlatPool } from '../../numbers/tensor/flat-pool.ts';
+import type { Rounded } from '../../numbers/wire-format.ts';
 import type { Pieces } from '../transport/transport.ts';
 import type { CarrierName, Payload } from './payload.ts';
 
@@ -26,11 +27,11 @@ export interface KeyedFlat {
   readonly version: number;
   /** Length of the longest array that this key will have: so much shared memory is set aside. Default: the length of this one. */
   readonly room?: number;
-  /** How many elements at the array's beginning are bfloat16: messages carry two bytes of each. Default: 0. */
-  readonly rounded?: number;
-  /** Whether this view of the array never changes: then its bfloat16 elements are packed once for all receivers. */
+  /** The elements at the array's beginning that messages carry in a short format. Default: none. */
+  readonly rounded?: Rounded;
+  /** Whether this view of the array never changes: then its rounded elements are packed once for all receivers. */
   readonly isConstant?: boolean;
-  /** Gives the memory into which an array with bfloat16 elements is packed, and which ZeroMQ reads later. Default: new memory. */
+  /** Gives the memory into which an array with rounded elements is packed, and which ZeroMQ reads later. Default: new memory. */
   readonly allocate?: (length: number) => Float32Array;
   /** The array itself, not a copy. With a `snapshot` it may change after `pack`. */
   readonly live: LentFlat;

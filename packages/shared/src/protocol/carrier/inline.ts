@@ -1,11 +1,12 @@
 /**
- * The carrier that works everywhere: one ZeroMQ frame of little-endian float32 for each flat, after the header. Elements that are bfloat16 take
- * two bytes each. Each frame has a checksum, since TCP's lets one of 65,536 damaged packets pass (docs/decisions/protocol.md).
+ * The carrier that works everywhere: one ZeroMQ frame of little-endian float32 for each flat, after the header. Rounded elements take
+ * fewer bytes. Each frame has a checksum, since TCP's lets one of 65,536 damaged packets pass (docs/decisions/protocol.md).
  */
-import { packBfloat16, packedBytes, unpackBfloat16 } from '../../numbers/kernels/bfloat16.ts';
 import { checksum, checksumOf, createChecksum } from '../../numbers/kernels/checksum.ts';
+import { packedBytes, packFlat, unpackFlat } from '../../numbers/kernels/rounding.ts';
 import type { Parts } from '../../numbers/parts.ts';
 import { emptyFlat, free } from '../../numbers/tensor/free.ts';
+import { notRounded, type Rounded } from '../../numbers/wire-format.ts';
 import { byteLengthOf, copyTo } from '../transport/pieces.ts';
 import type { Carrier, LentFlat } from './carrier.ts';
 import { isConsistent, type Payload } from './payload.ts';
@@ -15,11 +16,11 @@ interface PackedFlat {
   readonly checksum: number;
 }
 
-/** Frames of constant arrays with bfloat16 elements, by view. */
+/** Frames of constant arrays with rounded elements, by view. */
 const packedOnce = new WeakMap<LentFlat, PackedFlat>();
 
-function* packWithChecksum(flat: Float32Array, rounded: number, allocate: typeof emptyFlat): Parts<PackedFlat> {
-  const frame = yield* packBfloat16(flat, rounded, allocate);
+function* packWithChecksum(flat: Float32Array, rounded: Rounded, allocate: typeof emptyFlat): Parts<PackedFlat> {
+  const frame = yield* packFlat(flat, rounded, allocate);
   return { frame, checksum: yield* checksum(frame) };
 }
 
@@ -27,10 +28,10 @@ export const inlineCarrier: Carrier = {
   name: 'inline',
 
   *pack(flats) {
-    const rounded = flats.map((flat) => flat.rounded ?? 0);
+    const rounded = flats.map((flat) => flat.rounded ?? notRounded);
     const [checksums, frames]: [number[], Buffer[]] = [[], []];
     for (const [index, { live, snapshot, isConstant, allocate = emptyFlat }] of flats.entries()) {
-      if (rounded[index]! > 0) {
+      if (rounded[index]!.count > 0) {
         const packed = packedOnce.get(live) ?? (yield* packWithChecksum(live, rounded[index]!, allocate));
         if (isConstant === true) packedOnce.set(live, packed);
         checksums.push(packed.checksum);
@@ -42,12 +43,12 @@ export const inlineCarrier: Carrier = {
       }
     }
     const payload = { carrier: 'inline', lengths: flats.map(({ live }) => live.length), checksums } as const;
-    return { payload: rounded.some((count) => count > 0) ? { ...payload, rounded } : payload, frames };
+    return { payload: rounded.some(({ count }) => count > 0) ? { ...payload, rounded } : payload, frames };
   },
 
   *unpack(payload, frames, memory = { take: emptyFlat, give: free }) {
     if (payload.carrier !== 'inline' || !isConsistent(payload)) return undefined;
-    const { lengths, checksums, rounded = lengths.map(() => 0) } = payload;
+    const { lengths, checksums, rounded = lengths.map(() => notRounded) } = payload;
     const fits = (length: number, index: number): boolean => byteLengthOf(frames[index]!) === packedBytes(length, rounded[index]!);
     if (frames.length !== lengths.length || !lengths.every(fits)) return undefined;
     const flats: Float32Array[] = [];
@@ -63,7 +64,7 @@ export const inlineCarrier: Carrier = {
         flats.forEach(memory.give);
         return 'damaged';
       }
-      yield* unpackBfloat16(flat, rounded[index]!);
+      yield* unpackFlat(flat, rounded[index]!);
     }
     return flats;
   },
@@ -74,10 +75,10 @@ function bytesOf(flat: Float32Array): Buffer {
   return Buffer.from(flat.buffer, flat.byteOffset, flat.byteLength);
 }
 
-/** The part of `flat` to which the `index`-th received frame is copied: its end, since bfloat16 elements arrive as fewer bytes. */
+/** The part of `flat` to which the `index`-th received frame is copied: its end, since rounded elements arrive as fewer bytes. */
 export function packedPart(payload: Payload, flat: Float32Array, index: number): Buffer {
-  const rounded = (payload.carrier === 'inline' && payload.rounded?.[index]) || 0;
-  return bytesOf(flat).subarray(rounded * 2);
+  const rounded = (payload.carrier === 'inline' && payload.rounded?.[index]) || notRounded;
+  return bytesOf(flat).subarray(flat.byteLength - packedBytes(flat.length, rounded));
 }
 
 /** Checks and unpacks arrays whose bytes have been copied to where `packedPart` says. */
@@ -85,6 +86,6 @@ export function* unpackInPlace(payload: Payload, flats: readonly Float32Array[])
   if (payload.carrier !== 'inline') return flats;
   for (const [index, flat] of flats.entries())
     if ((yield* checksum(packedPart(payload, flat, index))) !== payload.checksums[index]) return 'damaged';
-  for (const [index, flat] of flats.entries()) yield* unpackBfloat16(flat, payload.rounded?.[index] ?? 0);
+  for (const [index, flat] of flats.entries()) yield* unpackFlat(flat, payload.rounded?.[index] ?? notRounded);
   return flats;
 }

@@ -1,5 +1,6 @@
 /** The part of a message's header that describes its tensors, for each carrier. The list of carriers: names, the protocol and options come from here. */
 import { z } from 'zod';
+import { notRounded, shortFormats } from '../../numbers/wire-format.ts';
 
 const count = z.int().min(0);
 /** Most arrays in one message: it holds one for each network or for each shard at most. */
@@ -13,8 +14,8 @@ export const payload = z.discriminatedUnion('carrier', [
     lengths: ofFlats(count),
     /** Checksum of each array's bytes in the message. */
     checksums: ofFlats(z.uint32()),
-    /** How many elements at the beginning of each array are bfloat16, of two bytes. Absent: none. */
-    rounded: ofFlats(count).exactOptional(),
+    /** The elements at the beginning of each array that are packed in a short format. Absent: none. */
+    rounded: ofFlats(z.object({ format: z.enum(shortFormats), count })).exactOptional(),
     /** Whether the tensors are not in the message: the worker keeps them until the coordinator fetches them. Only in RESULT. */
     isHeld: z.literal(true).exactOptional(),
   }),
@@ -41,9 +42,11 @@ export function sharedBytes(payload: Payload): number {
   return payload.carrier === 'shm' ? payload.slots.reduce((sum, { length }) => sum + length * Float32Array.BYTES_PER_ELEMENT, 0) : 0;
 }
 
-/** Whether a header's lists of lengths, checksums and bfloat16 counts describe the same arrays. */
+/** Whether a header's lists of lengths, checksums and rounded parts describe the same arrays. */
 export function isConsistent(payload: Payload): boolean {
   if (payload.carrier !== 'inline') return true;
-  const { lengths, checksums, rounded = lengths.map(() => 0) } = payload;
-  return checksums.length === lengths.length && rounded.length === lengths.length && lengths.every((length, at) => rounded[at]! <= length);
+  const { lengths, checksums, rounded = lengths.map(() => notRounded) } = payload;
+  return (
+    checksums.length === lengths.length && rounded.length === lengths.length && lengths.every((length, at) => rounded[at]!.count <= length)
+  );
 }

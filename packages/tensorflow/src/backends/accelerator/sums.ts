@@ -5,18 +5,18 @@
  * below `smallestAddend`, on whichever worker: no sum of the others is subnormal, and both ways agree. Each addition is a function of its
  * own, since Grappler would reorder those of one graph.
  */
-import { smallestAddend, type Tensor } from '@lockstep/shared';
+import { type Rounded, scaledBlock, smallestAddend, type Tensor } from '@lockstep/shared';
 import type { Accelerator } from '../backend.ts';
 import type { Functions } from './functions.ts';
-import { buildGraph, type GraphBuilder } from './graph-builder.ts';
+import { buildGraph, type GraphBuilder, typeOf } from './graph-builder.ts';
 
 export function createSums(functions: Functions): Pick<Accelerator, 'addend' | 'add'> {
-  /** Runs an operation on flat tensors of one length, and rounds the first `rounded` elements of its result to bfloat16. */
-  const rounding = (name: string, flats: Tensor[], rounded: number, compute: Parameters<typeof buildGraph>[1]): Tensor => {
+  /** Runs an operation on flat tensors of one length, and rounds its result. */
+  const rounding = (name: string, flats: Tensor[], rounded: Rounded, compute: Parameters<typeof buildGraph>[1]): Tensor => {
     const { size } = flats[0]!;
     const shapes = flats.map(() => [size]);
-    return functions.call(`${name} ${size} ${rounded}`, flats, () =>
-      buildGraph(shapes, (builder, inputs) => compute(builder, inputs).map((flat) => roundToBfloat16(builder, flat, size, rounded))),
+    return functions.call(`${name} ${size} ${rounded.format} ${rounded.count}`, flats, () =>
+      buildGraph(shapes, (builder, inputs) => compute(builder, inputs).map((flat) => roundFlat(builder, flat, size, rounded))),
     )[0]!;
   };
   return {
@@ -29,8 +29,25 @@ export function createSums(functions: Functions): Pick<Accelerator, 'addend' | '
   };
 }
 
-function roundToBfloat16({ cast, slice, concat }: GraphBuilder, flat: string, length: number, rounded: number): string {
-  if (rounded === 0) return flat;
-  const nearest = (input: string): string => cast(cast(input, 'float32', 'bfloat16'), 'bfloat16', 'float32');
-  return rounded === length ? nearest(flat) : concat([nearest(slice(flat, 0, rounded)), slice(flat, rounded, length - rounded)]);
+function roundFlat(builder: GraphBuilder, flat: string, length: number, { format, count }: Rounded): string {
+  if (count === 0) return flat;
+  const { cast, slice, concat } = builder;
+  const nearest = (input: string): string =>
+    format === 'int8' ? nearestInt8(builder, input, count) : cast(cast(input, 'float32', 'bfloat16'), 'bfloat16', 'float32');
+  return count === length ? nearest(flat) : concat([nearest(slice(flat, 0, count)), slice(flat, count, length - count)]);
+}
+
+/** As `roundToInt8` of shared/assembly, in operations on floats: TensorFlow computes with int32 on the host. */
+function nearestInt8({ op, constant, list, concat, reshape, beginning }: GraphBuilder, flat: string, count: number): string {
+  const withNumber = (name: string, input: string, number: number): string => op(name, [input, constant(Float32Array.of(number), [])]);
+  const length = Math.ceil(count / scaledBlock) * scaledBlock;
+  const zeros = length === count ? [] : [constant(new Float32Array(length - count))];
+  const rows = reshape(concat([flat, ...zeros]), [length / scaledBlock, scaledBlock]);
+  const largest = op('Max', [op('Abs', [rows]), list(1)], { T: typeOf('float32'), keep_dims: { b: true } });
+  // Rump's "unit in the first place" gives the power of two below a number, here a smaller one that cannot overflow. Of infinity it is NaN.
+  const raised = withNumber('Mul', withNumber('Mul', withNumber('Maximum', largest, 64 * smallestAddend), 2 ** -29), 2 ** 23 + 1);
+  const scale = withNumber('Mul', op('Sub', [raised, withNumber('Mul', raised, 1 - 2 ** -24)]), 2 ** 23);
+  const whole = withNumber('Maximum', withNumber('Minimum', op('Rint', [op('RealDiv', [rows, scale])]), 127), -127);
+  // Adding zero turns a negative zero into zero.
+  return beginning(op('Mul', [withNumber('AddV2', whole, 0), scale]), length, [count]);
 }

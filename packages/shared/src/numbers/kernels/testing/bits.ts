@@ -1,5 +1,6 @@
 /** Flats for tests: every kind of float32, and their comparison bit for bit. */
 import fc from 'fast-check';
+import { shortFormats } from '../../wire-format.ts';
 import { blockLength } from '../workspace.ts';
 
 /** The bits of each number, with every NaN equal: IEEE 754 leaves its payload open. */
@@ -32,6 +33,8 @@ export const anyFloat: fc.Arbitrary<number> = fc.oneof(
   fc.integer({ min: -0xffffff, max: 0xffffff }).map((units) => units * 2 ** -149),
   fc.constantFrom(...special),
 );
+
+export const anyFormat = fc.constantFrom(...shortFormats);
 
 export const finiteFloat: fc.Arbitrary<number> = anyFloat.filter(Number.isFinite);
 

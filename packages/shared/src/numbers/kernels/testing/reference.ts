@@ -2,6 +2,8 @@
  * What the kernels compute, as plain JavaScript: the definition that tests hold them to, bit for bit, and that the benchmark compares with.
  * Not used by Lockstep itself. Every operation is rounded to float32 by `f` or by the store.
  */
+import type { Rounded } from '../../wire-format.ts';
+
 const f = Math.fround;
 
 export function addIntoReference(target: Float32Array, source: Float32Array): void {
@@ -15,6 +17,26 @@ export function nearestBfloat16(value: number): number {
   const rounder = 1.5 * 2 ** (52 + Math.max(exponent, 1) - 127 - 7);
   const magnitude = f(Math.abs(value) + rounder - rounder);
   return value < 0 || Object.is(value, -0) ? -magnitude : magnitude;
+}
+
+/** The nearest multiples of a block's scale: the power of two of which its largest magnitude is 64 to 128 times. Ties go to even. */
+function nearestInt8(block: Float32Array): Float32Array {
+  const largest = Math.max(2 ** -97, ...block.map(Math.abs));
+  if (!Number.isFinite(largest)) return block.map(() => NaN);
+  let scale = 2 ** 122;
+  while (largest / scale < 64) scale /= 2;
+  const rounder = 1.5 * 2 ** 52;
+  return block.map((value) => Math.max(-127, Math.min(127, value / scale + rounder - rounder)) * scale);
+}
+
+/** A copy of an array, rounded as `roundFlat` does. */
+export function roundedReference(flat: Float32Array, { format, count }: Rounded): Float32Array {
+  const result = flat.slice();
+  for (let start = 0; start < count; start += 32) {
+    const block = flat.subarray(start, Math.min(count, start + 32));
+    result.set(format === 'int8' ? nearestInt8(block) : block.map(nearestBfloat16), start);
+  }
+  return result;
 }
 
 export function squaredNormReference(flat: Float32Array): number {
