@@ -36,6 +36,9 @@ export const usualCosts: MeasuredCosts = {
   secondsPerByte: [{ threads: 1, added: 0.25e-9, updated: 0.5e-9, message: 0.7e-9 }],
 };
 
+/** A worker's processor time to take a byte of the weights to its GPU, and one of the gradient back: `gpt2` in `npm run bench -- gpu`. */
+export const stagedSecondsPerByte = 1.3e-9;
+
 /** Reads the file of `--constants`. Throws `config-invalid`. */
 export async function readCosts(path: string): Promise<MeasuredCosts> {
   try {

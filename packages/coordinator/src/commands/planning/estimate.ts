@@ -1,6 +1,6 @@
 /** Predicts the time of a step on a cluster, by the formulas of docs/scaling.md. The busiest link is that of the coordinator's host. */
 import { wireBytes, type WireFormat } from '@lockstep/shared';
-import { costsWith, type MeasuredCosts, usualCosts } from './costs.ts';
+import { costsWith, type MeasuredCosts, stagedSecondsPerByte, usualCosts } from './costs.ts';
 
 export interface Cluster {
   readonly hosts: number;
@@ -10,6 +10,8 @@ export interface Cluster {
   readonly linkBitsPerSecond: number;
   /** Time in which a GPU computes its share of a step's gradients. */
   readonly computeSeconds: number;
+  /** Whether copies between host and GPU come on top of `computeSeconds`. Default: false. */
+  readonly gpuCopies?: boolean | undefined;
   /** Number of phases in a step, each with a round trip between coordinator and workers. Default: 0. */
   readonly phases?: number;
   readonly wire?: WireFormat;
@@ -49,7 +51,8 @@ export function estimate(cluster: Cluster, arrangement: Arrangement) {
   const linkSeconds = (8 * (gradientBytes + weightBytes)) / linkBitsPerSecond;
   // Each worker reads the weights from shared memory and writes a gradient.
   const copySeconds = hosts === 1 || isHostOneWorker ? 2 * model * single.added : 0;
-  const workerSeconds = copySeconds + (isHostOneWorker ? (cluster.gpus - 1) * model * own.added : 0);
+  const stagingSeconds = cluster.gpuCopies === true ? model * stagedSecondsPerByte : 0;
+  const workerSeconds = copySeconds + stagingSeconds + (isHostOneWorker ? (cluster.gpus - 1) * model * own.added : 0);
   const others = (workers - 1) / workers;
   const exchangeSeconds = isStar ? (hosts > 1 ? 2 * model * single.message : 0) : others * model * (4 * single.message + single.added);
   const messages = isStar ? workers * away : 1;

@@ -6,6 +6,7 @@ import {
   type OptionTable,
   real,
   threadsBeside,
+  truth,
   usualShardSamples,
   whole,
   wireFormats,
@@ -23,6 +24,7 @@ const planTable = {
   gpus: { default: 1, describe: 'GPUs in each machine', check: whole(1, 64) },
   parameters: { default: 1e6, describe: 'Parameters of all networks together, such as 100e6', check: real(1, 1e12) },
   stepMs: { default: 100, describe: 'Milliseconds in which one GPU computes its share of a batch', check: real(0, 1e7) },
+  gpuCopies: { describe: "Add a worker's copies to and from its GPU, where --step-ms is the GPU's time alone", check: truth },
   samples: { default: usualShardSamples, describe: 'Samples in that share', check: whole(1, 2 ** 20) },
   link: {
     default: '10Gb',

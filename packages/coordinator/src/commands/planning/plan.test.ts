@@ -76,6 +76,11 @@ test('says which batch and how many shards the GPUs need, up to where computing 
   );
 });
 
+test('with copies to the GPU, the plan for gpt2 is within a fifth of the step that the stand-in predicts', () => {
+  const gpt2 = { hosts: 1, gpus: 4, parameters: 123.75e6, computeSeconds: 0.03, gpuCopies: true };
+  assert.ok(Math.abs(arranged('star', false, gpt2).stepSeconds / 1.553 - 1) < 0.2);
+});
+
 test('times at the edge between two figures are rounded as in earlier versions', () => {
   const small = { hosts: 2, gpus: 4, parameters: 10e6, linkBitsPerSecond: 1e9, computeSeconds: 0.1, phases: 2, wire: 'bf16' } as const;
   assert.match(planned({ ...small, threads: 4 }), /^ {2}--batch-size 1024 --shards 8 +714 ms /m);
