@@ -11,7 +11,7 @@ from torch import nn
 from torch.nn import functional as F
 
 CODE, STYLE, CLASSES, SIDE = 32, 128, 9, 64
-PRIOR_STEPS, POINTS_PER_CODE = 6, 8
+PRIOR_STEPS, POINTS_PER_CODE = 4, 8
 
 
 def leaky(features):
@@ -121,7 +121,7 @@ class Networks(nn.Module):
         super().__init__()
         self.mean = nn.Parameter(torch.zeros(768))
         self.encoder = nn.Sequential(EqualizedDense(768, 128, 4), nn.LeakyReLU(0.2), EqualizedDense(128, CODE))
-        self.prior = nn.Sequential(nn.Linear(CODE + 1 + CLASSES, 128), nn.SiLU(), nn.Linear(128, 128), nn.SiLU(), nn.Linear(128, CODE))
+        self.prior = nn.Sequential(*(each for inputs in (CODE + 1 + CLASSES, 256, 256) for each in (nn.Linear(inputs, 256), nn.SiLU())), nn.Linear(256, CODE))
         self.mapping = nn.Sequential(EqualizedDense(CODE, STYLE, 2**0.5), nn.LeakyReLU(0.2), EqualizedDense(STYLE, STYLE, 2**0.5))
         self.synthesis, self.resnet = Synthesis(), ResNet()
         self.heads = nn.ModuleList([Head(64, [2]), Head(128, [2, 1])])
@@ -149,12 +149,12 @@ class Networks(nn.Module):
         starts, times = torch.randn_like(ends), torch.rand(len(ends), 1, device=device)
         loss = F.mse_loss(self.velocity(torch.lerp(starts, ends, times), times, classes.repeat(POINTS_PER_CODE, 1)), ends - starts)
         error = generated - target
-        errors = (error.abs() + error.square()).mean((1, 2, 3)) / 2
+        errors = (error.abs() + error.square()).mean((1, 2, 3))
         dice = 2 * torch.rand(count, 5, device=device) - 1
         for head, real, fake in zip(self.heads, self.resnet(augmented(target, dice)), self.resnet(augmented(generated, dice))):
             deviation = (real - real.mean((2, 3), keepdim=True)).square().mean((2, 3)).sqrt()
             errors = errors + ((fake - real).abs().mean((2, 3)) / (deviation + 0.5 * deviation.mean(1, keepdim=True) + 1e-3)).mean(1) / 2
             reversed_fake = fake.view_as(fake)
-            reversed_fake.register_hook(lambda gradient: -0.05 * gradient)
+            reversed_fake.register_hook(lambda gradient: -0.04 * gradient)
             loss = loss + (F.relu(1 - head(real)).mean() + F.relu(1 + head(reversed_fake)).mean()) / 2
-        return loss + (errors * (1 - is_sampled[:, 0])).mean() + (thumbnails[0] - self.mean).square().mean()
+        return loss + (errors * (1 - is_sampled[:, 0])).mean() / 0.75 + (thumbnails[0] - self.mean).square().mean()

@@ -7,7 +7,7 @@ type Layer = { apply: (input: Features) => unknown };
 export const codeLength = 32;
 const styleLength = 128;
 /** Steps in which the prior leads from noise to a code. With few, it ends between the codes of similar images. */
-const priorSteps = 6;
+const priorSteps = 4;
 /** Channels after each doubling of the resolution, from the last one backwards, as shares of the setting `width`. */
 const channelShares = [0.5, 1, 2, 3, 3, 3];
 
@@ -39,8 +39,7 @@ export function priorNetwork(tf: Tf, classes: number): LayersModel {
   const time = chain(inputs[1]!, tf.layers.rescaling({ name: 'centered', scale: 4, offset: -2 }));
   const outputs = chain(
     tf.layers.concatenate({ name: 'all' }).apply(inputs.with(1, time)) as Features,
-    tf.layers.dense({ name: 'hidden1', units: 128, activation: 'swish' }),
-    tf.layers.dense({ name: 'hidden2', units: 128, activation: 'swish' }),
+    ...[1, 2, 3].map((layer) => tf.layers.dense({ name: `hidden${layer}`, units: 256, activation: 'swish' })),
     tf.layers.dense({ name: 'velocity', units: codeLength }),
   );
   return tf.model({ name: 'prior', inputs, outputs });

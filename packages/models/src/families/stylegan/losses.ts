@@ -63,11 +63,12 @@ export function lossOf(context: Context, classes: number, { warmStart, adversari
     const changed = augment(tf, images, dice, { shift: 0.06, colour: 0.2 }, range);
     return resnetFeatures(tf, networks.resnet, changed, { stages: projectedChannels.length, range });
   }) as [Tensor[], Tensor[]];
+  const weights = tf.div(tf.sub(1, isSampled), tf.sub(1, tf.mul(isAdversarial, sampledShare)));
   const overReconstructions = (errors: Tensor): Tensor =>
-    tf.mean(tf.mul(tf.mean(tf.reshape(errors, [image.shape[0], -1]), 1, true), tf.sub(1, isSampled)));
+    tf.mean(tf.mul(tf.mean(tf.reshape(errors, [image.shape[0], -1]), 1, true), weights));
   const error = tf.sub(generated, target);
   // The squared error keeps thin shapes from vanishing into their background.
-  const pixels = overReconstructions(tf.div(tf.add(tf.abs(error), tf.square(error)), 2));
+  const pixels = overReconstructions(tf.add(tf.abs(error), tf.square(error)));
   const perceptual = averageOf(
     tf,
     real.map((each, stage) => overReconstructions(featureErrors(tf, fake[stage]!, each))),

@@ -23,7 +23,7 @@ const defaults = {
   /** Steps before the generator begins to learn from the discriminator. */
   warmStart: 1000,
   /** Weight of the adversarial loss beside that of reconstruction. More gives more detail, and more artifacts. */
-  adversarial: 0.05,
+  adversarial: 0.04,
   /** Larger images are scaled down to this side, unless `--picture-size` says otherwise. */
   largestSide: 64,
 };
@@ -35,7 +35,7 @@ const optimizers = {
   mean: adam(0.02, 0.9),
   // At the generator's rate, codes would use only a few of their dimensions.
   encoder: adam(0.004, 0.9),
-  prior: { ...adam(0.003, 0.9), average },
+  prior: { ...adam(0.004, 0.9), average },
   mapping: { ...adam(0.04, 0.8), average },
   synthesis: { ...adam(0.04, 0.8), average },
   discriminator: adam(0.002, 0),
