@@ -1,7 +1,7 @@
 /** WORK and RESULT: the messages of every training step. Evaluations and pictures are ordered and answered with them, too. */
 import { z } from 'zod';
 import { mostWords } from '../recipe/captions.ts';
-import { stylingSchema } from '../recipe/styles.ts';
+import { maximumSources } from '../recipe/styles.ts';
 import { maximumNetworks } from '../recipe/recipe-rules.ts';
 import { maximumPrompt } from '../text/texts.ts';
 import { payload } from './carrier/payload.ts';
@@ -21,6 +21,17 @@ export const tasks = ['gradient', 'generate', 'evaluate', 'reduce'] as const;
 
 /** Number of a WORK message, since the coordinator's start: an answer counts for exactly the WORK it names. */
 const workId = count;
+
+/** What is done with the styles of generated images (see `Styling`). */
+const styling = z
+  .object({
+    truncation: z.number().min(-2).max(2),
+    arrangement: z
+      .object({ kind: z.enum(['mix', 'path']), sources: whole.max(maximumSources) })
+      .readonly()
+      .exactOptional(),
+  })
+  .readonly();
 
 /** A request to generate text: its prompt, length and sampling (see `Writing`). */
 const writing = z
@@ -66,7 +77,7 @@ export const work = z.object({
   /** Whether the pictures in each row of a grid change gradually from the first to the last, for `generate`. */
   interpolates: flag,
   /** For `generate` with a recipe that has `styles`: what is done with them. */
-  styling: stylingSchema.exactOptional(),
+  styling: styling.exactOptional(),
   writing: writing.exactOptional(),
   /** The version of each network's weights to compute with. */
   versions: z.record(name, count),

@@ -1,5 +1,4 @@
 /** What can be done with the styles of a recipe that has `styles`: truncation, style mixing, and paths between images. */
-import { z } from 'zod';
 
 /** The most images whose styles are mixed, or that a path visits. */
 export const maximumSources = 32;
@@ -8,19 +7,17 @@ export const framesPerLeg = 24;
 /** Number of random styles whose mean is the center of truncation. */
 export const meanStyleSamples = 256;
 
-export const stylingSchema = z
-  .object({
-    /** Each style is moved to the mean style of its class: 1 leaves it, 0 makes it the mean. */
-    truncation: z.number().min(-2).max(2),
-    /** `mix`: a table of so many coarse styles by as many fine ones. `path`: a loop through so many images. */
-    arrangement: z
-      .object({ kind: z.enum(['mix', 'path']), sources: z.int().min(1).max(maximumSources) })
-      .readonly()
-      .exactOptional(),
-  })
-  .readonly();
-export type Styling = z.infer<typeof stylingSchema>;
-export type Arrangement = NonNullable<Styling['arrangement']>;
+export interface Styling {
+  /** Each style is moved to the mean style of its class: 1 leaves it, 0 makes it the mean. */
+  readonly truncation: number;
+  readonly arrangement?: Arrangement;
+}
+
+/** `mix`: a table of so many coarse styles by as many fine ones. `path`: a loop through so many images. */
+export interface Arrangement {
+  readonly kind: 'mix' | 'path';
+  readonly sources: number;
+}
 
 /** An image between two others, by their numbers: how far its coarse and its fine style are from the first, from 0 to 1. */
 export interface Blend {

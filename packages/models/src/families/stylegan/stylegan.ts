@@ -16,7 +16,7 @@ import { inputsFor, lossOf, type Networks, range } from './losses.ts';
 const batchSize = 16;
 /** Steps of a run, unless there are so many images that each would be read less than `fewestEpochs` times. */
 const usualSteps = 4000;
-const fewestEpochs = 20;
+const fewestEpochs = 10;
 const defaults = {
   /** Channels at half of the resolution of the images. Coarser layers have up to three times as many. */
   width: 32,
