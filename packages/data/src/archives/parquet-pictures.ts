@@ -34,14 +34,14 @@ export async function unpackParquet(path: string, target: Target): Promise<void>
     target.begin(name);
     target.write(bytes);
   };
-  const lines: Buffer[] = [];
-  for await (const row of file.rows([...pictures, ...others.map(({ name }) => name)])) {
-    const key = String(lines.length + 1).padStart(String(file.rowCount).length, '0');
+  const names: string[] = [];
+  for await (const row of file.rows(pictures)) {
+    const key = String(names.length + 1).padStart(String(file.rowCount).length, '0');
     const [name] = pictures.map((column, index) => {
       const bytes = bytesIn(row[column]);
       if (bytes === undefined && index === 0)
         refuseData(
-          `${path}: row ${lines.length + 1} has no picture in the column '${column}'. Remove such rows, or save the file with the pictures in it.`,
+          `${path}: row ${names.length + 1} has no picture in the column '${column}'. Remove such rows, or save the file with the pictures in it.`,
         );
       if (bytes === undefined) return undefined;
       // As in WebDataset, further images of a sample have its key and a name of their own.
@@ -49,14 +49,17 @@ export async function unpackParquet(path: string, target: Target): Promise<void>
       write(own, bytes);
       return own;
     });
-    const cells = others.map(({ name: column, classes }) => [column, classes === undefined ? row[column] : classes[row[column] as number]]);
-    const line = Buffer.from(`${JSON.stringify({ ...Object.fromEntries(cells), file_name: name }, withoutBytes)}\n`);
-    target.reserve(line.length);
-    lines.push(line);
+    names.push(name!);
   }
   if (others.length === 0) return;
   target.begin('metadata.jsonl');
-  for (const line of lines) target.write(line);
+  let index = 0;
+  for await (const row of file.rows(others.map(({ name }) => name))) {
+    const cells = others.map(({ name, classes }) => [name, classes === undefined ? row[name] : classes[row[name] as number]]);
+    const line = Buffer.from(`${JSON.stringify({ ...Object.fromEntries(cells), file_name: names[index++] }, withoutBytes)}\n`);
+    target.reserve(line.length);
+    target.write(line);
+  }
 }
 
 const withoutBytes = (_key: string, value: unknown): unknown =>

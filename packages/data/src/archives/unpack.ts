@@ -8,6 +8,7 @@ import { threadId } from 'node:worker_threads';
 import { LockstepError, sha256 } from '@lockstep/shared';
 import { writingToCache } from '../common/cache-writing.ts';
 import { cacheFolder, makeCacheFolder } from '../common/cache.ts';
+import { unpackingLimit as limit } from '../common/data-file.ts';
 import { archiveEnding, type ListedFile } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { isParquet } from '../common/text-reader.ts';
@@ -17,8 +18,6 @@ import { unpackTar } from './tar.ts';
 import type { Target } from './target.ts';
 import { unpackZip } from './zip.ts';
 
-/** Archives may unpack to this many times their size, and small ones to `bytes`. Images shrink by a few percent, and tables to a tenth. */
-const limit = { ratio: 100, bytes: 2 ** 28 } as const;
 /** What each file counts towards the limit beside its content, so that the number of files is bounded too. */
 const entryBytes = 512;
 /** Version of what is unpacked: to be raised when the same archive gives other files than before. */

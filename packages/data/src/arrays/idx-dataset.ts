@@ -2,7 +2,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
-import { shellWord } from '@lockstep/shared';
+import { adviceToRead } from '../common/cache.ts';
 import type { DataFile } from '../common/data-file.ts';
 import type { Dataset, Field, Split } from '../common/dataset.ts';
 import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
@@ -23,7 +23,7 @@ export function openIdxDirectory(split: Split, directory: string, names: readonl
   const sets = [...new Set(files.map(setOf))];
   if (sets.length === 1 || sets.includes('')) return openIdx(split, directory, sets.includes('') ? '' : sets[0]);
   refuseData(
-    `${directory} holds several data sets: ${sets.map((set) => set.slice(0, -1)).join(', ')}. Name a file of the one that you want: --data ${shellWord(join(directory, files[0]!))}.`,
+    `${directory} holds several data sets: ${sets.map((set) => set.slice(0, -1)).join(', ')}. Name the one that you want: ${adviceToRead(join(directory, files[0]!), `${sets[0]}*`)}.`,
   );
 }
 

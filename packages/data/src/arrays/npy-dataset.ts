@@ -7,8 +7,10 @@ import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../co
 import { type Dataset, distinguished, type Split, type UnusableField } from '../common/dataset.ts';
 import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
 import type { Folder } from '../common/folder.ts';
+import type { Understanding } from '../common/understanding.ts';
+import { hasSplitEndings, isOneSplit, readsTrueAsOne } from './former.ts';
 import { NoSamples, readNpyHeader } from './npy.ts';
-import { refuseData } from '../common/refuse-data.ts';
+import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Part, partFor, partOfArray } from '../common/split-names.ts';
 
 interface NamedArray {
@@ -18,35 +20,40 @@ interface NamedArray {
   readonly part?: Part | undefined;
 }
 
-export function openNpy(path: string): Promise<Dataset> {
+export function openNpy(path: string, understood?: Understanding): Promise<Dataset> {
   const name = nameOf(path);
-  return withFiles([path], (files) => datasetOf(`NumPy file ${path}`, [[{ name, storedName: name }, files[0]!]], files));
+  return withFiles([path], (files) => datasetOf(`NumPy file ${path}`, [[{ name, storedName: name }, files[0]!]], files, understood));
 }
 
 /** Opens a split of the .npy files in a folder. `isOfSplit`: the folder holds this split alone. */
-export async function openNpyFolder({ path, files: names }: Folder, split: Split, isOfSplit: boolean): Promise<Dataset> {
+export async function openNpyFolder(
+  { path, files: names }: Folder,
+  split: Split,
+  isOfSplit: boolean,
+  understood?: Understanding,
+): Promise<Dataset> {
   const arrays = new Map(names.filter((name) => /\.npy$/i.test(name)).map((name) => [nameOf(name), name]));
-  const chosen = arraysOf(split, [...arrays.keys()], isOfSplit);
+  const chosen = arraysOf(split, [...arrays.keys()], isOfSplit, isOneSplit(understood));
   if (chosen.length === 0)
     noSplit(path, split, [...arrays.values()], `Name files such as image_${split}.npy, or put them into ${join(path, split)}`);
   const own = [...arrays].filter(([name]) => chosen.some(({ storedName }) => storedName === name));
   const paths = own.map(([, file]) => join(path, file));
   return withFiles(paths, (files) => {
     const named = chosen.map((array) => [array, files.find((file) => nameOf(file.path) === array.storedName)!] as const);
-    return datasetOf(`NumPy files in ${path}`, named, files);
+    return datasetOf(`NumPy files in ${path}`, named, files, understood);
   });
 }
 
-export function openNpz(path: string, split: Split): Promise<Dataset> {
+export function openNpz(path: string, split: Split, understood?: Understanding): Promise<Dataset> {
   return withFiles([path], async (files) => {
     const arrays = await openArchive(files[0]!);
     const names = [...arrays.keys()];
-    const chosen = arraysOf(split, names, false);
+    const chosen = arraysOf(split, names, false, isOneSplit(understood, names));
     if (chosen.length === 0) noSplit(path, split, names, `Name arrays such as image_${split}`);
     const own = chosen.map((array) => [array, arrays.get(array.storedName)!] as const);
-    const dataset = datasetOf(`NumPy archive ${path}`, own, files);
-    // Earlier versions read such archives as one split, and could train on the arrays of the test split: that was other data.
-    const wasOneSplit = chosen.length < names.length && !names.some((name) => /_(train|test)$/.test(name));
+    const dataset = datasetOf(`NumPy archive ${path}`, own, files, understood);
+    // 0.1.0 read such archives as one split, and could train on the arrays of the test split: that was other data.
+    const wasOneSplit = chosen.length < names.length && !hasSplitEndings(names);
     return wasOneSplit ? distinguished(dataset, `the ${split} split`) : dataset;
   });
 }
@@ -54,9 +61,9 @@ export function openNpz(path: string, split: Split): Promise<Dataset> {
 const nameOf = (path: string): string => basename(path).replace(/\.npy$/i, '');
 
 /** Chooses the arrays of a split by their names. Arrays without the name of a split belong to the training split, after its own. */
-function arraysOf(split: Split, names: readonly string[], isOfSplit: boolean): NamedArray[] {
+function arraysOf(split: Split, names: readonly string[], isOfSplit: boolean, ignoresNames: boolean): NamedArray[] {
   const arrays = names.map((storedName): NamedArray => {
-    const { part, field: name } = partOfArray(storedName) ?? { part: undefined, field: storedName };
+    const { part, field: name } = (ignoresNames ? undefined : partOfArray(storedName)) ?? { part: undefined, field: storedName };
     return { name, storedName, part };
   });
   const parts = arrays.map(({ part }) => part);
@@ -71,7 +78,12 @@ function noSplit(path: string, split: Split, names: readonly string[], advice: s
 }
 
 /** Makes a data set of arrays. The largest one gives the number of samples, and arrays with another number are unusable. */
-function datasetOf(source: string, arrays: readonly (readonly [NamedArray, DataFile])[], files: readonly DataFile[]): Dataset {
+function datasetOf(
+  source: string,
+  arrays: readonly (readonly [NamedArray, DataFile])[],
+  files: readonly DataFile[],
+  understood: Understanding | undefined,
+): Dataset {
   const unusable: UnusableField[] = [];
   const read = arrays.flatMap(([{ name, storedName }, file]) => {
     try {
@@ -93,10 +105,16 @@ function datasetOf(source: string, arrays: readonly (readonly [NamedArray, DataF
       unusable.push({ name, reason, mayBePictures: false });
       continue;
     }
-    const more = { ...(isBoolean && { isBoolean }), ...(storedName !== name && { storedName }) };
+    const more = { ...(isBoolean && !readsTrueAsOne(understood) && { isBoolean }), ...(storedName !== name && { storedName }) };
     columns.push({ field: { name, shape, dtype, path: file.path, ...more }, file, offset, storedAs });
   }
-  return { ...fileDataset({ source, count, files, columns }), unusable };
+  // Such arrays are samples too, with other counts: often each is a class.
+  const alike = read.filter(
+    ({ shape }) => shape[0] !== count && shape.length > 1 && shape.slice(1).join() === largest.shape.slice(1).join(),
+  );
+  const summary = `Only the ${count} samples of ${largest.storedName} are read, and not those of ${shortList(alike.map(({ storedName }) => storedName))}. If each array is a class, join them: numpy.savez('data.npz', x=numpy.concatenate(ARRAYS), label=numpy.repeat(range(len(ARRAYS)), [len(x) for x in ARRAYS])).`;
+  const decisions = alike.length === 0 ? [] : [{ topic: 'arrays', isWarning: true, summary }];
+  return { ...fileDataset({ source, count, files, columns }), unusable, decisions };
 }
 
 const maximumArrays = 64;

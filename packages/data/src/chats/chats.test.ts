@@ -223,5 +223,5 @@ test('--fields says which columns of a table are prompt and answer', async () =>
 test('as text for gpt, tool calls and chosen answers are read, and the log names a history that is not', async () => {
   const records = [calling, { prompt: 'Q', chosen: 'A', rejected: 'no' }, { instruction: 'R', output: 'B', history: [['Q', 'A']] }];
   const log = said(await open('a.jsonl', lines(...records), { packing: undefined, tokenizer: undefined }));
-  for (const sentence of [/assistant: \{\\"name\\":\\"f/, /rejected one is not read/, /history are not read/]) assert.match(log, sentence);
+  for (const sentence of [/assistant: \{\\"name\\":\\"f/, /not learned: tools, rejected, history/]) assert.match(log, sentence);
 });

@@ -1,12 +1,16 @@
 /** The user's cache folder, which keeps results that take long to compute. Without it, they are computed again. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { cacheFolderOfUser, sha256 } from '@lockstep/shared';
+import { basename, dirname, join } from 'node:path';
+import { cacheFolderOfUser, sha256, shellWord } from '@lockstep/shared';
 import type { Dataset } from './dataset.ts';
 
 export function cacheFolder(name: string): string {
   return join(cacheFolderOfUser(), 'lockstep', name);
 }
+
+/** The option that reads this file or folder alone. What was unpacked from an archive has no lasting path. */
+export const adviceToRead = (path: string, pattern = basename(path)): string =>
+  path.startsWith(cacheFolder('unpacked')) ? `--include ${shellWord(pattern)}` : `--data ${shellWord(path)}`;
 
 export function makeCacheFolder(folder: string): void {
   // Not `recursive`: below /proc, Node would try forever.

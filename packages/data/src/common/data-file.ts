@@ -9,6 +9,8 @@ import { readingFrom, refuseData, unreadable } from './refuse-data.ts';
 
 /** Files up to this size are kept in memory, and larger ones are read from the disk. MNIST's take 47 MB. */
 export const maximumResidentBytes = 256 * 2 ** 20;
+/** Archives may unpack to this many times their size, and small ones to `bytes`. Images shrink by a few percent, and tables to a tenth. */
+export const unpackingLimit = { ratio: 100, bytes: 2 ** 28 } as const;
 /** The number of bytes that are read at once to hash a file. */
 const hashedBytes = 2 ** 22;
 

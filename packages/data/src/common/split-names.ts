@@ -1,6 +1,6 @@
 /** Recognises the names of splits: `train/`, `Testing/`, `x_train`, `val_images`. */
 import { basename, dirname, join } from 'node:path';
-import { shellWord } from '@lockstep/shared';
+import { adviceToRead } from './cache.ts';
 import type { Split } from './dataset.ts';
 import type { Folder } from './folder.ts';
 import { refuseData } from './refuse-data.ts';
@@ -21,6 +21,15 @@ export function partOfFolder(name: string): Part | undefined {
 export function partOfFile(name: string): Part | undefined {
   const stem = name.replace(/(\.[^.]+)?(\.gz)?$/i, '');
   return partOfFolder(stem) ?? partOfArray(stem)?.part;
+}
+
+/** Recognises a split among the words of a name: `seg_train`, `val2017`, `trainImages.txt`. `train_val` is for training. */
+export function partIn(name: string): Part | undefined {
+  const spaced = name.replaceAll(/([a-z])([A-Z])/g, '$1 $2').replaceAll(/[^a-z]+/gi, ' ');
+  const [isTraining, isTest] = [/\btrain(ing|val|set)?\b/i.test(spaced), /\btest(ing|set)?\b/i.test(spaced)];
+  const isValidation = /(?<!\btrain )\b(val|valid|validation|dev)\b/i.test(spaced);
+  const [part, other] = parts.filter((_, index) => [isTraining, isTest, isValidation][index]);
+  return other === undefined ? part : undefined;
 }
 
 /** Finds the names of a split and of a field in that of an array: `x_train` and `train_x` are the field `x` of the training split. */
@@ -67,7 +76,7 @@ export function tableFor(folder: Folder, split: Split, isOfSplit: boolean): stri
   const areShards = names.every(isParquet) && new Set(names.map((name) => name.replaceAll(/[\da-f]*\d[\da-f]*/g, '0'))).size === 1;
   if (paths.length > 1 && !areShards)
     refuseData(
-      `${folder.path} holds several tables${partOfFile(names[0]!) === undefined ? '' : ' for one split'}: ${names.join(', ')}. Name one: --data ${shellWord(paths[0]!)}.`,
+      `${folder.path} holds several tables${partOfFile(names[0]!) === undefined ? '' : ' for one split'}: ${names.join(', ')}. Name one: ${adviceToRead(paths[0]!)}.`,
     );
   return paths.length === 0 ? undefined : paths;
 }

@@ -1,15 +1,18 @@
 /** Recognises files of text and decodes them: UTF-8 or UTF-16, with any line ends. Decoded lines end with \n, the last one too. */
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
+import { pipeline } from 'node:stream';
 import { TextDecoder } from 'node:util';
+import { createGunzip } from 'node:zlib';
 import { encodingOf, shellWord, unixAdvice } from '@lockstep/shared';
+import { unpackingLimit } from './data-file.ts';
 import { refuseData, unreadable } from './refuse-data.ts';
 
-export const isPlainText = (name: string): boolean => /\.(txt|md)$/i.test(name);
-export const isJsonLines = (name: string): boolean => /\.(jsonl|ndjson)$/i.test(name);
-export const isJson = (name: string): boolean => /\.json$/i.test(name);
+export const isPlainText = (name: string): boolean => /\.(txt(\.gz)?|md)$/i.test(name);
+export const isJsonLines = (name: string): boolean => /\.(jsonl|ndjson)(\.gz)?$/i.test(name);
+export const isJson = (name: string): boolean => /\.json(\.gz)?$/i.test(name);
+export const isGzipText = (name: string): boolean => /\.(txt|jsonl?|ndjson)\.gz$/i.test(name);
 export const isParquet = (name: string): boolean => /\.(parquet|pq)$/i.test(name);
 /** Excel keeps a file called ~$NAME beside a workbook that is open. */
 export const isWorkbook = (name: string): boolean => /\.xls[xm]$/i.test(name) && !basename(name).startsWith('~$');
@@ -25,21 +28,20 @@ export const hasRecords = (name: string): boolean => isJsonLines(name) || isJson
 export const isAbout = (name: string): boolean =>
   /^(read[ _-]?me|licen[cs]e|copying|notice|authors|credits|citation|change(s|log)|contributing)\b/i.test(name);
 
+/** Whether a text begins with an object on each line. Many such files are called .json. */
+export const areLinesOfJson = (start: string): boolean => /^\s*\{.*\}\s*\n\s*\{/.test(start);
+
 const startBytes = 2 ** 18;
 
 /** Reads the first 256 KB of a file as text, whatever the file holds. */
 export async function startOfText(path: string): Promise<string> {
-  const file = await open(path).catch((cause: unknown) => unreadable(path, cause));
-  try {
-    const { buffer, bytesRead } = await file.read(new Uint8Array(startBytes), 0, startBytes, 0);
-    const bytes = buffer.subarray(0, bytesRead);
-    const text = new TextDecoder(encodingOf(bytes)).decode(bytes).replace(/\r\n?/g, '\n');
-    return bytesRead < startBytes && !text.endsWith('\n') ? `${text}\n` : text;
-  } catch (cause) {
-    return unreadable(path, cause);
-  } finally {
-    await file.close();
+  let bytes = Buffer.alloc(0);
+  for await (const piece of bytesOf(path, startBytes)) {
+    if (piece !== undefined) bytes = Buffer.concat([bytes, piece]).subarray(0, startBytes);
+    if (bytes.length === startBytes) break;
   }
+  const text = new TextDecoder(encodingOf(bytes)).decode(bytes).replace(/\r\n?/g, '\n');
+  return bytes.length < startBytes && !text.endsWith('\n') ? `${text}\n` : text;
 }
 
 /** Whether the start of a file is that of a text. Almost all other files have control characters there. DOS ended texts with 26. */
@@ -67,18 +69,27 @@ export function createLineEnds(): (piece: string, isLast: boolean) => string {
   return (piece, isLast) => {
     const text = held + piece;
     held = !isLast && text.endsWith('\r') ? '\r' : '';
-    const lines = text.slice(0, text.length - held.length).replace(/\r\n?/g, '\n');
+    const lines = text.includes('\r') ? text.slice(0, text.length - held.length).replace(/\r\n?/g, '\n') : text;
     if (lines !== '') isLineOpen = !lines.endsWith('\n');
     return isLast && isLineOpen ? `${lines}\n` : lines;
   };
 }
 
-/** Reads a file in pieces of 1 MB, followed by undefined for the end of the file. */
-async function* bytesOf(path: string): AsyncGenerator<Buffer | undefined> {
+/** Reads a file in pieces, unpacked if it is gzip, followed by undefined for the end of the file. */
+async function* bytesOf(path: string, pieceBytes = 2 ** 20): AsyncGenerator<Buffer | undefined> {
+  const file = createReadStream(path, { highWaterMark: pieceBytes });
+  // Errors of the pipeline reach the loop below.
+  const pieces: AsyncIterable<Buffer> = isGzipText(path) ? pipeline(file, createGunzip({ chunkSize: pieceBytes }), () => {}) : file;
+  let count = 0;
   try {
-    yield* createReadStream(path, { highWaterMark: 2 ** 20 }) as AsyncIterable<Buffer>;
+    for await (const piece of pieces) {
+      if ((count += piece.length) > Math.max(unpackingLimit.bytes, unpackingLimit.ratio * file.bytesRead))
+        throw new Error(`it holds more than ${unpackingLimit.ratio} times its size`);
+      yield piece;
+    }
   } catch (cause) {
-    unreadable(path, cause);
+    if ((cause as NodeJS.ErrnoException).syscall !== undefined) unreadable(path, cause);
+    refuseData(`${path} cannot be unpacked: ${(cause as Error).message}. Fetch it again, or unpack it yourself.`, cause);
   }
   yield undefined;
 }

@@ -25,15 +25,15 @@ export interface Understanding {
   readonly decisions: readonly Decision[];
 }
 
-/** The last release of each former reading, oldest first. Their rules are in the files called `former`. */
-const lastReleases = ['0.4.2', '0.6.0', '0.6.1', '0.6.2'] as const;
+/** The last release of each former reading, by the reading's number. Their rules are in the files called `former`. */
+const lastReleases = ['0.1.0', '0.4.2', '0.6.0', '0.6.1', '0.6.2'] as const;
 
 /** The reading of new runs. If the same files and stored decisions come to give other samples, add a release to the list above. */
-export const newestReading = lastReleases.length + 1;
+export const newestReading = lastReleases.length;
 
 /** Whether a run began with this release or an older one. `understood` is undefined for a new run. */
 export function readsAsIn(understood: Understanding | undefined, release: (typeof lastReleases)[number]): boolean {
-  return understood !== undefined && understood.reading <= lastReleases.indexOf(release) + 1;
+  return understood !== undefined && understood.reading <= lastReleases.indexOf(release);
 }
 
 /** The value that a stored run has on a topic. Undefined for a new run, and if it has none. Throws `config-invalid`. */
@@ -43,7 +43,7 @@ export function storedValue<T>(understood: Understanding | undefined, topic: str
 }
 
 const storedSchema = z.object({
-  reading: z.int().min(1).max(newestReading),
+  reading: z.int().min(0).max(newestReading),
   decisions: z.array(z.object({ topic: z.string(), summary: z.string(), value: z.unknown().optional() })),
 });
 
@@ -54,7 +54,7 @@ export const toStored = (understood: Understanding): Understanding => storedSche
 export function fromStored({ data, lockstepVersion }: { readonly data?: unknown; readonly lockstepVersion?: unknown }): Understanding {
   if (data !== undefined) return parsed(storedSchema, data);
   const index = lastReleases.findIndex((release) => String(lockstepVersion).localeCompare(release, 'en', { numeric: true }) <= 0);
-  return { reading: index < 0 ? lastReleases.length : index + 1, decisions: [] };
+  return { reading: index < 0 ? lastReleases.length - 1 : index, decisions: [] };
 }
 
 function parsed<T>(schema: z.ZodType<T>, value: unknown): T {

@@ -5,6 +5,25 @@ import { readsAsIn, type Understanding } from '../common/understanding.ts';
 interface Layout {
   readonly areNumbered: boolean;
   readonly hasUnits: boolean;
+  readonly beginsLikeNames: boolean;
+}
+
+/** The mistakes with which the names, rows and pixels of a table were found. A new run has none of them. */
+export function formerMistakes(understood: Understanding | undefined) {
+  return {
+    /** A first row of different words was names, also if the rows below repeat these words. */
+    takesWordsForNames: readsAsIn(understood, '0.6.2'),
+    /** Years or numbers as names, and units below the names, were rows of data. */
+    takesNamesForData: readsAsIn(understood, '0.6.1'),
+    /** In a table of texts, a row with a line break in quotes ended where a piece of the file did. */
+    cutsRows: readsAsIn(understood, '0.6.0'),
+    /** Columns with spaces between them were one, if a tab stood before the last. */
+    missesSpaces: readsAsIn(understood, '0.6.1'),
+    /** The label in a table of pixels without names was always its first column. */
+    missesLastLabel: readsAsIn(understood, '0.6.2'),
+    /** Every table was one of pixels. */
+    takesAllForPixels: readsAsIn(understood, '0.4.2'),
+  };
 }
 
 interface Profile {
@@ -46,7 +65,7 @@ export function formerColumns<Column>(
   );
 }
 
-/** 0.6.2 gave another SHA-256 to tables that it read otherwise than 0.6.1. Stored runs have it, and their workers compute it. */
+/** A table that is read otherwise than an earlier version did has another SHA-256, so that no worker reads it in the wrong way. */
 export function withFormerSha256(
   dataset: Dataset,
   layout: Layout,
@@ -54,6 +73,6 @@ export function withFormerSha256(
   understood: Understanding | undefined,
 ): Dataset {
   const withUnits = profiles.some(wereWords) && !readsAsIn(understood, '0.6.1') ? distinguished(dataset, 'without units') : dataset;
-  // 0.6.1 read these as the first row.
+  if (layout.beginsLikeNames) return distinguished(withUnits, 'with the first row');
   return layout.areNumbered || layout.hasUnits ? distinguished(withUnits, 'without names and units') : withUnits;
 }

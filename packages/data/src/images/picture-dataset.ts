@@ -5,8 +5,10 @@ import { maximumResidentBytes } from '../common/data-file.ts';
 import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import { readingFrom, shortList } from '../common/refuse-data.ts';
+import type { Understanding } from '../common/understanding.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
 import { withCaptions } from './caption-field.ts';
+import { readsPixelsAsStored, storedHeader } from './former.ts';
 import { withLabels } from './label-field.ts';
 import { commonSize, type PictureSize, sizeChosen } from './picture-size.ts';
 import { createDecoder, type DecodePicture, type FileHeader, pictureHeader, wholeHeader } from './pictures.ts';
@@ -19,6 +21,7 @@ interface PictureOptions {
   /** The longest side of the size that is chosen for images of several sizes, in pixels. Undefined: no size is chosen. */
   readonly largest?: number | undefined;
   readonly readsCaptions: boolean;
+  readonly understood?: Understanding | undefined;
 }
 
 /** The number of bytes that are read first to find an image's header. Almost all headers are shorter. */
@@ -32,18 +35,27 @@ const adjusted = 'upright, on white\n';
 export async function openPictures(
   set: SampleSet,
   training: SampleSet,
-  { size, largest, readsCaptions }: PictureOptions,
+  { size, largest, readsCaptions, understood }: PictureOptions,
 ): Promise<Dataset> {
   const { directory, files } = set;
   const classes = set.labels?.classes;
-  const ofTraining = headersOf(training);
-  const headers = set === training ? ofTraining : headersOf(set);
+  const asStored = readsPixelsAsStored(understood);
+  const ofTraining = headersOf(training, asStored);
+  const headers = set === training ? ofTraining : headersOf(set, asStored);
   const chosen = size === undefined && largest !== undefined ? sizeChosen(ofTraining, largest) : undefined;
   const { width, height, isCropped, channels: given } = size ?? chosen ?? commonSize(headers);
   const isGrey = [...ofTraining, ...headers].every((header) => header.isGrey);
   const channels = given ?? (isGrey ? 1 : 3);
   const image: Field = { name: 'image', shape: [height, width, channels], dtype: 'uint8' };
-  const read = createImageReader(set, image, isCropped, await createDecoder(headers.map(({ format }) => format)));
+  const read = createImageReader(
+    set,
+    image,
+    isCropped,
+    await createDecoder(
+      headers.map(({ format }) => format),
+      asStored,
+    ),
+  );
   const notes = [...set.notes];
   // Part of the stamp and the SHA-256.
   const changes: string[] = [];
@@ -62,9 +74,13 @@ export async function openPictures(
     fields: [image],
     isResident: false,
     nameOf: (id) => set.prefix + files[id]!.name,
-    stamp: [decoding, directory, image.shape.join(), ...variant, ...files.map((file) => `${file.name} ${file.size} ${file.mtimeMs}`)].join(
-      '\n',
-    ),
+    stamp: [
+      asStored ? 'as stored' : decoding,
+      directory,
+      image.shape.join(),
+      ...variant,
+      ...files.map((file) => `${file.name} ${file.size} ${file.mtimeMs}`),
+    ].join('\n'),
     computeSha256: (say) => hashPictures(set, image, [image.shape.join(), ...variant].join(' '), read, say),
     read(name, ids, out) {
       checkedField({ fields: [image], count: files.length }, name, ids, out);
@@ -78,12 +94,12 @@ export async function openPictures(
 }
 
 /** Reads the headers of all images. Throws `data-invalid`, naming all that cannot be used. */
-function headersOf(set: SampleSet): (FileHeader & { readonly path: string })[] {
+function headersOf(set: SampleSet, asStored: boolean): (FileHeader & { readonly path: string })[] {
   const unusable = new UnusablePictures();
   const headerOf = (path: string): FileHeader => pictureHeader(path, readStart(path)) ?? wholeHeader(path, readWhole(path));
   const headers = set.files.flatMap(({ path }) => unusable.collect(() => ({ path, ...headerOf(path) })) ?? []);
   unusable.check(set);
-  return headers;
+  return asStored ? headers.map(storedHeader) : headers;
 }
 
 /** One buffer serves all headers, since there may be a million. */

@@ -7,6 +7,7 @@ import { heic } from './formats/heic.ts';
 import { jpeg } from './formats/jpeg.ts';
 import { png } from './formats/png.ts';
 import { webp } from './formats/webp.ts';
+import { storedHeader } from './former.ts';
 import { UnusablePicture } from './unusable-pictures.ts';
 
 /** AVIF comes before HEIC, since its files may have HEIF's general signature too. */
@@ -71,8 +72,8 @@ export interface DecodedPicture extends Picture {
 /** Decodes the bytes of a file. Throws `data-invalid`, naming `path`. */
 export type DecodePicture = (path: string, bytes: Uint8Array) => DecodedPicture;
 
-/** Loads the decoders of some formats. */
-export async function createDecoder(needed: Iterable<PictureFormat>): Promise<DecodePicture> {
+/** Loads the decoders of some formats. `asStored`: images are neither turned nor laid over white. */
+export async function createDecoder(needed: Iterable<PictureFormat>, asStored = false): Promise<DecodePicture> {
   const decoders = new Map<PictureFormat, Decode>();
   for (const format of new Set(needed)) decoders.set(format, await format.load());
   return (path, bytes) => {
@@ -80,6 +81,7 @@ export async function createDecoder(needed: Iterable<PictureFormat>): Promise<De
     const decode = decoders.get(header.format);
     if (decode === undefined) throw new UnusablePicture(path, 'it has changed its format since the data was opened');
     try {
+      if (asStored) return { ...decode(asBuffer(bytes), storedHeader(header)), isAdjusted: false };
       const picture = decode(asBuffer(bytes), header);
       return { ...picture, isAdjusted: layOverWhite(picture.rgba) || header.orientation > 1 };
     } catch (cause) {

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { isPicture, type ListedFile } from '../common/file-list.ts';
 import { readingFrom, refuseData } from '../common/refuse-data.ts';
-import { isJson, readText, startOfText } from '../common/text-reader.ts';
+import { areLinesOfJson, isJson, readText, startOfText } from '../common/text-reader.ts';
 import { sized } from '../common/wording.ts';
 import { recordsOf } from '../tables/records.ts';
 
@@ -18,30 +18,40 @@ const isRow = (value: unknown): value is Row => typeof value === 'object' && val
 export async function* rowsOf(file: ListedFile, isSample: (cell: string) => boolean): AsyncGenerator<Row> {
   if (isJson(file.name)) return yield* rowsOfJson(await jsonOf(file));
   if (/\.(txt|csv|tsv)$/i.test(file.name)) {
-    const { file_name: first } = rowOfLine((await startOfText(file.path)).trimStart().split('\n', 1)[0]!);
-    if (isPicture(first.replace(/#\d+$/, '')) || (/\D/.test(first) && isSample(first))) return yield* rowsOfLines(file.path);
+    const [first = '', second = '', third = ''] = (await startOfText(file.path)).trimStart().split('\n', 3);
+    const namesSample = (line: string): boolean => {
+      const name = rowOfLine(line).file_name;
+      // A small number may count the rows.
+      return isPicture(name.replace(/#\d+$/, '')) || (/\D|\d{5}/.test(name) && isSample(name));
+    };
+    // CelebA's lists begin with the number of their rows, and the names of their columns.
+    const hasHeader = /^\d+\s*$/.test(first) && !namesSample(second) && namesSample(third);
+    if (hasHeader || namesSample(first)) return yield* rowsOfLines(file.path, hasHeader ? second.trim().split(/\s+/) : undefined);
   }
   for await (const { value } of recordsOf(file.path)) if (isRow(value)) yield value;
 }
 
-async function* rowsOfLines(path: string): AsyncGenerator<Row> {
-  let open = '';
+/** Reads a list. `names`: those of its last columns, if it begins with two lines about itself. */
+export async function* rowsOfLines(path: string, names?: readonly string[]): AsyncGenerator<Row> {
+  let [open, count] = ['', 0];
   for await (const piece of readText(path)) {
     const lines = (open + piece).split('\n');
     open = lines.pop()!;
-    for (const line of lines) if (line.trim() !== '') yield rowOfLine(line.trim());
+    for (const line of lines) if (line.trim() !== '' && (count += 1) > (names ? 2 : 0)) yield rowOfLine(line.trim(), names);
   }
 }
 
 /** Splits a line that begins with the name of a file: `1.jpg,a red disc`, `1.jpg 7`, `cats/1`. A caption may contain the separator. */
-function rowOfLine(line: string): Row & { readonly file_name: string } {
+function rowOfLine(line: string, names: readonly string[] = []): Row & { readonly file_name: string } {
   const [, name = '', separator = '', rest = ''] =
     /^"?([^\t,;|"]*?\.[a-z]{3,4}(?:#\d+)?)"?(?:([\t,;| ])\s*(.*))?$/i.exec(line) ??
     /^"?([^\t,;|" ]*)"?(?:([\t,;| ])\s*(.*))?$/.exec(line) ??
     [];
-  const isCells = separator === '\t' || /^[^\s,;|]*([\s,;|]+-?[\d.]+)*$/.test(rest);
+  // `Boeing 717` is one name, and `cat 3 4 50 60` a class and a box.
+  const isCells = separator === '\t' || (/^[^\s,;|]*([\s,;|]+-?[\d.]+)*$/.test(rest) && !/^\p{L}\S* \S+$/u.test(rest));
   const cells = rest === '' ? [] : isCells ? rest.split(separator === ' ' ? /\s+/ : separator) : [rest];
-  return { file_name: name, ...Object.fromEntries(cells.map((cell, index) => [`column${index + 2}`, cell.replace(/^"(.*)"$/, '$1')])) };
+  const nameOf = (index: number): string => names[index + names.length - cells.length] ?? `column${index + 2}`;
+  return { file_name: name, ...Object.fromEntries(cells.map((cell, index) => [nameOf(index), cell.replace(/^"(.*)"$/, '$1')])) };
 }
 
 /** Reads a small file of text. Most are plain UTF-8, which is read at once: there may be one for each of a million samples. */
@@ -59,7 +69,7 @@ export async function jsonOf({ path, size }: ListedFile): Promise<unknown> {
     refuseData(`${path} is not read: JSON may have ${sized(maximumJsonBytes)}. Save its rows as lines, in a .jsonl file.`);
   const text = await wholeText(path);
   try {
-    return JSON.parse(/^\s*\{.*\}\s*\n\s*\{/.test(text.slice(0, 65_536)) ? `[${text.trim().replaceAll(/\s*\n\s*/g, ',')}]` : text);
+    return JSON.parse(areLinesOfJson(text.slice(0, 65_536)) ? `[${text.trim().replaceAll(/\s*\n\s*/g, ',')}]` : text);
   } catch (cause) {
     return refuseData(`${path}: this is not JSON: ${(cause as Error).message}.`, cause);
   }
@@ -96,7 +106,8 @@ function rowsOfCoco(images: readonly unknown[], annotations: readonly unknown[],
 /** The texts of a cell: one, those of a list, or none. */
 export function textsOf(cell: unknown): string[] {
   if (Array.isArray(cell)) return cell.flatMap(textsOf);
-  if (isRow(cell)) return textsOf(cell['raw'] ?? cell['caption'] ?? cell['text']);
+  // LLaVA has captions as the answers in conversations.
+  if (isRow(cell)) return textsOf(cell['from'] === 'gpt' ? cell['value'] : (cell['raw'] ?? cell['caption'] ?? cell['text']));
   if (typeof cell === 'number' || typeof cell === 'boolean') return [String(cell)];
   if (typeof cell !== 'string' || cell.trim() === '') return [];
   // A list that JSON or Python has written into a table.

@@ -2,7 +2,7 @@
 import { LockstepError } from '@lockstep/shared';
 import { baseOf, folderOf, grouped, isPicture, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { isAbout } from '../common/text-reader.ts';
-import { jsonOf, type Row, rowsOf, textsOf, wholeText } from './annotation-rows.ts';
+import { jsonOf, type Row, rowsOf, rowsOfLines, textsOf, wholeText } from './annotation-rows.ts';
 import { createMatcher, type MatchFile } from './file-matcher.ts';
 
 export interface Annotation {
@@ -60,7 +60,26 @@ export async function findAnnotations(samples: readonly ListedFile[], others: re
     if (pattern !== undefined) await add(pattern, readSidecars(pattern, files, sampleOf));
     else for (const file of files.filter(({ name }) => mayBeTable(name))) await add(file.name, readTable(file, match));
   }
+  const index = found.find(isIndex);
+  if (index !== undefined)
+    for (const file of candidates.filter(({ name }) => name.endsWith('.txt') && folderOf(name) === folderOf(index.name)))
+      if (!found.some(({ name }) => name === file.name)) await add(file.name, readByNumbers(file, index));
   return { found, damaged };
+}
+
+/** Whether a list numbers the samples, as CUB's does: `1 cats/a.jpg`. The lists beside it have these numbers in place of names. */
+const isIndex = ({ rows }: Annotation): boolean =>
+  rows.length > 1 && rows.every(([, row], index) => textsOf(row['file_name'])[0]?.startsWith(`${index + 1} `));
+
+/** Undefined unless the list has a line for each number of `index`. */
+async function readByNumbers(file: ListedFile, index: Annotation): Promise<Annotation | undefined> {
+  const rows: [ListedFile, Row][] = [];
+  for await (const { file_name: number, ...row } of rowsOfLines(file.path)) {
+    const [sample] = index.rows[rows.length] ?? [];
+    if (sample === undefined || number !== String(rows.push([sample, row]))) return undefined;
+  }
+  if (rows.length < index.rows.length) return undefined;
+  return { name: file.name, files: [file], isSidecars: false, columns: Object.keys(rows[0]![1]), rows };
 }
 
 async function readSidecars(
@@ -69,11 +88,18 @@ async function readSidecars(
   sampleOf: ReadonlyMap<ListedFile, ListedFile | undefined>,
 ): Promise<Annotation> {
   const rows: [ListedFile, Row][] = [];
+  const column = name.endsWith('.cls') ? 'label' : 'text';
   for (const file of files) {
-    const row = name.endsWith('.json') ? await jsonOf(file) : { [name.endsWith('.cls') ? 'label' : 'text']: await wholeText(file.path) };
+    const row = name.endsWith('.json') ? await jsonOf(file) : { [column]: captionsIn(await wholeText(file.path)) };
     rows.push([sampleOf.get(file)!, Object(row) as Row]);
   }
   return { name, files, isSidecars: true, rows, columns: columnsOf(rows.slice(0, sampledRows).map(([, row]) => row)) };
+}
+
+/** A text of three lines or more has a caption on each, as in CUB. Two lines are rather one caption. */
+function captionsIn(text: string): string | string[] {
+  const lines = text.split('\n').filter((line) => line.trim() !== '');
+  return lines.length > 2 ? lines : text;
 }
 
 const columnsOf = (rows: readonly Row[]): string[] => [
@@ -97,7 +123,19 @@ async function readTable(file: ListedFile, match: MatchFile): Promise<Annotation
   for await (const row of reading) add(row);
   // Further columns may name images that belong to the sample.
   const columns = columnsOf(first).filter((column) => column !== key && !isPicture(textsOf(first[0]![column])[0] ?? ''));
-  return { name: file.name, files: [file], isSidecars: false, columns, rows, firstName: textsOf(first[0]![key])[0] };
+  return withOneHot({ name: file.name, files: [file], isSidecars: false, columns, rows, firstName: textsOf(first[0]![key])[0] });
+}
+
+/** The column that a table of one-hot labels gets: it names the column that is 1. */
+export const oneHotColumn = 'one-hot';
+
+/** Adds `oneHotColumn` if, of the columns with 0 and 1, exactly one is 1 in each row. */
+function withOneHot(table: Annotation): Annotation {
+  const flags = table.columns.filter((column) => table.rows.every(([, row]) => /^[01](\.0*)?$/.test(textsOf(row[column]).join())));
+  const setIn = (row: Row): string[] => flags.filter((column) => Number(row[column]) === 1);
+  if (flags.length < 2 || table.rows.length === 0 || table.rows.some(([, row]) => setIn(row).length !== 1)) return table;
+  const rows = table.rows.map(([sample, row]) => [sample, { ...row, [oneHotColumn]: setIn(row)[0] }] as const);
+  return { ...table, columns: [...table.columns, oneHotColumn], rows };
 }
 
 /** The column that names the most samples; or else one with a usual name, since the first rows may be about files that are not there. */

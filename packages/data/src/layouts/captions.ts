@@ -13,7 +13,19 @@ const keywords = ['none', 'names'] as const;
 export const captionSourceSchema = z.union([z.enum(keywords), columnsSchema]);
 export type CaptionSource = z.infer<typeof captionSourceSchema>;
 
-const captionColumns = ['text', 'caption', 'captions', 'prompt', 'description', 'comment', 'sentences', 'sentence', 'txt', 'tags'];
+const captionColumns = [
+  'text',
+  'caption',
+  'captions',
+  'captionstr',
+  'prompt',
+  'description',
+  'comment',
+  'sentences',
+  'sentence',
+  'txt',
+  'tags',
+];
 
 /** Reads `--captions`. Throws `data-invalid`. */
 export const captionsNamed = ({ annotations }: Samples, option: string): CaptionSource =>

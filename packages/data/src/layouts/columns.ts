@@ -3,7 +3,8 @@ import { nameFirst } from '@lockstep/shared';
 import { z } from 'zod';
 import { baseOf, grouped, matching } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
-import { type Annotation, type Columns, lettersOf } from './annotations.ts';
+import { shownName } from '../common/wording.ts';
+import { type Annotation, type Columns, lettersOf, oneHotColumn } from './annotations.ts';
 
 export const columnsSchema = z.object({ tables: z.array(z.string()).readonly(), columns: z.array(z.string()).readonly() });
 
@@ -33,13 +34,18 @@ export const columnsCalled = (annotations: readonly Annotation[], names: readonl
 /** Finds what an option names: `COLUMN`, `FILE:COLUMN`, or a `FILE` with one column, or one of the `usual` names. Throws `data-invalid`. */
 export function columnsNamed(annotations: readonly Annotation[], flag: string, value: string, usual: readonly string[]): Columns {
   const colon = value.lastIndexOf(':');
-  const inFiles = (pattern: string): Annotation[] => annotations.filter(({ name }) => matching(pattern)(name));
+  // With `train.csv` come the tables of the other splits.
+  const familyOf = ({ name }: Annotation): string => name.replaceAll(/train(ing|val)?|test(ing)?|val(id(ation)?)?/gi, '*');
+  const inFiles = (pattern: string): Annotation[] => {
+    const families = new Set(annotations.filter(({ name }) => matching(pattern)(name)).map(familyOf));
+    return annotations.filter((each) => families.has(familyOf(each)));
+  };
   const [among, column] = colon < 0 ? [annotations, value] : [inFiles(value.slice(0, colon)), value.slice(colon + 1)];
   const called = allColumns(among).find(({ columns }) => columns.some((each) => each.toLowerCase() === column.toLowerCase()));
   const ofFile = allColumns(inFiles(value));
   const found = called ?? (ofFile.length === 1 ? ofFile[0] : columnsCalled(inFiles(value), usual)[0]);
   if (found !== undefined) return { tables: found.tables, columns: found.columns };
-  const there = annotations.map(({ name, columns }) => `${name} (${shortList(columns)})`);
+  const there = annotations.map(({ name, columns }) => `${shownName(name)} (${shortList(columns)})`);
   return refuseData(
     `${flag} ${value}: ${there.length === 0 ? 'no table or other file beside the samples names them' : `there is no such column. The samples are described by ${nameFirst(there, 5)}. Give ${flag} FILE:COLUMN`}.`,
   );
@@ -48,8 +54,8 @@ export function columnsNamed(annotations: readonly Annotation[], flag: string, v
 /** Names columns in a sentence: "the column 'breed' of labels.csv". */
 export function describeColumns({ tables, columns }: Columns): string {
   if (/\*\.(?!json)/.test(tables[0]!)) return `the files ${tables[0]}`;
-  // The table of a Parquet file's rows is no file of the user's.
-  const names = tables.map((name) => name.replace(/(?<=\.parquet)\/metadata\.jsonl$/i, ''));
+  const names = tables.map(shownName);
   const shown = names.length > 3 && new Set(names.map(baseOf)).size === 1 ? `${names.length} files ${baseOf(names[0]!)}` : nameFirst(names);
+  if (columns[0] === oneHotColumn) return `the one-hot columns of ${shown}`;
   return `the column${columns.length === 1 ? '' : 's'} ${nameFirst(columns.map((column) => `'${column}'`))} of ${shown}`;
 }

@@ -1,14 +1,16 @@
 /** Finds the sample that a cell of a table names. The files may have been moved, renamed or converted since the table was written. */
 import { posix } from 'node:path';
 import { baseOf, folderOf, grouped, isPicture, type ListedFile, withoutEnding } from '../common/file-list.ts';
-import { partIn } from './folder-names.ts';
+import { partIn } from '../common/split-names.ts';
 
 /** `table`: the name of the file that has the cell. Undefined unless exactly one sample fits best. */
 export type MatchFile = (cell: string, table: string) => ListedFile | undefined;
 
 /** The path as Windows, macOS and Linux agree on it: with '/', and without a difference between upper and lower case. */
 const plain = (path: string): string => path.replaceAll('\\', '/').normalize('NFC').toLowerCase();
-const stemOf = (path: string): string => (isPicture(path) || path.endsWith('.npy') ? withoutEnding(path) : path);
+/** A table may name what the samples were converted from, such as sounds. */
+const stemOf = (path: string): string =>
+  isPicture(path) || /\.(npy|ppm|pgm|dcm|wav|mp3|ogg|flac)$/.test(path) ? withoutEnding(path) : path;
 const lastTwo = (path: string): string => path.split('/').slice(-2).join('/');
 
 /** A name that more samples have than this says nothing. */

@@ -1,25 +1,14 @@
 /** What the folders above a sample say: without shards, endings of archives, and folders that repeat the name of the one above. */
 import { archiveEnding, folderOf, type ListedFile } from '../common/file-list.ts';
-import type { Part } from '../common/split-names.ts';
+import { partIn } from '../common/split-names.ts';
 import { isParquet } from '../common/text-reader.ts';
-
-/** Recognises a split among the words of a name: `seg_train`, `val2017`, `trainImages.txt`. */
-export function partIn(name: string): Part | undefined {
-  const words = name.replaceAll(/([a-z])([A-Z])/g, '$1 $2').toLowerCase().split(/[^a-z]+/); // prettier-ignore
-  const has = (word: RegExp): boolean => words.some((each) => word.test(each));
-  const parts = [
-    has(/^train(ing|val|set)?$/) && 'train',
-    has(/^test(ing|set)?$/) && 'test',
-    has(/^(val|valid|validation|dev)$/) && 'validation',
-  ];
-  const [part, other] = parts.filter((each): each is Part => each !== false);
-  return other === undefined ? part : undefined;
-}
 
 /** Matches numbered archives: `00017`, `images_2`. ImageNet has an archive for each class, such as `n01440764`. */
 const shard = /^(?!n\d{8}$)(.*\d{2}|.*(part|shard|chunk|batch|images|data|train|test|val)[ _-]?\d)$/i;
 
-function meaningOf(folder: string): string | undefined {
+function meaningOf(folder: string): string | string[] | undefined {
+  // CycleGAN's `trainA` is a split and a class.
+  if (/^(train|test|val)[A-Z]$/.test(folder)) return [folder.slice(0, -1), folder.slice(-1)];
   const stem = folder.replace(archiveEnding, '');
   if (!isParquet(folder) && (stem === folder || !shard.test(stem))) return stem;
   return partIn(stem);

@@ -4,6 +4,7 @@ import type { FolderMeaning } from '../common/data-request.ts';
 import { isPicture, listedFile } from '../common/file-list.ts';
 import { type Folder, foldersBelow, foldersIn, readFolder } from '../common/folder.ts';
 import { partFor, partOfFolder } from '../common/split-names.ts';
+import { readsAsIn, type Understanding } from '../common/understanding.ts';
 import { recordsOf } from '../tables/records.ts';
 import { wholeText } from './annotation-rows.ts';
 import { areCaptions, wordsOfName } from './file-names.ts';
@@ -12,29 +13,42 @@ import { createClassIndex, type SampleSet, type SampleSets } from './sample-set.
 const holdsPictures = ({ files }: Folder): boolean => files.some(isPicture);
 const withoutEnding = (name: string): string => name.slice(0, name.length - extname(name).length);
 
+interface Reading {
+  readonly readsCaptions: boolean;
+  readonly understood?: Understanding | undefined;
+}
+
 /** Undefined if the folder holds no images, or if `isOther` says that it, or the folder of its training split, holds other data. */
 export async function formerPictures(
   root: Folder,
   meaning: FolderMeaning,
-  readsCaptions: boolean,
+  reading: Reading,
   isOther: (folder: Folder) => boolean,
 ): Promise<SampleSets | undefined> {
   if (meaning === 'none' && (await foldersBelow(root)).some(holdsPictures))
-    return { train: await setOf(root, await foldersBelow(root), undefined, readsCaptions), test: undefined };
+    return { train: await setOf(root, await foldersBelow(root), undefined, reading), test: undefined };
   const inside = await foldersIn(root);
-  const parts = root.folders.map((name) => (meaning === 'auto' || meaning === 'splits' ? partOfFolder(name) : undefined));
+  // 0.1.0 knew the splits `train` and `test` alone, never took them for classes, and numbered the classes of each on their own.
+  const isFirst = readsAsIn(reading.understood, '0.1.0');
+  const mayBeSplit = (name: string): boolean => (isFirst ? /^(train|test)$/.test(name) : meaning === 'auto' || meaning === 'splits');
+  const parts = root.folders.map((name) => (mayBeSplit(name) ? partOfFolder(name) : undefined));
   const [train, test] = (['train', 'test'] as const).map((split) =>
     inside.find((_, at) => parts[at] && parts[at] === partFor(split, parts)),
   );
   const holds = (isNamed: boolean): boolean => inside.some((folder, at) => (parts[at] !== undefined) === isNamed && holdsPictures(folder));
-  const hasSplits = train !== undefined && !(meaning === 'auto' && test === undefined && holds(true) && holds(false));
+  const hasSplits = train !== undefined && (isFirst || !(meaning === 'auto' && test === undefined && holds(true) && holds(false)));
   const read = async (folder: Folder, trained?: readonly string[]): Promise<SampleSet | undefined> => {
     const classes = (await foldersIn(folder)).filter(holdsPictures).map((each) => ({ ...each, prefix: `${basename(each.path)}/` }));
     if (isOther(folder) || (classes.length === 0 && !holdsPictures(folder))) return undefined;
-    return setOf(folder, [{ ...folder, prefix: '' }, ...classes], classes.length === 0 ? undefined : (trained ?? []), readsCaptions);
+    return setOf(folder, [{ ...folder, prefix: '' }, ...classes], classes.length === 0 ? undefined : (trained ?? []), reading);
   };
   const training = await read(hasSplits ? train : root);
-  return training && { train: training, test: hasSplits && test !== undefined ? await read(test, training.labels?.classes) : undefined };
+  return (
+    training && {
+      train: training,
+      test: hasSplits && test !== undefined ? await read(test, isFirst ? undefined : training.labels?.classes) : undefined,
+    }
+  );
 }
 
 /** `trained`: the classes of the training split, empty for that split itself; undefined if folders are no classes. */
@@ -42,7 +56,7 @@ async function setOf(
   { path: directory }: Folder,
   folders: readonly (Folder & { readonly prefix: string })[],
   trained: readonly string[] | undefined,
-  readsCaptions: boolean,
+  { readsCaptions, understood }: Reading,
 ): Promise<SampleSet> {
   const names = folders.flatMap(({ files, prefix }) => files.map((name) => prefix + name));
   const pictures = names.filter((name) => isPicture(name) && (trained === undefined || name.includes('/')));
@@ -50,7 +64,7 @@ async function setOf(
   const isTrained = createClassIndex(trained ?? []);
   const numberOf = createClassIndex([...(trained ?? []), ...own.filter((name) => isTrained(name) < 0)]);
   const numbers = pictures.map((name) => numberOf(dirname(name)));
-  const captions = readsCaptions ? await captionsOf(directory, pictures, names, trained !== undefined) : undefined;
+  const captions = readsCaptions ? await captionsOf(directory, pictures, names, trained !== undefined, understood) : undefined;
   return {
     directory,
     prefix: '',
@@ -67,12 +81,13 @@ async function captionsOf(
   pictures: readonly string[],
   names: readonly string[],
   hasClasses: boolean,
+  understood: Understanding | undefined,
 ): Promise<string[] | undefined> {
   const above = partOfFolder(basename(directory)) === undefined ? [] : (await readFolder(dirname(directory))).files;
   const rows = new Map<string, string>();
   for (const table of [...names, ...above.map((name) => `../${name}`)])
     if (/^(metadata|captions?)\.(csv|tsv|txt|jsonl)$/i.test(basename(table)))
-      for (const [name, text] of await rowsOf(directory, table)) rows.set(name, text);
+      for (const [name, text] of await rowsOf(directory, table, understood)) rows.set(name, text);
   if (rows.size > 0) return matchRows(rows, pictures);
   const beside = new Map(names.filter((name) => /\.(txt|caption)$/i.test(name)).map((name) => [withoutEnding(name), name]));
   const files = pictures.map((name) => beside.get(withoutEnding(name)));
@@ -84,11 +99,11 @@ async function captionsOf(
   return !hasClasses && areCaptions(pictures.map(wordsOfName)) ? pictures.map(wordsOfName) : undefined;
 }
 
-async function rowsOf(directory: string, table: string): Promise<[string, string][]> {
+async function rowsOf(directory: string, table: string, understood: Understanding | undefined): Promise<[string, string][]> {
   const rows: [string, string][] = [];
   const [folder, own] = [dirname(table), `../${basename(directory)}/`];
   let [name, caption]: (string | undefined)[] = [];
-  for await (const { value } of recordsOf(join(directory, table))) {
+  for await (const { value } of recordsOf(join(directory, table), understood)) {
     const record = Object(value) as Readonly<Record<string, unknown>>;
     const among = (names: RegExp): string | undefined =>
       Object.keys(record).find((each) => names.test(each.toLowerCase().replaceAll(/[^a-z]/g, '')));

@@ -30,6 +30,7 @@ const labelColumns = [
   'diagnosis',
   'dx',
   'classid',
+  'onehot',
 ];
 
 const isContainer = (folder: string): boolean => /^(images?|imgs?|jpegimages|data)$/i.test(folder);
@@ -49,31 +50,48 @@ export function labelsNamed(split: Samples, option: string): LabelSource {
 }
 
 /** Guesses from the training split. `hasCaptions`: whether a file gives captions, so that folders may be mere albums. Throws `data-invalid`. */
-export function guessLabels(split: Samples, hasCaptions: boolean): LabelSource {
+export function guessLabels(given: Samples, hasCaptions: boolean): LabelSource {
+  const split = areShards(labelsOf(given, 'folders')) ? withoutFolders(given) : given;
   const { samples, annotations } = split;
   const folders = labelsOf(split, 'folders');
-  const isOneEach = (source: Columns): boolean => [...valuesIn(annotations, source).values()].every(({ length }) => length === 1);
-  const column = columnsCalled(annotations, labelColumns).find((source) => isOneEach(source) && areClasses(labelsOf(split, source)));
+  const column = columnsCalled(annotations, labelColumns).find((source) => isOneEach(split, source) && areClasses(labelsOf(split, source)));
   // A table knows better than folders, which may be parts of a download. If both agree, folders have the better names.
   if (column !== undefined && (classCount(folders) < 2 || isOtherGrouping(labelsOf(split, column), folders))) return column;
   const paths = classPaths(split, []);
   const nested = samples.find((file) => paths.get(file)!.length > 1);
   const loose = samples.filter((file) => !folders.has(file));
   if (classCount(folders) > 0 && (nested !== undefined || loose.length > samples.length / 10))
-    return hasCaptions ? 'none' : refuseFolders(split, nested, loose[0], folders);
+    return hasCaptions ? 'none' : (onlyColumn(split) ?? refuseFolders(split, nested, loose[0], folders));
   if (classCount(folders) > 1) return 'folders';
-  const repeats = (labels: LabelMap): boolean => classCount(labels) > 1 && 2 * classCount(labels) <= labels.size;
+  if (hasCaptions) return 'none';
   const names = labelsOf(split, 'names');
-  if (!hasCaptions && names.size === samples.length && repeats(names)) return 'names';
-  // The only column of a table, whatever its name, if it has few and short values.
-  const [only, ...more] = allColumns(annotations.filter(({ isSidecars }) => !isSidecars));
-  const values = only === undefined || more.length > 0 || !isOneEach(only) ? new Map<ListedFile, string>() : labelsOf(split, only);
-  const areShort = repeats(values) && [...values.values()].every((value) => /^\S+( \S+)?$/.test(value));
-  if (areShort && areClasses(values) && !hasCaptions && !/^(partition|split)$/.test(only!.letters))
-    return { tables: only!.tables, columns: only!.columns };
-  return classCount(folders) === 1 && !hasCaptions ? 'folders' : 'none';
+  if (names.size === samples.length && repeats(names)) return 'names';
+  return onlyColumn(split) ?? (classCount(folders) === 1 ? 'folders' : 'none');
 }
 
+const noFolders: readonly string[] = [];
+export const withoutFolders = (split: Samples): Samples => ({ ...split, foldersOf: () => noFolders });
+
+/** Whether folders merely divide many files: `images_001`, or `01000` for the files from `01000.png` on. */
+function areShards(folders: LabelMap): boolean {
+  const isShard = ([{ name }, folder]: readonly [ListedFile, string]): boolean =>
+    /^((images|shard|chunk)[ _-]?(part[ _-]?)?\d+|part[ _-]?\d{3,})$/i.test(folder) ||
+    (/^\d{5,}$/.test(folder) && /^\d+$/.test(withoutEnding(baseOf(name))) && baseOf(name).startsWith(folder.replace(/000$/, '')));
+  return classCount(folders) > 1 && [...folders].every(isShard);
+}
+
+/** The only column of all tables, whatever its name, if it has few and short values. */
+function onlyColumn(split: Samples): Columns | undefined {
+  const [only, ...more] = allColumns(split.annotations.filter(({ isSidecars }) => !isSidecars));
+  if (only === undefined || more.length > 0 || !isOneEach(split, only) || /^(partition|split)$/.test(only.letters)) return undefined;
+  const values = labelsOf(split, only);
+  const areShort = repeats(values) && [...values.values()].every((value) => /^\S+( \S+)?$/.test(value));
+  return areShort && areClasses(values) ? { tables: only.tables, columns: only.columns } : undefined;
+}
+
+const isOneEach = ({ annotations }: Samples, source: Columns): boolean =>
+  [...valuesIn(annotations, source).values()].every(({ length }) => length === 1);
+const repeats = (labels: LabelMap): boolean => classCount(labels) > 1 && 2 * classCount(labels) <= labels.size;
 const classCount = (labels: LabelMap): number => new Set(labels.values()).size;
 
 /** Fractions are measurements, such as scores. */
@@ -86,14 +104,21 @@ function isOtherGrouping(table: LabelMap, folders: LabelMap): boolean {
   return table.size >= 0.9 * folders.size && (pairs.size !== classCount(table) || pairs.size !== classCount(folders));
 }
 
-function refuseFolders({ path }: Samples, nested: ListedFile | undefined, loose: ListedFile | undefined, folders: LabelMap): never {
-  const flat = '--folders none reads all samples together, without classes';
+function refuseFolders(
+  { path, annotations }: Samples,
+  nested: ListedFile | undefined,
+  loose: ListedFile | undefined,
+  folders: LabelMap,
+): never {
+  const table = annotations.find(({ columns }) => columns.length > 0);
+  const inTable = table === undefined ? '' : ` --labels COLUMN takes one of ${table.name}: ${shortList(table.columns)}.`;
+  const flat = `--labels none reads the samples without classes.${inTable}`;
   if (nested === undefined)
     refuseData(
-      `${loose!.path} lies beside folders that are classes (${shortList([...new Set(folders.values())])}). Move such files into their classes, or leave them out with --labels folders; ${flat}.`,
+      `${loose!.path} lies beside folders that are classes (${shortList([...new Set(folders.values())])}). Move such files into their classes, or leave them out with --labels folders; ${flat}`,
     );
   return refuseData(
-    `${path} has folders within folders, such as ${folderOf(nested.name)}, and either may be the classes. --labels folders takes the outer ones, --labels subfolders the inner ones, and ${flat}. To read one folder alone, give --include ${shellWord(folders.get(nested)!)}.`,
+    `${path} has folders within folders, such as ${folderOf(nested.name)}, and either may be the classes. --labels folders takes the outer ones, --labels subfolders the inner ones, and ${flat} To read one folder alone, give --include ${shellWord(folders.get(nested)!)}.`,
   );
 }
 
@@ -118,9 +143,12 @@ export function labelsOf(split: Samples, source: LabelSource, trained: readonly 
   const fits = (labels: LabelMap): boolean => [...labels.values()].some((label) => indexOf(label) >= 0);
   if (fits(byFolders)) return byFolders;
   // ImageNet has its validation split in one folder, and the classes as the first word of a column.
+  // GTSRB's column has 7 for the folder 00007.
+  const byNumber = new Map(trained.map((name) => [name.replace(/^0+(?=\d+$)/, ''), name]));
+  const classIn = (value: string): string => (indexOf(value) < 0 ? (byNumber.get(value) ?? value.split(' ')[0]!) : value);
   for (const column of allColumns(annotations)) {
     const values = valuesIn(annotations, column);
-    const labels = each((file) => values.get(file)?.map((value) => (indexOf(value) < 0 ? value.split(' ')[0]! : value))[0]);
+    const labels = each((file) => values.get(file)?.map(classIn)[0]);
     // Any column of small numbers would fit classes that are numbers.
     const isClass = (label: string): boolean => indexOf(label) >= 0 && (/\D/.test(label) || labelColumns.includes(column.letters));
     if (labels.size > 0 && [...labels.values()].every(isClass)) return labels;

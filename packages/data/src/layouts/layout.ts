@@ -8,7 +8,7 @@ import type { DataChoices } from '../common/data-request.ts';
 import { type FileList, folderOf, type ListedFile } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Decision, storedValue } from '../common/understanding.ts';
-import { counted, fileGroups, someFiles } from '../common/wording.ts';
+import { counted, fileGroups, shownName, someFiles } from '../common/wording.ts';
 import { type Annotation, type Annotations, findAnnotations } from './annotations.ts';
 import {
   type CaptionSource,
@@ -32,6 +32,7 @@ import {
   labelSourceSchema,
   labelsNamed,
   labelsOf,
+  withoutFolders,
 } from './labels.ts';
 import { createClassIndex, type SampleSet, type SampleSets } from './sample-set.ts';
 import {
@@ -91,7 +92,9 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
   let captions = storedValue(understood, 'captions', captionSourceSchema);
   if (captions === undefined && choices.captions === undefined && readsCaptions) checkNoLostCaptions(training, annotations);
   captions ??= choices.captions === undefined ? guessCaptions(training) : captionsNamed(training, choices.captions);
-  const flat = folders === 'none' ? { ...training, foldersOf: () => noFolders } : training;
+  // The list that gives the splits has no labels.
+  const described = { ...training, annotations: training.annotations.filter((each) => !isListOfSplits(each, splits.train)) };
+  const flat = folders === 'none' ? withoutFolders(described) : described;
   const labels =
     storedValue(understood, 'labels', labelSourceSchema) ??
     (choices.labels === undefined
@@ -112,6 +115,13 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
   const test = usable.find(({ set }) => set.captions !== undefined) ?? usable[0];
   const tables = [labels, captions, splits.train, test?.source].flatMap(tablesOf).concat(test?.tables ?? []);
   const used = all.annotations.filter(({ name }) => tables.includes(name));
+  const isBare = classes.length < 2 && captions === 'none' && choices.labels === undefined;
+  // A table that gives the splits may have labels too, under a name that was not recognised.
+  const heldOutLists = splits.heldOut.flatMap(tablesOf);
+  const unused = all.annotations.filter(
+    (each) =>
+      !(used.includes(each) || heldOutLists.includes(each.name)) || (isBare && each.columns.length > Number('columns' in splits.train)),
+  );
   const unlabelled = candidates
     .filter(({ read }) => read.length === 0)
     .map(({ source }) => `Those${describeSplit(source)} have no labels.`);
@@ -126,15 +136,17 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
       { topic: 'splits', option: '--splits', value, summary: ['Splits:', counts, ...unlabelled, splits.remark ?? ''].join(' ').trim() },
       onLabels(labels, trained, classes, training.samples),
       onCaptions(captions, train.set, readsCaptions),
-      ...onUnused(all.annotations.filter((each) => !used.includes(each)), annotations.damaged), // prettier-ignore
+      ...onUnused(unused, annotations.damaged),
+      ...(isBare ? onOtherFormats(list) : []),
     ],
   };
 }
 
-const noFolders: readonly string[] = [];
-
 const tablesOf = (source: LabelSource | SplitSource | undefined): readonly string[] =>
   typeof source !== 'object' || 'folder' in source || 'folders' in source ? [] : 'list' in source ? [source.list] : source.tables;
+
+const isListOfSplits = ({ name, columns }: Annotation, source: SplitSource): boolean =>
+  'tables' in source && source.tables.includes(name) && columns.length === 1;
 
 /** The samples of a split, with their folders below that of the split, or around it. */
 function splitOf(all: Samples, source: SplitSource): Samples {
@@ -231,9 +243,9 @@ function onCaptions(source: CaptionSource, { captions = [], files }: SampleSet, 
 }
 
 function onUnused(unused: readonly Annotation[], damaged: Annotations['damaged']): Decision[] {
-  const named = unused.map(({ name, columns }) => (columns.length === 0 ? name : `${name} (${nameFirst(columns, 6)})`));
+  const named = unused.map(({ name, columns }) => shownName(name) + (columns.length === 0 ? '' : ` (${nameFirst(columns, 6)})`));
   const hasColumns = unused.some(({ columns }) => columns.length > 0);
-  const advice = hasColumns ? '--labels COLUMN or --captions COLUMN reads one' : '--splits train=FILE,test=FILE reads lists';
+  const advice = hasColumns ? '--labels FILE:COLUMN or --captions FILE:COLUMN reads a column' : '--splits train=FILE,test=FILE reads lists';
   // Notes in prose are no tables, and need not be.
   const errors = [...damaged].filter(([name]) => !name.endsWith('.txt') || name.includes('*')).map(([, error]) => error.message);
   const summary = `Not used, although ${named.length === 1 ? 'it names' : 'they name'} samples: ${nameFirst(named)}. ${advice}.`;
@@ -241,4 +253,10 @@ function onUnused(unused: readonly Annotation[], damaged: Annotations['damaged']
     ...(named.length === 0 ? [] : [{ topic: 'unused', isWarning: true, details: named, summary }]),
     ...(errors.length === 0 ? [] : [{ topic: 'damaged', isWarning: true, details: errors, summary: `Not used: ${errors[0]}` }]),
   ];
+}
+
+function onOtherFormats({ files }: FileList): Decision[] {
+  const unread = files.filter(({ name }) => /(label|anno).*\.(mat|xml|pkl|pickle|h5|xls)$/i.test(name));
+  const summary = `Labels in this format are not read: ${someFiles(unread)}. Save them as labels.csv, with the columns file_name and label.`;
+  return unread.length === 0 ? [] : [{ topic: 'other formats', isWarning: true, summary }];
 }

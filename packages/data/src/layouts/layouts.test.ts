@@ -149,6 +149,98 @@ const cases: Readonly<Record<string, Case>> = {
     others: ['Meta/0.png'],
     files: { 'Test.csv': 'Width,ClassId,Path\n0,1,Test/00000.png\n' },
   },
+  'GTSRB, as first published': {
+    train: ['Final_Training/Images/00000/0_1.png: 00000', 'Final_Training/Images/00007/7_1.png: 00007'],
+    test: ['Final_Test/Images/00000.png: 00007'],
+    files: { 'GT-final_test.csv': 'Filename;Width;ClassId\n00000.ppm;53;7\n' },
+  },
+  'CelebA, as first published': {
+    train: ['faces/1.jpg: -1', 'faces/2.jpg: 1'],
+    test: ['faces/3.jpg: 1'],
+    files: {
+      'list_attr_celeba.txt': '3\nBald Smiling \n1.jpg  1 -1\n2.jpg  1  1\n3.jpg -1  1\n',
+      'list_eval_partition.txt': '1.jpg 0\n2.jpg 0\n3.jpg 2\n',
+    },
+    options: { labels: 'Smiling' },
+  },
+  'CUB, whose lists number the images': {
+    train: ['images/001.Gull/a.jpg: 001.Gull: white', 'images/002.Tern/c.jpg: 002.Tern: grey'],
+    test: ['images/001.Gull/b.jpg: 001.Gull: grey'],
+    files: {
+      'images.txt': '1 001.Gull/a.jpg\n2 001.Gull/b.jpg\n3 002.Tern/c.jpg\n',
+      'train_test_split.txt': '1 1\n2 0\n3 1\n',
+      'classes.txt': '1 001.Gull\n2 002.Tern\n',
+      'text/001.Gull/a.txt': 'white\nsmall\nwet\n',
+      'text/001.Gull/b.txt': 'grey\nsmall\nwet\n',
+      'text/002.Tern/c.txt': 'grey\nsmall\nwet\n',
+    },
+    warns: /^Not used, although it names samples: images\.txt\./,
+  },
+  'FGVC-Aircraft': {
+    train: ['images/0056978.jpg: A300', 'images/1025794.jpg: Boeing 717'],
+    test: ['images/1340192.jpg: A300'],
+    files: {
+      'images_train.txt': '1025794\n0056978\n',
+      'images_test.txt': '1340192\n',
+      'images_family_train.txt': '1025794 Boeing 717\n0056978 A300\n',
+      'images_family_test.txt': '1340192 A300\n',
+      'images_manufacturer_train.txt': '1025794 Boeing\n0056978 Airbus\n',
+    },
+    options: { labels: 'images_family_train.txt' },
+    warns: /^Not used, although it names samples: images_manufacturer_train/,
+  },
+  Places365: {
+    train: ['data/a/abbey/1.jpg: 0', 'data/a/abbey/2.jpg: 0', 'data/b/bakery/shop/1.jpg: 1', 'data/b/bakery/shop/2.jpg: 1'],
+    test: ['val_256/val_1.jpg: 1'],
+    files: {
+      'places_train.txt': '/a/abbey/1.jpg 0\n/a/abbey/2.jpg 0\n/b/bakery/shop/1.jpg 1\n/b/bakery/shop/2.jpg 1\n',
+      'places_val.txt': 'val_1.jpg 1\n',
+    },
+  },
+  'ChestX-ray14, whose folders are parts of a download': {
+    train: ['images_001/images/1.png', 'images_002/images/2.png'],
+    test: ['images_002/images/3.png'],
+    files: { 'train_val_list.txt': '1.png\n2.png\n', 'test_list.txt': '3.png\n' },
+  },
+  FFHQ: { train: ['00000/00000.png', '00000/00999.png', '01000/01000.png'] },
+  CycleGAN: { train: ['trainA/1.jpg: A', 'trainB/2.jpg: B'], test: ['testA/3.jpg: A', 'testB/4.jpg: B'] },
+  'one-hot labels': {
+    train: ['images/Train_0.jpg: rust', 'images/Train_1.jpg: healthy'],
+    others: ['images/Test_0.jpg'],
+    files: { 'train.csv': 'image_id,healthy,rust\nTrain_0,0,1\nTrain_1,1.0,0.0\n', 'test.csv': 'image_id\nTest_0\n' },
+  },
+  'several labels in a table that gives the splits': {
+    train: ['1.jpg', '2.jpg'],
+    test: ['3.jpg'],
+    files: { 'train.csv': 'image,haze,water\n1.jpg,1,1\n2.jpg,1,0\n', 'test.csv': 'image\n3.jpg\n' },
+    warns: /Not used, .*train\.csv \(haze, water\)/,
+  },
+  'Oxford Flowers': { train: ['1.jpg'], files: { 'imagelabels.mat': 'MATLAB' }, warns: /not read: imagelabels\.mat/ },
+  TextCaps: {
+    train: ['train_images/a1.jpg: a sign'],
+    test: ['train_images/b2.jpg: sign'],
+    files: {
+      'TextCaps_train.json': json({ data: [{ image_id: 'a1', caption_id: 7, caption_str: 'a sign' }] }),
+      'TextCaps_val.json': json({ data: [{ image_id: 'b2', caption_id: 8, caption_str: 'sign' }] }),
+    },
+  },
+  LLaVA: {
+    train: ['00453/004530001.jpg: a red cat', '00454/004540002.jpg: a red dog'],
+    files: {
+      'chat.json': json(
+        [
+          ['00453/004530001.jpg', 'a red cat'],
+          ['00454/004540002.jpg', 'a red dog'],
+        ].map(([image, value]) => ({
+          image,
+          conversations: [
+            { from: 'human', value: 'Describe it.' },
+            { from: 'gpt', value },
+          ],
+        })),
+      ),
+    },
+  },
   'scores, which are no classes': {
     train: ['train/1.jpg', 'train/2.jpg'],
     files: { 'train.csv': 'id,target\n1,0.31\n2,0.52\n' },
@@ -245,7 +337,7 @@ test('a folder that repeats the data set is left out', async () => {
 
 test('splits within folders are never trained on together', async () => {
   await write(['cats/train/1.png', 'cats/test/2.png', 'dogs/train/3.png', 'dogs/test/4.png']);
-  await assert.rejects(open(), refused(/splits within its folders, .*--include cats\. .*--splits '?train=train,test=test/));
+  await assert.rejects(open(), refused(/splits within its folders, .*--include dogs\. .*--splits '?train=train,test=test/));
   assert.deepEqual(samplesOf(await open({ include: 'cats' })), ['cats/train/1.png']);
   assert.deepEqual(samplesOf(await open({ splits: 'train=train,test=test', split: 'test' })), [
     'cats/test/2.png: cats',

@@ -2,12 +2,11 @@
 import { shellWord } from '@lockstep/shared';
 import { z } from 'zod';
 import type { FolderMeaning } from '../common/data-request.ts';
-import { baseOf, type ListedFile, matching, withoutEnding } from '../common/file-list.ts';
+import { baseOf, bytesOf, grouped, type ListedFile, matching, withoutEnding } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import { type Part, partOfFolder } from '../common/split-names.ts';
-import { type Annotation, valuesIn } from './annotations.ts';
-import { columnsCalled, columnsNamed, columnsSchema, describeColumns } from './columns.ts';
-import { partIn } from './folder-names.ts';
+import { type Part, partIn, partOfFolder } from '../common/split-names.ts';
+import { type Annotation, type Columns, valuesIn } from './annotations.ts';
+import { allColumns, columnsCalled, columnsNamed, columnsSchema, describeColumns } from './columns.ts';
 
 const sourceSchema = z.union([
   /** The samples below a folder; '' for all. */
@@ -40,14 +39,18 @@ const splitColumns = ['split', 'partition', 'subset', 'set', 'dataset'];
 export function guessSplits(all: Samples, meaning: FolderMeaning): SplitChoice {
   if (meaning === 'classes' || meaning === 'none') return together;
   const byFolders = inFolders(all, meaning);
-  if (byFolders.train !== together.train) return byFolders;
-  checkNoSplitsBelow(all);
-  return inLists(all) ?? columnsCalled(all.annotations, splitColumns).map((each) => inColumn(all, each)).find(Boolean) ?? byFolders; // prettier-ignore
+  if (byFolders.heldOut.length > 0) return byFolders;
+  if (byFolders.train === together.train) checkNoSplitsBelow(all);
+  // A folder `train` alone may hold the samples of all splits.
+  const coded = all.annotations.flatMap((table) => allColumns([table])).filter(codesOf).map(({ tables, columns }) => ({ tables, columns })); // prettier-ignore
+  const columns = [...columnsCalled(all.annotations, splitColumns), ...coded];
+  return inLists(all) ?? columns.map((each) => inColumn(all, each)).find(Boolean) ?? byFolders;
 }
 
 /** Refuses to train on test splits: there may be several data sets, or each class may have splits of its own. */
 function checkNoSplitsBelow({ path, samples, foldersOf }: Samples): void {
-  const paths = [...new Set(samples.map(foldersOf))];
+  // The advice names the largest: others may be masks or thumbnails.
+  const paths = [...grouped(samples, foldersOf)].map(([path, files]) => ({ path, bytes: bytesOf(files) })).toSorted((one, other) => other.bytes - one.bytes).map((each) => each.path); // prettier-ignore
   const named = (part: Part): readonly string[] | undefined => {
     const found = paths.find((each) => each.some((name) => partOfFolder(name) === part));
     return found?.slice(0, found.findIndex((name) => partOfFolder(name) === part) + 1);
@@ -143,7 +146,7 @@ function inFolders({ path, samples, foldersOf }: Samples, meaning: FolderMeaning
     if (double === undefined) return choice;
     const first = names.find((name) => partOf(name) === partOf(double))!;
     refuseData(
-      `${path} has two folders for one split, ${first} and ${double}. Rename one of them, or leave one out with --exclude; or, if they are classes, give --folders classes.`,
+      `${path} has two folders for one split, ${first} and ${double}. Rename one of them, or leave one out with --exclude ${shellWord(double)}; or, if they are classes, give --folders classes.`,
     );
   }
 }
@@ -160,11 +163,16 @@ function inLists(all: Samples): SplitChoice | undefined {
   return heldOut.length === 0 ? undefined : { ...choice, heldOut };
 }
 
-/** CelebA numbers its splits. */
-const numberedParts: Readonly<Record<string, Part>> = { 0: 'train', 1: 'validation', 2: 'test' };
+/** What the values of a column stand for, by the name of the column or of its list: in CelebA, in CUB, and for fastai. */
+const codes: readonly (readonly [RegExp, Readonly<Record<string, Part>>])[] = [
+  [/:partition$|partition\.txt:column2$/i, { 0: 'train', 1: 'validation', 2: 'test' }],
+  [/:is_?train(ing)?$|train_test_split\.txt:column2$/i, { 1: 'train', true: 'train', 0: 'test', false: 'test' }],
+  [/:is_?valid$/i, { 0: 'train', false: 'train', 1: 'validation', true: 'validation' }],
+];
+const codesOf = ({ tables, columns }: Columns) => codes.find(([name]) => name.test(`${tables[0]}:${columns[0]}`))?.[1];
 
-function inColumn({ annotations }: Samples, source: z.infer<typeof columnsSchema>): SplitChoice | undefined {
+function inColumn({ annotations }: Samples, source: Columns): SplitChoice | undefined {
   const values = [...new Set([...valuesIn(annotations, source).values()].flat())];
-  const isNumbered = source.columns[0]!.toLowerCase() === 'partition' && values.length <= 3;
-  return choiceAmong(values, (value) => partOfFolder(value) ?? (isNumbered ? numberedParts[value] : undefined), (value) => ({ ...source, value })); // prettier-ignore
+  const coded = values.length <= 3 ? codesOf(source) : undefined;
+  return choiceAmong(values, (value) => partOfFolder(value) ?? coded?.[value.toLowerCase()], (value) => ({ ...source, value })); // prettier-ignore
 }

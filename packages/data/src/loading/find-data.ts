@@ -1,8 +1,8 @@
 /** Finds texts, tables and arrays, whose files hold many samples each, before much of them is read. */
 import { stat } from 'node:fs/promises';
 import { basename, dirname, extname, join } from 'node:path';
-import { shellWord } from '@lockstep/shared';
 import { cifarAmong, cifarFiles, openCifar } from '../arrays/cifar-dataset.ts';
+import { adviceToRead } from '../common/cache.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { openTable } from '../tables/table-dataset.ts';
 import type { DataKind } from '../common/data-kind.ts';
@@ -13,7 +13,7 @@ import { isIdx, openIdxDirectory, openIdxOf } from '../arrays/idx-dataset.ts';
 import { openModule } from './module-dataset.ts';
 import { openNpy, openNpyFolder, openNpz } from '../arrays/npy-dataset.ts';
 import { splitFolders } from './split-folders.ts';
-import { isTable, isTableOfSplit, partOfFolder, tableFor, tablesOf, testFileBeside } from '../common/split-names.ts';
+import { isTable, isTableOfSplit, partIn, partOfFolder, tableFor, tablesOf, testFileBeside } from '../common/split-names.ts';
 import { type Search, textFile, type TextFiles, textsInFolder } from '../text/text-files.ts';
 import { isAbout, isParquet, isText, isTextual, startOfText } from '../common/text-reader.ts';
 import { holdsTexts, isTableInText } from '../text/texts-of-files.ts';
@@ -51,7 +51,7 @@ export async function findTexts(search: Search): Promise<TextFiles | undefined> 
 /** Whether a file holds text, by its name or its content: `book.txt`, `text8`, `wiki.train.raw`, `posts.csv`. */
 async function holdsText({ path, wanted, table }: Search): Promise<boolean> {
   if (isText(path)) return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path));
-  if (wanted === 'pictures' || wanted === 'numbers' || isIdx(basename(path)) || /\.(np[yz]|m?js|gz)$/i.test(path)) return false;
+  if (wanted === 'pictures' || wanted === 'numbers' || isIdx(basename(path)) || /\.(np[yz]|m?js|(?<!json\.)gz)$/i.test(path)) return false;
   if (isTable(path)) return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path));
   return isTextual(await startOfText(path));
 }
@@ -60,7 +60,7 @@ const arrays = (paths: readonly string[], open: () => Promise<Dataset>): FoundDa
 
 /** Finds a split of the data if `--data` names a file. */
 export async function findFile(search: Search): Promise<FoundData> {
-  const { path, split } = search;
+  const { path, split, understood } = search;
   if ((await stat(path)).isFile() && (await holdsText(search))) return { format: 'text', texts: await textFile(search) };
   if (isIdx(basename(path))) return arrays([path], () => openIdxOf(path, split));
   if (isTable(path) || isText(path)) {
@@ -69,8 +69,8 @@ export async function findFile(search: Search): Promise<FoundData> {
     const paths = [test ?? noTestFile(path)];
     return arrays([path], () => openTable(paths, { ...search, training: [path] }));
   }
-  if (/\.npz$/i.test(path)) return arrays([path], () => openNpz(path, split));
-  if (/\.npy$/i.test(path)) return split === 'train' ? arrays([path], () => openNpy(path)) : noTestFile(path);
+  if (/\.npz$/i.test(path)) return arrays([path], () => openNpz(path, split, understood));
+  if (/\.npy$/i.test(path)) return split === 'train' ? arrays([path], () => openNpy(path, understood)) : noTestFile(path);
   if (/\.m?js$/i.test(path)) return arrays([path], () => openModule(path, split));
   return refuseData(`${path}: this file is not a data set. ${adviceOn(path)}.`);
 }
@@ -99,10 +99,10 @@ const pathsIn = (folder: string, names: readonly string[]): string[] => names.ma
 
 /** Finds data in a folder without folders for splits. `within` is given for the folder of a split: `training` is the training split's. */
 async function findPlain(folder: Folder, search: Search, within?: { training: string | undefined }): Promise<FoundData> {
-  const { split } = search;
+  const { split, understood } = search;
   const { path, files } = folder;
   const npy = files.filter((name) => /\.npy$/i.test(name));
-  if (npy.length > 0) return arrays(pathsIn(path, npy), () => openNpyFolder(folder, split, within !== undefined));
+  if (npy.length > 0) return arrays(pathsIn(path, npy), () => openNpyFolder(folder, split, within !== undefined, understood));
   const archives = files.filter((name) => /\.npz$/i.test(name));
   // Beside arrays, a table is data only if it has the name of a split.
   if (archives.length === 0 ? files.some(isTable) : files.some(isTableOfSplit)) {
@@ -112,7 +112,7 @@ async function findPlain(folder: Folder, search: Search, within?: { training: st
     return arrays(table, () => openTable(table, { ...search, ...other }));
   }
   return archives.length === 1
-    ? arrays(pathsIn(path, archives), () => openNpz(join(path, archives[0]!), split))
+    ? arrays(pathsIn(path, archives), () => openNpz(join(path, archives[0]!), split, understood))
     : refuseFolder(folder, archives, within !== undefined);
 }
 
@@ -120,9 +120,15 @@ async function refuseFolder(folder: Folder, archives: readonly string[], isOfSpl
   const { path, files } = folder;
   const fail = (problem: string): never => refuseData(`${path}: ${problem}.`);
   if (files.includes(pythonBatch)) fail("this is CIFAR-10's version for Python. Fetch the binary version, cifar-10-binary.tar.gz");
-  const found = archives.length > 1 ? join(path, archives[0]!) : await findDeeper(folder);
+  if (archives.length > 1) {
+    const best = join(path, archives.find((name) => partIn(name) === 'train') ?? archives[0]!);
+    fail(
+      `there are several .npz files, and a data set is one, with an array for each field. Give ${adviceToRead(best)}, or join them with numpy.savez`,
+    );
+  }
+  const found = await findDeeper(folder);
   if (found === undefined) return fail(`there is no data set in this directory. --data takes ${formats}`);
-  const advice = isOfSplit ? `Move what is in there to ${path}` : `Give --data ${shellWord(found)}`;
+  const advice = isOfSplit ? `Move what is in there to ${path}` : `Give ${adviceToRead(found)}`;
   return fail(`there is no data set in this directory itself, but in ${found}. ${advice}`);
 }
 

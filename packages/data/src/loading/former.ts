@@ -1,19 +1,25 @@
 /** How 0.6.2 and earlier versions found the data in a folder, for the runs that they began. Not to be improved. */
+import { basename } from 'node:path';
 import { type Folder, readFolder } from '../common/folder.ts';
 import { isTable } from '../common/split-names.ts';
+import { isGzipText, isText } from '../common/text-reader.ts';
+import { readsAsIn } from '../common/understanding.ts';
 import { formerPictures } from '../layouts/former.ts';
 import { findInFolder, findTexts, isArrays } from './find-data.ts';
 import type { DataSearch, UnderstoodData } from './understand-data.ts';
 
-/** They passed over Parquet, Excel and archives, took any README for text, and looked for images two folders deep at most. */
+/** They passed over Parquet, Excel, archives and compressed texts, took any README for text, and looked for images two folders deep at most. */
 export async function findFormerly(given: DataSearch): Promise<UnderstoodData> {
-  const search = { ...given, isVisible: (path: string) => !/\.(parquet|xlsx)$/i.test(path) };
+  // Up to 0.4.2, texts had one of a few endings.
+  const needsEnding = given.wanted === 'text' && readsAsIn(given.understood, '0.4.2');
+  const isRead = (path: string): boolean => !needsEnding || isText(path) || isArrays(basename(path));
+  const search = { ...given, isVisible: (path: string) => !/\.(parquet|xlsx)$/i.test(path) && !isGzipText(path) && isRead(path) };
   const texts = await findTexts(search);
   if (texts !== undefined) return { format: 'text', texts };
   const isOther = ({ files }: Folder): boolean =>
     files.some(
       (name) => (isArrays(name) && !/\.npz$/i.test(name)) || (search.wanted === 'numbers' && isTable(name) && search.isVisible(name)),
     );
-  const pictures = await formerPictures(await readFolder(search.path), search.folders ?? 'auto', search.readsCaptions, isOther);
+  const pictures = await formerPictures(await readFolder(search.path), search.folders ?? 'auto', search, isOther);
   return pictures === undefined ? findInFolder(search) : { format: 'pictures', ...pictures };
 }

@@ -12,7 +12,7 @@ import { sizeGiven } from '../images/picture-size.ts';
 import { readPicture } from '../images/read-picture.ts';
 import { withMarksOf } from '../tables/decimal-marks.ts';
 import { modelColumns, type ModelSample, positionsOf, sampleOfRow } from '../tables/new-rows.ts';
-import { pixelsOfRow } from '../tables/pixel-table.ts';
+import { hasLastLabel, pixelsOfRow } from '../tables/pixel-table.ts';
 import { readTable } from '../tables/read-table.ts';
 import { cellOf, type Table } from '../tables/table.ts';
 import type { Row } from '../tables/table-rows.ts';
@@ -79,7 +79,7 @@ async function* samplesOf(table: Table, read: (row: Row) => ModelSample): AsyncG
     for (const row of rows) yield { place: table.placeOf(row.line), cells: row.cells.slice(0, table.names.length), sample: read(row) };
 }
 
-function pictureSource(spec: RealSpec, { pictureSize }: Training): SampleSource {
+function pictureSource(spec: RealSpec, { pictureSize, understood }: Training): SampleSource {
   const size = sizeGiven(pictureSize, { real: spec });
   if (size?.channels === undefined)
     throw new LockstepError('usage', `The model reads bytes of shape [${spec.shape.join(', ')}], which are no picture.`);
@@ -95,7 +95,7 @@ function pictureSource(spec: RealSpec, { pictureSize }: Training): SampleSource 
 
   async function openPixels(path: string, sheet: string | undefined): Promise<NewSamples> {
     const table = await readTable([path], sheet);
-    const pixelsOf = pixelsOfRow(table, elementCount(spec.shape));
+    const pixelsOf = pixelsOfRow(table, elementCount(spec.shape), hasLastLabel(understood?.decisions));
     return {
       ...table,
       hasDecimalComma: false,

@@ -36,10 +36,10 @@ export async function openDataset(request: DataRequest, opening: OpenOptions = {
 }
 
 async function openSet(found: FoundSets, request: DataRequest & { path: string }, readsCaptions: boolean): Promise<Dataset> {
-  const { path, split, pictureSize, recipe, largestPicture: largest } = request;
+  const { path, split, pictureSize, recipe, largestPicture: largest, understood } = request;
   const set =
     found[split] ??
     refuseData(`${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or name one with --splits test=FOLDER.`);
   if (found.format === 'sample-arrays') return openSampleArrays(set);
-  return openPictures(set, found.train, { size: sizeGiven(pictureSize, recipe), largest, readsCaptions });
+  return openPictures(set, found.train, { size: sizeGiven(pictureSize, recipe), largest, readsCaptions, understood });
 }

@@ -91,7 +91,7 @@ describe('files', () => {
       const { count, fields } = await open({ folders: 'none' });
       assert.deepEqual([count, fields.map(({ name }) => name)], [4, ['image']]);
       await rm(join(directory, 'loose.png'));
-      await assert.rejects(open(), refused(/folders within folders, .*--folders none reads all samples together/));
+      await assert.rejects(open(), refused(/folders within folders, .*--labels none reads the samples without classes/));
     },
   );
 

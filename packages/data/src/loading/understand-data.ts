@@ -1,11 +1,12 @@
 /** Decides which files below `--data` are the data, and says which are left out. Layouts of samples are decided in `layouts/layout.ts`. */
 import { stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { LockstepError, shellWord } from '@lockstep/shared';
+import { LockstepError } from '@lockstep/shared';
 import { z } from 'zod';
 import { archivesToOpen, withArchives } from '../archives/open-archives.ts';
 import { createUnpack } from '../archives/unpack.ts';
 import { isIdx } from '../arrays/idx-dataset.ts';
+import { adviceToRead } from '../common/cache.ts';
 import type { DataChoices } from '../common/data-request.ts';
 import {
   baseOf,
@@ -21,11 +22,10 @@ import {
   withoutEnding,
 } from '../common/file-list.ts';
 import { refuseData, unreadable } from '../common/refuse-data.ts';
-import { isTable, partOfFolder } from '../common/split-names.ts';
+import { isTable, partIn, partOfFolder } from '../common/split-names.ts';
 import { isAbout } from '../common/text-reader.ts';
 import { type Decision, readsAsIn, storedValue } from '../common/understanding.ts';
 import { fileGroups, someFiles } from '../common/wording.ts';
-import { partIn } from '../layouts/folder-names.ts';
 import { layoutOf, type Survey, surveyOf } from '../layouts/layout.ts';
 import type { SampleSets } from '../layouts/sample-set.ts';
 import type { Search } from '../text/text-files.ts';
@@ -95,7 +95,7 @@ async function findAny(search: DataSearch, say: ((sentence: string) => void) | u
   if (other !== undefined) {
     const best = archives.find(({ name }) => partIn(name) === 'train') ?? archive!;
     refuseData(
-      `${search.path} has several archives: ${someFiles(archives)}. Name one: --data ${shellWord(best.path)}, or unpack them into one folder.`,
+      `${search.path} has several archives: ${someFiles(archives)}. Name one: ${adviceToRead(best.path)}, or unpack them into one folder.`,
     );
   }
   const { files } = archive === undefined ? only(outer, search) : list;
@@ -171,7 +171,7 @@ function areArraysSamples(files: readonly ListedFile[]): boolean {
 }
 
 /** Finds texts, or else the tables or arrays, however deep they lie. `paths`: the files of both splits. */
-async function findWhole(search: Search, files: readonly ListedFile[]): Promise<{ found: FoundData; paths: Set<string> }> {
+async function findWhole(search: DataSearch, files: readonly ListedFile[]): Promise<{ found: FoundData; paths: Set<string> }> {
   const data = files.map(({ name }) => name).filter((name) => isArrays(baseOf(name)) || isTable(name));
   const folders = data.length === 0 ? [] : commonFolder(data).split('/').slice(0, -1);
   const end = folders.findIndex((name) => partOfFolder(name) !== undefined || isIdx(name));
@@ -182,13 +182,12 @@ async function findWhole(search: Search, files: readonly ListedFile[]): Promise<
     refuseData(
       `${search.path} has .npz files in several folders. If each is a sample, save it with numpy.save, as .npy; otherwise give --data one of them.`,
     );
+  // A README is the data only if there is nothing else, or if `--include` names it.
+  const others = files.filter(({ name }) => !isAbout(baseOf(name))).toSorted((one, other) => other.size - one.size);
   const find = async (split: Search['split']): Promise<FoundData> => {
-    const own = seeing({ ...search, split }, files);
+    const own = seeing({ ...search, split }, others.length === 0 || search.include !== undefined ? files : others);
     const texts = await findTexts(own);
-    const others = files.filter(({ name }) => !isAbout(baseOf(name))).toSorted((one, other) => other.size - one.size);
-    // A README is the data only if there is nothing else.
-    if (texts !== undefined && (others.length === 0 || !texts.paths.every((each) => isAbout(basename(each)))))
-      return { format: 'text', texts };
+    if (texts !== undefined) return { format: 'text', texts };
     if (data.length === 0 && others.length > 0)
       refuseData(`${search.path} has no data that can be read, but ${someFiles(others)}. ${adviceOn(others[0]!.name)}.`);
     const rows = (await areTablesTexts(own, files)) ? await findTexts({ ...own, wanted: 'text' }) : undefined;

@@ -1,7 +1,7 @@
 /** Counts what the cells of a column hold, in bounded memory. `infer-schema.ts` decides from it how the column is read. */
 import type { Marks } from './decimal-marks.ts';
 import { dateOf, type DateOrder } from './table-dates.ts';
-import { markIn, missingNumber, missingWord, normalized, numberOf, splitUnit } from './table-numbers.ts';
+import { markIn, missingNumber, missingWord, normalized, numberOf, shortNumberOf, splitUnit } from './table-numbers.ts';
 
 /** The most different words of a column of classes. With more, it holds names or texts. */
 export const maximumClasses = 10_000;
@@ -45,6 +45,7 @@ export class ColumnProfile {
   readonly name: string;
   readonly marks: Marks;
   rows = 0;
+  characters = 0;
   /** The number of cells with a number, with or without `unit`. */
   numberCount = 0;
   /** The number of cells with something else than a number or a sign for a missing one. */
@@ -78,8 +79,10 @@ export class ColumnProfile {
 
   add(cell: string, line: number): void {
     this.rows += 1;
-    const text = normalized(cell);
-    const plain = numberOf(text, this.marks.decimal);
+    this.characters += cell.length;
+    const short = shortNumberOf(cell, this.marks.decimal);
+    const text = short === undefined ? normalized(cell) : cell;
+    const plain = short ?? numberOf(text, this.marks.decimal);
     if (plain !== undefined) {
       this.hasPlainNumbers = true;
       return this.#addNumber(plain, cell, line);
@@ -103,8 +106,8 @@ export class ColumnProfile {
     this.firstNumber ??= { line, cell };
     this.numbers.add(number);
     this.areWhole &&= Number.isInteger(number);
-    this.least = Math.min(this.least, number);
-    this.greatest = Math.max(this.greatest, number);
+    if (number < this.least) this.least = number;
+    if (number > this.greatest) this.greatest = number;
   }
 
   #withUnit(text: string): number | undefined {

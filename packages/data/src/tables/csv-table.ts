@@ -1,7 +1,9 @@
 /** Tables in files of text: CSV, and its relatives with other separators. */
+import { isAscii } from 'node:buffer';
 import { encodingOf } from '@lockstep/shared';
 import { type DataFile, openDataFile, sha256Of } from '../common/data-file.ts';
 import { createLineEnds } from '../common/text-reader.ts';
+import type { Understanding } from '../common/understanding.ts';
 import { quoted, refuseTable, type Table } from './table.ts';
 import { createRowReader, filled, layoutOf, type Row } from './table-rows.ts';
 
@@ -10,19 +12,22 @@ const pieceBytes = 2 ** 18;
 /** The most characters from which the layout of a table is guessed. */
 const layoutCharacters = 2 ** 24;
 
-export async function readCsvTable(path: string): Promise<Table> {
+export async function readCsvTable(path: string, understood?: Understanding): Promise<Table> {
   const file = await openDataFile(path);
   // A file that is in memory can still be read.
   file.close();
   if (!file.isResident)
-    refuseTable(path, 'it is larger than 256 MiB. Save it as Parquet, in Python: pandas.read_csv(FILE).to_parquet("table.parquet")');
+    refuseTable(
+      path,
+      `it is larger than 256 MiB. Save it as Parquet, in Python: pandas.read_csv(${JSON.stringify(path)}).to_parquet("table.parquet")`,
+    );
   const { pieces, ...encoding } = textOf(file);
   let start = '';
   for (const piece of pieces()) {
     start += piece;
     if (start.length > layoutCharacters) break;
   }
-  const layout = layoutOf(path, start) ?? refuseTable(path, 'it has no rows');
+  const layout = layoutOf(path, start, understood) ?? refuseTable(path, 'it has no rows');
   const width = layout.names.length;
   function* rows(): Generator<Row> {
     const reader = createRowReader(path, layout);
@@ -61,11 +66,14 @@ function textOf(file: DataFile): DecodedText {
     function* (): Generator<string> {
       const decoder = new TextDecoder(encoding, { fatal });
       const withUnixLines = createLineEnds();
+      /** Whether the file is ASCII so far, which needs no decoder. */
+      let isPlain = encoding === 'utf-8';
       for (let position = 0; position < file.size; position += pieceBytes) {
         const bytes = new Uint8Array(Math.min(pieceBytes, file.size - position));
         file.read(position, bytes);
+        isPlain &&= isAscii(bytes);
         // Some versions of Node read Windows-1252 as Latin-1, unless more is to come.
-        yield withUnixLines(decoder.decode(bytes, { stream: true }), false);
+        yield withUnixLines(isPlain ? Buffer.from(bytes.buffer).toString('latin1') : decoder.decode(bytes, { stream: true }), false);
       }
       yield withUnixLines(decoder.decode(), true);
     };

@@ -1,7 +1,7 @@
 /** Finds the decimal mark of each column. Numbers such as 1.234 do not tell it, so the rest of their table decides. */
 import { refuseData } from '../common/refuse-data.ts';
 import { forEachRow, quoted, type Table } from './table.ts';
-import { type DecimalMark, markIn, splitUnit } from './table-numbers.ts';
+import { type DecimalMark, markIn, shortNumberOf, splitUnit } from './table-numbers.ts';
 import type { ColumnSchema } from './table-schema.ts';
 
 export interface Marks {
@@ -25,16 +25,19 @@ export async function decimalMarksOf(table: Table, usual?: UsualMark): Promise<M
   const { names, separator } = table;
   if (separator === undefined || usual?.isForced) return names.map(() => ({ decimal: (separator && usual?.mark) || '.', isCertain: true }));
   const columns = names.map((): Examples => new Map());
+  /** A mark that each column is known to have. */
+  const known = names.map((): DecimalMark | undefined => undefined);
   /** Marks in numbers with units. They decide only where there are no others. */
   const withUnits = new Set<DecimalMark | 'both' | undefined>();
   await forEachRow(table, ({ line, cells }) =>
     columns.forEach((first, index) => {
       const cell = cells[index]!;
       // Most numbers tell nothing new.
-      if (!/[.,]/.test(cell) || (first.has('.') && /^-?\d+\.\d+$/.test(cell))) return;
+      if ((known[index] !== undefined && shortNumberOf(cell, known[index]) !== undefined) || !/[.,]/.test(cell)) return;
       const mark = markIn(cell);
       if (mark === undefined) withUnits.add(markIn(splitUnit(cell)?.number ?? ''));
       else if (!first.has(mark)) first.set(mark, { line, cell });
+      if (mark === '.' || mark === ',') known[index] = mark;
     }),
   );
   const shown = ({ line, cell }: { line: number; cell: string }): string => `${table.placeOf(line)} (${quoted(cell)})`;

@@ -2,12 +2,13 @@
 import { shellWord } from '@lockstep/shared';
 import { shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
+import type { ColumnProfile } from './column-profile.ts';
 import { quoted, type Table } from './table.ts';
 import type { TableColumn, TableColumns } from './table-columns.ts';
 import { dateFeatures } from './table-dates.ts';
 import { type ColumnSchema, fieldNames, type TableSchema } from './table-schema.ts';
 
-export function decisionsOn(table: Table, schema: TableSchema, { columns }: TableColumns): Decision[] {
+export function decisionsOn(table: Table, schema: TableSchema, { columns }: TableColumns, profiles: readonly ColumnProfile[]): Decision[] {
   const target = columns.find((column) => column.schema.role === 'target');
   const inputs = (['number', 'category', 'date'] as const).flatMap((type) => {
     const names = schema.columns.filter((column) => column.role === 'input' && column.type === type).map(nameWithOrder);
@@ -15,6 +16,10 @@ export function decisionsOn(table: Table, schema: TableSchema, { columns }: Tabl
   });
   const ignored = schema.columns.filter(({ role }) => role === 'ignored').map(({ name, why }) => `${quoted(name)} ${why}`);
   const read = new Map(columns.map((column) => [column.schema, column]));
+  const sizeOf = (isRead: boolean): number =>
+    profiles.reduce((sum, { characters }, index) => sum + (read.has(schema.columns[index]!) === isRead ? characters : 0), 0);
+  // Identifiers and names are long beside a few numbers, so only much more is worth a warning.
+  const isMostLeftOut = sizeOf(false) > 4 * sizeOf(true) && !schema.columns.some(({ why }) => why?.includes('--columns'));
   const decisions: (Decision | false | undefined)[] = [
     table.sheets !== undefined &&
       table.sheets.others.length > 0 && {
@@ -32,7 +37,8 @@ export function decisionsOn(table: Table, schema: TableSchema, { columns }: Tabl
     },
     ignored.length > 0 && {
       topic: 'ignored columns',
-      summary: `Left out: ${[...ignored.slice(0, mostRemarks), ...andMore(ignored)].join('; ')}.`,
+      isWarning: isMostLeftOut,
+      summary: `${isMostLeftOut ? 'Most of the table is left out' : 'Left out'}: ${[...ignored.slice(0, mostRemarks), ...andMore(ignored)].join('; ')}.`,
     },
   ];
   return decisions.filter((decision) => typeof decision === 'object');
@@ -72,8 +78,11 @@ function contentOf({ schema, field: { names }, values }: TableColumn): string {
   }
   const isDate = schema.type === 'date';
   let [least, greatest] = [Infinity, -Infinity];
-  for (let index = 0; index < values.length; index += isDate ? dateFeatures.length : 1)
-    if (!Number.isNaN(values[index])) [least, greatest] = [Math.min(least, values[index]!), Math.max(greatest, values[index]!)];
+  for (let index = 0; index < values.length; index += isDate ? dateFeatures.length : 1) {
+    // NaN is neither.
+    if (values[index]! < least) least = values[index]!;
+    if (values[index]! > greatest) greatest = values[index]!;
+  }
   if (least > greatest) return 'no values';
   const shown = (value: number): string =>
     isDate ? new Date(value * 86_400_000).toISOString().slice(0, 10) : String(Number(value.toPrecision(7)));
@@ -90,6 +99,7 @@ export function remarksOn(table: Table, schema: TableSchema, { columns, withoutT
   if (withoutLetters.length > 0 && schema.maximumCategories === undefined)
     remarks.push(`Recipes name columns in Latin letters. These are called otherwise: ${shortList(withoutLetters)}.`);
   if (!hasNames) remarks.push(`The first row of ${path} has no names: its columns are called column1 to column${names.length}.`);
+  if (table.hasUnits) remarks.push(`The row below the names of ${path} has words above numbers, such as units, and is left out.`);
   if (withoutTarget !== undefined) {
     const { count, line, cell } = withoutTarget;
     remarks.push(

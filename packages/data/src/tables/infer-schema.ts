@@ -12,6 +12,8 @@ export interface Evidence {
   readonly profiles: readonly ColumnProfile[];
   /** The names of the columns in the test split's table, if there is one. */
   readonly testNames?: readonly string[] | undefined;
+  /** Those in a contest's example of an answer: `sample_submission.csv`. */
+  readonly answerNames?: readonly string[] | undefined;
   /** `--fields`: options may call columns by these new names. */
   readonly renames?: string | undefined;
 }
@@ -30,11 +32,19 @@ export function inferSchema(evidence: Evidence, choices: TableChoices): TableSch
   if (choices.hasTarget !== true) return { ...sheet, columns: typed };
 
   const useful = typed.map((column, index): ColumnSchema => {
-    const why = column.role === 'ignored' || chosen.has(index) ? undefined : whyUseless(column, profiles[index]!, index === 0);
+    const why =
+      column.role === 'ignored' || chosen.has(index) ? undefined : whyUseless(column, profiles[index]!, index === 0, table.hasNames);
     return why === undefined ? column : { ...column, role: 'ignored', why };
   });
-  const { index, why } = findTarget(evidence, useful, choices.target);
-  const columns = useful.with(index, { ...asTarget(evidence, typed[index]!, profiles[index]!, chosen.has(index)), why });
+  const lacking = lackingInTest(evidence);
+  const { index, why } = findTarget(evidence, useful, lacking, choices.target);
+  // What is not known of new rows would give the answer away, and the model could not answer for them.
+  const known = useful.map((column, at): ColumnSchema =>
+    column.role === 'input' && lacking.has(at) && lacking.has(index) && !chosen.has(at)
+      ? { ...column, role: 'ignored', why: 'is not in the test split' }
+      : column,
+  );
+  const columns = known.with(index, { ...asTarget(evidence, typed[index]!, profiles[index]!, chosen.has(index)), why });
   // With nothing else to learn from, a column that counts is the x of a curve.
   const counter = columns.some(({ role }) => role === 'input') ? -1 : columns.findIndex((column) => column.why === countsRows);
   if (counter >= 0) columns[counter] = typed[counter]!;
@@ -110,7 +120,7 @@ const countsRows = 'counts the rows';
 const fewestCounted = 10;
 
 /** Says why a model can learn nothing from a column but the rows by heart. Undefined if it can learn from it. */
-function whyUseless({ name, type }: ColumnSchema, profile: ColumnProfile, isFirst: boolean): string | undefined {
+function whyUseless({ name, type }: ColumnSchema, profile: ColumnProfile, isFirst: boolean, hasNames: boolean): string | undefined {
   const { rows, numberCount, numbers, words, areWhole, least, greatest } = profile;
   const values = [...numbers.counts.values(), ...words.counts.values()];
   if (values.length === 1 && values[0] === rows) return 'is the same in every row';
@@ -121,6 +131,7 @@ function whyUseless({ name, type }: ColumnSchema, profile: ColumnProfile, isFirs
   }
   if (type !== 'number' || !areWhole) return undefined;
   if (isIdentifier && (numbers.novelty > 0.5 || numbers.counts.size > 100)) return 'is an identifier';
+  if (isFirst && !hasNames && least >= 1000 && greatest >= 1e6 && numbers.novelty > 0.8) return 'looks like an identifier';
   // Tables without a name for their first column have pandas's index there, from which rows may have been removed.
   const isIndex = (isFirst && name === 'column1' && greatest - least < 2 * rows) || greatest - least + 1 === rows;
   const isCounter = isIndex && numberCount === rows && rows >= fewestCounted && numbers.novelty === 1;
@@ -130,13 +141,26 @@ function whyUseless({ name, type }: ColumnSchema, profile: ColumnProfile, isFirs
 /** Names of targets, the surest first. */
 const usualTargets = [/^(target|labels?)$/i, /^(class|y|price|outcome|survived|churn|attrition|diagnosis)$/i];
 
-function findTarget(evidence: Evidence, columns: readonly ColumnSchema[], wanted: string | undefined): { index: number; why: string } {
-  const { table, testNames, renames = '' } = evidence;
+/** The indexes of the columns that the test split lacks. None if it lacks most: then its columns merely have other names. */
+function lackingInTest({ table: { names, hasNames }, testNames }: Evidence): Set<number> {
+  const lacking = testNames && hasNames ? findColumns(names, testNames).flatMap((found, index) => (found < 0 ? [index] : [])) : [];
+  return new Set(2 * lacking.length > names.length ? [] : lacking);
+}
+
+function findTarget(
+  evidence: Evidence,
+  columns: readonly ColumnSchema[],
+  lacking: ReadonlySet<number>,
+  wanted: string | undefined,
+): { index: number; why: string } {
+  const { table, answerNames = [], renames = '' } = evidence;
   if (wanted !== undefined) return { index: columnCalled(evidence, wanted, 'to predict'), why: 'was chosen' };
-  const possible = columns.flatMap(({ role, type }, index) => (role === 'input' && type !== 'date' ? [index] : []));
-  const inTest = testNames && table.hasNames ? findColumns(table.names, testNames) : [];
-  const lacking = possible.filter((index) => inTest[index] === -1);
-  if (lacking.length === 1) return { index: lacking[0]!, why: 'is the one that the test split lacks' };
+  const readable = columns.flatMap(({ role, type }, index) => (role === 'input' && type !== 'date' ? [index] : []));
+  const unknown = readable.filter((index) => lacking.has(index));
+  if (unknown.length === 1) return { index: unknown[0]!, why: 'is the one that the test split lacks' };
+  const asked = findColumns(answerNames, table.names).find((index) => unknown.includes(index));
+  if (asked !== undefined) return { index: asked, why: 'the sample submission asks for' };
+  const possible = unknown.length > 0 ? unknown : readable;
 
   const newNames = renames.split(',').map((pair) => pair.split('='));
   const fields = fieldNames(columns);
@@ -152,7 +176,13 @@ function findTarget(evidence: Evidence, columns: readonly ColumnSchema[], wanted
   const label = possible.find((index) => table.labels?.includes(columns[index]!.name));
   if (label !== undefined) return { index: label, why: 'is a label by the metadata of its file' };
   const index = possible.at(-1) ?? refuseData(`${table.path} has no column of numbers or classes to predict: ${leftOut(columns)}.`);
-  return { index, why: index === columns.length - 1 ? 'is the last' : 'is the last with numbers or classes' };
+  return {
+    index,
+    why:
+      index === columns.length - 1
+        ? 'is the last'
+        : `is the last ${unknown.length > 0 ? 'that the test split lacks' : 'with numbers or classes'}`,
+  };
 }
 
 /** `isTyped`: whether `--columns` names the column. */

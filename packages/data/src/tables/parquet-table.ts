@@ -25,6 +25,7 @@ export async function readParquetTable(paths: readonly string[]): Promise<Table>
     hasNames: true,
     areNumbered: false,
     hasUnits: false,
+    beginsLikeNames: false,
     isFromSpreadsheet: false,
     labels: columns!.filter(({ classes }) => classes !== undefined).map(({ name }) => name),
     notes: unread.length === 0 ? [] : [`Columns of ${paths[0]} that hold no single values are left out: ${shortList(unread)}.`],

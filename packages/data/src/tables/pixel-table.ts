@@ -1,19 +1,28 @@
 /** Reads tables whose rows are the pixels of one square grey image, with or without its label. */
 import type { DataKind } from '../common/data-kind.ts';
 import { type Column, columnInMemory } from '../common/file-dataset.ts';
+import type { Decision } from '../common/understanding.ts';
 import { forEachRow, quoted, refuseTable, type Table } from './table.ts';
 import type { Header, Row } from './table-rows.ts';
 
 /** A table with more columns is one of images if each column's name has a digit. In smaller ones, the names must be those of pixels. */
 const certainPixels = 64;
 
-/** Whether the rows of a table are images: its columns are numbered (`pixel0`, `1x1`), or have no names and hold bytes. */
-export function isPixelTable({ names, hasNames, areNumbered }: Header, { cells }: Row, wanted: DataKind | undefined): boolean {
+/**
+ * Whether the rows of a table are images: its columns are numbered (`pixel0`, `1x1`), or have no names and hold bytes.
+ * `hasTarget`: whether a column may be predicted, which is likelier for a few columns than that they are an image.
+ */
+export function isPixelTable(
+  { names, hasNames, areNumbered }: Header,
+  { cells }: Row,
+  wanted: DataKind | undefined,
+  hasTarget = false,
+): boolean {
   const label = labelColumn(names);
   if (label === undefined) return false;
   const isLarge = names.length > certainPixels;
   const areBytes = (): boolean => cells.slice(0, names.length).every((cell) => /^\d+(\.0*)?$/.test(cell) && Number(cell) <= 255);
-  if (!hasNames) return (isLarge || wanted !== 'numbers') && areBytes();
+  if (!hasNames) return (isLarge || (wanted !== 'numbers' && !(hasTarget && names.length < certainPixels))) && areBytes();
   // Programs number the columns of any table.
   if (areNumbered && !((isLarge || wanted === 'pictures') && areBytes())) return false;
   const pixels = names.filter((_, column) => column !== label);
@@ -22,17 +31,39 @@ export function isPixelTable({ names, hasNames, areNumbered }: Header, { cells }
 }
 
 /** The index of the column with the labels of images; -1 if all columns are pixels; undefined if they make no square. */
-function labelColumn(names: readonly string[]): number | undefined {
+function labelColumn(names: readonly string[], isLabelLast = false): number | undefined {
   const isSquare = (count: number): boolean => count > 1 && Number.isInteger(Math.sqrt(count));
   const named = names.findIndex((name) => /^(label|class|target|digit)$/i.test(name));
   if (named < 0 && isSquare(names.length)) return -1;
-  return isSquare(names.length - 1) ? Math.max(0, named) : undefined;
+  return isSquare(names.length - 1) ? (named < 0 && isLabelLast ? names.length - 1 : Math.max(0, named)) : undefined;
+}
+
+/** The decision that the label of a table of pixels is its last column, as in scikit-learn's digits. Otherwise it is the first. */
+export const lastLabel: Decision = {
+  topic: 'pixel label',
+  summary:
+    'The label is the last column, since the first is the same in every row. A first row of names, with one called label, chooses another.',
+  value: 'last',
+};
+
+export const hasLastLabel = (decisions: readonly Decision[] = []): boolean => decisions.some(({ topic }) => topic === lastLabel.topic);
+
+/** Whether a table of pixels without names has one value in its first column, and several in its last. */
+export async function endsWithLabel(table: Table): Promise<boolean> {
+  if ((table.hasNames && !table.areNumbered) || labelColumn(table.names) !== 0) return false;
+  const [first, last] = [new Set<string>(), new Set<string>()];
+  for await (const rows of table.portions())
+    for (const { cells } of rows) {
+      if (first.add(cells[0]!).size > 1) return false;
+      last.add(cells[table.names.length - 1]!);
+    }
+  return last.size > 1;
 }
 
 /** Reads the images of a table for which `isPixelTable` holds, and their labels. Throws `data-invalid`. */
-export async function readPixels(table: Table): Promise<Column[]> {
+export async function readPixels(table: Table, isLabelLast: boolean): Promise<Column[]> {
   const { path, names } = table;
-  const label = labelColumn(names)!;
+  const label = labelColumn(names, isLabelLast)!;
   const labels: number[] = [];
   const images: Uint8Array[] = [];
   await forEachRow(table, (row) => {
@@ -53,9 +84,9 @@ function bytesOf(table: Table, { line, cells }: Row): number[] {
 }
 
 /** Returns the function that reads a row as the `count` pixels of an image, with or without a label. Both throw `data-invalid`. */
-export function pixelsOfRow(table: Table, count: number): (row: Row) => Uint8Array {
+export function pixelsOfRow(table: Table, count: number, isLabelLast: boolean): (row: Row) => Uint8Array {
   const { path, names } = table;
-  const label = labelColumn(names);
+  const label = labelColumn(names, isLabelLast);
   if (label === undefined || names.length - Number(label >= 0) !== count)
     refuseTable(
       path,

@@ -1,13 +1,14 @@
 /** Chooses the reader of a table by the name of its file. */
 import { isParquet, isWorkbook } from '../common/text-reader.ts';
+import type { Understanding } from '../common/understanding.ts';
 import { readCsvTable } from './csv-table.ts';
 import { readParquetTable } from './parquet-table.ts';
 import type { Table } from './table.ts';
 import { readXlsxTable } from './xlsx-table.ts';
 
 /** Finds the columns of a table. `paths`: its file, or its shards of Parquet. `sheet` is for workbooks. Throws `data-invalid`. */
-export function readTable(paths: readonly string[], sheet?: string): Promise<Table> {
+export function readTable(paths: readonly string[], sheet?: string, understood?: Understanding): Promise<Table> {
   const path = paths[0]!;
   if (isParquet(path)) return readParquetTable(paths);
-  return isWorkbook(path) ? readXlsxTable(path, sheet) : readCsvTable(path);
+  return isWorkbook(path) ? readXlsxTable(path, sheet) : readCsvTable(path, understood);
 }

@@ -1,10 +1,12 @@
 /** Reads files of records: lines of JSON, a list in JSON, or the rows of a table or a Parquet file. */
 import { shellWord, unixAdvice } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
+import type { Understanding } from '../common/understanding.ts';
+import { formerMistakes } from '../former/tables.ts';
 import { openParquet } from './parquet.ts';
 import { createRowReader, filled, type Header, layoutOf, type Row, sampledRows, type TableLayout } from './table-rows.ts';
 import { readXlsxTable } from './xlsx-table.ts';
-import { isJson, isJsonLines, isParquet, isWorkbook, readText, startOfText } from '../common/text-reader.ts';
+import { areLinesOfJson, isJson, isJsonLines, isParquet, isWorkbook, readText, startOfText } from '../common/text-reader.ts';
 
 interface FileRecord {
   /** A value of JSON, or an object with the cells of a table's row, by the names of their columns. */
@@ -17,11 +19,11 @@ interface FileRecord {
 const maximumJson = 2 ** 27;
 
 /** Reads the records of a file, whose name decides the format. Throws `data-invalid`. */
-export function recordsOf(path: string): AsyncGenerator<FileRecord> {
+export function recordsOf(path: string, understood?: Understanding): AsyncGenerator<FileRecord> {
   if (isJsonLines(path)) return valuesOfLines(path);
   if (isParquet(path)) return rowsOfParquet(path);
   if (isWorkbook(path)) return rowsOfWorkbook(path);
-  return isJson(path) ? valuesOfList(path) : rowsOf(path);
+  return isJson(path) ? valuesOfList(path) : rowsOf(path, understood);
 }
 
 async function* rowsOfParquet(path: string): AsyncGenerator<FileRecord> {
@@ -36,9 +38,9 @@ async function* rowsOfWorkbook(path: string): AsyncGenerator<FileRecord> {
 }
 
 /** The first rows of a table in any format, by the names of their columns. */
-export async function firstRecords(path: string): Promise<Readonly<Record<string, unknown>>[]> {
+export async function firstRecords(path: string, understood?: Understanding): Promise<Readonly<Record<string, unknown>>[]> {
   if (!isParquet(path) && !isWorkbook(path)) {
-    const start = await startOfTable(path);
+    const start = await startOfTable(path, understood);
     if (start === undefined) return [];
     // The first row may be longer than the start of the file. The names are known all the same.
     return (start.rows.length === 0 ? [{ cells: [] }] : start.rows).map(({ cells }) => recordOf(start.layout, cells));
@@ -70,11 +72,12 @@ async function* valuesOfLines(path: string): AsyncGenerator<FileRecord> {
 }
 
 async function* valuesOfList(path: string): AsyncGenerator<FileRecord> {
+  if (areLinesOfJson(await startOfText(path))) return yield* valuesOfLines(path);
   let json = '';
   for await (const piece of readText(path)) {
     json += piece;
     if (json.length > maximumJson)
-      refuseData(`${path}: this list is too long to be read whole. Make lines of it: jq -c '.[]' FILE > LINES.jsonl.`);
+      refuseData(`${path}: this list is too long to be read whole. Make lines of it: jq -c '.[]' ${shellWord(path)} > lines.jsonl`);
   }
   const list = parsed(json, `${path}: this is`, 'If it has an object on each line, call it .jsonl');
   if (!Array.isArray(list)) {
@@ -95,16 +98,17 @@ function parsed(json: string, subject: string, advice: string): unknown {
   }
 }
 
-async function* rowsOf(path: string): AsyncGenerator<FileRecord> {
-  const start = await startOfTable(path);
+async function* rowsOf(path: string, understood: Understanding | undefined): AsyncGenerator<FileRecord> {
+  const start = await startOfTable(path, understood);
   if (start === undefined) return;
   const { names, separator } = start.layout;
-  const reader = createRowReader(path, start.layout);
+  const { cutsRows } = formerMistakes(understood);
+  const reader = createRowReader(path, start.layout, cutsRows);
   for await (const piece of readText(path))
     for (const { line, cells } of reader.read(piece)) {
       const place = `${path}: line ${line}`;
       const count = filled(cells);
-      if (count > names.length)
+      if (count > names.length && !cutsRows)
         refuseData(
           `${place} has ${count} columns, and the first row ${names.length}. If a text in it contains '${separator}', put the text into quotation marks.`,
         );
@@ -124,13 +128,13 @@ export interface TableStart {
 }
 
 /** Finds the columns of a table, and reads its first rows. Undefined if it has none. */
-export async function startOfTable(path: string): Promise<TableStart | undefined> {
+export async function startOfTable(path: string, understood?: Understanding): Promise<TableStart | undefined> {
   const start = await startOfText(path);
   const zero = start.indexOf('\0');
   if (zero >= 0)
     refuseData(
       `${path}: this is not a table, whatever its name says: line ${start.slice(0, zero).split('\n').length} has a zero byte. Save it as CSV, or remove such bytes${unixAdvice(`: tr -d '\\000' < ${shellWord(path)} > table.csv`, '.')}`,
     );
-  const layout = layoutOf(path, start);
+  const layout = layoutOf(path, start, understood);
   return layout && { layout, rows: [...createRowReader(path, layout).read(start)] };
 }

@@ -3,11 +3,13 @@ import type { Field } from '../common/dataset.ts';
 import type { Example } from './column-profile.ts';
 import { forEachRow, type Table } from './table.ts';
 import { dateFeatures, dateOf, featuresOfDate } from './table-dates.ts';
-import { missingNumber, missingWord, normalized, numberOf, splitUnit } from './table-numbers.ts';
+import { missingNumber, missingWord, normalized, numberOf, shortNumberOf, splitUnit } from './table-numbers.ts';
 import type { ColumnSchema } from './table-schema.ts';
 
 /** The number in a cell, or its date in milliseconds. NaN if it is missing, and undefined if the cell holds something else. */
 export function numberIn({ type, decimal, unit, dateOrder = 'mdy' }: ColumnSchema, cell: string): number | undefined {
+  const short = type === 'date' ? undefined : shortNumberOf(cell, decimal ?? '.');
+  if (short !== undefined) return short;
   const text = normalized(cell);
   let number = type === 'date' ? dateOf(text, dateOrder) : numberOf(text, decimal ?? '.');
   if (number === undefined && unit !== undefined) {

@@ -1,18 +1,20 @@
 /** Tables as data sets. Each column is a field, or each row is a label and the pixels of a square grey image, as in Kaggle's MNIST. */
 import { stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { LockstepError, shellWord } from '@lockstep/shared';
 import type { DataKind } from '../common/data-kind.ts';
 import type { DataRequest, TableChoices } from '../common/data-request.ts';
 import { type Dataset, distinguished, fieldBytes } from '../common/dataset.ts';
 import { type Column, columnInMemory, fileDataset } from '../common/file-dataset.ts';
+import { readFolder } from '../common/folder.ts';
 import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
 import { storedValue } from '../common/understanding.ts';
-import { formerColumns, withFormerSha256 } from '../former/tables.ts';
+import { formerColumns, formerMistakes, withFormerSha256 } from '../former/tables.ts';
 import { ColumnProfile } from './column-profile.ts';
 import { decimalMarksOf, withMarksOf } from './decimal-marks.ts';
 import { decisionsOn, remarksOn } from './describe-table.ts';
-import { inferSchema } from './infer-schema.ts';
-import { isPixelTable, readPixels } from './pixel-table.ts';
+import { type Evidence, inferSchema } from './infer-schema.ts';
+import { endsWithLabel, hasLastLabel, isPixelTable, lastLabel, readPixels } from './pixel-table.ts';
 import { readTable } from './read-table.ts';
 import { firstRows, forEachRow, identityOf, quoted, refuseTable, type Table } from './table.ts';
 import { readColumns, type TableColumns } from './table-columns.ts';
@@ -61,8 +63,12 @@ export async function openTable(paths: readonly string[], options: TableOptions 
   )
     return last;
 
-  const table = await readTable(paths, stored?.sheet ?? sheet);
-  const dataset = (await holdsPixels(table, wanted)) ? await pixelsOf(table) : await columnsOf(table, stored, options);
+  const table = await readTable(paths, stored?.sheet ?? sheet, options.understood);
+  const { takesAllForPixels, missesLastLabel } = formerMistakes(options.understood);
+  const dataset =
+    stored === undefined && (await holdsPixels(table, wanted, hasTarget, takesAllForPixels))
+      ? await pixelsOf(table, !missesLastLabel && (await endsWithLabel(table)))
+      : await columnsOf(table, stored, options);
   latest = { key, wanted, dataset: new WeakRef(dataset) };
   return dataset;
 }
@@ -71,26 +77,27 @@ export async function openTable(paths: readonly string[], options: TableOptions 
 export const schemaOf = ({ decisions = [] }: Pick<Dataset, 'decisions'>): TableSchema | undefined =>
   storedValue({ reading: 0, decisions }, 'columns', tableSchema);
 
-async function holdsPixels(table: Table, wanted: DataKind | undefined): Promise<boolean> {
+async function holdsPixels(table: Table, wanted: DataKind | undefined, hasTarget?: boolean, ignoresNames = false): Promise<boolean> {
   const [first = refuseTable(table.path, 'it has no rows below its names')] = await firstRows(table, 1);
-  return isPixelTable(table, first, wanted);
+  return isPixelTable(ignoresNames ? { ...table, hasNames: false } : table, first, wanted, hasTarget);
 }
 
-async function pixelsOf(table: Table): Promise<Dataset> {
-  return withFormerSha256(datasetOf(table, await readPixels(table)), table, [], undefined);
+async function pixelsOf(table: Table, isLabelLast: boolean): Promise<Dataset> {
+  const dataset = withFormerSha256(datasetOf(table, await readPixels(table, isLabelLast)), table, [], undefined);
+  return isLabelLast ? { ...distinguished(dataset, 'with the label last'), decisions: [lastLabel] } : dataset;
 }
 
 async function columnsOf(table: Table, stored: TableSchema | undefined, options: TableOptions): Promise<Dataset> {
   const { table: choices = {}, fields: renames, test = [], understood } = options;
   const profiles = await profilesOf(table, choices);
-  const testNames = stored === undefined && choices.hasTarget && test.length > 0 ? await namesIn(test, table.sheets?.read) : undefined;
+  const contest = stored === undefined && choices.hasTarget && test.length > 0 ? await namesBeside(test, table.sheets?.read) : {};
   // A table with other columns than the run began with is other data, as its SHA-256 will show.
   const isSame = stored?.columns.length === table.names.length;
-  const decided = isSame ? stored : inferSchema({ table, profiles, testNames, renames }, choices);
+  const decided = isSame ? stored : inferSchema({ table, profiles, ...contest, renames }, choices);
   const schema = { ...decided, columns: formerColumns(decided.columns, profiles, understood) };
   const wanted = schema.columns.flatMap((column, index) => (column.role === 'ignored' ? [] : [{ schema: column, index }]));
   const read = await readColumns(table, wanted, profiles[0]!.rows, schema.maximumCategories);
-  const dataset = { ...fieldsOf(table, schema, read), decisions: decisionsOn(table, schema, read) };
+  const dataset = { ...fieldsOf(table, schema, read), decisions: decisionsOn(table, schema, read, profiles) };
   const isPlain = targetOf(schema) === undefined && [choices.columns, choices.decimal, schema.sheet].every((each) => each === undefined);
   // The same files give other samples by another schema. Its reasons are for people.
   const variant = JSON.stringify(schema, (name, value: unknown) => (name === 'why' ? undefined : value));
@@ -115,6 +122,16 @@ async function profilesOf(table: Table, { decimal }: TableChoices): Promise<Colu
   return profiles;
 }
 
+/** The names of the columns in the test split, and in the example of an answer that a contest has beside it. */
+async function namesBeside(test: readonly string[], sheet: string | undefined): Promise<Pick<Evidence, 'testNames' | 'answerNames'>> {
+  const { path, files } = await readFolder(dirname(test[0]!));
+  const example = files.find((name) => /submission.*\.csv$/i.test(name));
+  return {
+    testNames: await namesIn(test, sheet),
+    answerNames: example === undefined ? undefined : await namesIn([join(path, example)], undefined),
+  };
+}
+
 /** The names of a table's columns. Undefined if it cannot be read, which matters only if the run is evaluated on it. */
 async function namesIn(paths: readonly string[], sheet: string | undefined): Promise<readonly string[] | undefined> {
   try {
@@ -125,12 +142,14 @@ async function namesIn(paths: readonly string[], sheet: string | undefined): Pro
   }
 }
 
-async function openTestTable(paths: readonly string[], training: Dataset, { table: choices }: TableOptions): Promise<Dataset> {
-  const table = await readTable(paths, choices?.sheet);
+async function openTestTable(paths: readonly string[], training: Dataset, { table: choices, understood }: TableOptions): Promise<Dataset> {
+  const table = await readTable(paths, choices?.sheet, understood);
   const schema = schemaOf(training);
-  const hasPixels = await holdsPixels(table, 'pictures');
+  const hasPixels = await holdsPixels(table, 'pictures', false, formerMistakes(understood).takesAllForPixels);
   if (schema === undefined)
-    return hasPixels ? pixelsOf(table) : refuseData(`${table.path} does not hold pixels, as ${training.source} does.`);
+    return hasPixels
+      ? pixelsOf(table, hasLastLabel(training.decisions))
+      : refuseData(`${table.path} does not hold pixels, as ${training.source} does.`);
   const names = fieldNames(schema.columns);
   const indexes = findColumns(
     schema.columns.map(({ name }) => name),

@@ -34,9 +34,33 @@ const patterns: Readonly<Record<DecimalMark, RegExp>> = {
   ',': /^(\d+|\d{1,3}(\.\d{3})+)?(,\d*)?(e[+-]?\d+)?$/i,
 };
 
+const [zero, minus] = ['0'.charCodeAt(0), '-'.charCodeAt(0)];
+
+/**
+ * Reads the usual cell, such as -12.5, several times as fast as `numberOf`; undefined for all others. Up to 15 digits and their power of
+ * ten are exact, so that their quotient has the bits that `Number` gives.
+ */
+export function shortNumberOf(cell: string, mark: DecimalMark): number | undefined {
+  const first = cell.charCodeAt(0) === minus ? 1 : 0;
+  if (cell.length === first || cell.length > first + 15) return undefined;
+  let digits = 0;
+  /** The power of ten of the decimals; 0 before the mark. */
+  let scale = 0;
+  for (let at = first; at < cell.length; at += 1) {
+    const digit = cell.charCodeAt(at) - zero;
+    if (digit >= 0 && digit <= 9) {
+      digits = digits * 10 + digit;
+      scale *= 10;
+    } else if (cell[at] === mark && scale === 0 && at > first) scale = 1;
+    else return undefined;
+  }
+  return (first === 1 ? -digits : digits) / (scale || 1);
+}
+
 export function numberOf(cell: string, mark: DecimalMark): number | undefined {
-  // Most numbers are written as JavaScript writes them.
+  // Most numbers are written as JavaScript writes them, and words begin with a letter.
   if ((mark === '.' ? /^-?\d+(\.\d+)?$/ : /^-?\d+$/).test(cell)) return Number(cell);
+  if (/^[a-df-z]/i.test(cell)) return undefined;
   const digits = digitsOf(cell);
   if (!/\d/.test(digits) || !patterns[mark].test(digits)) return undefined;
   const value = Number(digits.replaceAll(mark === '.' ? ',' : '.', '').replace(',', '.'));
@@ -48,6 +72,7 @@ const unitBehind = /^(.*\d)\s?([$€£¥₹%‰°]\S*|(?<=\s)\p{L}\S*)$/u;
 
 /** Splits '-$5', '5 %' or '70 kg' into what may be a number, and its unit. Undefined without a unit. */
 export function splitUnit(cell: string): { readonly number: string; readonly unit: string } | undefined {
+  if (/^[a-z]/i.test(cell)) return undefined;
   const [, sign, currency, amount] = unitBefore.exec(cell) ?? [];
   if (currency !== undefined) return { number: `${sign}${amount}`, unit: currency };
   const [, number, unit] = unitBehind.exec(cell) ?? [];

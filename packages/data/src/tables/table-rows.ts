@@ -1,5 +1,7 @@
 /** Reads tables as spreadsheets and programs save them (RFC 4180, with any separator): their layout, and their rows as cells. */
 import { refuseData } from '../common/refuse-data.ts';
+import type { Understanding } from '../common/understanding.ts';
+import { formerMistakes } from '../former/tables.ts';
 import { missingNumber } from './table-numbers.ts';
 
 export interface Row {
@@ -17,6 +19,8 @@ export interface Header {
   readonly areNumbered: boolean;
   /** Whether units stand below the names: `cm`, `kg`. */
   readonly hasUnits: boolean;
+  /** Whether the first row is data although it has different words, as names do: the rows below repeat them. */
+  readonly beginsLikeNames: boolean;
 }
 
 export interface TableLayout extends Header {
@@ -35,8 +39,12 @@ interface RowReader {
 /** The most characters of a row. A longer one is a mistake: a quotation mark that is not closed. */
 const maximumRow = 2 ** 27;
 
-/** Splits the text of a table into rows and cells. `path` is for messages. */
-export function createRowReader(path: string, { separator, firstLine }: Pick<TableLayout, 'separator' | 'firstLine'>): RowReader {
+/** Splits the text of a table into rows and cells. `path` is for messages. `cutsRows`: see `formerMistakes`. */
+export function createRowReader(
+  path: string,
+  { separator, firstLine }: Pick<TableLayout, 'separator' | 'firstLine'>,
+  cutsRows = false,
+): RowReader {
   let waiting = '';
   let line = 1;
   const refuse = (): never =>
@@ -45,7 +53,7 @@ export function createRowReader(path: string, { separator, firstLine }: Pick<Tab
     *read(piece) {
       waiting += separator === ' ' ? piece.replaceAll('\t', ' ') : piece;
       let start = 0;
-      for (let row = rowAt(waiting, start, separator); row !== undefined; row = rowAt(waiting, start, separator)) {
+      for (let row; (row = rowAt(waiting, start, separator, cutsRows)) !== undefined;) {
         if (line >= firstLine && row.cells.some((cell) => cell !== '' && cell !== endOfFile)) yield { line, cells: row.cells };
         line += row.lines;
         start = row.end;
@@ -70,14 +78,12 @@ interface FoundRow {
 }
 
 /** Reads the row that begins at `start`. Undefined if the text ends before the row does. */
-function rowAt(text: string, start: number, separator: string): FoundRow | undefined {
+function rowAt(text: string, start: number, separator: string, cutsRows: boolean): FoundRow | undefined {
   const newline = text.indexOf('\n', start);
   if (newline < 0) return undefined;
   const line = text.slice(start, newline);
-  if (!line.includes('"')) {
-    const cells = separator === ' ' ? line.trim().split(/\s+/) : line.split(separator);
-    return { cells: cells.map((cell) => cell.trim()), end: newline + 1, lines: 1 };
-  }
+  if (!line.includes('"'))
+    return { cells: separator === ' ' ? line.trim().split(/\s+/) : cellsOf(line, separator), end: newline + 1, lines: 1 };
   const cells: string[] = [];
   let lines = 1;
   for (let at = start; ; at += 1) {
@@ -94,10 +100,19 @@ function rowAt(text: string, start: number, separator: string): FoundRow | undef
     }
     const rest = at;
     while (at < text.length && text[at] !== separator && text[at] !== '\n') at += 1;
-    if (at === text.length) return undefined;
+    if (at === text.length && !cutsRows) return undefined;
     cells.push(cell + text.slice(rest, at).trim());
-    if (text[at] === '\n') return { cells, end: at + 1, lines };
+    if (text[at] !== separator) return { cells, end: at + 1, lines };
   }
+}
+
+/** Splits a line without quotation marks. `split` and `map` are slower. */
+function cellsOf(line: string, separator: string): string[] {
+  const cells: string[] = [];
+  let start = 0;
+  for (let end; (end = line.indexOf(separator, start)) >= 0; start = end + 1) cells.push(line.slice(start, end).trim());
+  cells.push(line.slice(start).trim());
+  return cells;
 }
 
 /** Characters that can separate cells. The first that fits is chosen. Commas are last, since cells contain them most often. */
@@ -108,36 +123,40 @@ export const sampledRows = 100;
 const saysSeparator = /^sep=(.)\n/i;
 
 /** Guesses the separator and the columns from the first rows. Rows with fewer cells above the names are titles. Undefined without rows. */
-export function layoutOf(path: string, start: string): TableLayout | undefined {
+export function layoutOf(path: string, start: string, understood?: Understanding): TableLayout | undefined {
   const said = saysSeparator.exec(start)?.[1];
   const candidates = (said === undefined ? separators : [said]).map((separator) => candidateFor(path, start, separator));
   const bySpaces = candidateFor(path, start, ' ');
   // Rows of text have spaces too, but not the same number in each. A last column of names may follow a tab.
-  if (said === undefined && bySpaces.others === 0 && candidates.every(({ width, rows }) => width === 1 || rows.every(hasListOfNumbers)))
-    candidates.unshift(bySpaces);
+  const { missesSpaces } = formerMistakes(understood);
+  const isWorse = ({ width, rows }: Candidate): boolean => width === 1 || (!missesSpaces && rows.every(hasListOfNumbers));
+  if (said === undefined && bySpaces.others === 0 && candidates.every(isWorse)) candidates.unshift(bySpaces);
   const fewest = Math.min(...candidates.map(({ others }) => others));
   const { separator, width, rows } = candidates.find(({ others }) => others === fewest)!;
   const own = rows.filter(({ line }) => said === undefined || line > 1);
-  const header = headerOf(own, width);
+  const header = headerOf(own, width, understood);
   return header && { separator, ...header };
 }
 
 /** Finds the names of `width` columns in the first rows of a table. Undefined if no row has that many cells. */
-export function headerOf(rows: readonly Row[], width: number): Omit<TableLayout, 'separator'> | undefined {
+export function headerOf(rows: readonly Row[], width: number, understood?: Understanding): Omit<TableLayout, 'separator'> | undefined {
   const at = rows.findIndex(({ cells }) => filled(cells) === width);
   const first = rows[at];
   if (first === undefined) return undefined;
   const cells = first.cells.slice(0, width);
   const below = rows.slice(at + 1);
-  const areNumbered = isMostlyNumeric(cells) && areNumberedNames(cells, below);
-  const hasNames = areNumbered || areNames(cells, below);
-  const hasUnits = hasNames && below.length > 1 && areUnits(below[0]!, below.slice(1));
+  const { takesWordsForNames, takesNamesForData } = formerMistakes(understood);
+  const areNumbered = !takesNamesForData && isMostlyNumeric(cells) && areNumberedNames(cells, below);
+  const beginsLikeNames = !takesWordsForNames && areNames(cells, below) && areWordsRepeated(cells, below);
+  const hasNames = areNumbered || (areNames(cells, below) && !beginsLikeNames);
+  const hasUnits = !takesNamesForData && hasNames && below.length > 1 && areUnits(below[0]!, below.slice(1));
   const names = cells.map((name, column) => (hasNames && name) || `column${column + 1}`);
   return {
     names,
     hasNames,
     areNumbered,
     hasUnits,
+    beginsLikeNames,
     firstLine: hasNames ? (below[hasUnits ? 1 : 0]?.line ?? Infinity) : first.line,
   };
 }
@@ -200,4 +219,12 @@ function areNames(cells: readonly string[], below: readonly Row[]): boolean {
   if (new Set(cells).size === cells.length) return true;
   const repeated = cells.filter((cell, column) => below.some((row) => row.cells[column] === cell));
   return repeated.length * 2 < cells.length;
+}
+
+/** Whether most words of a row come again in their columns, as categories do. Tables that were joined repeat the whole row of names. */
+function areWordsRepeated(cells: readonly string[], below: readonly Row[]): boolean {
+  const others = below.filter((row) => cells.some((cell, column) => row.cells[column] !== cell));
+  const words = cells.flatMap((cell, column) => (cell === '' || isNumeric(cell) ? [] : [column]));
+  const repeated = words.filter((column) => others.some((row) => row.cells[column] === cells[column]));
+  return repeated.length > 1 && repeated.length * 2 > words.length;
 }

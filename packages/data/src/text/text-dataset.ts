@@ -7,16 +7,14 @@ import { type Dataset, distinguished, type Field, type Split } from '../common/d
 import { checkedField } from '../common/file-dataset.ts';
 import { numbersIn } from '../common/reading.ts';
 import { refuseData, refuseForRecipe } from '../common/refuse-data.ts';
-import { spellsEndOfText } from './former.ts';
 import { readTokenizer, type StoredTokenizer, tokenizerOf } from './stored-tokenizer.ts';
 import type { TextFiles } from './text-files.ts';
 import { hasRecords } from '../common/text-reader.ts';
-import { firstOf, defaultTextField, unreadFields } from './texts-of-files.ts';
+import { defaultTextField, notesOnTexts } from './texts-of-files.ts';
 import { arrayFor, type OpenOptions, openTokens } from './token-file.ts';
 
 /** Size of the test split that is cut from the end of a text: this part of its samples, and at most so many: evaluations read all. */
 const defaultTestSplit = { part: 0.1, most: 5000 };
-const shownCharacters = 100;
 /** The least number of tokens in a sample, also the number without a recipe: a token and the next one. */
 const shortestSample = 2;
 
@@ -30,17 +28,14 @@ export async function openText(files: TextFiles, request: DataRequest, opening: 
   const lengthFor = (wanted: ReadingRecipe): number => lengthOf(wanted, { source, field }, stored);
   // Before the text is read, which may take long.
   const length = recipe === undefined ? shortestSample : lengthFor(recipe);
-  const spellsMark = spellsEndOfText(request.understood);
-  const tokens = await openTokens({ paths, field: from, tokenizer, spellsMark, tokenizerSha256: stored?.sha256 }, opening);
-  const first = await firstOf(paths[0]!, from);
-  const shown = first === undefined ? [] : [`The first text begins: ${JSON.stringify(first.slice(0, shownCharacters))}`];
-  const unread = await unreadFields(paths[0]!, from);
+  const texts = { paths, field: from, understood: request.understood };
+  const tokens = await openTokens({ ...texts, tokenizer, tokenizerSha256: stored?.sha256 }, opening);
   const usual = isOfSplit ? undefined : defaultTestSplit;
   const share = holdOut === undefined ? usual : { part: holdOut, most: Infinity };
   // Part of the data's SHA-256: other tokenizers and other splits make other data.
   const variant = `tokens of ${stored?.sha256 ?? 'UTF-8'}${share === undefined ? '' : `, without ${share.part}, at most ${share.most}`}`;
   const samplesOf = (size: number): Dataset => distinguished(cut({ source, tokens, field, share, split }, size), variant);
-  return { ...samplesOf(length), notes: [...notes, ...shown, ...unread], cutFor: (wanted) => samplesOf(lengthFor(wanted)) };
+  return { ...samplesOf(length), notes: [...notes, ...(await notesOnTexts(texts))], cutFor: (wanted) => samplesOf(lengthFor(wanted)) };
 }
 
 /** Parses `--fields tokens=NAME`: the recipe's name of the tokens, and the name of the text in lines of JSON and in tables. */

@@ -6,10 +6,21 @@ import type { DataKind } from '../common/data-kind.ts';
 import type { Split } from '../common/dataset.ts';
 import { commonFolder } from '../common/file-list.ts';
 import { type Folder, readFolder } from '../common/folder.ts';
-import { refuseData } from '../common/refuse-data.ts';
-import { type Part, partFor, partOfFile, testFileBeside } from '../common/split-names.ts';
-import { isAbout, isJson, isJsonLines, isParquet, isPlainText, isTextual, startOfText } from '../common/text-reader.ts';
+import { refuseData, shortList } from '../common/refuse-data.ts';
+import { type Part, partFor, partIn, partOfFile, testFileBeside } from '../common/split-names.ts';
+import {
+  areLinesOfJson,
+  isAbout,
+  isGzipText,
+  isJson,
+  isJsonLines,
+  isParquet,
+  isPlainText,
+  isTextual,
+  startOfText,
+} from '../common/text-reader.ts';
 import type { Understanding } from '../common/understanding.ts';
+import { missesLinesInJson, missesSplitsBelow } from './former.ts';
 
 export interface TextFiles {
   readonly source: string;
@@ -35,7 +46,7 @@ const maximumFolders = 20_000;
 /** Finds the texts in a folder. Undefined if it holds other data, which `holdsOther` recognises, or none. Throws `data-invalid`. */
 export async function textsInFolder(search: Search, holdsOther: (folder: Folder) => Promise<boolean>): Promise<TextFiles | undefined> {
   const files = await filesBelow(search, holdsOther);
-  const texts = files && (await textsAmong(search.path, files, search.wanted));
+  const texts = files && (await textsAmong(search, files));
   return texts === undefined || texts.length === 0 ? undefined : ofFolder(search, texts);
 }
 
@@ -49,7 +60,10 @@ export async function textFile({ path, split }: Search): Promise<TextFiles> {
 }
 
 /** Chooses the texts among files, all of one format: lines of JSON, or else plain texts, Parquet, lists of JSON, or files without a usual name. */
-async function textsAmong(path: string, files: readonly string[], wanted: DataKind | undefined): Promise<readonly string[]> {
+async function textsAmong({ path, wanted, understood }: Search, all: readonly string[]): Promise<readonly string[]> {
+  const names = new Set(all);
+  // People keep a gzip file beside what they have unpacked.
+  const files = all.filter((name) => !isGzipText(name) || !names.has(name.slice(0, -'.gz'.length)));
   const lines = files.filter(isJsonLines);
   if (lines.length > 0) return lines;
   const plain = files.filter(isPlainText);
@@ -61,34 +75,59 @@ async function textsAmong(path: string, files: readonly string[], wanted: DataKi
     const start = await startOfText(join(path, name));
     if (!isTextual(start)) continue;
     if (!isJson(name)) unnamed.push(name);
-    else if (start.trimStart().startsWith('[')) lists.push(name);
+    else if (start.trimStart().startsWith('[') || (areLinesOfJson(start) && !missesLinesInJson(understood))) lists.push(name);
   }
-  return [lists, unnamed].find((names) => names.length > 0) ?? plain;
+  return [lists, unnamed].find(({ length }) => length > 0) ?? plain;
 }
 
-function ofFolder({ path, split, folders }: Search, texts: readonly string[]): TextFiles {
+/** A text, the file or folder whose name tells its split, and that split. */
+interface PlacedText {
+  readonly name: string;
+  readonly entry: string;
+  readonly part: Part | undefined;
+}
+
+const splitsOf = (texts: readonly PlacedText[]): (Part | undefined)[] =>
+  (['train', 'test'] as const).map((split) => partFor(split, texts.map(({ part }) => part))); // prettier-ignore
+
+/** Finds the split of each text. Undefined unless there are both. */
+function withSplits({ folders, understood }: Search, texts: readonly string[]): PlacedText[] | undefined {
+  if (folders === 'classes' || folders === 'none') return undefined;
   // Splits are files or folders in the deepest folder that holds all texts, such as data/train.jsonl.
   const common = commonFolder(texts);
-  const entryOf = (name: string): string => name.slice(common.length).split('/')[0]!;
-  const entries = [...new Set(texts.map(entryOf))];
-  const parts = entries.map((entry) => (folders === 'classes' || folders === 'none' ? undefined : partOfFile(entry)));
-  const [training, heldOut] = [partFor('train', parts), partFor('test', parts)];
-  const hasSplits = training !== undefined && heldOut !== undefined;
-  const entriesOf = (part: Part | undefined): string[] => entries.filter((_, index) => parts[index] === part);
-  const own = hasSplits ? entriesOf(split === 'train' ? training : heldOut) : entries;
-  const paths = texts.filter((name) => own.includes(entryOf(name))).map((name) => join(path, name));
-  const notes: string[] = [];
-  if (hasSplits) {
-    const test = entriesOf(heldOut).map((entry) => join(path, common, entry));
-    notes.push(`The test split is ${test.join(', ')}.`);
-    const unread = entries.filter((_, index) => parts[index] !== training && parts[index] !== heldOut);
-    if (unread.length > 0)
-      notes.push(
-        `Beside the splits, ${join(path, common)} has texts that are not read: ${unread.join(', ')}. If all are to be read, give --folders classes.`,
-      );
-  }
-  const place = hasSplits && own.length === 1 ? join(path, common, own[0]!) : path;
-  return { source: `${paths.length === 1 ? 'the text' : `${paths.length} texts`} in ${place}`, paths, isOfSplit: hasSplits, notes };
+  const byEntries = texts.map((name) => {
+    const entry = name.slice(common.length).split('/')[0]!;
+    return { name, entry: common + entry, part: partOfFile(entry) };
+  });
+  if (!splitsOf(byEntries).includes(undefined)) return byEntries;
+  // Or a word anywhere in their paths, as in main/c4-train.0001.json, if most have one: the title of a book may too.
+  const byWords = texts.map((name) => ({ name, entry: name, part: partIn(name.slice(common.length)) }));
+  const areMost = 2 * byWords.filter(({ part }) => part !== undefined).length > texts.length;
+  return areMost && !splitsOf(byWords).includes(undefined) && !missesSplitsBelow(understood) ? byWords : undefined;
+}
+
+function ofFolder(search: Search, texts: readonly string[]): TextFiles {
+  const { path, split } = search;
+  const described = (names: readonly string[], place: string): Pick<TextFiles, 'source' | 'paths'> => ({
+    source: `${names.length === 1 ? 'the text' : `${names.length} texts`} in ${place}`,
+    paths: names.map((name) => join(path, name)),
+  });
+  const placed = withSplits(search, texts);
+  if (placed === undefined) return { ...described(texts, path), isOfSplit: false, notes: [] };
+  const [training, heldOut] = splitsOf(placed);
+  const entriesOf = (isWanted: (part: Part | undefined) => boolean): string[] => [
+    ...new Set(placed.filter(({ part }) => isWanted(part)).map(({ entry }) => entry)),
+  ];
+  const own = split === 'train' ? training : heldOut;
+  const [entry, other] = entriesOf((part) => part === own);
+  const unread = entriesOf((part) => part !== training && part !== heldOut);
+  const notes = [`The test split is ${shortList(entriesOf((part) => part === heldOut).map((each) => join(path, each)))}.`];
+  if (unread.length > 0)
+    notes.push(
+      `Beside the splits, ${path} has texts that are not read: ${shortList(unread)}. If all are to be read, give --folders classes.`,
+    );
+  const names = placed.filter(({ part }) => part === own).map(({ name }) => name);
+  return { ...described(names, other === undefined ? join(path, entry!) : path), isOfSplit: true, notes };
 }
 
 /** Lists all files below a folder: sorted paths, with '/'. Undefined if there is other data than text. */

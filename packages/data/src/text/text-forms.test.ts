@@ -124,12 +124,12 @@ test('an object of which nobody could say what is to be learned is refused with 
   const path = join(await place({ 'a.jsonl': lines({ 'a "word"': 'Hi', chosen: 'Hello', rejected: 'No' }) }), 'a.jsonl');
   let advice = '';
   await assert.rejects(read(path), (error: Error) => {
-    advice = /jq .*(?= FILE > TEXTS\.jsonl)/.exec(error.message)![0];
+    advice = /jq .*(?= > texts\.jsonl)/.exec(error.message)![0];
     return refused(/line 1 has no text 'text'\. Say which of its texts to read, as in --fields 'tokens=a "word"', or/)(error);
   });
   let made: string;
   try {
-    made = execFileSync('sh', ['-c', `${advice} ${path}`], { encoding: 'utf8' });
+    made = execFileSync('sh', ['-c', advice], { encoding: 'utf8' });
   } catch {
     return; // jq is not installed here.
   }

@@ -1,9 +1,10 @@
 /** Reads the texts of files: one of a plain text, and one of each JSON object or table's row, as data sets for fine-tuning have them. */
-import { shellWord } from '@lockstep/shared';
+import { nameFirst, shellWord } from '@lockstep/shared';
 import { firstRecords, recordsOf, startOfTable } from '../tables/records.ts';
 import { cellOf } from '../tables/table.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import { isNumeric } from '../tables/table-rows.ts';
+import type { Understanding } from '../common/understanding.ts';
+import { isNumeric, sampledRows } from '../tables/table-rows.ts';
 import { hasRecords, isTextTable, isTextual, readText, startOfText } from '../common/text-reader.ts';
 
 type TextRecord = Readonly<Record<string, unknown>>;
@@ -11,43 +12,57 @@ type TextRecord = Readonly<Record<string, unknown>>;
 /** The usual name of the text in JSON objects and tables. */
 export const defaultTextField = 'text';
 
-/** Reads the texts of all files, each in pieces. `field` names the text in JSON objects and tables. Throws `data-invalid`. */
-export async function* textsOf(paths: readonly string[], field: string): AsyncGenerator<AsyncIterable<string> | readonly string[]> {
-  for (const path of paths) {
+export interface TextSource {
+  readonly paths: readonly string[];
+  /** Name of the field or column that holds the text, in JSON objects and in tables. */
+  readonly field: string;
+  readonly understood?: Understanding | undefined;
+}
+
+/** Reads the texts of all files, each in pieces. Throws `data-invalid`. */
+export async function* textsOf(source: TextSource): AsyncGenerator<AsyncIterable<string> | readonly string[]> {
+  for (const path of source.paths) {
     if (!hasRecords(path)) yield readText(path);
     // Byte 0 marks the end of a text, so texts must not contain it.
-    else for await (const text of textsOfRecords(path, field)) yield [text.replace(/\r\n?/g, '\n').replaceAll('\0', '')];
+    else for await (const text of textsOfRecords(path, source)) yield [text.replace(/\r\n?/g, '\n').replaceAll('\0', '')];
   }
 }
 
-/** The first text of a file with several, to show the user what is read. */
-export async function firstOf(path: string, field: string): Promise<string | undefined> {
-  if (hasRecords(path)) for await (const text of textsOfRecords(path, field)) if (text !== '') return text;
-  return undefined;
+const shownCharacters = 100;
+
+/** Says how the first text of a file with several begins, and which fields of its first records are not learned. */
+export async function notesOnTexts(source: TextSource): Promise<string[]> {
+  const path = source.paths[0]!;
+  if (!hasRecords(path)) return [];
+  const field = await fieldOfTexts(path, source);
+  const records: TextRecord[] = [];
+  for await (const { value } of recordsOf(path, source.understood)) if (records.push(Object(value) as TextRecord) === sampledRows) break;
+  const texts = records.map((record) => textOfRecord(record, field));
+  const hasValue = (value: unknown): boolean => value !== null && value !== '' && (!Array.isArray(value) || value.length > 0);
+  // A field is read if its record gives another text without it.
+  const isRead = (name: string, { [name]: value, ...others }: TextRecord, text: string | undefined): boolean =>
+    !hasValue(value) || textOfRecord(others, field) !== text;
+  const unread = new Set(records.flatMap((record, index) => Object.keys(record).filter((name) => !isRead(name, record, texts[index]))));
+  const first = texts.find(Boolean);
+  return [
+    ...(first === undefined ? [] : [`The first text begins: ${JSON.stringify(first.slice(0, shownCharacters))}`]),
+    ...(unread.size === 0
+      ? []
+      : [
+          `Fields that are not learned: ${nameFirst([...unread], 8)} (--fields tokens=NAME reads another${isTextTable(path) ? '; --target COLUMN predicts a column instead' : ''}).`,
+        ]),
+    ...(unread.has('history') ? ['A model for chats, given with --init-from, learns the earlier turns in history too.'] : []),
+  ];
 }
 
-/** Sentences on the fields of tasks that are not learned, as far as the first records of a file have them. */
-export async function unreadFields(path: string, field: string): Promise<string[]> {
-  const found = new Set<string>();
-  let count = 0;
-  if (field === defaultTextField && hasRecords(path) && !isTextTable(path))
-    for await (const { value } of recordsOf(path)) {
-      const { history, rejected, text } = (value ?? {}) as TextRecord;
-      if (text === undefined && Array.isArray(history) && history.length > 0)
-        found.add('The earlier turns in the field history are not read. A model for chats, given with --init-from, learns them too.');
-      if (text === undefined && rejected !== undefined) found.add('Of pairs of answers, the rejected one is not read.');
-      if ((count += 1) === 100) break;
-    }
-  return [...found];
-}
-
-async function* textsOfRecords(path: string, field: string): AsyncGenerator<string> {
-  const name = isTextTable(path) ? await columnOfTexts(path, field) : field;
-  for await (const { value, place } of recordsOf(path)) {
+async function* textsOfRecords(path: string, source: TextSource): AsyncGenerator<string> {
+  const { field, understood } = source;
+  const name = await fieldOfTexts(path, source);
+  for await (const { value, place } of recordsOf(path, understood)) {
     if (typeof value !== 'object' || value === null || Array.isArray(value))
       refuseData(`${place} is not a JSON object with a text, as in {"${field}": "..."}.`);
     const record = value as TextRecord;
-    yield textOfRecord(record, name) ?? refuseData(`${place} has no text '${field}'. ${recordAdvice(record, field)}.`);
+    yield textOfRecord(record, name) ?? refuseData(`${place} has no text '${field}'. ${recordAdvice(path, record, field)}`);
   }
 }
 
@@ -83,24 +98,28 @@ export async function isTableInText(path: string): Promise<boolean> {
 /** The mean length of a column's cells, in characters, above which it holds texts, not names or titles. */
 const longCell = 50;
 
+const lengthIn = (records: readonly TextRecord[], name: string): number =>
+  records.reduce((sum, record) => sum + (textOf(record[name])?.length ?? 0), 0);
+
 /** Finds the column of texts: `field`; for 'text', also the columns of a task and its answer, or the only one with long cells. */
 function textColumn(records: readonly TextRecord[], field: string): string | undefined {
   const names = Object.keys(records[0] ?? {});
   if (textOfRecord(Object.fromEntries(names.map((name) => [name, 'a text'])), field) !== undefined) return field;
-  const lengthOf = (name: string): number => records.reduce((sum, record) => sum + (textOf(record[name])?.length ?? 0), 0);
-  const long = names.filter((name) => lengthOf(name) > longCell * records.length);
+  const long = names.filter((name) => lengthIn(records, name) > longCell * records.length);
   return field === defaultTextField && long.length === 1 ? long[0] : undefined;
 }
 
-async function columnOfTexts(path: string, field: string): Promise<string> {
-  const records = await firstRecords(path);
+async function fieldOfTexts(path: string, { field, understood }: TextSource): Promise<string> {
+  if (!isTextTable(path)) return field;
+  const records = await firstRecords(path, understood);
   if (records.length === 0)
     refuseData(`${path}: this is not a table, whatever its name says: its first rows do not form one. Save it as CSV.`);
   const names = Object.keys(records[0]!);
+  const longest = names.toSorted((one, other) => lengthIn(records, other) - lengthIn(records, one))[0];
   return (
     textColumn(records, field) ??
     refuseData(
-      `${path}: this table has no column '${field}', but ${names.join(', ')}. Say which of them is text, as in --fields ${shellWord(`tokens=${names.at(-1)}`)}.`,
+      `${path}: this table has no column '${field}', but ${names.join(', ')}. Say which of them is text, as in --fields ${shellWord(`tokens=${longest}`)}.`,
     )
   );
 }
@@ -126,7 +145,9 @@ function textOfRecord(record: TextRecord, field: string): string | undefined {
   const [asked, answers] = [valuesIn(asking), valuesIn(answering)];
   // Of a pair of answers, the rejected one is never learned.
   if (answers.length === 0) answers.push(...valuesIn(['chosen']));
-  if (asked.length === 0 || answers.length !== 1) return undefined;
+  // A chosen answer without any other field has the question in it.
+  const isWhole = Object.keys(record).every((name) => name === 'chosen' || name === 'rejected');
+  if (answers.length !== 1 || (asked.length === 0 && !isWhole)) return undefined;
   const parts = [...asked, ...answers].filter((value) => value !== null && value !== '').map(textOf);
   return parts.includes(undefined) ? undefined : (parts as string[]).reduce(joined, '');
 }
@@ -174,12 +195,12 @@ function contentText(content: unknown): string | undefined {
 }
 
 /** Says what to do about a JSON object without a text, as the end of a message. */
-function recordAdvice(record: TextRecord, field: string): string {
+function recordAdvice(path: string, record: TextRecord, field: string): string {
   const texts = Object.keys(record).filter((name) => typeof record[name] === 'string' && name !== 'rejected');
   const line = `{"${field}": "..."}`;
-  if (texts.length === 0) return `Make it an object with its whole text, as in ${line}`;
+  if (texts.length === 0) return `Make it an object with its whole text, as in ${line}.`;
   const flag = `--fields ${shellWord(`tokens=${texts[0]}`)}`;
-  if (texts.length === 1) return `Say which text to read, as in ${flag}`;
+  if (texts.length === 1) return `Say which text to read, as in ${flag}.`;
   const sum = texts.map((name) => `.[${JSON.stringify(name)}]`).join(String.raw` + "\n" + `);
-  return `Say which of its texts to read, as in ${flag}, or make lines with all of what is to be learned, ${line}: jq -c ${shellWord(`{text: (${sum})}`)} FILE > TEXTS.jsonl`;
+  return `Say which of its texts to read, as in ${flag}, or make lines with all of what is to be learned, ${line}: jq -c ${shellWord(`{text: (${sum})}`)} ${shellWord(path)} > texts.jsonl`;
 }

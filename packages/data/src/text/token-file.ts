@@ -4,19 +4,16 @@ import { join } from 'node:path';
 import { byteTokenizer, sha256, type Tokenizer } from '@lockstep/shared';
 import { cacheFolder } from '../common/cache.ts';
 import { type DataFile, openByPosition, residentFile } from '../common/data-file.ts';
-import { textsOf } from './texts-of-files.ts';
+import { spellsEndOfText } from './former.ts';
+import { type TextSource, textsOf } from './texts-of-files.ts';
 import { createWriter, openCached } from './token-cache.ts';
 import { unreadable } from '../common/refuse-data.ts';
+import { newestReading } from '../common/understanding.ts';
 
-interface Texts {
-  readonly paths: readonly string[];
-  /** Name of the field or column that holds the text, in lines of JSON and in tables. */
-  readonly field: string;
+interface Texts extends TextSource {
   readonly tokenizer: Tokenizer;
   /** SHA-256 of the tokenizer. Undefined for the tokenizer of bytes. */
   readonly tokenizerSha256: string | undefined;
-  /** Whether `<|endoftext|>` goes to the tokenizer like other text. */
-  readonly spellsMark?: boolean;
 }
 
 export interface OpenOptions {
@@ -47,7 +44,7 @@ let latest: { readonly stamp: string; readonly file: WeakRef<DataFile> } | undef
 export async function openTokens(texts: Texts, { say, recompute = false }: OpenOptions): Promise<DataFile> {
   const facts = await Promise.all(texts.paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))));
   const files = facts.map(({ size, mtimeMs }, index) => `${texts.paths[index]} ${size} ${mtimeMs}`);
-  const stamp = [conversion, ...(texts.spellsMark === true ? [mark] : []), texts.field, texts.tokenizerSha256, ...files].join('\n');
+  const stamp = [conversion, texts.understood?.reading ?? newestReading, texts.field, texts.tokenizerSha256, ...files].join('\n');
   const path = join(cacheFolder('tokens'), sha256(stamp));
   const opened = latest?.stamp === stamp ? latest.file.deref() : undefined;
   let file = recompute ? undefined : (opened ?? openCached(path, stamp));
@@ -75,16 +72,17 @@ async function convert(texts: Texts, path: string, stamp: string): Promise<DataF
 }
 
 /** Converts texts to tokens piece by piece. If there are several texts, each is followed by the token that ends a text. */
-async function* tokensOf({ paths, field, tokenizer, spellsMark = false }: Texts): AsyncGenerator<Uint8Array> {
+async function* tokensOf(texts: Texts): AsyncGenerator<Uint8Array> {
+  const { tokenizer, understood } = texts;
   const Tokens = arrayFor(tokenizer);
   const bytesOf = (tokens: readonly number[]): Uint8Array => new Uint8Array(Tokens.from(tokens).buffer);
   const encoder = new TextEncoder();
   const end = bytesOf(tokenizer.endOfText === undefined ? [] : [tokenizer.endOfText]);
   // Other tokenizers than GPT-2's would read the mark as letters.
-  const isToken = spellsMark || tokenizer.encode(mark).length === 1;
+  const isToken = spellsEndOfText(understood) || tokenizer.encode(mark).length === 1;
   let count = 0;
   let isMarked = false;
-  for await (const text of textsOf(paths, field)) {
+  for await (const text of textsOf(texts)) {
     let isOpen = false;
     for await (const part of partsOf(text)) {
       for (const [index, story] of (isToken ? [part] : part.split(endOfStory)).entries()) {

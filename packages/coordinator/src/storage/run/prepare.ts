@@ -267,7 +267,7 @@ export function checkSources(
     refuse(
       'data set',
       'Restore it, give its location with --data',
-      ` To go on with other data, such as more text, start a new run from its weights: --init-from ${shellWord(path)}. Some data that early versions misread counts as another data set (docs/upgrading.md).`,
+      ` To go on with other data, such as more text, start a new run from its weights: --init-from ${shellWord(path)}.`,
     );
 }
 
