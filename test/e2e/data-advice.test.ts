@@ -126,6 +126,15 @@ const cases: Readonly<Record<string, Case>> = {
     outcomes: ['gan 2+0'],
   },
   'several .npz files': { files: { 'a-test.npz': points(2), 'a-train.npz': points(3) }, outcomes: ['points 3+0'] },
+  'squares of numbers that are no images': {
+    files: { 'x.npy': npy('<f4', [2, 4, 4], new Float32Array(32)), 'label.npy': npy('<i4', [2], Int32Array.of(0, 1)) },
+    outcomes: ['numbers 2+0'],
+  },
+  'images under another name': {
+    files: { 'x.npy': npy('|u1', [2, 4, 4, 3], new Uint8Array(96)) },
+    fill: { 'image=NAME': 'image=x' },
+    outcomes: ['pictures 2+0'],
+  },
   'a table without a test split': { files: { 'a.csv': homes() }, data: 'a.csv', needsTestSplit: true, outcomes: ['numbers 18+2 price'] },
   'a test split without the target': {
     files: { 'train.csv': homes(), 'test.csv': 'area\n3.5' },

@@ -39,8 +39,8 @@ export class UnusablePictures {
     const unusable = new Set(this.#found.map(({ path }) => path));
     const names = files.filter(({ path }) => unusable.has(path)).map(({ name }) => prefix + name.replaceAll(',', '*'));
     const exclude = `--exclude ${names.length > maximumNamed * maximumProblems ? 'PATTERN,...' : shellWord(names.join())}`;
-    if (more.length === 0)
-      refuseData(`${first.path} cannot be used: ${first.problem}. Replace the picture, or give ${exclude} to leave it out.`, first);
+    const leaveOut = (them: string): string => (names.length < files.length ? `, or give ${exclude} to leave ${them} out` : '');
+    if (more.length === 0) refuseData(`${first.path} cannot be used: ${first.problem}. Replace the picture${leaveOut('it')}.`, first);
     const paths = grouped(this.#found, ({ problem }) => problem);
     const problems = [...paths].slice(0, maximumProblems).map(
       ([problem, of]) =>
@@ -50,8 +50,6 @@ export class UnusablePictures {
         )} (${problem})`,
     );
     const others = paths.size > maximumProblems ? '; and others' : '';
-    refuseData(
-      `${this.#found.length} pictures cannot be used: ${problems.join('; ')}${others}. Replace them, or give ${exclude} to leave them out.`,
-    );
+    refuseData(`${this.#found.length} pictures cannot be used: ${problems.join('; ')}${others}. Replace them${leaveOut('them')}.`);
   }
 }

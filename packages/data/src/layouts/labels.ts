@@ -4,11 +4,11 @@ import { shellWord } from '@lockstep/shared';
 import { z } from 'zod';
 import { baseOf, folderOf, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
-import { type Columns, valuesIn } from './annotations.ts';
+import { type Annotation, type Columns, valuesIn } from './annotations.ts';
 import { allColumns, columnsCalled, columnsNamed, columnsSchema, describeColumns } from './columns.ts';
 import { wordsOfName } from './file-names.ts';
 import { createClassIndex } from './sample-set.ts';
-import type { Samples } from './splits.ts';
+import { type Samples, tellsSplits } from './splits.ts';
 
 /** `folders`: the outermost folders that differ. `subfolders`: each folder within those is a class of its own. */
 const keywords = ['none', 'folders', 'subfolders', 'names'] as const;
@@ -82,8 +82,9 @@ function areShards(folders: LabelMap): boolean {
 
 /** The only column of all tables, whatever its name, if it has few and short values. */
 function onlyColumn(split: Samples): Columns | undefined {
-  const [only, ...more] = allColumns(split.annotations.filter(({ isSidecars }) => !isSidecars));
-  if (only === undefined || more.length > 0 || !isOneEach(split, only) || /^(partition|split)$/.test(only.letters)) return undefined;
+  const isOfSplits = ({ name, columns }: Annotation): boolean => columns.length === 1 && tellsSplits({ tables: [name], columns });
+  const [only, ...more] = allColumns(split.annotations.filter((table) => !table.isSidecars && !isOfSplits(table)));
+  if (only === undefined || more.length > 0 || !isOneEach(split, only)) return undefined;
   const values = labelsOf(split, only);
   const areShort = repeats(values) && [...values.values()].every((value) => /^\S+( \S+)?$/.test(value));
   return areShort && areClasses(values) ? { tables: only.tables, columns: only.columns } : undefined;

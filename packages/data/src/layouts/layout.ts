@@ -3,29 +3,20 @@
  * says, or else a guess. All three go the same way from there.
  */
 import { join } from 'node:path';
-import { nameFirst } from '@lockstep/shared';
 import type { DataChoices } from '../common/data-request.ts';
 import { type FileList, folderOf, type ListedFile } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Decision, storedValue } from '../common/understanding.ts';
-import { counted, fileGroups, shownName, someFiles } from '../common/wording.ts';
+import { counted } from '../common/wording.ts';
 import { type Annotation, type Annotations, findAnnotations } from './annotations.ts';
-import {
-  type CaptionSource,
-  captionSourceSchema,
-  captionsNamed,
-  captionsOf,
-  checkNoLostCaptions,
-  describeCaptions,
-  guessCaptions,
-} from './captions.ts';
+import { type CaptionSource, captionSourceSchema, captionsNamed, captionsOf, checkNoLostCaptions, guessCaptions } from './captions.ts';
 import { findCompanions } from './companions.ts';
+import { onCaptions, onCompanions, onLabels, onOtherFormats, onUnused } from './describe-layout.ts';
 import { areCaptions, wordsOfName } from './file-names.ts';
 import { createFoldersOf } from './folder-names.ts';
 import {
   checkNoEmptyClass,
   classesOf,
-  describeLabels,
   guessLabels,
   type LabelMap,
   type LabelSource,
@@ -44,6 +35,7 @@ import {
   type SplitSource,
   splitsNamed,
   splitsSchema,
+  tellsSplits,
 } from './splits.ts';
 
 /** The files of a folder, sorted into samples, what belongs to them, and what describes them. */
@@ -92,9 +84,7 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
   let captions = storedValue(understood, 'captions', captionSourceSchema);
   if (captions === undefined && choices.captions === undefined && readsCaptions) checkNoLostCaptions(training, annotations);
   captions ??= choices.captions === undefined ? guessCaptions(training) : captionsNamed(training, choices.captions);
-  // The list that gives the splits has no labels.
-  const described = { ...training, annotations: training.annotations.filter((each) => !isListOfSplits(each, splits.train)) };
-  const flat = folders === 'none' ? withoutFolders(described) : described;
+  const flat = folders === 'none' ? withoutFolders(training) : training;
   const labels =
     storedValue(understood, 'labels', labelSourceSchema) ??
     (choices.labels === undefined
@@ -117,11 +107,10 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
   const used = all.annotations.filter(({ name }) => tables.includes(name));
   const isBare = classes.length < 2 && captions === 'none' && choices.labels === undefined;
   // A table that gives the splits may have labels too, under a name that was not recognised.
-  const heldOutLists = splits.heldOut.flatMap(tablesOf);
-  const unused = all.annotations.filter(
-    (each) =>
-      !(used.includes(each) || heldOutLists.includes(each.name)) || (isBare && each.columns.length > Number('columns' in splits.train)),
-  );
+  const mayHaveLabels = ({ name, columns }: Annotation): boolean =>
+    isBare && columns.some((column) => !tellsSplits({ tables: [name], columns: [column] }));
+  const known = new Set([...tables, ...splits.heldOut.flatMap(tablesOf)]);
+  const unused = all.annotations.filter((each) => !known.has(each.name) || mayHaveLabels(each));
   const unlabelled = candidates
     .filter(({ read }) => read.length === 0)
     .map(({ source }) => `Those${describeSplit(source)} have no labels.`);
@@ -144,9 +133,6 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
 
 const tablesOf = (source: LabelSource | SplitSource | undefined): readonly string[] =>
   typeof source !== 'object' || 'folder' in source || 'folders' in source ? [] : 'list' in source ? [source.list] : source.tables;
-
-const isListOfSplits = ({ name, columns }: Annotation, source: SplitSource): boolean =>
-  'tables' in source && source.tables.includes(name) && columns.length === 1;
 
 /** The samples of a split, with their folders below that of the split, or around it. */
 function splitOf(all: Samples, source: SplitSource): Samples {
@@ -198,65 +184,4 @@ function setOf(split: Samples, source: SplitSource, labels: LabelMap, { classes,
     read,
     tables: sources.labels === 'folders' && !areFolders ? split.annotations.filter(isOfSplit).map(({ name }) => name) : [],
   };
-}
-
-function onCompanions(companions: Survey['companions']): Decision[] {
-  const reasons = [...companions].map(([reason, files]) => `${someFiles(files)}: ${reason}`);
-  if (reasons.length === 0) return [];
-  const details = fileGroups([...companions.values()].flat());
-  return [
-    {
-      topic: 'companions',
-      option: "--include '*' reads them",
-      details,
-      summary: `Not samples, since they belong to others: ${reasons.join('; ')}.`,
-    },
-  ];
-}
-
-function onLabels(source: LabelSource, labels: LabelMap, classes: readonly string[], samples: readonly ListedFile[]): Decision {
-  const decision = { topic: 'labels', option: '--labels', value: source };
-  if (source === 'none') return { ...decision, summary: 'Classes: none.' };
-  const counts = new Map<string, number>();
-  for (const label of labels.values()) counts.set(label, (counts.get(label) ?? 0) + 1);
-  const without = samples.filter((file) => !labels.has(file)).map(({ name }) => name);
-  const leftOut =
-    without.length === 0
-      ? ''
-      : ` ${counted(without.length, 'sample is', 'samples are')} left out for want of a label: ${nameFirst(without)}.`;
-  return {
-    ...decision,
-    summary: `Classes: ${classes.length.toLocaleString('en')}, from ${describeLabels(source)}: ${shortList(classes)}.${leftOut}`,
-    details: classes.map((name, index) => `${index} ${name}: ${counted(counts.get(name)!, 'sample')}`),
-    isWarning: without.length > 0,
-  };
-}
-
-function onCaptions(source: CaptionSource, { captions = [], files }: SampleSet, readsCaptions: boolean): Decision {
-  const decision = { topic: 'captions', option: '--captions', value: source };
-  if (source === 'none') return { ...decision, summary: 'Captions: none.' };
-  if (!readsCaptions) return { ...decision, summary: `Captions: the recipe does not read those in ${describeCaptions(source)}.` };
-  const count = captions.reduce((sum, { length }) => sum + length, 0);
-  const several = captions.some(({ length }) => length > 1) ? ' Each time a picture is read, the seed chooses one of its captions.' : '';
-  const isWarning = 2 * captions.filter(({ length }) => length > 0).length < files.length;
-  return { ...decision, isWarning, summary: `Captions: ${count.toLocaleString('en')}, from ${describeCaptions(source)}.${several}` };
-}
-
-function onUnused(unused: readonly Annotation[], damaged: Annotations['damaged']): Decision[] {
-  const named = unused.map(({ name, columns }) => shownName(name) + (columns.length === 0 ? '' : ` (${nameFirst(columns, 6)})`));
-  const hasColumns = unused.some(({ columns }) => columns.length > 0);
-  const advice = hasColumns ? '--labels FILE:COLUMN or --captions FILE:COLUMN reads a column' : '--splits train=FILE,test=FILE reads lists';
-  // Notes in prose are no tables, and need not be.
-  const errors = [...damaged].filter(([name]) => !name.endsWith('.txt') || name.includes('*')).map(([, error]) => error.message);
-  const summary = `Not used, although ${named.length === 1 ? 'it names' : 'they name'} samples: ${nameFirst(named)}. ${advice}.`;
-  return [
-    ...(named.length === 0 ? [] : [{ topic: 'unused', isWarning: true, details: named, summary }]),
-    ...(errors.length === 0 ? [] : [{ topic: 'damaged', isWarning: true, details: errors, summary: `Not used: ${errors[0]}` }]),
-  ];
-}
-
-function onOtherFormats({ files }: FileList): Decision[] {
-  const unread = files.filter(({ name }) => /(label|anno).*\.(mat|xml|pkl|pickle|h5|xls)$/i.test(name));
-  const summary = `Labels in this format are not read: ${someFiles(unread)}. Save them as labels.csv, with the columns file_name and label.`;
-  return unread.length === 0 ? [] : [{ topic: 'other formats', isWarning: true, summary }];
 }

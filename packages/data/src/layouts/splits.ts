@@ -5,7 +5,7 @@ import type { FolderMeaning } from '../common/data-request.ts';
 import { baseOf, bytesOf, grouped, type ListedFile, matching, withoutEnding } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { type Part, partIn, partOfFolder } from '../common/split-names.ts';
-import { type Annotation, type Columns, valuesIn } from './annotations.ts';
+import { type Annotation, type Columns, lettersOf, valuesIn } from './annotations.ts';
 import { allColumns, columnsCalled, columnsNamed, columnsSchema, describeColumns } from './columns.ts';
 
 const sourceSchema = z.union([
@@ -170,6 +170,10 @@ const codes: readonly (readonly [RegExp, Readonly<Record<string, Part>>])[] = [
   [/:is_?valid$/i, { 0: 'train', false: 'train', 1: 'validation', true: 'validation' }],
 ];
 const codesOf = ({ tables, columns }: Columns) => codes.find(([name]) => name.test(`${tables[0]}:${columns[0]}`))?.[1];
+
+/** Whether a column has the name of one that holds splits. */
+export const tellsSplits = (source: Columns): boolean =>
+  codesOf(source) !== undefined || splitColumns.includes(lettersOf(source.columns[0]!));
 
 function inColumn({ annotations }: Samples, source: Columns): SplitChoice | undefined {
   const values = [...new Set([...valuesIn(annotations, source).values()].flat())];

@@ -115,7 +115,7 @@ async function fieldOfTexts(path: string, { field, understood }: TextSource): Pr
   if (records.length === 0)
     refuseData(`${path}: this is not a table, whatever its name says: its first rows do not form one. Save it as CSV.`);
   const names = Object.keys(records[0]!);
-  const longest = names.toSorted((one, other) => lengthIn(records, other) - lengthIn(records, one))[0];
+  const longest = names.toSorted((one, other) => lengthIn(records, one) - lengthIn(records, other)).at(-1);
   return (
     textColumn(records, field) ??
     refuseData(

@@ -148,6 +148,14 @@ function recipeForFields({ source, fields, unusable = [] }: Dataset, kind: 'pict
     refuse(
       `${fields.length} columns, and a recipe reads at most ${maximumFields} fields. Save the numbers as one field: numpy.savez('data.npz', x=NUMBERS.astype('float32'), label=CLASSES.astype('int32')).`,
     );
+  const largest = fields.toSorted((one, other) => elementCount(other.shape) - elementCount(one.shape))[0]!;
+  const asNumbers = `If they are no images, give --recipe ${fields.some(({ shape }) => shape.length === 0) ? 'numbers' : 'points'}.`;
+  if (kind === 'pictures' && !fields.some(({ dtype, shape }) => dtype === 'uint8' && shape.length > 0))
+    refuse(
+      `${largest.dtype} in '${largest.name}', and images are bytes from 0 to 255. Save those from 0 to 1 as (255 * x).round().astype('uint8'), and others without the factor. ${asNumbers}`,
+    );
+  if (kind === 'numbers' && largest.dtype === 'uint8' && largest.shape.length === 3 && largest.shape[0]! <= 4)
+    refuse(`images with their channels first in '${largest.name}'. Save numpy.moveaxis(x, 1, -1), which puts them last.`);
   // One of several columns can be predicted from the others.
   if (kind === 'numbers') return fields.some(({ shape }) => shape.length === 0) ? 'numbers' : 'points';
   return fields.some(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) === 28 * 28) ? usualRecipe : 'pictures';
