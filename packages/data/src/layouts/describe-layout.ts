@@ -8,6 +8,7 @@ import type { Annotation, Annotations } from './annotations.ts';
 import { type CaptionSource, describeCaptions } from './captions.ts';
 import { describeLabels, type LabelMap, type LabelSource } from './labels.ts';
 import type { SampleSet } from './sample-set.ts';
+import { describeSplit, type SplitChoice, type SplitSource } from './splits.ts';
 
 export function onCompanions(companions: ReadonlyMap<string, readonly ListedFile[]>): Decision[] {
   const reasons = [...companions].map(([reason, files]) => `${someFiles(files)}: ${reason}`);
@@ -21,6 +22,27 @@ export function onCompanions(companions: ReadonlyMap<string, readonly ListedFile
       summary: `Not samples, since they belong to others: ${reasons.join('; ')}.`,
     },
   ];
+}
+
+interface HeldOut {
+  readonly source: SplitSource;
+  readonly read: readonly ListedFile[];
+}
+
+/** `count`: the samples of the training split. `test`: which of the `candidates` is the test split. */
+export function onSplits(
+  { train, remark = '' }: SplitChoice,
+  count: number,
+  candidates: readonly HeldOut[],
+  test: HeldOut | undefined,
+): Decision {
+  const heldOut = test === undefined ? 'none' : `${test.read.length.toLocaleString('en')}${describeSplit(test.source)}`;
+  const counts = `Splits: ${counted(count, 'sample')}${describeSplit(train)} for training, and ${heldOut} for testing.`;
+  const unlabelled = candidates
+    .filter(({ read }) => read.length === 0)
+    .map(({ source }) => `Those${describeSplit(source)} have no labels.`);
+  const summary = [counts, ...unlabelled, remark].join(' ').trim();
+  return { topic: 'splits', option: '--splits', value: { train, test: test?.source }, summary };
 }
 
 export function onLabels(source: LabelSource, labels: LabelMap, classes: readonly string[], samples: readonly ListedFile[]): Decision {

@@ -7,11 +7,10 @@ import type { DataChoices } from '../common/data-request.ts';
 import { type FileList, folderOf, type ListedFile } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Decision, storedValue } from '../common/understanding.ts';
-import { counted } from '../common/wording.ts';
 import { type Annotation, type Annotations, findAnnotations } from './annotations.ts';
 import { type CaptionSource, captionSourceSchema, captionsNamed, captionsOf, checkNoLostCaptions, guessCaptions } from './captions.ts';
 import { findCompanions } from './companions.ts';
-import { onCaptions, onCompanions, onLabels, onOtherFormats, onUnused } from './describe-layout.ts';
+import { onCaptions, onCompanions, onLabels, onOtherFormats, onSplits, onUnused } from './describe-layout.ts';
 import { areCaptions, wordsOfName } from './file-names.ts';
 import { createFoldersOf } from './folder-names.ts';
 import {
@@ -106,23 +105,14 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
   const tables = [labels, captions, splits.train, test?.source].flatMap(tablesOf).concat(test?.tables ?? []);
   const used = all.annotations.filter(({ name }) => tables.includes(name));
   const isBare = classes.length < 2 && captions === 'none' && choices.labels === undefined;
-  // A table that gives the splits may have labels too, under a name that was not recognised.
-  const mayHaveLabels = ({ name, columns }: Annotation): boolean =>
-    isBare && columns.some((column) => !tellsSplits({ tables: [name], columns: [column] }));
-  const known = new Set([...tables, ...splits.heldOut.flatMap(tablesOf)]);
-  const unused = all.annotations.filter((each) => !known.has(each.name) || mayHaveLabels(each));
-  const unlabelled = candidates
-    .filter(({ read }) => read.length === 0)
-    .map(({ source }) => `Those${describeSplit(source)} have no labels.`);
-  const counts = `${counted(train.read.length, 'sample')}${describeSplit(splits.train)} for training, and ${test === undefined ? 'none' : `${test.read.length.toLocaleString('en')}${describeSplit(test.source)}`} for testing.`;
-  const value = { train: splits.train, test: test?.source };
+  const unused = unusedOf(all.annotations, new Set([...tables, ...splits.heldOut.flatMap(tablesOf)]), isBare);
   return {
     train: train.set,
     test: test?.set,
     read: [...train.read, ...(test?.read ?? []), ...used.flatMap(({ files }) => files)],
     decisions: [
       ...onCompanions(companions),
-      { topic: 'splits', option: '--splits', value, summary: ['Splits:', counts, ...unlabelled, splits.remark ?? ''].join(' ').trim() },
+      onSplits(splits, train.read.length, candidates, test),
       onLabels(labels, trained, classes, training.samples),
       onCaptions(captions, train.set, readsCaptions),
       ...onUnused(unused, annotations.damaged),
@@ -133,6 +123,12 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
 
 const tablesOf = (source: LabelSource | SplitSource | undefined): readonly string[] =>
   typeof source !== 'object' || 'folder' in source || 'folders' in source ? [] : 'list' in source ? [source.list] : source.tables;
+
+/** `isBare`: whether no labels or captions were found. A table that gives the splits may then have some, under an unusual name. */
+function unusedOf(annotations: readonly Annotation[], used: ReadonlySet<string>, isBare: boolean): Annotation[] {
+  const hasMore = ({ name, columns }: Annotation): boolean => columns.some((column) => !tellsSplits({ tables: [name], columns: [column] }));
+  return annotations.filter((each) => !used.has(each.name) || (isBare && hasMore(each)));
+}
 
 /** The samples of a split, with their folders below that of the split, or around it. */
 function splitOf(all: Samples, source: SplitSource): Samples {
