@@ -14,6 +14,7 @@ import { observation } from './observation.ts';
 import { links } from './links.ts';
 import { type Options, parseOptions } from './options.ts';
 import { markdownOf, type Report, textOf } from './report.ts';
+import { privacy } from './privacy.ts';
 import { profile } from './profile.ts';
 import { scaling } from './scaling.ts';
 import { stragglers } from './stragglers.ts';
@@ -26,6 +27,7 @@ type Benchmark = (options: Options, say: (line: string) => void) => Promise<Repo
 const benchmarks: Readonly<Record<string, { readonly about: string; readonly run: Benchmark }>> = {
   training: { about: 'images/s of Lockstep and of PyTorch DDP, 128 images a worker', run: training },
   strong: { about: 'images/s of both with one global batch of 512', run: strong },
+  privacy: { about: 'images/s of DP-SGD (--epsilon) in Lockstep and in Opacus', run: privacy },
   profile: { about: 'where a step of training goes: computing, waiting, messages, updates', run: profile },
   synchronisation: { about: "one round's gather, sum and scatter, against Gloo's all_reduce", run: synchronisation },
   scaling: { about: 'cost of a step with 1 to 64 workers that sleep instead of computing', run: scaling },

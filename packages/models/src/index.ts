@@ -24,3 +24,4 @@ export { trainedParameters, trainingBytes, type TrainingShape } from './families
 export { resnetBase, resnetFeatures, type ResNetOptions } from './families/resnet/resnet.ts';
 export { obtainBases } from './bases/obtain-bases.ts';
 export type { Architecture } from './families/family.ts';
+export { portableLog } from './layers/portable-math.ts';

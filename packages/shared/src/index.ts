@@ -47,10 +47,13 @@ export {
   type WireFormat,
   wireFormats,
 } from './numbers/wire-format.ts';
+export { largestBatch, type Privacy, privacySchema } from './protocol/privacy.ts';
+export { normalsOf } from './numbers/kernels/noise.ts';
 export { memoryError } from './program/memory.ts';
 export { errorTable, isErrorCode, LockstepError } from './program/errors.ts';
 export {
   coordinatorKeyText,
+  faultOf as faultOfKeyFile,
   readAuthorizedWorkers,
   readCoordinatorKey,
   readToken,
@@ -155,6 +158,7 @@ export type {
   EvaluationContext,
   EvaluationSpec,
   Given as RecipeGiven,
+  GivenColumn,
   GivenData,
   GenerateContext,
   InputSpec,

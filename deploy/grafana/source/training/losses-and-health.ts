@@ -73,5 +73,15 @@ export const lossesAndHealth: Row = {
       { '{{phase}}': `sum by (phase) (lockstep_nonfinite_rounds_total{${run}})` },
       { from: 0 },
     ),
+    lines(
+      {
+        title: 'Privacy budget',
+        description: 'Of a run with --epsilon: the epsilon that it has spent so far, and its budget. Other runs have none.',
+        unit: 'short',
+        width: 24,
+      },
+      { '{{kind}}': `lockstep_privacy_epsilon{${run}}` },
+      { from: 0 },
+    ),
   ],
 };

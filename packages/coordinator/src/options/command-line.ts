@@ -55,6 +55,7 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable>[] = [
     common: [],
     others: ['shards', 'execution', 'precision', 'arithmetic', 'onNonfinite', 'audit', 'allowMixedNumerics'],
   },
+  { title: 'Differential privacy', common: [], others: ['epsilon', 'delta', 'maxGradNorm', 'privacySecret'] },
   { title: 'Speed', common: [], others: ['topology', 'wire', 'carrier', 'threads'] },
 ];
 

@@ -139,6 +139,21 @@ const fixedTable = {
       'Precision in which tensors travel. bf16: gradients in half the bytes; bf16-both: weights too; int8-both: both in a quarter. Each gives other weights',
     check: choice(wireFormats),
   },
+  epsilon: {
+    defaultDescription: 'no privacy',
+    describe: 'Train with differential privacy (DP-SGD), and spend this budget in the whole run, such as 3. Less is more private',
+    check: real(0.01, 50),
+  },
+  delta: {
+    defaultDescription: '1e-5, or less from 100,000 samples on',
+    describe: 'With --epsilon: the delta of differential privacy. It must be below one over the number of samples',
+    check: real(1e-15, 0.1),
+  },
+  maxGradNorm: {
+    defaultDescription: '1',
+    describe: "With --epsilon: L2 norm to which each sample's gradient is clipped",
+    check: real(1e-6, 1e6),
+  },
 } as const satisfies OptionTable;
 
 /** Options that a resumed run can change. Recipe, data and weights may have moved, but must have the same hashes. */
@@ -174,6 +189,11 @@ const changeableTable = {
     default: 'all',
     describe: 'What --keys encrypts. control: all but tensors. These take the next port, where others can read but not change them',
     check: choice(encryptionChoices),
+  },
+  privacySecret: {
+    defaultDescription: 'a new one in the run directory',
+    describe: 'With --epsilon: file with the secret from which batches and noise follow. It is made if it does not exist',
+    check: filePath,
   },
   insecure: { describe: 'Let other hosts connect to --bind without keys. Any of them can join the run', check: truth },
   metricsPort: { default: 9464, describe: 'HTTP port of the live page, metrics and health checks (0: any free)', check: whole(0, 65535) },

@@ -41,6 +41,7 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   }
   const options = { ...defaultsOf(optionTable), ...fromFile, ...typed } as Options;
   checkTogether(options);
+  checkPrivacy(options);
   refuseIf(
     typed.backend !== undefined && !options.spawn,
     '--backend applies to workers that the coordinator starts: add --spawn, or give --backend to each worker instead.',
@@ -93,6 +94,7 @@ const shapingOptions: (keyof Options)[] = [
   'set',
   'initOptimizer',
   'scheduleSteps',
+  'epsilon',
 ];
 
 function refuseChanges(typed: Partial<Options>, run: Values, { path, isUntrained }: Base): void {
@@ -103,7 +105,7 @@ function refuseChanges(typed: Partial<Options>, run: Values, { path, isUntrained
   const change = typed[name] === true ? flag : `${flag} ${String(typed[name])}`;
   const command = `npx --no -- coordinator --config ${shellWord(path)} --init-from ${shellWord(directory)} --init-optimizer ${change}`;
   const advice =
-    isUntrained === true || shapingOptions.includes(name)
+    isUntrained === true || run.epsilon !== undefined || shapingOptions.includes(name)
       ? 'or start a new run.'
       : `or continue from its weights in a new run: '${command}'.`;
   throw new LockstepError(
@@ -155,6 +157,21 @@ function checkTogether(options: Options): void {
     leavesHost(bind) && keys === undefined && !insecure,
     `--bind ${bind} can be reached from other hosts. Any of them could join the run, read its weights and change them. Make keys with 'npx --no -- coordinator keys' and add --keys keys; or, if every such host is trusted, add --insecure.`,
   );
+}
+
+function checkPrivacy(options: Options): void {
+  const { epsilon, wire, precision, allowMixedNumerics, keepBest } = options;
+  if (epsilon === undefined) {
+    for (const name of ['delta', 'maxGradNorm', 'privacySecret'] as const)
+      refuseIf(options[name] !== undefined, `${flagOf(name)} requires --epsilon, without which a run is not private.`);
+    return;
+  }
+  const contradicts = (isWrong: boolean, flag: string, why: string): void =>
+    refuseIf(isWrong, `--epsilon contradicts ${flag}: ${why}. Drop one of them.`);
+  contradicts(wire !== 'float32', `--wire ${wire}`, 'one sample can change a rounded sum by more than its clipped gradient');
+  contradicts(precision === 'bf16', '--precision bf16', 'rounded norms do not bound gradients');
+  contradicts(allowMixedNumerics, '--allow-mixed-numerics', 'a repeated round would give other bits, and spend the budget again');
+  contradicts(keepBest !== undefined, '--keep-best', 'evaluations have no noise, so the choice of a checkpoint is not private');
 }
 
 /** Throws `usage` if a batch has fewer samples than shards. Both numbers may be the recipe's. */

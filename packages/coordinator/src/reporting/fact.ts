@@ -10,6 +10,8 @@ export interface StepLine extends StepRecord {
   readonly step: number;
   /** Number of samples that the run has trained on so far. */
   readonly images: number;
+  /** The epsilon that a private run has spent so far. */
+  readonly privacy?: { readonly epsilon: number };
 }
 
 /** Speed of the run, and the time that remains; undefined while unknown. */

@@ -1,18 +1,26 @@
 /** Samples of numbers, as a table (CSV) and as a plot. */
 import { elementCount, gridColumns, type Recipe, sampleInput } from '@lockstep/shared';
+import { csvLine } from './csv-lines.ts';
 import { encodeGrid } from './grid.ts';
 
 /** Names of the columns in a table of samples: `size`, or `size_0`, `size_1` and so on for a field of several numbers. */
 export function columnsOf(recipe: Recipe): string[] {
+  if (recipe.columns !== undefined) return recipe.columns.map(({ name }) => name);
   const { name, spec } = sampleInput(recipe)!;
   const count = elementCount(spec.shape);
   return count === 1 ? [name] : Array.from({ length: count }, (_, index) => `${name}_${index}`);
 }
 
-export function encodeCsv(values: Float32Array, columns: readonly string[]): Buffer {
-  const lines = [Buffer.from(`${columns.join()}\n`)];
+/** `generated`: the recipe's `columns`, if it has them. Categories are then written as their names, and NaN as an empty cell. */
+export function encodeCsv(values: Float32Array, columns: readonly string[], generated?: Recipe['columns']): Buffer {
+  const lines = [Buffer.from(csvLine(columns, ','))];
+  const cellOf = (value: number, column: number): string => {
+    if (generated === undefined) return shortest(value);
+    const { names } = generated[column]!;
+    return Number.isNaN(value) ? '' : names === undefined ? shortest(value) : (names[value] ?? '');
+  };
   for (let start = 0; start < values.length; start += columns.length)
-    lines.push(Buffer.from(`${Array.from(values.subarray(start, start + columns.length), shortest).join()}\n`));
+    lines.push(Buffer.from(csvLine(Array.from(values.subarray(start, start + columns.length), cellOf), ',')));
   return Buffer.concat(lines);
 }
 

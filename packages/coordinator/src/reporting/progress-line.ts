@@ -17,6 +17,8 @@ export interface ProgressView extends Rate {
   readonly learningRates?: Readonly<Record<string, number>>;
   /** The newest results of each evaluation, by the names of the evaluation and the metric. */
   readonly evaluations?: Readonly<Record<string, Readonly<Record<string, number>>>>;
+  /** What a private run has spent so far. */
+  readonly epsilon?: number | undefined;
   readonly workersLive: number;
   readonly workersWanted: number;
   /** Which workers a stalled run waits for: 'waiting for local-1 (12 s)'. */
@@ -89,6 +91,8 @@ function parts(view: ProgressView, style: Style): string[] {
   if (losses !== '') shown.push(losses);
   if (style.losses === 'named')
     shown.push(...formatRates(view.learningRates), ...Object.entries(view.evaluations ?? {}).map(formatEvaluation));
+  if (view.epsilon !== undefined)
+    shown.push(`${style.losses === 'named' ? 'epsilon' : 'eps'} ${(Math.ceil(view.epsilon * 100) / 100).toFixed(2)}`);
   shown.push(`${style.workers}${workersLive}/${workersWanted}`);
   if (remainingSeconds !== undefined && step < steps) shown.push(`ETA ${style.duration(remainingSeconds)}`);
   return shown;

@@ -30,6 +30,7 @@ export function createProgressSink({ plan, recipe, dataset, progress, log, clock
   let stage: State['stage'] | undefined;
   const figures = {
     losses: {} as Record<string, number>,
+    epsilon: undefined as number | undefined,
     learningRates: {} as Record<string, number>,
     evaluations: {} as Record<string, Readonly<Record<string, number>>>,
   };
@@ -66,6 +67,7 @@ export function createProgressSink({ plan, recipe, dataset, progress, log, clock
       figures.losses[phase] = loss;
       for (const { name, learningRate } of networks) if (learningRate !== undefined) figures.learningRates[name] = learningRate;
     },
+    'report-step': ({ line }) => void (figures.epsilon = line.privacy?.epsilon),
     'complete-evaluation'({ line }) {
       figures.evaluations[line.evaluation] = line.metrics;
     },

@@ -7,6 +7,7 @@ import type { NotFinite } from '../training/arithmetic/round.ts';
 import { imagesPerStep } from '../training/core/cursor.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
+import { epsilonAfter } from '../training/privacy/spent.ts';
 import { type Fact, type RunSink, sinkOf } from './fact.ts';
 import { createLogSink } from './log-sink.ts';
 import type { Metrics } from './metrics/metrics.ts';
@@ -40,6 +41,7 @@ export function createRecorder(options: RecorderOptions) {
   const figures = createStepFigures(options.resumed?.partial as PartialRecord | undefined, clock.nowMs);
   const images = imagesPerStep(plan.phases, plan.run.batchSize);
   const throughput = createThroughput(images, clock.nowMs);
+  const spent = epsilonAfter(plan);
   const times = createWorkerTimes(metrics, log, clock.nowMs);
   const roster = createRoster(options);
   const tell = (fact: Fact): void => {
@@ -61,7 +63,7 @@ export function createRecorder(options: RecorderOptions) {
     'complete-step'({ cursor: { step } }) {
       const { record, seconds } = figures.completeStep();
       throughput.advance(step);
-      const line = { step, images: step * images, ...record };
+      const line = { step, images: step * images, ...record, ...(spent && { privacy: { epsilon: spent(step) } }) };
       tell({ do: 'report-step', line, images, seconds, rate: throughput.estimate(plan.totalSteps) });
     },
     'save-grid': ({ step, pictures }) => samples.write(step, pictures as Float32Array),

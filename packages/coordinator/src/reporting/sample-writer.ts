@@ -26,7 +26,7 @@ export function createSampleWriter(
     if (input === undefined) {
       const png = await encodePlot(samples, count);
       tell({ do: 'show-grid', step, png });
-      const path = await directory.writeGrid(step, png, encodeCsv(samples, columnsOf(recipe)));
+      const path = await directory.writeGrid(step, png, encodeCsv(samples, columnsOf(recipe), recipe.columns));
       return `Pictures of step ${step}: ${path}, and their numbers beside it, as .csv`;
     }
     const { shape, range } = input.spec;

@@ -1,5 +1,5 @@
 /** One run from its options to its end, for `main.ts` and `train`. What can be refused is refused before a port is opened. */
-import { type Log, readToken, type Say } from '@lockstep/shared';
+import { LockstepError, type Log, readToken, type Say } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, usualWorkers } from '../options/resolve-options.ts';
@@ -13,6 +13,8 @@ import { fineTuningBytes } from '../storage/run/fine-tuning.ts';
 import { openRun, type OpenRun } from '../storage/run/open-run.ts';
 import { type Origin, runsNear } from '../storage/run/origin.ts';
 import { checkEvaluated, prepare, type Prepared, release } from '../storage/run/prepare.ts';
+import { describePrivacy } from '../storage/run/privacy.ts';
+import { openSecret, type Secret } from '../storage/run/privacy-secret.ts';
 import type { BestEvaluation, Summary } from '../storage/run/summary.ts';
 import { finishRun } from './conclude.ts';
 import { expectDevices, type ExpectedDevices, OtherDevices } from './expected-devices.ts';
@@ -42,7 +44,8 @@ export async function coordinate(coordination: Coordination): Promise<Coordinate
   const about = origin.resumes === undefined ? undefined : aboutOf(origin.base!.file);
   const expected = await expectDevices(resolved, origin, log);
   const say: Say = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
-  const preparing = prepare(resolved, about, say, expected.kind).then((prepared) =>
+  const secret = await openSecret(resolved, origin.resumes);
+  const preparing = prepare(resolved, about, say, { devices: expected.kind, secret }).then((prepared) =>
     about === undefined ? withDownload(prepared, resolved, say) : prepared,
   );
   // It may take minutes to read the data and to download a model.
@@ -52,7 +55,7 @@ export async function coordinate(coordination: Coordination): Promise<Coordinate
     return undefined;
   }
   try {
-    return await trainIn(coordination, prepared, expected);
+    return await trainIn(coordination, prepared, expected, secret);
   } finally {
     await release(prepared);
   }
@@ -79,7 +82,7 @@ async function describeMissing({ runDir, recipe, data }: Options): Promise<strin
 
 type Access = Pick<SessionOptions, 'keys' | 'metricsToken'>;
 
-async function trainIn(coordination: Coordination, prepared: Prepared, expected: ExpectedDevices): Promise<Coordinated> {
+async function trainIn(coordination: Coordination, prepared: Prepared, expected: ExpectedDevices, secret?: Secret): Promise<Coordinated> {
   checkEvaluated(prepared);
   const { origin, resolved, logFile, log } = coordination;
   const openAccess = async (): Promise<Access> => ({
@@ -91,13 +94,14 @@ async function trainIn(coordination: Coordination, prepared: Prepared, expected:
   logFile.openAt(run.directory.logPath);
   let endedWell = false;
   try {
+    await secret?.save(run.directory.path);
     const mirror = resolved.mirrorTo === undefined ? undefined : await openMirror(resolved.mirrorTo, run, log, prepared.run.bases);
     const store = mirror?.follow(run.store) ?? run.store;
     const summary = await trainOrFinish(coordination, prepared, { ...run, store }, access, expected).catch(async (error: unknown) => {
       if (!(error instanceof OtherDevices)) throw error;
       log.info(error.message);
       // What there is to say of the data was said.
-      const other = await prepare(resolved, undefined, () => {}, error.kind);
+      const other = await prepare(resolved, undefined, () => {}, { devices: error.kind, secret });
       try {
         await run.replan(other);
         const again = { ...coordination, resolved: { ...resolved, ...error.addresses } };
@@ -137,6 +141,7 @@ async function trainOrFinish(
     await directory.rewind();
     return finishRun({ directory, best, prepared, log }, checkpoint);
   }
+  if (prepared.key !== undefined) announcePrivacy(prepared, resolved, step, log);
   const known = { checkpoint: checkpoint?.backend, config: origin.base && aboutOf(origin.base.file).backend };
   const options = { ...resolved, backend: await chooseBackend(resolved, known, log.info) };
   const devices = await devicesFor(options, prepared, run, expected, log);
@@ -149,6 +154,18 @@ async function trainOrFinish(
   for (const note of notes) if (note !== undefined) log.warn(note);
   const guessedDevices = expected.isGuess && prepared.dependsOnDevices ? expected.kind : undefined;
   return runSession({ options, prepared, run, devices, guessedDevices, best, ...access, log, startProgress, stop, isOneJob, onStep });
+}
+
+/** Says what a private run guarantees. Throws `resume-invalid` if it has steps to train, and its secret is gone. */
+function announcePrivacy(prepared: Prepared, options: Options, step: number, log: Log): void {
+  if (prepared.key?.sampler === undefined && step < prepared.totalSteps)
+    throw new LockstepError(
+      'resume-invalid',
+      `The privacy secret of the run is gone${options.privacySecret === undefined ? '' : ` from ${options.privacySecret}`}, and another would spend the budget again. Give its location with --privacy-secret FILE.`,
+    );
+  const { guarantee, gaps } = describePrivacy(prepared, options);
+  log.info(guarantee);
+  log.warn(gaps);
 }
 
 async function openBest(

@@ -47,6 +47,7 @@ import type { Prepared } from '../storage/run/prepare.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
+import { epsilonAfter } from '../training/privacy/spent.ts';
 import type { Runtime } from '../training/runtime.ts';
 import { conclude } from './conclude.ts';
 import { OtherDevices } from './expected-devices.ts';
@@ -97,7 +98,7 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
     reporting = await startReporting(session, plan, start.cursor.step, () => served, ends);
     const { http, metrics, progress, sinks } = reporting;
     const { recipe, dataset, heldOut } = prepared;
-    const batches = dataset.batches(plan);
+    const batches = dataset.batches(plan, prepared.key?.sampler);
     await Promise.all([batches.until(start.cursor), start.evaluation && heldOut!.until(start.evaluation)]);
     const isOpenToRead = session.metricsToken === undefined && !isLoopback(http.host);
     announce({ endpoint, url: http.url, link: http.link(), isOpenToRead, hasKeys: keys !== undefined, options, prepared, run, log });
@@ -138,6 +139,10 @@ async function startReporting(session: SessionOptions, plan: Plan, step: number,
   const about = { name: recipe.name, networks: plan.networks, phases: plan.phases.map(({ name }) => name) };
   const metrics = createMetrics({ recipe: about, runId: plan.runId, version, seed: options.seed, nowMs });
   metrics.planned({ term: plan.term, step, steps: plan.totalSteps, workersWanted: plan.workersWanted });
+  if (plan.run.privacy !== undefined) {
+    metrics.instruments.privacyEpsilon.set({ kind: 'budget' }, plan.run.privacy.epsilon);
+    metrics.instruments.privacyEpsilon.set({ kind: 'spent' }, epsilonAfter(plan)!(step));
+  }
   const progress = session.startProgress({ step, nowMs: nowMs() });
   ends.push(() => progress.stop());
   const { registry, workerLabel } = metrics;

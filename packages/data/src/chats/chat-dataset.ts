@@ -47,6 +47,8 @@ export async function openChats(files: TextFiles, request: DataRequest, { say }:
     refuseData(
       `${source} has nothing to learn: no text, and no chat in which the assistant answers. Give each chat a message with the role assistant.`,
     );
+  if (request.isPrivate === true && examples.texts.length > 0)
+    refuseData(`--epsilon protects single chats, and ${source} has plain text, which would be cut into many samples. Give chats alone.`);
   const predictsAll = recipe === undefined ? !hasChats : recipe.data!['indices'] === undefined;
   const length = recipe?.data!['tokens']!.shape[0] ?? lengthFor(examples, request.packing!);
   const all = [...examples.chats, ...windowsOf(examples.texts, length, source)];
@@ -57,7 +59,7 @@ export async function openChats(files: TextFiles, request: DataRequest, { say }:
   const [training, heldOut] = files.isOfSplit && request.holdOut === undefined ? [chats, undefined] : splitsOf(chats, request.holdOut);
   const own = split === 'train' ? training : (heldOut ?? chats);
   if (own.length === 0) refuseData(`${source} is too small for a test split. Give --hold-out 0.2, or leave out --evaluate-every.`);
-  const packed = pack(own.flatMap(sequencesIn), size);
+  const packed = request.isPrivate === true ? unpacked(own, size) : pack(own.flatMap(sequencesIn), size);
   const summary = summaryOf(examples, own, heldOut?.length ?? 0, packed, length);
   const decisions = [
     { topic: 'chats', summary, option: '--set context=TOKENS', value: commonSystemPrompt(own) },
@@ -83,6 +85,17 @@ export function systemPromptOf(understood: Understanding): string | undefined {
 function commonSystemPrompt(chats: readonly Chat[]): { readonly system: string } | undefined {
   const { system } = chats[0]!;
   return system !== undefined && chats.every((chat) => chat.system === system) ? { system } : undefined;
+}
+
+/** A row for each chat. Of one whose answers each have a prompt of their own, it holds the last answers, as far as they fit. */
+function unpacked(chats: readonly Chat[], { length, predictions }: RowSize): Packed {
+  const rows = chats.map(({ sequences }) => {
+    let [tokens, counted] = [0, 0];
+    const fits = (sequence: Sequence): boolean =>
+      (tokens += sequence.tokens.length - 1) <= length && (counted += countOf(sequence)) <= predictions;
+    return sequences.toReversed().filter(fits).toReversed();
+  });
+  return { shared: 0, rows };
 }
 
 const sequencesIn = ({ sequences }: Chat): readonly Sequence[] => sequences;

@@ -55,6 +55,8 @@ export interface DataRequest extends DataChoices {
   readonly table?: TableChoices | undefined;
   /** For a pretrained language model whose recipe is not known yet: pack text and chats into rows of `length` tokens, or of a chosen one. */
   readonly packing?: { readonly length: number | undefined; readonly maximum: number } | undefined;
+  /** For differential privacy: how a sample is read may not depend on the others. Chats are not packed, and the recipe numbers categories. */
+  readonly isPrivate?: boolean | undefined;
   /** The recipe that will read the data. It decides the size of images and the length of texts. */
   readonly recipe?: ReadingRecipe | undefined;
 }

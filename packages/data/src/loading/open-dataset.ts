@@ -10,6 +10,7 @@ import { type FoundSets, understandData } from './understand-data.ts';
 import { openIdx } from '../arrays/idx-dataset.ts';
 import { openPictures } from '../images/picture-dataset.ts';
 import { sizeGiven } from '../images/picture-size.ts';
+import { withNamedCategories } from '../common/named-categories.ts';
 import { withHeldOut, withNames } from '../common/selection.ts';
 import { openText } from '../text/text-dataset.ts';
 import type { OpenOptions } from '../text/token-file.ts';
@@ -20,7 +21,8 @@ export async function openDataset(request: DataRequest, opening: OpenOptions = {
   const split = holdOut === undefined ? request.split : 'train';
   const selected = (stored: Dataset): Dataset => {
     const named = fields === undefined ? stored : withNames(stored, fields);
-    return holdOut === undefined ? named : withHeldOut(named, holdOut, request.split);
+    const read = request.isPrivate === true && recipe !== undefined ? withNamedCategories(named, recipe) : named;
+    return holdOut === undefined ? read : withHeldOut(read, holdOut, request.split);
   };
   if (path === undefined) return selected(await openIdx(split));
   // A recipe that is a function of the data is not known yet.
@@ -28,6 +30,10 @@ export async function openDataset(request: DataRequest, opening: OpenOptions = {
   const isPacked = recipe === undefined ? request.packing !== undefined : readsPackedRows(recipe);
   const wanted = isPacked ? 'text' : kindReadBy(recipe, fields);
   const found = await understandData({ ...request, path, split, readsCaptions, wanted }, opening.say);
+  if (found.format === 'text' && !isPacked && request.isPrivate === true)
+    refuseData(
+      `--epsilon protects single samples, and those of ${path} are windows of one text: a sentence is in many. Fine-tune on chats instead.`,
+    );
   const dataset =
     found.format === 'text'
       ? await (isPacked ? openChats : openText)(found.texts, request, opening)

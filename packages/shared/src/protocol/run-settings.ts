@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { runBasesSchema } from '../recipe/base.ts';
 import { givenSchema } from '../recipe/recipe-rules.ts';
 import { wireFormats } from '../numbers/wire-format.ts';
+import { privacySchema } from './privacy.ts';
 
 /** How workers run a phase: operation by operation, as one graph, or as a graph that XLA compiles. Last bits may differ between them. */
 export const executions = ['eager', 'graph', 'xla'] as const;
@@ -83,6 +84,8 @@ const runSettings = z
     scheduleSteps: whole.exactOptional(),
     /** Steps between evaluations, where learning rates depend on them. */
     evaluateEvery: whole.exactOptional(),
+    /** Absent in a run without differential privacy. */
+    privacy: privacySchema.exactOptional(),
   })
   .readonly();
 export type RunSettings = z.infer<typeof runSettings>;

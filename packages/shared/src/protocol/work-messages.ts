@@ -91,6 +91,11 @@ export const work = z.object({
   sampleBytes: count,
   /** Where the batch begins in the run's stream of samples, for a worker that reads samples itself. */
   samplePosition: count.exactOptional(),
+  /** For a round of a private run that reads data: how many samples its batch has, and the seed of its random inputs. */
+  poisson: z
+    .object({ samples: count.max(2 ** 21), seed: count })
+    .readonly()
+    .exactOptional(),
   exchange: exchange.exactOptional(),
   /** Checksums of the whole weights of `sends`, with an `exchange`, since other workers pass them on. */
   checksums: listOf(z.uint32(), maximumNetworks).exactOptional(),

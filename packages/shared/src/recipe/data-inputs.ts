@@ -41,8 +41,9 @@ export function pictureInput(recipe: Recipe): (DataInput & { readonly spec: Real
   return dataInputs(recipe).find((input): input is DataInput & { readonly spec: RealSpec } => 'range' in input.spec);
 }
 
-/** The field of a recipe's data that gives generated samples their shape: images, or else the first field of float32. */
-export function sampleInput(recipe: Recipe): DataInput | undefined {
+/** The field of a recipe's data that gives generated samples their shape: rows of its `columns`, images, or else the first field of float32. */
+export function sampleInput(recipe: Recipe): Pick<DataInput, 'name' | 'spec'> | undefined {
+  if (recipe.columns !== undefined) return { name: 'row', spec: { shape: [recipe.columns.length], dtype: 'float32' } };
   return pictureInput(recipe) ?? dataInputs(recipe).find(({ dtype }) => dtype === 'float32');
 }
 

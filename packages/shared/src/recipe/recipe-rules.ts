@@ -97,6 +97,16 @@ export const givenSchema = z
     real: field.exactOptional(),
     samples: z.int().min(0),
     target: z.object({ field: name, column: z.string(), classCounts: z.array(z.int().min(0)).exactOptional() }).exactOptional(),
+    columns: z
+      .array(
+        z.object({
+          name: z.string(),
+          field: name,
+          hasMissing: z.boolean(),
+          numbers: z.object({ low: z.number(), high: z.number(), areWhole: z.boolean(), hasZeros: z.boolean() }).exactOptional(),
+        }),
+      )
+      .exactOptional(),
     settings: z.record(z.string().max(128), z.union([z.number(), z.string().max(4096), z.boolean()])),
     base: z.object({ config: z.record(z.string(), z.unknown()) }).exactOptional(),
   })
@@ -129,6 +139,10 @@ const fields = z.strictObject({
   describe: describe.optional(),
   predict: predict.optional(),
   conditionedOn: z.string().optional(),
+  columns: z
+    .array(z.strictObject({ name: z.string(), names: z.array(z.string()).optional() }))
+    .min(1)
+    .optional(),
   gridRows: whole(1, 64).optional(),
 });
 const textFields = fields.extend({ generate: text });

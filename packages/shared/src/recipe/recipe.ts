@@ -237,8 +237,16 @@ export interface Recipe<
   readonly warnsOfCopies?: boolean;
   readonly describe?: DescribeSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
   readonly predict?: PredictSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
+  /** The columns of a table whose rows `generate` returns, as [n, columns]: numbers, indices of categories, and NaN for missing values. */
+  readonly columns?: readonly GeneratedColumn[];
   /** Number of rows in a grid, of `gridColumns` images each. Default 8, or a multiple of the number of classes. */
   readonly gridRows?: number;
+}
+
+export interface GeneratedColumn {
+  readonly name: string;
+  /** The names of its categories. Absent for numbers. */
+  readonly names?: readonly string[];
 }
 
 export { gridColumns, gridPictures } from './conditioning.ts';
@@ -269,6 +277,17 @@ export interface GivenData {
   readonly [field: string]: DataSpec;
 }
 
+/** A column of a table, as its histogram describes it. In a private run that has noise, and leaves out what few samples have. */
+export interface GivenColumn {
+  /** The column's name in the table, and that of its field. */
+  readonly name: string;
+  readonly field: string;
+  /** Whether values are missing or, in a private run, of categories that are too rare to be named. */
+  readonly hasMissing: boolean;
+  /** For a column of numbers: bounds of its usual values, whether they are whole, and whether 0 is a usual one beside these. */
+  readonly numbers?: { readonly low: number; readonly high: number; readonly areWhole: boolean; readonly hasZeros: boolean };
+}
+
 /** What a recipe function gets. It is stored with the run, so that workers and resumed runs make the same recipe. */
 export interface Given<S extends Settings = Settings> {
   readonly data: GivenData;
@@ -277,6 +296,8 @@ export interface Given<S extends Settings = Settings> {
   readonly samples: number;
   /** The column of a table that is predicted, for a recipe with the setting `predict`. `classCounts`: the training samples of each class. */
   readonly target?: { readonly field: string; readonly column: string; readonly classCounts?: readonly number[] };
+  /** The columns of a table, in a private run and for a recipe with the setting `bins`. */
+  readonly columns?: readonly GivenColumn[];
   readonly settings: S;
   /** The base that `--init-from` names, if it has a config.json and the recipe has `bases`. */
   readonly base?: GivenBase;

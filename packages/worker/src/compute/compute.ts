@@ -26,6 +26,7 @@ import { createEvaluator, type Evaluator } from './evaluate.ts';
 import { computeFingerprint } from './fingerprint.ts';
 import { setGradients } from './gradients.ts';
 import { type Averages, createHeldWeights, type HeldWeights } from './held-weights.ts';
+import { type Clipping, createClipping, microBatchSize } from './private/clipping.ts';
 import type { Networks } from './recipe-functions.ts';
 import { createDataRows, createDeclaredInputs, cutSamples, drawInputs } from './rows.ts';
 import { ascending, createGradient, type GradientAnswer, type GradientJob, type ShardsJob } from './shard-gradients.ts';
@@ -34,7 +35,7 @@ import { styledPictures } from './styled-pictures.ts';
 export interface ComputeOptions {
   readonly backend: Backend;
   readonly recipe: Recipe;
-  readonly run: Pick<RunSettings, 'seed' | 'batchSize' | 'shardCount' | 'wire' | 'arithmetic' | 'bases'>;
+  readonly run: Pick<RunSettings, 'seed' | 'batchSize' | 'shardCount' | 'wire' | 'arithmetic' | 'bases' | 'privacy'>;
 }
 
 export interface Parts extends ComputeOptions {
@@ -43,6 +44,8 @@ export interface Parts extends ComputeOptions {
   readonly held: HeldWeights;
   /** The GPU that adds shards and makes noise, if the backend has one and the run's arithmetic lets it. */
   readonly device: Device | undefined;
+  /** What computes the phases of a private run that read data. */
+  readonly clipping?: Clipping | undefined;
 }
 
 /** Which pictures or texts to draw, as a WORK says it. */
@@ -117,14 +120,17 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   setArithmetic(backend.tf, arithmetic);
   setGpuArithmetic(backend.tf, arithmetic);
   setCorrections(backend.tf, arithmetic);
-  const trained = await buildNetworks(backend.tf, recipe, arithmetic);
+  const trained = await buildNetworks(backend.tf, recipe, arithmetic, run.privacy !== undefined);
   const manifests = manifestsOf(trained);
   const networks = { ...trained, ...(await openBases(backend.tf, run.bases, recipe.bases)) };
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
   const held = createHeldWeights(networks, backend);
   const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
   const device = accelerator && { accelerator, noise: createDeviceNoise(backend.tf, accelerator, recipe) };
-  const parts = { backend, recipe, run, networks, evaluator, held, device };
+  // One chat keeps a language model busy, and the gradient of its adapter is smaller than its activations.
+  const size = textGenerator(recipe)?.decode === undefined ? microBatchSize(batchSize, shardCount) : 1;
+  const clipping = run.privacy && createClipping({ backend, recipe, networks, evaluator }, run.privacy.maxGradNorm, batchSize, size);
+  const parts = { backend, recipe, run, networks, evaluator, held, device, clipping };
   const inputs = createDeclaredInputs(recipe, run, device?.noise.names);
   const updated = recipe.phases.map((phase) => updatedNetworks(phase).map((network) => manifests[network]!));
   const rounded = updated.map((each) => roundedPart(run.wire, each));
@@ -143,6 +149,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
     tensorCount: () => backend.tf.memory().numTensors,
     dispose() {
       evaluator.dispose();
+      clipping?.dispose();
       device?.noise.close();
       held.dispose();
       for (const network of Object.values(networks)) network.dispose();

@@ -42,6 +42,8 @@ interface Measured {
   readonly what: string;
   readonly inputs: readonly string[];
   readonly meansOf: MeansOf;
+  /** Whether it is a phase whose gradients are clipped sample by sample. */
+  readonly isPrivate?: boolean;
   readonly digestOf: (count: number, rows: Rows) => Promise<string>;
 }
 
@@ -61,32 +63,43 @@ export async function computeFingerprint(parts: Parts, warn?: (sentence: string)
     // With a pretrained language model, each pass takes seconds: only those that decide the bits of a step are made.
     const isThorough = textGenerator(recipe)?.decode === undefined;
     if (isThorough) await tryFunctions(parts, weights, all, sizes[0]!);
-    for (const { what, inputs, meansOf, digestOf } of all) {
-      for (const size of new Set(sizes)) {
+    for (const { what, inputs, meansOf, digestOf, isPrivate = false } of all) {
+      // Private phases have one shape for any number of samples.
+      for (const size of isPrivate ? [isThorough ? 8 : 1] : new Set(sizes)) {
         const rows = fixedRows(recipe, inputs, size);
         hash.update(await twice(parts, what, () => digestOf(size, rows)));
       }
-      if (isThorough && sizes.length > 1 && !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf)))
+      if (isThorough && (sizes.length > 1 || isPrivate) && !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf))) {
+        if (isPrivate) throw new LockstepError('recipe-invalid', mixingOf(recipe, what));
         dependent.push(what);
+      }
     }
     if (pictureGenerator(recipe) !== undefined) hash.update(await twice(parts, 'generate', () => digestOfPictures(parts, weights)));
     if (isThorough && textGenerator(recipe) !== undefined)
       hash.update(await twice(parts, 'generate', () => digestOfLogits(parts, weights)));
-    if (dependent.length > 0) warn?.(dependenceOf(recipe, dependent));
+    const remarks = [...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []), ...(parts.clipping?.remarks() ?? [])];
+    if (remarks.length > 0) warn?.(remarks.join(' '));
     return hash.digest('hex');
   } finally {
     for (const tensor of Object.values(weights).flat()) tensor.dispose();
   }
 }
 
-function measured({ recipe, evaluator }: Parts, weights: WeightsByNetwork): Measured[] {
+function measured({ recipe, evaluator, clipping }: Parts, weights: WeightsByNetwork): Measured[] {
   const phases = recipe.phases.map(({ name, inputs }, index): Measured => ({
     what: `phase '${name}'`,
     inputs,
     meansOf: evaluator.loss(index, weights),
+    isPrivate: clipping?.covers(index) === true,
     async digestOf(count, rows) {
       const drawNoise: DrawNoise = (spec, draw) => inputRows(spec, seed, noiseStream + draw, 0, 0, count);
-      const { flat, loss, ...figures } = await evaluator.phase(index, count, weights, rows, drawNoise);
+      const { flat, loss, ...figures } = await (clipping?.covers(index) === true ? clipping.sum : evaluator.phase)(
+        index,
+        count,
+        weights,
+        rows,
+        drawNoise,
+      );
       return digest([['gradient', flat], ['loss', Float32Array.of(loss)], ...named(figures)]);
     },
   }));
@@ -143,6 +156,12 @@ function dependenceOf({ name }: Recipe, functions: readonly string[]): string {
   const others =
     "divides by the number of samples that count (return that number as 'weight'), or compares samples with one another (use --shards 1)";
   return `${what} Perhaps it ${shapes}, takes the root of a mean (return the mean), ${others}: docs/recipes.md.`;
+}
+
+function mixingOf({ name }: Recipe, what: string): string {
+  const causes =
+    "compares samples with one another, takes the root of a mean, or divides by the samples that count without returning 'weight'";
+  return `Recipe '${name}', ${what} cannot be trained with --epsilon: its loss is not the mean of the losses of single samples. Perhaps it ${causes}: docs/privacy.md.`;
 }
 
 async function twice({ recipe, backend }: Parts, what: string, evaluate: () => Promise<string>): Promise<string> {

@@ -6,7 +6,7 @@ import type { Compute, Parts } from './compute.ts';
 import { normalsFromDevice, sumOnDevice } from './device-sums.ts';
 import type { DrawNoise } from './phase-pass.ts';
 import type { WeightsByNetwork } from './recipe-functions.ts';
-import { createDataRows, cutSamples, type DeclaredInputs, type FieldBytes } from './rows.ts';
+import { createDataRows, createDeclaredInputs, cutSamples, type DeclaredInputs, type FieldBytes } from './rows.ts';
 
 export interface ShardsJob {
   readonly shards: readonly number[];
@@ -17,7 +17,7 @@ export interface ShardsJob {
   readonly shardDone?: (() => void) | undefined;
 }
 
-export type GradientJob = ShardsJob & Pick<Work, 'phase' | 'round' | 'samplePosition'>;
+export type GradientJob = ShardsJob & Pick<Work, 'phase' | 'round' | 'samplePosition' | 'poisson'>;
 
 export interface GradientAnswer {
   /** The fewest nodes of the summation tree that cover the shards, one for each sum in `flats`, in shard order. */
@@ -47,36 +47,16 @@ export interface ShardsToSum extends Pick<GradientJob, 'phase' | 'shards' | 'sha
 export type Sums = Pick<GradientAnswer, 'flats' | 'outcomes'>;
 
 export function createGradient(parts: Parts, inputs: DeclaredInputs, roundedIn: readonly Rounded[]): Compute['gradient'] {
-  const { backend, recipe, run, evaluator, held, device } = parts;
-  const sizes = shardSizes(run.batchSize, run.shardCount);
+  const { backend, recipe, run, held, device, clipping } = parts;
   const dataRows = createDataRows();
 
-  const sumOnHost = async ({ phase, nodes, rounded, weights, fieldsOf, declaredOf, noiseOf, shardDone }: ShardsToSum): Promise<Sums> => {
-    const outcomes: ShardOutcome[] = [];
-    const ofShard = async (shard: number): Promise<Float32Array> => {
-      const declared = declaredOf(shard);
-      const rows = { ...declared, ...dataRows(fieldsOf(shard)) };
-      for (const name of device?.noise.names.filter((each) => each in declared) ?? [])
-        rows[name] = normalsFromDevice(backend.tf, device!, declared[name]!);
-      const { flat, ...means } = await evaluator.phase(phase, sizes[shard]!, weights, rows, noiseOf(shard));
-      Object.values(declared).forEach(free);
-      outcomes.push({ shard, ...means });
-      if (device !== undefined) flushTiny(flat);
-      atOnce(roundFlat(flat, rounded));
-      shardDone?.();
-      return flat;
-    };
-    const add = (sum: Float32Array, addend: Float32Array): Float32Array => {
-      sumInto(sum, [sum, addend], rounded);
-      free(addend);
-      return sum;
-    };
-    const flats: Float32Array[] = [];
-    for (const node of nodes) flats.push(await foldTree(node, sizes.length, ofShard, add));
-    return { flats, outcomes };
-  };
-
-  return async ({ phase, round, sampled, samples, shardDone, ...job }) => {
+  return async ({ phase, round, sampled, samples, shardDone, poisson, ...job }) => {
+    if ((poisson !== undefined) !== (clipping?.covers(phase) === true))
+      throw new Error(`the batch of round ${round} is not as private as the run`);
+    const batchSize = poisson?.samples ?? run.batchSize;
+    const sizes = shardSizes(batchSize, run.shardCount);
+    const random =
+      poisson === undefined ? inputs : createDeclaredInputs(recipe, { seed: poisson.seed, batchSize, shardCount: run.shardCount });
     const shards = ascending(job.shards);
     const spec = recipe.phases[phase]!;
     const fieldsOf = cutSamples(dataInputsOf(recipe, spec), sizes, sampled ?? shards, samples);
@@ -91,18 +71,49 @@ export function createGradient(parts: Parts, inputs: DeclaredInputs, roundedIn: 
         rounded: roundedIn[phase]!,
         weights,
         fieldsOf,
-        declaredOf: (shard) => inputs.take(round, shard, spec.inputs),
-        noiseOf: (shard) => inputs.noiseOf(round, shard),
+        declaredOf: (shard) => random.take(round, shard, spec.inputs),
+        noiseOf: (shard) => random.noiseOf(round, shard),
         shardDone,
       };
-      if (device === undefined) return sumOnHost(all);
-      return (await sumOnDevice(device, parts, all)) ?? sumOnHost({ ...all, shardDone: undefined });
+      if (device === undefined || poisson !== undefined) return sumOnHost(parts, dataRows, all);
+      return (await sumOnDevice(device, parts, all)) ?? sumOnHost(parts, dataRows, { ...all, shardDone: undefined });
     });
     const { copied } = backend;
     if (copied === undefined) return { nodes, ...sums };
     const [toDevice, fromDevice] = [copied.toDevice - before.toDevice!, copied.fromDevice - before.fromDevice!];
     return { nodes, ...sums, copied: { toDevice, fromDevice } };
   };
+}
+
+async function sumOnHost(
+  { backend, evaluator, device, clipping }: Parts,
+  dataRows: ReturnType<typeof createDataRows>,
+  all: ShardsToSum,
+): Promise<Sums> {
+  const { phase, nodes, sizes, rounded, weights, fieldsOf, declaredOf, noiseOf, shardDone } = all;
+  const isPrivate = clipping?.covers(phase) === true;
+  const outcomes: ShardOutcome[] = [];
+  const ofShard = async (shard: number): Promise<Float32Array> => {
+    const declared = declaredOf(shard);
+    const rows = { ...declared, ...dataRows(fieldsOf(shard)) };
+    for (const name of device?.noise.names.filter((each) => each in declared && !isPrivate) ?? [])
+      rows[name] = normalsFromDevice(backend.tf, device!, declared[name]!);
+    const { flat, ...means } = await (isPrivate ? clipping.sum : evaluator.phase)(phase, sizes[shard]!, weights, rows, noiseOf(shard));
+    Object.values(declared).forEach(free);
+    outcomes.push({ shard, ...means });
+    if (device !== undefined) flushTiny(flat);
+    atOnce(roundFlat(flat, rounded));
+    shardDone?.();
+    return flat;
+  };
+  const add = (sum: Float32Array, addend: Float32Array): Float32Array => {
+    sumInto(sum, [sum, addend], rounded);
+    free(addend);
+    return sum;
+  };
+  const flats: Float32Array[] = [];
+  for (const node of nodes) flats.push(await foldTree(node, sizes.length, ofShard, add));
+  return { flats, outcomes };
 }
 
 export function ascending(shards: readonly number[]): readonly number[] {

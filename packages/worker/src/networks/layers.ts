@@ -37,6 +37,20 @@ export function composeConvolution(tf: Tf, layer: Layer): void {
   });
 }
 
+interface Dense extends Pick<Convolution, 'kernel' | 'bias'> {
+  readonly activation: Convolution['activation'] | null;
+}
+
+/** Makes a dense layer a product, a sum and an activation. Clipping needs the gradient of each; TF.js's fused operation hides them. */
+export function composeDense(tf: Tf, layer: Layer): void {
+  replaceCall(tf, layer, 'Dense', (input) => {
+    const { kernel, bias, activation } = layer as unknown as Dense;
+    const rows = tf.matMul(tf.reshape(input, [-1, input.shape.at(-1)!]), kernel.read());
+    const output: Tensor = tf.reshape(bias === null ? rows : tf.add(rows, bias.read()), [...input.shape.slice(0, -1), -1]);
+    return activation?.apply(output) ?? output;
+  });
+}
+
 interface Embedding {
   readonly inputDim: number;
   readonly embeddings: Weight;

@@ -6,7 +6,7 @@ import type { Apply, Layout, LayersModel, Manifest, Manifests, Parameter, Recipe
 import { elementCount, LockstepError, newestArithmetic } from '@lockstep/shared';
 import { whereIn } from '@lockstep/models';
 import { isBatchNormalization, type LayerVariable, type Moved, reportMoments } from './batch-normalization.ts';
-import { composeAttention, composeConvolution, composeEmbedding, composeGelu, composeLayerNormalization } from './layers.ts';
+import { composeAttention, composeConvolution, composeDense, composeEmbedding, composeGelu, composeLayerNormalization } from './layers.ts';
 import { applyModel, checkInputs } from './network-inputs.ts';
 import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rules.ts';
 import { feedNoise } from './noise-layers.ts';
@@ -39,9 +39,14 @@ export interface Network {
 }
 
 /** Builds every network of the recipe, in recipe order. Throws LockstepError('recipe-invalid') for one that breaks a rule. */
-export async function buildNetworks(tf: Tf, recipe: Recipe, arithmetic = newestArithmetic): Promise<Readonly<Record<string, Network>>> {
+export async function buildNetworks(
+  tf: Tf,
+  recipe: Recipe,
+  arithmetic = newestArithmetic,
+  isPrivate = false,
+): Promise<Readonly<Record<string, Network>>> {
   const built: Record<string, Network> = {};
-  for (const name of Object.keys(recipe.networks)) built[name] = await buildNetwork(tf, recipe, name, arithmetic);
+  for (const name of Object.keys(recipe.networks)) built[name] = await buildNetwork(tf, recipe, name, arithmetic, isPrivate);
   return built;
 }
 
@@ -49,7 +54,7 @@ export function manifestsOf(networks: Readonly<Record<string, Network>>): Manife
   return Object.fromEntries(Object.entries(networks).map(([name, network]) => [name, network.manifest]));
 }
 
-async function buildNetwork(tf: Tf, recipe: Recipe, name: string, arithmetic: number): Promise<Network> {
+async function buildNetwork(tf: Tf, recipe: Recipe, name: string, arithmetic: number, isPrivate: boolean): Promise<Network> {
   const where = `Recipe '${recipe.name}', network '${name}'`;
   const build = (): Promise<LayersModel> => callBuilder(tf, recipe, name, where);
   const [model, given] = await notingSettings(tf, async () => {
@@ -65,6 +70,7 @@ async function buildNetwork(tf: Tf, recipe: Recipe, name: string, arithmetic: nu
   for (const layer of layers) {
     composeConvolution(tf, layer);
     composeAttention(tf, layer);
+    if (isPrivate) composeDense(tf, layer);
     if (arithmetic < 3) composeEmbedding(tf, layer);
     if (arithmetic > 1) composeLayerNormalization(tf, layer);
     if (arithmetic > 2) composeGelu(tf, layer);

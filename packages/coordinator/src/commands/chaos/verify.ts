@@ -4,7 +4,8 @@ import { once } from 'node:events';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LockstepError, removeDirectory } from '@lockstep/shared';
+import { exists, LockstepError, removeDirectory } from '@lockstep/shared';
+import { secretName } from '../../storage/run/privacy-secret.ts';
 import { readSummary } from '../../storage/run/run-directory.ts';
 import type { Summary } from '../../storage/run/summary.ts';
 
@@ -19,7 +20,8 @@ export async function verify(directory: string, say: (sentence: string) => void)
     say(`Training ${disturbed.steps} steps again, undisturbed.`);
     const again = join(temporary, 'run');
     const run = ['--config', join(directory, 'config.json'), '--steps', String(disturbed.steps), '--run-dir', again];
-    const lastLines = await train([...run, ...flags]);
+    const secret = join(directory, secretName);
+    const lastLines = await train([...run, ...((await exists(secret)) ? ['--privacy-secret', secret] : []), ...flags]);
     const undisturbed = await summaryOf(again, lastLines);
     if (JSON.stringify(undisturbed.weightsSha256) === JSON.stringify(disturbed.weightsSha256)) return undisturbed.weightsSha256;
     throw new LockstepError(

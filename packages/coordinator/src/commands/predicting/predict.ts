@@ -16,7 +16,7 @@ import type { NewSample, NewSamples } from '@lockstep/data';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import { drawingTable } from '../sampling/drawing.ts';
 import { trainedRunTable } from '../sampling/trained-run.ts';
-import { csvLine } from './csv-lines.ts';
+import { csvLine } from '../../reporting/csv-lines.ts';
 import { type Answering, loadAnswering, type Prediction, readTask, type Task } from './predictor.ts';
 
 const predictTable = {

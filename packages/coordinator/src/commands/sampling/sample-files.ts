@@ -22,7 +22,7 @@ export async function* pictureFiles(pictures: Float32Array, { count, shape, rang
 /** A plot and a table of samples that are numbers. */
 export async function* numberFiles(samples: Float32Array, count: number, recipe: Recipe): Files {
   yield ['all.png', await encodePlot(samples, count)];
-  yield ['samples.csv', encodeCsv(samples, columnsOf(recipe))];
+  yield ['samples.csv', encodeCsv(samples, columnsOf(recipe), recipe.columns)];
 }
 
 export async function* textFiles(texts: readonly string[]): Files {

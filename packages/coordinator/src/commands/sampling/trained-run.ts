@@ -49,7 +49,7 @@ export async function readTrainedRun(request: TrainedRunRequest, say: (sentence:
   const directory = join(path, 'checkpoints');
   const { checkpoint, path: from } = step === undefined ? await newest(directory) : await checkpointOfStep(directory, step);
   const open = readsData ? openData : ({ request }: Reading) => openFields(ignoresData ? undefined : request, checkpoint.datasetSha256);
-  const prepared = await prepare({ ...options, evaluateEvery: undefined }, aboutOf(origin.base!.file), say, 'cpu', open);
+  const prepared = await prepare({ ...options, evaluateEvery: undefined }, aboutOf(origin.base!.file), say, { open });
   await prepared.dataset.close();
   checkCheckpoint(checkpoint, from, prepared);
   return { path, options, prepared, checkpoint };

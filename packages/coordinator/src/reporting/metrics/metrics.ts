@@ -76,6 +76,7 @@ function trainingMetrics(instruments: Instruments, phases: readonly string[]): R
     },
     'report-step'({ line, images, seconds, rate }) {
       instruments.runStep.set({}, line.step);
+      if (line.privacy !== undefined) instruments.privacyEpsilon.set({ kind: 'spent' }, line.privacy.epsilon);
       instruments.steps.inc({});
       instruments.images.inc({}, images);
       instruments.stepDuration.series({}).observe(seconds);

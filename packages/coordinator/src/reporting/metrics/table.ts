@@ -54,6 +54,9 @@ export const metricTable = {
     ofNetwork,
   ),
   learningRate: gauge('lockstep_learning_rate', "The network's learning rate, if a schedule changes it.", { network: 'networks' }),
+  privacyEpsilon: gauge('lockstep_privacy_epsilon', 'The epsilon of a private run (--epsilon): what it has spent so far, and its budget.', {
+    kind: ['spent', 'budget'],
+  }),
   nonFiniteRounds: counter(
     'lockstep_nonfinite_rounds_total',
     'Rounds whose loss or gradient was not finite. Each is computed once more; if it is still not finite, the run ends or leaves the round out (--on-nonfinite).',

@@ -20,6 +20,7 @@ const kinds: readonly ChartKind[] = [
   { title: (names) => (names.length === 1 ? 'Loss' : 'Losses'), curves: (run) => run.curves, prefix: 'loss.' },
   { title: (names) => (isGan(names) ? 'Discriminator' : 'Metrics'), curves: (run) => run.curves, prefix: 'metrics.' },
   { title: () => 'Learning rate', curves: (run) => run.curves, prefix: 'learningRate.', isExact: true },
+  { title: () => 'Privacy budget spent', curves: (run) => run.curves, prefix: 'privacy.', isExact: true },
   { title: () => 'Evaluations', curves: (run) => run.evaluations, prefix: '' },
   { title: ([rate = '']) => perSecond(rate.replace('PerSecond', '')), curves: (run) => run.speed, prefix: '' },
   { title: () => 'Gradient norms', curves: (run) => run.curves, prefix: 'gradientNorm.', isLogarithmic: true },

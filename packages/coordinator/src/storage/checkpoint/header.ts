@@ -8,6 +8,7 @@ import {
   nonfinitePolicies,
   objectIn,
   precisions,
+  privacySchema,
   sha256,
   wireFormats,
 } from '@lockstep/shared';
@@ -55,6 +56,7 @@ const header = z.strictObject({
     precision: z.enum(precisions).exactOptional(),
     scheduleSteps: z.int().min(1).exactOptional(),
     evaluateEvery: z.int().min(1).exactOptional(),
+    privacy: privacySchema.exactOptional(),
   }),
   cursor: z.strictObject({ step: count, phase: count, repetition: count, round: count, samplePosition: count }),
   /** How many rounds of the step after `cursor.step` are committed. */

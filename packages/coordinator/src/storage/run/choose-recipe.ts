@@ -19,12 +19,16 @@ import { givenBase } from '../initial-weights/bases.ts';
 import { partsOf } from '../initial-weights/read.ts';
 import type { About } from './config-file.ts';
 import { finetunesLanguageModel, givenForFineTuning } from './fine-tuning.ts';
+import { withColumns } from './given-columns.ts';
+import type { Secret } from './privacy-secret.ts';
 
 export interface ChosenRecipe extends LoadedRecipe {
   /** The size chosen for all pictures, as `--picture-size` takes it, if the data has pictures of several sizes. */
   readonly pictureSize?: string | undefined;
   /** What was decided about the data together with the recipe. */
   readonly decisions?: readonly Decision[];
+  /** The noise multiplier of the statistics that a private run has computed of its table. */
+  readonly statisticsNoise?: number | undefined;
 }
 
 /** The recipe for MNIST, and for pictures of the same size. */
@@ -33,20 +37,29 @@ const usualRecipe = 'gan';
 const largestPicture = { gpu: 64, cpu: 32 } as const;
 
 /** Loads the recipe of a run, which the data decides if there is no `--recipe`. `about`: what config.json says of a run that is resumed. */
-export async function chooseRecipe(options: Options, about: About | undefined, say: Say, devices: DeviceKind): Promise<ChosenRecipe> {
+export async function chooseRecipe(
+  options: Options,
+  about: About | undefined,
+  say: Say,
+  devices: DeviceKind,
+  secret?: Secret,
+): Promise<ChosenRecipe> {
   let dataset: Dataset | undefined;
   const base = about === undefined ? await givenBase(options, say) : undefined;
   const open = async (hasTarget: boolean, largest: number = largestPicture[devices]): Promise<Dataset> => {
     const request = { ...requestOf(options, 'train', undefined, about?.data), table: tableChoicesOf(options, hasTarget) };
     return (dataset ??= await openDataset({ ...request, largestPicture: largest }, { say }));
   };
+  let statisticsNoise: number | undefined;
   const give: Give = async (defaults) => {
     if (about !== undefined) return about.given ?? givenMnist(defaults);
     if (finetunesLanguageModel(defaults)) return givenForFineTuning(options, base, defaults, devices, say);
     const data = await open(typeof defaults['predict'] === 'string', largestSideOf(defaults, options));
     const heldOut = data.fields.some(isCaption) ? await testSplit(options) : undefined;
     try {
-      const given = givenData(data, heldOut);
+      const described = withColumns(data, givenData(data, heldOut), { ...options, isWanted: 'bins' in defaults, secret, say });
+      const { given } = described;
+      ({ statisticsNoise } = described);
       if (options.recipe?.toLowerCase() === 'classifier' && given.data.label.classes === 1) refuseOneClass(data);
       const settings = withFieldNames(settingsOf(defaults, options.set ?? [], 'the recipe'), data);
       const predict = given.target?.field ?? options.target;
@@ -67,7 +80,7 @@ export async function chooseRecipe(options: Options, about: About | undefined, s
         'usage',
         `--target is for recipes that predict a column, and '${loaded.recipe.name}' does not. Drop it, or give --recipe numbers.`,
       );
-    return { ...loaded, pictureSize: dataset?.pictureSize };
+    return { ...loaded, pictureSize: dataset?.pictureSize, statisticsNoise };
   } catch (error) {
     const unread = dataset?.unusable?.find(({ name }) => options.set?.some((each) => each.endsWith(`=${name}`)));
     throw unread === undefined ? error : new LockstepError('data-invalid', unread.reason, { cause: error });

@@ -1,11 +1,22 @@
 /** config.json: every option as it was resolved, so that --config gives the same run, and `about`: what the run was made with. Pure. */
 import { resolve } from 'node:path';
-import { givenSchema, type RecipeGiven, rowNames, type RunBases, runBasesSchema, version } from '@lockstep/shared';
+import {
+  givenSchema,
+  type Privacy,
+  privacySchema,
+  type RecipeGiven,
+  rowNames,
+  type RunBases,
+  runBasesSchema,
+  version,
+} from '@lockstep/shared';
 import { fromStored, toStored, type Understanding } from '@lockstep/data';
+import { z } from 'zod';
 import { fixedOptions, type Options } from '../../options/option-table.ts';
 import { type Base, type ConfigFile, fileOptions } from '../../options/resolve-options.ts';
 import { absoluteSource } from '../initial-weights/read.ts';
 import type { Prepared } from './prepare.ts';
+import type { KeyFacts } from './privacy.ts';
 
 /** What computes a run: results of other backends and devices have other last bits, and so another fingerprint. */
 export interface Numerics {
@@ -29,6 +40,7 @@ export function configOf(options: Options, prepared: Prepared, { runId, initialS
     data: absolute(options.data),
     keys: absolute(options.keys),
     tokenizer: absolute(tokenizer?.path),
+    privacySecret: absolute(options.privacySecret),
     metricsToken: absolute(options.metricsToken),
     initFrom: options.initFrom && absoluteSource(options.initFrom),
     pictureSize,
@@ -44,6 +56,8 @@ export function configOf(options: Options, prepared: Prepared, { runId, initialS
       recipeHash: run.recipe.hash,
       given: run.recipe.given,
       bases: run.bases,
+      privacy: run.privacy,
+      privacyKey: prepared.key?.facts,
       rows: rowNames(recipe),
       data: toStored(prepared.understood),
       datasetSha256: dataset.sha256,
@@ -62,18 +76,24 @@ export interface About extends Partial<Readonly<Record<(typeof facts)[number], s
   readonly data?: Understanding;
   /** The files of the run's frozen bases, and where they last were. */
   readonly bases?: RunBases;
+  readonly privacy?: Privacy;
+  readonly privacyKey?: KeyFacts;
 }
+
+const keyFactsSchema = z.object({ salt: z.string(), check: z.string() });
 
 /** What a config.json says about the run that wrote it. Older and hand-written ones say less. */
 export function aboutOf({ about }: ConfigFile): About {
   const values = (about ?? {}) as Readonly<Record<string, unknown>>;
   const given = givenSchema.safeParse(values['given']);
   const bases = runBasesSchema.safeParse(values['bases']);
+  const [privacy, privacyKey] = [privacySchema.safeParse(values['privacy']), keyFactsSchema.safeParse(values['privacyKey'])];
   return {
     ...Object.fromEntries(facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : []))),
     ...(given.success ? { given: given.data } : {}),
     data: fromStored(values),
     ...(bases.success ? { bases: bases.data } : {}),
+    ...(privacy.success && privacyKey.success ? { privacy: privacy.data, privacyKey: privacyKey.data } : {}),
   };
 }
 

@@ -55,7 +55,8 @@ export async function givenForFineTuning(
   const given = { ...givenData(dataset), settings, base };
   dataset.close();
   const room = await roomFor(options);
-  const shape = shapeOf(given, shardRows(options, given, devices), room === wasmRoom);
+  // A private run computes one chat at a time.
+  const shape = shapeOf(given, options.epsilon === undefined ? shardRows(options, given, devices) : 1, room === wasmRoom);
   const [kept, again] = [false, true].map((recompute) => trainingBytes(config, { ...shape, recompute })) as [number, number];
   const isTight = room === undefined ? kept - again > usualActivationBytes : kept > room.bytes / room.sharers;
   const recompute = settings['recompute'] === 'auto' ? isTight : shape.recompute;

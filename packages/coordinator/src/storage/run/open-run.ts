@@ -40,7 +40,7 @@ interface Opened {
 
 export type OpenRun = Awaited<ReturnType<typeof openLocked>>;
 
-interface Opening extends Pick<Origin, 'step' | 'base'> {
+interface Opening extends Pick<Origin, 'resumes' | 'step' | 'base'> {
   readonly options: Options;
   readonly prepared: Prepared;
   readonly log: Log;
@@ -52,7 +52,7 @@ export async function openRun({ resumes, step, base }: Origin, asked: Options, p
     ...asked,
     initFrom: asked.initFrom && (await pinnedSource(asked.initFrom, recorded, (sentence) => log.info(sentence))),
   };
-  const opening = { base, step, options, prepared, log };
+  const opening = { resumes, base, step, options, prepared, log };
   if (resumes !== undefined) {
     const about = aboutOf(base!.file);
     checkSources(about, resumes, prepared);
@@ -80,7 +80,7 @@ export async function openRun({ resumes, step, base }: Origin, asked: Options, p
 /** Opens a run that no other coordinator uses, on this host (lock) or another (lease). `open` gets the outermost directory made. */
 async function openLocked(
   path: string,
-  { base, options, prepared: first, log }: Opening,
+  { resumes, base, options, prepared: first, log }: Opening,
   initialSha256: string | undefined,
   open: (firstMade: string | undefined) => Promise<Opened>,
 ) {
@@ -114,6 +114,12 @@ async function openLocked(
       },
       /** Records in config.json which backend computes the run. Call it once the first worker of a run without a checkpoint is ready. */
       computesWith(numerics: Numerics): void {
+        const before = resumes === undefined ? undefined : aboutOf(base!.file);
+        if (prepared.run.privacy !== undefined && (before?.fingerprint ?? numerics.fingerprint) !== numerics.fingerprint)
+          throw new LockstepError(
+            'numerics-mismatch',
+            `This private run began with --backend ${before!.backend}, and its worker computes other bits: repeated steps would spend the budget again. Give it workers like the first ones.`,
+          );
         const change = base === undefined ? undefined : changedNumerics(base, options, prepared, { ...numerics, initialSha256 });
         if (change !== undefined) log.warn(change);
         noting ??= directory.writeConfig(configOf(options, prepared, { runId, initialSha256, ...numerics })).catch((error: Error) => {

@@ -1,5 +1,6 @@
 /** Loads and checks everything that a run needs before it starts: recipe, data, length and, on a resume, its checkpoint. */
 import { constants } from 'node:buffer';
+import { isDeepStrictEqual } from 'node:util';
 import { copyAdvice } from '@lockstep/models';
 import {
   dataInputsOf,
@@ -7,6 +8,7 @@ import {
   fewestUsualShards,
   formerPrecision,
   judgedMetric,
+  largestBatch,
   LockstepError,
   type Manifests,
   type Recipe,
@@ -37,14 +39,24 @@ import type { Checkpoint } from '../checkpoint/header.ts';
 import { findBases, firstNamedBase } from '../initial-weights/bases.ts';
 import { chooseRecipe, type ChosenRecipe } from './choose-recipe.ts';
 import type { About } from './config-file.ts';
+import { keyOf, privacyOf } from './privacy.ts';
+import type { Secret } from './privacy-secret.ts';
 import { findTokenizer, memoryBytes } from './resources.ts';
 
 export type Prepared = Awaited<ReturnType<typeof prepare>>;
 
+interface Preparing {
+  readonly devices?: DeviceKind;
+  readonly open?: typeof openData;
+  /** The secret of a private run that is to be trained. */
+  readonly secret?: Secret | undefined;
+}
+
 /** Loads and checks recipe, data and settings. `about`: what config.json says of a run that is resumed, or whose model is used. */
-export async function prepare(asked: Options, about: About | undefined, say: Say, devices: DeviceKind = 'cpu', open = openData) {
-  const chosen = await chooseRecipe(asked, about, say, devices);
-  const { recipe, hash, file, given, decisions = [], pictureSize = asked.pictureSize, ...former } = chosen;
+export async function prepare(asked: Options, about: About | undefined, say: Say, how: Preparing = {}) {
+  const { devices = 'cpu', open = openData, secret } = how;
+  const chosen = await chooseRecipe(asked, about, say, devices, secret);
+  const { recipe, hash, file, given, decisions = [], pictureSize = asked.pictureSize, statisticsNoise, ...former } = chosen;
   const options = { ...asked, pictureSize };
   const onGpu = devices === 'gpu' && options.batchSize === undefined ? recipe.onGpu : undefined;
   const batchSize = options.batchSize ?? onGpu?.batchSize ?? recipe.batchSize;
@@ -53,7 +65,8 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
   checkBatch(batchSize, shardCount);
   checkBatchMemory(recipe, batchSize, options);
   const { sources, tokenizer, request } = await trainingRequest(asked, chosen, about, say);
-  const reading = { request, recipe, seed: options.seed, batchSize, recompute: options.verifyData, say: onceEach(say) };
+  const mostSamples = options.epsilon === undefined ? batchSize : largestBatch(batchSize);
+  const reading = { request, recipe, seed: options.seed, batchSize: mostSamples, recompute: options.verifyData, say: onceEach(say) };
   const asksFor = evaluationsOf(recipe, options, about === undefined);
   const opened = <T>(opening: Promise<T>): Promise<T> =>
     opening.catch((error: unknown) => {
@@ -62,26 +75,21 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
   const dataset = await opened(open(reading));
   try {
     for (const decision of decisions) say(sentenceOf(decision), decision.isWarning);
-    const phases = phasesOf(recipe);
-    const stepImages = imagesPerStep(phases, batchSize);
-    const totalSteps = options.steps ?? stepsOf(options.epochs, onGpu?.epochs ?? recipe.epochs, dataset, stepImages);
-    const epochSteps = Math.max(1, Math.round(dataset.count / stepImages));
-    // Fine-tuning is evaluated unasked, since it soon learns its data by heart.
-    const usualEvery = dataset.chats?.hasTestSplit === true ? Math.min(epochSteps, usualGrids.gridEverySteps) : undefined;
-    const evaluations = asksFor ?? (usualEvery === undefined ? undefined : recipe.evaluations);
-    const evaluateEvery = options.evaluateEvery === 'epoch' ? epochSteps : (options.evaluateEvery ?? usualEvery ?? 0);
-    const scheduleSteps = spansRun(recipe) ? (options.scheduleSteps ?? totalSteps) : undefined;
-    // Last, since a base may take long to download.
-    const bases = await findBases(sources, about?.bases, say);
-    const run: RunSettings = {
+    const length = lengthOf(options, recipe, dataset, { batchSize, onGpu, asksFor });
+    const { phases, totalSteps, evaluations, evaluateEvery, scheduleSteps } = length;
+    const settings: RunSettings = {
       recipe: { name: recipe.name, hash, ...(given === undefined ? {} : { given }) },
-      ...(bases === undefined ? {} : { bases }),
       batchSize,
       shardCount,
       ...numericSettings(options),
       ...(scheduleSteps === undefined ? {} : { scheduleSteps }),
       ...(reducedNetwork(recipe) === undefined || evaluateEvery === 0 ? {} : { evaluateEvery }),
     };
+    const planned = { run: settings, recipe, phases, totalSteps, dataset };
+    const privacy = await privacyOf(options, about, planned, statisticsNoise);
+    // Last, since a base may take long to download.
+    const bases = await findBases(sources, about?.bases, say);
+    const run: RunSettings = { ...settings, ...(bases && { bases }), ...(privacy && { privacy }) };
     return {
       recipe: scheduleSteps === undefined ? recipe : withScheduleSteps(recipe, scheduleSteps),
       /** Absolute path of the recipe's file; undefined for a recipe that is built in. */
@@ -89,6 +97,8 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
       /** Hashes that earlier versions stored for this recipe. */
       formerRecipe: former,
       run,
+      /** What follows from the secret of a private run: its batches and their noise. */
+      key: secret && keyOf(secret, about?.privacyKey, options, { ...planned, run }),
       /** The size of the data's pictures: `--picture-size`, or the one that was chosen. */
       pictureSize,
       /** Whether the run would have another batch, or images of another size, on the other kind of device. */
@@ -114,6 +124,27 @@ export async function prepare(asked: Options, about: About | undefined, say: Say
   }
 }
 
+interface Chosen {
+  readonly batchSize: number;
+  readonly onGpu: Recipe['onGpu'];
+  /** The evaluations that the options ask for. */
+  readonly asksFor: Recipe['evaluations'];
+}
+
+/** How long a run is, and how often it is evaluated. */
+function lengthOf(options: Options, recipe: Recipe, dataset: OpenData, { batchSize, onGpu, asksFor }: Chosen) {
+  const phases = phasesOf(recipe);
+  const stepImages = imagesPerStep(phases, batchSize);
+  const totalSteps = options.steps ?? stepsOf(options.epochs, onGpu?.epochs ?? recipe.epochs, dataset, stepImages);
+  const epochSteps = Math.max(1, Math.round(dataset.count / stepImages));
+  // Fine-tuning is evaluated unasked, since it soon learns its data by heart.
+  const usualEvery = dataset.chats?.hasTestSplit === true ? Math.min(epochSteps, usualGrids.gridEverySteps) : undefined;
+  const evaluations = asksFor ?? (usualEvery === undefined ? undefined : recipe.evaluations);
+  const evaluateEvery = options.evaluateEvery === 'epoch' ? epochSteps : (options.evaluateEvery ?? usualEvery ?? 0);
+  const scheduleSteps = spansRun(recipe) ? (options.scheduleSteps ?? totalSteps) : undefined;
+  return { phases, totalSteps, evaluations, evaluateEvery, scheduleSteps };
+}
+
 /** How the training split is opened for the chosen recipe, with the tokenizer that it takes. */
 export async function trainingRequest(
   asked: Options,
@@ -136,7 +167,9 @@ function understandingOf(stored: Understanding | undefined, decisions: readonly 
 }
 
 /** The options that decide a run's numbers. Those that have the value of runs before there was a choice are left out. */
-function numericSettings({ seed, execution, onNonfinite, wire, arithmetic, precision }: Options) {
+function numericSettings({ seed, execution, onNonfinite, wire, arithmetic, epsilon, ...options }: Options) {
+  // TF32 would round the norms by which gradients are clipped.
+  const precision = epsilon === undefined ? options.precision : 'float32';
   return {
     seed,
     execution,
@@ -236,6 +269,7 @@ export function checkCheckpoint({ run: was, ...checkpoint }: Checkpoint, path: s
     const [before, now] = [was[name] ?? usual, run[name] ?? usual];
     if (before !== now) refuse(`it was made with ${flag} ${before}, not ${now}`);
   }
+  if (!isDeepStrictEqual(was.privacy, run.privacy)) refuse('it was made with other settings of privacy than config.json has');
   // Commands that only use a run evaluate nothing.
   if (run.evaluateEvery !== undefined && was.evaluateEvery !== run.evaluateEvery)
     refuse(`its learning rates follow evaluations every ${was.evaluateEvery} steps, not ${run.evaluateEvery} (--evaluate-every)`);

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { LockstepError, type Log, type Manifest } from '@lockstep/shared';
 import { imagesPerStep } from '../../training/core/cursor.ts';
+import { epsilonAfter } from '../../training/privacy/spent.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
 import { stepName } from '../checkpoint/name.ts';
 import { readCheckpoint } from '../checkpoint/read.ts';
@@ -57,6 +58,7 @@ export async function resultsOf(finished: FinishedRun, { runId, ...measured }: M
     images: totalSteps * imagesPerStep(phases, run.batchSize),
     ...measured,
     ...(await hashesOf(networks)),
+    ...(run.privacy && { privacy: { ...run.privacy, epsilon: epsilonAfter(prepared)!(totalSteps) } }),
     ...(bestModel === undefined ? {} : { best: bestModel.summary }),
   };
   const bestExports = exportsOf({ modelPath: directory.bestModelPath }, bestModel?.networks ?? []);
@@ -103,7 +105,7 @@ export async function hashesOf(networks: readonly TrainedNetwork[]): Promise<Wei
 }
 
 export function tellResults(
-  { steps, weightsSha256, stateSha256 = {}, averageSha256 = {}, best }: Summary,
+  { steps, weightsSha256, stateSha256 = {}, averageSha256 = {}, best, privacy }: Summary,
   directory: RunDirectory,
   log: Log,
 ): void {
@@ -114,5 +116,6 @@ export function tellResults(
     log.info(`The best model, with ${best.metric} ${value} after step ${best.step}: ${directory.bestModelPath}`);
     log.info(`The last one, after step ${steps}: ${directory.modelPath}`);
   }
+  if (privacy !== undefined) log.info(`The model is differentially private, with epsilon ${privacy.epsilon} and delta ${privacy.delta}.`);
   log.info(`Models, pictures and summary: ${directory.path}`);
 }

@@ -30,6 +30,7 @@ import {
   readEvaluations,
   type RunEvent,
 } from './line-files.ts';
+import { secretName } from './privacy-secret.ts';
 import type { Summary } from './summary.ts';
 
 export interface RunDirectory {
@@ -239,7 +240,17 @@ async function makeContents(path: string, { tokenizer, tokenizerConfig }: RunDir
 /** Removes the directory of a run that never began, up to the first that was made. Only empty ones go: others may use them. */
 async function removeUnused(path: string, firstMade: string | undefined): Promise<void> {
   // config.json is written first and removed last: a directory without it is not a run that --resume could continue.
-  for (const name of [lossesName, evaluationsName, eventsName, logName, tokenizerName, tokenizerConfigName, configName, leaseName])
+  for (const name of [
+    lossesName,
+    evaluationsName,
+    eventsName,
+    logName,
+    tokenizerName,
+    tokenizerConfigName,
+    secretName,
+    configName,
+    leaseName,
+  ])
     await rm(join(path, name), { force: true }).catch(() => {});
   for (const name of folders) await rmdir(join(path, name)).catch(() => {});
   if (firstMade === undefined) return;

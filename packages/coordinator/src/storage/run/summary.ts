@@ -1,5 +1,5 @@
 /** summary.json: what a finished run was, and what it made. People's scripts rely on the fields. */
-import { littleEndianBytes, sha256InPieces } from '@lockstep/shared';
+import { littleEndianBytes, type Privacy, sha256InPieces } from '@lockstep/shared';
 
 /** Hashes of trained weights, by network: SHA-256, in hex, over all weights as little-endian float32 numbers. */
 export interface WeightHashes {
@@ -30,6 +30,8 @@ export interface Summary extends WeightHashes {
   readonly backend: string;
   /** How many workers had shards committed. */
   readonly workers: number | null;
+  /** The guarantee of a private run: `epsilon` is what it has spent. */
+  readonly privacy?: Privacy;
   /** The best evaluation, and the weights of its step, which are in best-model/. */
   readonly best?: (BestEvaluation & WeightHashes) | undefined;
 }

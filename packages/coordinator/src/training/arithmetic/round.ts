@@ -20,7 +20,7 @@ import {
 } from '@lockstep/shared';
 import type { Cursor } from '../core/cursor.ts';
 import type { Batches } from '../data/batches.ts';
-import type { Model } from './model.ts';
+import type { Model, Network } from './model.ts';
 import { applyGradients, type ApplyOptions, type UpdatedNetwork } from './update.ts';
 
 /** Losses, norms and times of a training round whose gradient has updated the weights. */
@@ -40,7 +40,7 @@ export interface NotFinite extends Pick<Committed, 'phase' | 'loss' | 'metrics' 
 
 export interface RoundOptions {
   readonly recipe: Recipe;
-  readonly run: Pick<RunSettings, 'batchSize' | 'shardCount' | 'wire'>;
+  readonly run: Pick<RunSettings, 'batchSize' | 'shardCount' | 'wire' | 'privacy'>;
   /** The batches of the training data. The one of this round has been read. */
   readonly batches: Batches;
   readonly model: Model;
@@ -60,9 +60,11 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
   const manifests = networks.map(({ manifest }) => manifest);
   const length = answerLength(manifests);
   const trainedLength = manifests.reduce((total, manifest) => total + manifest.length, 0);
-  const sizes = shardSizes(batchSize, shardCount);
-  const starts = shardStarts(batchSize, shardCount);
   const batch = options.batches.at(cursor);
+  const poisson = batch?.poisson;
+  if (options.run.privacy !== undefined && batch !== undefined && poisson === undefined) throw new Error('a private run has no sampler');
+  const sizes = shardSizes(poisson?.ids.length ?? batchSize, shardCount);
+  const starts = shardStarts(poisson?.ids.length ?? batchSize, shardCount);
   const sum = createTreeSum(shardCount, pool, roundedPart(wire, manifests), threads);
   const outcomes: ShardOutcome[] = Array.from({ length: shardCount });
   /** The sum of gradients, if workers have added it up among themselves (in a mesh): it arrives in slices. */
@@ -72,6 +74,8 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
   return {
     /** Number of elements in each array that a worker answers with: gradients, then batch statistics. */
     length,
+    /** What workers are told of the batch of a private run. */
+    poisson: poisson && { samples: poisson.ids.length, seed: poisson.seed },
     /** Copies what the phase reads of these shards' samples to `sampleMemory`, in shard order, and returns those bytes. */
     samples(shards: readonly number[]): Uint8Array {
       const ranges = shards.map((shard) => ({ start: starts[shard]!, end: starts[shard]! + sizes[shard]! }));
@@ -98,25 +102,32 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
       const startMs = nowMs();
       const { weight, ...figures } = figuresOf(outcomes, sizes);
       const gradient = assembled ?? sum.total()!;
+      if (poisson !== undefined) yield* poisson.privatize(gradient.subarray(0, trainedLength));
       // Where the recipe weighs samples, the sum is still to be divided by their weight. Batch statistics, behind the gradient, are not.
-      if (weight !== batchSize && weight > 0) yield* scale(gradient.subarray(0, trainedLength), batchSize / weight);
-      const updated = Number.isFinite(figures.loss)
-        ? yield* applyGradients(networks, recipe, gradient, { ...how, threads, step: cursor.step })
-        : undefined;
+      else if (weight !== batchSize && weight > 0) yield* scale(gradient.subarray(0, trainedLength), batchSize / weight);
+      // The loss has no noise, so it may decide nothing in a private run.
+      const updated =
+        Number.isFinite(figures.loss) || poisson !== undefined
+          ? yield* applyGradients(networks, recipe, gradient, { ...how, threads, step: cursor.step })
+          : undefined;
       pool.give(gradient);
       if (updated !== undefined) {
         const seconds = { reduceSeconds: reduceMs / 1000, applySeconds: (nowMs() - startMs) / 1000 };
         return { phase: phase.name, ...figures, networks: updated, ...seconds };
       }
-      const where = `step ${cursor.step + 1}, phase ${phase.name}`;
-      const isLossFinite = Number.isFinite(figures.loss);
-      const reason = isLossFinite ? `The gradient of ${where} is not finite.` : `The loss of ${where} is ${figures.loss}.`;
-      const unchanged = networks.map(({ name, optimizer }): UpdatedNetwork => {
-        return { name, gradientNorm: NaN, updateNorm: undefined, learningRate: optimizer.rateAt?.(cursor.step) };
-      });
-      return { phase: phase.name, ...figures, networks: unchanged, reason };
+      return notFinite({ phase: phase.name, ...figures }, networks, cursor.step);
     },
   };
+}
+
+function notFinite(figures: Pick<Committed, 'phase' | 'loss' | 'metrics'>, networks: readonly Network[], step: number): NotFinite {
+  const where = `step ${step + 1}, phase ${figures.phase}`;
+  const isLossFinite = Number.isFinite(figures.loss);
+  const reason = isLossFinite ? `The gradient of ${where} is not finite.` : `The loss of ${where} is ${figures.loss}.`;
+  const unchanged = networks.map(({ name, optimizer }): UpdatedNetwork => {
+    return { name, gradientNorm: NaN, updateNorm: undefined, learningRate: optimizer.rateAt?.(step) };
+  });
+  return { ...figures, networks: unchanged, reason };
 }
 
 function* scale(flat: Float32Array, factor: number): Parts<void> {
@@ -139,11 +150,12 @@ function figuresOf(
 }
 
 /** Mean over the batch from the shards' means, added in shard order: the same for any assignment. 0 if no sample counts. */
-function mean(values: readonly number[], weights: readonly number[]): number {
+function mean(values: readonly (number | undefined)[], weights: readonly number[]): number {
   let sum = 0;
   let count = 0;
   for (const [shard, value] of values.entries()) {
-    sum += value * weights[shard]!;
+    // An empty shard of a private run has no metrics.
+    sum += (value ?? 0) * weights[shard]!;
     count += weights[shard]!;
   }
   return count === 0 ? 0 : sum / count;

@@ -73,6 +73,7 @@ export function createTrainer(options: TrainerOptions) {
       if (effect.evaluation !== undefined) evaluation!.begin(effect.evaluation);
     },
     sampleMemory,
+    poisson: () => round?.poisson,
     /** The samples that a WORK carries. */
     samplesOf({ task, shards, hasData }: Do<'assign'>): Uint8Array {
       const none = sampleMemory.subarray(0, 0);

@@ -83,7 +83,8 @@ function order(
     segmentsTaken: 0,
   };
   const keeps = task.isKept ? (auditOf(task, shards) === undefined ? 'sums' : 'hashed') : undefined;
-  const hasData = worker.hasData && task.kind === 'gradient' && plan.phases[cursor.phase]!.readsData;
+  // Workers cannot know the batches of a private run.
+  const hasData = worker.hasData && plan.run.privacy === undefined && task.kind === 'gradient' && plan.phases[cursor.phase]!.readsData;
   const message = { workId, task: task.kind, shards, versions, sends, exchange: own, keeps, counted } as const;
   state.effects.push({ do: 'assign', to, seat, cursor, evaluation, hasData, held, ...message });
 }

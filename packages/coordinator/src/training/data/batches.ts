@@ -2,6 +2,7 @@
 import type { DataInput } from '@lockstep/shared';
 import { batchBytes, createIdStream, createSampleReader, type Dataset } from '@lockstep/data';
 import type { Cursor } from '../core/cursor.ts';
+import type { PoissonBatch, PoissonSampler } from '../privacy/mechanism.ts';
 
 /** A range of the samples in a batch: rows [start, end). */
 export interface Rows {
@@ -12,6 +13,8 @@ export interface Rows {
 export interface Batch {
   /** Writes what the phase reads of the samples in these ranges to the start of `memory`, and returns those bytes. */
   copy(ranges: readonly Rows[], memory: Uint8Array): Uint8Array;
+  /** Which samples the batch of a private run has. Their number changes from round to round. */
+  readonly poisson?: PoissonBatch | undefined;
 }
 
 /** Batches of training data or, by another kind of position, of the samples for evaluations. */
@@ -24,11 +27,12 @@ export interface Batches<Position = Cursor, Found = Batch | undefined> {
   at(position: Position): Found;
 }
 
-/** Cuts batches from a dataset that is in memory. `inputs`: what each phase reads. */
+/** Cuts batches from a dataset that is in memory. `inputs`: what each phase reads. With a `sampler`, `batchSize` is the largest. */
 export function createResidentBatches(
   inputs: readonly (readonly DataInput[])[],
   dataset: Pick<Dataset, 'count' | 'fields' | 'read'>,
   { seed, batchSize }: { readonly seed: number; readonly batchSize: number },
+  sampler?: PoissonSampler,
 ): Batches {
   const stream = createIdStream(seed, dataset.count);
   const readers = inputs.map((ofPhase) => (ofPhase.length === 0 ? undefined : createSampleReader(ofPhase, dataset)));
@@ -38,8 +42,10 @@ export function createResidentBatches(
     at({ phase, samplePosition }) {
       const reader = readers[phase];
       if (reader === undefined) return undefined;
-      const ids = stream.idsAt(samplePosition, batchSize);
+      const poisson = sampler?.(samplePosition);
+      const ids = poisson?.ids ?? stream.idsAt(samplePosition, batchSize);
       return {
+        poisson,
         copy: (ranges, memory) =>
           reader.read(
             ranges.map(({ start, end }) => ids.subarray(start, end)),

@@ -13,10 +13,20 @@ export interface ThreadData {
   readonly memories: readonly Uint8Array[];
 }
 
+/** The samples of a private run's batch, which do not follow from the seed. */
+type Chosen = Readonly<Record<'ids' | 'random', Uint32Array>>;
+
 export type ThreadRequest =
   | { readonly do: 'verify'; readonly recompute: boolean }
   /** Read a batch of the training data into the memory with index `slot` or, with `rows`, so many samples from sample `position` on. */
-  | { readonly do: 'read'; readonly phase: number; readonly position: number; readonly slot: number; readonly rows?: number };
+  | {
+      readonly do: 'read';
+      readonly phase: number;
+      readonly position: number;
+      readonly slot: number;
+      readonly rows?: number;
+      readonly chosen?: Chosen | undefined;
+    };
 
 export type ThreadAnswer =
   | { readonly says: string; readonly kind?: 'warning' | 'flaw' }
@@ -37,6 +47,10 @@ opening.catch(() => {});
 
 async function carryOut(asked: ThreadRequest): Promise<string | undefined> {
   const { dataset, stream, readers } = await opening;
+  if (asked.do === 'read' && asked.chosen !== undefined) {
+    readers[asked.phase]!.read([asked.chosen.ids], memories[asked.slot]!, [asked.chosen.random]);
+    return undefined;
+  }
   if (asked.do === 'read') {
     const { phase, position, slot, rows } = asked;
     const ids = rows === undefined ? stream.idsAt(position, batchSize) : Uint32Array.from({ length: rows }, (_, index) => position + index);

@@ -23,6 +23,7 @@ import {
 } from '@lockstep/data';
 import type { Plan } from '../core/plan.ts';
 import type { Options } from '../../options/option-table.ts';
+import type { PoissonBatch, PoissonSampler } from '../privacy/mechanism.ts';
 import { type Batches, createResidentBatches } from './batches.ts';
 import type { ThreadAnswer, ThreadData, ThreadRequest } from './data-thread.ts';
 import { createReadAhead, slotCount } from './read-ahead.ts';
@@ -35,7 +36,7 @@ export interface OpenData extends DatasetInfo {
   readonly chats?: ChatFacts | undefined;
   /** A sentence that numbers of the data are not finite; undefined until any such have been read. */
   flaw(): string | undefined;
-  batches(plan: Pick<Plan, 'run' | 'phases'>): Batches;
+  batches(plan: Pick<Plan, 'run' | 'phases'>, sampler?: PoissonSampler): Batches;
   close(): Promise<void>;
 }
 
@@ -43,6 +44,7 @@ export interface Reading {
   readonly request: DataRequest;
   readonly recipe: Recipe;
   readonly seed: number;
+  /** The most samples in a batch. */
   readonly batchSize: number;
   /** Whether a SHA-256 that is known from an earlier run is computed again. */
   readonly recompute: boolean;
@@ -53,7 +55,16 @@ export interface Reading {
 export function requestOf(options: Options, split: Split, recipe?: Recipe, understood?: Understanding): DataRequest {
   const { data: path, pictureSize, fields, holdOut, folders, tokenizer, include, exclude, splits, labels, captions } = options;
   const reading = recipe && { name: recipe.name, data: recipe.data, real: recipe.real };
-  const choices = { folders, include, exclude, splits, labels, captions, understood };
+  const choices = {
+    isPrivate: options.epsilon === undefined ? undefined : true,
+    folders,
+    include,
+    exclude,
+    splits,
+    labels,
+    captions,
+    understood,
+  };
   return { path, split, pictureSize, fields, holdOut, tokenizer, ...choices, table: tableChoicesOf(options), recipe: reading };
 }
 
@@ -103,7 +114,7 @@ function openResident(dataset: Dataset, inputs: readonly (readonly DataInput[])[
   return {
     ...infoOf(dataset, dataset.computeSha256(), inputs.flat()),
     flaw,
-    batches: () => createResidentBatches(inputs, dataset, { seed, batchSize }),
+    batches: (_, sampler) => createResidentBatches(inputs, dataset, { seed, batchSize }, sampler),
     close: async () => {},
   };
 }
@@ -111,12 +122,12 @@ function openResident(dataset: Dataset, inputs: readonly (readonly DataInput[])[
 async function openInThread(dataset: Dataset, inputs: readonly (readonly DataInput[])[], reading: Reading): Promise<OpenData> {
   const { flaw, hear } = listener(reading.say);
   const { thread, memories, sha256 } = await readInThread(reading, inputs, slotCount, hear);
-  const read = async (phase: number, position: number, slot: number): Promise<void> =>
-    void (await thread.ask({ do: 'read', phase, position, slot }));
+  const read = async (phase: number, position: number, slot: number, poisson?: PoissonBatch): Promise<void> =>
+    void (await thread.ask({ do: 'read', phase, position, slot, chosen: poisson && { ids: poisson.ids, random: poisson.random } }));
   return {
     ...infoOf(dataset, sha256, inputs.flat()),
     flaw,
-    batches: (plan) => createReadAhead(inputs, plan, memories, read),
+    batches: (plan, sampler) => createReadAhead(inputs, plan, memories, read, sampler),
     close: thread.close,
   };
 }

@@ -1,8 +1,8 @@
 /** Batches that a thread reads while the rounds before them are computed: a step waits only if reading is slower than training. */
 import { type DataInput, sampleBlocks, sampleBytes } from '@lockstep/shared';
-import { batchBytes } from '@lockstep/data';
 import { advance, type Cursor } from '../core/cursor.ts';
 import type { Plan } from '../core/plan.ts';
+import type { PoissonBatch, PoissonSampler } from '../privacy/mechanism.ts';
 import type { Batch, Batches } from './batches.ts';
 
 /** How many training batches are kept in memory: that of the current round, and the next two. */
@@ -12,6 +12,7 @@ interface Slot {
   /** Where the batch in this memory begins in the stream of training samples; -1 if there is none. */
   position: number;
   reading: Promise<void> | undefined;
+  poisson?: PoissonBatch | undefined;
 }
 
 export function createReadAhead(
@@ -19,7 +20,8 @@ export function createReadAhead(
   plan: Pick<Plan, 'run' | 'phases'>,
   memories: readonly Uint8Array[],
   /** Reads the batch at a position of the training data into the memory with index `slot`. */
-  read: (phase: number, position: number, slot: number) => Promise<void>,
+  read: (phase: number, position: number, slot: number, poisson?: PoissonBatch) => Promise<void>,
+  sampler?: PoissonSampler,
 ): Batches {
   const { batchSize } = plan.run;
   const slots: Slot[] = memories.map(() => ({ position: -1, reading: undefined }));
@@ -35,14 +37,15 @@ export function createReadAhead(
       if (index < 0) return;
       const slot = slots[index]!;
       slot.position = position;
-      slot.reading = read(phase, position, index).then(() => void (slot.reading = undefined));
+      slot.poisson = sampler?.(position);
+      slot.reading = read(phase, position, index, slot.poisson).then(() => void (slot.reading = undefined));
       // The error is for whoever waits for this batch.
       slot.reading.catch(() => {});
     }
   };
 
   return {
-    bytes: batchBytes(inputs, batchSize),
+    bytes: memories[0]!.length,
     until(cursor) {
       readFrom(cursor);
       return plan.phases[cursor.phase]!.readsData ? slots[slotAt(cursor.samplePosition)]!.reading : undefined;
@@ -51,7 +54,8 @@ export function createReadAhead(
       if (!plan.phases[cursor.phase]!.readsData) return undefined;
       const index = slotAt(cursor.samplePosition);
       if (index < 0 || slots[index]!.reading !== undefined) throw new Error(`The batch at ${cursor.samplePosition} has not been read`);
-      return batchIn(memories[index]!, inputs[cursor.phase]!, batchSize);
+      const { poisson } = slots[index]!;
+      return { ...batchIn(memories[index]!, inputs[cursor.phase]!, poisson?.ids.length ?? batchSize), poisson };
     },
   };
 }

@@ -19,7 +19,7 @@ import type { Plan } from '../core/plan.ts';
 import { weightFormat } from '../core/versions.ts';
 
 /** The tensors of a WORK, in its order: weights, states, averages, samples. The other fields are those of the message. */
-interface Load extends Pick<Draft<Work>, 'states' | 'averages' | 'checksums' | 'sampleBytes'> {
+interface Load extends Pick<Draft<Work>, 'states' | 'averages' | 'checksums' | 'sampleBytes' | 'poisson'> {
   readonly flats: readonly KeyedFlat[];
 }
 
@@ -53,6 +53,7 @@ export function* load(effect: Do<'assign'>, trainer: Trainer, run: Pick<Plan['ru
     averages: namesOf(averages),
     checksums: exchange && checksums,
     sampleBytes: samples.length,
+    poisson: trainer.poisson(),
   };
 }
 

@@ -1,0 +1,145 @@
+/* oxlint-disable no-restricted-properties -- `noiseMultiplierFor` keeps the last bits of Math's functions from the weights. */
+/**
+ * Privacy loss distributions (PLD), which give epsilon tightly. The loss of an output is the logarithm of how much likelier it is with a
+ * sample than without. Losses of rounds add up, so their distributions are convolved, by Fourier transforms (Koskela et al. 2020,
+ * arXiv:1906.03049). Each approximation here can only raise epsilon.
+ */
+import type { Composition, Gaussian } from './renyi.ts';
+
+/** Points of the grid of losses. Index i is the loss i * step; the upper half are negative losses, as transforms have them. */
+const points = 2 ** 15;
+const signed = (index: number): number => (index < points / 2 ? index : index - points);
+
+interface Distribution {
+  readonly masses: Float64Array;
+  /** The probability of an infinite loss. */
+  readonly infinite: number;
+}
+
+/** `range`: the largest loss on the grid. Well above the epsilon that is expected, or the result is too high. */
+export function composeLosses(mechanisms: readonly Gaussian[], range: number): Composition {
+  const step = (2 * range) / points;
+  const exponents = [2, 4, 8, 16, 32, 64, 128, 256].map((factor) => factor / range);
+  const pairs = mechanisms.map((mechanism) => distributionsOf(mechanism, step));
+  // A sample may be removed or added.
+  const directions = [0, 1].map((direction) =>
+    pairs.map((pair) => {
+      const { masses, infinite } = pair[direction]!;
+      const moment = (exponent: number): number =>
+        masses.reduce((sum, mass, index) => (mass > 0 ? sum + mass * Math.exp(exponent * signed(index) * step) : sum), 0);
+      const [real, imaginary] = transform(masses.slice(), new Float64Array(points));
+      const logSizes = real.map((x, index) => Math.log(x * x + imaginary[index]! * imaginary[index]!) / 2);
+      const angles = real.map((x, index) => Math.atan2(imaginary[index]!, x));
+      return { infinite, logSizes, angles, logMoments: exponents.map((exponent) => Math.log(moment(exponent))) };
+    }),
+  );
+  return (times, delta) => {
+    const epsilons = directions.map((parts) => {
+      const total = (of: (part: (typeof parts)[number]) => number): number =>
+        parts.reduce((sum, part, index) => (times[index] === 0 ? sum : sum + times[index]! * of(part)), 0);
+      const [real, imaginary] = [new Float64Array(points), new Float64Array(points)];
+      for (let index = 0; index < points; index += 1) {
+        const size = Math.exp(total(({ logSizes }) => logSizes[index]!)) / points;
+        if (size < 1e-30) continue;
+        // The conjugate, of which the transform is the inverse one.
+        const angle = -total(({ angles }) => angles[index]!);
+        [real[index], imaginary[index]] = [size * Math.cos(angle), size * Math.sin(angle)];
+      }
+      // Sums beyond the grid come out as small ones. Chernoff's bound of their probability counts as infinite loss, as does rounding.
+      const beyond = Math.min(...exponents.map((exponent, at) => Math.exp(total(({ logMoments }) => logMoments[at]!) - exponent * range)));
+      const lost = total(({ infinite }) => infinite + 1e-14) + beyond + 1e-12;
+      return lost < delta ? epsilonOf(transform(real, imaginary)[0], step, delta - lost) : Infinity;
+    });
+    return Math.max(...epsilons);
+  };
+}
+
+/** Solves delta = E[max(0, 1 - e^(epsilon - loss))]. */
+function epsilonOf(masses: Float64Array, step: number, delta: number): number {
+  let [above, discounted] = [0, 0];
+  for (let index = points / 2 - 1; index >= 0; index -= 1) {
+    const ratio = Math.exp(index * step);
+    if (above - ratio * discounted > delta) return Math.log((above - delta) / discounted);
+    above += masses[index]!;
+    discounted += masses[index]! / ratio;
+  }
+  return 0;
+}
+
+/**
+ * The distributions of the loss when the sample is removed, and when it is added. Outputs are N(0, noise^2) without it, and N(1, noise^2)
+ * if it is drawn. Those between two points of the grid are split among both so that their probabilities with and without the sample stay,
+ * which tells more than the output did ("connect the dots": Doroshenko et al. 2022, arXiv:2207.04380).
+ */
+function distributionsOf({ rate, noise }: Gaussian, step: number): [removed: Distribution, added: Distribution] {
+  const last = points / 2 - 1;
+  const [removed, added] = [new Float64Array(points), new Float64Array(points)];
+  const put = (point: number, withSample: number): void => {
+    removed[(point + points) % points]! += withSample;
+    added[(points - point) % points]! += withSample * Math.exp(-point * step);
+  };
+  const outputAt = (point: number): number => {
+    const drawn = Math.expm1(point * step) + rate;
+    return drawn > 0 ? noise * noise * Math.log(drawn / rate) + 0.5 : -Infinity;
+  };
+  /** The probabilities of outputs from `low` to `high`, with the sample and without. */
+  const between = (low: number, high: number): [number, number] => {
+    const without = normalBetween(low / noise, high / noise);
+    return [(1 - rate) * without + rate * normalBetween((low - 1) / noise, (high - 1) / noise), without];
+  };
+  for (let point = -last; point < last; point += 1) {
+    const [withSample, without] = between(outputAt(point), outputAt(point + 1));
+    const upper = Math.min(withSample, Math.max(0, (withSample - without * Math.exp(point * step)) / -Math.expm1(-step)));
+    put(point, withSample - upper);
+    put(point + 1, upper);
+  }
+  // Outputs beyond the grid count as giving everything away.
+  const [below, above] = [between(-Infinity, outputAt(-last)), between(outputAt(last), Infinity)];
+  return [
+    { masses: removed, infinite: below[0] + above[0] },
+    { masses: added, infinite: below[1] + above[1] },
+  ];
+}
+
+/** The probability that a standard normal is between two numbers. */
+function normalBetween(low: number, high: number): number {
+  return low >= 0 ? normalAbove(low) - normalAbove(high) : normalAbove(-high) - normalAbove(-low);
+}
+
+/** The probability that a standard normal is above x: by Taylor's series near 0, and by Laplace's continued fraction in the tails. */
+function normalAbove(x: number): number {
+  if (x < 0) return 1 - normalAbove(-x);
+  if (x > 38) return 0;
+  const density = Math.exp((-x * x) / 2) / Math.sqrt(2 * Math.PI);
+  let rest = 0;
+  if (x < 2.5) {
+    for (let odd = 71; odd > 1; odd -= 2) rest = ((1 + rest) * x * x) / odd;
+    return 0.5 - density * x * (1 + rest);
+  }
+  for (let depth = Math.ceil(10 + 450 / (x * x)); depth > 0; depth -= 1) rest = depth / (x + rest);
+  return density / (x + rest);
+}
+
+/** The discrete Fourier transform, in place (Cooley & Tukey 1965). */
+function transform(real: Float64Array, imaginary: Float64Array): [Float64Array, Float64Array] {
+  for (let index = 1, reversed = 0; index < points; index += 1) {
+    let bit = points >> 1;
+    for (; reversed & bit; bit >>= 1) reversed ^= bit;
+    reversed ^= bit;
+    if (index < reversed) for (const part of [real, imaginary]) [part[index], part[reversed]] = [part[reversed]!, part[index]!];
+  }
+  for (let half = 1; half < points; half *= 2)
+    for (let offset = 0; offset < half; offset += 1) {
+      const [cos, sin] = [Math.cos((Math.PI * offset) / half), -Math.sin((Math.PI * offset) / half)];
+      for (let even = offset; even < points; even += 2 * half) {
+        const odd = even + half;
+        const x = cos * real[odd]! - sin * imaginary[odd]!;
+        const y = cos * imaginary[odd]! + sin * real[odd]!;
+        real[odd] = real[even]! - x;
+        imaginary[odd] = imaginary[even]! - y;
+        real[even]! += x;
+        imaginary[even]! += y;
+      }
+    }
+  return [real, imaginary];
+}

@@ -1,0 +1,60 @@
+/** The coordinator's part of DP-SGD (Abadi et al. 2016): Poisson sampling of batches, and Gaussian noise in their sums of clipped gradients. */
+import { createHash } from 'node:crypto';
+import { inParts, largestBatch, type Parts, type Privacy } from '@lockstep/shared';
+import { deriveKey, secureRandom } from './secure-random.ts';
+
+/** A batch in which each sample is with the same probability, independently of the others. */
+export interface PoissonBatch {
+  readonly ids: Uint32Array;
+  /** A number for each sample, which chooses among its captions. */
+  readonly random: Uint32Array;
+  /**
+   * The seed of the round's random inputs, such as dropout's. They belong to positions in the batch, and one more sample moves the others: with
+   * numbers from the run's known seed, it would change all their gradients in a way that can be foreseen.
+   */
+  readonly seed: number;
+  /** Turns the batch's sum of clipped gradients into the noisy mean that optimizers get. */
+  privatize(sum: Float32Array): Parts<void>;
+}
+
+/** Returns the batch of a round, by its position in the run's stream of samples. */
+export type PoissonSampler = (samplePosition: number) => PoissonBatch;
+
+/** Samples for which random numbers are drawn at a time. */
+const portion = 65_536;
+
+export function createPoissonSampler(key: Uint8Array, batchSize: number, privacy: Privacy): PoissonSampler {
+  const { samples, noiseMultiplier, maxGradNorm } = privacy;
+  // Rounded down, so that the rate is at most the accountant's.
+  const threshold = Math.floor((batchSize / samples) * 2 ** 32);
+  return (position) => {
+    const random = secureRandom(deriveKey(key, 'batch', position));
+    const chosen: number[] = [];
+    for (let first = 0; first < samples; first += portion) {
+      const words = random.words(Math.min(portion, samples - first));
+      for (let index = 0; index < words.length; index += 1) if (words[index]! < threshold) chosen.push(first + index);
+    }
+    const ids = Uint32Array.from(chosen.slice(0, largestBatch(batchSize)));
+    const [low, high] = random.words(2);
+    return {
+      ids,
+      random: random.words(ids.length),
+      seed: (high! >>> 11) * 2 ** 32 + low!,
+      *privatize(sum) {
+        // Noise depends on the sum too. If a round is ever repeated with another result, as after a worker's wrong answer, the same noise
+        // would show the exact difference.
+        const hash = createHash('sha256');
+        yield* inParts(sum.length, (start, end) => void hash.update(sum.subarray(start, end)));
+        const noise = secureRandom(deriveKey(key, 'noise', position, hash.digest('hex')));
+        const deviation = noiseMultiplier * maxGradNorm;
+        for (let start = 0; start < sum.length; start += portion) {
+          if (start > 0) yield;
+          const normals = noise.normals(Math.min(portion, sum.length - start));
+          // By the expected size of the batch: the true one would tell whether a sample is in it.
+          for (let index = 0; index < normals.length; index += 1)
+            sum[start + index] = (sum[start + index]! + deviation * normals[index]!) / batchSize;
+        }
+      },
+    };
+  };
+}

@@ -1,0 +1,73 @@
+import type { Tensor, Tf } from '@lockstep/shared';
+
+/** One call of a TF.js kernel. Those that take a list, such as Concat, have its indices as the names of their inputs. */
+export interface KernelCall {
+  readonly name: string;
+  readonly inputs: Readonly<Record<string, Tensor>>;
+  readonly attributes: Readonly<Record<string, unknown>>;
+  readonly outputs: readonly Tensor[];
+}
+
+interface KernelParameters {
+  /** Absent for an operation with a gradient of its own, which calls kernels. */
+  readonly kernelName?: string;
+  readonly inputs: Readonly<Record<string, Tensor | undefined>>;
+  readonly attrs?: KernelCall['attributes'];
+}
+
+interface Engine {
+  runKernelFunc(parameters: KernelParameters): Tensor | Tensor[];
+  readSync(dataId: object): unknown;
+}
+
+export interface Watcher {
+  /** Called after each kernel, except those that another kernel or the watcher itself calls. */
+  ran(call: KernelCall): void;
+  /** Called when JavaScript reads the values of a tensor. */
+  read?(dataId: object): void;
+}
+
+/** Runs a function, and tells a watcher what it computes. */
+export function watchKernels<T>(tf: Tf, watcher: Watcher, run: () => T): T {
+  const engine = tf.engine() as unknown as Engine;
+  // oxlint-disable-next-line typescript/unbound-method -- they are called on the engine, and put back.
+  const { runKernelFunc, readSync } = engine;
+  const own = Object.fromEntries(Object.entries({ runKernelFunc, readSync }).filter(([name]) => Object.hasOwn(engine, name)));
+  /** While a kernel runs: the copies that the tape makes for its gradient, which are told after it. */
+  let copies: KernelCall[] | undefined;
+  const call = (parameters: KernelParameters) => {
+    const result = runKernelFunc.call(engine, parameters);
+    const given = Object.entries(parameters.inputs).filter((entry): entry is [string, Tensor] => entry[1] instanceof tf.Tensor);
+    const { kernelName: name = '', attrs: attributes = {} } = parameters;
+    return { result, made: { name, inputs: Object.fromEntries(given), attributes, outputs: [result].flat() } };
+  };
+  engine.runKernelFunc = (parameters) => {
+    const { kernelName } = parameters;
+    if (kernelName === undefined || (copies !== undefined && kernelName !== 'Identity')) return runKernelFunc.call(engine, parameters);
+    if (copies !== undefined) {
+      const { result, made } = call(parameters);
+      copies.push(made);
+      return result;
+    }
+    copies = [];
+    try {
+      const { result, made } = call(parameters);
+      const own = [...Object.values(made.inputs), ...made.outputs];
+      for (const each of [made, ...copies.filter(({ inputs }) => own.includes(inputs['x']!))]) watcher.ran(each);
+      return result;
+    } finally {
+      copies = undefined;
+    }
+  };
+  engine.readSync = (dataId) => {
+    if (copies === undefined) watcher.read?.(dataId);
+    return readSync.call(engine, dataId);
+  };
+  try {
+    return run();
+  } finally {
+    // Own properties hide the class's methods; deleting them restores the methods.
+    for (const name of ['runKernelFunc', 'readSync']) Reflect.deleteProperty(engine, name);
+    Object.assign(engine, own);
+  }
+}
