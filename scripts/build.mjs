@@ -69,7 +69,7 @@ for (const name of ['page.html', 'icon.svg']) copyFileSync(join(page, name), joi
 // Its licence wants to go where it goes.
 copyFileSync(createRequire(join(page, 'page.ts')).resolve('uplot/LICENSE'), join(outdir, 'uplot-LICENSE.txt'));
 
-// What `coordinator export` puts beside a model. Of `shared` and `models` it uses what is pure; the rest, and their packages, fall away.
+// What `coordinator export` puts beside a model. Of `shared`, `models` and `data` it uses what is pure; the rest, and their packages, fall away.
 const [drawing, drawingOut] = folders('worker', 'drawing-page');
 const entryPoints = [
   ...['page.ts', 'page.css'].map((name) => ({ in: join(drawing, name), out: 'page' })),
@@ -78,7 +78,7 @@ const entryPoints = [
 ];
 const external = [
   'node:*',
-  ...['shared', 'models']
+  ...['shared', 'models', 'data']
     .flatMap((name) => Object.keys(require(`@lockstep/${name}/package.json`).dependencies))
     .filter((name) => !/tfjs|tokenizers|@lockstep/.test(name)),
 ];

@@ -3,11 +3,15 @@ import assert from 'node:assert/strict';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
+import { loadPredictor, loadTensorFlow, type Prediction } from '@lockstep/coordinator';
 import { framesPerLeg, inputRows, splitRows, streams } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import type { Browser, Page } from 'playwright-core';
+import { PNG } from 'pngjs';
+import { writeFiles } from '../../packages/data/src/testing.ts';
+import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { root, start, temporaryDirectory } from '../e2e/harness.ts';
-import { trainHere } from '../e2e/here.ts';
+import { cacheIn, trainHere } from '../e2e/here.ts';
 import { recipeFile, writeCaptioned, writePictures } from '../e2e/scenarios.ts';
 import { tinyStylegan } from '../e2e/tiny-stylegan.ts';
 import { focused, isSideways, noChromium, openPage, serve, startBrowser, violations } from './browser.ts';
@@ -252,6 +256,34 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
       ends.toSorted((a, b) => a - b),
       [0, 255],
     );
+    assert.deepEqual(errors, []);
+  });
+
+  test('of a classifier on a ResNet gives the probabilities of coordinator predict', async (t) => {
+    const folder = await temporaryDirectory(t);
+    cacheIn(t, folder);
+    const picture = (index: number): Buffer => {
+      const image = new PNG({ width: 24 + index, height: 20 });
+      image.data.forEach((_, at) => (image.data[at] = at % 4 === 3 ? 255 : at % 4 === index % 2 ? 220 : (at * 7) % 128));
+      return PNG.sync.write(image);
+    };
+    const names = Array.from({ length: 8 }, (_, index) => `photos/${index % 2 === 0 ? 'red' : 'green'}/${index}.png`);
+    await writeFiles(folder, { ...Object.fromEntries(names.map((name, index) => [name, picture(index)])), 'new.png': picture(21) });
+    const sources = ['--data', join(folder, 'photos'), '--init-from', await writeTinyResNet(join(folder, 'resnet'))];
+    const { url, runDirectory } = await trainAndExport(t, ['--recipe', 'resnet-classifier', ...sources]);
+    const predictor = await loadPredictor(await loadTensorFlow({ backend: 'wasm' }), runDirectory);
+    const [{ prediction, probability }] = (await predictor.predict([join(folder, 'new.png')])) as [Prediction];
+    predictor.dispose();
+    assert.equal(prediction, 'green');
+
+    const { page, errors } = await openPage(t, browser, url);
+    await state(page, 'Choose an image.');
+    await page.getByLabel('Image', { exact: true }).setInputFiles(join(folder, 'new.png'));
+    await state(page, `new.png is most likely green: ${(100 * probability!).toFixed(1)} %.`);
+    assert.match((await page.locator('#about').textContent())!, /on wasm/);
+    assert.deepEqual(await violations(page), []);
+    await page.getByLabel('Image', { exact: true }).setInputFiles(join(folder, 'resnet/config.json'));
+    await state(page, 'This browser cannot read config.json as an image.');
     assert.deepEqual(errors, []);
   });
 

@@ -2,8 +2,11 @@ import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { type Exit, eventually, root, start, temporaryDirectory } from './harness.ts';
-import { trainHere } from './here.ts';
+import { PNG } from 'pngjs';
+import { writeFiles } from '../../packages/data/src/testing.ts';
+import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
+import { type Exit, eventually, refusal, root, start, temporaryDirectory } from './harness.ts';
+import { cacheIn, trainHere } from './here.ts';
 import { writePictures } from './scenarios.ts';
 
 const ended: Exit = { code: 0, signal: null };
@@ -81,16 +84,83 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     assert.doesNotMatch(refused.output(), /Generating/, 'before any picture is drawn');
   });
 
-  test('a run that has learned all of its pictures is not scored, which is said before any is drawn', async (t) => {
-    const data = join(await temporaryDirectory(t), 'photos');
+  test('a run without a test split is scored in the features of a ResNet, which is looked for before any picture is drawn', async (t) => {
+    const folder = await temporaryDirectory(t);
+    const [data, cache] = [join(folder, 'photos'), { XDG_CACHE_HOME: folder, HF_HUB_CACHE: folder, HF_HUB_OFFLINE: '1' }];
     await writePictures(data);
     const recipe = join(root, 'test/fixtures/any-pictures.mjs');
     const run = await trainHere(t, { args: [...training, '--recipe', recipe, '--data', data, '--picture-size', '8'] });
     await run.completed();
-    const refused = start(t, 'coordinator', ['evaluate', '--run-dir', run.directory]);
-    assert.deepEqual(await refused.exited, { code: 4, signal: null });
-    assert.match(refused.output(), /photos has no test split\. .*--hold-out 0\.1; or .*\. A run keeps .*, so --hold-out takes a new one\./);
-    assert.doesNotMatch(refused.output(), /Generating/);
+    const evaluate = (directory: string, ...more: string[]) =>
+      start(t, 'coordinator', ['evaluate', '--run-dir', directory, '--to', join(folder, 'scores'), '--count', '64', ...more], cache);
+    const offline = evaluate(run.directory);
+    assert.notEqual((await offline.exited).code, 0);
+    assert.match(offline.output(), /photos has no test split\. [^]*timm\/resnet18/);
+    assert.doesNotMatch(offline.output(), /Generating/);
+
+    const scored = evaluate(run.directory, '--features', await writeTinyResNet(join(folder, 'resnet')));
+    assert.deepEqual(await scored.exited, ended, scored.output());
+    const { scores, features } = JSON.parse(await readFile(join(folder, 'scores/evaluation.json'), 'utf8'));
+    const names = ['FID', 'KID', 'Precision', 'Recall'].map((name) => `${name} (ResNet)`);
+    assert.deepEqual(
+      scores.map(({ name }: { name: string }) => name),
+      names,
+    );
+    assert.ok(scores[0].value > 0 && scores[1].value > 0, 'noise is far from blank pictures');
+    assert.match(features.sha256, /^[0-9a-f]{64}$/);
+
+    const withTestSplit = await trainHere(t, {
+      args: [...training, '--recipe', recipe, '--data', data, '--picture-size', '8', '--hold-out', '0.25'],
+    });
+    await withTestSplit.completed();
+    const without = evaluate(withTestSplit.directory);
+    assert.deepEqual(await without.exited, ended, without.output());
+    assert.match(without.output(), /FID, KID, precision and recall are left out[^]*Parzen log-likelihood/);
+  });
+
+  test('--from starts from a picture, and --mask changes only its white part', async (t) => {
+    const folder = await temporaryDirectory(t);
+    cacheIn(t, folder);
+    const png = (side: number, grey: (column: number) => number): Buffer => {
+      const picture = new PNG({ width: side, height: side });
+      picture.data.forEach((_, at) => (picture.data[at] = at % 4 === 3 ? 255 : grey((at >> 2) % side)));
+      return PNG.sync.write(picture);
+    };
+    const photo = png(16, (column) => 100 + column);
+    await writeFiles(folder, {
+      'photo.png': photo,
+      'right.png': png(48, (column) => (column < 24 ? 0 : 255)),
+      'black.png': png(16, () => 0),
+    });
+    await writePictures(join(folder, 'photos'));
+    const args = [
+      ...training,
+      '--recipe',
+      'pictures',
+      '--data',
+      join(folder, 'photos'),
+      '--picture-size',
+      '16',
+      '--set',
+      'width=4',
+      '--set',
+      'drawingSteps=3',
+    ];
+    const run = await trainHere(t, { args });
+    await run.completed();
+    assert.match(run.output(), /With only 8 pictures, --recipe stylegan/);
+    const sample = (...more: string[]) => refusal(t, 'coordinator', ['sample', '--run-dir', run.directory, '--count', '2', ...more]);
+    const from = ['--from', join(folder, 'photo.png')];
+
+    assert.equal((await sample(...from, '--mask', join(folder, 'right.png'))).code, 0);
+    const made = (name: string) => readFile(join(run.directory, 'samples/step-000004-seed-0-from-photo-mask-right-strength-1', name));
+    const [source, first, second] = [photo, await made('0.png'), await made('1.png')].map((file) => PNG.sync.read(file).data);
+    const half = (pixels: Buffer, side: number) => pixels.filter((_, at) => (at >> 5) % 2 === side);
+    for (const each of [first!, second!]) assert.deepEqual(half(each, 0), half(source!, 0));
+    assert.notDeepEqual(half(first!, 1), half(second!, 1));
+
+    assert.match((await sample(...from, '--mask', join(folder, 'black.png'))).output, /marks none of the model's 16 x 16 pixels/);
+    assert.match((await sample('--strength', '0.3')).output, /--strength needs an image to start from/);
   });
 
   test('a recipe that draws nothing is refused, and a person who stops it does not wait', async (t) => {
@@ -103,7 +173,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
 
     const drawing = await trainHere(t, { args: training });
     await drawing.completed();
-    const slow = start(t, 'coordinator', ['evaluate', '--run-dir', drawing.directory]);
+    const slow = start(t, 'coordinator', ['evaluate', '--run-dir', drawing.directory, '--features', 'none']);
     await eventually(slow, 'scores', () => slow.output().includes('Parzen window'));
     slow.child.kill('SIGINT');
     assert.deepEqual(await slow.exited, ended);

@@ -1,8 +1,8 @@
 /** The built-in recipe `pictures`: that it draws what it has learned, and takes pictures of any size. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { builtInRecipe } from '@lockstep/models';
-import type { Recipe, RecipeGiven, Tensor } from '@lockstep/shared';
+import { builtInRecipe, loadBuiltInRecipe } from '@lockstep/models';
+import { givenMnist, type Recipe, type RecipeGiven, type Tensor } from '@lockstep/shared';
 import { tf } from '../../packages/worker/src/compute/testing.ts';
 import { randomPixels, readyCompute } from './setup.ts';
 
@@ -54,6 +54,37 @@ test('a network that knows one picture has no loss, and draws it', () => {
   assert.ok(recipe.phases[0]!.loss(context).loss.dataSync()[0]! < 1e-8);
   const drawn = (recipe.generate as (given: object) => Tensor)({ tf, networks, noise, label });
   assert.ok(tf.max(tf.abs(tf.sub(drawn, picture))).dataSync()[0]! < 1e-4);
+});
+
+test('with an open gate, noise in a flat area does not reach the picture', () => {
+  const noise = tf.randomNormal([1, 16, 16, 1], 0, 1, 'float32', 2);
+  const grainWith = (gate: number): number => {
+    const given = givenFor([16, 16, 1], 1);
+    const recipe = builtInRecipe('pictures', { ...given, settings: { ...settings, gate: true } });
+    const change = (point: Tensor) => [tf.zerosLike(point), tf.fill(point.shape, gate)];
+    const drawn = (recipe.generate as (given: object) => Tensor)({ tf, networks: { change }, noise, label: tf.zeros([1], 'int32') });
+    return tf.mean(tf.abs(tf.sub(tf.slice(drawn, [0, 1], [1, 15]), tf.slice(drawn, [0, 0], [1, 15])))).dataSync()[0]!;
+  };
+  assert.ok(grainWith(1) < grainWith(0) / 5);
+});
+
+test('variations differ from their source the more, the greater the strength', () => {
+  const recipe = recipeFor([4, 4, 1]);
+  const image = tf.randomUniform([1, 4, 4, 1], -1, 1, 'float32', 1);
+  const noise = tf.randomNormal([3, 4, 4, 1], 0, 1, 'float32', 2);
+  const context = { tf, networks: { change: tf.zerosLike }, noise, label: tf.zeros([3], 'int32') } as never;
+  const edited = [0, 0.1, 0.5, 1].map((strength) => recipe.edit!(context, { image, strength }));
+  const changes = edited.map((each) => tf.mean(tf.abs(tf.sub(each, image))).dataSync()[0]!);
+  assert.ok(changes[0] === 0 && changes.every((change, index) => index === 0 || change > changes[index - 1]!), changes.join());
+  assert.deepEqual(edited[3]!.dataSync(), (recipe.generate as (given: object) => Tensor)(context).dataSync());
+});
+
+test('the settings of a run that was stored without a gate keep its hash and its numbers', async () => {
+  const { recipe, hash } = loadBuiltInRecipe('pictures', givenMnist({ width: 48, guidance: 2, drawingSteps: 12, flip: true }));
+  assert.equal(hash, '672cb4427283f85db43a1fa34a86f0c01d1d7d430be5b523649fa484bfbfd70c');
+  const compute = await readyCompute({ ...recipe, gridRows: 1 }, 2, 1);
+  assert.equal(await compute.fingerprint(), '00b89b6b095b47cb0c4caf3a63506118916427d7426f25084e8470ef65b52a33');
+  compute.dispose();
 });
 
 for (const [shape, classes] of [

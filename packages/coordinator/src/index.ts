@@ -9,6 +9,7 @@ export type {
   CaptionSpec,
   ClassSpec,
   DataSpec,
+  EditSource,
   ErrorCode,
   GenerateContext,
   InputSpec,

@@ -9,6 +9,7 @@ export { fileDataset } from './common/file-dataset.ts';
 export { openIdx } from './arrays/idx-dataset.ts';
 export type { DataRequest, TableChoices } from './common/data-request.ts';
 export { openDataset } from './loading/open-dataset.ts';
+export { scaleInto } from './images/resize.ts';
 export { type PictureSpec, readPicture } from './images/read-picture.ts';
 export { isBlackAndWhite, numbersIn, readAs } from './common/reading.ts';
 export { batchBytes, checkFields, checkValues, createSampleReader, darkPictures, fieldOf } from './common/samples.ts';

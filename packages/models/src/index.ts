@@ -22,6 +22,8 @@ export { type AdaptedLlama, adapterFor, adaptLlama, type LlamaOptions } from './
 export { gpuBatch } from './families/llama/gpu-batch.ts';
 export { trainedParameters, trainingBytes, type TrainingShape } from './families/llama/memory.ts';
 export { resnetBase, resnetFeatures, type ResNetOptions } from './families/resnet/resnet.ts';
+export { readBaseWeights } from './bases/base-weights.ts';
+export { plainBase } from './layers/plain-base.ts';
 export { obtainBases } from './bases/obtain-bases.ts';
 export type { Architecture } from './families/family.ts';
 export { portableLog } from './layers/portable-math.ts';

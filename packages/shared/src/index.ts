@@ -160,6 +160,7 @@ export type {
   Given as RecipeGiven,
   GivenColumn,
   GivenData,
+  EditSource,
   GenerateContext,
   InputSpec,
   LayersModel,

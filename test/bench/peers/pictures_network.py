@@ -95,6 +95,7 @@ class Network(nn.Module):
         self.down = nn.ModuleList(nn.Conv2d(*pair, *((4, 2, 1) if index == 0 else (2, 2))) for index, pair in enumerate(pairs))
         self.up = nn.ModuleList(nn.ConvTranspose2d(*reversed(pair), *((4, 2, 1) if index == 0 else (2, 2))) for index, pair in enumerate(pairs))
         zeroed(self.up[0])
+        self.gate = zeroed(nn.ConvTranspose2d(channels[1], 3, 4, 2, 1))
         self.fine_down, self.fine_up = (nn.ModuleList(Block(each, 4 * width) for each in channels[1:-1]) for _ in range(2))
         self.coarse = nn.ModuleList(Block(channels[-1], 4 * width) for _ in range(3))
         self.mix = nn.ModuleList(Mix(channels[-1], (side // 2**halvings) ** 2) for _ in range(3))
@@ -114,4 +115,5 @@ class Network(nn.Module):
                 features = self.attend[index](features, words)
         for block, up in zip(reversed(self.fine_up), reversed(self.up[1:])):
             features = block(finer.pop() + up(features), heard)
-        return self.up[0](silu(self.last(features)))
+        features = silu(self.last(features))
+        return self.up[0](features), self.gate(features)

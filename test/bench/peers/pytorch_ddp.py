@@ -190,7 +190,10 @@ class Pictures(Trainer):
         cosine, sine = (each[:, :, None, None] for each in (angle.cos(), angle.sin()))
         length = (cosine.square() + (0.25 * sine).square()).sqrt()
         change = (cosine * picture - 0.25**2 * sine * noise) / length
-        found = self.replicas[0](cosine * noise + sine * picture, *self.told([multiples.cos(), multiples.sin()]))
+        mixture = cosine * noise + sine * picture
+        found, gate = self.replicas[0](mixture, *self.told([multiples.cos(), multiples.sin()]))
+        fine = mixture - nn.functional.avg_pool2d(mixture, 3, 1, 1, count_include_pad=False)
+        found = found - gate * (fine * (0.25**2 * sine / (length * cosine.clamp(min=0.03))))
         self.adams[0].zero_grad(set_to_none=True)
         loss = ((found - change) / length).square().mean()
         loss.backward()

@@ -89,6 +89,11 @@ async function exercise(name: string, recipe: Recipe, execution: Execution, prec
     ? { pictures: 4, writing: { prompt: [1, 2, 3], length: recipe.bases ? 3 : 1, temperature: 1 } }
     : pictureGenerator(recipe) && { pictures: gridPictures(recipe) };
   const samples = job && (await counted(() => compute.generate(job)));
+  if (recipe.edit !== undefined) {
+    // A grey image, and a mask of every other pixel.
+    const source = Uint8Array.from({ length: 2 * 28 * 28 }, (_, index) => index % 2);
+    await compute.generate({ pictures: 2, strength: 1, samples: source });
+  }
   compute.dispose();
   return { name, rounds: rounds.length, gradientBytes, step, evaluations, samples };
 }
@@ -101,9 +106,14 @@ function llama(): Recipe {
   return builtInRecipe('llama', { ...given, data, base: { config: tinyConfig } });
 }
 
+/** `resnet-classifier` on a tiny base. */
+const resnetClassifier = (): Recipe =>
+  builtInRecipe('resnet-classifier', { ...givenMnist({ flip: true }), base: { config: { num_features: 64 } } });
+const onBases: Readonly<Record<string, () => Recipe>> = { llama, 'resnet-classifier': resnetClassifier };
+
 for (const argument of process.argv.slice(2)) {
   const [name, execution = 'graph', precision = 'tf32'] = argument.split(':') as [string, Execution?, Precision?];
-  console.log(JSON.stringify(await exercise(argument, name === 'llama' ? llama() : builtInRecipe(name), execution, precision)));
+  console.log(JSON.stringify(await exercise(argument, onBases[name]?.() ?? builtInRecipe(name), execution, precision)));
 }
 // Native libraries keep threads of their own.
 process.exit();

@@ -18,6 +18,7 @@ const program = fileURLToPath(new URL('exercise.ts', import.meta.url));
  */
 const readBack: Record<string, { step?: number; evaluation?: number }> = {
   classifier: { step: 8, evaluation: 1 },
+  'resnet-classifier': { step: 4, evaluation: 1 },
   gpt: { evaluation: 1 },
   numbers: { evaluation: 1 },
   distilgpt2: { evaluation: 1 },
@@ -54,7 +55,9 @@ const representatives = ['gan', 'dcgan', 'classifier', 'pictures', 'stylegan', '
 test('phases, evaluations and samples run on the GPU, and each downloads its result once', { skip: withoutCuda }, (t) =>
   exercise(
     t,
-    isLong ? recipeNames.filter((name) => !largeRecipes.includes(name) || ['distilgpt2', 'stylegan'].includes(name)) : representatives,
+    isLong
+      ? recipeNames.filter((name) => !largeRecipes.includes(name) || ['distilgpt2', 'stylegan', 'resnet-classifier'].includes(name))
+      : representatives,
   ),
 );
 

@@ -29,6 +29,10 @@ export function announce({ endpoint, url, link, isOpenToRead, hasKeys, options, 
   const length = `${totalSteps} steps of batch ${run.batchSize} in ${run.shardCount} shards, ${dataset.count} samples`;
   log.info(`Recipe ${recipe.name}: ${length}, seed ${run.seed}.${resuming}`);
   if (data !== undefined) log.info(`Data: ${describeData(dataset)}`);
+  if (checkpoint === undefined && run.privacy === undefined && suitsStylegan(prepared))
+    log.info(
+      `With only ${dataset.count} pictures, --recipe stylegan is likely to give cleaner and larger ones, and sooner (docs/stylegan.md).`,
+    );
   const isDefault = spawn && bind === optionTable.bind.default && metricsPort === optionTable.metricsPort.default;
   if (!isDefault) log.info(`Listening at ${endpoint}. Metrics at ${url}/metrics`);
   log.info(`Live page at ${link}`);
@@ -38,6 +42,14 @@ export function announce({ endpoint, url, link, isOpenToRead, hasKeys, options, 
     log.warn(
       `${endpoint} can be reached from other hosts, and any of them can join the run (--insecure): use it in a trusted network only.`,
     );
+}
+
+/** The most images for which `stylegan` is advised. With more, a diffusion model has enough to learn from. */
+const fewImages = 1000;
+
+/** Whether a run of `pictures` has few images, and no captions, which `stylegan` does not read. */
+function suitsStylegan({ recipe, recipeFile, dataset }: Prepared): boolean {
+  return recipeFile === undefined && recipe.name === 'pictures' && recipe.conditionedOn === 'label' && dataset.count <= fewImages;
 }
 
 /** Describes a data set: 'IDX files in /data: image 28 x 28 uint8, label uint8'. */

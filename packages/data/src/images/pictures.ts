@@ -104,9 +104,3 @@ function layOverWhite(rgba: Picture['rgba']): boolean {
   }
   return isChanged;
 }
-
-/** Replaces red, green and blue by their brightness (ITU-R BT.601), in place and in whole numbers. Grey pixels do not change. */
-export function toGrey(rgba: Picture['rgba']): void {
-  for (let at = 0; at < rgba.length; at += 4)
-    rgba[at] = rgba[at + 1] = rgba[at + 2] = Math.floor((299 * rgba[at]! + 587 * rgba[at + 1]! + 114 * rgba[at + 2]! + 500) / 1000);
-}

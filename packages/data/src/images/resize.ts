@@ -1,7 +1,6 @@
 /** Scales images by averaging areas, in float64, rounded to the nearest byte, halves upwards. Runs depend on every bit of the result. */
 import { type Part, partOf } from './picture-size.ts';
 import type { Picture } from './formats/format.ts';
-import { toGrey } from './pictures.ts';
 
 /** Scales an image to the shape [height, width, channels], and writes it to `out`. For one channel, `picture` becomes grey. */
 export function scaleInto(picture: Picture, shape: readonly number[], isCropped: boolean, out: Uint8Array): void {
@@ -29,6 +28,12 @@ export function resizeInto(picture: Picture, part: Part, shape: readonly number[
       }
     }
   }
+}
+
+/** Replaces red, green and blue by their brightness (ITU-R BT.601), in place and in whole numbers. Grey pixels do not change. */
+function toGrey(rgba: Picture['rgba']): void {
+  for (let at = 0; at < rgba.length; at += 4)
+    rgba[at] = rgba[at + 1] = rgba[at + 2] = Math.floor((299 * rgba[at]! + 587 * rgba[at + 1]! + 114 * rgba[at + 2]! + 500) / 1000);
 }
 
 interface Span {

@@ -3,7 +3,7 @@
  *
  * It covers the settings of the recipe, not its functions. If these give other numbers than before, its hash needs another edition than 1.
  */
-import { type Recipe, sha256 } from '@lockstep/shared';
+import { type Recipe, type Settings, sha256 } from '@lockstep/shared';
 
 /** Hashes that recipes got from Lockstep 0.1.0, by their hashes now. They are kept while the recipes give the same numbers. */
 const formerHashes: Readonly<Record<string, string>> = {
@@ -17,9 +17,12 @@ const formerHashes: Readonly<Record<string, string>> = {
   '417cc374057771441c741d8be4f7ec81195125c476ddc25a5238bd8b01e8005e': '83b86df7e566b06c7d9485f8910a5c61fcb9123ae117b95eed29741066209335', // classifier
 };
 
-export function builtInHash(recipe: Recipe): string {
+/** `given`: the settings that a recipe function got. */
+export function builtInHash(recipe: Recipe, given: Settings = {}): string {
   const { name, data, real, inputs, phases, optimizers, spectralNormalization } = recipe;
   const settings = { name, data, real, inputs, networks: Object.keys(recipe.networks), phases, optimizers, spectralNormalization };
-  const hash = sha256(`built-in, edition 1 ${JSON.stringify(settings)}`);
+  // Stored runs of `pictures` may lack this setting, and then compute otherwise than its default does.
+  const edition = name === 'pictures' && 'gate' in given ? 2 : 1;
+  const hash = sha256(`built-in, edition ${edition} ${JSON.stringify(settings)}`);
   return formerHashes[hash] ?? hash;
 }

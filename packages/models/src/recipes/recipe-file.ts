@@ -60,7 +60,8 @@ export function loadBuiltInRecipe(name: string, given?: Given): LoadedRecipe {
   const gets = given ?? givenMnist(found.settings);
   const recipe = checkRecipe(recipeFor(found, gets, subject), subject);
   const hasDefaults = Object.entries(gets.settings).every(([setting, value]) => found.settings[setting] === value);
-  const hash = hasDefaults ? builtInHash(recipe) : hashWith(builtInHash(recipe), gets.settings);
+  const own = builtInHash(recipe, gets.settings);
+  const hash = hasDefaults ? own : hashWith(own, gets.settings);
   return { recipe, hash, given: gets };
 }
 

@@ -23,6 +23,18 @@ export interface ExportedRun {
     /** The numbers that stand for black and for white. */
     readonly range: readonly [number, number];
   };
+  /** What the page needs to classify images, for a recipe with `describe`. */
+  readonly classifies?: {
+    /** Height, width and channels of the images that the model reads. */
+    readonly shape: readonly number[];
+    readonly range: readonly [number, number];
+    /** Whether images of other proportions are cropped, or else stretched. */
+    readonly isCropped: boolean;
+    /** The names of the classes, if they have any. */
+    readonly names: readonly string[];
+    /** The converted weights of each base: a file of float32 in little-endian order, and their shapes in the order of the file. */
+    readonly bases: Readonly<Record<string, { readonly file: string; readonly shapes: Readonly<Record<string, readonly number[]>> }>>;
+  };
   /** How text becomes tokens, for a recipe of text. */
   readonly texts?: {
     /** Name of the tokenizer's file beside this one; without one, tokens are bytes. */

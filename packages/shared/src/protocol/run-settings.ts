@@ -36,6 +36,7 @@ export const formerPrecision: Precision = 'float32';
  * 5: On cuda, shards are added on the GPU, without elements below 2^-103, and it makes large noise normal. Batch normalization is fused,
  *    and embeddings add rows by segment.
  *    Everywhere, calls and gradients that TF.js gets wrong are corrected or refused (`tensorflow/src/backends/corrections.ts`).
+ *    Without a GPU, the fingerprint covers two generated images instead of a grid.
  *
  * A run keeps the version it began with. One that names none began with 1, before there was a choice.
  */
@@ -66,7 +67,7 @@ const runSettings = z
       .readonly(),
     /** The files of the recipe's frozen bases, if it has any. */
     bases: runBasesSchema.exactOptional(),
-    /** The workers only generate, and compute no fingerprint: that takes several gradients of a language model. Never stored. */
+    /** The workers only generate, and compute no fingerprint: that takes longer than most samples. Never stored. */
     generatesOnly: z.literal(true).exactOptional(),
     seed: z.int().min(0),
     batchSize: whole.max(2 ** 20),

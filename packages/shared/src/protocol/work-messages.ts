@@ -51,7 +51,7 @@ const writing = z
 /**
  * WORK, from the coordinator: compute. The payload holds the weights of `sends`, then those of `states` and `averages`, then the samples of
  * `shards` in shard order (`sampleBlocks`), filled up to whole float32, if the phase or evaluation reads data. A `generate` with samples
- * asks for what the recipe's `describe` says of them, instead of pictures.
+ * and no `strength` asks for what the recipe's `describe` says of them, instead of pictures.
  *
  * With an `exchange`, weights come in SLICES, which the worker passes on to the other members.
  */
@@ -79,6 +79,8 @@ export const work = z.object({
   /** For `generate` with a recipe that has `styles`: what is done with them. */
   styling: styling.exactOptional(),
   writing: writing.exactOptional(),
+  /** For `generate` with the recipe's `edit`: how much changes. The samples are the bytes of one image, then a 0 or 1 for each pixel. */
+  strength: z.number().min(0).max(1).exactOptional(),
   /** The version of each network's weights to compute with. */
   versions: z.record(name, count),
   /** Networks whose weights are sent with this message. */

@@ -132,6 +132,7 @@ const fields = z.strictObject({
   phases: z.array(phase).min(1).max(32),
   optimizers: z.record(name, optimizer),
   evaluations: z.array(evaluation).max(16).optional(),
+  edit: method.optional(),
   spectralNormalization: z.array(name).max(maximumNetworks).optional(),
   generate: method.optional(),
   styles: z.strictObject({ inputs: z.array(z.string()).min(1).max(maximumInputs), map: method, synthesize: method }).optional(),
@@ -233,9 +234,11 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
 
 /** Throws if a recipe has fields that are for generators of images, and is none. */
 function checkImageFields(recipe: Fields, fail: (field: string, problem: string) => never): void {
-  for (const field of ['styles', 'warnsOfCopies'] as const)
+  for (const field of ['styles', 'warnsOfCopies', 'edit'] as const)
     if (recipe[field] && (typeof recipe.generate !== 'function' || pictureInput(recipe as unknown as Recipe) === undefined))
       fail(field, 'is for recipes that generate images');
+  if (recipe.edit !== undefined && pictureInput(recipe as unknown as Recipe)!.spec.shape.length !== 3)
+    fail('edit', 'needs images of the shape [height, width, channels]');
   for (const input of recipe.styles?.inputs ?? [])
     if (!Object.hasOwn(recipe.inputs, input)) fail('styles.inputs', `names no random input: '${input}'`);
 }

@@ -176,6 +176,16 @@ export interface DecodeSpec<N extends string = string, B extends string = never>
   };
 }
 
+/** The image that `edit` starts from (`coordinator sample --from`). */
+export interface EditSource {
+  /** [1, height, width, channels], in the range of the recipe's images. */
+  readonly image: Tensor;
+  /** For inpainting, [1, height, width, 1]: 1 where the image may change, and 0 where it is kept. */
+  readonly mask?: Tensor | undefined;
+  /** How much of it changes, from 0 to 1. */
+  readonly strength: number;
+}
+
 /** How a classifier scores the images of other models (`coordinator evaluate --classifier`). */
 export interface DescribeSpec<N extends string = string, D extends string = string, B extends string = never> {
   /** Name of the field of images that the classifier reads, or 'real'. */
@@ -230,6 +240,8 @@ export interface Recipe<
    * first field of float32. For text, an object. Without it, the run makes no grids.
    */
   readonly generate?: ((context: GenerateContext<N, NoInfer<I | C>, NoInfer<B>>) => Tensor) | TextSpec<N, NoInfer<D>, NoInfer<B>>;
+  /** Generates images as `generate` does, but from a given one: variations of it, or inpainting. */
+  readonly edit?: (context: GenerateContext<N, NoInfer<I | C>, NoInfer<B>>, source: EditSource) => Tensor;
   /** A field of `data` with classes or captions. `generate` gets the class or caption of each sample to generate, by the field's name. */
   readonly conditionedOn?: C;
   readonly styles?: StylesSpec<NoInfer<N>, NoInfer<I>, NoInfer<C>, NoInfer<B>>;

@@ -51,6 +51,9 @@ export interface Parts extends ComputeOptions {
 /** Which pictures or texts to draw, as a WORK says it. */
 export interface DrawingJob extends Pick<Work, 'pictures' | 'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'> {
   readonly averages?: Averages;
+  /** For the recipe's `edit`: how much changes, and the bytes of an image with its mask. */
+  readonly strength?: number;
+  readonly samples?: Uint8Array;
   /** Called with each token of the first text, as soon as it is chosen. */
   readonly onToken?: (token: number, index: number) => void;
 }

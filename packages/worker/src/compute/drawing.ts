@@ -24,7 +24,7 @@ import { type NextLogits, writeTexts } from './write-texts.ts';
 export function createGenerate({ recipe, evaluator, held, run }: Parts): Compute['generate'] {
   const names = Object.keys(recipe.inputs);
   const portion = gridPictures(recipe);
-  return ({ pictures, pictureSet = 0, pictureClass, interpolates = false, averages }) =>
+  return ({ pictures, pictureSet = 0, pictureClass, interpolates = false, averages, samples, strength }) =>
     held.run('generate', averages, async (weights) => {
       const length = elementCount(sampleInput(recipe)!.spec.shape);
       const all = new Float32Array(pictures * length);
@@ -33,7 +33,10 @@ export function createGenerate({ recipe, evaluator, held, run }: Parts): Compute
         const rows = drawInputs(recipe, names, { seed: run.seed, stream: streams.samples, round: pictureSet, start, count });
         if (interpolates)
           for (const name of names) interpolate(rows[name]!, elementCount(recipe.inputs[name]!.shape), recipe.inputs[name]!.distribution);
-        const drawn = await evaluator.generate(count, weights, { ...rows, ...conditionRows(recipe, start, count, pictureClass) });
+        const inputs = { ...rows, ...conditionRows(recipe, start, count, pictureClass) };
+        const drawn = await (strength === undefined
+          ? evaluator.generate(count, weights, inputs)
+          : evaluator.edit(count, weights, inputs, samples!, strength));
         all.set(drawn, start * length);
         free(drawn);
       }

@@ -1,5 +1,5 @@
 /** The functions of a recipe as functions of plain arrays. They throw `recipe-invalid` for unusable results. */
-import type { Recipe } from '@lockstep/shared';
+import { pictureInput, realRows, type Recipe } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import { createInference } from './inference.ts';
 import { createPhases } from './phases.ts';
@@ -40,6 +40,22 @@ export function createEvaluator(backend: Backend, recipe: Recipe, networks: Netw
         () => tensors(rows, count),
         (networks, inputs) => ({ samples: runGenerate(model, networks, inputs, count) }),
       );
+      return samples!;
+    },
+    /** Generates pictures from a given one. `bytes`: its pixels, then a 0 or 1 for each of them. Only for a recipe with `edit`. */
+    async edit(count: number, weights: WeightsByNetwork, rows: Rows, bytes: Uint8Array, strength: number): Promise<Float32Array> {
+      const { spec, rowBytes } = pictureInput(recipe)!;
+      const [height, width] = spec.shape as [number, number];
+      const marks = bytes.subarray(rowBytes, rowBytes + height * width);
+      const source = () => ({
+        'edited image': tf.tensor(realRows(spec, bytes.subarray(0, rowBytes)), [1, ...spec.shape]),
+        ...(marks.includes(0) && { 'edited mask': tf.tensor(Float32Array.from(marks), [1, height, width, 1]) }),
+      });
+      const call: Parameters<typeof inference.run>[3] = (networks, { 'edited image': image, 'edited mask': mask, ...inputs }) => ({
+        samples: runGenerate(model, networks, inputs, count, { image: image!, mask, strength }),
+      });
+      const inputs = () => ({ ...tensors(rows, count), ...source() });
+      const { samples } = await inference.run(`edit ${count} ${strength}`, weights, inputs, call);
       return samples!;
     },
     /** Returns the function that computes an evaluation's metrics. */

@@ -119,3 +119,18 @@ for (const [what, { recipe, names }] of Object.entries(hidden)) {
     });
   });
 }
+
+test('new runs generate two pictures for it, or a grid if the recipe needs that; stored runs keep their grid', async () => {
+  const countsWith = async (arithmetic: number, fewest = 1): Promise<number[]> => {
+    const counts = new Set<number>();
+    const generate: Recipe['generate'] = ({ z }) => {
+      assert.ok(z!.shape[0] >= fewest);
+      counts.add(z!.shape[0]);
+      return z!;
+    };
+    const run = { seed: 3, batchSize: 6, shardCount: 2, arithmetic };
+    await (await createCompute({ backend: cpu, recipe: { ...regression, generate }, run })).fingerprint();
+    return [...counts];
+  };
+  assert.deepEqual([await countsWith(5), await countsWith(5, 8), await countsWith(4)], [[2], [64], [8, 64]]);
+});

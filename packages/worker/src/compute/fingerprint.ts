@@ -74,7 +74,7 @@ export async function computeFingerprint(parts: Parts, warn?: (sentence: string)
         dependent.push(what);
       }
     }
-    if (pictureGenerator(recipe) !== undefined) hash.update(await twice(parts, 'generate', () => digestOfPictures(parts, weights)));
+    if (pictureGenerator(recipe) !== undefined) hash.update(await digestOfPictures(parts, weights));
     if (isThorough && textGenerator(recipe) !== undefined)
       hash.update(await twice(parts, 'generate', () => digestOfLogits(parts, weights)));
     const remarks = [...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []), ...(parts.clipping?.remarks() ?? [])];
@@ -113,12 +113,8 @@ function measured({ recipe, evaluator, clipping }: Parts, weights: WeightsByNetw
 }
 
 /** Calls every function of the recipe once with few samples: one that fails is refused within a second, and not after minutes. */
-async function tryFunctions(
-  { recipe, evaluator, backend }: Parts,
-  weights: WeightsByNetwork,
-  all: readonly Measured[],
-  shardSize: number,
-): Promise<void> {
+async function tryFunctions(parts: Parts, weights: WeightsByNetwork, all: readonly Measured[], shardSize: number): Promise<void> {
+  const { recipe, evaluator, backend } = parts;
   const tried = all.map(({ what, inputs, meansOf: call }) => ({ what, inputs, counts: [Math.min(2, shardSize), shardSize], call }));
   const generate = {
     what: 'generate',
@@ -126,7 +122,7 @@ async function tryFunctions(
     counts: [gridColumns, gridPictures(recipe)],
     call: (count: number, rows: Rows): Promise<unknown> => evaluator.generate(count, weights, rows),
   };
-  for (const { what, inputs, counts, call } of pictureGenerator(recipe) === undefined ? tried : [...tried, generate]) {
+  for (const { what, inputs, counts, call } of pictureGenerator(recipe) !== undefined && coversGrid(parts) ? [...tried, generate] : tried) {
     const [few, many] = counts.map((count) => () => call(count, fixedRows(recipe, inputs, count)));
     // A function may need as many rows as it gets in the run.
     await few!().catch(() => refusing(backend, `Recipe '${recipe.name}', ${what}`, many!));
@@ -195,10 +191,21 @@ function fixedWeights(networks: Networks): WeightsByNetwork {
   );
 }
 
-function digestOfPictures({ recipe, evaluator }: Parts, weights: WeightsByNetwork): Promise<string> {
-  const pictures = gridPictures(recipe);
-  const rows = { ...fixedRows(recipe, Object.keys(recipe.inputs), pictures), ...conditionRows(recipe, 0, pictures) };
-  return evaluator.generate(pictures, weights, rows).then((drawn) => digest([['pictures', drawn]]));
+/** Whether a whole grid is generated for the fingerprint. No weight depends on it, and it takes a diffusion model on a CPU a minute. */
+function coversGrid({ run: { arithmetic = 1 }, device }: Parts): boolean {
+  return arithmetic < 5 || device !== undefined;
+}
+
+function digestOfPictures(parts: Parts, weights: WeightsByNetwork): Promise<string> {
+  const { recipe, evaluator } = parts;
+  const digestOf = (pictures: number): Promise<string> =>
+    twice(parts, 'generate', async () => {
+      const rows = { ...fixedRows(recipe, Object.keys(recipe.inputs), pictures), ...conditionRows(recipe, 0, pictures) };
+      return digest([['pictures', await evaluator.generate(pictures, weights, rows)]]);
+    });
+  const ofGrid = (): Promise<string> => digestOf(gridPictures(recipe));
+  // A recipe may need as many rows as it gets in the run.
+  return coversGrid(parts) ? ofGrid() : digestOf(2).catch(ofGrid);
 }
 
 /** Hashes a model's logits for fixed tokens, at two lengths. Refuses a model whose logits depend on later tokens: it learns nothing. */

@@ -152,6 +152,7 @@ async function computed(tools: Tools, order: Order, shardDone: (() => void) | un
   }
   if (order.task === 'evaluate')
     return { outcomes: await compute.evaluate({ ...job, evaluation: job.phase, rows: job.rows!, samples, averages, shardDone }) };
+  if (job.strength !== undefined) return { flats: [await compute.generate({ ...job, samples, averages })] };
   if (samples.length > 0) return { flats: [await compute.describe({ samples, count: job.pictures, averages })] };
   const onToken = (token: number, index: number): void => tools.tell({ type: 'token', ...splitFence(order).fence, index, token });
   return { flats: [await compute.generate({ ...job, averages, ...(job.writing?.streams === true ? { onToken } : {}) })] };

@@ -1,5 +1,5 @@
 /** Calls the functions of a recipe, and checks what they return. */
-import type { Apply, Phase, PhaseResult, Recipe, Tensor, Tf } from '@lockstep/shared';
+import type { Apply, EditSource, Phase, PhaseResult, Recipe, Tensor, Tf } from '@lockstep/shared';
 import { elementCount, LockstepError, pictureGenerator, pictureInput, realName, sampleInput, stepName } from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
 import type { Network, Weights } from '../networks/networks.ts';
@@ -105,13 +105,19 @@ function checkFigures(tf: Tf, metrics: object, weight: unknown, fail: Fail): voi
   if (weight !== undefined && !isScalar(tf, weight)) fail('its weight must be a float32 scalar, such as tf.sum(mask)');
 }
 
-export function runGenerate(model: Model, networks: Record<string, Apply>, inputs: Record<string, Tensor>, count: number): Tensor {
+export function runGenerate(
+  model: Model,
+  networks: Record<string, Apply>,
+  inputs: Record<string, Tensor>,
+  count: number,
+  source?: EditSource,
+): Tensor {
   const { tf, recipe } = model;
   const found: unknown = callWith(
     model,
     networks,
     inputs,
-    pictureGenerator(recipe)!,
+    source === undefined ? pictureGenerator(recipe)! : (context: never) => recipe.edit!(context, source),
     'it gets the noise, and the field that conditionedOn names',
   );
   const wanted = [count, ...sampleInput(recipe)!.spec.shape];
@@ -120,6 +126,6 @@ export function runGenerate(model: Model, networks: Record<string, Apply>, input
   const what = pictureInput(recipe) === undefined ? 'numbers' : 'pictures';
   throw new LockstepError(
     'recipe-invalid',
-    `Recipe '${recipe.name}': generate must return float32 ${what} of shape [${wanted.join(', ')}], not ${nameOf(tf, found)}.`,
+    `Recipe '${recipe.name}': ${source === undefined ? 'generate' : 'edit'} must return float32 ${what} of shape [${wanted.join(', ')}], not ${nameOf(tf, found)}.`,
   );
 }

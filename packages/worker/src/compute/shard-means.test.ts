@@ -175,6 +175,7 @@ test('the losses of built-in recipes are means', { timeout: 300_000 }, async () 
   // The larger ones have the losses of these.
   for (const name of recipeNames.filter((each) => !['distilgpt2', 'gpt2', 'llama', 'stylegan'].includes(each))) {
     const recipe = builtInRecipe(name);
+    if (recipe.bases !== undefined) continue;
     const networks = await buildNetworks(tf, recipe);
     const evaluator = createEvaluator(cpu, recipe, networks, 2);
     const weights = Object.fromEntries(

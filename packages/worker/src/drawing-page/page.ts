@@ -13,6 +13,7 @@ import {
   type Wanted,
   wordsOf,
 } from '@lockstep/shared';
+import { showClassifying } from './classifying.ts';
 import { combination, mainDirections, orthonormal } from './directions.ts';
 import { type Latent, latentOf } from './latent.ts';
 import { classesOf, loadModel, type Model } from './model.ts';
@@ -37,6 +38,10 @@ async function start(): Promise<void> {
     const backend = await showWriting(recipe, run, texts);
     byId('about').textContent =
       `Written here, by TensorFlow.js on ${backend}. "coordinator sample" with the same options gives the same text.`;
+    return showModels(run);
+  }
+  if (run.classifies !== undefined) {
+    byId('about').textContent = `Classified here, by TensorFlow.js on ${await showClassifying(recipe, run, run.classifies)}.`;
     return showModels(run);
   }
   if (pictures === undefined) {

@@ -1,10 +1,9 @@
 /** A frozen base as a network without parameters: its weights are read once from its files, and stay on the device. */
-import { float32Of, readTensor, type StoredTensor, tensorsOfBase } from '@lockstep/models';
+import { float32Of, readBaseWeights, readTensor, type StoredTensor, tensorsOfBase } from '@lockstep/models';
 import {
   type Apply,
   type Base,
   type BaseSpec,
-  type BaseWeight,
   closestNames,
   elementCount,
   flatFromLittleEndian,
@@ -38,8 +37,8 @@ export async function openBases(
   return opened;
 }
 
-async function openBase(tf: Tf, name: string, { files }: RunBase, { convert }: BaseSpec = {}): Promise<Network> {
-  const stored = await tensorsOfBase(files.map(({ path }) => path));
+async function openBase(tf: Tf, name: string, base: RunBase, spec: BaseSpec = {}): Promise<Network> {
+  const stored = await tensorsOfBase(base.files.map(({ path }) => path));
   const count = stored.reduce((sum, { shape }) => sum + elementCount(shape), 0);
   const remedy = system.hasNativeBackends
     ? "Install TensorFlow with 'npx --no -- lockstep-native', and use --backend tensorflow."
@@ -49,9 +48,9 @@ async function openBase(tf: Tf, name: string, { files }: RunBase, { convert }: B
       'backend-unavailable',
       `The base '${name}' has ${count} parameters, and the backend wasm holds at most ${maximumOnWasm}. ${remedy}`,
     );
-  const loaded: Found[] = convert === undefined ? [] : await loadConverted(tf, name, stored, convert);
+  const loaded: Found[] = spec.convert === undefined ? [] : await loadConverted(tf, name, base, spec);
   // One at a time, so that no more than one weight is in memory twice.
-  if (convert === undefined) for (const each of stored) loaded.push({ ...each, tensor: await load(tf, each) });
+  if (spec.convert === undefined) for (const each of stored) loaded.push({ ...each, tensor: await load(tf, each) });
   const frozen = loaded.map(({ tensor }) => tensor);
   const indices = new Map(loaded.map((each, index) => [each.name, index]));
   const shapes = Object.fromEntries(loaded.map((each) => [each.name, each.shape]));
@@ -84,26 +83,11 @@ async function load(tf: Tf, stored: StoredTensor): Promise<Tensor> {
   return frozenTensor(tf, values, shape);
 }
 
-async function loadConverted(
-  tf: Tf,
-  base: string,
-  stored: readonly StoredTensor[],
-  convert: Required<BaseSpec>['convert'],
-): Promise<Found[]> {
-  const published: Record<string, BaseWeight> = {};
-  for (const each of stored) published[each.name] = { shape: each.shape, values: float32Of(each.dtype, await readTensor(each)) };
-  try {
-    // Copies, since a tensor takes its array away and weights may share one.
-    return Object.entries(convert(published)).map(([name, { shape, values }]) => ({
-      name,
-      shape,
-      dtype: 'F32',
-      tensor: frozenTensor(tf, values.slice(), shape),
-    }));
-  } catch (cause) {
-    const problem = cause instanceof Error ? cause.message : String(cause);
-    throw new LockstepError('recipe-invalid', `The recipe cannot use its base '${base}': ${problem}.`, { cause });
-  }
+async function loadConverted(tf: Tf, ...base: Parameters<typeof readBaseWeights>): Promise<Found[]> {
+  return Object.entries(await readBaseWeights(...base)).map(([name, { shape, values }]) => {
+    // A copy, since a tensor takes its array away and weights may share one.
+    return { name, shape, dtype: 'F32', tensor: frozenTensor(tf, values.slice(), shape) };
+  });
 }
 
 interface Found extends Pick<StoredTensor, 'name' | 'dtype' | 'shape'> {

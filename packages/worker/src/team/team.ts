@@ -114,8 +114,8 @@ function createTeamCompute(team: PreparedTeam): Compute {
     },
     generate(given) {
       // A team sends no tokens ahead of its answer.
-      const { averages = {}, onToken: _, ...job } = given;
-      return byOne({ task: 'generate', ...job }, { averages });
+      const { averages = {}, samples, onToken: _, ...job } = given;
+      return byOne({ task: 'generate', ...job }, { averages, ...(samples && { samples }) });
     },
     describe: ({ averages = {}, samples, ...job }) => byOne({ task: 'describe', ...job }, { averages, samples }),
     async fingerprint(warn) {

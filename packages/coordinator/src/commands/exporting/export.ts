@@ -32,6 +32,7 @@ import { drawingTable, layoutOf } from '../sampling/drawing.ts';
 import { readTrainedRun, type TrainedRun, trainedRunTable } from '../sampling/trained-run.ts';
 import { checkLoads } from '../trained/load-model.ts';
 import { exportBases } from './export-bases.ts';
+import { exportClassifier } from './export-classifier.ts';
 import { exportLanguageModel, usualFormat } from './language-model.ts';
 
 const exportTable = {
@@ -103,9 +104,10 @@ async function writeExport(directory: string, run: TrainedRun, log: Log): Promis
   if (source !== undefined) await writeRecipe(directory, source, run);
   const needsBases = Object.values<BaseSpec>(run.prepared.recipe.bases ?? {}).some(({ onlyInTraining }) => onlyInTraining !== true);
   const bases = needsBases ? await exportBases(directory, run.prepared.run) : {};
-  const description = { ...(await describe(run, exported)), ...bases, ...(await textsOf(directory, run)) };
+  const classifier = await exportClassifier(directory, run);
+  const description = { ...(await describe(run, exported)), ...bases, ...classifier, ...(await textsOf(directory, run)) };
   await writeFileAtomically(join(directory, 'export.json'), `${JSON.stringify(description, undefined, 2)}\n`);
-  if (bases.bases !== undefined)
+  if (bases.bases !== undefined && classifier.classifies === undefined)
     return log.info(`${join(directory, 'export.json')} says where the bases are. There is no page: browsers cannot load them.`);
   for (const name of copied) await copy(workerFile('dist', 'drawing-page', name), join(directory, name));
   await copy(workerFile('dist', 'drawing-page', 'page.html'), join(directory, 'index.html'));

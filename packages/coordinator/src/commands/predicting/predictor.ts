@@ -2,6 +2,7 @@
 import { basename } from 'node:path';
 import {
   type Apply,
+  type BaseSpec,
   dataInputs,
   elementCount,
   type LayersModel,
@@ -13,6 +14,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { type ModelSample, type SampleSource, sampleSourceFor } from '@lockstep/data';
+import { plainBase, readBaseWeights } from '@lockstep/models';
 import { setCorrections } from '@lockstep/tensorflow';
 import { filesOf } from '../../storage/run/model-export.ts';
 import { exportsOf, trainedNetworks } from '../../storage/run/results.ts';
@@ -86,11 +88,6 @@ export async function readTask(request: TrainedRunRequest, say: Say): Promise<Ta
   const run = await readTrainedRun({ ...request, ignoresData: true }, say);
   const { recipe, understood, run: settings } = run.prepared;
   const { name, target, inputs: names, output } = predictionOf(recipe);
-  if (recipe.bases !== undefined)
-    throw new LockstepError(
-      'usage',
-      `The recipe '${recipe.name}' has a frozen base, which predict does not load. Its evaluations measure it.`,
-    );
   const inputs = dataInputs(recipe).filter((input) => names.includes(input.name));
   const numbers = inputs.reduce((sum, { spec }) => sum + (('classes' in spec && spec.classes) || elementCount(spec.shape)), 0);
   return {
@@ -139,7 +136,11 @@ export async function loadAnswering(tf: Tf, { run, target, inputs, output }: Tas
     const { manifest, weights, state } = exported.get(`${name}-average`) ?? exported.get(name)!;
     models.set(name, await loadExported(tf, name, filesOf(manifest, weights, state)));
   }
-  const networks = Object.fromEntries([...models].map(([name, model]) => [name, applyOf(model)]));
+  const specs: Readonly<Record<string, BaseSpec>> = recipe.bases ?? {};
+  const bases = new Map<string, ReturnType<typeof plainBase>>();
+  for (const [name, base] of Object.entries(run.prepared.run.bases ?? {}))
+    bases.set(name, plainBase(tf, await readBaseWeights(name, base, specs[name])));
+  const networks = { ...Object.fromEntries([...models].map(([name, model]) => [name, applyOf(model)])), ...Object.fromEntries(bases) };
   const width = target.classes ?? 1;
 
   const outputOf = (samples: readonly ModelSample[]): Tensor => {
@@ -173,7 +174,7 @@ export async function loadAnswering(tf: Tf, { run, target, inputs, output }: Tas
       const numbers = await tensor.data<'float32'>().finally(() => tensor.dispose());
       return samples.map(({ unread }, row) => ({ ...answerOf(target, numbers.subarray(row * width, (row + 1) * width)), unread }));
     },
-    dispose: () => models.forEach((model) => model.dispose()),
+    dispose: () => [...models.values(), ...bases.values()].forEach((each) => each.dispose()),
   };
 }
 

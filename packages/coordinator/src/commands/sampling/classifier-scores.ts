@@ -18,7 +18,7 @@ interface Described {
 
 export type ClassifierFacts = Awaited<ReturnType<typeof classifierScores>>['facts'];
 
-const sources = {
+export const sources = {
   frechet: 'Heusel et al. 2017, GANs Trained by a Two Time-Scale Update Rule Converge to a Local Nash Equilibrium',
   precision: 'Kynkaanniemi et al. 2019, Improved Precision and Recall Metric for Assessing Generative Models',
   inception: 'Salimans et al. 2016, Improved Techniques for Training GANs, section 4',
@@ -40,7 +40,11 @@ export async function readClassifier(runDir: string, shape: PictureShape, log: L
 }
 
 /** Scores the model's pictures with a trained classifier. */
-export async function classifierScores(run: TrainedRun, { samples, test, training: allTraining }: Compared, { draw, log }: Trained) {
+export async function classifierScores(
+  run: TrainedRun,
+  { samples, test, training: allTraining }: Required<Compared>,
+  { draw, log }: Trained,
+) {
   const describe = run.prepared.recipe.describe!;
   const pixels = samples.width;
   const describeAll = async (sets: readonly Rows[]): Promise<Described[]> => {
@@ -65,7 +69,7 @@ export async function classifierScores(run: TrainedRun, { samples, test, trainin
 }
 
 /** Converts pixels from [0, 1] to bytes, as evaluations with Inception's features do by reading picture files. */
-function bytesOf(values: Float32Array): Uint8Array {
+export function bytesOf(values: Float32Array): Uint8Array {
   const bytes = new Uint8Array(values.length);
   // For millions of values a loop is much faster than Uint8Array.from.
   for (let index = 0; index < values.length; index += 1) bytes[index] = Math.round(Math.min(1, Math.max(0, values[index]!)) * 255);
@@ -80,7 +84,7 @@ function columnsOf(values: Float32Array, width: number, from: number, to: number
 }
 
 /** Names of the classes that a classifier tells apart, if its data has any. */
-function classNames({ prepared: { recipe } }: TrainedRun): readonly string[] {
+export function classNames({ prepared: { recipe } }: TrainedRun): readonly string[] {
   const specs = Object.values(recipe.data ?? {}).filter((spec): spec is NumberSpec => 'classes' in spec);
   return specs.find(({ classes }) => classes === recipe.describe!.classes)?.names ?? [];
 }

@@ -30,6 +30,8 @@ import type { TrainedRun } from './trained-run.ts';
 export interface DrawRequest extends Pick<Plan, 'pictures' | 'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'> {
   /** Pictures for a classifier to describe instead, with the recipe's `describe`: [count, ...shape] of its input. */
   readonly samples?: Uint8Array;
+  /** With it, `samples` are an image and its mask for the recipe's `edit`. */
+  readonly strength?: number;
   /** Hears the tokens of the first text as they come, with `writing.streams`. */
   readonly onToken?: RuntimeOptions['onToken'];
 }
@@ -50,7 +52,7 @@ export interface Drawn {
 }
 
 const workers = 1;
-/** Longest time for the worker to join. It first tries all that the recipe computes: half a minute for a model of text on a busy processor. */
+/** Longest time for the worker to join. It first builds the networks, and loads their bases. */
 const joinTimeoutMs = 600_000;
 /** Longest time to draw. All pictures come in one message, which takes long with convolutions on a slow processor. */
 const workerTimeoutMs = 3_600_000;
@@ -107,7 +109,7 @@ async function finishedRun(
   const plan: Plan = {
     runId: checkpoint.runId,
     term: 1,
-    run: onToken === undefined ? run : { ...run, generatesOnly: true },
+    run: { ...run, generatesOnly: true },
     phases,
     networks: Object.keys(recipe.networks),
     totalSteps: Math.max(1, checkpoint.cursor.step),
@@ -132,7 +134,10 @@ async function finishedRun(
     start: { ...start, gridDue: true },
     recipe,
     batches: { bytes: 0, at: () => undefined, until: () => undefined },
-    described: samples && { samples: wholeFloats(samples), width: recipe.describe!.features + recipe.describe!.classes },
+    described: samples && {
+      samples: wholeFloats(samples),
+      width: plan.strength === undefined ? recipe.describe!.features + recipe.describe!.classes : undefined,
+    },
     carriers: createCarriers(options.carrier),
     onToken,
     restored: model,

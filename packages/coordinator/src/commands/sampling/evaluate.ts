@@ -1,18 +1,23 @@
 /** `coordinator evaluate`: scores of what a trained model draws, as evaluation.json and report.html. The same seed gives the same digits. */
 import { join } from 'node:path';
 import {
+  type BackendChoice,
   type DataInput,
   filePath,
   gridColumns,
   LockstepError,
+  type Log,
   makeDirectory,
   type OptionTable,
   pictureInput,
   readOptions,
+  text,
+  type ValuesOf,
   whole,
   writeFileAtomically,
 } from '@lockstep/shared';
-import { type DataRequest, type Field, fieldOf, openDataset, readAs } from '@lockstep/data';
+import { type Dataset, type Field, fieldOf, openDataset, readAs } from '@lockstep/data';
+import { resnetBase } from '@lockstep/models';
 import { optionTable } from '../../options/option-table.ts';
 import { encodeGrid } from '../../reporting/grid.ts';
 import { hashesOf, trainedNetworks } from '../../storage/run/results.ts';
@@ -24,16 +29,30 @@ import type { Drawn } from './draw.ts';
 import { drawingTable, type Layout, layoutOf, type Trained, withTrained } from './drawing.ts';
 import { type Compared, type PixelScores, pixelScores, titleOf } from './pixel-scores.ts';
 import { type ReportPicture, renderReport } from './report.ts';
+import { fewestFeatureImages, mostFeatureImages, readResNet, type ResNet, resnetScores } from './resnet-scores.ts';
 import type { TrainedRun } from './trained-run.ts';
 
 /** The most training pictures with which the model's are compared: as many as MNIST has, which fit into memory. */
 const maximumTraining = 60_000;
 
+const usualCount = 10_000;
+const usualFeatures = resnetBase().from!;
+
 const evaluateTable = {
   ...drawingTable,
   data: { ...optionTable.data, defaultDescription: 'where the run had it', describe: 'Where the data of the run is now, if it has moved' },
-  count: { default: 10_000, describe: 'Number of images to generate and compare', check: whole(64, 50_000) },
+  count: {
+    defaultDescription: `${usualCount}, or ${mostFeatureImages} without a test split`,
+    describe: 'Number of images to generate and compare',
+    check: whole(64, 50_000),
+  },
   test: { default: 10_000, describe: 'Most images of the test split to compare with', check: whole(1, 1_000_000) },
+  features: {
+    defaultDescription: `${usualFeatures}, or none with --classifier`,
+    describe: 'Pretrained ResNet for FID, KID, precision and recall: hf:OWNER/NAME, a folder, or none',
+    placeholder: 'PLACE',
+    check: text,
+  },
   classifier: {
     defaultDescription: 'no such scores',
     describe: 'Run directory of a classifier, for FID-like scores in its features (--recipe classifier trains one for MNIST)',
@@ -50,21 +69,25 @@ const usage = {
 
 export async function evaluate(argv: readonly string[]): Promise<number> {
   const options = await readOptions(argv, evaluateTable, usage);
-  const { count, seed, test } = options;
+  const { seed } = options;
   return withTrained({ ...options, readsData: true }, async (trained) => {
     const { run, log, draw, directoryIn } = trained;
-    const layout = layoutOf(run, count);
-    const classifier = options.classifier === undefined ? undefined : await readClassifier(options.classifier, layout.shape, log);
+    const { shape } = layoutOf(run, 1);
+    const classifier = options.classifier === undefined ? undefined : await readClassifier(options.classifier, shape, log);
     // First, since drawing may take long, and there may be no test split.
     log.info(`Reading the pictures to compare with: ${run.prepared.dataset.source}.`);
-    const real = await realPictures(run, test);
+    const real = await realPictures(trained, options.test, classifier !== undefined);
+    const resnet = await resnetFor(options, real, trained);
+    const { count = real.test === undefined ? mostFeatureImages : usualCount } = options;
+    const layout = layoutOf(run, count);
     log.info(`Generating ${count} pictures with ${run.prepared.recipe.name} after step ${run.checkpoint.cursor.step}, seed ${seed}.`);
     const drawn = await draw({ pictures: count, pictureSet: seed });
-    const compared: Compared = { ...real, samples: samplesOf(layout, drawn), shape: layout.shape };
-    const classified = classifier && (await classifierScores(classifier, compared, trained));
+    const compared: Compared = { ...real, samples: samplesOf(layout, drawn), shape };
+    const classified = classifier && (await classifierScores(classifier, { ...compared, test: real.test! }, trained));
     const { scores: ofPixels, neighbours } = await pixelScores(compared, log);
-    const scores = [...ofPixels, ...(classified?.scores ?? [])];
-    const facts = await factsOf(trained, drawn, { samples: count, seed, classifier: classified?.facts });
+    const ofResNet = resnet && (await resnetScores(resnet, compared, drawn.backend as BackendChoice, log));
+    const scores = [...ofPixels, ...(classified?.scores ?? []), ...(ofResNet ?? [])];
+    const facts = await factsOf(trained, drawn, { samples: count, seed, classifier: classified?.facts, features: resnet?.facts });
     const directory = directoryIn('evaluation');
     await makeDirectory(directory);
     await writeFileAtomically(join(directory, 'evaluation.json'), `${JSON.stringify({ ...facts, scores, neighbours }, undefined, 2)}\n`);
@@ -87,28 +110,57 @@ function samplesOf({ range: [low, high], count }: Layout, { pictures }: Drawn): 
   );
 }
 
-async function realPictures(
-  { options, prepared: { recipe, dataset, understood } }: TrainedRun,
-  most: number,
-): Promise<Pick<Compared, 'training' | 'test'>> {
-  const input = pictureInput(recipe)!;
-  const field = fieldOf(input, dataset)!;
-  const test = await pixelsOf(requestOf(options, 'test', recipe, understood), field, input, most).catch((error: unknown) => {
-    if (!(error instanceof LockstepError) || options.holdOut !== undefined) throw error;
-    const remark = 'A run keeps the samples that it began with, so --hold-out takes a new one.';
-    throw new LockstepError(error.code, `${error.message} ${remark}`, { cause: error });
-  });
-  return { training: await pixelsOf(requestOf(options, 'train', recipe, understood), field, input, maximumTraining), test };
+type Real = Pick<Compared, 'training' | 'test'>;
+
+/** The ResNet that scores the run, if any. Where the usual one cannot be had, as without a network, the other scores are still given. */
+async function resnetFor(
+  { features, classifier }: ValuesOf<typeof evaluateTable>,
+  real: Real,
+  { run, log }: Trained,
+): Promise<ResNet | undefined> {
+  const place = features ?? (classifier === undefined ? usualFeatures : 'none');
+  if (place === 'none') return undefined;
+  try {
+    if (real.training.count < fewestFeatureImages)
+      throw new LockstepError(
+        'data-invalid',
+        `FID needs ${fewestFeatureImages} training pictures, and the run has ${real.training.count}.`,
+      );
+    const resnet = await readResNet(place, log);
+    if (Object.values(run.prepared.run.bases ?? {}).some(({ sha256 }) => sha256 === resnet.facts.sha256))
+      log.warn(`The model was trained against ${place}, which flatters it. For a fairer score, add --features hf:timm/resnet50.a1_in1k.`);
+    return resnet;
+  } catch (error) {
+    if (!(error instanceof LockstepError) || features !== undefined || real.test === undefined) throw error;
+    log.warn(`${error.message} FID, KID, precision and recall are left out; --features none does not try.`);
+    return undefined;
+  }
 }
 
-/** Reads the first pictures of a data set, and scales their pixels to [0, 1]. */
-async function pixelsOf(request: DataRequest, field: Field, input: DataInput, maximum: number): Promise<Rows> {
-  const dataset = await openDataset(request);
+async function realPictures({ run, log }: Trained, most: number, needsTest: boolean): Promise<Real> {
+  const { recipe, dataset, understood } = run.prepared;
+  const input = pictureInput(recipe)!;
+  const field = fieldOf(input, dataset)!;
+  const open = (split: 'train' | 'test'): Promise<Dataset> => openDataset(requestOf(run.options, split, recipe, understood));
+  const heldOut = await open('test').catch((error: unknown) => withoutTestSplit(error, run, needsTest, log));
+  const test = heldOut && { test: pixelsOf(heldOut, 'test', field, input, most) };
+  return { training: pixelsOf(await open('train'), 'train', field, input, maximumTraining), ...test };
+}
+
+function withoutTestSplit(error: unknown, { options }: TrainedRun, isNeeded: boolean, log: Log): undefined {
+  if (!(error instanceof LockstepError) || options.holdOut !== undefined) throw error;
+  const sentence = `${error.message} A run keeps the samples that it began with, so --hold-out takes a new one.`;
+  if (isNeeded) throw new LockstepError(error.code, sentence, { cause: error });
+  log.info(`${sentence} The scores that need a test split are left out.`);
+}
+
+/** Reads the first pictures of a data set, which it closes, and scales their pixels to [0, 1]. */
+function pixelsOf(dataset: Dataset, split: string, field: Field, input: DataInput, maximum: number): Rows {
   try {
     if (dataset.fields.every(({ name, shape }) => name !== field.name || shape.join() !== field.shape.join()))
       throw new LockstepError(
         'data-invalid',
-        `${dataset.source}: the ${request.split} split has no field '${field.name}' of shape [${field.shape.join(', ')}], as the run has. Give the data of the run with --data.`,
+        `${dataset.source}: the ${split} split has no field '${field.name}' of shape [${field.shape.join(', ')}], as the run has. Give the data of the run with --data.`,
       );
     const ids = Uint32Array.from({ length: Math.min(maximum, dataset.count) }, (_, id) => id);
     const bytes = new Uint8Array(ids.length * input.rowBytes);
@@ -125,7 +177,12 @@ async function pixelsOf(request: DataRequest, field: Field, input: DataInput, ma
 async function factsOf(
   { run: { checkpoint, prepared } }: Trained,
   { pictures, backend }: Drawn,
-  given: { readonly samples: number; readonly seed: number; readonly classifier: ClassifierFacts | undefined },
+  given: {
+    readonly samples: number;
+    readonly seed: number;
+    readonly classifier: ClassifierFacts | undefined;
+    readonly features: ResNet['facts'] | undefined;
+  },
 ) {
   return {
     runId: checkpoint.runId,
@@ -150,6 +207,7 @@ function shown({ classifier, ...facts }: Awaited<ReturnType<typeof factsOf>>): (
     ['Recipe', `${facts.recipe}, step ${facts.step}`],
     ['Weights, SHA-256', hashes(facts.weightsSha256)],
     ['Classifier', judge ?? 'none'],
+    ['Features', facts.features === undefined ? 'none' : `${facts.features.source}, SHA-256 ${facts.features.sha256}`],
     ['Data', `${facts.dataset}, SHA-256 ${facts.datasetSha256}`],
     ['Pictures', `${facts.samples}, seed ${facts.seed}, generated on ${facts.backend}`],
   ];

@@ -29,7 +29,8 @@ export interface Compared {
   /** Pictures that the model drew. */
   readonly samples: Rows;
   readonly training: Rows;
-  readonly test: Rows;
+  /** Absent if the data has no test split. */
+  readonly test?: Rows;
   readonly shape: PictureShape;
 }
 
@@ -40,15 +41,35 @@ const comparedRows = 200;
 const neighboursShown = 32;
 
 export async function pixelScores({ samples, training, test, shape }: Compared, log: Log) {
+  const scores = test === undefined ? [] : await heldOutScores(samples, training, test, log);
+  log.info(`Nearest neighbours of ${Math.min(comparedRows, samples.count)} pictures in ${training.count} of training.`);
+  const found = await nearest(firstRows(samples, comparedRows), training);
+  const [height, width, channels = 1] = shape;
+  if (channels === 1 && height >= ssimWindow && width >= ssimWindow) {
+    scores.push({
+      name: 'Similarity of pairs (SSIM)',
+      value: meanPairwiseSsim(samples, height, width),
+      unit: 'from 0 to 1',
+      method: `Mean over ${Math.floor(samples.count / 2)} pairs, one scale, Gaussian window of ${ssimWindow} x ${ssimWindow}. Lower is more varied; compare with the data's, ${meanPairwiseSsim(test ?? training, height, width).toFixed(4)}.`,
+      source: 'Wang et al. 2004, Image quality assessment; pairs as in Odena et al. 2017',
+    });
+  }
+  /** Indices of the model's pictures, each with the nearest training picture and their Euclidean distance. */
+  const neighbours = [...found.index].map((row, sample) => ({
+    sample,
+    training: row,
+    distance: Math.sqrt(found.squaredDistance[sample]!),
+  }));
+  return { scores, neighbours: neighbours.toSorted((a, b) => a.distance - b.distance).slice(0, neighboursShown) };
+}
+
+async function heldOutScores(samples: Rows, training: Rows, test: Rows, log: Log): Promise<Score[]> {
   log.info(`Parzen window: ${samples.count} pictures and ${test.count} of the test split.`);
   const validation = rowsOf(training.values.subarray(-validationRows * training.width), training.width);
   const parzen = await parzenScore(samples, { validation, test });
-  log.info(`Nearest neighbours of ${Math.min(comparedRows, samples.count)} pictures in ${training.count} of training.`);
   const compared = firstRows(samples, comparedRows);
-  const found = await nearest(compared, training);
   const closer = await shareCloserToTraining(compared, firstRows(training, test.count), test);
-  const [height, width, channels = 1] = shape;
-  const scores: Score[] = [
+  return [
     {
       name: 'Parzen log-likelihood',
       value: parzen.mean,
@@ -65,22 +86,6 @@ export async function pixelScores({ samples, training, test, shape }: Compared, 
       source: 'Nearest neighbours in pixels, as in Goodfellow et al. 2014, figure 2',
     },
   ];
-  if (channels === 1 && height >= ssimWindow && width >= ssimWindow) {
-    scores.push({
-      name: 'Similarity of pairs (SSIM)',
-      value: meanPairwiseSsim(samples, height, width),
-      unit: 'from 0 to 1',
-      method: `Mean over ${Math.floor(samples.count / 2)} pairs, one scale, Gaussian window of ${ssimWindow} x ${ssimWindow}. Lower is more varied; compare with the data's, ${meanPairwiseSsim(test, height, width).toFixed(4)}.`,
-      source: 'Wang et al. 2004, Image quality assessment; pairs as in Odena et al. 2017',
-    });
-  }
-  /** Indices of the model's pictures, each with the nearest training picture and their Euclidean distance. */
-  const neighbours = [...found.index].map((row, sample) => ({
-    sample,
-    training: row,
-    distance: Math.sqrt(found.squaredDistance[sample]!),
-  }));
-  return { scores, neighbours: neighbours.toSorted((a, b) => a.distance - b.distance).slice(0, neighboursShown) };
 }
 
 export function firstRows({ values, width }: Rows, maximum: number): Rows {

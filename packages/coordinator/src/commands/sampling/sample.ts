@@ -27,6 +27,7 @@ import type { DrawRequest } from './draw.ts';
 import { drawingTable, layoutOf, type Trained, withTrained } from './drawing.ts';
 import { answersOf } from './sample-answers.ts';
 import { type Files, numberFiles, pictureFiles, textFiles } from './sample-files.ts';
+import { editingOf, fromTable } from './sample-from.ts';
 import { styledOf, stylesTable } from './sample-styles.ts';
 import type { TrainedRun } from './trained-run.ts';
 import { wantedOf } from './wanted.ts';
@@ -50,6 +51,7 @@ const sampleTable = {
     describe: 'For chats: the system prompt',
     check: (flag: string, value: unknown): string => (value === '' ? value : text(flag, value)),
   },
+  ...fromTable,
   temperature: {
     default: usualTexts.temperature,
     describe: 'For text: higher is more random; 0 always takes the likeliest token, as one answer in a chat does by default',
@@ -63,6 +65,9 @@ const sampleTable = {
 const kindsByOption = {
   class: ['pictures'],
   prompt: ['pictures', 'texts', 'answers'],
+  from: ['pictures'],
+  mask: ['pictures'],
+  strength: ['pictures'],
   system: ['answers'],
   temperature: ['texts', 'answers'],
   topK: ['texts', 'answers'],
@@ -83,6 +88,7 @@ const usage = {
     ['coordinator sample --path 4 --truncation 0.8', 'an animation through four typical images, from stylegan'],
     ["coordinator sample --prompt 'Where is my parcel?'", 'the answer of a model that was fine-tuned on chats'],
     ["coordinator sample --prompt 'Once upon' --length 500", 'a longer text'],
+    ['coordinator sample --from photo.png --count 16', 'variations of an image; with --mask FILE, its white part is filled in'],
   ],
 } as const;
 
@@ -101,10 +107,11 @@ export async function sample(argv: readonly string[]): Promise<number> {
           'usage',
           `${flagOf(name)} is for ${kinds.join(' and ')}, and the recipe '${recipe.name}' makes ${what}. Drop it.`,
         );
+    const editing = await editingOf(run, options);
     log.info(`Sampling ${recipe.name} after step ${run.checkpoint.cursor.step}: count ${request.pictures}, seed ${options.seed}.`);
-    const { pictures, backend } = await draw({ pictureSet: options.seed, ...request });
+    const { pictures, backend } = await draw({ pictureSet: options.seed, ...request, ...editing?.request });
     const made = files(pictures);
-    const directory = directoryIn('samples', suffix);
+    const directory = directoryIn('samples', [suffix, editing?.suffix].filter(Boolean).join('-') || undefined);
     await makeDirectory(directory);
     for await (const [name, content] of made) await writeFileAtomically(join(directory, name), content);
     log.info(`${request.pictures === 1 ? 'A sample' : `${request.pictures} ${what}`} in ${directory}, made by ${backend}.`);

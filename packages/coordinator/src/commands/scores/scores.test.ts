@@ -3,14 +3,18 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { classShares, inceptionScore } from './classes.ts';
 import { eachSquaredDistances, rowsOf, type Rows } from './distances.ts';
-import { frechetDistance } from './frechet.ts';
+import { frechetDistance, wideFrechetDistance } from './frechet.ts';
+import { kernelDistance } from './kernel-distance.ts';
 import { nearest, precisionRecall, shareCloserToTraining } from './neighbours.ts';
 import { logLikelihoods, parzenScore, parzenSigmas } from './parzen.ts';
 import { meanPairwiseSsim, ssim } from './ssim.ts';
 
 // Values of other programs on the same inputs: `scores.py` beside the file made them.
 const url = new URL('../../../../../test/fixtures/scores.json', import.meta.url);
-const reference = JSON.parse(readFileSync(url, 'utf8')) as Record<'frechet' | 'precision' | 'recall' | 'closer', number> & {
+const reference = JSON.parse(readFileSync(url, 'utf8')) as Record<
+  'frechet' | 'wideFrechet' | 'kernel' | 'precision' | 'recall' | 'closer',
+  number
+> & {
   parzen: { mean: number; standardError: number; sigma: number; validation: number[] };
   inception: { mean: number; standardDeviation: number };
   ssim: number[];
@@ -66,6 +70,17 @@ test('Frechet distance is that of SciPy, and 0 between a set and itself', async 
   const line = rowsOf(Float32Array.of(-1, 1, -1, 1), 1);
   const shifted = map(line, (value) => 3 * value + 5);
   close(frechetDistance(line, shifted), 25 + (3 * Math.sqrt(4 / 3) - Math.sqrt(4 / 3)) ** 2);
+});
+
+test('so it is for fewer rows than features', () => {
+  const [few, more] = [numbers(4, 9, 20), numbers(5, 14, 20)];
+  for (const found of [wideFrechetDistance(few, more), wideFrechetDistance(more, few)])
+    assert.ok(Math.abs(found - reference.wideFrechet) < 1e-6);
+});
+
+test('kernel distance is the unbiased estimate with the kernel of scikit-learn', async () => {
+  const others = map(numbers(5, 130, 6), (value) => value * 0.7 + 0.2);
+  assert.ok(Math.abs((await kernelDistance(numbers(4, 120, 6), others)) - reference.kernel) < 1e-7);
 });
 
 test('precision and recall are those of scikit-learn', async () => {

@@ -60,7 +60,8 @@ export async function chooseRecipe(
       const described = withColumns(data, givenData(data, heldOut), { ...options, isWanted: 'bins' in defaults, secret, say });
       const { given } = described;
       ({ statisticsNoise } = described);
-      if (options.recipe?.toLowerCase() === 'classifier' && given.data.label.classes === 1) refuseOneClass(data);
+      const named = options.recipe?.toLowerCase() ?? '';
+      if (/^([a-z]+-)?classifier$/.test(named) && given.data.label.classes === 1) refuseOneClass(named, data);
       const settings = withFieldNames(settingsOf(defaults, options.set ?? [], 'the recipe'), data);
       const predict = given.target?.field ?? options.target;
       return { ...given, settings: predict !== undefined && 'predict' in defaults ? { ...settings, predict } : settings };
@@ -118,11 +119,11 @@ async function loadOnBase(name: string, give: Give, base: GivenBase, place: stri
 }
 
 /** With one class, every answer would be right. */
-function refuseOneClass({ source, decisions = [] }: Dataset): never {
+function refuseOneClass(recipe: string, { source, decisions = [] }: Dataset): never {
   const unused = decisions.find(({ topic }) => topic === 'unused')?.summary;
   throw new LockstepError(
     'data-invalid',
-    `The recipe 'classifier' needs two classes or more, and ${source} has fewer. ${unused ?? 'Put the samples of each class into a folder, or say where the labels are with --labels or --fields label=NAME.'}`,
+    `The recipe '${recipe}' needs two classes or more, and ${source} has fewer. ${unused ?? 'Put the samples of each class into a folder, or say where the labels are with --labels or --fields label=NAME.'}`,
   );
 }
 

@@ -35,11 +35,11 @@ export interface TrainerOptions {
   readonly clock: Clock;
 }
 
-/** Pictures that a `generate` task has described by a classifier, in numbers, instead of drawing any. */
+/** Pictures that a `generate` task is given: for a classifier to describe in `width` numbers each, or one to start from. */
 export interface Described {
   /** The bytes of the pictures, filled up to whole float32. */
   readonly samples: Uint8Array;
-  readonly width: number;
+  readonly width: number | undefined;
 }
 
 /** How often the norm of an update is measured, on one thread, and the greatest share of the time that this takes. */

@@ -10,6 +10,8 @@ export interface PlannedPhase {
 }
 
 export interface Plan extends Pick<Draft<Work>, 'pictureSet' | 'pictureClass' | 'styling' | 'writing'> {
+  /** How much a `generate` task changes the image that it is given, if it has one. */
+  readonly strength?: number | undefined;
   readonly runId: string;
   readonly term: number;
   /** SHA-256 of the training data. Undefined where nothing is trained. */

@@ -103,7 +103,7 @@ export function workMessage(effect: Do<'assign'>, plan: Plan, load: Omit<Load, '
     ...order,
     phase: evaluation?.evaluation ?? cursor.phase,
     rows: evaluation && { start: evaluation.start, count: evaluation.count },
-    ...(order.task === 'generate' ? drawing : { pictures: 0 }),
+    ...(order.task === 'generate' ? { ...drawing, strength: plan.strength } : { pictures: 0 }),
     ...load,
     samplePosition: hasData ? cursor.samplePosition : undefined,
     timed: timed || undefined,

@@ -1,9 +1,10 @@
 /**
  * Draws images like those of the data, from 16 x 16 pixels on, grey or in colour: by class, by caption, or without either. It is a
- * diffusion model like `diffusion`, which explains the mixtures of noise and image. Three things differ:
+ * diffusion model like `diffusion`, which explains the mixtures of noise and image. Four things differ:
  *
  * - The network predicts a combination of image and noise that is scaled to the details of images, and learns several times as fast as with
  *   velocities (Karras et al. 2022, arXiv:2206.00364).
+ * - A gate for each pixel removes the mixture's finest details from that prediction. Without it, noise stays in flat areas as grain.
  * - A tenth of the images have no class or caption, so the network learns to predict with and without one. Drawing exaggerates the
  *   difference between the two predictions (Ho & Salimans 2022, arXiv:2207.12598).
  * - Drawing clips the predicted image to the range of pixels at every step.
@@ -13,9 +14,11 @@ import {
   type CaptionSpec,
   causalAttention,
   defineRecipe,
+  type EditSource,
   type LayersModel,
   type Scalar,
   type Tensor,
+  type Tensor4D,
   type Tf,
 } from '@lockstep/shared';
 import { chain, type Features, frequencies, type Layer, mixer, wavesOf } from './u-net.ts';
@@ -32,6 +35,8 @@ const imagesRead = 800_000;
 const mostEpochs = 800;
 /** If there are fewer training images than this, they are also shifted and scaled at random. */
 const manyImages = 5000;
+/** Weight of the gradient in inpainting. Without it the filled part ignores the colours around it, and with much more it has blots. */
+const inpaintingGuidance = 0.25;
 
 const defaults = {
   /** Half of the number of channels at the coarsest resolution. Twice the width learns more from an image, in three times the time. */
@@ -42,10 +47,22 @@ const defaults = {
   drawingSteps: 12,
   /** Whether half of the training images are mirrored. Not for letters, and whatever else has a left and a right. */
   flip: true,
+  /** Share of the noise that sampling keeps over all its steps. 1 makes images as varied as the model can, less makes them cleaner. */
+  temperature: 0.7,
+  /** Whether the network has the gate against grain. */
+  gate: true,
 };
+
+/** Predicts from mixtures of image and noise, their angles [n, 1], and classes or captions. */
+type Predict = (mixture: Tensor, angle: Tensor, condition: Tensor) => Tensor;
 
 export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings }) => {
   const { label } = data;
+  // Stored runs may lack these two settings.
+  const { temperature = 1, gate = false } = settings as Partial<typeof defaults>;
+  if (!(temperature > 0 && temperature <= 1)) throw new Error(`temperature is above 0 and at most 1, not ${temperature}`);
+  const sampling = { ...settings, temperature };
+  const predictor = (tf: Tf, { change }: { readonly change: Apply }): Predict => predictWith(tf, change, gate);
   // A column of a table may have the same name, but no examples.
   const caption = data.caption?.examples === undefined ? undefined : data.caption;
   const field = caption === undefined ? 'label' : 'caption';
@@ -65,7 +82,7 @@ export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings
       /** A random number for each image, which decides whether its class or caption is hidden from the network. */
       dice: { shape: [1], distribution: 'uniform' },
     },
-    networks: { change: (tf) => network(tf, data.image.shape, settings.width, caption ?? label.classes) },
+    networks: { change: (tf) => network(tf, data.image.shape, settings.width, caption ?? label.classes, gate) },
     phases: [
       {
         name: 'matching',
@@ -74,7 +91,7 @@ export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings
         loss({ tf, networks, image, noise, place, dice, ...others }) {
           const condition = conditionFrom(tf, others[field]!);
           const shown = tf.mul(condition, tf.cast(tf.greater(dice!, hiddenShare), condition.dtype));
-          return { loss: squaredError(tf, networks.change, image!, shown, noise!, place!) };
+          return { loss: squaredError(tf, predictor(tf, networks), image!, shown, noise!, place!) };
         },
       },
     ],
@@ -83,7 +100,7 @@ export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings
         name: 'test',
         inputs: ['image', field, 'noise', 'place'],
         metrics: ({ tf, networks, image, noise, place, ...others }) => ({
-          squaredError: squaredError(tf, networks.change, image!, conditionFrom(tf, others[field]!), noise!, place!),
+          squaredError: squaredError(tf, predictor(tf, networks), image!, conditionFrom(tf, others[field]!), noise!, place!),
         }),
       },
     ],
@@ -97,24 +114,54 @@ export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings
       },
     },
     conditionedOn: field,
-    generate: ({ tf, networks, noise, ...others }) => draw(tf, networks.change, noise, conditionFrom(tf, others[field]), settings),
+    generate: ({ tf, networks, noise, ...others }) => draw(tf, predictor(tf, networks), noise, conditionFrom(tf, others[field]), sampling),
+    edit: ({ tf, networks, noise, ...others }, source) =>
+      draw(tf, predictor(tf, networks), noise, conditionFrom(tf, others[field]), sampling, source),
   });
 }, defaults);
 
-function squaredError(tf: Tf, network: Apply, images: Tensor, condition: Tensor, noise: Tensor, place: Tensor): Scalar {
-  const angle = tf.mul(place, Math.PI / 2);
-  const column = (values: Tensor): Tensor => tf.reshape(values, [-1, 1, 1, 1]);
-  const [cosine, sine] = [column(tf.cos(angle)), column(tf.sin(angle))];
-  const length = tf.sqrt(tf.add(tf.square(cosine), tf.square(tf.mul(sine, detail))));
-  const mixture = tf.add(tf.mul(cosine, noise), tf.mul(sine, images));
-  const target = tf.div(tf.sub(tf.mul(cosine, images), tf.mul(tf.mul(sine, detail ** 2), noise)), length);
-  return tf.mean(tf.square(tf.div(tf.sub(network(mixture, ...networkInputs(tf, angle, condition)), target), length)));
+/**
+ * In a flat area, the network has to return the noise that it was given, amplified the more the less there is of it. Its layers work at half
+ * the resolution and normalize what they get, so they do that badly. The gate does it for them: where it is 1, the mixture's differences from
+ * the mean of 3 x 3 pixels vanish from the predicted image.
+ */
+function predictWith(tf: Tf, network: Apply, hasGate: boolean): Predict {
+  return (mixture, angle, condition) => {
+    const outputs = network(mixture, ...networkInputs(tf, angle, condition));
+    if (!hasGate) return outputs;
+    const [prediction, gate] = outputs;
+    const { cosine, sine, length } = sharesAt(tf, angle);
+    // Bounded where there is almost no noise.
+    const gain = tf.div(tf.mul(sine, detail ** 2), tf.mul(length, tf.maximum(cosine, 0.03)));
+    const fine = tf.sub(mixture, tf.avgPool(mixture as Tensor4D, 3, 1, 'same'));
+    return tf.sub(prediction!, tf.mul(gate!, tf.mul(fine, gain)));
+  };
 }
 
-function draw(tf: Tf, network: Apply, noise: Tensor, condition: Tensor, { guidance, drawingSteps }: typeof defaults): Tensor {
+/** The shares of noise and image in mixtures at some angles, and the deviation of their details: each [n, 1, 1, 1]. */
+function sharesAt(tf: Tf, angle: Tensor): Record<'cosine' | 'sine' | 'length', Tensor> {
+  const column = (values: Tensor): Tensor => tf.reshape(values, [-1, 1, 1, 1]);
+  const [cosine, sine] = [column(tf.cos(angle)), column(tf.sin(angle))];
+  return { cosine, sine, length: tf.sqrt(tf.add(tf.square(cosine), tf.square(tf.mul(sine, detail)))) };
+}
+
+function squaredError(tf: Tf, predict: Predict, images: Tensor, condition: Tensor, noise: Tensor, place: Tensor): Scalar {
+  const angle = tf.mul(place, Math.PI / 2);
+  const { cosine, sine, length } = sharesAt(tf, angle);
+  const mixture = tf.add(tf.mul(cosine, noise), tf.mul(sine, images));
+  const target = tf.div(tf.sub(tf.mul(cosine, images), tf.mul(tf.mul(sine, detail ** 2), noise)), length);
+  return tf.mean(tf.square(tf.div(tf.sub(predict(mixture, angle, condition), target), length)));
+}
+
+/** Samples images from noise. With a `source`, it begins at a mixture of that image and noise (Meng et al. 2022, "SDEdit"). */
+function draw(tf: Tf, predict: Predict, noise: Tensor, condition: Tensor, settings: typeof defaults, source?: EditSource): Tensor {
+  const { guidance, drawingSteps, temperature } = settings;
+  const strength = source?.strength ?? 1;
+  // Steps would be too short to compute.
+  if (source !== undefined && strength < 1e-3) return tf.add(tf.zerosLike(noise), source.image);
   const ones = tf.ones([noise.shape[0], 1]);
   const predictedImage = (mixture: Tensor, angle: number): Tensor => {
-    const predictFor = (each: Tensor): Tensor => network(mixture, ...networkInputs(tf, tf.mul(ones, angle), each));
+    const predictFor = (each: Tensor): Tensor => predict(mixture, tf.mul(ones, angle), each);
     const conditional = predictFor(condition);
     const hasOneClass = condition.dtype === 'float32' && condition.shape[1] === 1;
     const unconditional = hasOneClass ? conditional : predictFor(tf.zerosLike(condition));
@@ -125,23 +172,42 @@ function draw(tf: Tf, network: Apply, noise: Tensor, condition: Tensor, { guidan
     return tf.clipByValue(image, ...range);
   };
   /** Angle between noise (0) and image (pi / 2) at which a drawing step begins. The first steps are short: they decide the shapes. */
-  const angleAt = (step: number): number => (Math.PI / 2) * (step / drawingSteps) ** 1.5;
+  const angleAt = (step: number): number => (Math.PI / 2) * (1 - strength + (strength * step) / drawingSteps) ** 1.5;
   /** Logarithm of the signal-to-noise ratio when a drawing step begins, as in DPM-Solver++ (Lu et al. 2022, arXiv:2211.01095). */
   const logRatioAt = (step: number): number => Math.log(Math.tan(angleAt(step)));
-  let mixture = noise;
+  // A network's errors add to the noise, so each step leaves a little less of it (Ning et al. 2024, arXiv:2308.15321).
+  const kept = temperature ** (strength / drawingSteps);
+  let mixture = source === undefined ? noise : tf.add(tf.mul(noise, Math.cos(angleAt(0))), tf.mul(source.image, Math.sin(angleAt(0))));
   let previous: Tensor | undefined;
   for (let step = 0; step < drawingSteps; step += 1) {
     const [angle, next] = [angleAt(step), angleAt(step + 1)];
-    const image = predictedImage(mixture, angle);
+    const predictAt = (at: Tensor): Tensor => predictedImage(at, angle);
+    const image = source?.mask === undefined ? predictAt(mixture) : inpainted(tf, predictAt, mixture, angle, source.image, source.mask);
     // Extrapolates the prediction to the middle of the step. The ratio is infinite at both ends of the way.
     const share = (logRatioAt(step + 1) - logRatioAt(step)) / (logRatioAt(step) - logRatioAt(step - 1)) / 2;
     const isBetween = step > 1 && step + 1 < drawingSteps;
     const middle = isBetween ? tf.add(image, tf.mul(tf.sub(image, previous!), share)) : image;
     const rest = tf.div(tf.sub(mixture, tf.mul(middle, Math.sin(angle))), Math.cos(angle));
-    mixture = tf.add(tf.mul(rest, Math.cos(next)), tf.mul(middle, Math.sin(next)));
+    mixture = tf.add(tf.mul(rest, kept * Math.cos(next)), tf.mul(middle, Math.sin(next)));
     previous = image;
   }
   return mixture;
+}
+
+/**
+ * The predicted image, with the source's pixels where the mask keeps them. The others move along the gradient that makes the prediction of
+ * those pixels right, so that they continue them (Ho et al. 2022, arXiv:2204.03458, "reconstruction guidance").
+ */
+function inpainted(tf: Tf, predict: (mixture: Tensor) => Tensor, mixture: Tensor, angle: number, source: Tensor, mask: Tensor): Tensor {
+  return tf.tidy(() => {
+    const kept = tf.sub(1, mask);
+    let image!: Tensor;
+    const gradient = tf.grad((at) => tf.sum(tf.square(tf.mul(kept, tf.sub((image = tf.keep(predict(at))), source)))))(mixture);
+    // The first mixtures hold almost nothing of the image.
+    const guided = tf.sub(image, tf.mul(gradient, inpaintingGuidance / Math.max(0.2, Math.sin(angle))));
+    image.dispose();
+    return tf.add(tf.mul(tf.clipByValue(guided, ...range), mask), tf.mul(source, kept));
+  });
 }
 
 /** The network's inputs beside the mixture of image and noise: its angle, and the class or caption, with zeros for a hidden one. */
@@ -159,7 +225,7 @@ function oneHot(tf: Tf, label: Tensor, classes: number): Tensor {
  * A U-Net (Ronneberger, Fischer & Brox 2015). It halves the resolution until the longer side has 8 positions at most, and doubles the
  * channels each time, so that all resolutions take about the same time. `condition`: the number of classes, or the field of captions.
  */
-function network(tf: Tf, shape: readonly number[], width: number, condition: number | CaptionSpec): LayersModel {
+function network(tf: Tf, shape: readonly number[], width: number, condition: number | CaptionSpec, hasGate: boolean): LayersModel {
   const { layers } = tf;
   const [rows, columns, colours] = shape as [number, number, number];
   let halvings = 1;
@@ -187,14 +253,19 @@ function network(tf: Tf, shape: readonly number[], width: number, condition: num
     const up = { name: `up${halving + 1}`, filters: channelsAfter(halving), kernelSize: 2, strides: 2, padding: 'same' } as const;
     features = block(`fine${halving}-up`, add(`skip${halving}`, skipped[halving - 1]!, chain(features, layers.conv2dTranspose(up))));
   }
-  const output = chain(
+  const last = chain(
     features,
     layers.layerNormalization({ name: 'last-norm' }),
     layers.activation({ name: 'last-swish', activation: 'swish' }),
-    layers.conv2dTranspose({ name: 'up1', filters: colours, kernelSize: 4, strides: 2, padding: 'same', kernelInitializer: 'zeros' }),
-    layers.cropping2D({ name: 'cut', cropping: padding }),
   );
-  return tf.model({ name: 'change', inputs: [mixture, angle, ...(caption === undefined ? [] : [caption.input])], outputs: output });
+  const output = (name: string, cut: string): Features =>
+    chain(
+      last,
+      layers.conv2dTranspose({ name, filters: colours, kernelSize: 4, strides: 2, padding: 'same', kernelInitializer: 'zeros' }),
+      layers.cropping2D({ name: cut, cropping: padding }),
+    );
+  const outputs = hasGate ? [output('up1', 'cut'), output('gate', 'gate-cut')] : output('up1', 'cut');
+  return tf.model({ name: 'change', inputs: [mixture, angle, ...(caption === undefined ? [] : [caption.input])], outputs });
 }
 
 /** Reads captions by a small transformer. It needs no positions, since each word attends to itself and to those before it. */

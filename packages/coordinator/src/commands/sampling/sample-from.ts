@@ -1,0 +1,65 @@
+/** `coordinator sample --from`: variations of an image, and inpainting. */
+import { parse } from 'node:path';
+import { readPicture } from '@lockstep/data';
+import { filePath, LockstepError, type OptionTable, real, type ValuesOf } from '@lockstep/shared';
+import type { DrawRequest } from './draw.ts';
+import { layoutOf } from './drawing.ts';
+import type { TrainedRun } from './trained-run.ts';
+
+const usualStrength = 0.5;
+/** How bright a mask's pixel is at least, of 255, to be filled in. Scaling down makes a thin white stroke dark grey. */
+const markedFrom = 32;
+
+export const fromTable = {
+  from: { describe: 'For the recipe pictures: an image to make variations of', placeholder: 'FILE', check: filePath },
+  mask: {
+    describe: 'With --from, for inpainting: an image that is white where it is filled in, and black where it is kept',
+    placeholder: 'FILE',
+    check: filePath,
+  },
+  strength: {
+    defaultDescription: `${usualStrength}, or 1 with --mask`,
+    describe: 'With --from: how much changes, from 0 (nothing) to 1 (all)',
+    check: real(0, 1),
+  },
+} as const satisfies OptionTable;
+
+interface Editing {
+  readonly request: Pick<DrawRequest, 'samples' | 'strength'>;
+  /** For the end of the samples' directory name. */
+  readonly suffix: string;
+}
+
+/** What the worker needs for `--from`: the image's bytes, then a 0 or 1 for each pixel. Undefined without it. Throws `usage`. */
+export async function editingOf(run: TrainedRun, options: ValuesOf<typeof fromTable>): Promise<Editing | undefined> {
+  const { from, mask, strength = mask === undefined ? usualStrength : 1 } = options;
+  const { recipe } = run.prepared;
+  if (from === undefined && (mask ?? options.strength) === undefined) return undefined;
+  if (from === undefined) refuse(`--${mask === undefined ? 'strength' : 'mask'} needs an image to start from: add --from FILE.`);
+  if (recipe.edit === undefined)
+    refuse(`--from: the recipe '${recipe.name}' cannot start from an image, since it has no edit. Use a run of --recipe pictures.`);
+  const [height, width, channels = 1] = layoutOf(run, 1).shape;
+  const isCropped = run.options.pictureSize?.includes('x') !== true;
+  const read = (path: string, colours: number): Promise<Float32Array> =>
+    readPicture(path, { shape: [height, width, colours], range: [0, 255], isCropped });
+  const image = await read(from, channels);
+  const marks =
+    mask === undefined ? new Float32Array(height * width).fill(1) : (await read(mask, 1)).map((grey) => Number(grey >= markedFrom));
+  if (mask !== undefined && new Set(marks).size === 1)
+    refuse(
+      `--mask ${mask} marks ${marks[0] === 0 ? 'none' : 'all'} of the model's ${width} x ${height} pixels. Paint it white where the image is filled in, and black where it is kept; what is transparent counts as white.`,
+    );
+  const names = [from, ...(mask === undefined ? [] : [mask])].map((path) =>
+    parse(path)
+      .name.slice(0, 32)
+      .replaceAll(/[^\p{L}\p{N}-]/gu, '-'),
+  );
+  return {
+    request: { samples: Uint8Array.from([...image, ...marks], Math.round), strength },
+    suffix: `from-${names.join('-mask-')}-strength-${strength}`,
+  };
+}
+
+function refuse(sentence: string): never {
+  throw new LockstepError('usage', sentence);
+}

@@ -1,0 +1,21 @@
+import { type BaseSpec, type BaseWeight, type BaseWeights, LockstepError, type RunBase } from '@lockstep/shared';
+import { float32Of, readTensor } from '../formats/safetensors.ts';
+import { tensorsOfBase } from './base-files.ts';
+
+/**
+ * Reads all weights of a base as float32, and converts them as the recipe says. Throws `init-invalid` if it cannot use them.
+ *
+ * @example
+ * const weights = await readBaseWeights('resnet', await describeBase('hf:timm/resnet18.a1_in1k', say), resnetBase());
+ */
+export async function readBaseWeights(name: string, { files }: RunBase, { convert }: BaseSpec = {}): Promise<BaseWeights> {
+  const published: Record<string, BaseWeight> = {};
+  for (const each of await tensorsOfBase(files.map(({ path }) => path)))
+    published[each.name] = { shape: each.shape, values: float32Of(each.dtype, await readTensor(each)) };
+  try {
+    return convert?.(published) ?? published;
+  } catch (cause) {
+    const problem = cause instanceof Error ? cause.message : String(cause);
+    throw new LockstepError('init-invalid', `The base '${name}' cannot be used: ${problem}.`, { cause });
+  }
+}
