@@ -12,11 +12,14 @@ import { cacheIn, trainHere } from './here.ts';
 
 const [planted, epsilon, steps] = [1000, 2, 4];
 
-async function attack(t: TestContext, flags: readonly string[]) {
+/** `file`: a table, which is in memory, or a module, which a thread reads. */
+async function attack(t: TestContext, file: 'canaries.csv' | 'canaries.mjs', flags: readonly string[]) {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
-  const [data, secret] = [join(folder, 'canaries.csv'), join(folder, 'secret')];
-  await writeFile(data, `id\n${Array.from({ length: planted }, (_, index) => 2 * index).join('\n')}\n`);
+  const [data, secret] = [join(folder, file), join(folder, 'secret')];
+  const split = `{ length: ${planted}, read: (ids) => ({ id: Int32Array.from(ids, (id) => 2 * id) }) }`;
+  const module = `export default { fields: { id: { shape: [], dtype: 'int32' } }, splits: { train: ${split} } };`;
+  await writeFile(data, file === 'canaries.mjs' ? module : `id\n${Array.from({ length: planted }, (_, index) => 2 * index).join('\n')}\n`);
   await writeFile(secret, '5a'.repeat(32), { mode: 0o600 });
   const secrecy = flags.length === 0 ? [] : ['--privacy-secret', secret];
   const run = await trainHere(t, { args: ['--recipe', join(root, 'test/fixtures/canaries.mjs'), '--data', data, ...flags, ...secrecy] });
@@ -39,14 +42,14 @@ function epsilonBound(members: readonly number[], others: readonly number[]): nu
 }
 
 test('without privacy, the planted samples are recognised', async (t) => {
-  const { bound } = await attack(t, []);
+  const { bound } = await attack(t, 'canaries.csv', []);
   t.diagnostic(`epsilon is at least ${bound.toFixed(2)}`);
   assert.ok(bound > 2 * epsilon);
 });
 
 for (const way of ['in one pass', 'one by one'])
   test(`with gradients clipped ${way}, they are recognised no better than epsilon allows`, async (t) => {
-    const { members, others, bound, privacy, output } = await attack(t, [
+    const { members, others, bound, privacy, output } = await attack(t, way === 'one by one' ? 'canaries.csv' : 'canaries.mjs', [
       '--epsilon',
       `${epsilon}`,
       '--set',

@@ -15,8 +15,8 @@ import { allValues, dashboards, drawn, rules, selectors, substituted } from './s
 const lookBack = 120;
 const intervals = { __rate_interval: '4s', __interval: '1s', __range: `${lookBack}s` };
 
-/** Matches questions that may have no answer: most machines that run tests have no GPU. All others must have one. */
-const unanswered = /: (GPU|Which GPUs)/;
+/** Matches questions that may have no answer: most machines that run tests have no GPU, and the run is not private. All others must have one. */
+const unanswered = /: (GPU|Which GPUs|Privacy budget)/;
 
 /** Adds an evaluation and a schedule to the tiny recipe, for the panels of evaluations and learning rates. */
 const evaluated = (tiny: string): string =>

@@ -12,6 +12,7 @@ export type {
   EditSource,
   ErrorCode,
   GenerateContext,
+  GivenColumn,
   InputSpec,
   LayersModel,
   NumberSpec,

@@ -21,6 +21,7 @@ const readBack: Record<string, { step?: number; evaluation?: number }> = {
   'resnet-classifier': { step: 4, evaluation: 1 },
   gpt: { evaluation: 1 },
   numbers: { evaluation: 1 },
+  'small-classifier': { evaluation: 1 },
   distilgpt2: { evaluation: 1 },
   gpt2: { evaluation: 1 },
 };

@@ -38,5 +38,7 @@ test('500 samples in 6 shards', () => {
 test('a run that does not say its shards has one for each 64 samples, from 4 to 64, and a sample for each', () => {
   const batches = [1, 3, 4, 64, 128, 256, 319, 320, 1024, 4096, 1e6];
   assert.deepEqual(batches.map(usualShardCount), [1, 3, 4, 4, 4, 4, 4, 5, 16, 64, 64]);
-  for (const recipe of recipeNames) assert.equal(usualShardCount(builtInRecipe(recipe).batchSize), 4, recipe);
+  // Recipes for differential privacy have large batches.
+  for (const recipe of recipeNames.filter((name) => !['small-classifier', 'table'].includes(name)))
+    assert.equal(usualShardCount(builtInRecipe(recipe).batchSize), 4, recipe);
 });

@@ -21,6 +21,7 @@ test('names, types and labels are an interface: dashboards and alerts hold on to
     'gauge lockstep_gradient_norm{phase,network}',
     'gauge lockstep_update_norm{phase,network}',
     'gauge lockstep_learning_rate{network}',
+    'gauge lockstep_privacy_epsilon{kind}',
     'counter lockstep_nonfinite_rounds_total{phase}',
     'gauge lockstep_recipe_metric{phase,name}',
     'gauge lockstep_evaluation_metric{evaluation,name}',
