@@ -18,7 +18,7 @@ test('a copy is much nearer to a training image than any other training image is
   assert.equal(await countCopies(points(-6, 15, 389, 1000), training), 0);
 });
 
-test('warns once, at the first grid of which a quarter is copies', async (t) => {
+test('warns once, at the first grid with enough copies', async (t) => {
   const path = await mkdtemp(join(tmpdir(), 'lockstep-copies-'));
   t.after(() => rm(path, { recursive: true, force: true }));
   const grey = (level: number): Uint8Array => new Uint8Array(28 * 28).fill(level);

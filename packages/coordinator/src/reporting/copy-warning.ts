@@ -11,7 +11,7 @@ const thumbnailSide = 32;
 /** A generated image is a copy if the nearest training image is this many times as far from every other one as from it. */
 const copyRatio = 2;
 /** The share of copies in a grid from which there is a warning. */
-const warnedShare = 0.25;
+const warnedShare = 0.125;
 const blockRows = 32;
 
 export interface CopyWarningOptions {

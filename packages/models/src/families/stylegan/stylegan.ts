@@ -15,7 +15,7 @@ import { inputsFor, lossOf, type Networks, range } from './losses.ts';
 
 const batchSize = 16;
 /** Steps of a run, unless there are so many images that each would be read less than `fewestEpochs` times. */
-const usualSteps = 4000;
+const usualSteps = 1800;
 const fewestEpochs = 10;
 const defaults = {
   /** Channels at half of the resolution of the images. Coarser layers have up to three times as many. */
@@ -54,6 +54,7 @@ export const stylegan = defineRecipe<typeof defaults>(({ data, samples, settings
   return defineRecipe({
     name: 'stylegan',
     batchSize,
+    // Half an image more, so that rounding loses no step.
     epochs: Math.max(fewestEpochs, (usualSteps * batchSize + 0.5) / samples),
     data: { image: { ...data.image, range }, label: data.label },
     inputs: inputsFor(shape),
