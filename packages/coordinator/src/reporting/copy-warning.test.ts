@@ -33,7 +33,11 @@ test('warns once, at the first grid with enough copies', async (t) => {
   const warnings: string[] = [];
   const request = { path, split: 'train', recipe } as never;
   const sink = createCopyWarning({ recipe, request, samples: 3, pictures: 4, log: { warn: (line) => void warnings.push(line) } });
-  const grids = [[200, 200, 200, 200], [200, 21, 200, 200], [0, 20, 40, 40]]; // prettier-ignore
+  const grids = [
+    [200, 200, 200, 200],
+    [200, 21, 200, 200],
+    [0, 20, 40, 40],
+  ];
   for (const [step, levels] of grids.entries())
     sink.tell({ do: 'save-grid', step, pictures: joinRows(levels.map((level) => realRows(pictureInput(recipe)!.spec, grey(level)))) });
   await sink.close!();
