@@ -100,6 +100,11 @@ test('Quick, Draw!: arrays of other samples than those that are read are a warni
   assert.match(warnings(dataset).join(), /Only the 3 samples of apple are read, and not those of cat/);
 });
 
+test('GTSRB: images that are not read are refused, and the table about them is not the data', async () => {
+  const files = { '0/1.ppm': `P6 4 4 255 ${'x'.repeat(48)}`, '0/GT.csv': 'Filename;Width\n1.ppm;4\n' };
+  await assert.rejects(open(files), refused(/not read: 0\/1\.ppm .*mogrify -format png/));
+});
+
 test('ESC-50: a table names the sounds that the arrays were made from', async () => {
   const arrays = Array.from({ length: 65 }, (_, id) => [`mels/1-${id}.npy`, npy('<f4', [2], new Float32Array(2))]);
   const table = `filename,category\n${rows((id) => [`1-${id}.wav`, id % 2 ? 'dog' : 'rain'], 65)}`;

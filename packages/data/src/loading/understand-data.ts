@@ -89,6 +89,7 @@ async function findAny(search: DataSearch, say: ((sentence: string) => void) | u
     return { format, train, test, decisions: [files, ...decisions] };
   }
 
+  if (stored === undefined) checkNoOtherPictures(list.files, search.path);
   // Tables and texts beside an archive come before those in it, which are usually the same.
   const hasLoose = included.some(({ name }) => (/\.(txt|jsonl)$/i.test(name) ? !isAbout(baseOf(name)) : isTable(name)));
   const [archive, other] = hasLoose ? [] : archives;
@@ -124,6 +125,15 @@ function only(list: FileList, { include, path }: DataSearch): FileList {
   const files = list.files.filter(({ name }) => isIn(name));
   if (files.length === 0) refuseData(`--include ${include} names none of the files in ${path}: ${someFiles(list.files)}.`);
   return { ...list, files, empty: list.empty.filter(isIn) };
+}
+
+/** Refuses data that is mostly images of a format that is not read: the tables beside them only describe them. */
+function checkNoOtherPictures(files: readonly ListedFile[], path: string): void {
+  const unread = files.filter(({ name }) => /\.(p[bgpn]m|jp2|jxl|tga|exr|dcm)$/i.test(name));
+  if (2 * bytesOf(unread) > bytesOf(files))
+    refuseData(
+      `${path} holds images in a format that is not read: ${someFiles(unread)}. ImageMagick converts them: mogrify -format png FILE.`,
+    );
 }
 
 const isNpy = (name: string): boolean => /\.npy$/i.test(name);

@@ -134,11 +134,12 @@ function onRounded({ schema: { name }, rounded }: TableColumn, table: Table): st
 }
 
 function onLetterCase({ schema: { name }, field: { names = [] } }: TableColumn): string | undefined {
+  const plain = (word: string): string => word.toLowerCase().replace(/\.$/, '');
   const counts = new Map<string, number>();
-  for (const word of names) counts.set(word.toLowerCase(), (counts.get(word.toLowerCase()) ?? 0) + 1);
-  const alike = names.filter((word) => counts.get(word.toLowerCase())! > 1);
+  for (const word of names) counts.set(plain(word), (counts.get(plain(word)) ?? 0) + 1);
+  const alike = names.filter((word) => counts.get(plain(word))! > 1);
   if (alike.length === 0) return undefined;
-  return `In the column ${quoted(name)}, these classes differ in letter case alone: ${shortList(alike)}. If they are the same, write them alike.`;
+  return `In the column ${quoted(name)}, these classes differ only in letter case or a final point: ${shortList(alike.map(quoted))}. If they are the same, write them alike.`;
 }
 
 /** The fewest rows in which a last one with the sums of the others is no coincidence. */

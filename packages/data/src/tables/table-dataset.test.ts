@@ -143,7 +143,7 @@ test('the same word is one class however its letters are stored, and other cases
       ['Café', 'café'],
     ],
   );
-  assert.match(dataset.notes!.join(' '), /these classes differ in letter case alone: Café, café\./);
+  assert.match(dataset.notes!.join(' '), /these classes differ only in letter case or a final point: 'Café', 'café'\./);
 });
 
 test('cells that are missing are known by their line', async () => {
