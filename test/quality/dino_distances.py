@@ -25,9 +25,13 @@ def read(paths):
     return [Image.alpha_composite(Image.new("RGBA", each.size, "white"), each).convert("RGB").resize((SIDE, SIDE), Image.BICUBIC) for each in images]
 
 
+def pixels_of(images):
+    return torch.from_numpy(numpy.stack(images)) / 255
+
+
 def features_of(images):
     """The class token."""
-    pixels = torch.from_numpy(numpy.stack([each.resize((MODEL_SIDE, MODEL_SIDE), Image.BICUBIC) for each in images])) / 255
+    pixels = pixels_of([each.resize((MODEL_SIDE, MODEL_SIDE), Image.BICUBIC) for each in images])
     pixels = ((pixels - torch.tensor([0.485, 0.456, 0.406])) / torch.tensor([0.229, 0.224, 0.225])).permute(0, 3, 1, 2)
     return torch.cat([model(pixel_values=part).pooler_output for part in pixels.split(16)]).double()
 
@@ -58,12 +62,12 @@ print("| | Frechet distance | kernel distance | median distance to the nearest |
 parts = []
 for name, folder in (each.rsplit("=", 1) for each in named):
     images = read(Path(folder).glob("[0-9]*.png"))
-    generated = features_of(images)
-    report(name, generated, real)
+    report(name, features_of(images), real)
     if parts:
         parts.append((name, images[:COLUMNS]))
         continue
-    nearest = torch.cdist(generated[2 * COLUMNS : 3 * COLUMNS], real).argmin(1)
+    # By pixels: in features, a few plain images are the nearest to everything blurred.
+    nearest = torch.cdist(pixels_of(images[2 * COLUMNS : 3 * COLUMNS]).flatten(1), pixels_of(training).flatten(1)).argmin(1)
     parts += [(name, images[: 3 * COLUMNS]), ("the training images that are nearest to the row above", [training[index] for index in nearest])]
 report("half of the training images", *real[torch.randperm(len(real), generator=torch.Generator().manual_seed(1))].chunk(2))
 
