@@ -94,9 +94,9 @@ const cases: Readonly<
   },
   'compute-failed': {
     'a backend that breaks down after it was checked': async (t) => {
-      // Functions are tried once before a worker joins, and what they compute is checked twice.
+      // What `generate` computes is checked twice before a worker joins.
       const breakdown =
-        "if ((calls += 1) > 3) throw Object.assign(new Error('the device is gone'), { name: 'RuntimeError' }); return networks.generator(z);";
+        "if ((calls += 1) > 2) throw Object.assign(new Error('the device is gone'), { name: 'RuntimeError' }); return networks.generator(z);";
       const change = (tiny: string): string => replaced(tiny, '=> networks.generator(z),\n', `=> { ${breakdown} },\n`);
       const recipe = await recipeFile(t, (tiny) => `let calls = 0;\n${change(tiny)}`);
       const run = await startRun(t, { args: [...quick, '--recipe', recipe, '--grid-every', '1'] });
