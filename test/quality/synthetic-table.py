@@ -4,11 +4,14 @@
 """
 
 import sys
+import warnings
 
 import pandas
 from sklearn.ensemble import HistGradientBoostingClassifier
 from sklearn.metrics import roc_auc_score
 
+# Categories that the test rows lack count as missing.
+warnings.simplefilter("ignore")
 target, test_path, *paths = sys.argv[1:]
 test = pandas.read_csv(test_path)
 words = test.select_dtypes(exclude="number").columns.drop(target, errors="ignore")
