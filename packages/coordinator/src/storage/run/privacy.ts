@@ -143,7 +143,8 @@ function derivedFacts({
   dataset,
 }: Planned): string[] {
   const facts = ['the number of samples, and the names, types and shapes of their fields'];
-  if (dataset.chats !== undefined) return [...facts, 'the size of rows, which follows from the lengths of chats, and a system prompt that all chats share'];
+  if (dataset.chats !== undefined)
+    return [...facts, 'the size of rows, which follows from the lengths of chats, and a system prompt that all chats share'];
   for (const [name, spec] of Object.entries(given?.data ?? recipe.data ?? {})) {
     if ('range' in spec) continue;
     const isNamed = spec.names !== undefined && spec.missing !== undefined;

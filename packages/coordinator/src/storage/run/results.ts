@@ -116,6 +116,9 @@ export function tellResults(
     log.info(`The best model, with ${best.metric} ${value} after step ${best.step}: ${directory.bestModelPath}`);
     log.info(`The last one, after step ${steps}: ${directory.modelPath}`);
   }
-  if (privacy !== undefined) log.info(`The model is differentially private, with epsilon ${privacy.epsilon} and delta ${privacy.delta}. Delete its privacy secret, unless you will repeat the run.`);
+  if (privacy !== undefined)
+    log.info(
+      `The model is differentially private, with epsilon ${privacy.epsilon} and delta ${privacy.delta}. Delete its privacy secret, unless you will repeat the run.`,
+    );
   log.info(`Models, pictures and summary: ${directory.path}`);
 }
