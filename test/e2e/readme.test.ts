@@ -10,6 +10,7 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
+import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { isLong } from '../form.ts';
 import { copyProject, linkPackages, projectFiles } from './clean-copy.ts';
 import { root, temporaryDirectory } from './harness.ts';
@@ -189,6 +190,25 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
   },
   'npx --no -- coordinator predict --data examples/cars.csv': async (place) => {
     const { code, output } = await place.run('npx --no -- coordinator predict --data examples/cars.csv');
+    assert.equal(code, 0, output);
+  },
+  'npx --no -- coordinator --spawn --recipe table --data patients.csv --epsilon 3': async (place) => {
+    await writeFile(join(place.directory, 'patients.csv'), `ward,age\n${'north,40\nsouth,70\n'.repeat(500)}`);
+    const { code, output } = await place.run(
+      `npx --no -- coordinator --spawn --recipe table --data patients.csv --epsilon 3 --workers 1 ${spawned}`,
+    );
+    assert.equal(code, 0, output);
+  },
+  'npx --no -- coordinator sample --count 1000': async (place) => {
+    const { code, output } = await place.run('npx --no -- coordinator sample --count 1000 --to rows && cat rows/samples.csv');
+    assert.equal(code, 0, output);
+    assert.match(output, /^ward,age$/m);
+  },
+  // A tiny ResNet stands for the published one.
+  'npx --no -- coordinator --spawn --recipe stylegan --data smileys': async (place) => {
+    await Promise.all([writePictures(join(place.directory, 'smileys')), writeTinyResNet(join(place.directory, 'resnet'))]);
+    const flags = `--init-from resnet --set width=4 --backend wasm --workers 1 --steps 1 --grid-every 0 --batch-size 4 --metrics-port 0 ${anyPort}`;
+    const { code, output } = await place.run(`npx --no -- coordinator --spawn --recipe stylegan --data smileys ${flags}`);
     assert.equal(code, 0, output);
   },
   // A tiny model stands for the published one.
