@@ -44,3 +44,8 @@ test('warns once, at the first grid with enough copies', async (t) => {
   assert.equal(warnings.length, 1);
   assert.match(warnings[0]!, /begun to copy: 1 of the 4 images of step 1 /);
 });
+
+test('noise is no copy of training images that are all the same', async () => {
+  const blank = new Float32Array(8);
+  assert.equal(await countCopies([blank.map((_, index) => index % 3)], [blank, blank]), 0);
+});

@@ -55,6 +55,8 @@ export async function countCopies(generated: readonly Float32Array[], training: 
   const nearest = await nearestOf(generated, training, -1);
   const copied = nearest.map(({ index }) => training[index]!);
   const others = await nearestOf(copied, training, 0);
+  // If all training images are equal, nothing says how near is near.
+  if (others[0]!.distance === Infinity) return 0;
   return nearest.filter(({ distance }, image) => copyRatio * distance < others[image]!.distance).length;
 }
 
