@@ -31,6 +31,6 @@ test('an unknown name is answered with the known names, and with a guess only if
   assert.match(sentence('gna'), /Did you mean 'gan'\? Recipes are digits, aae, .*, gpt2[,;]/);
   assert.equal(builtInRecipe('GAN').name, 'gan');
   assert.match(sentence('gan_seed'), /Did you mean 'gan-seed'/);
-  assert.doesNotMatch(sentence('stylegan3'), /Did you mean/);
+  assert.doesNotMatch(sentence('wavenet'), /Did you mean/);
   assert.ok(sentence('x'.repeat(100_000)).length < 500);
 });
