@@ -13,7 +13,10 @@ export function withNamedCategories(dataset: Dataset, { data = {} }: DataSpecs):
     if (field.names === undefined || spec === undefined || 'range' in spec || spec.names === undefined || spec.missing === undefined)
       return field;
     const indices = new Map(spec.names.map((name, index) => [name, index]));
-    numbers.set(field.name, Int32Array.from(field.names, (name) => indices.get(name) ?? -1)); // prettier-ignore
+    numbers.set(
+      field.name,
+      Int32Array.from(field.names, (name) => indices.get(name) ?? -1),
+    );
     return { ...field, names: spec.names, missing: field.missing ?? { line: 0, count: 0 } };
   });
   return {

@@ -48,15 +48,20 @@ export function describeColumns(table: Table, given: Described, privacy?: Statis
   for (const field of fields) {
     const { name, storedName = name, shape, names } = field;
     const bytes = new Uint8Array(table.count * fieldBytes(field));
-    table.read(name, Uint32Array.from({ length: table.count }, (_, id) => id), bytes); // prettier-ignore
+    table.read(
+      name,
+      Uint32Array.from({ length: table.count }, (_, id) => id),
+      bytes,
+    );
     const values = numbersIn(field.dtype, bytes);
     let spec: NumberSpec | undefined;
     if (names === undefined) {
       const width = elementCount(shape);
-      const found = Array.from(
-        { length: width },
-        (_, element) =>
-        describeNumbers((values as Float32Array).filter((_each, index) => index % width === element), noise), // prettier-ignore
+      const found = Array.from({ length: width }, (_, element) =>
+        describeNumbers(
+          (values as Float32Array).filter((_each, index) => index % width === element),
+          noise,
+        ),
       );
       const [mean, deviation] = [found.map((each) => each?.mean ?? 0), found.map((each) => each?.deviation ?? 1)];
       if (shape.length > 0) spec = { shape, dtype: 'float32', mean, deviation };
@@ -92,7 +97,14 @@ function noiseOf(fields: readonly Field[], privacy: StatisticsPrivacy | undefine
   const deviation = statisticsNoise * Math.sqrt(histograms);
   // Noise exceeds z deviations with a probability below e^(-z^2 / 2) / 2, and 1 + e^epsilon is below 2 e^epsilon.
   const threshold = 1 + deviation * Math.sqrt(2 * (epsilon + portableLog(histograms / (thresholdShare * delta))));
-  const random = secureRandom(deriveKey(key, deviation, threshold, fields.map(({ name }) => name))); // prettier-ignore
+  const random = secureRandom(
+    deriveKey(
+      key,
+      deviation,
+      threshold,
+      fields.map(({ name }) => name),
+    ),
+  );
   return { deviation, threshold, add: (count) => count + deviation * random.normals(1)[0]! };
 }
 
@@ -130,7 +142,10 @@ function describeNumbers(values: Float32Array, noise: Noise) {
     bins = isFilled.includes(true) ? all.slice(isFilled.indexOf(true), isFilled.lastIndexOf(true) + 1) : all;
     [low, high] = [bins[0]!.start, bins.at(-1)!.end];
   }
-  const points = [{ value: 0, count: zeros }, ...bins.map(({ start, end, count }) => ({ value: (start + end - Number(areWhole)) / 2, count: Math.max(0, count) }))]; // prettier-ignore
+  const points = [
+    { value: 0, count: zeros },
+    ...bins.map(({ start, end, count }) => ({ value: (start + end - Number(areWhole)) / 2, count: Math.max(0, count) })),
+  ];
   const total = points.reduce((sum, { count }) => sum + count, 0) || 1;
   const mean = points.reduce((sum, { value, count }) => sum + value * count, 0) / total;
   const variance = points.reduce((sum, { value, count }) => sum + (value - mean) * (value - mean) * count, 0) / total;

@@ -23,7 +23,12 @@ export function clippingPhase(model: Model, phase: Phase, count: number, maxGrad
   const { tf } = model;
   return (given) => {
     const { loss, metrics, uses } = backpropagate(model, phase, count, given);
-    const gradients = uses.map((all) => combined(tf, all.map(({ rule, other, dy }) => rule(other, dy)))); // prettier-ignore
+    const gradients = uses.map((all) =>
+      combined(
+        tf,
+        all.map(({ rule, other, dy }) => rule(other, dy)),
+      ),
+    );
     const norms = tf.sqrt(gradients.map((each) => squaredNorms(tf, each)).reduce((sum, each) => tf.add(sum, each)));
     const factors = tf.div(tf.mul(given.inputs[maskName]!, maxGradNorm), tf.maximum(norms, maxGradNorm));
     return { gradient: tf.concat([...gradients.map((each) => weightedSum(tf, each, factors)), norms]), loss, metrics };

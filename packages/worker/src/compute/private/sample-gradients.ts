@@ -57,7 +57,10 @@ const gatheredChannels = 8;
 /** The pixels that a filter sees at each of its places (im2col): [n, ..., height * width * channels]. */
 function patchesOf(tf: Tf, x: Tensor4D, filterShape: readonly number[], attributes: KernelCall['attributes']): Tensor {
   type Geometry = Parameters<Tf['backend_util']['computeConv2DInfo']>;
-  const { strides, dilations, pad, dimRoundingMode } = attributes as Record<'strides' | 'dilations', Geometry[2]> & { pad: Geometry[4]; dimRoundingMode: Geometry[5] }; // prettier-ignore
+  const { strides, dilations, pad, dimRoundingMode } = attributes as Record<'strides' | 'dilations', Geometry[2]> & {
+    pad: Geometry[4];
+    dimRoundingMode: Geometry[5];
+  };
   const [height, width, channels] = filterShape as Geometry[1];
   const patch = height * width * channels;
   if (channels < gatheredChannels)
@@ -95,7 +98,11 @@ export function combined(tf: Tf, uses: readonly SampleGradients[]): SampleGradie
   const areAlike = products.length === forms.length && products.every(({ left }) => left.shape[2] === p);
   // Norms take t * t * (p + q) products, and the sum t * p * q more; whole gradients take those, and three passes over their memory.
   if (areAlike && t * t * (p! + q!) < 16 * p! * q!) {
-    const joined = (side: 'left' | 'right'): Tensor => tf.concat(products.map((form) => form[side]), 1); // prettier-ignore
+    const joined = (side: 'left' | 'right'): Tensor =>
+      tf.concat(
+        products.map((form) => form[side]),
+        1,
+      );
     return { left: joined('left'), right: joined('right') };
   }
   const wholes = forms.map((form) =>
