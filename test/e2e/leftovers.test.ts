@@ -72,7 +72,9 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
     }
     const resumed = await watchedRun(t, ['--resume'], undefined, run.directory);
     const foundAgain = await resumed.traces();
-    assert.deepEqual(await unfinishedIn(run.directory), []);
+    // The resumed run may be writing files of its own.
+    const planted = (await unfinishedIn(run.directory)).filter((name) => /\.tmp-(unfinished|file)/.test(name));
+    assert.deepEqual(planted, []);
     assert.deepEqual((await resumed.run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
     await assertNothingLeft(foundAgain);
     assert.deepEqual(await unfinishedIn(run.directory), []);
