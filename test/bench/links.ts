@@ -35,6 +35,7 @@ interface Variant {
 /** Rows of Lockstep, and below those of all contestants, by the names that `--rows` takes. */
 const variants = {
   star: { topology: 'star', wire: 'float32', stepMs: 0 },
+  'star-int8': { topology: 'star', wire: 'int8-both', stepMs: 0 },
   mesh: { topology: 'mesh', wire: 'float32', stepMs: 0 },
   'mesh-bf16': { topology: 'mesh', wire: 'bf16-both', stepMs: 0 },
   'mesh-int8': { topology: 'mesh', wire: 'int8-both', stepMs: 0 },
@@ -42,6 +43,7 @@ const variants = {
 } as const satisfies Readonly<Record<string, Variant>>;
 const titles = {
   star: 'Lockstep star',
+  'star-int8': 'Lockstep star, int8-both',
   mesh: 'Lockstep mesh',
   'mesh-bf16': 'Lockstep mesh, bf16-both',
   'mesh-int8': 'Lockstep mesh, int8-both',
