@@ -32,5 +32,5 @@ for (const split of ['train', 'test']) {
   for (const { image } of own) copyFileSync(join(dirname(list), 'img/google/64', image), join(folder, split, image));
   const rows = own.map(({ image, caption }) => `${image},"${caption}"`);
   writeFileSync(join(folder, split, 'metadata.csv'), ['file_name,text', ...rows, ''].join('\n'));
-  console.log(`${own.length} pictures in ${join(folder, split)}`);
+  console.log(`${own.length} images in ${join(folder, split)}`);
 }

@@ -70,7 +70,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The discriminator of {{ $labels.run_id }} tells every picture apart, so the generator learns nothing.
+          summary: The discriminator of {{ $labels.run_id }} tells every image apart, so the generator learns nothing.
           runbook_url: docs/runbook.md#lockstepdiscriminatorwins
 
       - alert: LockstepCheckpointStale

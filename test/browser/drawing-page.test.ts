@@ -89,9 +89,9 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
     test(`draws what coordinator sample draws: ${what}`, { skip: recipe === 'dcgan' && longOnly }, async (t) => {
       const exported = await trainAndExport(t, ['--recipe', recipe]);
       const { page, errors } = await openPage(t, browser, exported.url);
-      await state(page, 'Picture 0.');
+      await state(page, 'Image 0.');
       await page.locator('#new').click();
-      await state(page, 'Picture 1.');
+      await state(page, 'Image 1.');
       const expected = bytesOf(await sampled(t, exported, 1, 784), -1, 1);
       assert.ok(new Set(expected).size > 50, 'a picture of many levels');
       assertSame(await pixels(page), expected, what);
@@ -103,7 +103,7 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
     const exported = await trainAndExport(t, [...(await tinyStylegan(t)), '--steps', '12', '--picture-size', '32']);
     assert.ok(!(await readdir(exported.directory)).includes('bases'));
     const { page, errors } = await openPage(t, browser, exported.url);
-    await state(page, 'Picture 0 of class cat.');
+    await state(page, 'Image 0 of class cat.');
     const plain = await pixels(page);
     await page.locator('#truncation').fill('0.5');
     const length = 32 * 32 * 3;
@@ -131,9 +131,9 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
   test('draws the class that a person chooses, as plain TF.js does with the exported model', async (t) => {
     const { url, directory } = await trainAndExport(t, ['--recipe', 'conditional-gan']);
     const { page, errors } = await openPage(t, browser, url);
-    await state(page, 'Picture 0 of class 0.');
+    await state(page, 'Image 0 of class 0.');
     await page.locator('#class').selectOption('7');
-    await state(page, 'Picture 0 of class 7.');
+    await state(page, 'Image 0 of class 7.');
     const file = async (name: string): Promise<Buffer> => readFile(join(directory, 'model/generator', name));
     const { modelTopology, weightsManifest } = JSON.parse((await file('model.json')).toString()) as {
       modelTopology: object;
@@ -159,12 +159,12 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
     await state((await openPage(t, browser, `file://${directory}/index.html`)).page, 'the page was opened as a file');
     for (const colorScheme of ['light', 'dark'] as const) {
       const { page, errors } = await openPage(t, browser, url, { colorScheme });
-      await state(page, 'Picture 0.');
+      await state(page, 'Image 0.');
       assert.deepEqual(await violations(page), [], colorScheme);
       assert.deepEqual(errors, []);
     }
     const { page, errors } = await openPage(t, browser, url, { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true });
-    await state(page, 'Picture 0.');
+    await state(page, 'Image 0.');
     assert.equal(await isSideways(page), false);
     const tabTo = async (id: string): Promise<void> => {
       for (let presses = 0; (await focused(page)) !== id; presses += 1) {
@@ -174,20 +174,20 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
     };
     await tabTo('new');
     await page.keyboard.press('Enter');
-    await state(page, 'Picture 1.');
+    await state(page, 'Image 1.');
     const before = await pixels(page);
     await tabTo('direction-1');
     for (let presses = 0; presses < 10; presses += 1) await page.keyboard.press('ArrowRight');
-    await state(page, 'Picture 1, moved.');
+    await state(page, 'Image 1, moved.');
     assert.equal(await page.locator('#direction-1').getAttribute('aria-valuetext'), '1.0 standard deviations');
     assert.notDeepEqual(await pixels(page), before);
     await tabTo('reset');
     await page.keyboard.press('Enter');
-    await state(page, 'Picture 1.');
+    await state(page, 'Image 1.');
     assert.deepEqual(await pixels(page), before);
     await page.locator('#seed').fill('-3');
     await page.keyboard.press('Enter');
-    await state(page, 'Picture 0.');
+    await state(page, 'Image 0.');
     assert.deepEqual(errors, []);
   });
 
@@ -196,9 +196,9 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
     await writePictures(data);
     const exported = await trainAndExport(t, ['--recipe', fixture('any-pictures.mjs'), '--data', data, '--picture-size', '8']);
     const { page, errors } = await openPage(t, browser, exported.url);
-    await state(page, 'Picture 0 of class cat.');
+    await state(page, 'Image 0 of class cat.');
     await page.locator('#class').selectOption('dog');
-    await state(page, 'Picture 0 of class dog.');
+    await state(page, 'Image 0 of class dog.');
     const expected = bytesOf(await sampled(t, exported, 0, 8 * 8 * 3, ['--class', 'Dog']), 0, 3);
     assert.ok(new Set(expected).size > 10, 'a picture of many levels');
     assertSame(await pixels(page), expected, 'dog');
@@ -211,10 +211,10 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
     const settings = '--recipe pictures --set width=8 --set drawingSteps=2'.split(' ');
     const exported = await trainAndExport(t, [...settings, '--data', data]);
     const { page, errors } = await openPage(t, browser, exported.url);
-    await state(page, "Picture 0 of 'black sea'.");
+    await state(page, "Image 0 of 'black sea'.");
     await page.locator('#caption').fill('The green sky');
     await page.keyboard.press('Enter');
-    await state(page, "Picture 0 of 'the green sky', without words that the model has not learned (the).");
+    await state(page, "Image 0 of 'the green sky', without words that the model has not learned (the).");
     const expected = bytesOf(await sampled(t, exported, 0, 16 * 16 * 3, ['--prompt', 'green SKY!']), -2, 3, 2);
     assertSame(await pixels(page), expected, 'green sky');
     assert.deepEqual(errors, []);
@@ -239,7 +239,7 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
     );
     const { url } = await trainAndExport(t, ['--recipe', recipe, '--data', data]);
     const { page, errors } = await openPage(t, browser, url);
-    await state(page, 'Picture 0.');
+    await state(page, 'Image 0.');
     assert.equal(await page.locator('#directions input').count(), 1);
     const u = inputRows({ shape: [1], distribution: 'uniform' }, 1, streams.samples, 0, 0, 1)[0]!;
     const wanted = (blue: number): number[] => bytesOf(Array.from({ length: height * width }, () => [0, 0, blue]).flat(), 0, 3);
@@ -249,7 +249,7 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
     for (const end of ['-3', '3']) {
       await page.locator('#direction-1').fill(end);
       // The first time, the page says that it has to find the directions.
-      await state(page, 'Picture 0, moved.');
+      await state(page, 'Image 0, moved.');
       ends.push((await pixels(page))[2]!);
     }
     assert.deepEqual(

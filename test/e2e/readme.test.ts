@@ -40,7 +40,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     if (!isLong) await linkPackages(place.directory);
     const { code, output } = await place.run(`${isLong ? 'npm ci && ' : ''}npm start -- ${short} ${anyPort}`);
     assert.equal(code, 0, output);
-    assert.match(output, /Pictures of step 2: (\S+\.png)/);
+    assert.match(output, /Images of step 2: (\S+\.png)/);
     const weightsIn = (text: string): readonly string[] => text.match(/Weights of \w+: sha256 [0-9a-f]{64}/g) ?? [];
     assert.equal(weightsIn(output).length, 3, output);
     const [, again] = /^Try next:$[^]*^ {2}(npx .* --workers 1 --spawn)$.*the same weights, bit for bit$/ms.exec(output) ?? [];
@@ -76,7 +76,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     const line = 'npx --no -- coordinator --recipe examples/points.mjs --data examples/points.npy --workers 2 --spawn';
     const { code, output } = await place.run(`${line} ${spawned}`);
     assert.equal(code, 0, output);
-    assert.match(output, /Pictures of step 2: .*\.csv/);
+    assert.match(output, /Plot of step 2: .*\.csv/);
   },
   'npx --no -- coordinator --recipe examples/cars.mjs --data examples/cars.csv --hold-out 0.2 --evaluate-every 100 --spawn': async (
     place,
@@ -157,7 +157,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
   'npx --no -- coordinator sample --class cat --count 16': async (place) => {
     const { code, output } = await place.run('npx --no -- coordinator sample --class cat --count 16');
     assert.equal(code, 0, output);
-    assert.match(output, /16 pictures/);
+    assert.match(output, /16 images/);
   },
   'npx --no -- coordinator --spawn --data captioned/': async (place) => {
     await writeCaptioned(join(place.directory, 'captioned'));

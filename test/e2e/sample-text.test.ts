@@ -38,7 +38,7 @@ test('a model of text writes as it trains, and afterwards: the same seed the sam
 
   const refused = start(t, 'coordinator', ['evaluate', '--run-dir', run.directory]);
   assert.deepEqual(await refused.exited, { code: 2, signal: null });
-  assert.match(refused.output(), /The recipe 'tiny-text' generates no pictures: it generates text\./);
+  assert.match(refused.output(), /The recipe 'tiny-text' generates no images: it generates text\./);
 });
 
 test('what is for text is refused for pictures', async (t) => {
@@ -46,5 +46,5 @@ test('what is for text is refused for pictures', async (t) => {
   await run.completed();
   const refused = start(t, 'coordinator', ['sample', '--run-dir', run.directory, '--top-k', '3']);
   assert.deepEqual(await refused.exited, { code: 2, signal: null });
-  assert.match(refused.output(), /--top-k is for texts and answers, and the recipe 'tiny-gan' makes pictures\. Drop it\./);
+  assert.match(refused.output(), /--top-k is for texts and answers, and the recipe 'tiny-gan' makes images\. Drop it\./);
 });

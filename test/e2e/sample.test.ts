@@ -148,7 +148,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     ];
     const run = await trainHere(t, { args });
     await run.completed();
-    assert.match(run.output(), /With only 8 pictures, --recipe stylegan/);
+    assert.match(run.output(), /With only 8 images, --recipe stylegan/);
     const sample = (...more: string[]) => refusal(t, 'coordinator', ['sample', '--run-dir', run.directory, '--count', '2', ...more]);
     const from = ['--from', join(folder, 'photo.png')];
 
@@ -169,7 +169,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     await run.completed();
     const refused = start(t, 'coordinator', ['sample', '--run-dir', run.directory]);
     assert.deepEqual(await refused.exited, { code: 2, signal: null });
-    assert.match(refused.output(), /The recipe 'tiny-classifier' generates no pictures: it has no generate\./);
+    assert.match(refused.output(), /The recipe 'tiny-classifier' generates no images: it has no generate\./);
 
     const drawing = await trainHere(t, { args: training });
     await drawing.completed();

@@ -216,7 +216,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: lockstep, run_id: won }
             exp_annotations:
-              summary: The discriminator of won tells every picture apart, so the generator learns nothing.
+              summary: The discriminator of won tells every image apart, so the generator learns nothing.
               runbook_url: docs/runbook.md#lockstepdiscriminatorwins
 
   - name: a run that has not written a checkpoint for 36 minutes, one that writes them, one that never wrote any

@@ -31,7 +31,7 @@ export function announce({ endpoint, url, link, isOpenToRead, hasKeys, options, 
   if (data !== undefined) log.info(`Data: ${describeData(dataset)}`);
   if (checkpoint === undefined && run.privacy === undefined && suitsStylegan(prepared))
     log.info(
-      `With only ${dataset.count} pictures, --recipe stylegan is likely to give cleaner and larger ones, and sooner (docs/stylegan.md).`,
+      `With only ${dataset.count} images, --recipe stylegan is likely to give cleaner and larger ones, and sooner (docs/stylegan.md).`,
     );
   const isDefault = spawn && bind === optionTable.bind.default && metricsPort === optionTable.metricsPort.default;
   if (!isDefault) log.info(`Listening at ${endpoint}. Metrics at ${url}/metrics`);

@@ -115,6 +115,6 @@ test('a large grid gives others their turn, and shows the same', async () => {
 });
 
 test('pictures that do not match the options are a mistake', async () => {
-  await assert.rejects(encodeGrid(pictures, { ...options, count: 4 }), /18 values are not 4 pictures of 2 x 3$/);
-  await assert.rejects(encodeGrid(new Float32Array(0), { ...options, count: 0 }), /0 pictures/);
+  await assert.rejects(encodeGrid(pictures, { ...options, count: 4 }), /18 values are not 4 images of 2 x 3$/);
+  await assert.rejects(encodeGrid(new Float32Array(0), { ...options, count: 0 }), /0 images/);
 });

@@ -53,7 +53,7 @@ export async function encodeGrid(pictures: Float32Array, options: GridOptions): 
   const [height, width, channels = 1] = shape;
   const values = height * width * channels;
   if (pictures.length !== count * values || count < 1 || columns < 1) {
-    throw new Error(`${pictures.length} values are not ${count} pictures of ${shape.join(' x ')}`);
+    throw new Error(`${pictures.length} values are not ${count} images of ${shape.join(' x ')}`);
   }
   const rows = Math.ceil(count / columns);
   const colorType = colorTypes[channels];

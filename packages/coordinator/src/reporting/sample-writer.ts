@@ -27,20 +27,20 @@ export function createSampleWriter(
       const png = await encodePlot(samples, count);
       tell({ do: 'show-grid', step, png });
       const path = await directory.writeGrid(step, png, encodeCsv(samples, columnsOf(recipe), recipe.columns));
-      return `Pictures of step ${step}: ${path}, and their numbers beside it, as .csv`;
+      return `Plot of step ${step}: ${path}, and its numbers beside it, as .csv`;
     }
     const { shape, range } = input.spec;
     const dataShape = fieldOf(input, dataset)?.shape ?? shape;
     const png = await encodeGrid(samples, { count, shape: pictureShape(shape, dataShape), range, columns: gridColumns });
     tell({ do: 'show-grid', step, png });
-    return `Pictures of step ${step}: ${await directory.writeGrid(step, png)}`;
+    return `Images of step ${step}: ${await directory.writeGrid(step, png)}`;
   }
   async function writeTexts(step: number, tokens: Float32Array): Promise<string> {
     const texts = joinTexts(textFormat!.texts(tokens));
     tell({ do: 'show-texts', step, texts });
     return `Texts of step ${step}: ${await directory.writeTexts(step, texts)}`;
   }
-  const [what, write] = textFormat === undefined ? (['pictures', writePictures] as const) : (['texts', writeTexts] as const);
+  const [what, write] = textFormat === undefined ? (['images', writePictures] as const) : (['texts', writeTexts] as const);
   let written: Promise<void> = Promise.resolve();
   return {
     write(step: number, samples: Float32Array): void {

@@ -129,7 +129,7 @@ const cases: readonly [path: (string | number)[], value: unknown, says: RegExp][
   [['evaluations', 0, 'inputs'], ['z'], /evaluations\[0\]\.inputs must name 'real' or a field of data/],
   [['evaluations', 0, 'inputs', 2], 'step', /evaluations\[0\]\.inputs\[2\] names no input: 'step' \(inputs are real, image, label, z\)/],
   [['evaluations', 1, 'name'], 'test', /evaluations\[1\]\.name 'test' is used twice/],
-  [['describe', 'input'], 'label', /describe\.input names no pictures: 'label' must be a field of data with a range, or 'real'/],
+  [['describe', 'input'], 'label', /describe\.input names no images: 'label' must be a field of data with a range, or 'real'/],
   [['describe', 'classes'], 1, /describe\.classes cannot be '1'/],
   [['generate'], 1, /generate must be a function/],
   [['data', 'image'], { shape: [784] }, /data\.image must have a range \(for bytes\) or a dtype \(for numbers\)/],

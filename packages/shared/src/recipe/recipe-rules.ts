@@ -184,7 +184,7 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
   if (recipe.generate !== undefined && written === undefined && sampleInput(recipe as unknown as Recipe) === undefined)
     fail('generate', 'needs real, or a field of data with a range or of float32, which says what samples look like');
   if (describe !== undefined && !samples.some((name) => name === describe.input && (name === realName || data[name]!.range !== undefined)))
-    fail('describe.input', `names no pictures: '${describe.input}' must be a field of data with a range, or 'real'`);
+    fail('describe.input', `names no images: '${describe.input}' must be a field of data with a range, or 'real'`);
   if (conditionedOn !== undefined) {
     const field = data[conditionedOn];
     const isClass = field?.classes !== undefined && field.shape.length === 0;

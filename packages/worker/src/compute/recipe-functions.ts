@@ -123,7 +123,7 @@ export function runGenerate(
   const wanted = [count, ...sampleInput(recipe)!.spec.shape];
   const fits = found instanceof tf.Tensor && found.shape[0] === count && found.size === elementCount(wanted) && found.dtype === 'float32';
   if (fits) return found;
-  const what = pictureInput(recipe) === undefined ? 'numbers' : 'pictures';
+  const what = pictureInput(recipe) === undefined ? 'numbers' : 'images';
   throw new LockstepError(
     'recipe-invalid',
     `Recipe '${recipe.name}': ${source === undefined ? 'generate' : 'edit'} must return float32 ${what} of shape [${wanted.join(', ')}], not ${nameOf(tf, found)}.`,

@@ -45,7 +45,7 @@ async function start(): Promise<void> {
     return showModels(run);
   }
   if (pictures === undefined) {
-    byId('state').textContent = `The recipe '${run.recipe}' generates no pictures. Its networks are here, for TensorFlow.js to load:`;
+    byId('state').textContent = `The recipe '${run.recipe}' generates no images. Its networks are here, for TensorFlow.js to load:`;
     return showModels(run);
   }
   const latent = latentOf(recipe, run.seed);
@@ -54,7 +54,7 @@ async function start(): Promise<void> {
   const hasClasses = classesOf(recipe) > 0;
   const option = conditionOf(recipe).captions === undefined ? (hasClasses ? ' --class NAME' : '') : ' --prompt TEXT';
   const isRowByRow = hasClasses && recipe.conditionedOn === undefined;
-  const same = isRowByRow ? '' : ` "coordinator sample${option}" with the same seed gives the same picture.`;
+  const same = isRowByRow ? '' : ` "coordinator sample${option}" with the same seed gives the same image.`;
   byId('about').textContent = `Generated here, by TensorFlow.js on ${model.backend}.${same}`;
   showModels(run);
 }
@@ -89,7 +89,7 @@ function showControls(recipe: Recipe, latent: Latent, model: Model, pictures: No
   let waiting: ReturnType<typeof setTimeout> | undefined;
   const ranges = addSliders(Math.min(sliders, latent.length), () => {
     if (directions !== undefined) return draw();
-    byId('state').textContent = 'Looking for the directions in which this picture changes. That takes as long as some thirty pictures.';
+    byId('state').textContent = 'Looking for the directions in which this image changes. That takes as long as some thirty images.';
     // Lets the browser show the sentence first. A slider that is drawn along calls this many times.
     clearTimeout(waiting);
     waiting = setTimeout(draw, 50);
@@ -106,8 +106,8 @@ function showControls(recipe: Recipe, latent: Latent, model: Model, pictures: No
     const picture = model.drawStyled?.(shown, wanted(), styles!(seed.valueAsNumber)) ?? model.draw([shown], wanted())[0]!;
     showPicture(canvas, picture, pictures);
     const ofClass = captions === undefined ? (label.hidden ? '' : ` of class ${label.value}`) : ofCaption(wordsOf(caption.value), captions);
-    byId('state').textContent = `Picture ${seed.value}${ofClass}${isMoved ? ', moved' : ''}.`;
-    canvas.setAttribute('aria-label', `Picture ${seed.value}${ofClass}, as the model generates it`);
+    byId('state').textContent = `Image ${seed.value}${ofClass}${isMoved ? ', moved' : ''}.`;
+    canvas.setAttribute('aria-label', `Image ${seed.value}${ofClass}, as the model generates it`);
   }
   function show(number: number): void {
     seed.valueAsNumber = number;

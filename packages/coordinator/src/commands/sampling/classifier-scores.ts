@@ -35,7 +35,7 @@ export async function readClassifier(runDir: string, shape: PictureShape, log: L
   if (describe === undefined) return fail(`its recipe '${recipe.name}' has no describe`);
   const { spec } = dataInputs(recipe).find(({ name }) => name === describe.input)!;
   const [expected, pixels] = [elementCount(spec.shape), elementCount(shape)];
-  if (expected !== pixels) fail(`it classifies pictures of ${expected} numbers, and these have ${pixels}`);
+  if (expected !== pixels) fail(`it classifies images of ${expected} numbers, and these have ${pixels}`);
   return run;
 }
 
@@ -61,7 +61,7 @@ export async function classifierScores(
       return { features: columnsOf(own, width, 0, describe.features), probabilities: columnsOf(own, width, describe.features, width) };
     });
   };
-  log.info(`Features of ${samples.count} pictures and ${test.count} of the test split, by the classifier in ${run.path}.`);
+  log.info(`Features of ${samples.count} images and ${test.count} of the test split, by the classifier in ${run.path}.`);
   const [drawn, real, seen] = (await describeAll([samples, test, firstRows(allTraining, test.count)])) as [Described, Described, Described];
   const { runId, cursor } = run.checkpoint;
   const { weightsSha256 } = await hashesOf(trainedNetworks(run.checkpoint));
@@ -92,7 +92,7 @@ export function classNames({ prepared: { recipe } }: TrainedRun): readonly strin
 async function scoresOf(drawn: Described, real: Described, seen: Described, names: readonly string[]): Promise<Score[]> {
   const { precision, recall } = await precisionRecall(drawn.features, real.features);
   const inception = inceptionScore(drawn.probabilities);
-  const on = `${drawn.features.count} pictures and ${real.features.count} of the test split, in ${drawn.features.width} features of the classifier`;
+  const on = `${drawn.features.count} images and ${real.features.count} of the test split, in ${drawn.features.width} features of the classifier`;
   const shares = classShares(drawn.probabilities);
   const sharesOfTest = classShares(real.probabilities);
   return [
@@ -100,21 +100,21 @@ async function scoresOf(drawn: Described, real: Described, seen: Described, name
       name: 'Frechet distance',
       value: frechetDistance(drawn.features, real.features),
       unit: '',
-      method: `Between Gaussians fitted to ${on}. Lower is better; ${seen.features.count} training pictures have ${frechetDistance(seen.features, real.features).toPrecision(4)}. Not the FID of papers, which has Inception's features.`,
+      method: `Between Gaussians fitted to ${on}. Lower is better; ${seen.features.count} training images have ${frechetDistance(seen.features, real.features).toPrecision(4)}. Not the FID of papers, which has Inception's features.`,
       source: sources.frechet,
     },
     {
       name: 'Precision',
       value: precision,
       unit: 'share',
-      method: `Share of the pictures within the third nearest neighbour's distance of a test picture: ${on}. 1 is best.`,
+      method: `Share of the images within the third nearest neighbour's distance of a test image: ${on}. 1 is best.`,
       source: sources.precision,
     },
     {
       name: 'Recall',
       value: recall,
       unit: 'share',
-      method: 'Share of the test pictures that lie as near to a picture of the model. 1 is best.',
+      method: 'Share of the test images that lie as near to an image of the model. 1 is best.',
       source: sources.precision,
     },
     {
@@ -122,7 +122,7 @@ async function scoresOf(drawn: Described, real: Described, seen: Described, name
       value: inception.mean,
       standardError: inception.standardDeviation,
       unit: `from 1 to ${shares.length}`,
-      method: `exp of the mean divergence of a picture's classes from all pictures' classes, mean and standard deviation over 10 splits. Higher is better; the test split has ${inceptionScore(real.probabilities).mean.toPrecision(4)}. The classifier's classes, not Inception's.`,
+      method: `exp of the mean divergence of an image's classes from all images' classes, mean and standard deviation over 10 splits. Higher is better; the test split has ${inceptionScore(real.probabilities).mean.toPrecision(4)}. The classifier's classes, not Inception's.`,
       source: sources.inception,
     },
     ...shares.map((value, label) => ({
@@ -130,7 +130,7 @@ async function scoresOf(drawn: Described, real: Described, seen: Described, name
       ...(names[label] === undefined ? {} : { label: names[label] }),
       value,
       unit: 'share',
-      method: `Share of the pictures that the classifier assigns to class ${label}; of the test split ${(100 * sharesOfTest[label]!).toFixed(1)} %.`,
+      method: `Share of the images that the classifier assigns to class ${label}; of the test split ${(100 * sharesOfTest[label]!).toFixed(1)} %.`,
       source: sources.inception,
     })),
   ];

@@ -92,7 +92,7 @@ export function layoutOf({ prepared: { recipe, dataset } }: TrainedRun, count: n
       recipe.generate === undefined && recipe.evaluations !== undefined
         ? `To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.${(recipe.predict ?? recipe.describe) ? " 'npx --no -- coordinator predict --data PATH' answers for new samples." : ''}`
         : 'Give --run-dir a run that does.';
-    throw new LockstepError('usage', `The recipe '${recipe.name}' generates no pictures: it ${why}. ${advice}`);
+    throw new LockstepError('usage', `The recipe '${recipe.name}' generates no images: it ${why}. ${advice}`);
   }
   const { shape, range } = input.spec;
   const field = fieldOf(input, dataset);

@@ -75,12 +75,12 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
     const { shape } = layoutOf(run, 1);
     const classifier = options.classifier === undefined ? undefined : await readClassifier(options.classifier, shape, log);
     // First, since drawing may take long, and there may be no test split.
-    log.info(`Reading the pictures to compare with: ${run.prepared.dataset.source}.`);
+    log.info(`Reading the images to compare with: ${run.prepared.dataset.source}.`);
     const real = await realPictures(trained, options.test, classifier !== undefined);
     const resnet = await resnetFor(options, real, trained);
     const { count = real.test === undefined ? mostFeatureImages : usualCount } = options;
     const layout = layoutOf(run, count);
-    log.info(`Generating ${count} pictures with ${run.prepared.recipe.name} after step ${run.checkpoint.cursor.step}, seed ${seed}.`);
+    log.info(`Generating ${count} images with ${run.prepared.recipe.name} after step ${run.checkpoint.cursor.step}, seed ${seed}.`);
     const drawn = await draw({ pictures: count, pictureSet: seed });
     const compared: Compared = { ...real, samples: samplesOf(layout, drawn), shape };
     const classified = classifier && (await classifierScores(classifier, { ...compared, test: real.test! }, trained));
@@ -122,10 +122,7 @@ async function resnetFor(
   if (place === 'none') return undefined;
   try {
     if (real.training.count < fewestFeatureImages)
-      throw new LockstepError(
-        'data-invalid',
-        `FID needs ${fewestFeatureImages} training pictures, and the run has ${real.training.count}.`,
-      );
+      throw new LockstepError('data-invalid', `FID needs ${fewestFeatureImages} training images, and the run has ${real.training.count}.`);
     const resnet = await readResNet(place, log);
     if (Object.values(run.prepared.run.bases ?? {}).some(({ sha256 }) => sha256 === resnet.facts.sha256))
       log.warn(`The model was trained against ${place}, which flatters it. For a fairer score, add --features hf:timm/resnet50.a1_in1k.`);
@@ -209,7 +206,7 @@ function shown({ classifier, ...facts }: Awaited<ReturnType<typeof factsOf>>): (
     ['Classifier', judge ?? 'none'],
     ['Features', facts.features === undefined ? 'none' : `${facts.features.source}, SHA-256 ${facts.features.sha256}`],
     ['Data', `${facts.dataset}, SHA-256 ${facts.datasetSha256}`],
-    ['Pictures', `${facts.samples}, seed ${facts.seed}, generated on ${facts.backend}`],
+    ['Images', `${facts.samples}, seed ${facts.seed}, generated on ${facts.backend}`],
   ];
 }
 
@@ -218,7 +215,7 @@ async function interpolations({ draw }: Trained, { shape, range, gridCount: coun
   return {
     title: 'Interpolations in latent space',
     caption:
-      'Each row goes from one point of the latent space to another in equal steps. Pictures that change little by little show that the model has learned more than single pictures.',
+      'Each row goes from one point of the latent space to another in equal steps. Images that change little by little show that the model has learned more than single images.',
     png: await encodeGrid(pictures, { count, shape, range, columns: gridColumns }),
   };
 }
@@ -242,11 +239,11 @@ async function picturesOf(
   for (const [index, row] of rows.entries()) both.set(row, index * width);
   const neighbourGrid = await encodeGrid(both, { count: 2 * pairs.length, shape, range: [0, 1], columns: pairs.length });
   return [
-    { title: 'Pictures of the model', caption: `The first ${count}, not chosen.`, png: grid },
+    { title: 'Images of the model', caption: `The first ${count}, not chosen.`, png: grid },
     {
-      title: 'Nearest training pictures',
+      title: 'Nearest training images',
       caption:
-        'Above: pictures of the model that lie nearest to a training picture. Below: that training picture. Equal pairs would mean that the model has memorised.',
+        'Above: images of the model that lie nearest to a training image. Below: that training image. Equal pairs would mean that the model has memorised.',
       png: neighbourGrid,
     },
   ];

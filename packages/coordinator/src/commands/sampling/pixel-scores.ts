@@ -42,7 +42,7 @@ const neighboursShown = 32;
 
 export async function pixelScores({ samples, training, test, shape }: Compared, log: Log) {
   const scores = test === undefined ? [] : await heldOutScores(samples, training, test, log);
-  log.info(`Nearest neighbours of ${Math.min(comparedRows, samples.count)} pictures in ${training.count} of training.`);
+  log.info(`Nearest neighbours of ${Math.min(comparedRows, samples.count)} images in ${training.count} of training.`);
   const found = await nearest(firstRows(samples, comparedRows), training);
   const [height, width, channels = 1] = shape;
   if (channels === 1 && height >= ssimWindow && width >= ssimWindow) {
@@ -64,7 +64,7 @@ export async function pixelScores({ samples, training, test, shape }: Compared, 
 }
 
 async function heldOutScores(samples: Rows, training: Rows, test: Rows, log: Log): Promise<Score[]> {
-  log.info(`Parzen window: ${samples.count} pictures and ${test.count} of the test split.`);
+  log.info(`Parzen window: ${samples.count} images and ${test.count} of the test split.`);
   const validation = rowsOf(training.values.subarray(-validationRows * training.width), training.width);
   const parzen = await parzenScore(samples, { validation, test });
   const compared = firstRows(samples, comparedRows);
@@ -75,14 +75,14 @@ async function heldOutScores(samples: Rows, training: Rows, test: Rows, log: Log
       value: parzen.mean,
       standardError: parzen.standardError,
       unit: 'nats',
-      method: `Mean over ${test.count} test pictures, a Gaussian of standard deviation ${parzen.sigma.toFixed(4)} on each of ${samples.count} pictures of the model; the deviation is the best of ${parzen.validation.length} on the last ${validationRows} training pictures. ${samples.width} pixels in [0, 1], not binarised. Higher is better.`,
+      method: `Mean over ${test.count} test images, a Gaussian of standard deviation ${parzen.sigma.toFixed(4)} on each of ${samples.count} images of the model; the deviation is the best of ${parzen.validation.length} on the last ${validationRows} training images. ${samples.width} pixels in [0, 1], not binarised. Higher is better.`,
       source: 'Goodfellow et al. 2014, Generative Adversarial Nets, section 5; Breuleux et al. 2011',
     },
     {
       name: 'Closer to training than to test',
       value: closer,
       unit: 'share',
-      method: `Share of ${compared.count} pictures that are nearer to one of the first ${Math.min(test.count, training.count)} training pictures than to any of ${test.count} test pictures. 0.5 is a model that has not memorised.`,
+      method: `Share of ${compared.count} images that are nearer to one of the first ${Math.min(test.count, training.count)} training images than to any of ${test.count} test images. 0.5 is a model that has not memorised.`,
       source: 'Nearest neighbours in pixels, as in Goodfellow et al. 2014, figure 2',
     },
   ];

@@ -30,7 +30,7 @@ export async function readResNet(place: string, log: Log) {
 /** FID, KID, precision and recall of the model's images against the training images, as is usual: test splits are too small for them. */
 export async function resnetScores({ facts, weights }: ResNet, compared: Compared, backend: BackendChoice, log: Log): Promise<Score[]> {
   const [samples, training] = [firstRows(compared.samples, mostFeatureImages), evenlySpaced(compared.training, mostFeatureImages)];
-  log.info(`Features of ${samples.count} pictures and ${training.count} of training, by ${facts.source}.`);
+  log.info(`Features of ${samples.count} images and ${training.count} of training, by ${facts.source}.`);
   const tf = await loadTensorFlow({ backend });
   setCorrections(tf, newestArithmetic);
   const resnet = plainBase(tf, weights);
@@ -40,35 +40,35 @@ export async function resnetScores({ facts, weights }: ResNet, compared: Compare
   const half = (first: number): Rows => rowsAt(real, Math.floor(real.count / 2), (index) => 2 * index + first);
   const [even, odd] = [half(0), half(1)];
   const { precision, recall } = await precisionRecall(generated, real);
-  const on = `${generated.count} pictures and ${real.count} of training, at ${side} x ${side} pixels, in the ${real.width} features of ${facts.source}`;
-  const ofHalves = (distance: number): string => `Lower is better; two halves of the training pictures have ${distance.toPrecision(4)}.`;
+  const on = `${generated.count} images and ${real.count} of training, at ${side} x ${side} pixels, in the ${real.width} features of ${facts.source}`;
+  const ofHalves = (distance: number): string => `Lower is better; two halves of the training images have ${distance.toPrecision(4)}.`;
   return [
     {
       name: 'FID (ResNet)',
       value: wideFrechetDistance(generated, real),
       unit: '',
-      method: `Frechet distance between Gaussians fitted to ${on}. ${ofHalves(wideFrechetDistance(even, odd))} It grows with fewer pictures. Papers use Inception's features, and have other values.`,
+      method: `Frechet distance between Gaussians fitted to ${on}. ${ofHalves(wideFrechetDistance(even, odd))} It grows with fewer images. Papers use Inception's features, and have other values.`,
       source: sources.frechet,
     },
     {
       name: 'KID (ResNet)',
       value: await kernelDistance(generated, real),
       unit: '',
-      method: `Squared maximum mean discrepancy with a cubic kernel, of the same features. ${ofHalves(await kernelDistance(even, odd))} The number of pictures does not bias it.`,
+      method: `Squared maximum mean discrepancy with a cubic kernel, of the same features. ${ofHalves(await kernelDistance(even, odd))} The number of images does not bias it.`,
       source: 'Binkowski et al. 2018, Demystifying MMD GANs',
     },
     {
       name: 'Precision (ResNet)',
       value: precision,
       unit: 'share',
-      method: "Share of the pictures within the third nearest neighbour's distance of a training picture, in the same features. 1 is best.",
+      method: "Share of the images within the third nearest neighbour's distance of a training image, in the same features. 1 is best.",
       source: sources.precision,
     },
     {
       name: 'Recall (ResNet)',
       value: recall,
       unit: 'share',
-      method: 'Share of the training pictures that lie as near to a picture of the model. 1 is best.',
+      method: 'Share of the training images that lie as near to an image of the model. 1 is best.',
       source: sources.precision,
     },
   ];

@@ -63,11 +63,11 @@ const sampleTable = {
 
 /** Options that apply only to some kinds of samples, each with these kinds. */
 const kindsByOption = {
-  class: ['pictures'],
-  prompt: ['pictures', 'texts', 'answers'],
-  from: ['pictures'],
-  mask: ['pictures'],
-  strength: ['pictures'],
+  class: ['images'],
+  prompt: ['images', 'texts', 'answers'],
+  from: ['images'],
+  mask: ['images'],
+  strength: ['images'],
   system: ['answers'],
   temperature: ['texts', 'answers'],
   topK: ['texts', 'answers'],
@@ -81,7 +81,7 @@ const usage = {
   purpose:
     'Generates samples with a trained model. Images: a PNG of each, one of all, and their values in samples.npy. Numbers: a table, samples.csv. Texts: on standard output, and a file of each.',
   examples: [
-    ['coordinator sample', 'pictures, numbers or a text of the newest run'],
+    ['coordinator sample', 'images, numbers or a text of the newest run'],
     ['coordinator sample --run-dir runs/mine --count 100 --seed 1', 'a hundred other images'],
     ['coordinator sample --class cat --count 16', 'cats, from a model of a folder with classes'],
     ["coordinator sample --prompt 'a red heart' --count 16", 'hearts, from a model of images with captions'],
@@ -120,7 +120,7 @@ export async function sample(argv: readonly string[]): Promise<number> {
 }
 
 interface Samples {
-  readonly what: 'pictures' | 'rows of numbers' | 'texts' | 'answers';
+  readonly what: 'images' | 'rows of numbers' | 'texts' | 'answers';
   readonly request: DrawRequest;
   /** Class or caption of the samples, for the end of their directory's name. */
   readonly suffix?: string | undefined;
@@ -157,5 +157,5 @@ async function samplesOf(run: TrainedRun, options: SampleOptions, log: Log, isRa
   const named = (prompt ?? className)?.slice(0, 64).replaceAll(/[^\p{L}\p{N}-]/gu, '-');
   const suffix = [named, styled?.suffix].filter(Boolean).join('-') || undefined;
   const request = { pictures: count, pictureClass, styling: styled?.styling };
-  return { what: 'pictures', request, suffix, files: (pictures) => (styled?.files ?? pictureFiles)(pictures, layout) };
+  return { what: 'images', request, suffix, files: (pictures) => (styled?.files ?? pictureFiles)(pictures, layout) };
 }

@@ -25,5 +25,5 @@ test('a model of pictures without classes has none to choose from', () => {
     { class: 'dog', prompt: undefined },
     { class: undefined, prompt: 'dog' },
   ])
-    assert.throws(() => wantedOf(learned({}), asked, log), /has learned pictures without (classes|captions)\. Drop it\.$/);
+    assert.throws(() => wantedOf(learned({}), asked, log), /has learned images without (classes|captions)\. Drop it\.$/);
 });

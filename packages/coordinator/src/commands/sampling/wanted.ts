@@ -23,7 +23,7 @@ export function wantedOf(
   // Data without classes counts as one class, which has no name.
   const classes = learned?.classes === 1 && learned.names === undefined ? undefined : learned;
   const refuse = (flag: string, what: string, advice: string): never => {
-    throw new LockstepError('usage', `${flag}: the recipe '${recipe.name}' has learned pictures without ${what}. ${advice}`);
+    throw new LockstepError('usage', `${flag}: the recipe '${recipe.name}' has learned images without ${what}. ${advice}`);
   };
   if (className !== undefined) {
     if (classes === undefined) return refuse('--class', 'classes', captions === undefined ? 'Drop it.' : "Use --prompt 'TEXT'.");

@@ -21,7 +21,7 @@ export function pageRoutes(runs: readonly RunView[], feed: LiveFeed): Routes {
     '/page.css': { about: 'its style', answer: () => asset('page.css', 'text/css; charset=utf-8') },
     '/icon.svg': { about: 'its icon', answer: () => asset('icon.svg', 'image/svg+xml') },
     '/events': { about: 'what it shows, as server-sent events', stream: feed.connect },
-    '/grids/': { about: `pictures: ${kinds.pictures.example}`, answer: (path) => sample(runs, path, 'pictures') },
+    '/grids/': { about: `images: ${kinds.pictures.example}`, answer: (path) => sample(runs, path, 'pictures') },
     '/texts/': { about: `texts: ${kinds.texts.example}`, answer: (path) => sample(runs, path, 'texts') },
   };
 }

@@ -42,7 +42,7 @@ export function createPictures() {
     draw(now: readonly Run[]): void {
       runs = now;
       figures = keepChildren(byId('pictures'), runs.length, () => copyOf('picture'));
-      setText(byId('pictures-title'), runs.some(writes) ? 'Texts' : 'Pictures');
+      setText(byId('pictures-title'), runs.some(writes) ? 'Texts' : 'Images');
       const shown = steps[slider.valueAsNumber] ?? 0;
       steps = [...new Set(runs.flatMap(stepsOf))].toSorted((a, b) => a - b);
       byId('scrubber').hidden = steps.length < 2;
@@ -83,7 +83,7 @@ function showRun(figure: HTMLElement, run: Run, index: number, step: number, isA
   });
   if (isText) void showText(text, address);
   else if (picture.getAttribute('src') !== address) picture.src = address;
-  picture.alt = `Pictures that ${run.head.name} generates after step ${newest}`;
+  picture.alt = `Images that ${run.head.name} generates after step ${newest}`;
   setText(figure.querySelector('figcaption')!, isAlone ? '' : `${run.head.name}, step ${formatCount(newest)}`);
 }
 

@@ -120,5 +120,5 @@ export function tellResults(
     log.info(
       `The model is differentially private, with epsilon ${privacy.epsilon} and delta ${privacy.delta}. Delete its privacy secret, unless you will repeat the run.`,
     );
-  log.info(`Models, pictures and summary: ${directory.path}`);
+  log.info(`Models, images and summary: ${directory.path}`);
 }
