@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { Packr } from 'msgpackr';
-import { decode, encode, maximumHeaderBytes, maximumManifestsBytes } from './codec.ts';
+import { decode, encode, maximumHeaderBytes, maximumManifestsBytes, messagesBeforeCompiling } from './codec.ts';
 import { cut } from './transport/pieces.ts';
 import { type Message, protocolVersion, toCoordinator, toWorker } from './messages.ts';
 
@@ -142,6 +142,19 @@ describe('codec', () => {
   test('refuses bytes where a list is wanted', () => {
     const header = packr.pack([protocolVersion, { ...examples.need, networks: new Uint8Array(3) }]);
     assert.match((decode(toCoordinator, [header]) as { reason: string }).reason, /malformed message/);
+  });
+
+  test('a schema that was compiled takes and refuses what it did before, with the same words', () => {
+    for (const [type, message] of Object.entries(examples) as [Message['type'], Message][]) {
+      const busy = schemaOf(type);
+      for (let count = 0; count < messagesBeforeCompiling; count += 1) decodeAny(type, encode(message));
+      const values = [undefined, null, -1, 0.5, 2 ** 53, Number.NaN, '', 'x'.repeat(200), [], [-1], {}, new Uint8Array(1)];
+      const changed = [...Object.keys(message).slice(1), 'unknown'].flatMap((field) =>
+        values.map((value) => ({ ...message, [field]: value })),
+      );
+      for (const each of [message, ...changed])
+        assert.deepEqual(decodeAny(type, encode(each)), decode<Message>(busy.clone() as never, encode(each)));
+    }
   });
 
   test('never throws, whatever bytes arrive', () => {

@@ -3,7 +3,7 @@
  * frame 1. The other frames are the carrier's. Nothing that a peer sends passes this file unchecked.
  */
 import { Packr, Unpackr } from 'msgpackr';
-import type { z } from 'zod';
+import { z } from 'zod';
 import type { Manifests } from '../numbers/tensor/manifest.ts';
 import { type Message, protocolVersion } from './messages.ts';
 import { framesOf, join } from './transport/pieces.ts';
@@ -73,9 +73,21 @@ export function decode<M>(schema: z.ZodType<M>, pieces: Pieces): Decoded<M> {
   if (version !== protocolVersion) return { ok: false, reason: `protocol version ${version}, not ${protocolVersion}`, version };
   const whole = withLongField(message, frames[1]);
   if (typeof whole === 'string') return { ok: false, reason: whole };
-  const parsed = checked(schema, whole.message);
+  const parsed = checked(compiledOnceBusy(schema), whole.message);
   if ('fault' in parsed) return { ok: false, reason: `a malformed message: ${parsed.fault}`.slice(0, 200) };
   return { ok: true, message: parsed.message, frames: frames.slice(whole.framesRead) };
+}
+
+/** Messages after which a schema is compiled. That makes a check three times as fast, and takes as long as some hundred of them. */
+export const messagesBeforeCompiling = 100;
+const uses = new WeakMap<z.ZodType, { count: number; schema: z.ZodType }>();
+
+/** Returns a schema as it is at first, and compiled into one function once many messages have been checked with it. */
+function compiledOnceBusy<M>(schema: z.ZodType<M>): z.ZodType<M> {
+  let used = uses.get(schema);
+  if (used === undefined) uses.set(schema, (used = { count: 0, schema }));
+  if ((used.count += 1) === messagesBeforeCompiling) used.schema = z.compile(schema);
+  return used.schema as z.ZodType<M>;
 }
 
 /**

@@ -75,7 +75,7 @@ function expectFrom(segmentId: SegmentId, peers: readonly PeerId[]) {
     messages,
     absent,
     /** Ends the wait with an error that names the missing peers. Has no effect once all messages are here. */
-    fail: (missing: readonly PeerId[]): void => reject(new MissingSlices(missing)),
+    fail: (missing: readonly PeerId[]): void => void (absent().length > 0 && reject(new MissingSlices(missing))),
     /** Takes a message if it belongs to this segment and comes from one of the peers. Returns whether it does. */
     take(sender: PeerId, each: Arrived): boolean {
       const { runId, term, exchange, segment } = each.message;

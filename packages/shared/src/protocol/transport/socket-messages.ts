@@ -143,8 +143,9 @@ function isDisconnect(pieces: readonly Buffer[]): boolean {
 /** Sends and receives a client's messages, each of which begins with its name and the number of its connection. */
 export function createClientMessages(dealer: Dealer, identity: PeerId, events: ClientEvents) {
   let connection = 0;
+  let name: Uint8Array | undefined;
   const outbox = createOutbox<Frames>(
-    (frames) => dealer.send([nameFrame(identity, connection), ...cut(frames)] as Buffer[]),
+    (frames) => dealer.send([(name ??= nameFrame(identity, connection)), ...cut(frames)] as Buffer[]),
     // A full or missing pipe: the coordinator is gone.
     () => events.down(),
   );
@@ -153,6 +154,7 @@ export function createClientMessages(dealer: Dealer, identity: PeerId, events: C
     drain: outbox.drain,
     connected(): void {
       connection += 1;
+      name = undefined;
       events.up();
     },
     async receive(): Promise<void> {
