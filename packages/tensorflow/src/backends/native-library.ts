@@ -13,6 +13,8 @@ const fixedEnvironment = {
   TF_NUM_INTEROP_THREADS: '1',
   OMP_NUM_THREADS: '1',
   TF_DETERMINISTIC_OPS: '1',
+  // Else it plans oneDNN's kernel for the gradient of each convolution's filter anew in every step. The bits are the same.
+  TF_MKL_OPTIMIZE_PRIMITIVE_MEMUSE: 'false',
 } as const;
 /** The level of TensorFlow's log, unless the user has set one: it hides informational messages. */
 const defaultLogLevel = '2';
