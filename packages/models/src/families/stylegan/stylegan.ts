@@ -14,6 +14,7 @@ import { mappingNetwork, oneHot, priorNetwork, sampleCodes, synthesisNetwork } f
 import { inputsFor, lossOf, type Networks, range } from './losses.ts';
 
 const batchSize = 16;
+const gpuBatchSize = 64;
 /** Steps of a run, unless there are so many images that each would be read less than `fewestEpochs` times. */
 const usualSteps = 1800;
 const fewestEpochs = 10;
@@ -51,11 +52,13 @@ export const stylegan = defineRecipe<typeof defaults>(({ data, samples, settings
     networks.mapping(sampleCodes(tf, networks.prior, z, oneHot(tf, label, classes)));
   const synthesize = ({ tf, networks, coarse, fine, noise }: GenerateContext<Networks, 'coarse' | 'fine' | 'noise'>): Tensor =>
     tf.clipByValue(networks.synthesis(coarse, fine, noise), ...range);
+  // Half an image more, so that rounding loses no step.
+  const epochsFor = (batch: number): number => Math.max(fewestEpochs, (usualSteps * batch + 0.5) / samples);
   return defineRecipe({
     name: 'stylegan',
     batchSize,
-    // Half an image more, so that rounding loses no step.
-    epochs: Math.max(fewestEpochs, (usualSteps * batchSize + 0.5) / samples),
+    epochs: epochsFor(batchSize),
+    onGpu: { batchSize: gpuBatchSize, epochs: epochsFor(gpuBatchSize) },
     data: { image: { ...data.image, range }, label: data.label },
     inputs: inputsFor(shape),
     bases: { resnet: { ...resnetBase(), onlyInTraining: true } },
