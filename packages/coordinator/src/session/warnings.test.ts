@@ -60,6 +60,15 @@ test('a learning rate that is 0 before the run ends is warned of, whatever made 
   assert.deepEqual(warningsOf({ kind: 'constant' }, 50), []);
 });
 
+test('networks with the same problem of their learning rate share one warning', () => {
+  const warmingUp = (warmupSteps: number) => ({ kind: 'sgd', learningRate: 0.1, schedule: { kind: 'constant', warmupSteps } });
+  const recipe = { optimizers: { a: warmingUp(20), b: warmingUp(30), c: warmingUp(20), d: warmingUp(2) } } as unknown as Recipe;
+  assert.deepEqual(unsuitableSchedules({ recipe, run: {} as Prepared['run'], totalSteps: 5 }, undefined), [
+    'The learning rate of a, c still rises when the run ends: its warm-up has 20 steps, and the run 5.',
+    'The learning rate of b still rises when the run ends: its warm-up has 30 steps, and the run 5.',
+  ]);
+});
+
 test('a row of a pretrained language model is enough for a GPU, and each GPU needs one', () => {
   const gpus = [{ index: 0, uuid: 'GPU-0', name: 'A' }];
   const sharing = { batchSize: 4, shardCount: 4, shards: undefined, spawn: true, backend: 'auto', gpus, bases: {} } as const;

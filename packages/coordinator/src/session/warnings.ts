@@ -12,27 +12,29 @@ export function unsuitableOptions({ topology, bind }: Pick<Options, 'topology' |
   return topology === 'mesh' && !leavesHost(bind) ? [sentence] : [];
 }
 
-/** Warnings about learning rates that are 0 before the run ends, or whose warm-up is longer than the run. */
+/** Warnings about learning rates that are 0 before the run ends, or whose warm-up is longer than the run. Networks with the same problem share one. */
 export function unsuitableSchedules(
   { recipe, run, totalSteps }: Pick<Prepared, 'recipe' | 'run' | 'totalSteps'>,
   learningRate: number | undefined,
 ): string[] {
-  return Object.entries(recipe.optimizers).flatMap(([name, spec]) => {
-    const { schedule } = spec;
-    if (schedule === undefined) return [];
+  const problemOf = ({ schedule, learningRate: own }: Prepared['recipe']['optimizers'][string]): string | undefined => {
+    if (schedule === undefined) return undefined;
     const { warmupSteps = 0 } = schedule;
-    if (warmupSteps >= totalSteps)
-      return [
-        `The learning rate of ${name} still rises when the run ends: its warm-up has ${warmupSteps} steps, and the run ${totalSteps}.`,
-      ];
-    const steps = stepsUntilZero(schedule, learningRate ?? spec.learningRate, totalSteps);
-    if (steps === undefined) return [];
+    if (warmupSteps >= totalSteps) return `still rises when the run ends: its warm-up has ${warmupSteps} steps, and the run ${totalSteps}.`;
+    const steps = stepsUntilZero(schedule, learningRate ?? own, totalSteps);
+    if (steps === undefined) return undefined;
     const remedy =
       run.scheduleSteps === undefined
         ? 'Leave schedule.steps out of the recipe, and the schedule spans the run; or let it end above 0, as with to: 0.01.'
         : 'They were planned when the run began. To train on, start a new run with --init-from and the directory of this one, and --init-optimizer.';
-    return [`The learning rate of ${name} is 0 after ${steps} steps, and the other ${totalSteps - steps} train nothing. ${remedy}`];
-  });
+    return `is 0 after ${steps} steps, and the other ${totalSteps - steps} train nothing. ${remedy}`;
+  };
+  const networksWith = new Map<string, string[]>();
+  for (const [name, spec] of Object.entries(recipe.optimizers)) {
+    const problem = problemOf(spec);
+    if (problem !== undefined) networksWith.set(problem, [...(networksWith.get(problem) ?? []), name]);
+  }
+  return [...networksWith].map(([problem, names]) => `The learning rate of ${names.join(', ')} ${problem}`);
 }
 
 /** The fewest samples that a shard needs for batch normalization: the mean and variance of fewer are too noisy. */
