@@ -131,6 +131,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
       'photo.png': photo,
       'right.png': png(48, (column) => (column < 24 ? 0 : 255)),
       'black.png': png(16, () => 0),
+      'wide.png': PNG.sync.write(new PNG({ width: 20, height: 16 })),
     });
     await writePictures(join(folder, 'photos'));
     const args = [
@@ -160,6 +161,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     assert.notDeepEqual(half(first!, 1), half(second!, 1));
 
     assert.match((await sample(...from, '--mask', join(folder, 'black.png'))).output, /marks none of the model's 16 x 16 pixels/);
+    assert.match((await sample(...from, '--mask', join(folder, 'wide.png'))).output, /has 20 x 16 pixels, .* their proportions differ/);
     assert.match((await sample('--strength', '0.3')).output, /--strength needs an image to start from/);
   });
 

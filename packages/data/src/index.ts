@@ -10,7 +10,7 @@ export { openIdx } from './arrays/idx-dataset.ts';
 export type { DataRequest, TableChoices } from './common/data-request.ts';
 export { openDataset } from './loading/open-dataset.ts';
 export { scaleInto } from './images/resize.ts';
-export { type PictureSpec, readPicture } from './images/read-picture.ts';
+export { type PictureSpec, readPicture, readPictureSize } from './images/read-picture.ts';
 export { isBlackAndWhite, numbersIn, readAs } from './common/reading.ts';
 export { batchBytes, checkFields, checkValues, createSampleReader, darkPictures, fieldOf } from './common/samples.ts';
 export { cachedSha256 } from './common/cache.ts';

@@ -40,3 +40,14 @@ export async function readPicture(path: string, { shape, range, isCropped = fals
   scaleInto(decode(path, bytes), shape, isCropped, pixels);
   return realRows({ range }, pixels);
 }
+
+/**
+ * Reads the width and height of an image in pixels, as it is shown: after EXIF's rotation. Throws `data-invalid`.
+ *
+ * @example
+ * const { width, height } = await readPictureSize('photo.jpg');
+ */
+export async function readPictureSize(path: string): Promise<{ readonly width: number; readonly height: number }> {
+  const { width, height } = wholeHeader(path, await readFile(path).catch((cause: unknown) => unreadable(path, cause, 'readPicture')));
+  return { width, height };
+}

@@ -1,6 +1,6 @@
 /** `coordinator sample --from`: variations of an image, and inpainting. */
 import { parse } from 'node:path';
-import { readPicture } from '@lockstep/data';
+import { readPicture, readPictureSize } from '@lockstep/data';
 import { filePath, LockstepError, type OptionTable, real, type ValuesOf } from '@lockstep/shared';
 import type { DrawRequest } from './draw.ts';
 import { layoutOf } from './drawing.ts';
@@ -43,6 +43,7 @@ export async function editingOf(run: TrainedRun, options: ValuesOf<typeof fromTa
   const read = (path: string, colours: number): Promise<Float32Array> =>
     readPicture(path, { shape: [height, width, colours], range: [0, 255], isCropped });
   const image = await read(from, channels);
+  if (mask !== undefined) await checkProportions(from, mask, { width, height });
   const marks =
     mask === undefined ? new Float32Array(height * width).fill(1) : (await read(mask, 1)).map((grey) => Number(grey >= markedFrom));
   if (mask !== undefined && new Set(marks).size === 1)
@@ -58,6 +59,18 @@ export async function editingOf(run: TrainedRun, options: ValuesOf<typeof fromTa
     request: { samples: Uint8Array.from([...image, ...marks], Math.round), strength },
     suffix: `from-${names.join('-mask-')}-strength-${strength}`,
   };
+}
+
+/** Image and mask are each cropped or stretched to the model's size, so with other proportions the marks would lie elsewhere. */
+async function checkProportions(from: string, mask: string, model: { readonly width: number; readonly height: number }): Promise<void> {
+  const [image, marks] = [await readPictureSize(from), await readPictureSize(mask)];
+  if (marks.width === model.width && marks.height === model.height) return;
+  // Scaling rounds a side to whole pixels.
+  const tolerance = Math.max(image.width, image.height, marks.width, marks.height);
+  if (Math.abs(image.width * marks.height - image.height * marks.width) < tolerance) return;
+  refuse(
+    `--mask ${mask} has ${marks.width} x ${marks.height} pixels, and ${from} ${image.width} x ${image.height}: their proportions differ. Paint the mask on a copy of the image.`,
+  );
 }
 
 function refuse(sentence: string): never {
