@@ -109,7 +109,7 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
     })),
     'a file that only ends like a picture': withFile('data/cats/a.jpg', '', (path) => ({
       args: ['--data', join(path, '../..')],
-      says: /cats\/a\.jpg cannot be used: it is empty\. Replace the picture/,
+      says: /cats\/a\.jpg cannot be used: it is empty\. Replace the image/,
     })),
     'one unreadable picture': truncatedPicture,
     'labels that are out of range': data(
@@ -403,7 +403,7 @@ async function truncatedPicture(_: TestContext, place: string): Promise<Refusal>
   await writeFile(join(place, 'recipe.mjs'), recipe);
   return {
     args: ['--recipe', join(place, 'recipe.mjs'), '--data', join(folder, '..')],
-    says: /cats\/b\.jpg cannot be used: Premature end of JPEG file\. Replace the picture, or give --exclude cats\/b\.jpg/,
+    says: /cats\/b\.jpg cannot be used: Premature end of JPEG file\. Replace the image, or give --exclude cats\/b\.jpg/,
   };
 }
 

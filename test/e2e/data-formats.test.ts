@@ -56,7 +56,7 @@ describe('data of other formats', { concurrency: false }, () => {
     const one = await train(t, 1, args);
     assert.match(
       one.output(),
-      /Data: pictures in \S+ \(2 classes: discs, stripes\): image 32 x 32 x 3 uint8, label int32/,
+      /Data: images in \S+ \(2 classes: discs, stripes\): image 32 x 32 x 3 uint8, label int32/,
       'what is there is said',
     );
     const lines = (await one.losses()) as { metrics: { accuracy: number } }[];

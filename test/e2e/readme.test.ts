@@ -147,7 +147,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     const line = `npx --no -- coordinator --spawn --data photos/ --set width=8 drawingSteps=1 --workers 1 ${spawned}`;
     const { code, output } = await place.run(line);
     assert.equal(code, 0, output);
-    assert.match(output, /photos\/ holds 8 pictures in 2 folders: training the recipe pictures/);
+    assert.match(output, /photos\/ holds 8 images in 2 folders: training the recipe pictures/);
   },
   'npx --no -- coordinator inspect --data photos/': async (place) => {
     const { code, output } = await place.run('npx --no -- coordinator inspect --data photos/');

@@ -41,7 +41,7 @@ export async function unpackParquet(path: string, target: Target): Promise<void>
       const bytes = bytesIn(row[column]);
       if (bytes === undefined && index === 0)
         refuseData(
-          `${path}: row ${names.length + 1} has no picture in the column '${column}'. Remove such rows, or save the file with the pictures in it.`,
+          `${path}: row ${names.length + 1} has no image in the column '${column}'. Remove such rows, or save the file with the images in it.`,
         );
       if (bytes === undefined) return undefined;
       // As in WebDataset, further images of a sample have its key and a name of their own.

@@ -43,7 +43,7 @@ export async function openIdx(split: Split, given?: string, set = ''): Promise<D
   const labels = await find(directory, set, split, 'labels');
   return withFiles(labels === undefined ? [images] : [images, labels], (files) => {
     const dataset = datasetOf(given === undefined ? 'MNIST' : `IDX files in ${directory}`, files);
-    const note = 'The pictures of EMNIST are stored with rows and columns exchanged, and read as they are stored.';
+    const note = 'The images of EMNIST are stored with rows and columns exchanged, and read as they are stored.';
     return /^emnist/i.test(set) ? { ...dataset, notes: [note] } : dataset;
   });
 }

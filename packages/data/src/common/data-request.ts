@@ -3,7 +3,7 @@ import type { DataSpecs, Recipe } from '@lockstep/shared';
 import type { Split } from './dataset.ts';
 import type { Understanding } from './understanding.ts';
 
-/** `none`: neither splits nor classes, but albums, whose pictures are read together. */
+/** `none`: neither splits nor classes, but albums, whose images are read together. */
 export type FolderMeaning = 'auto' | 'splits' | 'classes' | 'none';
 
 /** The parts of a recipe that decide how text is cut for it. */

@@ -197,7 +197,7 @@ export function darkPictures(inputs: readonly DataInput[], dataset: Checked): st
     const brightest = samples.reduce((most, level) => Math.max(most, level), 0);
     // Images that are all black cannot be scaled.
     if (brightest === 0 || brightest > 16) continue;
-    return `The pictures in field '${fieldOf(input, dataset)!.name}' are nearly black: of ${count}, the brightest pixel has ${brightest} of 255. Scale pixels that go from 0 to 1, or that have 12 of 16 bits, and save them again.`;
+    return `The images in field '${fieldOf(input, dataset)!.name}' are nearly black: of ${count}, the brightest pixel has ${brightest} of 255. Scale pixels that go from 0 to 1, or that have 12 of 16 bits, and save them again.`;
   }
   return undefined;
 }

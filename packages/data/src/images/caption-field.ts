@@ -80,7 +80,7 @@ function notesOn({ files, captions }: SampleSet, texts: readonly string[], vocab
   const rare = new Set(texts.flatMap((text) => wordsOf(text).filter((word) => !learned.has(word))));
   const long = texts.filter((text) => wordsOf(text).length > mostWords).length;
   return [
-    ...(without.length === 0 ? [] : [`${counted(without.length, 'picture has', 'pictures have')} no caption: ${shortList(without)}.`]),
+    ...(without.length === 0 ? [] : [`${counted(without.length, 'image has', 'images have')} no caption: ${shortList(without)}.`]),
     ...(rare.size === 0 ? [] : [`${counted(rare.size, 'word is', 'words are')} left out of the captions: ${shortList([...rare])}.`]),
     ...(long === 0 ? [] : [`${counted(long, 'caption is', 'captions are')} longer than ${mostWords} words, and read up to there.`]),
   ];

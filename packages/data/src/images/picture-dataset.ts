@@ -62,12 +62,12 @@ export async function openPictures(
   if (isCropped && headers.some((header) => header.width !== width || header.height !== height)) {
     changes.push('cropped');
     const advice = chosen === undefined ? '' : ` (--picture-size ${width})`;
-    notes.push(`Pictures are cropped in the middle and scaled to ${width} x ${height}${advice}.`);
+    notes.push(`Images are cropped in the middle and scaled to ${width} x ${height}${advice}.`);
   }
   if (channels === 1 && !isGrey) changes.push('in grey');
   const variant = changes.length === 0 ? [] : [changes.join(', ')];
   const pictures: Dataset = {
-    source: `pictures in ${directory}${classes === undefined ? '' : ` (${classes.length} classes: ${shortList(classes)})`}`,
+    source: `images in ${directory}${classes === undefined ? '' : ` (${classes.length} classes: ${shortList(classes)})`}`,
     notes,
     ...(chosen && { pictureSize: String(width) }),
     count: files.length,
@@ -133,7 +133,7 @@ function hashPictures(set: SampleSet, image: Field, variant: string, read: ReadI
     if (unusable.collect(() => read(id, out)) === true) hash.update(adjusted);
     if (performance.now() - toldAt < progressMs) return;
     toldAt = performance.now();
-    say?.(`Read ${(id + 1).toLocaleString('en')} of ${files.length.toLocaleString('en')} pictures.`);
+    say?.(`Read ${(id + 1).toLocaleString('en')} of ${files.length.toLocaleString('en')} images.`);
   });
   unusable.check(set);
   return hash.digest('hex');

@@ -57,7 +57,7 @@ test('a PNG that is cut anywhere is refused, with a sentence that says so', () =
   for (let length = 8; length < bytes.length; length += 1)
     assert.throws(
       () => decode('cut.png', bytes.subarray(0, length)),
-      refused(/^cut\.png cannot be used: (the file ends before its picture does|its header is truncated or damaged)\./),
+      refused(/^cut\.png cannot be used: (the file ends before its image does|its header is truncated or damaged)\./),
     );
 });
 
@@ -235,14 +235,14 @@ test('pictures that cannot be used are named in one go, those with the same prob
   const dataset = await open();
   assert.throws(
     () => dataset.computeSha256(),
-    refused(/^12 pictures cannot be used: \S+\/0\.jpg, .*\/5\.jpg and 4 more \(Premature end of JPEG file\)\. Replace them/),
+    refused(/^12 images cannot be used: \S+\/0\.jpg, .*\/5\.jpg and 4 more \(Premature end of JPEG file\)\. Replace them/),
   );
   await writeFile(join(directory, '0.jpg'), 'x');
   await writeFile(join(directory, '1.jpg'), 'II*\0');
   await assert.rejects(
     open(),
     refused(
-      /^2 pictures cannot be used: .*0\.jpg \(it is not PNG, JPEG, .*\); .*1\.jpg \(it is TIFF, .* mogrify -format png FILE\).* --exclude ['"]?0\.jpg,1\.jpg/,
+      /^2 images cannot be used: .*0\.jpg \(it is not PNG, JPEG, .*\); .*1\.jpg \(it is TIFF, .* mogrify -format png FILE\).* --exclude ['"]?0\.jpg,1\.jpg/,
     ),
   );
 });

@@ -60,7 +60,7 @@ function whatElse(bytes: Buffer): string {
   if (start === '') return 'it is empty';
   if (start.startsWith('II*') || start.startsWith('MM\0*'))
     return 'it is TIFF, which is not read; ImageMagick converts it: mogrify -format png FILE';
-  if (start.startsWith('version https://git-lfs')) return 'it is a pointer of Git LFS; git lfs pull fetches the picture';
+  if (start.startsWith('version https://git-lfs')) return 'it is a pointer of Git LFS; git lfs pull fetches the image';
   return 'it is not PNG, JPEG, WebP, AVIF, HEIC, GIF or BMP';
 }
 

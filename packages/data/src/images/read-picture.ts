@@ -31,7 +31,7 @@ const decoders = new Map<PictureFormat, Promise<DecodePicture>>();
 export async function readPicture(path: string, { shape, range, isCropped = false }: PictureSpec): Promise<Float32Array> {
   const [height = 0, width = 0, channels] = shape;
   if (shape.length !== 3 || !(height > 0 && width > 0) || (channels !== 1 && channels !== 3))
-    throw new LockstepError('usage', `A picture's shape is [height, width, channels], with 1 or 3 channels, not [${shape.join(', ')}].`);
+    throw new LockstepError('usage', `An image's shape is [height, width, channels], with 1 or 3 channels, not [${shape.join(', ')}].`);
   const bytes = await readFile(path).catch((cause: unknown) => unreadable(path, cause, 'readPicture'));
   const { format } = wholeHeader(path, bytes);
   if (!decoders.has(format)) decoders.set(format, createDecoder([format]));

@@ -9,7 +9,7 @@ export class UnusablePicture extends LockstepError {
   readonly problem: string;
 
   constructor(path: string, problem: string, cause?: unknown) {
-    super('data-invalid', `${path} cannot be used: ${problem}. Replace the picture, or take it out of the folder.`, { cause });
+    super('data-invalid', `${path} cannot be used: ${problem}. Replace the image, or take it out of the folder.`, { cause });
     this.path = path;
     this.problem = problem;
   }
@@ -40,7 +40,7 @@ export class UnusablePictures {
     const names = files.filter(({ path }) => unusable.has(path)).map(({ name }) => prefix + name.replaceAll(',', '*'));
     const exclude = `--exclude ${names.length > maximumNamed * maximumProblems ? 'PATTERN,...' : shellWord(names.join())}`;
     const leaveOut = (them: string): string => (names.length < files.length ? `, or give ${exclude} to leave ${them} out` : '');
-    if (more.length === 0) refuseData(`${first.path} cannot be used: ${first.problem}. Replace the picture${leaveOut('it')}.`, first);
+    if (more.length === 0) refuseData(`${first.path} cannot be used: ${first.problem}. Replace the image${leaveOut('it')}.`, first);
     const paths = grouped(this.#found, ({ problem }) => problem);
     const problems = [...paths].slice(0, maximumProblems).map(
       ([problem, of]) =>
@@ -50,6 +50,6 @@ export class UnusablePictures {
         )} (${problem})`,
     );
     const others = paths.size > maximumProblems ? '; and others' : '';
-    refuseData(`${this.#found.length} pictures cannot be used: ${problems.join('; ')}${others}. Replace them${leaveOut('them')}.`);
+    refuseData(`${this.#found.length} images cannot be used: ${problems.join('; ')}${others}. Replace them${leaveOut('them')}.`);
   }
 }

@@ -68,7 +68,7 @@ export function onCaptions(source: CaptionSource, { captions = [], files }: Samp
   if (source === 'none') return { ...decision, summary: 'Captions: none.' };
   if (!readsCaptions) return { ...decision, summary: `Captions: the recipe does not read those in ${describeCaptions(source)}.` };
   const count = captions.reduce((sum, { length }) => sum + length, 0);
-  const several = captions.some(({ length }) => length > 1) ? ' Each time a picture is read, the seed chooses one of its captions.' : '';
+  const several = captions.some(({ length }) => length > 1) ? ' Each time an image is read, the seed chooses one of its captions.' : '';
   const isWarning = 2 * captions.filter(({ length }) => length > 0).length < files.length;
   return { ...decision, isWarning, summary: `Captions: ${count.toLocaleString('en')}, from ${describeCaptions(source)}.${several}` };
 }

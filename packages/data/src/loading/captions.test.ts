@@ -94,9 +94,9 @@ describe('where captions are found', () => {
 
 test('pictures without a caption are named, and so are tables that are damaged or about something else', async () => {
   await write({ 'metadata.csv': 'file_name,text\na.png,a cat\n' }, 'a.png', 'b.png');
-  assert.match((await open()).notes!.join(' '), /1 picture has no caption: b\.png\./);
+  assert.match((await open()).notes!.join(' '), /1 image has no caption: b\.png\./);
   await write({ 'metadata.csv': 'file_name,text\nx.png,a cat\n' });
-  await assert.rejects(open(), refused(/has no caption for any of the pictures: its first row is about 'x\.png', .* is 'a\.png'/));
+  await assert.rejects(open(), refused(/has no caption for any of the images: its first row is about 'x\.png', .* is 'a\.png'/));
   await write({ 'metadata.csv': 'id,words\na.png,a cat\n' });
   assert.match(said(await open()), /Not used, although it names samples: metadata\.csv \(words\)/);
   await rm(join(directory, 'metadata.csv'));

@@ -9,7 +9,7 @@ import { understandData } from './understand-data.ts';
 
 export interface DataDescription {
   readonly kind: DataKind;
-  /** What the kind of data was recognised by, in words: '312 pictures in 4 folders'. */
+  /** What the kind of data was recognised by, in words: '312 images in 4 folders'. */
   readonly why: string;
 }
 
@@ -26,7 +26,7 @@ export async function describeData(
     const holding = new Set(found.train.files.map(({ name }) => folderOf(name))).size;
     return {
       kind: 'pictures',
-      why: counted(found.train.files.length, 'picture') + (holding === 1 ? '' : ` in ${counted(holding, 'folder')}`),
+      why: counted(found.train.files.length, 'image') + (holding === 1 ? '' : ` in ${counted(holding, 'folder')}`),
     };
   }
   const dataset = found.format === 'arrays' ? await found.open() : openSampleArrays(found.train);
@@ -36,7 +36,7 @@ export async function describeData(
 
 function describeFields({ fields, count }: Dataset): DataDescription {
   const picture = fields.find(isPicture);
-  if (picture !== undefined) return { kind: 'pictures', why: `${counted(count, 'picture')} of ${picture.shape.join(' x ')}` };
+  if (picture !== undefined) return { kind: 'pictures', why: `${counted(count, 'image')} of ${picture.shape.join(' x ')}` };
   const tokens = fields.find(({ name, dtype, shape }) => name === textField && dtype === 'int32' && shape.length === 1);
   if (tokens !== undefined) return { kind: 'text', why: `${counted(count, 'row')} of ${tokens.shape.join()} tokens` };
   return { kind: 'numbers', why: `${counted(count, 'sample')} of ${fields.map(({ name }) => name).join(', ')}` };

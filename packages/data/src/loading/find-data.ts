@@ -24,7 +24,7 @@ export type FoundData =
   | { readonly format: 'text'; readonly texts: TextFiles };
 
 const formats =
-  'a folder of pictures, of IDX files (train-images-idx3-ubyte), of .npy files, or of CIFAR-10 or CIFAR-100 (binary version); a .npy or .npz file; a .csv, .parquet or .xlsx table; a .txt, .md or .jsonl file of text, or a folder of them; a .zip or .tar archive of any of these; or a module (.mjs)';
+  'a folder of images, of IDX files (train-images-idx3-ubyte), of .npy files, or of CIFAR-10 or CIFAR-100 (binary version); a .npy or .npz file; a .csv, .parquet or .xlsx table; a .txt, .md or .jsonl file of text, or a folder of them; a .zip or .tar archive of any of these; or a module (.mjs)';
 
 /** A file of CIFAR-10's version for Python. */
 const pythonBatch = 'data_batch_1';
@@ -169,7 +169,7 @@ async function holdsOther(folder: Folder, wanted: DataKind | undefined, search: 
   return facts.reduce((sum, { size }) => sum + size, 0) < shortestBook * texts.length;
 }
 
-/** Whether a folder holds notes in Markdown with some pictures beside them. Markdown does not describe images, as other texts may. */
+/** Whether a folder holds notes in Markdown with some images beside them. Markdown does not describe images, as other texts may. */
 async function areNotes(path: string): Promise<boolean> {
   const folders = await foldersBelow(await readFolder(path));
   if (folders.some((folder) => holdsArrays(folder) || folder.files.some(isTableOfSplit))) return false;

@@ -1,4 +1,4 @@
-/** Reads what a trained model is asked about: the rows of a table, pictures, or the values of a program. */
+/** Reads what a trained model is asked about: the rows of a table, images, or the values of a program. */
 import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type DataInput, LockstepError, type RealSpec, realRows, elementCount } from '@lockstep/shared';
@@ -19,11 +19,11 @@ import type { Row } from '../tables/table-rows.ts';
 import { tableSchema } from '../tables/table-schema.ts';
 
 export interface NewSample {
-  /** Where the sample is, for messages: 'line 3', or the name of a picture's file. */
+  /** Where the sample is, for messages: 'line 3', or the name of an image's file. */
   readonly place: string;
   /** What stands for the sample beside its answer: the cells of its row, or the name of its file. */
   readonly cells: readonly string[];
-  /** The sample as the model gets it, or why its picture cannot be read. */
+  /** The sample as the model gets it, or why its image cannot be read. */
   readonly sample: ModelSample | LockstepError;
 }
 
@@ -35,7 +35,7 @@ export interface NewSamples extends Pick<Table, 'names' | 'separator' | 'isFromS
 export interface SampleSource {
   /** Opens a file or a folder. `sheet` is for workbooks. Throws `data-invalid`, also while samples are read. */
   open(path: string, sheet?: string): Promise<NewSamples>;
-  /** Reads a value of a program: a row as an object, or the path of a picture. `place` is for messages. Throws `data-invalid`. */
+  /** Reads a value of a program: a row as an object, or the path of an image. `place` is for messages. Throws `data-invalid`. */
   of(value: unknown, place: string): Promise<ModelSample>;
 }
 
@@ -82,7 +82,7 @@ async function* samplesOf(table: Table, read: (row: Row) => ModelSample): AsyncG
 function pictureSource(spec: RealSpec, { pictureSize, understood }: Training): SampleSource {
   const size = sizeGiven(pictureSize, { real: spec });
   if (size?.channels === undefined)
-    throw new LockstepError('usage', `The model reads bytes of shape [${spec.shape.join(', ')}], which are no picture.`);
+    throw new LockstepError('usage', `The model reads bytes of shape [${spec.shape.join(', ')}], which are no image.`);
   const format = { shape: [size.height, size.width, size.channels], range: spec.range, isCropped: size.isCropped };
   const read = async (path: string): Promise<ModelSample> => ({ values: [await readPicture(path, format)], unread: [] });
 
@@ -108,11 +108,11 @@ function pictureSource(spec: RealSpec, { pictureSize, understood }: Training): S
       const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
       if (facts.isFile() && isTableFile(path)) return openPixels(path, sheet);
       const files = facts.isDirectory() ? await picturesBelow(path) : [[basename(path), path] as const];
-      if (files.length === 0) refuseData(`${path} holds no pictures, and the model answers for pictures. Give --data a folder with some.`);
+      if (files.length === 0) refuseData(`${path} holds no images, and the model answers for images. Give --data a folder with some.`);
       return { names: ['file'], isFromSpreadsheet: false, hasDecimalComma: false, notes: [], samples: picturesOf(files) };
     },
     of: async (path, place) =>
-      read(typeof path === 'string' ? path : refuseData(`${place} is no path: the model answers for files of pictures.`)),
+      read(typeof path === 'string' ? path : refuseData(`${place} is no path: the model answers for files of images.`)),
   };
 }
 

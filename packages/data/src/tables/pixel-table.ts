@@ -90,7 +90,7 @@ export function pixelsOfRow(table: Table, count: number, isLabelLast: boolean): 
   if (label === undefined || names.length - Number(label >= 0) !== count)
     refuseTable(
       path,
-      `the model answers for pictures of ${count} pixels, and it has ${names.length} columns. Give --data a folder of pictures`,
+      `the model answers for images of ${count} pixels, and it has ${names.length} columns. Give --data a folder of images`,
     );
   return (row) => Uint8Array.from(bytesOf(table, row).filter((_, column) => column !== label));
 }

@@ -76,7 +76,7 @@ export async function inspect(argv: readonly string[]): Promise<number> {
     for (const line of sampleLines(samples, dataset, tokenizer && (await tokenizerOf(tokenizer)))) print(`    ${line}`);
     if (out !== undefined) {
       await writeFileAtomically(out, await gridOf(samples));
-      print(`\nTheir pictures: ${out}`);
+      print(`\nTheir images: ${out}`);
     }
   } finally {
     dataset.close();

@@ -55,7 +55,7 @@ function inWords({ input: { spec, dtype }, field }: Column, values: readonly num
 /** The images of the samples as a PNG file. Throws `usage` if there are none. */
 export function gridOf({ ids, columns }: Samples): Promise<Buffer> {
   const pictures = columns.find(({ input }) => 'range' in input.spec);
-  if (pictures === undefined || ids.length === 0) throw new LockstepError('usage', '--out is for samples with pictures. Drop it.');
+  if (pictures === undefined || ids.length === 0) throw new LockstepError('usage', '--out is for samples with images. Drop it.');
   const shape = pictureShape(pictures.input.spec.shape, pictures.field.shape);
   return encodeGrid(Float32Array.from(pictures.rows.flat()), {
     count: ids.length,

@@ -1,4 +1,4 @@
-/** `coordinator predict`: the answers of a trained model for new rows or pictures, as CSV. */
+/** `coordinator predict`: the answers of a trained model for new rows or images, as CSV. */
 import { realpath } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import {
@@ -41,7 +41,7 @@ const usage = {
 
 export async function predict(argv: readonly string[]): Promise<number> {
   const { data, to, sheet, backend, logLevel, ...request } = await readOptions(argv, predictTable, usage);
-  if (data === undefined) throw new LockstepError('usage', 'coordinator predict needs rows or pictures to answer for: add --data PATH.');
+  if (data === undefined) throw new LockstepError('usage', 'coordinator predict needs rows or images to answer for: add --data PATH.');
   // Standard output is for the answers alone.
   const log = createLog({ level: logLevel, destination: process.stderr });
   const task = await readTask(request, (sentence) => log.info(sentence));
@@ -61,7 +61,7 @@ export async function predict(argv: readonly string[]): Promise<number> {
   return 0;
 }
 
-/** The most pictures or columns that the log names as unread. */
+/** The most images or columns that the log names as unread. */
 const mostWarnings = 10;
 
 /** The table with the answers, piece by piece. It is written as its file was: with the same separator and decimal mark. */
@@ -95,12 +95,12 @@ async function* answersAsCsv(task: Task, model: Answering, table: NewSamples, lo
     header = '';
   }
   if (answered === 0)
-    throw new LockstepError('data-invalid', `--data has no ${failed > 0 ? 'picture that can be read' : 'rows below its names'}.`);
+    throw new LockstepError('data-invalid', `--data has no ${failed > 0 ? 'image that can be read' : 'rows below its names'}.`);
   for (const [column, { first, count }] of [...unread].slice(0, mostWarnings))
     log.warn(
       `The column '${column}' holds what the model does not know in ${count} of ${answered} rows, first ${first}. Such cells are read as missing.`,
     );
-  if (failed > 0) log.warn(`Pictures that cannot be read have no answer: ${failed}.`);
+  if (failed > 0) log.warn(`Images that cannot be read have no answer: ${failed}.`);
   const { recipe } = task.run.prepared;
   log.info(
     `Predicted '${task.name}' for ${answered} ${answered === 1 ? 'sample' : 'samples'}, with ${recipe.name} after step ${task.run.checkpoint.cursor.step}.`,

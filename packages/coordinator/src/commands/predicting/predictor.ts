@@ -33,14 +33,14 @@ export interface Prediction {
 }
 
 export interface Predictor {
-  /** Answers for rows, each an object with a value for every column that the model reads, or for the paths of pictures. */
+  /** Answers for rows, each an object with a value for every column that the model reads, or for the paths of images. */
   predict(samples: readonly (Readonly<Record<string, unknown>> | string)[]): Promise<Prediction[]>;
   /** Frees the tensors of the model. */
   dispose(): void;
 }
 
 /**
- * Loads the model of a run, which answers for new rows or pictures. They are read and scaled as in training. It takes the newest
+ * Loads the model of a run, which answers for new rows or images. They are read and scaled as in training. It takes the newest
  * checkpoint, or that of `step`. `recipe` is where the run's recipe file is, if it has moved. Throws `LockstepError`.
  *
  * @example
@@ -80,7 +80,7 @@ export interface Task {
   readonly batchSize: number;
 }
 
-/** The most numbers of all inputs in a batch: some hundred small pictures. */
+/** The most numbers of all inputs in a batch: some hundred small images. */
 const batchNumbers = 2 ** 17;
 
 /** Reads a run, but not its data. Throws `usage` if its model predicts nothing. */

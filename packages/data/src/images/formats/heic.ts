@@ -34,7 +34,7 @@ export const heic: PictureFormat = {
   async load() {
     const libheif = await loadCodec<Libheif>('libheif-js/libheif-wasm/libheif').catch((cause: unknown) =>
       refuseData(
-        'HEIC pictures need the optional package libheif-js, which is not installed. Install it (npm install --include=optional), or convert them with ImageMagick: mogrify -format png FILE',
+        'HEIC images need the optional package libheif-js, which is not installed. Install it (npm install --include=optional), or convert them with ImageMagick: mogrify -format png FILE',
         cause,
       ),
     );

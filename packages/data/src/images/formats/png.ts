@@ -28,5 +28,5 @@ function upToEnd(bytes: Buffer): Buffer {
     at += 12 + bytes.readUInt32BE(at);
     if (isEnd) return bytes.subarray(0, at);
   }
-  throw new Error('the file ends before its picture does');
+  throw new Error('the file ends before its image does');
 }
