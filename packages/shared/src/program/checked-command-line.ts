@@ -23,6 +23,10 @@ export async function checkedCommandLine(argv: readonly string[], table: OptionT
     .strict()
     .fail((message, error) => {
       const sentence = (message ?? error?.message ?? 'bad usage').split('\n')[0]!.replace(/\.$/, '');
+      // yargs takes -lr for l and r. Editors and web pages turn two hyphens into a dash.
+      const dashed = sentence.startsWith('Unknown') ? argv.find((word) => /^[-–—][a-z][\w-]/i.test(word)) : undefined;
+      if (dashed !== undefined)
+        throw new LockstepError('usage', `Unknown argument: ${dashed}. Options begin with two hyphens. See ${program} --help all.`);
       const unknown = /^Unknown argument: ([\w-]+)$/.exec(sentence)?.[1];
       const [meant] = unknown === undefined ? [] : closestNames(unknown, flags);
       throw new LockstepError('usage', `${sentence}.${meant === undefined ? '' : ` Did you mean --${meant}?`} See ${program} --help all.`);

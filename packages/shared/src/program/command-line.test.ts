@@ -68,6 +68,8 @@ test('flags are read as they are written in shells and in config.json, and as al
   for (const [line, sentence] of [
     ['--nmae a', 'Unknown argument: nmae. Did you mean --name? See program --help all.'],
     ['--bach-size 3', 'Unknown argument: bach-size. Did you mean --batch-size? See program --help all.'],
+    ['-lr 3', 'Unknown argument: -lr. Options begin with two hyphens. See program --help all.'],
+    ['—name a', 'Unknown argument: —name. Options begin with two hyphens. See program --help all.'],
     ['a', 'Unknown argument: a. See program --help all.'],
     ['--batch-size 2 4', 'Unknown argument: 4. See program --help all.'],
     ['--name', 'Not enough arguments following: name. See program --help all.'],
