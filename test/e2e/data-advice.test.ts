@@ -125,7 +125,15 @@ const cases: Readonly<Record<string, Case>> = {
     files: { 'emnist-digits-train-images-idx3-ubyte': digits(2), 'emnist-letters-train-images-idx3-ubyte': digits(3) },
     outcomes: ['gan 2+0'],
   },
-  'several .npz files': { files: { 'a-test.npz': points(2), 'a-train.npz': points(3) }, outcomes: ['points 3+0'] },
+  'several .npz files': { files: { 'a.npz': points(2), 'b.npz': points(3) }, outcomes: ['points 2+0'] },
+  'several .npz files for a split': { files: { 'train-1.npz': points(2), 'train-2.npz': points(3) }, outcomes: ['points 3+0'] },
+  'several tables in text': { files: { 'a.dat': homes(), 'b.dat': homes(30) }, outcomes: ['numbers 30+0 price'] },
+  'text beside a format that is not read': { files: { 'a.txt': story, 'a.h5': new Uint8Array(999) }, outcomes: ['gpt 10+1'] },
+  'classes in the first column': {
+    files: { 'a.csv': rows('my kind,a,b,c', (row) => `${row % 2},${row / 2},${row / 4},${row / 8}`) },
+    sentence: /The column .* holds classes.*/,
+    outcomes: ['numbers 20+0 my_kind'],
+  },
   'squares of numbers that are no images': {
     files: { 'x.npy': npy('<f4', [2, 4, 4], new Float32Array(32)), 'label.npy': npy('<i4', [2], Int32Array.of(0, 1)) },
     outcomes: ['numbers 2+0'],
@@ -134,6 +142,11 @@ const cases: Readonly<Record<string, Case>> = {
     files: { 'x.npy': npy('|u1', [2, 4, 4, 3], new Uint8Array(96)) },
     fill: { 'image=NAME': 'image=x' },
     outcomes: ['pictures 2+0'],
+  },
+  'labels in rows, under another name': {
+    files: { 'images.npy': npy('|u1', [2, 8, 8], new Uint8Array(128)), 'labels.npy': npy('|u1', [2, 1], Uint8Array.of(0, 2)) },
+    args: ['--recipe', 'classifier'],
+    outcomes: ['classifier 2+0'],
   },
   'a table without a test split': { files: { 'a.csv': homes() }, data: 'a.csv', needsTestSplit: true, outcomes: ['numbers 18+2 price'] },
   'a test split without the target': {

@@ -2,9 +2,9 @@
 export { isCaption } from './images/caption-field.ts';
 export { maximumResidentBytes, residentFile } from './common/data-file.ts';
 export type { Dataset, DatasetInfo, Field, Split } from './common/dataset.ts';
-export { fieldBytes } from './common/dataset.ts';
+export { fieldBytes, sha256ToCompare } from './common/dataset.ts';
 export { type DataDescription, describeData } from './loading/describe-data.ts';
-export { givenData } from './loading/given-data.ts';
+export { classesOfRows, givenData } from './loading/given-data.ts';
 export { fileDataset } from './common/file-dataset.ts';
 export { openIdx } from './arrays/idx-dataset.ts';
 export type { DataRequest, TableChoices } from './common/data-request.ts';

@@ -254,3 +254,18 @@ test('a share that is held out is the test split: drawn once for all seeds, each
   }
   await assert.rejects(both({ x: bytes(3) }, { holdOut: 0.1 }), refused(/--hold-out 0\.1 of 3 samples leaves a split without any/));
 });
+
+test('archives with the names of splits are one data set, also with an array each, as KMNIST has them', async () => {
+  const archive = (array: Buffer): Uint8Array => zipSync({ 'arr_0.npy': array });
+  await writeFiles(directory, {
+    'k49-train-imgs.npz': archive(pictures(3)),
+    'k49-train-labels.npz': archive(npy('|u1', [3], Uint8Array.of(2, 0, 1))),
+    'k49-test-imgs.npz': archive(pictures(1)),
+    'k49-test-labels.npz': archive(npy('|u1', [1], Uint8Array.of(1))),
+  });
+  const [training, heldOut] = [
+    await openDataset({ path: directory, split: 'train' }),
+    await openDataset({ path: directory, split: 'test' }),
+  ];
+  assert.deepEqual([valuesOf(training, 'image').length, valuesOf(training, 'label'), valuesOf(heldOut, 'label')], [12, [2, 0, 1], [1]]);
+});

@@ -1,8 +1,9 @@
 /** NumPy's arrays as data sets. Each is a field; `x_train` and `train_x` are the field x of the training split. */
-import { basename, join } from 'node:path';
+import { basename, extname, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import type { Entry, ZipFile } from 'yauzl';
 import { elementCount, LockstepError } from '@lockstep/shared';
+import { adviceToRead } from '../common/cache.ts';
 import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../common/data-file.ts';
 import { type Dataset, distinguished, type Split, type UnusableField } from '../common/dataset.ts';
 import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
@@ -11,7 +12,7 @@ import type { Understanding } from '../common/understanding.ts';
 import { hasSplitEndings, isOneSplit, readsTrueAsOne } from './former.ts';
 import { NoSamples, readNpyHeader } from './npy.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
-import { type Part, partFor, partOfArray } from '../common/split-names.ts';
+import { type Part, partFor, partIn, partOfArray } from '../common/split-names.ts';
 
 interface NamedArray {
   readonly name: string;
@@ -55,6 +56,35 @@ export function openNpz(path: string, split: Split, understood?: Understanding):
     // 0.1.0 read such archives as one split, and could train on the arrays of the test split: that was other data.
     const wasOneSplit = chosen.length < names.length && !hasSplitEndings(names);
     return wasOneSplit ? distinguished(dataset, `the ${split} split`) : dataset;
+  });
+}
+
+/** The field of an archive with one array: the last word of its name that is no split's. */
+function fieldOfArchive(path: string): string {
+  const words = basename(path, extname(path)).match(/[a-z]+/gi) ?? [];
+  const word = words.findLast((each) => partIn(each) === undefined) ?? 'x';
+  return /^(imgs|images)$/i.test(word) ? 'image' : word.replace(/^labels$/i, 'label');
+}
+
+/** Opens a split of archives that have its name: `train.npz`, or one for each field, `kmnist-train-imgs.npz` and `kmnist-train-labels.npz`. */
+export function openNpzFiles(folder: string, names: readonly string[], split: Split): Promise<Dataset> {
+  const part = partFor(split, names.map(partIn));
+  const own = names.filter((name) => partIn(name) === part);
+  if (own.length === 0) noSplit(folder, split, names, 'Hold out a share of the samples: --hold-out 0.1');
+  const paths = own.map((name) => join(folder, name));
+  return withFiles(paths, async (files) => {
+    const arrays = new Map<string, readonly [NamedArray, DataFile]>();
+    for (const file of files)
+      for (const [storedName, array] of await openArchive(file)) {
+        // NumPy calls an array without a name arr_0.
+        const name = storedName === 'arr_0' ? fieldOfArchive(file.path) : (partOfArray(storedName)?.field ?? storedName);
+        if (arrays.has(name))
+          refuseData(
+            `${folder} has several .npz files with '${name}' for one split: ${shortList(own)}. Give ${adviceToRead(file.path)}, or join them with numpy.savez.`,
+          );
+        arrays.set(name, [{ name, storedName: name }, array]);
+      }
+    return datasetOf(`NumPy archives in ${folder}`, [...arrays.values()], files, undefined);
   });
 }
 
@@ -112,9 +142,10 @@ function datasetOf(
   const alike = read.filter(
     ({ shape }) => shape[0] !== count && shape.length > 1 && shape.slice(1).join() === largest.shape.slice(1).join(),
   );
-  const summary = `Only the ${count} samples of ${largest.storedName} are read, and not those of ${shortList(alike.map(({ storedName }) => storedName))}. If each array is a class, join them: numpy.savez('data.npz', x=numpy.concatenate(ARRAYS), label=numpy.repeat(range(len(ARRAYS)), [len(x) for x in ARRAYS])).`;
+  const summary = `Only the ${count} samples of ${largest.storedName} are read, and not those of ${shortList(alike.map(({ storedName }) => storedName))}. If each array is a class, join them: numpy.savez('data.npz', ${largest.dtype === 'uint8' ? 'image' : 'x'}=numpy.concatenate(ARRAYS), label=numpy.repeat(range(len(ARRAYS)), [len(x) for x in ARRAYS])).`;
   const decisions = alike.length === 0 ? [] : [{ topic: 'arrays', isWarning: true, summary }];
-  return { ...fileDataset({ source, count, files, columns }), unusable, decisions };
+  const isDark = readsTrueAsOne(understood) && read.some(({ isBoolean }) => isBoolean);
+  return { ...fileDataset({ source, count, files, columns }), unusable, decisions, ...(isDark && { formerReading: 'true as 1' }) };
 }
 
 const maximumArrays = 64;

@@ -1,6 +1,6 @@
 /** Chats and plain texts as a data set of packed rows, for fine-tuning a pretrained language model. */
 import { createHash } from 'node:crypto';
-import { type DataSpecs, permutation, streams } from '@lockstep/shared';
+import { type DataSpecs, nameFirst, permutation, streams } from '@lockstep/shared';
 import { z } from 'zod';
 import type { DataRequest } from '../common/data-request.ts';
 import type { ChatFacts, Dataset, Field } from '../common/dataset.ts';
@@ -41,7 +41,7 @@ export async function openChats(files: TextFiles, request: DataRequest, { say }:
   const source = files.source.replace(/^(the text( in)?|\d+ texts in) /, '');
   if (tokenizer === undefined)
     refuseData(`The model of --init-from has no tokenizer.json, which ${source} needs. Give one with --tokenizer.`);
-  const examples = await readExamples(files.paths, tokenizer, request.fields, say);
+  const examples = await readExamples(files.paths, tokenizer, request, say);
   const hasChats = examples.chats.length > 0;
   if (!hasChats && examples.texts.length === 0)
     refuseData(
@@ -66,13 +66,17 @@ export async function openChats(files: TextFiles, request: DataRequest, { say }:
     ...warning,
     ...remarksOf(examples),
   ];
+  const unread =
+    examples.unread.length === 0
+      ? []
+      : [`Fields that are not learned: ${nameFirst(examples.unread, 8)} (--fields prompt=NAME,completion=NAME reads others).`];
   const shown = `The model gets this, and learns ⟦what is marked⟧: ${marked(examples.format, own[0]!.sequences[0]!)}`;
   return {
     ...rowsOf(packed, size, predictsAll, examples.format.tokenizer.vocabulary),
     source: `the ${hasChats ? 'chats' : 'text'} in ${source}`,
     chats: { hasTestSplit: heldOut?.length !== 0, prompts: promptsOf(examples, heldOut?.length ? heldOut : own) },
     ...(split === 'train'
-      ? { decisions, notes: [...files.notes, shown] }
+      ? { decisions, notes: [...files.notes, ...unread, shown] }
       : { notes: files.isOfSplit ? warning.map((each) => each.summary) : [] }),
   };
 }
@@ -175,7 +179,7 @@ function summaryOf({ chats }: Examples, own: readonly Chat[], heldOut: number, {
 
 const remarkSentences: Readonly<Record<RemarkKind, string>> = {
   preference: 'Of pairs of answers, only `chosen` is learned, and `rejected` is not read',
-  disliked: 'Completions with the label false are left out',
+  disliked: 'Answers with the label false are left out',
   'no answer': 'Chats in which the assistant gives no answer to be learned are left out',
   split: 'The chat template rewrites earlier turns, so each answer is learned after a prompt of its own',
   'tool calls as text': 'The chat template has no place for tool calls, so they are learned as text, <tool_call>JSON</tool_call>',

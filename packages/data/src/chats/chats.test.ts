@@ -7,10 +7,11 @@ import fc from 'fast-check';
 import { chatMlTemplate, tinyChats, tinyTokenizer } from '../../../models/src/families/llama/testing.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
+import { fromStored } from '../common/understanding.ts';
 import { openDataset } from '../loading/open-dataset.ts';
 import { readTokenizer } from '../text/stored-tokenizer.ts';
 import { chatFormatOf } from './chat-format.ts';
-import { type Conversation, exampleOf } from './conversation.ts';
+import { type Conversation, exampleOf, unreadFields } from './conversation.ts';
 import { cutToFit, fieldsOfRow, pack } from './packing.ts';
 import { marked, sequencesOf } from './sequences.ts';
 
@@ -60,6 +61,18 @@ for (const [form, record, wanted] of [
   ['prompt and completion', { prompt: 'Q', completion: 'A' }, one],
   ['an answer that is a number', { question: 'Q', answer: 4 }, '<user/Q>/<assistant/⟦4>⟧'],
   ['prompt and completion as messages', { prompt: turns('Q', 'A', 'R'), completion: turns('R', 'B').slice(1) }, secondOnly],
+  ['texts by turns', { conversations: ['Q', 'A', 'R', 'B'] }, two],
+  [
+    'pairs of input and output',
+    {
+      conversation: [
+        { input: 'Q', output: 'A' },
+        { input: 'R', output: 'B' },
+      ],
+    },
+    two,
+  ],
+  ['parts with a value', { messages: [{ role: 'user', content: [{ type: 'text', value: 'Q' }] }, turns('Q', 'A')[1]] }, one],
   ['a preference', { prompt: 'Q', chosen: 'A', rejected: 'no' }, one],
   ['a preference of whole chats', { prompt: 'Q', chosen: turns('Q', 'A'), rejected: turns('Q', 'no') }, one],
   ['a preference in ShareGPT', { conversations: shareGpt('Q'), chosen: shareGpt('Q', 'A')[1], rejected: shareGpt('Q', 'no')[1] }, one],
@@ -71,6 +84,9 @@ for (const [record, message] of [
   [{ messages: [{ role: 'narrator', content: 'Hi' }] }, /message 1 has the role 'narrator'/],
   [{ messages: [{ role: 'user', content: null }] }, /message 1 has no content/],
   [{ messages: [{ role: 'user', content: [{ type: 'image_url' }] }] }, /image_url/],
+  [{ id: 1, summary: 'A', Dialogue: 'Q' }, /--fields prompt=dialogue,completion=summary/],
+  [{ kind: 'K', input: 'Q', target: 'A' }, /--fields prompt=input,completion=target/],
+  [{ rejected_chat: turns('Q', 'no'), chosen_chat: turns('Q', 'A') }, /--fields messages=chosen_chat/],
   [{ prompt: 'Q', output: 'A', response: 'B' }, /several answers/],
 ] as const)
   test(`${JSON.stringify(record)} is refused`, () => assert.throws(() => exampleOf(record, 'line 1'), { code: 'data-invalid', message }));
@@ -224,4 +240,14 @@ test('as text for gpt, tool calls and chosen answers are read, and the log names
   const records = [calling, { prompt: 'Q', chosen: 'A', rejected: 'no' }, { instruction: 'R', output: 'B', history: [['Q', 'A']] }];
   const log = said(await open('a.jsonl', lines(...records), { packing: undefined, tokenizer: undefined }));
   for (const sentence of [/assistant: \{\\"name\\":\\"f/, /not learned: tools, rejected, history/]) assert.match(log, sentence);
+});
+
+test('fields that are not learned are named', () => {
+  assert.deepEqual(unreadFields({ question: 'Q', choices: ['A', 'B'], answer: 1, input: '' }), ['choices']);
+});
+
+test('a chat with the label false is not learned, but by a run of 0.7.0', () => {
+  const record = { messages: turns('Q', 'no'), label: false };
+  assert.equal(exampleOf(record, 'line 1').remark, 'disliked');
+  assert.equal(exampleOf(record, 'line 1', undefined, fromStored({ data: { reading: 5, decisions: [] } })).remark, undefined);
 });

@@ -1,6 +1,8 @@
 /** Reads the forms in which data for fine-tuning is published, and gives messages as chat templates take them. */
 import { shellWord } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
+import type { Understanding } from '../common/understanding.ts';
+import { learnsDislikedChats } from '../text/former.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -41,19 +43,22 @@ const speakers: Readonly<Record<Message['role'], readonly string[]>> = {
 
 const isObject = (value: unknown): value is Json => typeof value === 'object' && value !== null && !Array.isArray(value);
 
+const isTurn = (value: unknown): boolean => isObject(value) && ('role' in value || 'from' in value);
+
 /** The fields of an object that have a value: tables and Parquet files give all of their columns to every row. */
 function presentIn(record: Json): Json {
   return Object.fromEntries(Object.entries(record).filter(([, value]) => value !== null && value !== undefined));
 }
 
 /** Reads one record. `place` names its file and line. `renames`: `--fields`, such as `prompt=review,completion=stars`. Throws `data-invalid`. */
-export function exampleOf(value: unknown, place: string, renames?: string): Example {
+export function exampleOf(value: unknown, place: string, renames?: string, understood?: Understanding): Example {
   if (Array.isArray(value)) return { messages: messagesOf(value, place) };
   if (!isObject(value)) refuseData(`${place} is not a JSON object with a chat, as in ${usualChat}.`);
   const named = Object.entries(presentIn(renames === undefined ? value : renamed(value, renames, place)));
   const record = Object.fromEntries(named.map(([name, each]) => [name.toLowerCase(), each]));
   const remark = 'rejected' in record ? { remark: 'preference' as const } : {};
-  const disliked = record['label'] === false && 'completion' in record ? { remark: 'disliked' as const } : {};
+  const isRated = 'completion' in record || (conversationNames.some((name) => name in record) && !learnsDislikedChats(understood));
+  const disliked = record['label'] === false && isRated ? { remark: 'disliked' as const } : {};
   const turns = turnsOf(record, place);
   if (turns === undefined) {
     const text = record['text'] ?? record['tokens'] ?? record['chosen'];
@@ -66,32 +71,51 @@ export function exampleOf(value: unknown, place: string, renames?: string): Exam
   return { messages: [...first, ...turns], ...(Array.isArray(tools) && tools.length > 0 ? { tools } : {}), ...remark, ...disliked };
 }
 
+/** The fields of a record that `exampleOf` does not read: it gives the same without them. */
+export function unreadFields(value: unknown, renames?: string): string[] {
+  const read = (record: unknown): string | undefined => {
+    try {
+      return JSON.stringify(exampleOf(record, '', renames));
+    } catch {
+      return undefined;
+    }
+  };
+  const entries = isObject(value) ? Object.entries(presentIn(value)) : [];
+  const isUnread = (name: string): boolean => read(Object.fromEntries(entries.filter(([other]) => other !== name))) === read(value);
+  return entries.flatMap(([name, each]) => (!/^(""|\[\]|true)$/.test(JSON.stringify(each)) && isUnread(name) ? [name] : []));
+}
+
 const usualChat = '{"messages": [{"role": "user", "content": "..."}, {"role": "assistant", "content": "..."}]}';
 
 function adviceFor(record: Json): string {
-  const names = Object.keys(record);
+  const names = Object.keys(record).filter((name) => !/(^|_)id$|rejected/i.test(name));
+  const chat = names.find((name) => Array.isArray(record[name]) && record[name].some(isTurn));
+  if (chat !== undefined) return `Say which it is, as in --fields ${shellWord(`messages=${chat}`)}.`;
   if (names.length < 2)
     return `Make it ${usualChat}${names.length === 0 ? '' : `, or learn it as text with --fields ${shellWord(`text=${names[0]}`)}`}.`;
-  const flag = shellWord(`prompt=${names[0]},completion=${names.findLast((name) => name !== 'rejected')}`);
-  return `It has ${names.join(', ')}. Say which is the prompt and which the answer, as in --fields ${flag}, or make it ${usualChat}.`;
+  const prompt = names.find((name) => [...taskNames, ...conversationNames].includes(name.toLowerCase())) ?? names[0];
+  const flag = shellWord(`prompt=${prompt},completion=${names.findLast((name) => name !== prompt)}`);
+  return `It has ${Object.keys(record).join(', ')}. Say which is the prompt and which the answer, as in --fields ${flag}, or make it ${usualChat}.`;
 }
 
 function renamed(record: Json, renames: string, place: string): Json {
   const pairs = renames.split(',').map((pair) => pair.split('=') as [string, string]);
+  const ownName = (name: string): string | undefined =>
+    Object.hasOwn(record, name) ? name : Object.keys(record).find((own) => own.toLowerCase() === name.toLowerCase());
   for (const [name, from] of pairs) {
     if (![...conversationNames, ...taskNames, ...answerNames, 'system', 'history', 'tools', 'text', 'tokens'].includes(name))
       refuseData(`--fields ${renames}: chats have no field '${name}', but prompt, completion, system, messages and text.`);
-    if (!Object.hasOwn(record, from))
+    if (ownName(from) === undefined)
       refuseData(`--fields ${renames}: ${place} has no field '${from}', but ${Object.keys(record).join(', ')}.`);
   }
-  return Object.fromEntries(pairs.map(([name, from]) => [name, record[from]]));
+  return Object.fromEntries(pairs.map(([name, from]) => [name, record[ownName(from)!]]));
 }
 
 /** The turns of a record. Undefined if it has neither a conversation nor a task with its answer. */
 function turnsOf(record: Json, place: string): Message[] | undefined {
   const valuesOf = (names: readonly string[]): unknown[] => names.flatMap((name) => (name in record ? [record[name]] : []));
   const [listed] = valuesOf(conversationNames).map(parsedIfJson);
-  if (listed !== undefined && !Array.isArray(listed)) refuseData(`${place}: its chat is not a list of messages. Make it ${usualChat}.`);
+  if (listed !== undefined && !Array.isArray(listed)) refuseData(`${place}: its chat is not a list of messages. ${adviceFor(record)}`);
   const whole = listed && messagesOf(listed, place);
   if (whole !== undefined && (!('chosen' in record) || whole.at(-1)?.role === 'assistant')) return whole;
   const answers = answerNames.filter((name) => name in record);
@@ -121,7 +145,6 @@ function turnsOf(record: Json, place: string): Message[] | undefined {
 }
 
 function asTurns(value: unknown, role: Message['role'], place: string): Message[] {
-  const isTurn = (each: unknown): boolean => isObject(each) && ('role' in each || 'from' in each);
   return [value].flat().some(isTurn) ? messagesOf([value].flat(), place) : [{ role, content: textOf(value, place) }];
 }
 
@@ -137,7 +160,11 @@ function historyOf(record: Json, place: string): Message[] {
 }
 
 function messagesOf(turns: readonly unknown[], place: string): Message[] {
-  return turns.map((turn, index) => {
+  return turns.flatMap((turn, index): Message | Message[] => {
+    // LIMA has the texts alone, by turns, and Capybara a question with its answer.
+    if (typeof turn === 'string') return { role: index % 2 === 0 ? 'user' : 'assistant', content: turn };
+    if (isObject(turn) && 'input' in turn && 'output' in turn)
+      return [...asTurns(turn['input'], 'user', place), ...asTurns(turn['output'], 'assistant', place)];
     const where = `${place}, message ${index + 1}`;
     const { role: given, from, content, value, tool_calls, function_call, ...others } = isObject(turn) ? presentIn(turn) : ({} as Json);
     const speaker = given ?? from;
@@ -173,9 +200,10 @@ function textOf(value: unknown, place: string): string {
   if (typeof value === 'string') return value;
   const isPart = (part: unknown): part is Json => isObject(part) && typeof part['type'] === 'string';
   if (!Array.isArray(value) || value.length === 0 || !value.every(isPart)) return JSON.stringify(value);
-  const other = value.find((part) => typeof part['text'] !== 'string');
+  const textIn = (part: Json): unknown => part['text'] ?? (part['type'] === 'text' ? part['value'] : undefined);
+  const other = value.find((part) => typeof textIn(part) !== 'string');
   if (other !== undefined) refuseData(`${place} has a part of the type ${String(other['type'])}, and only text can be learned. Remove it.`);
-  return value.map((part) => part['text']).join('');
+  return value.map(textIn).join('');
 }
 
 /** Cells of tables hold lists and objects as text. */

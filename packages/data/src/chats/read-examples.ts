@@ -1,12 +1,14 @@
 /** Reads files of chats and of plain text, and turns them into tokens. */
 import { stat } from 'node:fs/promises';
 import type { Say } from '@lockstep/shared';
+import type { DataRequest } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { hasRecords, readText } from '../common/text-reader.ts';
+import { newestReading } from '../common/understanding.ts';
 import { recordsOf } from '../tables/records.ts';
 import { readTokenizer } from '../text/stored-tokenizer.ts';
 import { type ChatFormat, chatFormatOf, readTokenizerConfig } from './chat-format.ts';
-import { type Conversation, type Example, exampleOf } from './conversation.ts';
+import { type Conversation, type Example, exampleOf, unreadFields } from './conversation.ts';
 import { isLearned, type Remark, type Sequence, sequencesOf } from './sequences.ts';
 
 export interface Chat {
@@ -25,6 +27,8 @@ export interface Examples {
   readonly chats: readonly Chat[];
   /** The tokens of plain texts. */
   readonly texts: readonly Int32Array[];
+  /** The fields of the first record that are not read. */
+  readonly unread: readonly string[];
   /** How many records each remark applies to, and the place of the first. */
   readonly remarks: ReadonlyMap<RemarkKind, { readonly count: number; readonly first: string }>;
 }
@@ -36,22 +40,36 @@ const recordsPerReport = 20_000;
 /** What was read last, for each split: a run opens its data three times. */
 const latest = new Map<string, Promise<Examples>>();
 
-/** `renames`: `--fields`. Throws `data-invalid`. */
-export async function readExamples(paths: readonly string[], tokenizer: string, renames: string | undefined, say?: Say): Promise<Examples> {
+type Reading = Pick<DataRequest, 'fields' | 'understood'>;
+
+/** Throws `data-invalid`. */
+export async function readExamples(paths: readonly string[], tokenizer: string, reading: Reading, say?: Say): Promise<Examples> {
   const stored = await readTokenizer(tokenizer);
   const stamps = await Promise.all(paths.map((path) => stat(path).then(({ size, mtimeMs }) => [path, size, mtimeMs], String)));
-  const key = JSON.stringify([stamps, stored.sha256, await readTokenizerConfig(stored), renames]);
+  const key = JSON.stringify([
+    stamps,
+    stored.sha256,
+    await readTokenizerConfig(stored),
+    reading.fields,
+    reading.understood?.reading ?? newestReading,
+  ]);
   if (!latest.has(key)) {
     if (latest.size === 2) latest.delete(latest.keys().next().value!);
-    latest.set(key, tokenized(paths, await chatFormatOf(stored), renames, say));
+    latest.set(key, tokenized(paths, await chatFormatOf(stored), reading, say));
   }
   return latest.get(key)!;
 }
 
-async function tokenized(paths: readonly string[], format: ChatFormat, renames: string | undefined, say?: Say): Promise<Examples> {
+async function tokenized(
+  paths: readonly string[],
+  format: ChatFormat,
+  { fields: renames, understood }: Reading,
+  say?: Say,
+): Promise<Examples> {
   const [chats, texts]: [Chat[], Int32Array[]] = [[], []];
   const remarks = new Map<RemarkKind, { count: number; first: string }>();
   let [tokenCount, recordCount] = [0, 0];
+  let unread: string[] | undefined;
   const count = (tokens: ArrayLike<number>): void => {
     tokenCount += tokens.length;
     if (tokenCount > maximumTokens)
@@ -70,7 +88,8 @@ async function tokenized(paths: readonly string[], format: ChatFormat, renames: 
           remarks.set(kind, { count: before + 1, first });
         };
         if ((recordCount += 1) % recordsPerReport === 0) say?.(`Tokenized ${recordCount} records of ${path}.`);
-        const example = exampleOf(value, place, renames);
+        const example = exampleOf(value, place, renames, understood);
+        unread ??= unreadFields(value, renames);
         if (example.remark !== undefined) remark(example.remark);
         if ('text' in example) await addText([example.text]);
         if ('text' in example || example.remark === 'disliked') continue;
@@ -80,7 +99,7 @@ async function tokenized(paths: readonly string[], format: ChatFormat, renames: 
         else chats.push({ place, sequences, ...messagesToShow(example) });
       }
   }
-  return { format, chats, texts, remarks };
+  return { format, chats, texts, remarks, unread: unread ?? [] };
 }
 
 function messagesToShow({ messages }: Conversation): Pick<Chat, 'question' | 'system'> {

@@ -65,6 +65,8 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   readonly isResident: boolean;
   /** Paths, sizes and times of the data's files, to notice changes. Undefined for data modules, which cannot tell when their data changes. */
   readonly stamp: string | undefined;
+  /** How a stored run reads other samples from these files than a new one does, if the SHA-256 that it stored does not tell. */
+  readonly formerReading?: string;
   /** The `--picture-size` that was chosen for images of several sizes. */
   readonly pictureSize?: string;
   /** Computes the SHA-256 of the data from all samples, which may take minutes: `say` gets sentences on the progress. Throws `data-invalid`. */
@@ -99,3 +101,7 @@ export function distinguished<T extends Pick<Dataset, 'stamp' | 'computeSha256'>
     computeSha256: (say) => sha256(`${computeSha256(say)} ${variant}`),
   };
 }
+
+/** What the coordinator and a worker with `--data` compare: the SHA-256 of the data, and how it is read. */
+export const sha256ToCompare = ({ formerReading }: Pick<Dataset, 'formerReading'>, ofData: string): string =>
+  formerReading === undefined ? ofData : sha256(`${ofData} ${formerReading}`);

@@ -41,11 +41,19 @@ export function partOfArray(name: string): { readonly part: Part; readonly field
   return undefined;
 }
 
-/** Finds the file of the test split beside that of the training split: `mnist_test.csv` for `mnist_train.csv`. */
+/** The endings of test splits by those of training splits, in UCI's repository. */
+const testEndings: Readonly<Record<string, string>> = { '.data': '.test', '.tra': '.tes', '.trn': '.tst' };
+
+/** The names that the test split of a file may have, in lower case: `mnist_test.csv` for `mnist_train.csv`, `adult.test` for `adult.data`. */
+export function testNamesFor(path: string): string[] {
+  const name = basename(path).toLowerCase();
+  const names = ['test', 'testing', 'val', 'valid', 'validation'].map((word) => name.replace(/train(ing)?/, word));
+  return [...names, name.replace(/\.\w+$/, (ending) => testEndings[ending] ?? ending)].filter((each) => each !== name);
+}
+
+/** Finds the file of the test split among the `files` beside that of the training split. */
 export function testFileBeside(path: string, files: readonly string[]): string | undefined {
-  const name = basename(path);
-  const names = ['test', 'testing', 'val', 'valid', 'validation'].map((word) => name.replace(/train(ing)?/i, word).toLowerCase());
-  const found = names.flatMap((each) => files.filter((file) => file.toLowerCase() === each && each !== name.toLowerCase()))[0];
+  const found = testNamesFor(path).flatMap((each) => files.filter((file) => file.toLowerCase() === each))[0];
   return found && join(dirname(path), found);
 }
 
@@ -65,7 +73,7 @@ export function tablesOf({ path, files }: Folder, split: Split, isOfSplit: boole
   // Beside a CSV file, others are copies of it, or describe its columns.
   const tables = files.filter(files.some(isCsv) ? isCsv : files.some(isParquet) ? isParquet : isWorkbook);
   const part = partFor(split, tables.map(partOfFile));
-  if (part === undefined && split !== 'train' && !isOfSplit) return [];
+  if (part === undefined && split !== 'train' && !isOfSplit) return tables.flatMap((name) => testFileBeside(join(path, name), files) ?? []);
   return tables.filter((name) => partOfFile(name) === part).map((name) => join(path, name));
 }
 
@@ -74,9 +82,13 @@ export function tableFor(folder: Folder, split: Split, isOfSplit: boolean): stri
   const paths = tablesOf(folder, split, isOfSplit);
   const names = paths.map((path) => basename(path));
   const areShards = names.every(isParquet) && new Set(names.map((name) => name.replaceAll(/[\da-f]*\d[\da-f]*/g, '0'))).size === 1;
-  if (paths.length > 1 && !areShards)
-    refuseData(
-      `${folder.path} holds several tables${partOfFile(names[0]!) === undefined ? '' : ' for one split'}: ${names.join(', ')}. Name one: ${adviceToRead(paths[0]!)}.`,
-    );
+  if (paths.length > 1 && !areShards) refuseSeveralTables(folder.path, paths);
   return paths.length === 0 ? undefined : paths;
+}
+
+export function refuseSeveralTables(folder: string, paths: readonly string[]): never {
+  const names = paths.map((path) => basename(path));
+  refuseData(
+    `${folder} holds several tables${partOfFile(names[0]!) === undefined ? '' : ' for one split'}: ${names.join(', ')}. Name one: ${adviceToRead(paths[0]!)}.`,
+  );
 }

@@ -26,7 +26,7 @@ export interface Understanding {
 }
 
 /** The last release of each former reading, by the reading's number. Their rules are in the files called `former`. */
-const lastReleases = ['0.1.0', '0.4.2', '0.6.0', '0.6.1', '0.6.2'] as const;
+const lastReleases = ['0.1.0', '0.4.2', '0.6.0', '0.6.1', '0.6.2', '0.7.0'] as const;
 
 /** The reading of new runs. If the same files and stored decisions come to give other samples, add a release to the list above. */
 export const newestReading = lastReleases.length;
@@ -54,7 +54,7 @@ export const toStored = (understood: Understanding): Understanding => storedSche
 export function fromStored({ data, lockstepVersion }: { readonly data?: unknown; readonly lockstepVersion?: unknown }): Understanding {
   if (data !== undefined) return parsed(storedSchema, data);
   const index = lastReleases.findIndex((release) => String(lockstepVersion).localeCompare(release, 'en', { numeric: true }) <= 0);
-  return { reading: index < 0 ? lastReleases.length - 1 : index, decisions: [] };
+  return { reading: Math.min(index < 0 ? Infinity : index, lastReleases.indexOf('0.6.2')), decisions: [] };
 }
 
 function parsed<T>(schema: z.ZodType<T>, value: unknown): T {

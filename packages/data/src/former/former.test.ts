@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { PNG } from 'pngjs';
 import { sha256 } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
+import { sha256ToCompare } from '../common/dataset.ts';
 import { fromStored } from '../common/understanding.ts';
 import { openDataset } from '../loading/open-dataset.ts';
 import { npy, textRecipe, valuesOf, writeFiles } from '../testing.ts';
@@ -88,6 +89,16 @@ const cases: Readonly<Record<string, Case>> = {
     request: text,
     hashes: '6aa789727da0 48a08782bb3a',
   },
+  'a table of numbers in a text': {
+    version: '0.7.0',
+    files: { 'a.txt': rows((row) => [row / 2, row % 3], 300) },
+    hashes: 'ad08feaae827 3f8fe1e9b4b1',
+  },
+  'a mask with dots in its name': {
+    version: '0.7.0',
+    files: { '1.rf.a.png': png(255), '1.rf.a_mask.png': png(255) },
+    hashes: '2e4658f09bc8 3b1616f30d1b',
+  },
 };
 
 for (const [name, { version, files, request, fields, hashes }] of Object.entries(cases))
@@ -96,7 +107,9 @@ for (const [name, { version, files, request, fields, hashes }] of Object.entries
     t.after(() => rm(directory, { recursive: true, force: true }));
     await writeFiles(directory, files);
     const path = join(directory, 'a.csv' in files ? 'a.csv' : '');
-    const dataset = await openDataset({ path, split: 'train', ...request, understood: fromStored({ lockstepVersion: version }) });
+    // 0.7.0 was the first to store its reading.
+    const about = version === '0.7.0' ? { data: { reading: 5, decisions: [] } } : { lockstepVersion: version };
+    const dataset = await openDataset({ path, split: 'train', ...request, understood: fromStored(about) });
     const values = (fields ?? dataset.fields.map((field) => field.name)).map((field) => valuesOf(dataset, field));
     assert.equal([dataset.computeSha256(), sha256(values.join(' '))].map((hash) => hash.slice(0, 12)).join(' '), hashes);
     // So a worker that reads the data in today's way is refused.
@@ -107,12 +120,10 @@ test('a run of 0.1.0 reads true as the pixel 1', async (t) => {
   const path = await mkdtemp(join(tmpdir(), 'lockstep-former-'));
   t.after(() => rm(path, { recursive: true, force: true }));
   await writeFiles(path, { 'image.npy': npy('|b1', [1, 2, 2], Uint8Array.of(0, 1, 1, 0)) });
-  for (const [lockstepVersion, isBoolean] of [
-    ['0.1.0', undefined],
-    ['0.2.0', true],
-  ] as const)
-    assert.equal(
-      (await openDataset({ path, split: 'train', understood: fromStored({ lockstepVersion }) })).fields[0]!.isBoolean,
-      isBoolean,
-    );
+  const openAs = (lockstepVersion: string) => openDataset({ path, split: 'train', understood: fromStored({ lockstepVersion }) });
+  const [first, later] = [await openAs('0.1.0'), await openAs('0.2.0')];
+  assert.deepEqual([first.fields[0]!.isBoolean, later.fields[0]!.isBoolean], [undefined, true]);
+  // The run has stored the hash of the files. A worker that reads them in today's way is refused all the same.
+  assert.equal(first.computeSha256(), later.computeSha256());
+  assert.notEqual(sha256ToCompare(first, first.computeSha256()), sha256ToCompare(later, later.computeSha256()));
 });

@@ -11,6 +11,8 @@ interface Layout {
 /** The mistakes with which the names, rows and pixels of a table were found. A new run has none of them. */
 export function formerMistakes(understood: Understanding | undefined) {
   return {
+    /** Tables in files such as `banknotes.txt` or `digits.tra` were text, unless they had names, tabs and the ending .txt. */
+    missesTablesInText: readsAsIn(understood, '0.7.0'),
     /** A first row of different words was names, also if the rows below repeat these words. */
     takesWordsForNames: readsAsIn(understood, '0.6.2'),
     /** Years or numbers as names, and units below the names, were rows of data. */

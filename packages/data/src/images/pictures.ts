@@ -43,7 +43,7 @@ export function pictureHeader(path: string, bytes: Uint8Array): FileHeader | und
   if (width * height > maximumPixels)
     throw new UnusablePicture(
       path,
-      `it has ${Math.round((width * height) / 1e6)} million pixels, and up to ${Math.floor(maximumPixels / 1e6)} are read; ImageMagick makes it smaller: mogrify -resize 4096x4096 FILE`,
+      `it has ${Math.round((width * height) / 1e6)} million pixels, and up to ${Math.floor(maximumPixels / 1e6)} are read; ImageMagick makes it smaller: mogrify -define jpeg:size=4096x4096 -resize 4096x4096 FILE`,
     );
   return { ...header, format };
 }

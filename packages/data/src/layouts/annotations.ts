@@ -1,6 +1,7 @@
 /** Finds the files that describe samples: tables whose rows name them, and sidecars, of which each sample has its own (`cat.txt`). */
 import { LockstepError } from '@lockstep/shared';
 import { baseOf, folderOf, grouped, isPicture, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import { partIn } from '../common/split-names.ts';
 import { isAbout } from '../common/text-reader.ts';
 import { jsonOf, type Row, rowsOf, rowsOfLines, textsOf, wholeText } from './annotation-rows.ts';
 import { createMatcher, type MatchFile } from './file-matcher.ts';
@@ -50,7 +51,9 @@ export async function findAnnotations(samples: readonly ListedFile[], others: re
   const add = async (name: string, reading: Promise<Annotation | undefined>): Promise<void> => {
     try {
       const annotation = await reading;
-      if (annotation !== undefined) found.push(annotation);
+      if (annotation === undefined) return;
+      found.push(annotation);
+      damaged.delete(name);
     } catch (error) {
       if (!(error instanceof LockstepError)) throw error;
       damaged.set(name, error);
@@ -64,7 +67,32 @@ export async function findAnnotations(samples: readonly ListedFile[], others: re
   if (index !== undefined)
     for (const file of candidates.filter(({ name }) => name.endsWith('.txt') && folderOf(name) === folderOf(index.name)))
       if (!found.some(({ name }) => name === file.name)) await add(file.name, readByNumbers(file, index));
+  const lists = found.filter(({ name, columns, rows }) => name.endsWith('.txt') && columns.length === 0 && rows.length > 0);
+  for (const file of lists.length === 0 ? [] : candidates.filter(({ name }) => /(caption|label)[^/]*\.txt$/i.test(name))) {
+    const list = lists.find(({ name }) => folderOf(name) === folderOf(file.name) && partIn(name) === partIn(file.name));
+    if (list !== undefined && !found.some(({ files }) => files[0] === file)) await add(file.name, readByLines(file, list.files[0]!, match));
+  }
   return { found, damaged };
+}
+
+/** Reads captions or labels that are in the order of a list of names, a line for each, as in SBU. Undefined if their numbers differ. */
+async function readByLines(file: ListedFile, list: ListedFile, match: MatchFile): Promise<Annotation | undefined> {
+  const linesOf = async ({ path }: ListedFile): Promise<string[]> => (await wholeText(path)).trimEnd().split(/\r?\n/);
+  const [names, cells] = [await linesOf(list), await linesOf(file)];
+  if (names.length !== cells.length) return undefined;
+  const column = /caption/i.test(baseOf(file.name)) ? 'caption' : 'label';
+  const rows = names.flatMap((name, line) => {
+    const sample = match(name.trim(), list.name);
+    return sample === undefined ? [] : [[sample, { [column]: cells[line] }] as const];
+  });
+  return { name: file.name, files: [file, list], isSidecars: false, columns: [column], rows };
+}
+
+/** Whether a text holds boxes or outlines of objects, as those of YOLO, KITTI and DOTA do: mostly numbers, beside a class. */
+export function areBoxes(text: string): boolean {
+  const words = text.trim().split(/[\s,]+/);
+  const numbers = words.filter((word) => /^-?[\d.]+(e-?\d+)?$/.test(word)).length;
+  return numbers >= 4 && 2 * numbers > words.length;
 }
 
 /** Whether a list numbers the samples, as CUB's does: `1 cats/a.jpg`. The lists beside it have these numbers in place of names. */

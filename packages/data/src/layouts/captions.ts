@@ -4,7 +4,7 @@ import { shellWord } from '@lockstep/shared';
 import { z } from 'zod';
 import { baseOf, type ListedFile } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import { type Annotations, type Columns, lettersOf, valuesIn } from './annotations.ts';
+import { type Annotations, areBoxes, type Columns, lettersOf, valuesIn } from './annotations.ts';
 import { allColumns, columnsCalled, columnsNamed, columnsSchema, describeColumns } from './columns.ts';
 import { wordsOfName } from './file-names.ts';
 import type { Samples } from './splits.ts';
@@ -38,7 +38,7 @@ export function guessCaptions(split: Samples): Columns | undefined {
     const texts = [...captionsOf(split, source).values()].map(([first]) => first!);
     const isSidecars = annotations.some(({ name, isSidecars: is }) => is && name === source.tables[0]);
     // Texts beside images may be a few notes, or positions of objects, which are numbers.
-    const worded = texts.filter((text) => /\p{L}{2}|[^\p{ASCII}]/u.test(text) && !/^(\S+( -?[\d.]+){4,}\s*)+$/.test(text));
+    const worded = texts.filter((text) => /\p{L}{2}|[^\p{ASCII}]/u.test(text) && !areBoxes(text));
     return worded.length > 0 && (!isSidecars || 2 * texts.length > samples.length);
   };
   const usual = columnsCalled(annotations, captionColumns).find(isUsable);

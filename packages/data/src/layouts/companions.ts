@@ -1,9 +1,14 @@
 /** Finds images that belong to another one, and are no samples: masks, thumbnails, originals of converted files, and copies of folders. */
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import type { Understanding } from '../common/understanding.ts';
+import { missesMasksAfterDots } from './former.ts';
 
 const kinds = 'masks?|masklabel|condlabel|seg|segmentations?|trimaps?|depth|alpha|matte|thumb(?:nail)?s?|gt|annotations?';
+const suffix = `[ _-](?:${kinds})(?:[ _-]?\\d+)?`;
 /** Matches `1_mask` and `1-masklabel`, and any further name after the key of a sample in WebDataset: `1.seg`. */
-const suffixed = new RegExp(`^(.+?)(?:[ _-](?:${kinds})(?:[ _-]?\\d+)?|\\.[a-z]\\w*)$`, 'i');
+const suffixed = new RegExp(`^(.+?)(?:${suffix}|\\.[a-z]\\w*)$`, 'i');
+/** Matches the end of `1.rf.abc_mask`, as Roboflow names masks. */
+const lastSuffix = new RegExp(`${suffix}$`, 'i');
 const companionFolder = new RegExp(
   `(?:^|[ _-])(?:${kinds}|labels|ground[ _-]?truth)(?:\\.zip)?$|^(?:segmentation|conditioning|source$)`,
   'i',
@@ -13,14 +18,15 @@ const sureFolder = /masks|trimaps|annotations|labels|segmentation|truth|thumbnai
 const mainFolder = /im(?:a?ge?s?)|photos|frames|target/i;
 
 /** The files that are no samples, by the reason for it. */
-export function findCompanions(files: readonly ListedFile[]): Map<string, ListedFile[]> {
+export function findCompanions(files: readonly ListedFile[], understood?: Understanding): Map<string, ListedFile[]> {
   const byStem = grouped(files, ({ name }) => withoutEnding(name));
   const [inFolders, pngMasks] = [inCompanionFolders(files), pngsBesideJpegs(byStem, files.length)];
   const copies = inCopiedFolders(files);
   const reasonOf = (file: ListedFile): string | undefined => {
     const stem = withoutEnding(file.name);
-    const main = suffixed.exec(baseOf(stem))?.[1];
-    if (inFolders.has(file) || pngMasks.has(file) || (main !== undefined && byStem.has(folderOf(stem) + main))) return 'masks and the like';
+    const mains = [suffixed.exec(baseOf(stem))?.[1], missesMasksAfterDots(understood) ? undefined : baseOf(stem).replace(lastSuffix, '')];
+    const hasMain = mains.some((main) => main !== undefined && main !== baseOf(stem) && byStem.has(folderOf(stem) + main));
+    if (inFolders.has(file) || pngMasks.has(file) || hasMain) return 'masks and the like';
     if (!isUsual(file) && byStem.get(stem)!.some(isUsual)) return 'there as PNG or JPEG too';
     return copies.has(file) ? 'copies in another folder' : undefined;
   };

@@ -4,7 +4,8 @@ import type { FileList, ListedFile } from '../common/file-list.ts';
 import { shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted, fileGroups, shownName, someFiles } from '../common/wording.ts';
-import type { Annotation, Annotations } from './annotations.ts';
+import { textsOf } from './annotation-rows.ts';
+import { type Annotation, type Annotations, areBoxes } from './annotations.ts';
 import { type CaptionSource, describeCaptions } from './captions.ts';
 import { describeLabels, type LabelMap, type LabelSource } from './labels.ts';
 import type { SampleSet } from './sample-set.ts';
@@ -76,7 +77,12 @@ export function onCaptions(source: CaptionSource, { captions = [], files }: Samp
 export function onUnused(unused: readonly Annotation[], damaged: Annotations['damaged']): Decision[] {
   const named = unused.map(({ name, columns }) => shownName(name) + (columns.length === 0 ? '' : ` (${nameFirst(columns, 6)})`));
   const hasColumns = unused.some(({ columns }) => columns.length > 0);
-  const advice = hasColumns ? '--labels FILE:COLUMN or --captions FILE:COLUMN reads a column' : '--splits train=FILE,test=FILE reads lists';
+  const holdsBoxes = ({ rows }: Annotation): boolean => rows.slice(0, 100).some(([, row]) => areBoxes(textsOf(row['text']).join(' ')));
+  const advice = unused.every(holdsBoxes)
+    ? 'These are boxes or outlines of objects, which are not read'
+    : hasColumns
+      ? '--labels FILE:COLUMN or --captions FILE:COLUMN reads a column'
+      : '--splits train=FILE,test=FILE reads lists';
   // Notes in prose are no tables, and need not be.
   const errors = [...damaged].filter(([name]) => !name.endsWith('.txt') || name.includes('*')).map(([, error]) => error.message);
   const summary = `Not used, although ${named.length === 1 ? 'it names' : 'they name'} samples: ${nameFirst(named)}. ${advice}.`;
@@ -88,7 +94,7 @@ export function onUnused(unused: readonly Annotation[], damaged: Annotations['da
 
 /** Warns of files whose names promise labels, in formats that are not read. */
 export function onOtherFormats({ files }: FileList): Decision[] {
-  const unread = files.filter(({ name }) => /(label|anno).*\.(mat|xml|pkl|pickle|h5|xls)$/i.test(name));
+  const unread = files.filter(({ name }) => /(label|anno).*\.(mat|pkl|pickle|h5|xls)$|\.xml$/i.test(name));
   const summary = `Labels in this format are not read: ${someFiles(unread)}. Save them as labels.csv, with the columns file_name and label.`;
   return unread.length === 0 ? [] : [{ topic: 'other formats', isWarning: true, summary }];
 }

@@ -1,4 +1,4 @@
-/** How 0.6.2 and earlier versions found images, their classes and their captions, for the runs that they began. Not to be improved. */
+/** How earlier versions found images, their classes and their captions, for the runs that they began. Not to be improved. */
 import { basename, dirname, extname, join, posix } from 'node:path';
 import type { FolderMeaning } from '../common/data-request.ts';
 import { isPicture, listedFile } from '../common/file-list.ts';
@@ -9,6 +9,9 @@ import { recordsOf } from '../tables/records.ts';
 import { wholeText } from './annotation-rows.ts';
 import { areCaptions, wordsOfName } from './file-names.ts';
 import { createClassIndex, type SampleSet, type SampleSets } from './sample-set.ts';
+
+/** Whether a mask is a sample if its name has a dot and a letter before the suffix: `1.rf.abc_mask.png`. */
+export const missesMasksAfterDots = (understood: Understanding | undefined): boolean => readsAsIn(understood, '0.7.0');
 
 const holdsPictures = ({ files }: Folder): boolean => files.some(isPicture);
 const withoutEnding = (name: string): string => name.slice(0, name.length - extname(name).length);

@@ -4,7 +4,7 @@ import { shellWord } from '@lockstep/shared';
 import { z } from 'zod';
 import { baseOf, folderOf, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
-import { type Annotation, type Columns, valuesIn } from './annotations.ts';
+import { type Annotation, type Columns, oneHotColumn, valuesIn } from './annotations.ts';
 import { allColumns, columnsCalled, columnsNamed, columnsSchema, describeColumns } from './columns.ts';
 import { wordsOfName } from './file-names.ts';
 import { createClassIndex } from './sample-set.ts';
@@ -54,7 +54,12 @@ export function guessLabels(given: Samples, hasCaptions: boolean): LabelSource {
   const split = areShards(labelsOf(given, 'folders')) ? withoutFolders(given) : given;
   const { samples, annotations } = split;
   const folders = labelsOf(split, 'folders');
-  const column = columnsCalled(annotations, labelColumns).find((source) => isOneEach(split, source) && areClasses(labelsOf(split, source)));
+  // `class_0` may be one of the one-hot columns.
+  const isOneOfMany = ({ columns }: Columns): boolean =>
+    /\d/.test(columns[0]!) && annotations.some((table) => table.columns.includes(oneHotColumn));
+  const column = columnsCalled(annotations, labelColumns).find(
+    (source) => !isOneOfMany(source) && isOneEach(split, source) && areClasses(labelsOf(split, source)),
+  );
   // A table knows better than folders, which may be parts of a download. If both agree, folders have the better names.
   if (column !== undefined && (classCount(folders) < 2 || isOtherGrouping(labelsOf(split, column), folders))) return column;
   const paths = classPaths(split, []);

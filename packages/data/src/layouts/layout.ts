@@ -45,10 +45,10 @@ export interface Survey {
   readonly annotations: Annotations;
 }
 
-export async function surveyOf(list: FileList, isSample: (name: string) => boolean, { include }: DataChoices): Promise<Survey> {
+export async function surveyOf(list: FileList, isSample: (name: string) => boolean, { include, understood }: DataChoices): Promise<Survey> {
   const all = list.files.filter(({ name }) => isSample(name));
   // What `--include` names is read.
-  const companions = include === undefined ? findCompanions(all) : new Map<string, ListedFile[]>();
+  const companions = include === undefined ? findCompanions(all, understood) : new Map<string, ListedFile[]>();
   const leftOut = new Set([...companions.values()].flat());
   const samples = all.filter((file) => !leftOut.has(file));
   return { list, samples, companions, annotations: await findAnnotations(samples, list.files.filter(({ name }) => !isSample(name))) }; // prettier-ignore
@@ -105,7 +105,11 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
   const tables = [labels, captions, splits.train, test?.source].flatMap(tablesOf).concat(test?.tables ?? []);
   const used = all.annotations.filter(({ name }) => tables.includes(name));
   const isBare = classes.length < 2 && captions === 'none' && choices.labels === undefined;
-  const unused = unusedOf(all.annotations, new Set([...tables, ...splits.heldOut.flatMap(tablesOf)]), isBare);
+  const unused = unusedOf(
+    all.annotations,
+    new Set([...tables, ...splits.heldOut.flatMap(tablesOf), ...used.flatMap(({ files }) => files.map(({ name }) => name))]),
+    isBare,
+  );
   return {
     train: train.set,
     test: test?.set,

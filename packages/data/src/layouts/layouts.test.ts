@@ -299,6 +299,24 @@ const cases: Readonly<Record<string, Case>> = {
     options: { captions: '*.txt' },
     warns: /^Captions: 1/,
   },
+  SBU: {
+    train: ['1_a.jpg: a cat', '3_c.jpg: a cow'],
+    files: {
+      'sbu_urls.txt': ['1_a', '2_b', '3_c'].map((name) => `http://example.com/7/${name}.jpg\n`).join(''),
+      'sbu_captions.txt': 'a cat\na dog\na cow\n',
+    },
+  },
+  'labels in the order of a list': {
+    train: ['1.png: dog', '2.png: cat'],
+    files: { 'files.txt': '2.png\n1.png', 'labels.txt': 'cat\ndog' },
+  },
+  "Roboflow's masks": { train: ['1_jpg.rf.7f.jpg', '2_jpg.rf.a8.jpg'], others: ['1_jpg.rf.7f_mask.png', '2_jpg.rf.a8_mask.png'] },
+  "Roboflow's classes": {
+    train: ['1.jpg: class_a1', '2.jpg: class_0'],
+    files: { '_classes.csv': 'filename, class_0, class_a1\n1.jpg, 0, 1\n2.jpg, 1, 0' },
+  },
+  "Roboflow's oriented boxes": { train: ['images/1.jpg'], files: { 'labelTxt/1.txt': '0 2 0 4 2 4 2 2 ship 0' }, warns: /These are boxes/ },
+  "Roboflow's VOC": { train: ['1.jpg'], files: { '1.xml': '<annotation/>' }, warns: /Labels in this format are not read: 1\.xml/ },
   'originals of converted files': { train: ['1.jpg', '1.png', '2.png'], others: ['2.tiff'] },
   'splits as asked': { train: ['a/1.png', 'c/3.png'], test: ['b/2.png'], options: { splits: 'test=b', labels: 'none' } },
   'files as asked': { train: ['a/1.png'], others: ['a/2.gif', 'b/3.png'], options: { exclude: '*.gif,b', labels: 'none' } },
@@ -368,8 +386,8 @@ test('an array for each sample, in folders by class', async () => {
 test('what outweighs the data is named, and a README is never the data beside other files', async () => {
   await writeFiles(directory, { 'README.md': 'About the data', 'data/train.arrow': new Uint8Array(5000) });
   await assert.rejects(open(), refused(/no data that can be read, but data\/train\.arrow \(5 kB\)\. Save the table as Parquet/));
-  await writeFiles(directory, { 'notes.txt': 'Some notes' });
-  assert.match(warnings(await open()).join(), /More than that is left out: data\/train\.arrow/);
+  await writeFiles(directory, { 'notes.txt': 'Some notes', 'data/talk.wav': new Uint8Array(9000) });
+  assert.match(warnings(await open()).join(), /More than that is left out: data\/talk\.wav/);
 });
 
 test('a table is the data beside a few figures, and is found below folders', async () => {

@@ -19,11 +19,7 @@ const png = PNG.sync.write(new PNG({ width: 4, height: 4 }));
 const measured = Float32Array.from({ length: 12 }, (_, index) => index / 7);
 
 const cases: Readonly<Record<string, [Readonly<Record<string, Uint8Array | string>>, string, string]>> = {
-  'pictures in folders': [
-    { 'data/cats/a.png': png, 'data/cats/b.png': png, 'data/dogs/a.png': png },
-    'pictures',
-    '3 images in 2 folders',
-  ],
+  'pictures in folders': [{ 'data/cats/a.png': png, 'data/cats/b.png': png, 'data/dogs/a.png': png }, 'pictures', '3 images in 2 folders'],
   'pictures side by side, and a text about them': [{ 'data/a.png': png, 'data/README.md': 'Cats' }, 'pictures', '1 image'],
   'splits of pictures': [{ 'data/train/a.png': png, 'data/test/a.png': png, 'data/test/b.png': png }, 'pictures', '1 image'],
   'IDX files': [{ 'data/train-images-idx3-ubyte': idx([2, 3, 3], new Uint8Array(18)) }, 'pictures', '2 images of 3 x 3'],

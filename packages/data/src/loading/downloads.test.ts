@@ -55,7 +55,7 @@ test("UCI's optical digits have their label last, in both splits", async () => {
 test("a contest's target is what its sample submission asks for, and what its test split lacks is no input", async () => {
   const train = `Store,Open,Sales,Customers,Holiday\n${rows((row) => [row % 4, row % 2, row * 70.5, row * 7, row % 3])}`;
   const files = { 'train.csv': train, 'test.csv': 'Id,Store,Open,Holiday\n1,1,1,0\n' };
-  assert.match(said(await open(files)), /'Customers', which is the last that the test split lacks/);
+  assert.match(said(await open(files)), /'Customers', which comes last of those that the test split lacks/);
   const dataset = await open({ 'train.csv': `${train}\n`, 'sample_submission.csv': 'Id,Sales\n1,0\n' });
   assert.match(said(dataset), /'Sales', which the sample submission asks for[^]*Left out: 'Customers' is not in the test split/);
 });

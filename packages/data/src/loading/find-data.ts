@@ -11,12 +11,13 @@ import { isPicture } from '../common/file-list.ts';
 import { type Folder, foldersBelow, foldersIn, readFolder } from '../common/folder.ts';
 import { isIdx, openIdxDirectory, openIdxOf } from '../arrays/idx-dataset.ts';
 import { openModule } from './module-dataset.ts';
-import { openNpy, openNpyFolder, openNpz } from '../arrays/npy-dataset.ts';
+import { openNpy, openNpyFolder, openNpz, openNpzFiles } from '../arrays/npy-dataset.ts';
 import { splitFolders } from './split-folders.ts';
-import { isTable, isTableOfSplit, partIn, partOfFolder, tableFor, tablesOf, testFileBeside } from '../common/split-names.ts';
+import { isTable, isTableOfSplit, partIn, partOfFolder, tableFor, tablesOf, testFileBeside, testNamesFor } from '../common/split-names.ts';
 import { type Search, textFile, type TextFiles, textsInFolder } from '../text/text-files.ts';
 import { isAbout, isParquet, isText, isTextual, startOfText } from '../common/text-reader.ts';
-import { holdsTexts, isTableInText } from '../text/texts-of-files.ts';
+import { holdsTexts } from '../text/texts-of-files.ts';
+import { isTableInText } from '../tables/tables-in-text.ts';
 
 /** Data that was found, but not opened. `paths`: its files. */
 export type FoundData =
@@ -29,10 +30,18 @@ const formats =
 /** A file of CIFAR-10's version for Python. */
 const pythonBatch = 'data_batch_1';
 
+/** Formats of data sets that are not read, and what to do instead. */
+const otherFormats: readonly (readonly [RegExp, string])[] = [
+  [/\.(arrow|feather)$/i, 'Save the table as Parquet, and give --data that file'],
+  [/\.(xls|ods|numbers|arff|sqlite3?|db|rda|rds|rdata|sav|dta)$/i, 'Save the table as CSV, and give --data that file'],
+  [/\.(tfrecords?|h5|hdf5|mat|pkl|pickle)$/i, 'Download the data in another format, or save its arrays with numpy.savez'],
+];
+
+export const isOtherFormat = (name: string): boolean => otherFormats.some(([pattern]) => pattern.test(name));
+
 /** Files that are not read, and what to do instead. */
 const notRead: readonly (readonly [RegExp, string])[] = [
-  [/\.(arrow|feather)$/i, 'Save the table as Parquet, and give --data that file'],
-  [/\.(xls|ods|numbers)$/i, 'Save the table as CSV, and give --data that file'],
+  ...otherFormats,
   [/\.(pdf|docx?|odt|epub|rtf|mobi)$/i, 'Save the document as plain text (.txt), and give --data that file'],
   [/\.(gz|7z|rar|xz|bz2|zst)$/i, 'Of archives, zip, tar and tar.gz are read. Unpack this one, and give --data what it holds'],
   [/\.(zip|tar|tgz)$/i, 'Give --data the archive itself'],
@@ -49,10 +58,11 @@ export async function findTexts(search: Search): Promise<TextFiles | undefined> 
 }
 
 /** Whether a file holds text, by its name or its content: `book.txt`, `text8`, `wiki.train.raw`, `posts.csv`. */
-async function holdsText({ path, wanted, table }: Search): Promise<boolean> {
-  if (isText(path)) return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path));
+async function holdsText({ path, wanted, table, understood }: Search): Promise<boolean> {
+  if (isText(path)) return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path, understood));
   if (wanted === 'pictures' || wanted === 'numbers' || isIdx(basename(path)) || /\.(np[yz]|m?js|(?<!json\.)gz)$/i.test(path)) return false;
   if (isTable(path)) return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path));
+  if (wanted === undefined && ((understood === undefined && isOtherFormat(path)) || (await isTableInText(path, understood)))) return false;
   return isTextual(await startOfText(path));
 }
 
@@ -61,13 +71,14 @@ const arrays = (paths: readonly string[], open: () => Promise<Dataset>): FoundDa
 /** Finds a split of the data if `--data` names a file. */
 export async function findFile(search: Search): Promise<FoundData> {
   const { path, split, understood } = search;
-  if ((await stat(path)).isFile() && (await holdsText(search))) return { format: 'text', texts: await textFile(search) };
+  const isFile = (await stat(path)).isFile();
+  if (isFile && (await holdsText(search))) return { format: 'text', texts: await textFile(search) };
   if (isIdx(basename(path))) return arrays([path], () => openIdxOf(path, split));
-  if (isTable(path) || isText(path)) {
-    const test = /train/i.test(basename(path)) ? testFileBeside(path, (await readFolder(dirname(path))).files) : undefined;
+  if (isTable(path) || isText(path) || (isFile && !isOtherFormat(path) && (await isTableInText(path, understood)))) {
+    const test = testNamesFor(path).length > 0 ? testFileBeside(path, (await readFolder(dirname(path))).files) : undefined;
     if (split === 'train') return arrays([path], () => openTable([path], { ...search, test: test === undefined ? [] : [test] }));
     const paths = [test ?? noTestFile(path)];
-    return arrays([path], () => openTable(paths, { ...search, training: [path] }));
+    return arrays(paths, () => openTable(paths, { ...search, training: [path] }));
   }
   if (/\.npz$/i.test(path)) return arrays([path], () => openNpz(path, split, understood));
   if (/\.npy$/i.test(path)) return split === 'train' ? arrays([path], () => openNpy(path, understood)) : noTestFile(path);
@@ -111,6 +122,8 @@ async function findPlain(folder: Folder, search: Search, within?: { training: st
     const other = split === 'train' ? { test: tablesOf(folder, 'test', false) } : { training: tableFor(training, 'train', true) };
     return arrays(table, () => openTable(table, { ...search, ...other }));
   }
+  if (archives.length > 1 && archives.every(partIn) && archives.some((name) => partIn(name) === 'train'))
+    return arrays(pathsIn(path, archives), () => openNpzFiles(path, archives, split));
   return archives.length === 1
     ? arrays(pathsIn(path, archives), () => openNpz(join(path, archives[0]!), split, understood))
     : refuseFolder(folder, archives, within !== undefined);

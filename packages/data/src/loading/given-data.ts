@@ -43,6 +43,13 @@ export function givenData(dataset: DescribedData, heldOut: DescribedData = datas
   return { data, real: real ?? data.image, samples: dataset.count, ...(target && { target: targetOf(target, dataset) }) };
 }
 
+/** The classes of labels that are rows: one-hot, as Keras has them, or with one number, as in MedMNIST. Undefined for other labels. */
+export function classesOfRows(dataset: DescribedData): ClassSpec | undefined {
+  const field = dataset.fields.find(({ name, shape }) => name === 'label' && shape.length === 1);
+  const classes = field && (field.shape[0] === 1 ? countClasses(field, dataset) : field.shape[0]);
+  return classes === undefined ? undefined : { shape: [], dtype: 'int32', classes: Math.ceil(classes) };
+}
+
 function targetOf(field: Field, dataset: Described): NonNullable<RecipeGiven['target']> {
   const { name, storedName = name, names } = field;
   if (names === undefined) return { field: name, column: storedName };

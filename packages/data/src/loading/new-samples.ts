@@ -4,19 +4,19 @@ import { basename } from 'node:path';
 import { type DataInput, LockstepError, type RealSpec, realRows, elementCount } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import { isPicture, listFiles } from '../common/file-list.ts';
-import { refuseData, unreadable } from '../common/refuse-data.ts';
+import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
 import { isTable } from '../common/split-names.ts';
-import { isText } from '../common/text-reader.ts';
+import { hasRecords, isTextual, startOfText } from '../common/text-reader.ts';
 import { storedValue } from '../common/understanding.ts';
 import { sizeGiven } from '../images/picture-size.ts';
 import { readPicture } from '../images/read-picture.ts';
 import { withMarksOf } from '../tables/decimal-marks.ts';
-import { modelColumns, type ModelSample, positionsOf, sampleOfRow } from '../tables/new-rows.ts';
+import { type ModelColumn, modelColumns, type ModelSample, positionsOf, sampleOfRow } from '../tables/new-rows.ts';
 import { hasLastLabel, pixelsOfRow } from '../tables/pixel-table.ts';
 import { readTable } from '../tables/read-table.ts';
 import { cellOf, type Table } from '../tables/table.ts';
 import type { Row } from '../tables/table-rows.ts';
-import { tableSchema } from '../tables/table-schema.ts';
+import { namesBy, type TableSchema, tableSchema } from '../tables/table-schema.ts';
 
 export interface NewSample {
   /** Where the sample is, for messages: 'line 3', or the name of an image's file. */
@@ -47,18 +47,39 @@ export function sampleSourceFor(inputs: readonly DataInput[], training: Training
   return inputs.length === 1 && 'range' in spec ? pictureSource(spec, training) : rowSource(inputs, training);
 }
 
-const isTableFile = (path: string): boolean => isTable(path) || isText(path);
+/** Tables in text have many endings: `adult.test`, `pendigits.tes`. */
+async function isTableFile(path: string): Promise<boolean> {
+  const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
+  return facts.isFile() && (isTable(path) || (!hasRecords(path) && isTextual(await startOfText(path))));
+}
+
+/** The table with the names of its columns, also if it has none. Among few rows, a first one of categories may have looked like names. */
+function withNames(table: Table, schema: TableSchema, columns: readonly ModelColumn[]): Table {
+  const isCategory = (name: string): boolean => columns.some(({ categories }) => categories.has(name));
+  const isRow = table.hasNames && table.names.some(isCategory) && schema.columns.every(({ name }, index) => name === `column${index + 1}`);
+  if (table.hasNames && !isRow) return table;
+  const names = namesBy(schema, { names: table.names, hasNames: false });
+  const note = `The first row of ${table.path} has no names: its columns are read as ${shortList(names)}.`;
+  async function* portions(): AsyncGenerator<Iterable<Row>> {
+    if (isRow) yield [{ line: 1, cells: table.names }];
+    yield* table.portions();
+  }
+  return { ...table, names, notes: [...table.notes, note], portions };
+}
 
 function rowSource(inputs: readonly DataInput[], { understood, fields }: Training): SampleSource {
-  const stored = modelColumns(inputs, storedValue(understood, 'columns', tableSchema), fields);
+  const schema = storedValue(understood, 'columns', tableSchema);
+  const stored = modelColumns(inputs, schema, fields);
   // Programs write numbers with a point.
   const ofPrograms = stored.map((column) => ({ ...column, schema: { ...column.schema, decimal: undefined } }));
   return {
     async open(path, sheet) {
-      if (!isTableFile(path)) refuseData(`${path}: the model answers for the rows of a table. Give --data a .csv, .parquet or .xlsx file.`);
-      const table = await readTable([path], sheet);
+      if (!(await isTableFile(path)))
+        refuseData(`${path}: the model answers for the rows of a table. Give --data a .csv, .parquet or .xlsx file.`);
+      const given = await readTable([path], sheet);
+      const table = schema === undefined ? given : withNames(given, schema, stored);
       const positions = positionsOf(stored, table.names, path);
-      const schemas = await withMarksOf(table, stored.map(({ schema }) => schema), positions); // prettier-ignore
+      const schemas = await withMarksOf(table, stored.map((column) => column.schema), positions); // prettier-ignore
       const columns = stored.map((column, index) => ({ ...column, schema: schemas[index]! }));
       const read = ({ line, cells }: Row): ModelSample =>
         sampleOfRow(columns, positions.map((position) => cells[position]!), () => `${path}: ${table.placeOf(line)}`); // prettier-ignore
@@ -105,9 +126,8 @@ function pictureSource(spec: RealSpec, { pictureSize, understood }: Training): S
 
   return {
     async open(path, sheet) {
-      const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
-      if (facts.isFile() && isTableFile(path)) return openPixels(path, sheet);
-      const files = facts.isDirectory() ? await picturesBelow(path) : [[basename(path), path] as const];
+      if (await isTableFile(path)) return openPixels(path, sheet);
+      const files = (await stat(path)).isDirectory() ? await picturesBelow(path) : [[basename(path), path] as const];
       if (files.length === 0) refuseData(`${path} holds no images, and the model answers for images. Give --data a folder with some.`);
       return { names: ['file'], isFromSpreadsheet: false, hasDecimalComma: false, notes: [], samples: picturesOf(files) };
     },

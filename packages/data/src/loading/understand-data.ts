@@ -22,14 +22,15 @@ import {
   withoutEnding,
 } from '../common/file-list.ts';
 import { refuseData, unreadable } from '../common/refuse-data.ts';
-import { isTable, partIn, partOfFolder } from '../common/split-names.ts';
+import { isTable, partIn, partOfFolder, refuseSeveralTables, testNamesFor } from '../common/split-names.ts';
 import { isAbout } from '../common/text-reader.ts';
 import { type Decision, readsAsIn, storedValue } from '../common/understanding.ts';
 import { fileGroups, someFiles } from '../common/wording.ts';
 import { layoutOf, type Survey, surveyOf } from '../layouts/layout.ts';
 import type { SampleSets } from '../layouts/sample-set.ts';
+import { tablesAmong } from '../tables/tables-in-text.ts';
 import type { Search } from '../text/text-files.ts';
-import { adviceOn, findFile, findInFolder, findTexts, type FoundData, isArrays } from './find-data.ts';
+import { adviceOn, findFile, findInFolder, findTexts, type FoundData, isArrays, isOtherFormat } from './find-data.ts';
 import { findFormerly } from './former.ts';
 
 export interface DataSearch extends Search, DataChoices {
@@ -129,7 +130,7 @@ function only(list: FileList, { include, path }: DataSearch): FileList {
 
 /** Refuses data that is mostly images of a format that is not read: the tables beside them only describe them. */
 function checkNoOtherPictures(files: readonly ListedFile[], path: string): void {
-  const unread = files.filter(({ name }) => /\.(p[bgpn]m|jp2|jxl|tga|exr|dcm)$/i.test(name));
+  const unread = files.filter(({ name }) => /\.(p[bgpn]m|jp2|jxl|tga|exr|dcm|hif|mpo)$/i.test(name));
   if (2 * bytesOf(unread) > bytesOf(files))
     refuseData(
       `${path} holds images in a format that is not read: ${someFiles(unread)}. ImageMagick converts them: mogrify -format png FILE.`,
@@ -194,12 +195,13 @@ async function findWhole(search: DataSearch, files: readonly ListedFile[]): Prom
     );
   // A README is the data only if there is nothing else, or if `--include` names it.
   const others = files.filter(({ name }) => !isAbout(baseOf(name))).toSorted((one, other) => other.size - one.size);
+  const table = data.length === 0 && search.wanted !== 'text' ? await tableByContent(search, others) : undefined;
   const find = async (split: Search['split']): Promise<FoundData> => {
+    if (table !== undefined) return findFile({ ...search, split, path: table, wanted: search.wanted ?? 'numbers' });
     const own = seeing({ ...search, split }, others.length === 0 || search.include !== undefined ? files : others);
     const texts = await findTexts(own);
     if (texts !== undefined) return { format: 'text', texts };
-    if (data.length === 0 && others.length > 0)
-      refuseData(`${search.path} has no data that can be read, but ${someFiles(others)}. ${adviceOn(others[0]!.name)}.`);
+    if (data.length === 0 && others.length > 0) refuseUnread(search.path, others);
     const rows = (await areTablesTexts(own, files)) ? await findTexts({ ...own, wanted: 'text' }) : undefined;
     return rows?.paths.every(isTable) !== true
       ? findInFolder({ ...own, path: folders.length === 0 ? search.path : path })
@@ -211,6 +213,21 @@ async function findWhole(search: DataSearch, files: readonly ListedFile[]): Prom
     throw error;
   });
   return { found, paths: new Set([...pathsOf(found), ...pathsOf(other)]) };
+}
+
+/** `files`: the largest first. */
+function refuseUnread(path: string, files: readonly ListedFile[], more = ''): never {
+  refuseData(`${path} has no data that can be read, but ${someFiles(files)}. ${adviceOn(files[0]!.name)}.${more}`);
+}
+
+/** The training split's table, if only its content tells that it is one. Texts beside a data set of another format merely describe it. */
+async function tableByContent({ path, understood }: Search, files: readonly ListedFile[]): Promise<string | undefined> {
+  const [unread, others] = [files.filter(({ name }) => isOtherFormat(name)), files.filter(({ name }) => !isOtherFormat(name))];
+  const tables = (await tablesAmong(others, understood)).map((file) => file.path);
+  if (tables.length === 0 && understood === undefined && bytesOf(unread) > bytesOf(others))
+    refuseUnread(path, unread, others.length === 0 ? '' : ' If the data is text beside it, give --recipe gpt.');
+  const training = tables.filter((each) => !tables.flatMap(testNamesFor).includes(basename(each).toLowerCase()));
+  return training.length > 1 ? refuseSeveralTables(path, training) : training[0];
 }
 
 /** Whether a folder holds tables alone, and the largest would be read as texts if `--data` named it. */

@@ -4,7 +4,9 @@ import { encodingOf } from '@lockstep/shared';
 import { type DataFile, openDataFile, sha256Of } from '../common/data-file.ts';
 import { createLineEnds } from '../common/text-reader.ts';
 import type { Understanding } from '../common/understanding.ts';
+import { startOfTable } from './records.ts';
 import { quoted, refuseTable, type Table } from './table.ts';
+import { markIn } from './table-numbers.ts';
 import { createRowReader, filled, layoutOf, type Row } from './table-rows.ts';
 
 /** The number of bytes that are decoded at once. */
@@ -19,7 +21,7 @@ export async function readCsvTable(path: string, understood?: Understanding): Pr
   if (!file.isResident)
     refuseTable(
       path,
-      `it is larger than 256 MiB. Save it as Parquet, in Python: pandas.read_csv(${JSON.stringify(path)}).to_parquet("table.parquet")`,
+      `it is larger than 256 MiB. Save it as Parquet, in Python: ${await readingInPandas(path)}.to_parquet("table.parquet")`,
     );
   const { pieces, ...encoding } = textOf(file);
   let start = '';
@@ -53,6 +55,20 @@ export async function readCsvTable(path: string, understood?: Understanding): Pr
     portions: () => [rows()],
     placeOf: (line) => `line ${line}`,
   };
+}
+
+/** The call with which pandas reads a table as it is read here. */
+async function readingInPandas(path: string): Promise<string> {
+  const { layout, rows = [] } = (await startOfTable(path)) ?? {};
+  const { separator = ',', hasNames = true } = layout ?? {};
+  const hasCommas = separator !== ',' && rows.some(({ cells }) => cells.some((cell) => markIn(cell) === ','));
+  const options = [
+    separator === ',' ? '' : `, sep=${JSON.stringify(separator === ' ' ? String.raw`\s+` : separator)}`,
+    hasCommas ? ', decimal=","' : '',
+    hasNames ? '' : ', header=None',
+  ];
+  // Read in pieces, a column of numbers with a few words would get two types, which Parquet refuses.
+  return `pandas.read_csv(${JSON.stringify(path)}${options.join('')}, low_memory=False)`;
 }
 
 interface DecodedText extends Pick<Table, 'notes' | 'isFromSpreadsheet'> {

@@ -3,6 +3,7 @@ import { shellWord } from '@lockstep/shared';
 import { shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import type { ColumnProfile } from './column-profile.ts';
+import { rivalOfTarget } from './infer-schema.ts';
 import { quoted, type Table } from './table.ts';
 import type { TableColumn, TableColumns } from './table-columns.ts';
 import { dateFeatures } from './table-dates.ts';
@@ -10,6 +11,7 @@ import { type ColumnSchema, fieldNames, type TableSchema } from './table-schema.
 
 export function decisionsOn(table: Table, schema: TableSchema, { columns }: TableColumns, profiles: readonly ColumnProfile[]): Decision[] {
   const target = columns.find((column) => column.schema.role === 'target');
+  const rival = rivalOfTarget(schema, profiles);
   const inputs = (['number', 'category', 'date'] as const).flatMap((type) => {
     const names = schema.columns.filter((column) => column.role === 'input' && column.type === type).map(nameWithOrder);
     return names.length === 0 ? [] : [`${shortList(names)} (${names.length === 1 ? `a ${type}` : `${names.length} ${plurals[type]}`})`];
@@ -28,6 +30,11 @@ export function decisionsOn(table: Table, schema: TableSchema, { columns }: Tabl
         option: '--sheet NAME',
       },
     target && aboutTarget(target),
+    rival && {
+      topic: 'other target',
+      isWarning: true,
+      summary: `The column ${quoted(rival.name)} holds classes, and may be the target instead. To predict it, give --target ${shellWord(rival.name)}.`,
+    },
     {
       topic: 'columns',
       summary: `${target ? 'Inputs' : 'Columns'}: ${inputs.join('; ')}.`,
@@ -49,8 +56,10 @@ const plurals = { number: 'numbers', category: 'categories', date: 'dates' } as 
 const mostRemarks = 5;
 
 const andMore = ({ length }: readonly unknown[]): string[] => (length > mostRemarks ? [`and ${length - mostRemarks} more`] : []);
-const nameWithOrder = ({ name, dateOrder }: ColumnSchema): string =>
-  quoted(name).slice(1, -1) + (dateOrder === undefined ? '' : ` with the ${dateOrder === 'dmy' ? 'day' : 'month'} first`);
+const nameWithOrder = ({ name, dateOrder, isSerial }: ColumnSchema): string =>
+  quoted(name).slice(1, -1) +
+  (isSerial ? ' as Excel counts days' : '') +
+  (dateOrder === undefined ? '' : ` with the ${dateOrder === 'dmy' ? 'day' : 'month'} first`);
 
 function aboutTarget(target: TableColumn): Decision {
   const { name, why, isNumeric } = target.schema;

@@ -10,7 +10,7 @@ import type { Dataset } from '../common/dataset.ts';
 import { newestReading, toStored } from '../common/understanding.ts';
 import { givenData } from '../loading/given-data.ts';
 import { openDataset } from '../loading/open-dataset.ts';
-import { refused, valuesOf, writeFiles } from '../testing.ts';
+import { refused, valuesOf, warnings, writeFiles } from '../testing.ts';
 import { schemaOf } from './table-dataset.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-schemas-'));
@@ -203,4 +203,31 @@ test('the test split is read by the schema of the training split, whatever the o
     said(heldOut),
     /'label' holds classes that the model does not learn in 1 row, first '8' in line 3\. Such cells count as wrong/,
   );
+});
+
+const few = (row: number): number => (row * 7) % 5;
+const letter = oneOf('x', 'y', 'z');
+for (const [name, first, other, isRival] of [
+  ['Wine', (row: number) => 1 + Math.floor(row / 20), measured, true],
+  ['Letter', kind, few, true],
+  ['Mushroom', oneOf('p', 'e'), letter, true],
+  ['Car', kind, letter, false],
+  ['Wisconsin', few, few, false],
+] as const)
+  test(`a first column that looks more like the target than the last is named: ${name}`, async () => {
+    const columns = { a: first, b: other, c: other, d: other };
+    assert.match(warnings(await open(columns)).join(), isRival ? /'a' holds classes, .* --target a\./ : /^$/);
+    assert.deepEqual(warnings(await open(columns, { target: 'd' })), []);
+  });
+
+test('the class of a ticket is no target beside what happened to its holder', async () => {
+  for (const name of ['survived', 'satisfaction'])
+    assert.match(said(await open({ [name]: oneOf(0, 1), age: measured, class: kind })), new RegExp(`target is the column '${name}'`));
+});
+
+test('numbers in a column of dates are days as Excel counts them', async () => {
+  const written = (row: number): string => `${new Date(Date.UTC(2023, 2, 15 + row)).toISOString().slice(0, 10)} 12:00`;
+  const serial = await open({ 'Order Date': (row) => 45_000.5 + row, updated: (row) => 45_000 + few(row), sales: measured });
+  assert.deepEqual(valuesOf(serial), valuesOf(await open({ 'Order Date': written, sales: measured })));
+  assert.match(said(serial), /updated \(a number\); Order Date as Excel counts days \(a date\)/);
 });

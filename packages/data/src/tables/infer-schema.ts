@@ -75,11 +75,16 @@ function columnOf(table: Table, profile: ColumnProfile, chosen: ChosenType | und
   const column: ColumnSchema = { name, type, role: 'input', ...(marks.decimal === ',' && { decimal: ',' }) };
   if (type === 'number') return { ...column, ...(unit !== undefined && { unit }) };
   if (type === 'category') return { ...column, ...(numberCount > 0 && otherCount === 0 && unit === undefined && { isNumeric: true }) };
+  if (areSerialDates(profile)) return { ...column, isSerial: true };
   // Where no date tells the order, points stand for Europe's, and slashes for that of the United States.
   const isDayFirst = dateCounts.dmy === dateCounts.mdy ? /^\d+\./.test(firstOther?.cell ?? '') : dateCounts.dmy > dateCounts.mdy;
   const order = chosen === 'date-dmy' || (chosen !== 'date-mdy' && isDayFirst) ? 'dmy' : 'mdy';
   return { ...column, ...(hasDateOrder && { dateOrder: order }) };
 }
+
+/** Whether a column has numbers alone, which as Excel's dates lie between 1954 and 2064. */
+const areSerialDates = ({ otherCount, least, greatest }: ColumnProfile): boolean =>
+  otherCount === 0 && least >= 20_000 && greatest <= 60_000;
 
 function typeOf(profile: ColumnProfile, hasTarget: boolean): ColumnSchema['type'] {
   const { name, hasFewWords, numberCount, otherCount, dateCounts, numbers, words, marks, least, greatest } = profile;
@@ -87,7 +92,7 @@ function typeOf(profile: ColumnProfile, hasTarget: boolean): ColumnSchema['type'
   const areDates = Math.max(dateCounts.dmy, dateCounts.mdy) > 0.9 * (numberCount + otherCount);
   if (numberCount > 0 && otherCount === 0) {
     const areDays = /date|datum/i.test(name) && profile.areWhole && least >= 1900_01_01 && greatest <= 2099_12_31;
-    return hasTarget && areDays ? 'date' : 'number';
+    return hasTarget && (areDays || (/\bdat(e|um)\b/.test(wordsOf(name)) && areSerialDates(profile))) ? 'date' : 'number';
   }
   if (!hasTarget && wereCategories(profile)) return 'category';
   if (areDates) return 'date';
@@ -138,8 +143,15 @@ function whyUseless({ name, type }: ColumnSchema, profile: ColumnProfile, isFirs
   return isCounter && !measure.test(wordsOf(name)) ? countsRows : undefined;
 }
 
+const isLast = 'is the last';
+
 /** Names of targets, the surest first. */
-const usualTargets = [/^(target|labels?)$/i, /^(class|y|price|outcome|survived|churn|attrition|diagnosis)$/i];
+const usualTargets = [
+  /^(target|labels?)$/i,
+  /^(survived|churn|attrition|satisfaction)$/i,
+  /^(class|y|price|outcome|diagnosis)$/i,
+  /^(species|(sale|selling)_?price|median_house_value)$/i,
+];
 
 /** The indexes of the columns that the test split lacks. None if it lacks most: then its columns merely have other names. */
 function lackingInTest({ table: { names, hasNames }, testNames }: Evidence): Set<number> {
@@ -176,30 +188,49 @@ function findTarget(
   const label = possible.find((index) => table.labels?.includes(columns[index]!.name));
   if (label !== undefined) return { index: label, why: 'is a label by the metadata of its file' };
   const index = possible.at(-1) ?? refuseData(`${table.path} has no column of numbers or classes to predict: ${leftOut(columns)}.`);
-  return {
-    index,
-    why:
-      index === columns.length - 1
-        ? 'is the last'
-        : `is the last ${unknown.length > 0 ? 'that the test split lacks' : 'with numbers or classes'}`,
-  };
+  if (unknown.length > 0) return { index, why: 'comes last of those that the test split lacks' };
+  return { index, why: index === columns.length - 1 ? isLast : `${isLast} with numbers or classes` };
 }
 
 /** `isTyped`: whether `--columns` names the column. */
 function asTarget({ table }: Evidence, column: ColumnSchema, profile: ColumnProfile, isTyped: boolean): ColumnSchema {
   const { name, type, role, why = `holds dates (${quoted((profile.firstOther ?? profile.firstNumber)?.cell ?? '')})` } = column;
-  const { numbers, words, numberCount, otherCount, areWhole, unit } = profile;
+  const { numbers, words, numberCount, otherCount, unit } = profile;
   const refuse = (problem: string): never =>
     refuseData(`${table.path}: the column ${quoted(name)} cannot be predicted: it ${problem}. Choose another with --target COLUMN.`);
   if (role === 'ignored' || type === 'date') refuse(why);
   if (numbers.counts.size + (otherCount > 0 || unit !== undefined || numberCount === 0 ? words.counts.size : 0) < 2)
     refuse('is the same in every row');
-  const count = numbers.counts.size;
-  const mostClasses = /^(labels?|class|category)$/i.test(name) ? maximumCategories : fewNumbers;
-  const areClasses = areWhole && unit === undefined && (count === 2 || (count <= mostClasses && count * 3 <= numberCount));
-  return type === 'number' && areClasses && !isTyped
+  return type === 'number' && areClassNumbers(profile) && !isTyped
     ? { ...column, role: 'target', type: 'category', isNumeric: true }
     : { ...column, role: 'target' };
+}
+
+function areClassNumbers({ name, numbers, numberCount, areWhole, unit }: ColumnProfile): boolean {
+  const count = numbers.counts.size;
+  const mostClasses = /^(labels?|class|category)$/i.test(name) ? maximumCategories : fewNumbers;
+  return areWhole && unit === undefined && (count === 2 || (count <= mostClasses && count * 3 <= numberCount));
+}
+
+/** The most classes of a first column that looks like the target: letters have 26. */
+const fewClasses = 30;
+
+/**
+ * The first input, if the target is merely the last column, and the first looks more like one, as in many of UCI's tables: it is the only
+ * column of words, or the only one of classes, or has two classes in a table of words.
+ */
+export function rivalOfTarget({ columns }: TableSchema, profiles: readonly ColumnProfile[]): ColumnSchema | undefined {
+  const read = columns.flatMap((column, index) => (column.role === 'ignored' ? [] : [{ ...column, profile: profiles[index]! }]));
+  const [first, ...others] = read;
+  if (others.length < 3 || others.at(-1)!.why?.startsWith(isLast) !== true || /^(sex|gender)$/i.test(first!.name)) return undefined;
+  const hasWords = ({ type, profile }: (typeof read)[number]): boolean => type === 'category' && profile.otherCount > 0;
+  const hasClasses = (column: (typeof read)[number]): boolean =>
+    hasWords(column) || (column.type !== 'date' && areClassNumbers(column.profile));
+  const classCount = first!.profile.words.counts.size;
+  const standsOut = hasWords(first!)
+    ? (classCount <= fewClasses && !others.some(hasWords)) || (classCount === 2 && others.every(hasWords))
+    : hasClasses(first!) && !others.some(hasClasses);
+  return standsOut ? first : undefined;
 }
 
 const leftOut = (columns: readonly ColumnSchema[]): string =>

@@ -120,12 +120,13 @@ function featuresOf({ key_value_metadata: notes = [] }: FileMetaData): Readonly<
   }
 }
 
-function checkSize(path: string, { columns }: RowGroup, names: readonly string[]): void {
+function checkSize(path: string, { columns, num_rows: rows }: RowGroup, names: readonly string[]): void {
   const wanted = columns.flatMap(({ meta_data: chunk }) => (chunk && names.includes(chunk.path_in_schema[0]!) ? [chunk] : []));
   const bytes = wanted.reduce((sum, chunk) => sum + Number(chunk.total_uncompressed_size), 0);
+  const smaller = Math.ceil((Number(rows) * maximumGroupBytes) / 8 / bytes);
   if (bytes > maximumGroupBytes)
     refuseData(
-      `${path}: a row group takes ${(bytes / 2 ** 30).toFixed(1)} GiB, and at most 1 GiB is read at once. Save the file with smaller groups, in Python: pandas.read_parquet(OLD).to_parquet(NEW, row_group_size=1000).`,
+      `${path}: a row group takes ${(bytes / 2 ** 30).toFixed(2)} GiB, and at most 1 GiB is read at once. Save the file with smaller groups, in Python: import pyarrow.parquet as pq; pq.write_table(pq.read_table(${JSON.stringify(path)}), "smaller.parquet", row_group_size=${smaller})`,
     );
 }
 

@@ -2,16 +2,18 @@
 import type { Field } from '../common/dataset.ts';
 import type { Example } from './column-profile.ts';
 import { forEachRow, type Table } from './table.ts';
-import { dateFeatures, dateOf, featuresOfDate } from './table-dates.ts';
+import { dateFeatures, dateOf, dateOfSerial, featuresOfDate } from './table-dates.ts';
 import { missingNumber, missingWord, normalized, numberOf, shortNumberOf, splitUnit } from './table-numbers.ts';
 import type { ColumnSchema } from './table-schema.ts';
 
 /** The number in a cell, or its date in milliseconds. NaN if it is missing, and undefined if the cell holds something else. */
-export function numberIn({ type, decimal, unit, dateOrder = 'mdy' }: ColumnSchema, cell: string): number | undefined {
+export function numberIn({ type, decimal, unit, isSerial, dateOrder = 'mdy' }: ColumnSchema, cell: string): number | undefined {
   const short = type === 'date' ? undefined : shortNumberOf(cell, decimal ?? '.');
   if (short !== undefined) return short;
   const text = normalized(cell);
   let number = type === 'date' ? dateOf(text, dateOrder) : numberOf(text, decimal ?? '.');
+  const days = isSerial && number === undefined ? numberOf(text, decimal ?? '.') : undefined;
+  if (days !== undefined) return dateOfSerial(days);
   if (number === undefined && unit !== undefined) {
     const parts = splitUnit(text);
     if (parts?.unit === unit) number = numberOf(parts.number, decimal ?? '.');
@@ -145,9 +147,10 @@ function readCategories({ schema, categories: known }: WantedColumn, rows: numbe
       // Without a target, categories that the training split lacks follow its own. With one, the model has no place for them.
       const names = known !== undefined && limit !== undefined ? known : [...new Set([...(known ?? []), ...own])];
       const numbers = new Map(names.map((name, number) => [name, number]));
-      const renumbered = all.map(({ name }) => numbers.get(name) ?? -1);
+      // The test split of UCI's Adult ends each row with a point.
+      const renumbered = all.map(({ name }) => numbers.get(name) ?? (known && numbers.get(name.replace(/\.$/, ''))) ?? -1);
       for (let row = 0; row < count; row += 1) values[row] = renumbered[values[row]!] ?? -1;
-      const others = all.filter(({ name }) => !numbers.has(name));
+      const others = all.filter(({ index }) => renumbered[index] === -1);
       const unread = others[0] && { line: others[0].line, cell: others[0].name, count: others.reduce((sum, each) => sum + each.count, 0) };
       return { schema, field: { shape: [], dtype: 'int32', names }, values: values.subarray(0, count), unread };
     },

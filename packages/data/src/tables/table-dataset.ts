@@ -18,7 +18,7 @@ import { endsWithLabel, hasLastLabel, isPixelTable, lastLabel, readPixels } from
 import { readTable } from './read-table.ts';
 import { firstRows, forEachRow, identityOf, quoted, refuseTable, type Table } from './table.ts';
 import { readColumns, type TableColumns } from './table-columns.ts';
-import { fieldNames, findColumns, type TableSchema, tableSchema, targetOf } from './table-schema.ts';
+import { fieldNames, findColumns, namesBy, type TableSchema, tableSchema, targetOf } from './table-schema.ts';
 
 export interface TableOptions extends Pick<DataRequest, 'table' | 'fields' | 'understood'> {
   readonly wanted?: DataKind | undefined;
@@ -153,7 +153,7 @@ async function openTestTable(paths: readonly string[], training: Dataset, { tabl
   const names = fieldNames(schema.columns);
   const indexes = findColumns(
     schema.columns.map(({ name }) => name),
-    table.names,
+    namesBy(schema, table),
   );
   const target = schema.columns.findIndex(({ role }) => role === 'target');
   const refuseUnanswered = (problem: string): never =>

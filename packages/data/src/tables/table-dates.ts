@@ -56,6 +56,9 @@ function dayOf(text: string, order: DateOrder): number | undefined {
   return undefined;
 }
 
+/** The milliseconds since 1970 of a date as Excel stores it, in days since 1900, to the second. */
+export const dateOfSerial = (days: number): number => Math.round((days - 25_569) * 86_400) * 1000;
+
 /** The `dateFeatures` of a date. */
 export function featuresOfDate(milliseconds: number): number[] {
   const date = new Date(milliseconds);

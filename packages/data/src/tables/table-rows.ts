@@ -130,7 +130,9 @@ export function layoutOf(path: string, start: string, understood?: Understanding
   // Rows of text have spaces too, but not the same number in each. A last column of names may follow a tab.
   const { missesSpaces } = formerMistakes(understood);
   const isWorse = ({ width, rows }: Candidate): boolean => width === 1 || (!missesSpaces && rows.every(hasListOfNumbers));
-  if (said === undefined && bySpaces.others === 0 && candidates.every(isWorse)) candidates.unshift(bySpaces);
+  // Tables that were aligned by hand have two tabs here and there.
+  const isAligned = candidates.every(({ others }) => others > 0) && bySpaces.rows.every(({ cells }) => cells.every(isNumeric));
+  if (said === undefined && bySpaces.others === 0 && (candidates.every(isWorse) || isAligned)) candidates.unshift(bySpaces);
   const fewest = Math.min(...candidates.map(({ others }) => others));
   const { separator, width, rows } = candidates.find(({ others }) => others === fewest)!;
   const own = rows.filter(({ line }) => said === undefined || line > 1);

@@ -1,5 +1,6 @@
 /** How a table is read: the type and the role of each column. A run stores this, and its test split and new rows are read by it. */
 import { z } from 'zod';
+import type { Header } from './table-rows.ts';
 
 const columnSchema = z.object({
   /** The column's name, as the table has it. */
@@ -15,6 +16,8 @@ const columnSchema = z.object({
   unit: z.string().optional(),
   /** Whether the categories are all numbers: they are sorted by size, and NA is missing. */
   isNumeric: z.literal(true).optional(),
+  /** Whether the dates are numbers, as Excel stores them: 45000 is 15 March 2023. */
+  isSerial: z.literal(true).optional(),
   /** Absent if no date of the column depends on it. */
   dateOrder: z.enum(['dmy', 'mdy']).optional(),
 });
@@ -67,4 +70,10 @@ export function findColumns(wanted: readonly string[], names: readonly string[])
   const exact = wanted.map(finder((name) => name));
   const findAlike = finder(bare);
   return exact.map((index, column) => (index < 0 ? findAlike(wanted[column]!) : index));
+}
+
+/** The names of another table's columns. One without names has those of the schema in their order, with or without the target. */
+export function namesBy({ columns }: TableSchema, { names, hasNames }: Pick<Header, 'names' | 'hasNames'>): readonly string[] {
+  const own = names.length < columns.length ? columns.filter(({ role }) => role !== 'target') : columns;
+  return hasNames || own.length !== names.length ? names : own.map(({ name }) => name);
 }

@@ -9,3 +9,6 @@ export const missesLinesInJson = (understood: Understanding | undefined): boolea
 
 /** Whether splits such as `main/train.jsonl` and `socratic/test.jsonl` are read as one text. */
 export const missesSplitsBelow = (understood: Understanding | undefined): boolean => readsAsIn(understood, '0.6.2');
+
+/** Whether a chat with the label false is learned, unless it is a prompt and a completion. */
+export const learnsDislikedChats = (understood: Understanding | undefined): boolean => readsAsIn(understood, '0.7.0');

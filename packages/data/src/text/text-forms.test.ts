@@ -99,7 +99,7 @@ test('what lies beside the books does not decide what they are', async () => {
 test('without a recipe, long texts beside as many pictures are books with covers, and short ones say something of the pictures', async () => {
   const book = 'word '.repeat(4000);
   assert.deepEqual(await describeData(await place({ 'a.txt': book, 'a.jpg': 'x' })), { kind: 'text', why: '1 text file' });
-  assert.deepEqual(await describeData(await place({ 'a.txt': 'A cat', 'a.jpg': 'x' })), { kind: 'pictures', why: '1 picture' });
+  assert.deepEqual(await describeData(await place({ 'a.txt': 'A cat', 'a.jpg': 'x' })), { kind: 'pictures', why: '1 image' });
 });
 
 test('notes with pictures beside them are texts, and numbers with tabs are a table whatever its name', async () => {

@@ -1,11 +1,11 @@
 /** Reads the texts of files: one of a plain text, and one of each JSON object or table's row, as data sets for fine-tuning have them. */
 import { nameFirst, shellWord } from '@lockstep/shared';
-import { firstRecords, recordsOf, startOfTable } from '../tables/records.ts';
+import { firstRecords, recordsOf } from '../tables/records.ts';
 import { cellOf } from '../tables/table.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Understanding } from '../common/understanding.ts';
 import { isNumeric, sampledRows } from '../tables/table-rows.ts';
-import { hasRecords, isTextTable, isTextual, readText, startOfText } from '../common/text-reader.ts';
+import { hasRecords, isTextTable, readText } from '../common/text-reader.ts';
 
 type TextRecord = Readonly<Record<string, unknown>>;
 
@@ -81,18 +81,6 @@ export async function holdsTexts(path: string): Promise<boolean> {
 function areMeasurements(records: readonly TextRecord[]): boolean {
   const holdsNumbers = (name: string): boolean => records.filter((record) => isNumeric(cellOf(record[name]))).length * 2 > records.length;
   return Object.keys(records[0]!).filter((name) => !/(^|[ _])id$|^column1$|^unnamed|index/i.test(name) && holdsNumbers(name)).length >= 3;
-}
-
-/** Whether a .txt file is a table of numbers with tabs, as spreadsheets save it. */
-export async function isTableInText(path: string): Promise<boolean> {
-  const table = /\.txt$/i.test(path) && isTextual(await startOfText(path)) ? await startOfTable(path) : undefined;
-  if (table === undefined || !table.layout.hasNames || table.layout.separator !== '\t') return false;
-  const cells = table.rows.flatMap((row) => row.cells);
-  return (
-    table.rows.length > 1 &&
-    table.rows.every((row) => row.cells.length === table.layout.names.length) &&
-    cells.filter(isNumeric).length * 2 >= cells.length
-  );
 }
 
 /** The mean length of a column's cells, in characters, above which it holds texts, not names or titles. */
@@ -190,13 +178,14 @@ function callsText(calls: unknown): string | undefined {
 function contentText(content: unknown): string | undefined {
   if (typeof content === 'string') return content;
   if (!Array.isArray(content)) return undefined;
-  const parts = content.map((part: unknown) => (typeof part === 'string' ? part : (part as TextRecord | null)?.['text']));
+  const textIn = ({ text, type, value }: TextRecord): unknown => text ?? (type === 'text' ? value : undefined);
+  const parts = content.map((part: unknown) => (typeof part === 'string' ? part : textIn(Object(part) as TextRecord)));
   return parts.every((part) => typeof part === 'string') ? parts.join('') : undefined;
 }
 
 /** Says what to do about a JSON object without a text, as the end of a message. */
 function recordAdvice(path: string, record: TextRecord, field: string): string {
-  const texts = Object.keys(record).filter((name) => typeof record[name] === 'string' && name !== 'rejected');
+  const texts = Object.keys(record).filter((name) => typeof record[name] === 'string' && name !== 'rejected' && name !== 'tools');
   const line = `{"${field}": "..."}`;
   if (texts.length === 0) return `Make it an object with its whole text, as in ${line}.`;
   const flag = `--fields ${shellWord(`tokens=${texts[0]}`)}`;

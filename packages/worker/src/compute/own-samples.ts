@@ -14,7 +14,16 @@ import {
   shardSizes,
   shardStarts,
 } from '@lockstep/shared';
-import { cachedSha256, createIdStream, createSampleReader, type DataRequest, type Dataset, fromStored, openDataset } from '@lockstep/data';
+import {
+  cachedSha256,
+  createIdStream,
+  createSampleReader,
+  type DataRequest,
+  type Dataset,
+  fromStored,
+  openDataset,
+  sha256ToCompare,
+} from '@lockstep/data';
 import type { Compute } from './compute.ts';
 import { ascending } from './shard-gradients.ts';
 
@@ -42,7 +51,7 @@ export async function requestOfRun(path: string): Promise<Partial<DataRequest>> 
 /** Opens the worker's own copy of the training data (`--data`) and hashes it. Throws `data-invalid`. */
 export async function openOwnData(request: Omit<DataRequest, 'split'>, log: Log): Promise<OwnData> {
   const dataset = await openDataset({ ...request, split: 'train' }, { say: log.info });
-  return { dataset, sha256: cachedSha256(dataset, false, log.info) };
+  return { dataset, sha256: sha256ToCompare(dataset, cachedSha256(dataset, false, log.info)) };
 }
 
 /** Wraps `compute` so that jobs with a `samplePosition` get their samples from the worker's own data. */

@@ -10,9 +10,10 @@ import {
   type Say,
   type Settings,
   settingsOf,
+  shellWord,
 } from '@lockstep/shared';
 import { checkBaseConfig, isLlamaFamily, type LoadedRecipe, loadRecipe } from '@lockstep/models';
-import { type Dataset, type Decision, describeData, givenData, isCaption, openDataset } from '@lockstep/data';
+import { classesOfRows, type Dataset, type Decision, describeData, givenData, isCaption, openDataset } from '@lockstep/data';
 import type { Options } from '../../options/option-table.ts';
 import { requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { givenBase } from '../initial-weights/bases.ts';
@@ -58,10 +59,12 @@ export async function chooseRecipe(
     const heldOut = data.fields.some(isCaption) ? await testSplit(options) : undefined;
     try {
       const described = withColumns(data, givenData(data, heldOut), { ...options, isWanted: 'bins' in defaults, secret, say });
-      const { given } = described;
       ({ statisticsNoise } = described);
       const named = options.recipe?.toLowerCase() ?? '';
-      if (/^([a-z]+-)?classifier$/.test(named) && given.data.label.classes === 1) refuseOneClass(named, data);
+      const isClassifier = /^([a-z]+-)?classifier$/.test(named);
+      const label = isClassifier ? classesOfRows(data) : undefined;
+      const given = label === undefined ? described.given : { ...described.given, data: { ...described.given.data, label } };
+      if (isClassifier && given.data.label.classes === 1) refuseOneClass(named, data);
       const settings = withFieldNames(settingsOf(defaults, options.set ?? [], 'the recipe'), data);
       const predict = given.target?.field ?? options.target;
       return { ...given, settings: predict !== undefined && 'predict' in defaults ? { ...settings, predict } : settings };
@@ -119,11 +122,14 @@ async function loadOnBase(name: string, give: Give, base: GivenBase, place: stri
 }
 
 /** With one class, every answer would be right. */
-function refuseOneClass(recipe: string, { source, decisions = [] }: Dataset): never {
+function refuseOneClass(recipe: string, { source, fields, decisions = [] }: Dataset): never {
   const unused = decisions.find(({ topic }) => topic === 'unused')?.summary;
+  const image = fields.find(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) > 1);
+  const label = fields.find(({ name, shape }) => name !== 'label' && elementCount(shape) === 1);
+  const inFields = image && label && `If ${label.name} holds them, give --fields ${shellWord(`image=${image.name},label=${label.name}`)}.`;
   throw new LockstepError(
     'data-invalid',
-    `The recipe '${recipe}' needs two classes or more, and ${source} has fewer. ${unused ?? 'Put the samples of each class into a folder, or say where the labels are with --labels or --fields label=NAME.'}`,
+    `The recipe '${recipe}' needs two classes or more, and ${source} has fewer. ${unused ?? inFields ?? 'Put the samples of each class into a folder, or say where the labels are with --labels or --fields label=NAME.'}`,
   );
 }
 

@@ -96,7 +96,7 @@ export function admit(state: State, worker: Worker, event: Extract<Event, { type
     return refuse(state, peer, 'numerics-mismatch', reason);
   }
   if (dataSha256 !== undefined && dataSha256 !== state.plan.dataSha256) {
-    const reason = `Its --data is not the data of the run (SHA-256 ${dataSha256.slice(0, 12)}, the run has ${state.plan.dataSha256?.slice(0, 12)}). Give it a copy of the coordinator's, with the same --picture-size, --fields, --hold-out and --folders, or leave --data out.`;
+    const reason = `Its --data is not the data of the run (SHA-256 ${dataSha256.slice(0, 12)}, the run has ${state.plan.dataSha256?.slice(0, 12)}). Give it a copy of the coordinator's, with the same --picture-size, --fields, --hold-out and --folders, or leave --data out. With --run-config, it reads the data as the run does.`;
     return refuse(state, peer, 'data-invalid', reason);
   }
   worker.isReady = true;

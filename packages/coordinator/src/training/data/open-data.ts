@@ -14,6 +14,7 @@ import {
   type Decision,
   fieldOf,
   isBlackAndWhite,
+  sha256ToCompare,
   openDataset,
   readsPackedRows,
   sentenceOf,
@@ -164,10 +165,11 @@ function listener(say: Say): { readonly flaw: () => string | undefined; readonly
 }
 
 function infoOf(
-  { source, count, fields, decisions, chats }: Dataset,
+  dataset: Dataset,
   filesSha256: string,
   inputs: readonly DataInput[],
 ): DatasetInfo & Pick<OpenData, 'filesSha256' | 'decisions' | 'chats'> {
+  const { source, count, fields, decisions, chats } = dataset;
   // Earlier versions read `true` as 1 of 255, which was other data.
   const isOther = inputs.some((input) => {
     const field = fieldOf(input, { fields });
@@ -179,7 +181,7 @@ function infoOf(
     fields,
     decisions,
     chats,
-    filesSha256,
+    filesSha256: sha256ToCompare(dataset, filesSha256),
     sha256: isOther ? sha256(`${filesSha256} with white for true`) : filesSha256,
   };
 }

@@ -4,13 +4,11 @@ import type { PictureFormat } from './format.ts';
 export const bmp: PictureFormat = {
   ending: 'bmp',
   signature: /^BM/,
-  // The height is negative if the first row is the top one.
-  header: (bytes) => ({
-    width: bytes.readUInt32LE(18),
-    height: Math.abs(bytes.readInt32LE(22)),
-    isGrey: hasGreyPalette(bytes),
-    orientation: 1,
-  }),
+  header(bytes) {
+    if (bytes.readUInt32LE(14) === 12) throw new Error('it is a BMP of OS/2; ImageMagick converts it: mogrify -format png FILE');
+    // The height is negative if the first row is the top one.
+    return { width: bytes.readUInt32LE(18), height: Math.abs(bytes.readInt32LE(22)), isGrey: hasGreyPalette(bytes), orientation: 1 };
+  },
   async load() {
     const { decode } = await import('bmp-ts');
     return (bytes) => {
