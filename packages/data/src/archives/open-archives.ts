@@ -1,17 +1,7 @@
 /** Decides whether the archives in a folder are its data, and lists their files in their place. */
-import {
-  archiveEnding,
-  baseOf,
-  bytesOf,
-  type FileList,
-  isPicture,
-  type ListedFile,
-  listFiles,
-  withoutEnding,
-} from '../common/file-list.ts';
+import { archiveEnding, isAbout, isJson, isPicture, isTable, isText } from '../common/file-kinds.ts';
+import { baseOf, bytesOf, type FileList, type ListedFile, listFiles, withoutEnding } from '../common/file-list.ts';
 import type { DataKind } from '../common/data-kind.ts';
-import { isTable } from '../common/split-names.ts';
-import { isAbout, isJson, isText } from '../common/text-reader.ts';
 import { isArchive, type Unpack } from './unpack.ts';
 
 /** The archives that hold the data. None if the files beside them do: people keep an archive after they have unpacked it. */

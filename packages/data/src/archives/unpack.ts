@@ -6,12 +6,11 @@ import { closeSync, existsSync, mkdirSync, openSync, readdirSync, renameSync, rm
 import { basename, dirname, join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { LockstepError, sha256 } from '@lockstep/shared';
-import { writingToCache } from '../common/cache-writing.ts';
-import { cacheFolder, makeCacheFolder } from '../common/cache.ts';
+import { cacheFolder, makeCacheFolder, writingToCache } from '../common/cache.ts';
 import { unpackingLimit as limit } from '../common/data-file.ts';
-import { archiveEnding, type ListedFile } from '../common/file-list.ts';
+import { archiveEnding, isParquet } from '../common/file-kinds.ts';
+import type { ListedFile } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import { isParquet } from '../common/text-reader.ts';
 import { sized } from '../common/wording.ts';
 import { pictureColumns, unpackParquet } from './parquet-pictures.ts';
 import { unpackTar } from './tar.ts';

@@ -1,7 +1,7 @@
 /** The user's cache folder, which keeps results that take long to compute. Without it, they are computed again. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { cacheFolderOfUser, sha256, shellWord } from '@lockstep/shared';
+import { cacheFolderOfUser, LockstepError, sha256, shellWord } from '@lockstep/shared';
 import type { Dataset } from './dataset.ts';
 
 export function cacheFolder(name: string): string {
@@ -42,4 +42,16 @@ export function cachedSha256(
     // The next run computes it again.
   }
   return computed;
+}
+
+/** Runs `work`, and throws `disk` if it fails. `failure`: what could not be done, and where. */
+export function writingToCache(failure: string, work: () => void): void {
+  try {
+    work();
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    const reason = code === 'ENOSPC' || code === 'EDQUOT' ? 'the disk is full' : message;
+    const advice = 'Make room there, or name a folder on another disk with XDG_CACHE_HOME';
+    throw new LockstepError('disk', `${failure}: ${reason}. ${advice}.`, { cause });
+  }
 }

@@ -73,11 +73,6 @@ export const folderOf = (name: string): string => name.slice(0, name.lastIndexOf
 export const baseOf = (name: string): string => name.slice(name.lastIndexOf('/') + 1);
 export const withoutEnding = (name: string): string => name.replace(/(?<=[^/])\.[^./]*$/, '');
 
-/** Whether a file is an image, by the ending of its name. TIFF is among them to be refused, not passed over. */
-export const isPicture = (name: string): boolean => /\.(png|jpe?g|jpe|jfif|webp|gif|bmp|tiff?|heic|heif|avif)$/i.test(name);
-
-export const archiveEnding = /\.(zip|tar|tgz|tar\.gz)$/i;
-
 /** Groups items by a key, in the order of their first items. */
 export function grouped<Item, Key>(items: Iterable<Item>, keyOf: (item: Item) => Key): Map<Key, Item[]> {
   const groups = new Map<Key, Item[]>();

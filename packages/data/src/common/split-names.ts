@@ -1,10 +1,6 @@
 /** Recognises the names of splits: `train/`, `Testing/`, `x_train`, `val_images`. */
 import { basename, dirname, join } from 'node:path';
-import { adviceToRead } from './cache.ts';
 import type { Split } from './dataset.ts';
-import type { Folder } from './folder.ts';
-import { refuseData } from './refuse-data.ts';
-import { isParquet, isWorkbook } from './text-reader.ts';
 
 export type Part = Split | 'validation';
 
@@ -60,35 +56,4 @@ export function testFileBeside(path: string, files: readonly string[]): string |
 /** The part of the data from which a split is read. The test split can be read from the validation part if there is no test part. */
 export function partFor(split: Split, there: readonly (Part | undefined)[]): Part | undefined {
   return (split === 'test' ? (['test', 'validation'] as const) : (['train'] as const)).find((part) => there.includes(part));
-}
-
-const isCsv = (name: string): boolean => /\.(csv|tsv|tab|data)(\.gz)?$/i.test(name);
-export const isTable = (name: string): boolean => isCsv(name) || isParquet(name) || isWorkbook(name);
-
-/** Whether a table has the name of a split, so that it is data. Others may describe the images or texts beside them. */
-export const isTableOfSplit = (name: string): boolean => isTable(name) && partOfFile(name) !== undefined;
-
-/** Lists the tables of a split in a folder. Those without a split's name are for training, or for the folder's split (`isOfSplit`). */
-export function tablesOf({ path, files }: Folder, split: Split, isOfSplit: boolean): string[] {
-  // Beside a CSV file, others are copies of it, or describe its columns.
-  const tables = files.filter(files.some(isCsv) ? isCsv : files.some(isParquet) ? isParquet : isWorkbook);
-  const part = partFor(split, tables.map(partOfFile));
-  if (part === undefined && split !== 'train' && !isOfSplit) return tables.flatMap((name) => testFileBeside(join(path, name), files) ?? []);
-  return tables.filter((name) => partOfFile(name) === part).map((name) => join(path, name));
-}
-
-/** Finds the table of a split in a folder: one file, or shards of Parquet, whose names differ in numbers and hashes alone. */
-export function tableFor(folder: Folder, split: Split, isOfSplit: boolean): string[] | undefined {
-  const paths = tablesOf(folder, split, isOfSplit);
-  const names = paths.map((path) => basename(path));
-  const areShards = names.every(isParquet) && new Set(names.map((name) => name.replaceAll(/[\da-f]*\d[\da-f]*/g, '0'))).size === 1;
-  if (paths.length > 1 && !areShards) refuseSeveralTables(folder.path, paths);
-  return paths.length === 0 ? undefined : paths;
-}
-
-export function refuseSeveralTables(folder: string, paths: readonly string[]): never {
-  const names = paths.map((path) => basename(path));
-  refuseData(
-    `${folder} holds several tables${partOfFile(names[0]!) === undefined ? '' : ' for one split'}: ${names.join(', ')}. Name one: ${adviceToRead(paths[0]!)}.`,
-  );
 }

@@ -1,4 +1,4 @@
-/** Recognises files of text and decodes them: UTF-8 or UTF-16, with any line ends. Decoded lines end with \n, the last one too. */
+/** Decodes files of text: UTF-8 or UTF-16, with any line ends. Decoded lines end with \n, the last one too. */
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -7,26 +7,8 @@ import { TextDecoder } from 'node:util';
 import { createGunzip } from 'node:zlib';
 import { encodingOf, shellWord, unixAdvice } from '@lockstep/shared';
 import { unpackingLimit } from './data-file.ts';
+import { isGzipText } from './file-kinds.ts';
 import { refuseData, unreadable } from './refuse-data.ts';
-
-export const isPlainText = (name: string): boolean => /\.(txt(\.gz)?|md)$/i.test(name);
-export const isJsonLines = (name: string): boolean => /\.(jsonl|ndjson)(\.gz)?$/i.test(name);
-export const isJson = (name: string): boolean => /\.json(\.gz)?$/i.test(name);
-export const isGzipText = (name: string): boolean => /\.(txt|jsonl?|ndjson)\.gz$/i.test(name);
-export const isParquet = (name: string): boolean => /\.(parquet|pq)$/i.test(name);
-/** Excel keeps a file called ~$NAME beside a workbook that is open. */
-export const isWorkbook = (name: string): boolean => /\.xls[xm]$/i.test(name) && !basename(name).startsWith('~$');
-export const isText = (name: string): boolean => isPlainText(name) || isJsonLines(name);
-
-/** Whether a table can be read as texts, one for each row. Files that end in `.data` may be texts of another format. */
-export const isTextTable = (name: string): boolean => /\.(csv|tsv|tab)$/i.test(name) || isParquet(name) || isWorkbook(name);
-
-/** Whether a file holds several texts, in JSON objects or in rows. Others are one text each. */
-export const hasRecords = (name: string): boolean => isJsonLines(name) || isJson(name) || isTextTable(name);
-
-/** Whether a file describes the data beside it, as a README or a licence does. */
-export const isAbout = (name: string): boolean =>
-  /^(read[ _-]?me|licen[cs]e|copying|notice|authors|credits|citation|change(s|log)|contributing)\b/i.test(name);
 
 /** Whether a text begins with an object on each line. Many such files are called .json. */
 export const areLinesOfJson = (start: string): boolean => /^\s*\{.*\}\s*\n\s*\{/.test(start);

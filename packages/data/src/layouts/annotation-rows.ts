@@ -1,9 +1,10 @@
 /** Reads the rows of a file that may describe samples, in the shapes that published data sets and other trainers give such files. */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
-import { isPicture, type ListedFile } from '../common/file-list.ts';
+import { isJson, isPicture } from '../common/file-kinds.ts';
+import type { ListedFile } from '../common/file-list.ts';
 import { readingFrom, refuseData } from '../common/refuse-data.ts';
-import { areLinesOfJson, isJson, readText, startOfText } from '../common/text-reader.ts';
+import { areLinesOfJson, readText, startOfText } from '../common/text-reader.ts';
 import { sized } from '../common/wording.ts';
 import { recordsOf } from '../tables/records.ts';
 

@@ -1,8 +1,8 @@
 /** Finds the files that describe samples: tables whose rows name them, and sidecars, of which each sample has its own (`cat.txt`). */
 import { LockstepError } from '@lockstep/shared';
-import { baseOf, folderOf, grouped, isPicture, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import { isAbout, isPicture } from '../common/file-kinds.ts';
 import { partIn } from '../common/split-names.ts';
-import { isAbout } from '../common/text-reader.ts';
 import { jsonOf, type Row, rowsOf, rowsOfLines, textsOf, wholeText } from './annotation-rows.ts';
 import { createMatcher, type MatchFile } from './file-matcher.ts';
 

@@ -1,6 +1,7 @@
 /** Finds the sample that a cell of a table names. The files may have been moved, renamed or converted since the table was written. */
 import { posix } from 'node:path';
-import { baseOf, folderOf, grouped, isPicture, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import { isPicture } from '../common/file-kinds.ts';
 import { partIn } from '../common/split-names.ts';
 
 /** `table`: the name of the file that has the cell. Undefined unless exactly one sample fits best. */

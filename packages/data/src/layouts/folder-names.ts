@@ -1,7 +1,7 @@
 /** What the folders above a sample say: without shards, endings of archives, and folders that repeat the name of the one above. */
-import { archiveEnding, folderOf, type ListedFile } from '../common/file-list.ts';
+import { archiveEnding, isParquet } from '../common/file-kinds.ts';
+import { folderOf, type ListedFile } from '../common/file-list.ts';
 import { partIn } from '../common/split-names.ts';
-import { isParquet } from '../common/text-reader.ts';
 
 /** Matches numbered archives: `00017`, `images_2`. ImageNet has an archive for each class, such as `n01440764`. */
 const shard = /^(?!n\d{8}$)(.*\d{2}|.*(part|shard|chunk|batch|images|data|train|test|val)[ _-]?\d)$/i;

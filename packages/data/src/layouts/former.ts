@@ -1,7 +1,8 @@
 /** How earlier versions found images, their classes and their captions, for the runs that they began. Not to be improved. */
 import { basename, dirname, extname, join, posix } from 'node:path';
 import type { FolderMeaning } from '../common/data-request.ts';
-import { isPicture, listedFile } from '../common/file-list.ts';
+import { isPicture } from '../common/file-kinds.ts';
+import { listedFile } from '../common/file-list.ts';
 import { type Folder, foldersBelow, foldersIn, readFolder } from '../common/folder.ts';
 import { partFor, partOfFolder } from '../common/split-names.ts';
 import { readsAsIn, type Understanding } from '../common/understanding.ts';

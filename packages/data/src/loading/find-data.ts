@@ -7,15 +7,15 @@ import { refuseData } from '../common/refuse-data.ts';
 import { openTable } from '../tables/table-dataset.ts';
 import type { DataKind } from '../common/data-kind.ts';
 import type { Dataset, Split } from '../common/dataset.ts';
-import { isPicture } from '../common/file-list.ts';
+import { adviceOn, formatsRead, isAbout, isOtherFormat, isParquet, isPicture, isTable, isText } from '../common/file-kinds.ts';
 import { type Folder, foldersBelow, foldersIn, readFolder } from '../common/folder.ts';
 import { isIdx, openIdxDirectory, openIdxOf } from '../arrays/idx-dataset.ts';
 import { openModule } from './module-dataset.ts';
 import { openNpy, openNpyFolder, openNpz, openNpzFiles } from '../arrays/npy-dataset.ts';
-import { splitFolders } from './split-folders.ts';
-import { isTable, isTableOfSplit, partIn, partOfFolder, tableFor, tablesOf, testFileBeside, testNamesFor } from '../common/split-names.ts';
+import { isTableOfSplit, splitFolders, tableFor, tablesOf } from './split-files.ts';
+import { partIn, partOfFolder, testFileBeside, testNamesFor } from '../common/split-names.ts';
 import { type Search, textFile, type TextFiles, textsInFolder } from '../text/text-files.ts';
-import { isAbout, isParquet, isText, isTextual, startOfText } from '../common/text-reader.ts';
+import { isTextual, startOfText } from '../common/text-reader.ts';
 import { holdsTexts } from '../text/texts-of-files.ts';
 import { isTableInText } from '../tables/tables-in-text.ts';
 
@@ -24,31 +24,8 @@ export type FoundData =
   | { readonly format: 'arrays'; readonly paths: readonly string[]; open(): Promise<Dataset> }
   | { readonly format: 'text'; readonly texts: TextFiles };
 
-const formats =
-  'a folder of images, of IDX files (train-images-idx3-ubyte), of .npy files, or of CIFAR-10 or CIFAR-100 (binary version); a .npy or .npz file; a .csv, .parquet or .xlsx table; a .txt, .md or .jsonl file of text, or a folder of them; a .zip or .tar archive of any of these; or a module (.mjs)';
-
 /** A file of CIFAR-10's version for Python. */
 const pythonBatch = 'data_batch_1';
-
-/** Formats of data sets that are not read, and what to do instead. */
-const otherFormats: readonly (readonly [RegExp, string])[] = [
-  [/\.(arrow|feather)$/i, 'Save the table as Parquet, and give --data that file'],
-  [/\.(xls|ods|numbers|arff|sqlite3?|db|rda|rds|rdata|sav|dta)$/i, 'Save the table as CSV, and give --data that file'],
-  [/\.(tfrecords?|h5|hdf5|mat|pkl|pickle)$/i, 'Download the data in another format, or save its arrays with numpy.savez'],
-];
-
-export const isOtherFormat = (name: string): boolean => otherFormats.some(([pattern]) => pattern.test(name));
-
-/** Files that are not read, and what to do instead. */
-const notRead: readonly (readonly [RegExp, string])[] = [
-  ...otherFormats,
-  [/\.(pdf|docx?|odt|epub|rtf|mobi)$/i, 'Save the document as plain text (.txt), and give --data that file'],
-  [/\.(gz|7z|rar|xz|bz2|zst)$/i, 'Of archives, zip, tar and tar.gz are read. Unpack this one, and give --data what it holds'],
-  [/\.(zip|tar|tgz)$/i, 'Give --data the archive itself'],
-];
-
-/** What to do about a file that is not read. */
-export const adviceOn = (name: string): string => notRead.find(([pattern]) => pattern.test(name))?.[1] ?? `--data takes ${formats}`;
 
 /** Finds the texts in a folder. Undefined if it has none, or if they only describe other data. */
 export async function findTexts(search: Search): Promise<TextFiles | undefined> {
@@ -62,8 +39,9 @@ async function holdsText({ path, wanted, table, understood }: Search): Promise<b
   if (isText(path)) return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path, understood));
   if (wanted === 'pictures' || wanted === 'numbers' || isIdx(basename(path)) || /\.(np[yz]|m?js|(?<!json\.)gz)$/i.test(path)) return false;
   if (isTable(path)) return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path));
-  if (wanted === undefined && ((understood === undefined && isOtherFormat(path)) || (await isTableInText(path, understood)))) return false;
-  return isTextual(await startOfText(path));
+  if (!isTextual(await startOfText(path))) return false;
+  // A stored run may have begun on an ARFF file as text.
+  return wanted === 'text' || !((isOtherFormat(path) && understood === undefined) || (await isTableInText(path, understood)));
 }
 
 const arrays = (paths: readonly string[], open: () => Promise<Dataset>): FoundData => ({ format: 'arrays', paths, open });
@@ -74,15 +52,15 @@ export async function findFile(search: Search): Promise<FoundData> {
   const isFile = (await stat(path)).isFile();
   if (isFile && (await holdsText(search))) return { format: 'text', texts: await textFile(search) };
   if (isIdx(basename(path))) return arrays([path], () => openIdxOf(path, split));
+  if (/\.npz$/i.test(path)) return arrays([path], () => openNpz(path, split, understood));
+  if (/\.npy$/i.test(path)) return split === 'train' ? arrays([path], () => openNpy(path, understood)) : noTestFile(path);
+  if (/\.m?js$/i.test(path)) return arrays([path], () => openModule(path, split));
   if (isTable(path) || isText(path) || (isFile && !isOtherFormat(path) && (await isTableInText(path, understood)))) {
     const test = testNamesFor(path).length > 0 ? testFileBeside(path, (await readFolder(dirname(path))).files) : undefined;
     if (split === 'train') return arrays([path], () => openTable([path], { ...search, test: test === undefined ? [] : [test] }));
     const paths = [test ?? noTestFile(path)];
     return arrays(paths, () => openTable(paths, { ...search, training: [path] }));
   }
-  if (/\.npz$/i.test(path)) return arrays([path], () => openNpz(path, split, understood));
-  if (/\.npy$/i.test(path)) return split === 'train' ? arrays([path], () => openNpy(path, understood)) : noTestFile(path);
-  if (/\.m?js$/i.test(path)) return arrays([path], () => openModule(path, split));
   return refuseData(`${path}: this file is not a data set. ${adviceOn(path)}.`);
 }
 
@@ -140,7 +118,7 @@ async function refuseFolder(folder: Folder, archives: readonly string[], isOfSpl
     );
   }
   const found = await findDeeper(folder);
-  if (found === undefined) return fail(`there is no data set in this directory. --data takes ${formats}`);
+  if (found === undefined) return fail(`there is no data set in this directory. --data takes ${formatsRead}`);
   const advice = isOfSplit ? `Move what is in there to ${path}` : `Give ${adviceToRead(found)}`;
   return fail(`there is no data set in this directory itself, but in ${found}. ${advice}`);
 }

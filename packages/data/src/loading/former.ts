@@ -1,8 +1,7 @@
 /** How 0.6.2 and earlier versions found the data in a folder, for the runs that they began. Not to be improved. */
 import { basename } from 'node:path';
 import { type Folder, readFolder } from '../common/folder.ts';
-import { isTable } from '../common/split-names.ts';
-import { isGzipText, isText } from '../common/text-reader.ts';
+import { isGzipText, isTable, isText } from '../common/file-kinds.ts';
 import { readsAsIn } from '../common/understanding.ts';
 import { formerPictures } from '../layouts/former.ts';
 import { findInFolder, findTexts, isArrays } from './find-data.ts';

@@ -3,20 +3,20 @@ import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type DataInput, LockstepError, type RealSpec, realRows, elementCount } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
-import { isPicture, listFiles } from '../common/file-list.ts';
-import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
-import { isTable } from '../common/split-names.ts';
-import { hasRecords, isTextual, startOfText } from '../common/text-reader.ts';
+import { hasRecords, isPicture, isTable } from '../common/file-kinds.ts';
+import { listFiles } from '../common/file-list.ts';
+import { refuseData, unreadable } from '../common/refuse-data.ts';
+import { isTextual, startOfText } from '../common/text-reader.ts';
 import { storedValue } from '../common/understanding.ts';
 import { sizeGiven } from '../images/picture-size.ts';
 import { readPicture } from '../images/read-picture.ts';
 import { withMarksOf } from '../tables/decimal-marks.ts';
-import { type ModelColumn, modelColumns, type ModelSample, positionsOf, sampleOfRow } from '../tables/new-rows.ts';
+import { modelColumns, type ModelSample, positionsOf, sampleOfRow, withNames } from '../tables/new-rows.ts';
 import { hasLastLabel, pixelsOfRow } from '../tables/pixel-table.ts';
 import { readTable } from '../tables/read-table.ts';
 import { cellOf, type Table } from '../tables/table.ts';
 import type { Row } from '../tables/table-rows.ts';
-import { namesBy, type TableSchema, tableSchema } from '../tables/table-schema.ts';
+import { tableSchema } from '../tables/table-schema.ts';
 
 export interface NewSample {
   /** Where the sample is, for messages: 'line 3', or the name of an image's file. */
@@ -51,20 +51,6 @@ export function sampleSourceFor(inputs: readonly DataInput[], training: Training
 async function isTableFile(path: string): Promise<boolean> {
   const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
   return facts.isFile() && (isTable(path) || (!hasRecords(path) && isTextual(await startOfText(path))));
-}
-
-/** The table with the names of its columns, also if it has none. Among few rows, a first one of categories may have looked like names. */
-function withNames(table: Table, schema: TableSchema, columns: readonly ModelColumn[]): Table {
-  const isCategory = (name: string): boolean => columns.some(({ categories }) => categories.has(name));
-  const isRow = table.hasNames && table.names.some(isCategory) && schema.columns.every(({ name }, index) => name === `column${index + 1}`);
-  if (table.hasNames && !isRow) return table;
-  const names = namesBy(schema, { names: table.names, hasNames: false });
-  const note = `The first row of ${table.path} has no names: its columns are read as ${shortList(names)}.`;
-  async function* portions(): AsyncGenerator<Iterable<Row>> {
-    if (isRow) yield [{ line: 1, cells: table.names }];
-    yield* table.portions();
-  }
-  return { ...table, names, notes: [...table.notes, note], portions };
 }
 
 function rowSource(inputs: readonly DataInput[], { understood, fields }: Training): SampleSource {

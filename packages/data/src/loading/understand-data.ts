@@ -14,23 +14,23 @@ import {
   commonFolder,
   type FileList,
   folderOf,
-  isPicture,
-  type ListedFile,
   listedFile,
+  type ListedFile,
   listFiles,
   matching,
   withoutEnding,
 } from '../common/file-list.ts';
+import { adviceOn, isAbout, isOtherFormat, isOtherImage, isPicture, isTable } from '../common/file-kinds.ts';
 import { refuseData, unreadable } from '../common/refuse-data.ts';
-import { isTable, partIn, partOfFolder, refuseSeveralTables, testNamesFor } from '../common/split-names.ts';
-import { isAbout } from '../common/text-reader.ts';
+import { partIn, partOfFolder, testNamesFor } from '../common/split-names.ts';
+import { refuseSeveralTables } from './split-files.ts';
 import { type Decision, readsAsIn, storedValue } from '../common/understanding.ts';
 import { fileGroups, someFiles } from '../common/wording.ts';
 import { layoutOf, type Survey, surveyOf } from '../layouts/layout.ts';
 import type { SampleSets } from '../layouts/sample-set.ts';
 import { tablesAmong } from '../tables/tables-in-text.ts';
 import type { Search } from '../text/text-files.ts';
-import { adviceOn, findFile, findInFolder, findTexts, type FoundData, isArrays, isOtherFormat } from './find-data.ts';
+import { findFile, findInFolder, findTexts, type FoundData, isArrays } from './find-data.ts';
 import { findFormerly } from './former.ts';
 
 export interface DataSearch extends Search, DataChoices {
@@ -130,7 +130,7 @@ function only(list: FileList, { include, path }: DataSearch): FileList {
 
 /** Refuses data that is mostly images of a format that is not read: the tables beside them only describe them. */
 function checkNoOtherPictures(files: readonly ListedFile[], path: string): void {
-  const unread = files.filter(({ name }) => /\.(p[bgpn]m|jp2|jxl|tga|exr|dcm|hif|mpo)$/i.test(name));
+  const unread = files.filter(({ name }) => isOtherImage(name));
   if (2 * bytesOf(unread) > bytesOf(files))
     refuseData(
       `${path} holds images in a format that is not read: ${someFiles(unread)}. ImageMagick converts them: mogrify -format png FILE.`,

@@ -1,11 +1,12 @@
 /** Turns new rows into the inputs of a trained model, in the way in which its training rows were read. Columns are found by name. */
 import { type DataInput, elementCount, LockstepError, type NumberSpec, standardized } from '@lockstep/shared';
 import { refuseData, shortList } from '../common/refuse-data.ts';
-import { quoted } from './table.ts';
+import { quoted, type Table } from './table.ts';
 import { categoryIn, numberIn } from './table-columns.ts';
 import { dateFeatures, featuresOfDate } from './table-dates.ts';
 import { splitUnit } from './table-numbers.ts';
-import { type ColumnSchema, fieldNames, findColumns, type TableSchema } from './table-schema.ts';
+import type { Row } from './table-rows.ts';
+import { type ColumnSchema, fieldNames, findColumns, namesBy, type TableSchema } from './table-schema.ts';
 
 /** A sample as the functions of a recipe get it. */
 export interface ModelSample {
@@ -44,6 +45,20 @@ export function modelColumns(inputs: readonly DataInput[], table: TableSchema | 
     );
     return { spec, schema, isAssumed: stored === undefined, categories };
   });
+}
+
+/** The table with the names of its columns, also if it has none. Among few rows, a first one of categories may have looked like names. */
+export function withNames(table: Table, schema: TableSchema, columns: readonly ModelColumn[]): Table {
+  const isCategory = (name: string): boolean => columns.some(({ categories }) => categories.has(name));
+  const isRow = table.hasNames && table.names.some(isCategory) && schema.columns.every(({ name }, index) => name === `column${index + 1}`);
+  if (table.hasNames && !isRow) return table;
+  const names = namesBy(schema, { names: table.names, hasNames: false });
+  const note = `The first row of ${table.path} has no names: its columns are read as ${shortList(names)}.`;
+  async function* portions(): AsyncGenerator<Iterable<Row>> {
+    if (isRow) yield [{ line: 1, cells: table.names }];
+    yield* table.portions();
+  }
+  return { ...table, names, notes: [...table.notes, note], portions };
 }
 
 /** The position of each of the model's columns among `names`. Throws `data-invalid`, beginning with `subject`, if one is not there. */

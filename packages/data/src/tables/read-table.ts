@@ -1,5 +1,5 @@
 /** Chooses the reader of a table by the name of its file. */
-import { isParquet, isWorkbook } from '../common/text-reader.ts';
+import { isParquet, isWorkbook } from '../common/file-kinds.ts';
 import type { Understanding } from '../common/understanding.ts';
 import { readCsvTable } from './csv-table.ts';
 import { readParquetTable } from './parquet-table.ts';

@@ -6,7 +6,8 @@ import { formerMistakes } from '../former/tables.ts';
 import { openParquet } from './parquet.ts';
 import { createRowReader, filled, type Header, layoutOf, type Row, sampledRows, type TableLayout } from './table-rows.ts';
 import { readXlsxTable } from './xlsx-table.ts';
-import { areLinesOfJson, isJson, isJsonLines, isParquet, isWorkbook, readText, startOfText } from '../common/text-reader.ts';
+import { areLinesOfJson, readText, startOfText } from '../common/text-reader.ts';
+import { isJson, isJsonLines, isParquet, isWorkbook } from '../common/file-kinds.ts';
 
 interface FileRecord {
   /** A value of JSON, or an object with the cells of a table's row, by the names of their columns. */

@@ -131,7 +131,8 @@ export function layoutOf(path: string, start: string, understood?: Understanding
   const { missesSpaces } = formerMistakes(understood);
   const isWorse = ({ width, rows }: Candidate): boolean => width === 1 || (!missesSpaces && rows.every(hasListOfNumbers));
   // Tables that were aligned by hand have two tabs here and there.
-  const isAligned = candidates.every(({ others }) => others > 0) && bySpaces.rows.every(({ cells }) => cells.every(isNumeric));
+  const isAligned =
+    start.includes('\t\t') && candidates.every(({ others }) => others > 0) && bySpaces.rows.every(({ cells }) => cells.every(isNumeric));
   if (said === undefined && bySpaces.others === 0 && (candidates.every(isWorse) || isAligned)) candidates.unshift(bySpaces);
   const fewest = Math.min(...candidates.map(({ others }) => others));
   const { separator, width, rows } = candidates.find(({ others }) => others === fewest)!;

@@ -53,6 +53,13 @@ test('sums and a list of numbers are text, and ARFF is not', async () => {
   for (const path of [folder, join(folder, 'rice.arff')]) await assert.rejects(describeData(path), refused(/Save the table as CSV/));
 });
 
+test('a module with rows of numbers is a module', async () => {
+  const split = '{ length: 1, read: () => ({ x: Float32Array.of(rows[0][1]) }) }';
+  const code = `const rows = [\n${lines(() => '[1, 2, 3, 4, 5, 6, 7, 8],')}];\nexport default { fields: { x: { shape: [], dtype: 'float32' } }, splits: { train: ${split} } };`;
+  const path = join(await folderWith({ 'a.mjs': code }), 'a.mjs');
+  assert.deepEqual(valuesOf(await openDataset({ path, split: 'train' })), [2]);
+});
+
 test('a point at the end of the classes of a test split means nothing', async () => {
   const people = (end: string): string => lines((row) => `${row * 3}, ${row / 2}, ${row % 3 === 0 ? '>50K' : '<=50K'}${end}`);
   const path = await folderWith({ 'adult.data': people(''), 'adult.test': `|1x3 Cross validator\n${people('.')}` });

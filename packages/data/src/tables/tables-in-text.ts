@@ -1,6 +1,7 @@
 /** Recognises tables of numbers whose file names do not tell it: `banknotes.txt`, `airfoil.dat`, `pendigits.tra`. */
 import { bytesOf, type ListedFile } from '../common/file-list.ts';
-import { hasRecords, isTextual, startOfText } from '../common/text-reader.ts';
+import { hasRecords } from '../common/file-kinds.ts';
+import { isTextual, startOfText } from '../common/text-reader.ts';
 import type { Understanding } from '../common/understanding.ts';
 import { formerMistakes } from '../former/tables.ts';
 import { startOfTable } from './records.ts';
@@ -28,7 +29,8 @@ const mostFiles = 64;
 export async function tablesAmong(files: readonly ListedFile[], understood?: Understanding): Promise<ListedFile[]> {
   if (files.length > mostFiles || formerMistakes(understood).missesTablesInText) return [];
   const [tables, texts]: [ListedFile[], ListedFile[]] = [[], []];
-  for (const file of files) {
+  // Pipes and broken links have no size.
+  for (const file of files.filter(({ size }) => size > 0)) {
     if (await isTableInText(file.path)) tables.push(file);
     else if (isTextual(await startOfText(file.path))) texts.push(file);
   }

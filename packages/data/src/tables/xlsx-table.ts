@@ -68,7 +68,8 @@ async function sheetsOf(path: string): Promise<Sheet[]> {
   const { default: readWorkbook } = await import('read-excel-file/node');
   await checkSize(path);
   // A sheet that is a chart has no data.
-  return (await readWorkbook(path)).map(({ sheet: name, data = [] }) => {
+  const sheets = (await readWorkbook(path)).filter(({ data }) => Array.isArray(data));
+  return sheets.map(({ sheet: name, data }) => {
     const margin = (data[0] ?? []).findIndex((_, column) => data.some((row) => row[column] !== null));
     const rows = data
       .map((row, index) => ({ line: index + 1, cells: row.slice(margin).map(cellOf) }))

@@ -9,7 +9,7 @@ import { numbersIn } from '../common/reading.ts';
 import { refuseData, refuseForRecipe } from '../common/refuse-data.ts';
 import { readTokenizer, type StoredTokenizer, tokenizerOf } from './stored-tokenizer.ts';
 import type { TextFiles } from './text-files.ts';
-import { hasRecords } from '../common/text-reader.ts';
+import { hasRecords } from '../common/file-kinds.ts';
 import { defaultTextField, notesOnTexts } from './texts-of-files.ts';
 import { arrayFor, type OpenOptions, openTokens } from './token-file.ts';
 

@@ -8,17 +8,8 @@ import { commonFolder } from '../common/file-list.ts';
 import { type Folder, readFolder } from '../common/folder.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Part, partFor, partIn, partOfFile, testFileBeside } from '../common/split-names.ts';
-import {
-  areLinesOfJson,
-  isAbout,
-  isGzipText,
-  isJson,
-  isJsonLines,
-  isParquet,
-  isPlainText,
-  isTextual,
-  startOfText,
-} from '../common/text-reader.ts';
+import { areLinesOfJson, isTextual, startOfText } from '../common/text-reader.ts';
+import { isAbout, isGzipText, isJson, isJsonLines, isParquet, isPlainText } from '../common/file-kinds.ts';
 import type { Understanding } from '../common/understanding.ts';
 import { missesLinesInJson, missesSplitsBelow } from './former.ts';
 

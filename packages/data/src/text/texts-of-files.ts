@@ -5,7 +5,8 @@ import { cellOf } from '../tables/table.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Understanding } from '../common/understanding.ts';
 import { isNumeric, sampledRows } from '../tables/table-rows.ts';
-import { hasRecords, isTextTable, readText } from '../common/text-reader.ts';
+import { hasRecords, isTextTable } from '../common/file-kinds.ts';
+import { readText } from '../common/text-reader.ts';
 
 type TextRecord = Readonly<Record<string, unknown>>;
 

@@ -1,8 +1,7 @@
 /** Files of tokens in the user's cache folder. They are removed if they have not been read for a month. */
 import { closeSync, openSync, readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { writingToCache } from '../common/cache-writing.ts';
-import { makeCacheFolder } from '../common/cache.ts';
+import { makeCacheFolder, writingToCache } from '../common/cache.ts';
 import { type DataFile, maximumResidentBytes, openByPosition, residentFile } from '../common/data-file.ts';
 
 /** The number of bytes that are written to a file at once. */
