@@ -5,6 +5,8 @@
  *     <!-- /bench:training -->
  */
 
+export const hasBlock = (document: string, name: string): boolean => document.includes(`<!-- bench:${name} -->`);
+
 /** The document with the block `name` replaced. Throws when it has no such block. */
 export function replaceBlock(document: string, name: string, content: string): string {
   const opening = `<!-- bench:${name} -->`;

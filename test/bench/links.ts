@@ -182,6 +182,6 @@ function tableOf(speed: number, counts: readonly number[], rows: readonly Row[],
 
 /** Milliseconds a step that `coordinator plan` estimates for workers on hosts of their own, with the coordinator on another. */
 function plannedMs(speed: number, workers: number, { topology, wire }: Variant): number {
-  const cluster = { hosts: workers + 1, gpus: 1, parameters: elements, linkBitsPerSecond: speed * 1e6, computeSeconds: 0, wire };
+  const cluster = { hosts: workers + 1, gpus: 1, parameters: elements, linkBitsPerSecond: speed * 1e6, computeSeconds: 0, phases, wire };
   return 1000 * estimate(cluster, { topology, isHostOneWorker: false }).stepSeconds;
 }

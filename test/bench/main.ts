@@ -5,7 +5,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { runProgram } from '@lockstep/shared';
-import { replaceBlock } from './document.ts';
+import { hasBlock, replaceBlock } from './document.ts';
 import { gpu } from './gpu.ts';
 import { kernels } from './kernels.ts';
 import { large } from './large.ts';
@@ -95,8 +95,10 @@ async function main(): Promise<number> {
 }
 
 async function publish(path: string, report: Report, facts: readonly string[]): Promise<void> {
-  const about = facts.join('\n');
-  await writeFile(path, replaceBlock(await readFile(path, 'utf8'), report.name, `${markdownOf(report)}\n\n${about}`));
+  const document = await readFile(path, 'utf8');
+  if (hasBlock(document, report.name))
+    await writeFile(path, replaceBlock(document, report.name, `${markdownOf(report)}\n\n${facts.join('\n')}`));
+  else process.stdout.write(`Not written to ${path}, which has no <!-- bench:${report.name} -->.\n`);
 }
 
 /** The command that repeats this benchmark alone, without the paths of whoever typed it. */

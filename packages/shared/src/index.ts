@@ -272,7 +272,7 @@ export type {
 } from './numbers/tensor/manifest.ts';
 export { answerLength, movedLength, manifestFault, manifestSchema, maximumParameters, roundedPart } from './numbers/tensor/manifest.ts';
 export { hashOfAnswer } from './protocol/hash-of-answer.ts';
-export { roundedInSlice, segmentsOf, sliceBounds, sliceOf, leastSegmentBytes } from './numbers/tensor/slices.ts';
+export { meshRoundSeconds, roundedInSlice, segmentsOf, sliceBounds, sliceOf, leastSegmentBytes } from './numbers/tensor/slices.ts';
 export { flushTiny, smallestAddend, sumInParts, sumInto } from './numbers/tensor/sum.ts';
 export { canBeOrthogonal } from './numbers/tensor/orthogonal.ts';
 export type { TreeNode } from './numbers/tensor/tree.ts';

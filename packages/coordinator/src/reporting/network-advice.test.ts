@@ -26,6 +26,12 @@ test('options are named only where they help', () => {
   assert.equal(adviceFor(star, hosts, { ...slow, sentBytes: 1e5, receivedBytes: 1e5 }), undefined, 'latency, not bytes');
 });
 
+test('a mesh is not advised where its messages take as long as the bytes that it saves', () => {
+  // Two workers at 1 Gbit/s with int8-both, where a star is faster.
+  const quick = { rounds: 720, seconds: 20, networkSeconds: 15, sentBytes: 8.5e8, receivedBytes: 8.5e8 };
+  assert.equal(adviceFor({ run: best.run } as Plan, ['a', 'b'], quick), undefined);
+});
+
 test('the log says it once, and not of workers on the same host', () => {
   const linesWith = (host: string): string[] => {
     const lines: string[] = [];

@@ -1,5 +1,5 @@
 /** Says once, in the log, which options would speed up a run that spends much of its time on the network, and by how much. */
-import { type Log, wireBytes, type WireFormat } from '@lockstep/shared';
+import { type Log, meshRoundSeconds, wireBytes, type WireFormat } from '@lockstep/shared';
 import type { Plan } from '../training/core/plan.ts';
 import { type RunSink, sinkOf } from './fact.ts';
 
@@ -62,6 +62,7 @@ interface Remedy {
   readonly words: string;
   readonly tensors?: number;
   readonly samples?: number;
+  readonly isMesh?: true;
 }
 
 /**
@@ -78,7 +79,9 @@ export function adviceFor(plan: Pick<Plan, 'mesh' | 'run'>, hosts: readonly stri
   const linkSeconds = Math.max(0, networkSeconds - rounds * tripSeconds);
   const speedupOf = (remedies: readonly Remedy[]): number => {
     const left = (part: 'tensors' | 'samples'): number => remedies.reduce((share, remedy) => share * (remedy[part] ?? 1), 1);
-    return seconds / (seconds - linkSeconds * (1 - (1 - sampleShare) * left('tensors') - sampleShare * left('samples')));
+    const leastSeconds = plan.mesh !== undefined || remedies.some(({ isMesh }) => isMesh) ? rounds * meshRoundSeconds : 0;
+    const leftSeconds = Math.max(leastSeconds, linkSeconds * ((1 - sampleShare) * left('tensors') + sampleShare * left('samples')));
+    return seconds / (seconds - linkSeconds + leftSeconds);
   };
   const helpful = remediesFor(plan, hosts).filter((remedy) => speedupOf([remedy]) >= leastSpeedup);
   if (helpful.length === 0) return undefined;
@@ -93,8 +96,9 @@ function remediesFor({ mesh, run: { wire = 'float32' } }: Pick<Plan, 'mesh' | 'r
   const bytesOf = (format: WireFormat): number => wireBytes(format).gradient + wireBytes(format).weight;
   // One step at a time, since each costs precision.
   const shorter = wire === 'float32' || wire === 'bf16' ? 'bf16-both' : 'int8-both';
+  const toMesh = { words: '--topology mesh (same weights, also on --resume)', tensors: meshOverhead / hostCount, isMesh: true } as const;
   return [
-    ...(mesh === undefined ? [{ words: '--topology mesh (same weights, also on --resume)', tensors: meshOverhead / hostCount }] : []),
+    ...(mesh === undefined ? [toMesh] : []),
     { words: 'one worker a host, worker --processes 0 (same weights)', tensors: hostCount / hosts.length },
     { words: `--wire ${shorter} (other weights, for a new run)`, tensors: bytesOf(shorter) / bytesOf(wire) },
     { words: 'a copy of the data on each host, worker --data (same weights)', samples: 0 },

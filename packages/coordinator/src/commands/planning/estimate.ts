@@ -1,5 +1,5 @@
 /** Predicts the time of a step on a cluster, by the formulas of docs/scaling.md. The busiest link is that of the coordinator's host. */
-import { wireBytes, type WireFormat } from '@lockstep/shared';
+import { meshRoundSeconds, wireBytes, type WireFormat } from '@lockstep/shared';
 import { costsWith, type MeasuredCosts, stagedSecondsPerByte, usualCosts } from './costs.ts';
 
 export interface Cluster {
@@ -54,7 +54,8 @@ export function estimate(cluster: Cluster, arrangement: Arrangement) {
   const stagingSeconds = cluster.gpuCopies === true ? model * stagedSecondsPerByte : 0;
   const workerSeconds = copySeconds + stagingSeconds + (isHostOneWorker ? (cluster.gpus - 1) * model * own.added : 0);
   const others = (workers - 1) / workers;
-  const exchangeSeconds = isStar ? (hosts > 1 ? 2 * model * single.message : 0) : others * model * (4 * single.message + single.added);
+  const meshSeconds = others * model * (4 * single.message + single.added) + phases * meshRoundSeconds;
+  const exchangeSeconds = isStar ? (hosts > 1 ? 2 * model * single.message : 0) : meshSeconds;
   const messages = isStar ? workers * away : 1;
   const messageSeconds = 2 * messages * model * own.message;
   const addingSeconds = isStar ? (workers - 1) * model * own.added : 0;

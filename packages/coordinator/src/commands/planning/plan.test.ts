@@ -92,6 +92,11 @@ test('with small models and quick GPUs round trips count', () => {
   assert.match(text, /waiting for round trips\. Take the largest batch/);
 });
 
+test('between two workers on a fast link a star is quicker than a mesh, as measured', () => {
+  const small = { hosts: 3, gpus: 1, parameters: 1.15e6, linkBitsPerSecond: 1e9, phases: 2, wire: 'int8-both' } as const;
+  assert.ok(arranged('star', false, small).stepSeconds < arranged('mesh', false, small).stepSeconds);
+});
+
 test('says how tensors should travel between hosts', () => {
   assert.match(planned(), /^A step +38 s +2\.4 s +6\.1 s +2\.4 s$/m);
   assert.match(

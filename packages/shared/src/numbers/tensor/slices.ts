@@ -19,6 +19,9 @@ const leastMessageBytes = 32 * 1024;
 /** The bytes in memory of the shortest segment: more, if fewer of them travel. */
 export const leastSegmentBytes = (wire?: WireFormat): number => Math.floor((4 * leastMessageBytes) / wireBytes(wire).gradient);
 
+/** Time of a mesh's round that no faster link saves: that of its many messages (docs/performance.md, `links` at 1 Gbit/s). */
+export const meshRoundSeconds = 0.02;
+
 /** Greatest size of a segment, which is held in memory whole. */
 const longestSegmentBytes = 16 * 1024 * 1024;
 
