@@ -15,7 +15,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const sourceFiles = [
   'kernels',
   'bfloat16',
-  'int8',
+  'eight-bits',
   'distances',
   'normals',
   'philox',

@@ -35,21 +35,21 @@ interface Variant {
 /** Rows of Lockstep, and below those of all contestants, by the names that `--rows` takes. */
 const variants = {
   star: { topology: 'star', wire: 'float32', stepMs: 0 },
-  'star-int8': { topology: 'star', wire: 'int8-both', stepMs: 0 },
+  'star-int8': { topology: 'star', wire: 'fp8-int8', stepMs: 0 },
   mesh: { topology: 'mesh', wire: 'float32', stepMs: 0 },
   'mesh-bf16': { topology: 'mesh', wire: 'bf16-both', stepMs: 0 },
-  'mesh-int8': { topology: 'mesh', wire: 'int8-both', stepMs: 0 },
-  computing: { topology: 'mesh', wire: 'int8-both', stepMs: computingMs },
+  'mesh-int8': { topology: 'mesh', wire: 'fp8-int8', stepMs: 0 },
+  computing: { topology: 'mesh', wire: 'fp8-int8', stepMs: computingMs },
 } as const satisfies Readonly<Record<string, Variant>>;
 const titles = {
   star: 'Lockstep star',
-  'star-int8': 'Lockstep star, int8-both',
+  'star-int8': 'Lockstep star, fp8-int8',
   mesh: 'Lockstep mesh',
   'mesh-bf16': 'Lockstep mesh, bf16-both',
-  'mesh-int8': 'Lockstep mesh, int8-both',
+  'mesh-int8': 'Lockstep mesh, fp8-int8',
   zeromq: 'zeromq.js alone',
   gloo: 'Gloo all_reduce, float32',
-  computing: 'computing: Lockstep mesh, int8-both',
+  computing: 'computing: Lockstep mesh, fp8-int8',
   ddp: 'computing: DDP',
   'ddp-16': 'computing: DDP, 16-bit hook',
 } as const;

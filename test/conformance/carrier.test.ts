@@ -90,6 +90,7 @@ for (const [name, pair] of Object.entries(pairs)) {
 
 for (const [format, bytes] of [
   ['bf16', 2],
+  ['fp8', 33 / 32],
   ['int8', 33 / 32],
 ] as const)
   test(`carrier inline sends ${bytes} bytes of a number in ${format}, however many of a flat are`, () => {

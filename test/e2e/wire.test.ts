@@ -10,7 +10,7 @@ const short = ['--grid-every', '0', '--checkpoint-every', '0', '--steps', String
 const spawned = (workers: number): string[] => ['--workers', String(workers), '--spawn', '--backend', 'wasm'];
 const bf16 = ['--wire', 'bf16'];
 const bf16Both = ['--wire', 'bf16-both'];
-const int8Both = ['--wire', 'int8-both'];
+const eightBits = ['--wire', 'fp8-int8'];
 
 /**
  * Flags for a recipe with an odd number of parameters, and with batch normalization: its moments travel behind the gradient, and are not
@@ -61,7 +61,7 @@ describe('--wire bf16', { concurrency: false }, () => {
     assert.deepEqual(await outcomeOf(second), { weightsSha256, losses });
   });
 
-  test('halves what a worker sends, and int8-both halves it again', async (t) => {
+  test('halves what a worker sends, and fp8-int8 halves it again', async (t) => {
     const perStep = async (args: readonly string[]): Promise<{ readonly received: number; readonly sent: number }> => {
       const run = await startRun(t, { args: [...short, ...spawned(1), '--carrier', 'inline', ...endless, ...args] });
       const look = async (wanted: number): Promise<{ readonly step: number; readonly received: number; readonly sent: number }> =>
@@ -80,19 +80,19 @@ describe('--wire bf16', { concurrency: false }, () => {
       const steps = to.step - from.step;
       return { received: (to.received - from.received) / steps, sent: (to.sent - from.sent) / steps };
     };
-    const [rounded, both, int8, plain] = [await perStep(bf16), await perStep(bf16Both), await perStep(int8Both), await perStep([])];
-    for (const [name, { received, sent }] of Object.entries({ bf16: rounded, 'bf16-both': both, 'int8-both': int8, float32: plain }))
+    const [rounded, both, quarter, plain] = [await perStep(bf16), await perStep(bf16Both), await perStep(eightBits), await perStep([])];
+    for (const [name, { received, sent }] of Object.entries({ bf16: rounded, 'bf16-both': both, 'fp8-int8': quarter, float32: plain }))
       t.diagnostic(`${name}: the coordinator receives ${Math.round(received)} bytes a step, and sends ${Math.round(sent)}`);
     assert.ok(Math.abs(rounded.received / plain.received - 0.5) < 0.03);
     // Weights are as long as gradients; the samples stay as they are.
     assert.ok(Math.abs((plain.sent - both.sent) / plain.received - 0.5) < 0.03);
-    assert.ok(Math.abs(int8.received / plain.received - 0.26) < 0.03);
-    assert.ok(Math.abs((plain.sent - int8.sent) / plain.received - 0.74) < 0.03);
+    assert.ok(Math.abs(quarter.received / plain.received - 0.26) < 0.03);
+    assert.ok(Math.abs((plain.sent - quarter.sent) / plain.received - 0.74) < 0.03);
   });
 });
 
 describe('rounded weights', { concurrency: false }, () => {
-  for (const both of [bf16Both, int8Both])
+  for (const both of [bf16Both, eightBits])
     test(`${both.join(' ')} gives the bits of one worker in shared memory, and in a mesh that is resumed`, async (t) => {
       // Grids are computed with the float32 weights, so workers change between both forms.
       const shape = [...short, ...(await recipeOf(t)), '--grid-every', '3'];

@@ -70,7 +70,8 @@ const gradientOf = (compute: LocalCompute, recipe: Recipe, phase: number, round 
 const ways: [string, Pick<RunSettings, 'execution' | 'precision' | 'wire'>][] = [
   ['gan', { execution: 'graph' }],
   ['dcgan', { execution: 'graph', wire: 'bf16' }],
-  ['dcgan', { execution: 'graph', wire: 'int8-both' }],
+  ['dcgan', { execution: 'graph', wire: 'fp8-int8' }],
+  ['gan', { execution: 'graph', wire: 'int8-both' }],
   ['classifier', { execution: 'graph' }],
   ['gpt', { execution: 'graph' }],
   ['gan', { execution: 'xla' }],
@@ -114,7 +115,7 @@ test('the check of sums passes here, and fails if denormals reach the addition',
   const loaded = await load(t);
   if (loaded === undefined) return;
   const { tf, accelerator } = loaded;
-  assert.ok(checkedSums(tf, accelerator).includes(2));
+  for (const format of ['bf16', 'fp8', 'int8'] as const) assert.ok(checkedSums(tf, accelerator, format).includes(2));
   const unflushed = { ...accelerator, addend: (gradient: Parameters<typeof accelerator.addend>[0]) => gradient.clone() };
   assert.throws(() => checkedSums(tf, unflushed), { code: 'numerics-mismatch', message: /--arithmetic 4/ });
 });

@@ -11,7 +11,7 @@ const cases = [
   ['gan', 'bf16', 1],
   ['gan-seed', 'bf16', 1],
   ['aae', 'bf16', 1],
-  ['gan', 'int8-both', 3],
+  ['gan', 'fp8-int8', 8],
 ] as const;
 
 for (const [name, wire, percent] of cases) {

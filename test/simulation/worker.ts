@@ -68,11 +68,11 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
   });
 }
 
-/** Makes one element of a gradient wrong. Of a bfloat16, the lower half does not count; of an int8, only the sign surely does. */
+/** Makes one element of a gradient wrong. Of a bfloat16, the lower half does not count; of a byte, only the sign surely does. */
 function spoil(flat: Float32Array, bit: Lie['bit'], { wire }: RunSettings): void {
   if (bit === 'NaN') return void (flat[0] = NaN);
   const words = new Uint32Array(flat.buffer, flat.byteOffset, flat.length);
-  if (wire === 'int8-both') return void (words[flat.findIndex((value) => value !== 0)]! ^= 1 << 31);
+  if (wire?.includes('int8') === true) return void (words[flat.findIndex((value) => value !== 0)]! ^= 1 << 31);
   words[bit % words.length]! ^= 1 << (wire !== undefined ? 16 + (bit % 4) : bit % 20);
 }
 

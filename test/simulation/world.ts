@@ -146,7 +146,7 @@ function drawSettings(random: Random): Settings {
     shardCount,
     execution: 'graph',
     ...(random.chance(30) ? { onNonfinite: 'skip' } : {}),
-    ...(random.chance(30) ? { wire: (['bf16', 'bf16-both', 'int8-both'] as const)[shardCount % 3]! } : {}),
+    ...(random.chance(30) ? { wire: (['bf16', 'bf16-both', shardCount === 2 ? 'int8-both' : 'fp8-int8'] as const)[shardCount % 3]! } : {}),
   };
   const [totalSteps, minWorkers, checkpointEverySteps] = [
     random.between(1, 4),

@@ -136,7 +136,7 @@ const fixedTable = {
   wire: {
     default: 'float32',
     describe:
-      'Precision in which tensors travel. bf16: gradients in half the bytes; bf16-both: weights too; int8-both: both in a quarter. Each gives other weights',
+      'Precision in which tensors travel. bf16: gradients in half the bytes; bf16-both: weights too; fp8-int8: both in a quarter; int8-both too, but learns worse. Each gives other weights',
     check: choice(wireFormats),
   },
   epsilon: {

@@ -6,7 +6,7 @@ import type { Fact } from './fact.ts';
 import { adviceFor, createNetworkAdvice } from './network-advice.ts';
 
 const star = { run: {} } as Plan;
-const best = { mesh: { segmentBytes: 1 }, run: { wire: 'int8-both' } } as Plan;
+const best = { mesh: { segmentBytes: 1 }, run: { wire: 'fp8-int8' } } as Plan;
 const hosts = ['a', 'b', 'c', 'd'];
 const slow = { rounds: 10, seconds: 20, networkSeconds: 16, sentBytes: 1e8, receivedBytes: 1e8 };
 
@@ -27,7 +27,7 @@ test('options are named only where they help', () => {
 });
 
 test('a mesh is not advised where its messages take as long as the bytes that it saves', () => {
-  // Two workers at 1 Gbit/s with int8-both, where a star is faster.
+  // Two workers at 1 Gbit/s with fp8-int8, where a star is faster.
   const quick = { rounds: 720, seconds: 20, networkSeconds: 15, sentBytes: 8.5e8, receivedBytes: 8.5e8 };
   assert.equal(adviceFor({ run: best.run } as Plan, ['a', 'b'], quick), undefined);
 });

@@ -95,7 +95,7 @@ function remediesFor({ mesh, run: { wire = 'float32' } }: Pick<Plan, 'mesh' | 'r
   const hostCount = new Set(hosts).size;
   const bytesOf = (format: WireFormat): number => wireBytes(format).gradient + wireBytes(format).weight;
   // One step at a time, since each costs precision.
-  const shorter = wire === 'float32' || wire === 'bf16' ? 'bf16-both' : 'int8-both';
+  const shorter = wire === 'float32' || wire === 'bf16' ? 'bf16-both' : 'fp8-int8';
   const toMesh = { words: '--topology mesh (same weights, also on --resume)', tensors: meshOverhead / hostCount, isMesh: true } as const;
   return [
     ...(mesh === undefined ? [toMesh] : []),

@@ -70,6 +70,7 @@ function levelByLevel(leaves: readonly Float32Array[], level: number, index: num
 
 for (const [wire, format] of [
   ['bf16', 'bf16'],
+  ['fp8-int8', 'fp8'],
   ['int8-both', 'int8'],
 ] as const)
   test(`with --wire ${wire} each shard is rounded, and each sum`, async () => {

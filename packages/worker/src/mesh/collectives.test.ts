@@ -103,7 +103,7 @@ describe('workers of a mesh', () => {
       // Who has which shard.
       takers: fc.array(fc.nat({ max: 3 }), { minLength: 1, maxLength: 9 }),
       length: fc.nat({ max: 400 }),
-      format: fc.constantFrom('bf16' as const, 'int8' as const),
+      format: fc.constantFrom('bf16' as const, 'fp8' as const, 'int8' as const),
       seed: fc.nat(),
       /** What part of the elements is rounded. */
       part: fc.integer({ min: 0, max: 11 }).map((elevenths) => elevenths / 11),

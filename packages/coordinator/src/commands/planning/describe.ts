@@ -1,4 +1,4 @@
-import { usualShardCount } from '@lockstep/shared';
+import { usualShardCount, wireBytes } from '@lockstep/shared';
 import { costsWith } from './costs.ts';
 import { type Arrangement, type Cluster, type Estimate, estimate } from './estimate.ts';
 
@@ -101,8 +101,8 @@ function advice({ hosts, gpus, wire }: Cluster, best: Estimate, batches: readonl
       ? `Take the largest batch that your model learns well from, up to ${last.size}.`
       : 'No batch of a sensible size makes up for that: take fewer GPUs.';
   const fewer =
-    limit === 'the network' && wire !== 'int8-both'
-      ? ['--wire bf16-both sends gradients and weights in half the bytes, int8-both in a quarter (docs/topology.md).']
+    limit === 'the network' && wireBytes(wire).gradient >= 2
+      ? ['--wire bf16-both sends gradients and weights in half the bytes, fp8-int8 in a quarter (docs/topology.md).']
       : [];
   return [...arrangement, wait, remedy, ...fewer].join(' ');
 }

@@ -93,7 +93,7 @@ test('with small models and quick GPUs round trips count', () => {
 });
 
 test('between two workers on a fast link a star is quicker than a mesh, as measured', () => {
-  const small = { hosts: 3, gpus: 1, parameters: 1.15e6, linkBitsPerSecond: 1e9, phases: 2, wire: 'int8-both' } as const;
+  const small = { hosts: 3, gpus: 1, parameters: 1.15e6, linkBitsPerSecond: 1e9, phases: 2, wire: 'fp8-int8' } as const;
   assert.ok(arranged('star', false, small).stepSeconds < arranged('mesh', false, small).stepSeconds);
 });
 

@@ -58,9 +58,20 @@ test('int8 takes the nearest multiple of a scale, half way the even one, and at 
   );
 });
 
-/** Among any floats, one would dwarf the others of its block of int8. */
+test('fp8 keeps four bits of numbers that are thousands of times smaller than their neighbour, which int8 loses', () => {
+  const values = [127.9, -121, 8.5, 9.5, 0.0107, -0.0107, 1.4 * 2 ** -11, -(2 ** -12)];
+  const flat = Float32Array.from(values, (value) => value / 1024);
+  atOnce(roundFlat(flat, { format: 'fp8', count: flat.length }));
+  assert.deepEqual(
+    Array.from(flat, (value) => value * 1024),
+    [120, -120, 8, 10, 11 / 1024, -11 / 1024, 2 ** -11, 0],
+  );
+});
+
+const ofManySizes = fc.tuple(fc.integer({ min: -64, max: 64 }), fc.nat({ max: 20 })).map(([whole, shift]) => whole / 2 ** shift);
+/** Among any floats, one would dwarf the others of its block. */
 const someValues = fc.oneof(
-  ...[anyFloat, fc.integer({ min: -999, max: 999 }).map((eighths) => eighths / 8)].map((value) =>
+  ...[anyFloat, fc.integer({ min: -999, max: 999 }).map((eighths) => eighths / 8), ofManySizes].map((value) =>
     fc.array(value, { minLength: 1, maxLength: 97 }),
   ),
 );
@@ -77,7 +88,7 @@ test('only the first elements are rounded, to what arithmetic gives', () => {
   fc.assert(property, { numRuns: 500 });
 });
 
-test('a packed flat has two bytes of a bfloat16, 33 of 32 int8 and four of the others, and is unpacked where its end lies', () => {
+test('a packed flat has two bytes of a bfloat16, 33 of 32 fp8 or int8, and four of the others, and is unpacked where its end lies', () => {
   const property = fc.property(anyFormat, someValues, anyLength, fc.nat(), fc.nat({ max: 9 }), (format, values, length, part, offset) => {
     const count = part % (length + 1);
     const [flat, memory] = flatsOf(values, length, 2, offset) as [Float32Array, Float32Array];

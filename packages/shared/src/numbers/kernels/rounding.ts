@@ -6,6 +6,7 @@ import { blockLength, scratch } from './workspace.ts';
 
 const kernelNames = {
   bf16: { round: 'roundToBfloat16', pack: 'packBfloat16', unpack: 'unpackBfloat16' },
+  fp8: { round: 'roundToFp8', pack: 'packFp8', unpack: 'unpackFp8' },
   int8: { round: 'roundToInt8', pack: 'packInt8', unpack: 'unpackInt8' },
 } as const;
 
@@ -19,7 +20,7 @@ export function roundInPlace(kernels: Kernels, { buffer, byteOffset }: Float32Ar
   kernels[kernelNames[format].round](byteOffset, wholeBlocks(count));
 }
 
-/** Rounds the first elements of an array (`assembly/bfloat16.ts`, `int8.ts`). They are written to `into`, by default the array itself. */
+/** Rounds the first elements of an array (`assembly/bfloat16.ts`, `eight-bits.ts`). They are written to `into`, by default the array itself. */
 export function* roundFlat(flat: Float32Array, { format, count }: Rounded, into = flat): Parts<void> {
   yield* inBlocks(count, (start, end) => {
     const { kernels, target } = scratch();

@@ -1,4 +1,4 @@
-/** Slices of a flat, one for each worker of an exchange, of nearly equal length. They hold whole blocks of `int8`, so where they begin changes no bit. */
+/** Slices of a flat, one for each worker of an exchange, of nearly equal length. They hold whole blocks with a scale, so where they begin changes no bit. */
 import { type Rounded, scaledBlock, wireBytes, type WireFormat } from '../wire-format.ts';
 
 /** Returns which elements of an array are in slice `index` of `count`: from `start` to before `end`. */

@@ -33,21 +33,29 @@ function roundFlat(builder: GraphBuilder, flat: string, length: number, { format
   if (count === 0) return flat;
   const { cast, slice, concat } = builder;
   const nearest = (input: string): string =>
-    format === 'int8' ? nearestInt8(builder, input, count) : cast(cast(input, 'float32', 'bfloat16'), 'bfloat16', 'float32');
+    format === 'bf16' ? cast(cast(input, 'float32', 'bfloat16'), 'bfloat16', 'float32') : nearestByte(builder, input, format, count);
   return count === length ? nearest(flat) : concat([nearest(slice(flat, 0, count)), slice(flat, count, length - count)]);
 }
 
-/** As `roundToInt8` of shared/assembly, in operations on floats: TensorFlow computes with int32 on the host. */
-function nearestInt8({ op, constant, list, concat, reshape, beginning }: GraphBuilder, flat: string, count: number): string {
+/** As `roundToInt8` and `roundToFp8` of shared/assembly, in operations on floats: TensorFlow computes with int32 on the host. */
+function nearestByte(builder: GraphBuilder, flat: string, format: 'fp8' | 'int8', count: number): string {
+  const { op, constant, list, concat, reshape, beginning } = builder;
   const withNumber = (name: string, input: string, number: number): string => op(name, [input, constant(Float32Array.of(number), [])]);
+  /** A 64th of the power of two below a number, by Rump's "unit in the first place" of a smaller one that cannot overflow. NaN of infinity. */
+  const unitOf = (size: string, least: number): string => {
+    const raised = withNumber('Mul', withNumber('Mul', withNumber('Maximum', size, least), 2 ** -29), 2 ** 23 + 1);
+    return withNumber('Mul', op('Sub', [raised, withNumber('Mul', raised, 1 - 2 ** -24)]), 2 ** 23);
+  };
   const length = Math.ceil(count / scaledBlock) * scaledBlock;
   const zeros = length === count ? [] : [constant(new Float32Array(length - count))];
   const rows = reshape(concat([flat, ...zeros]), [length / scaledBlock, scaledBlock]);
   const largest = op('Max', [op('Abs', [rows]), list(1)], { T: typeOf('float32'), keep_dims: { b: true } });
-  // Rump's "unit in the first place" gives the power of two below a number, here a smaller one that cannot overflow. Of infinity it is NaN.
-  const raised = withNumber('Mul', withNumber('Mul', withNumber('Maximum', largest, 64 * smallestAddend), 2 ** -29), 2 ** 23 + 1);
-  const scale = withNumber('Mul', op('Sub', [raised, withNumber('Mul', raised, 1 - 2 ** -24)]), 2 ** 23);
-  const whole = withNumber('Maximum', withNumber('Minimum', op('Rint', [op('RealDiv', [rows, scale])]), 127), -127);
+  const scale = unitOf(largest, smallestAddend * 2 ** (format === 'int8' ? 6 : 17));
+  const scaled = op('RealDiv', [rows, scale]);
+  const spacing = format === 'int8' ? undefined : withNumber('Mul', unitOf(op('Abs', [scaled]), 2 ** -8), 8);
+  const nearest = spacing === undefined ? op('Rint', [scaled]) : op('Mul', [op('Rint', [op('RealDiv', [scaled, spacing])]), spacing]);
+  const most = format === 'int8' ? 127 : 120;
+  const bounded = withNumber('Maximum', withNumber('Minimum', nearest, most), -most);
   // Adding zero turns a negative zero into zero.
-  return beginning(op('Mul', [withNumber('AddV2', whole, 0), scale]), length, [count]);
+  return beginning(op('Mul', [withNumber('AddV2', bounded, 0), scale]), length, [count]);
 }

@@ -29,12 +29,30 @@ function nearestInt8(block: Float32Array): Float32Array {
   return block.map((value) => Math.max(-127, Math.min(127, value / scale + rounder - rounder)) * scale);
 }
 
+/** Every fp8 that is not negative, in the order of its byte. */
+const fp8s = Array.from({ length: 128 }, (_, code) => (code < 8 ? code : (8 + (code % 8)) * 2 ** ((code >> 3) - 1)) * 2 ** -11);
+
+/** The nearest of all fp8 times a block's scale, which is chosen as for int8. Ties go to the even byte. */
+function nearestFp8(block: Float32Array): Float32Array {
+  const largest = Math.max(2 ** -86, ...block.map(Math.abs));
+  if (!Number.isFinite(largest)) return block.map(() => NaN);
+  let scale = 2 ** 122;
+  while (largest / scale < 64) scale /= 2;
+  return block.map((value) => {
+    const size = Math.abs(value) / scale;
+    const below = fp8s.findLastIndex((each) => each <= size);
+    const middle = (fp8s[below]! + (fp8s[below + 1] ?? Infinity)) / 2;
+    const isUp = size > middle || (size === middle && below % 2 === 1);
+    return Math.sign(value) * fp8s[isUp ? below + 1 : below]! * scale + 0;
+  });
+}
+
 /** A copy of an array, rounded as `roundFlat` does. */
 export function roundedReference(flat: Float32Array, { format, count }: Rounded): Float32Array {
   const result = flat.slice();
   for (let start = 0; start < count; start += 32) {
     const block = flat.subarray(start, Math.min(count, start + 32));
-    result.set(format === 'int8' ? nearestInt8(block) : block.map(nearestBfloat16), start);
+    result.set(format === 'bf16' ? block.map(nearestBfloat16) : { fp8: nearestFp8, int8: nearestInt8 }[format](block), start);
   }
   return result;
 }
