@@ -35,18 +35,18 @@ interface Variant {
 /** Rows of Lockstep, and below those of all contestants, by the names that `--rows` takes. */
 const variants = {
   star: { topology: 'star', wire: 'float32', stepMs: 0 },
-  'star-int8': { topology: 'star', wire: 'fp8-int8', stepMs: 0 },
+  'star-fp8': { topology: 'star', wire: 'fp8-int8', stepMs: 0 },
   mesh: { topology: 'mesh', wire: 'float32', stepMs: 0 },
   'mesh-bf16': { topology: 'mesh', wire: 'bf16-both', stepMs: 0 },
-  'mesh-int8': { topology: 'mesh', wire: 'fp8-int8', stepMs: 0 },
+  'mesh-fp8': { topology: 'mesh', wire: 'fp8-int8', stepMs: 0 },
   computing: { topology: 'mesh', wire: 'fp8-int8', stepMs: computingMs },
 } as const satisfies Readonly<Record<string, Variant>>;
 const titles = {
   star: 'Lockstep star',
-  'star-int8': 'Lockstep star, fp8-int8',
+  'star-fp8': 'Lockstep star, fp8-int8',
   mesh: 'Lockstep mesh',
   'mesh-bf16': 'Lockstep mesh, bf16-both',
-  'mesh-int8': 'Lockstep mesh, fp8-int8',
+  'mesh-fp8': 'Lockstep mesh, fp8-int8',
   zeromq: 'zeromq.js alone',
   gloo: 'Gloo all_reduce, float32',
   computing: 'computing: Lockstep mesh, fp8-int8',
@@ -91,7 +91,8 @@ export async function links(options: Options, say: (line: string) => void): Prom
     ...spreadOf(samples.map(({ step }) => step)),
   });
   return {
-    name: 'links',
+    // Each speed has a place of its own in the document.
+    name: `links-${options.speeds.join('-')}`,
     title,
     tables: reports.map(({ speed, measured }) => tableOf(speed, counts, rows, measured)),
     notes: [...(typeof pyTorch === 'string' ? [] : [`PyTorch ${pyTorch.version}.`]), ...new Set(reports.flatMap(({ notes }) => notes))],
@@ -112,7 +113,7 @@ interface Setting {
 function contestantOf(row: Row, workers: number, { network, speed, pyTorch, options, program }: Setting): Contestant<Sample> {
   const isSlow = speed < 1000 || /computing|ddp/.test(row);
   // Unmeasured steps, until V8 has optimized the programs and a mesh has found its segments. The long steps of a star hide that.
-  const burnIn = isSlow ? (row === 'star' ? 3 : 12) : 30;
+  const burnIn = row === 'star' ? (isSlow ? 3 : 10) : isSlow ? 12 : 30;
   const steps = Math.min(options.steps, options.quick ? 3 : isSlow ? 10 : 20);
   if (Object.hasOwn(variants, row)) {
     const { stepMs, ...variant }: Variant = variants[row as keyof typeof variants];
