@@ -29,7 +29,7 @@ test('options are named only where they help', () => {
 test('a mesh is not advised where its messages take as long as the bytes that it saves', () => {
   // Two workers at 1 Gbit/s with fp8-int8, where a star is faster.
   const quick = { rounds: 720, seconds: 20, networkSeconds: 15, sentBytes: 8.5e8, receivedBytes: 8.5e8 };
-  assert.equal(adviceFor({ run: best.run } as Plan, ['a', 'b'], quick), undefined);
+  assert.equal(adviceFor({ run: best.run }, ['a', 'b'], quick), undefined);
 });
 
 test('the log says it once, and not of workers on the same host', () => {
