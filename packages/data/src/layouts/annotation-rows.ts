@@ -18,7 +18,7 @@ const isRow = (value: unknown): value is Row => typeof value === 'object' && val
 /** `isSample` tells whether a cell names a sample, by which a list without a row of names is recognised. Throws `data-invalid`. */
 export async function* rowsOf(file: ListedFile, isSample: (cell: string) => boolean): AsyncGenerator<Row> {
   if (isJson(file.name)) return yield* rowsOfJson(await jsonOf(file));
-  if (/\.(txt|csv|tsv)$/i.test(file.name)) {
+  if (/\.(txt|csv|tsv|token|lst|list)$/i.test(file.name)) {
     const [first = '', second = '', third = ''] = (await startOfText(file.path)).trimStart().split('\n', 3);
     const namesSample = (line: string): boolean => {
       const name = rowOfLine(line).file_name;

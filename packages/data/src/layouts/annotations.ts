@@ -34,7 +34,9 @@ const sampledRows = 1000;
 const isSidecar = (name: string): boolean => /\.(txt|caption|tags|cls|json)$/i.test(name);
 /** A contest's example of an answer names the images of its test split, with made-up labels. */
 const mayBeTable = (name: string): boolean =>
-  /\.(csv|tsv|txt|json|jsonl|ndjson|parquet|xlsx)$/i.test(name) && !isAbout(baseOf(name)) && !/submission/i.test(baseOf(name));
+  /\.(csv|tsv|txt|token|lst|list|json|jsonl|ndjson|parquet|xlsx)$/i.test(name) &&
+  !isAbout(baseOf(name)) &&
+  !/submission/i.test(baseOf(name));
 
 export async function findAnnotations(samples: readonly ListedFile[], others: readonly ListedFile[]): Promise<Annotations> {
   const [found, damaged] = [[] as Annotation[], new Map<string, LockstepError>()];

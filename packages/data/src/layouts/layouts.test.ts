@@ -299,6 +299,10 @@ const cases: Readonly<Record<string, Case>> = {
     options: { captions: '*.txt' },
     warns: /^Captions: 1/,
   },
+  'Flickr30k as published': {
+    train: ['flickr30k-images/1.jpg: a cat sits there', 'flickr30k-images/2.jpg: a dog runs away'],
+    files: { 'results_20130124.token': '1.jpg#0\tA cat sits there .\n1.jpg#1\tIt is a cat .\n2.jpg#0\tA dog runs away .\n' },
+  },
   SBU: {
     train: ['1_a.jpg: a cat', '3_c.jpg: a cow'],
     files: {
