@@ -64,7 +64,7 @@ for name, folder in (each.rsplit("=", 1) for each in named):
     images = read(Path(folder).glob("[0-9]*.png"))
     report(name, features_of(images), real)
     if parts:
-        parts.append((name, images[:COLUMNS]))
+        parts.append((name, images[: 3 * COLUMNS]))
         continue
     # By pixels: in features, a few plain images are the nearest to everything blurred.
     nearest = torch.cdist(pixels_of(images[2 * COLUMNS : 3 * COLUMNS]).flatten(1), pixels_of(training).flatten(1)).argmin(1)
