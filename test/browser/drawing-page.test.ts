@@ -290,7 +290,7 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
   test('of a recipe that draws nothing says so, and where the networks are', async (t) => {
     const { url } = await trainAndExport(t, ['--recipe', fixture('tiny-classifier.mjs')]);
     const { page, errors } = await openPage(t, browser, url);
-    await state(page, "The recipe 'tiny-classifier' generates no pictures.");
+    await state(page, "The recipe 'tiny-classifier' generates no images.");
     assert.match((await page.locator('#models').textContent())!, /tf\.loadLayersModel\('model\/\w+\/model\.json'\)/);
     assert.equal(await page.locator('#drawing').isVisible(), false);
     assert.deepEqual(await violations(page), []);
