@@ -38,6 +38,7 @@ export {
   precisions,
 } from './protocol/run-settings.ts';
 export {
+  bytesIn,
   formatsOf,
   notRounded,
   type Rounded,

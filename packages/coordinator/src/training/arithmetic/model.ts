@@ -13,6 +13,7 @@ import {
 } from '@lockstep/shared';
 import type { Optimizer, OptimizerState } from './optimizer/optimizer.ts';
 import { createOptimizer } from './optimizer/update-rules.ts';
+import type { RoundedWeights } from './rounded-weights.ts';
 import { initialState } from './state.ts';
 
 export interface Network {
@@ -27,8 +28,8 @@ export interface Network {
   readonly state: Float32Array | undefined;
   /** The weights as messages to workers carry them (the array itself or a copy), until the next commit. */
   sent: Float32Array | undefined;
-  /** A rounded copy of the weights, if `--wire` asks for one. After a commit it is stale, and only its memory is used again. */
-  rounded?: { readonly flat: Float32Array; isStale: boolean };
+  /** A rounded copy of the weights, if `--wire` asks for one. */
+  rounded?: RoundedWeights;
 }
 
 /** A network as a checkpoint holds it: everything it needs to continue as it was. */

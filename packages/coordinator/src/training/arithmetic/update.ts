@@ -7,7 +7,6 @@ import {
   partLength,
   type Parts,
   type Recipe,
-  roundFlat,
   type ShortFormat,
   squaredNorm,
   squaredNormInParts,
@@ -16,6 +15,7 @@ import {
 import { constrain } from './constraints.ts';
 import type { Network } from './model.ts';
 import { clipScale } from './optimizer/optimizer.ts';
+import { createRoundedWeights, type RoundedWeights } from './rounded-weights.ts';
 import { moveState } from './state.ts';
 
 /** The weights as messages carry them: a copy where memory is shared. Otherwise ZeroMQ reads the weights themselves after `send`. */
@@ -25,15 +25,9 @@ export function* weightsToSend(network: Network, threads = oneThread): Parts<Flo
   return network.sent;
 }
 
-/** The weights rounded to the run's format, in memory that the next version overwrites: carriers copy them. */
-export function* roundedWeights(network: Network, format: ShortFormat): Parts<Float32Array> {
-  const { weights, rounded } = network;
-  if (rounded?.isStale === false) return rounded.flat;
-  // A view of its own for each version, as above.
-  const flat = rounded?.flat.subarray() ?? new Float32Array(weights.length);
-  yield* roundFlat(weights, { format, count: weights.length }, flat);
-  network.rounded = { flat, isStale: false };
-  return flat;
+/** The weights as messages carry them in a short format. */
+export function roundedWeights(network: Network, format: ShortFormat): ReturnType<RoundedWeights['of']> {
+  return (network.rounded ??= createRoundedWeights(network.weights.length, format)).of(network.weights);
 }
 
 /** How an update changed one network: the norms of its gradient and of the change, and the learning rate. */
@@ -97,7 +91,7 @@ function* prepareToChange(network: Network, isBeingSent: boolean, threads: Threa
   if (shared !== undefined) shared.changes();
   else if (isBeingSent && sent !== undefined) network.weights = yield* copyWith(threads, weights);
   network.sent = undefined;
-  if (network.rounded !== undefined) network.rounded.isStale = true;
+  network.rounded?.changes(isBeingSent);
 }
 
 /** Changes weights by `change`, part by part. Returns the sum of squares of what was added to them. */

@@ -1,5 +1,15 @@
 /** SLICES: in a mesh, the coordinator sends each worker a part of the new weights, and workers pass them on to one another. */
-import { encode, type Frames, inlineCarrier, type Parts, type PeerId, segmentsOf, sliceOf, type Threads } from '@lockstep/shared';
+import {
+  encode,
+  type Frames,
+  inlineCarrier,
+  type KeyedFlat,
+  type Parts,
+  type PeerId,
+  segmentsOf,
+  sliceOf,
+  type Threads,
+} from '@lockstep/shared';
 import type { Model } from '../arithmetic/model.ts';
 import { roundedWeights, weightsToSend } from '../arithmetic/update.ts';
 import type { Do } from '../core/events.ts';
@@ -13,17 +23,19 @@ export function* slicesMessages(
   model: Model,
   threads?: Threads,
 ): Parts<{ readonly to: PeerId; readonly frames: Frames }[]> {
-  const weights: Float32Array[] = [];
+  const weights: (Pick<KeyedFlat, 'allocate'> & { readonly live: Float32Array })[] = [];
   const format = weightFormat(run, task);
-  for (const name of networks)
-    weights.push(yield* format === undefined ? weightsToSend(model.get(name)!, threads) : roundedWeights(model.get(name)!, format));
+  for (const network of networks.map((name) => model.get(name)!))
+    weights.push(format === undefined ? { live: yield* weightsToSend(network, threads) } : yield* roundedWeights(network, format));
   const { members, id } = exchange;
-  const segments = segmentsOf(Math.max(...weights.map(({ length }) => length)), members.length, exchange);
+  const segments = segmentsOf(Math.max(...weights.map(({ live }) => live.length)), members.length, exchange);
   const messages = [];
   for (let segment = 0; segment < segments; segment += 1)
     for (const [index, { peer }] of members.entries()) {
-      const slices = weights.map((flat) => sliceOf(flat, members.length * segments, index * segments + segment));
-      const keyed = slices.map((flat) => ({ key: '', version: 0, live: flat, ...(format && { rounded: { format, count: flat.length } }) }));
+      const keyed = weights.map((whole): KeyedFlat => {
+        const live = sliceOf(whole.live, members.length * segments, index * segments + segment);
+        return { ...whole, key: '', version: 0, live, ...(format && { rounded: { format, count: live.length } }) };
+      });
       const { payload, frames } = yield* inlineCarrier.pack(keyed);
       const header = { type: 'slices', runId, term, peer, round, exchange: id, segment, nodes: [], payload } as const;
       messages.push({ to: peer, frames: encode(header, frames) });

@@ -60,13 +60,7 @@ export function* load(effect: Do<'assign'>, trainer: Trainer, run: Pick<Plan['ru
 function* weightsOf(network: Network, version: number, format: ShortFormat | undefined, threads: Threads): Parts<KeyedFlat> {
   const { name, weights } = network;
   if (format === undefined) return { key: name, version, live: weights, snapshot: () => weightsToSend(network, threads) };
-  return {
-    key: `rounded ${name}`,
-    version,
-    live: yield* roundedWeights(network, format),
-    rounded: { format, count: weights.length },
-    isConstant: true,
-  };
+  return { key: `rounded ${name}`, version, ...(yield* roundedWeights(network, format)), isConstant: true };
 }
 
 /** A network's state for a worker. Frozen weights, at its end, go only to one that has no earlier version; undefined if nothing is left. */
