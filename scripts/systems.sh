@@ -41,6 +41,8 @@ windows() {
   # As Debian's script of installation does: Wine takes only a library that bears this mark for one of its own.
   cp usr/x86_64-w64-mingw32/lib/zlib1.dll "$libraries/wine/x86_64-windows"
   { printf 'Wine builtin DLL'; head -c 16 /dev/zero; } | dd of="$libraries/wine/x86_64-windows/zlib1.dll" bs=1 seek=64 conv=notrunc status=none
+  # Debian's wineserver looks for its code pages in share/wine/wine/nls, and then only where an installed Wine has them.
+  ln -s . usr/share/wine/wine
   cat > wine << 'END'
 #!/bin/sh
 place=$(dirname "$(realpath "$0")")
@@ -53,7 +55,8 @@ END
 exec "$(dirname "$0")/wine" "$(dirname "$0")/package/bin/node.exe" "$@"
 END
   chmod +x wine node
-  "$PWD/wine" wineboot --init 2> /dev/null
+  # It complains also when it succeeds: that 32-bit programs are missing.
+  "$PWD/wine" wineboot --init 2> boot.log || { cat boot.log >&2 && return 1; }
   WINEPREFIX=$PWD/prefix usr/lib/wine/wineserver64 --wait
 }
 
@@ -81,6 +84,8 @@ for part in "$@"; do
   rm -rf "${systems:?}/$part"
   mkdir -p "$systems/$part"
   cd "$systems/$part"
+  trap 'echo "The part $part could not be set up in $PWD: see the messages above." >&2' EXIT
   "$part"
+  trap - EXIT
   touch ready
 done
