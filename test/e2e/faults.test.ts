@@ -118,9 +118,10 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     ) as [ReturnType<typeof start>, ReturnType<typeof start>, ReturnType<typeof start>];
     for (const worker of [a, b, c]) await lookingForCoordinator(worker);
     await freeze(c.child.pid!); // kept back to join later
+    // The time-out also bounds the waits that must succeed, and on a busy machine workers take many seconds to prepare.
     const run = await startRun(t, {
       bind,
-      args: [...quick, '--workers', '2', '--min-workers', '2', '--join-timeout', '5', ...endless],
+      args: [...quick, '--workers', '2', '--min-workers', '2', '--join-timeout', '30', ...endless],
     });
     await stepsDone(run, 3);
     b.child.kill('SIGTERM');
@@ -135,7 +136,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     await stepsDone(run, paused + 3);
     c.child.kill('SIGTERM');
     assert.equal((await within(run, 'its end', run.exited)).code, 13);
-    assert.match(run.output(), /^coordinator: Waited for 1 of 2 workers \(ready: a\) for 5 s \(--join-timeout\)\. .*--resume/m);
+    assert.match(run.output(), /^coordinator: Waited for 1 of 2 workers \(ready: a\) for 30 s \(--join-timeout\)\. .*--resume/m);
     const { step } = (await eventsNamed(run, 'coordinator-ended'))[0]!;
     assert.ok((await readdir(join(run.directory, 'checkpoints'))).some((name) => name.startsWith(`step-${String(step).padStart(6, '0')}`)));
     // The same start may succeed later.
