@@ -134,6 +134,11 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
     await state(page, 'Image 0 of class 0.');
     await page.locator('#class').selectOption('7');
     await state(page, 'Image 0 of class 7.');
+    for (const width of [390, 960]) {
+      await page.setViewportSize({ width, height: 600 });
+      const [field, list] = await Promise.all(['#class-field', '#class'].map((id) => page.locator(id).boundingBox()));
+      assert.equal(field!.height, list!.height, `the label is beside its list at ${width} pixels`);
+    }
     const file = async (name: string): Promise<Buffer> => readFile(join(directory, 'model/generator', name));
     const { modelTopology, weightsManifest } = JSON.parse((await file('model.json')).toString()) as {
       modelTopology: object;

@@ -105,7 +105,8 @@ function showControls(recipe: Recipe, latent: Latent, model: Model, pictures: No
     const shown = isMoved ? latent.moved(vector, combination(directions!, amounts)) : vector;
     const picture = model.drawStyled?.(shown, wanted(), styles!(seed.valueAsNumber)) ?? model.draw([shown], wanted())[0]!;
     showPicture(canvas, picture, pictures);
-    const ofClass = captions === undefined ? (label.hidden ? '' : ` of class ${label.value}`) : ofCaption(wordsOf(caption.value), captions);
+    const ofClass =
+      captions === undefined ? (label.length === 0 ? '' : ` of class ${label.value}`) : ofCaption(wordsOf(caption.value), captions);
     byId('state').textContent = `Image ${seed.value}${ofClass}${isMoved ? ', moved' : ''}.`;
     canvas.setAttribute('aria-label', `Image ${seed.value}${ofClass}, as the model generates it`);
   }
@@ -117,10 +118,10 @@ function showControls(recipe: Recipe, latent: Latent, model: Model, pictures: No
     draw();
   }
   for (let each = 0; each < classesOf(recipe); each += 1) label.add(new Option(classes?.names?.[each] ?? String(each)));
-  for (const part of [label, byId('class-label')]) part.hidden = label.length === 0;
+  byId('class-field').hidden = label.length === 0;
   label.addEventListener('change', draw);
   if (captions !== undefined) caption.value = captionOf(captions.examples?.[0] ?? [], captions);
-  for (const part of [caption, byId('caption-label')]) part.hidden = captions === undefined;
+  byId('caption-field').hidden = captions === undefined;
   caption.addEventListener('change', draw);
   seed.addEventListener('change', () => show(Math.min(lastNumber, Math.max(0, Math.floor(seed.valueAsNumber) || 0))));
   byId('new').addEventListener('click', () => show((seed.valueAsNumber + 1) % (lastNumber + 1)));
