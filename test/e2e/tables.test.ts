@@ -123,3 +123,19 @@ test('a run of 0.6.2 on a table that is now read better ends with the weights of
   const [answer] = await (await loadPredictor(tf, directory)).predict([{ Id: 3, month: 'May 2020', weight: '60 kg', Länge: 2, note: 'b' }]);
   assert.deepEqual([typeof answer!.prediction, answer!.unread], ['number', []]);
 });
+
+test('a run without evaluations advises its own test split, and --hold-out only if there is none', async (t) => {
+  const place = await temporaryDirectory(t);
+  await writeFiles(place, {
+    'data/train.csv': csvOf(trees(1, 150)),
+    'data/test.csv': csvOf(trees(151, 50)),
+    'one.csv': csvOf(trees(1, 150)),
+  });
+  const train = (data: string) =>
+    trainHere(t, { args: ['--recipe', 'numbers', '--data', join(place, data), '--target', 'kind', '--steps', '2'] });
+  assert.match((await train('one.csv')).output(), /train it with --hold-out 0\.1/);
+  const run = await train('data');
+  const [, advised] = /held-out data: npx --no -- coordinator (.*) --run-dir/.exec(run.output())!;
+  await trainHere(t, { directory: run.directory, args: advised!.split(' ') });
+  assert.equal((await run.evaluations())[0]!['samples'], 50);
+});

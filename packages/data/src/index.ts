@@ -8,7 +8,7 @@ export { classesOfRows, givenData } from './loading/given-data.ts';
 export { fileDataset } from './common/file-dataset.ts';
 export { openIdx } from './arrays/idx-dataset.ts';
 export type { DataRequest, TableChoices } from './common/data-request.ts';
-export { openDataset } from './loading/open-dataset.ts';
+export { hasTestSplit, openDataset } from './loading/open-dataset.ts';
 export { scaleInto } from './images/resize.ts';
 export { type PictureSpec, readPicture, readPictureSize } from './images/read-picture.ts';
 export { isBlackAndWhite, numbersIn, readAs } from './common/reading.ts';

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { LockstepError, type Log, persistently, shellWord, textGenerator, version } from '@lockstep/shared';
+import { LockstepError, type Log, persistently, shellWord, version } from '@lockstep/shared';
+import { hasTestSplit } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
 import { countedIn } from '../reporting/counted.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
@@ -9,6 +10,7 @@ import type { Prepared } from '../storage/run/prepare.ts';
 import { areExported, type FinishedRun, resultsOf, tellResults, trainedNetworks, writeResults } from '../storage/run/results.ts';
 import { readSummary, type RunDirectory } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
+import { requestOf } from '../training/data/open-data.ts';
 import type { Ending } from '../training/runtime.ts';
 import type { Served } from './serve.ts';
 
@@ -17,7 +19,7 @@ export interface Conclusion extends Served {
   readonly best: Best | undefined;
   readonly directory: RunDirectory;
   readonly prepared: Prepared;
-  readonly options: Pick<Options, 'data' | 'holdOut'>;
+  readonly options: Options;
   readonly log: Log;
 }
 
@@ -79,11 +81,9 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
   await persistently(() => writeResults(directory, exports, summary), log.warn);
   log.info(`Done: ${plan.totalSteps} steps in ${formatDuration(seconds)}, ${Math.round(rate)} ${unit}/s.`);
   tellResults(summary, directory, log);
-  // A tenth of every text is held out.
-  const hasTestSplit = options.data === undefined || options.holdOut !== undefined || textGenerator(recipe) !== undefined;
   if (plan.evaluate === undefined && (recipe.evaluations ?? []).length > 0)
     log.info(
-      hasTestSplit
+      (await hasTestSplit(requestOf(options, 'test', recipe, prepared.understood)))
         ? `What it does on held-out data: npx --no -- coordinator --resume --evaluate-every 0 --run-dir ${shellWord(directory.path)}`
         : 'To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.',
     );

@@ -1,4 +1,5 @@
 /** Opens the data set that `--data` and the options beside it describe. */
+import { LockstepError } from '@lockstep/shared';
 import { openChats, readsPackedRows } from '../chats/chat-dataset.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import { captionField } from '../images/caption-field.ts';
@@ -6,7 +7,7 @@ import { kindReadBy } from '../common/data-kind.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { openSampleArrays } from '../images/sample-arrays.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import { type FoundSets, understandData } from './understand-data.ts';
+import { type DataSearch, type FoundSets, understandData } from './understand-data.ts';
 import { openIdx } from '../arrays/idx-dataset.ts';
 import { openPictures } from '../images/picture-dataset.ts';
 import { sizeGiven } from '../images/picture-size.ts';
@@ -25,20 +26,43 @@ export async function openDataset(request: DataRequest, opening: OpenOptions = {
     return holdOut === undefined ? read : withHeldOut(read, holdOut, request.split);
   };
   if (path === undefined) return selected(await openIdx(split));
-  // A recipe that is a function of the data is not known yet.
-  const readsCaptions = recipe === undefined || Object.hasOwn(recipe.data ?? {}, captionField);
-  const isPacked = recipe === undefined ? request.packing !== undefined : readsPackedRows(recipe);
-  const wanted = isPacked ? 'text' : kindReadBy(recipe, fields);
-  const found = await understandData({ ...request, path, split, readsCaptions, wanted }, opening.say);
-  if (found.format === 'text' && !isPacked && request.isPrivate === true)
+  const search = searchFor({ ...request, path, split });
+  const found = await understandData(search, opening.say);
+  if (found.format === 'text' && !isPacked(request) && request.isPrivate === true)
     refuseData(
       `--epsilon protects single samples, and those of ${path} are windows of one text: a sentence is in many. Fine-tune on chats instead.`,
     );
   const dataset =
     found.format === 'text'
-      ? await (isPacked ? openChats : openText)(found.texts, request, opening)
-      : selected(await (found.format === 'arrays' ? found.open() : openSet(found, { ...request, path, split }, readsCaptions)));
+      ? await (isPacked(request) ? openChats : openText)(found.texts, request, opening)
+      : selected(await (found.format === 'arrays' ? found.open() : openSet(found, { ...request, path, split }, search.readsCaptions)));
   return { ...dataset, decisions: [...(found.decisions ?? []), ...(dataset.decisions ?? [])] };
+}
+
+/** Whether the data has a test split that evaluations can read. Decodes no image, and tokenizes no text. */
+export async function hasTestSplit(request: DataRequest): Promise<boolean> {
+  const { path, holdOut } = request;
+  if (path === undefined || holdOut !== undefined) return true;
+  try {
+    const found = await understandData(searchFor({ ...request, path, split: 'test' }));
+    // Of text without a test split, a share is held out.
+    if (found.format !== 'arrays') return found.format === 'text' || found.test !== undefined;
+    // Only its content tells whether an .npz file has the split, or a table the column that is predicted.
+    (await found.open()).close();
+    return true;
+  } catch (error) {
+    if (error instanceof LockstepError) return false;
+    throw error;
+  }
+}
+
+const isPacked = ({ recipe, packing }: DataRequest): boolean => (recipe === undefined ? packing !== undefined : readsPackedRows(recipe));
+
+function searchFor(request: DataRequest & { path: string }): DataSearch {
+  const { recipe, fields } = request;
+  // A recipe that is a function of the data is not known yet.
+  const readsCaptions = recipe === undefined || Object.hasOwn(recipe.data ?? {}, captionField);
+  return { ...request, readsCaptions, wanted: isPacked(request) ? 'text' : kindReadBy(recipe, fields) };
 }
 
 async function openSet(found: FoundSets, request: DataRequest & { path: string }, readsCaptions: boolean): Promise<Dataset> {
