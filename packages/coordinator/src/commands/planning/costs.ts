@@ -29,11 +29,11 @@ const fileSchema = z.object({
 
 export type MeasuredCosts = z.infer<typeof fileSchema>;
 
-/** Processor times of this project's test machine, from docs/performance.md: `kernels`, `synchronisation` and `large`. */
+/** Processor times of this project's test machine: medians of three runs of `npm run bench -- kernels --threads 1,2 --constants FILE`. */
 export const usualCosts: MeasuredCosts = {
   machine: 'AMD EPYC, 2 cores',
-  date: '2026-12-21',
-  secondsPerByte: [{ threads: 1, added: 0.25e-9, updated: 0.5e-9, message: 0.7e-9 }],
+  date: '2026-12-26',
+  secondsPerByte: [{ threads: 1, added: 0.21e-9, updated: 0.69e-9, message: 0.84e-9 }],
 };
 
 /** A worker's processor time to take a byte of the weights to its GPU, and one of the gradient back: `gpt2` in `npm run bench -- gpu`. */

@@ -8,17 +8,19 @@ import { costsWith, readCosts, usualCosts } from './costs.ts';
 import { describePlan } from './describe.ts';
 import { type Cluster, estimate } from './estimate.ts';
 
-const cluster = { hosts: 8, gpus: 8, parameters: 100e6, linkBitsPerSecond: 25e9, computeSeconds: 0.4 };
+/** Round figures for tests of the formulas, which stay when the usual constants are measured again. */
+const costs = { ...usualCosts, secondsPerByte: [{ threads: 1, added: 0.25e-9, updated: 0.5e-9, message: 0.7e-9 }] };
+const cluster = { hosts: 8, gpus: 8, parameters: 100e6, linkBitsPerSecond: 25e9, computeSeconds: 0.4, costs };
 const oneHost = { ...cluster, hosts: 1 };
 /** Adding and updating take a fifth of the time with eight threads. */
 const threaded = {
-  ...usualCosts,
-  secondsPerByte: [...usualCosts.secondsPerByte, { threads: 8, added: 0.05e-9, updated: 0.1e-9, message: 0.7e-9 }],
+  ...costs,
+  secondsPerByte: [...costs.secondsPerByte, { threads: 8, added: 0.05e-9, updated: 0.1e-9, message: 0.7e-9 }],
 };
 
 const arranged = (topology: 'star' | 'mesh', isHostOneWorker = false, changes: Partial<Cluster> = {}) =>
   estimate({ ...cluster, ...changes }, { topology, isHostOneWorker });
-const planned = (changes: Partial<Cluster> = {}) => describePlan({ ...cluster, threads: 1, costs: usualCosts, ...changes }, 64);
+const planned = (changes: Partial<Cluster> = {}) => describePlan({ ...cluster, threads: 1, ...changes }, 64);
 
 test('in a star each worker on another host sends its gradient and gets the weights; in a mesh that is shared out', () => {
   const [star, mesh] = [arranged('star'), arranged('mesh')];
@@ -54,7 +56,7 @@ test('on one host nothing crosses a link, and the coordinator adds up what its o
   assert.deepEqual(rounded(alone), ['0.70', '0.20', '0.20', '1.50']);
   assert.deepEqual(rounded(arranged('star', false, { hosts: 1, threads: 8, costs: threaded })), ['0.14', '0.04', '0.20', '0.78']);
   // More threads than were measured share the work evenly, until memory is the limit.
-  const [two, sixteen] = [costsWith(usualCosts, 2), costsWith(usualCosts, 16)];
+  const [two, sixteen] = [costsWith(costs, 2), costsWith(costs, 16)];
   assert.deepEqual([two.added, two.updated, two.threads], [0.125e-9, 0.25e-9, 1]);
   assert.deepEqual(
     [sixteen.added, sixteen.updated].map((cost) => cost.toFixed(12)),
@@ -77,8 +79,8 @@ test('says which batch and how many shards the GPUs need, up to where computing 
 });
 
 test('with copies to the GPU, the plan for gpt2 is within a fifth of the step that the stand-in predicts', () => {
-  const gpt2 = { hosts: 1, gpus: 4, parameters: 123.75e6, computeSeconds: 0.03, gpuCopies: true };
-  assert.ok(Math.abs(arranged('star', false, gpt2).stepSeconds / 1.553 - 1) < 0.2);
+  const gpt2 = { hosts: 1, gpus: 4, parameters: 123.75e6, computeSeconds: 0.03, gpuCopies: true, costs: usualCosts };
+  assert.ok(Math.abs(arranged('star', false, gpt2).stepSeconds / 1.426 - 1) < 0.2);
 });
 
 test('times at the edge between two figures are rounded as in earlier versions', () => {
@@ -93,7 +95,7 @@ test('with small models and quick GPUs round trips count', () => {
 });
 
 test('between two workers on a fast link a star is quicker than a mesh, as measured', () => {
-  const small = { hosts: 3, gpus: 1, parameters: 1.15e6, linkBitsPerSecond: 1e9, phases: 2, wire: 'fp8-int8' } as const;
+  const small = { hosts: 3, gpus: 1, parameters: 1.15e6, linkBitsPerSecond: 1e9, phases: 2, wire: 'fp8-int8', costs: usualCosts } as const;
   assert.ok(arranged('star', false, small).stepSeconds < arranged('mesh', false, small).stepSeconds);
 });
 
