@@ -28,8 +28,8 @@ test('a run with LoRA is exported as an adapter unless another format is named',
   assert.deepEqual(await namesAfter('merged', '--format', 'safetensors'), merged);
 
   // What an interrupted export left does not stand in the way.
-  await mkdir(join(folder, 'bot'));
-  await writeFile(join(folder, 'bot', '.tmp-model.gguf'), 'GG');
+  await mkdir(join(folder, 'bot', '.tmp-export'), { recursive: true });
+  await writeFile(join(folder, 'bot', '.tmp-export', 'config.json'), '{');
   assert.deepEqual(await namesAfter('bot', '--format', 'gguf', '--dtype', 'q8_0'), ['Modelfile', 'model.gguf']);
   assert.match(await readFile(join(folder, 'bot', 'Modelfile'), 'utf8'), /\nSYSTEM """Name it"""\nPARAMETER stop "<\|im_end\|>"\n/);
 

@@ -9,6 +9,7 @@ import { root, start, temporaryDirectory } from './harness.ts';
 import { trainHere } from './here.ts';
 import { pythonPrograms } from './python.ts';
 import { recipeFile } from './scenarios.ts';
+import { mountSmallDisk } from './small-disk.ts';
 
 const training = '--steps 4 --batch-size 16 --keep 9 --checkpoint-every 2 --grid-every 0'.split(' ');
 
@@ -56,6 +57,23 @@ describe('coordinator export', { concurrency: 1 }, () => {
     const none = await exported(t, '--run-dir', run.directory, '--to', join(place, 'x'));
     assert.match(none.output, /has no checkpoint yet: let the run train until it has one\./);
     assert.deepEqual((await readdir(place)).toSorted(), ['earlier', 'file', 'new']);
+  });
+
+  test('leaves nothing on a disk that fills up half-way, and succeeds there once it has room', async (t) => {
+    const disk = await mountSmallDisk(t, 8);
+    if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
+    const run = await trainHere(t, { args: training });
+    const [filler, to] = [join(disk, 'filler'), join(disk, 'export')];
+    // Room for the networks, but not for the page.
+    await writeFile(filler, Buffer.alloc(7.5 * 2 ** 20));
+    const failed = await exported(t, '--run-dir', run.directory, '--to', to);
+    assert.equal(failed.code, 10, failed.output);
+    assert.match(failed.output, /page\.js: the disk is full/);
+    assert.deepEqual(await readdir(to), []);
+    await rm(filler);
+    const done = await exported(t, '--run-dir', run.directory, '--to', to);
+    assert.equal(done.code, 0, done.output);
+    assert.ok(done.output.includes(`Model: ${join(to, 'model/generator/model.json')}`), done.output);
   });
 
   test('Python reads the weights by name, with the program of the manual', async (t) => {

@@ -3,14 +3,11 @@
  * not.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { access, mkdtemp, readdir, rm, rmdir, writeFile } from 'node:fs/promises';
+import { access, readdir, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { promisify } from 'node:util';
 import { decode, encode, errorTable, listen, protocolVersion, toCoordinator } from '@lockstep/shared';
 import { Packr } from 'msgpackr';
 import { Dealer } from 'zeromq';
@@ -30,6 +27,7 @@ import {
   waitForLate,
   assertUndisturbedSteps,
 } from './scenarios.ts';
+import { fill, mountSmallDisk } from './small-disk.ts';
 
 const packr = new Packr({ useRecords: false });
 
@@ -238,7 +236,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
   });
 
   test('on a full disk training goes on, the last checkpoint ends it with the path, and once there is room it completes with the same bits', async (t) => {
-    const disk = await smallDisk(t);
+    const disk = await mountSmallDisk(t, 4);
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
     const directory = join(disk, 'run');
     const args = [
@@ -277,7 +275,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
   });
 
   test('a disk that has room again while the last checkpoint waits for it: the run completes', async (t) => {
-    const disk = await smallDisk(t);
+    const disk = await mountSmallDisk(t, 4);
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
     const spawn = ['--workers', '1', '--spawn', '--backend', 'wasm', '--checkpoint-every', '0', '--steps', String(steps)];
     const run = await startRun(t, { directory: join(disk, 'run'), args: [...quick, ...spawn] });
@@ -329,23 +327,4 @@ async function rawBytes(port: number, bytes: Uint8Array): Promise<void> {
     socket.on('error', () => resolve());
     socket.resume();
   });
-}
-
-/** Mounts a file system with room for the run and one or two checkpoints. Undefined where this user may not mount one. */
-async function smallDisk(t: TestContext): Promise<string | undefined> {
-  const path = await mkdtemp(join(tmpdir(), 'lockstep-disk-'));
-  const run = promisify(execFile);
-  const mounted = await run('mount', ['-t', 'tmpfs', '-o', 'size=4m', 'tmpfs', path]).then(
-    () => true,
-    () => false,
-  );
-  t.after(async () => {
-    if (mounted) await run('umount', ['--lazy', path]);
-    await rmdir(path);
-  });
-  return mounted ? path : undefined;
-}
-
-async function fill(path: string): Promise<void> {
-  await assert.rejects(writeFile(path, Buffer.alloc(8 * 1024 * 1024)), { code: 'ENOSPC' });
 }

@@ -1,14 +1,11 @@
 /** What can be done to a run under way: the verbs of fault plans, by name. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { mkdtemp, rm, rmdir, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { TestContext } from 'node:test';
-import { promisify } from 'node:util';
 import { type Program, within } from '../e2e/harness.ts';
 import { freeze, thaw } from '../e2e/processes.ts';
 import type { Faults } from '../e2e/proxy.ts';
+import { fill } from '../e2e/small-disk.ts';
 import { type Cluster, clockFileOf, type Place } from './cluster.ts';
 import type { MessageType, FrameRule, Mangle } from './frame-link.ts';
 
@@ -79,10 +76,6 @@ function fillerOf({ directory }: Cluster): string {
   return join(directory, '..', 'filler');
 }
 
-async function fill(path: string): Promise<void> {
-  await assert.rejects(writeFile(path, Buffer.alloc(64 * 1024 * 1024)), { code: 'ENOSPC' });
-}
-
 /** Faults of single messages, by name: each gets a message and a function that sends one. */
 export const mangles = {
   drop: () => {},
@@ -112,19 +105,4 @@ export type MangleName = keyof typeof mangles;
 /** Makes a rule for a link that does something to messages of a type, from the `nth` on, and to `times` of them. */
 export function ruleOf(type: MessageType, name: MangleName, nth: number, times = 1): FrameRule {
   return { type, nth, times, mangle: mangles[name], done: 0 };
-}
-
-/** Mounts a file system of few megabytes until the test ends, and returns its path. Undefined where this user may not mount one. */
-export async function mountSmallDisk(t: TestContext, megabytes: number): Promise<string | undefined> {
-  const path = await mkdtemp(join(tmpdir(), 'lockstep-disk-'));
-  const run = promisify(execFile);
-  const isMounted = await run('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', path]).then(
-    () => true,
-    () => false,
-  );
-  t.after(async () => {
-    if (isMounted) await run('umount', ['--lazy', path]);
-    await rmdir(path);
-  });
-  return isMounted ? path : undefined;
 }

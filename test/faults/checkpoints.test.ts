@@ -18,7 +18,7 @@ import { exampleCheckpoint } from '../../packages/coordinator/src/storage/checkp
 import { root, temporaryDirectory } from '../e2e/harness.ts';
 import { until } from '../e2e/processes.ts';
 import { createRandom } from '../simulation/random.ts';
-import { mountSmallDisk } from './actions.ts';
+import { mountSmallDisk } from '../e2e/small-disk.ts';
 import { failing, needsFiu } from './tools.ts';
 import { isLong } from '../form.ts';
 

@@ -6,7 +6,8 @@ import { eventually, startRun, temporaryDirectory, tinyRecipe } from '../e2e/har
 import { eventsNamed, hold, type Outcome, stepsDone } from '../e2e/scenarios.ts';
 import { assertNothingLeft, tracesOf } from '../e2e/processes.ts';
 import { type Cluster, shape, startCluster } from './cluster.ts';
-import { actions, mountSmallDisk, placeOf, programOf, ruleOf } from './actions.ts';
+import { mountSmallDisk } from '../e2e/small-disk.ts';
+import { actions, placeOf, programOf, ruleOf } from './actions.ts';
 import { traitsAsked } from './network.ts';
 import type { Entry, Evidence, Moment, Scenario } from './plan.ts';
 import { needsFaketime } from './tools.ts';

@@ -1,5 +1,5 @@
 /** `coordinator export`: chooses the format, and writes that of TensorFlow.js: the model, and a page that generates with it in a browser. */
-import { copyFile, readdir } from 'node:fs/promises';
+import { copyFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import {
   type BaseSpec,
@@ -9,10 +9,8 @@ import {
   type ExportedRun,
   filePath,
   hashWith,
-  isTemporary,
   LockstepError,
   type Log,
-  makeDirectory,
   onDisk,
   type OptionTable,
   pictureGenerator,
@@ -33,6 +31,7 @@ import { readTrainedRun, type TrainedRun, trainedRunTable } from '../sampling/tr
 import { checkLoads } from '../trained/load-model.ts';
 import { exportBases } from './export-bases.ts';
 import { exportClassifier } from './export-classifier.ts';
+import { checkEmpty, fillDirectory } from './export-directory.ts';
 import { exportLanguageModel, usualFormat } from './language-model.ts';
 
 const exportTable = {
@@ -72,11 +71,7 @@ export async function exportModel(argv: readonly string[]): Promise<number> {
   if (to === undefined) throw new LockstepError('usage', 'coordinator export needs a directory that is new or empty: add --to DIR.');
   const log = createLog({ level: logLevel });
   const directory = resolve(to);
-  const found = (await exists(directory)) ? await onDisk(directory, () => readdir(directory)) : [];
-  // An export that was interrupted leaves a temporary file, which the next one replaces.
-  const names = found.filter((name) => !isTemporary(name));
-  if (names.length > 0)
-    throw new LockstepError('usage', `${directory} is not empty (${names[0]}): give --to a directory that is new or empty.`);
+  await checkEmpty(directory);
   if (dtype === 'q8_0' && asked !== 'gguf') throw new LockstepError('usage', '--dtype q8_0 exists only in GGUF files: add --format gguf.');
   const run = await readTrainedRun(request, (sentence) => log.info(sentence));
   const usual = usualFormat(run);
@@ -86,19 +81,26 @@ export async function exportModel(argv: readonly string[]): Promise<number> {
     throw new LockstepError('usage', `TensorFlow.js cannot load a fine-tuned Llama. Use --format ${usual}, or gguf to run it in Node.`);
   else if ((dtype ?? 'float32') !== 'float32')
     throw new LockstepError('usage', 'A model for TensorFlow.js is written in float32: leave out --dtype.');
-  else await writeExport(directory, run, log);
+  else await exportForTfjs(directory, run, log);
   return 0;
 }
 
-/** Writes a run's networks and a web page for them. `index.html` comes last: if it is there, all files are. */
-async function writeExport(directory: string, run: TrainedRun, log: Log): Promise<void> {
-  const exported = exportsOf({ modelPath: join(directory, 'model') }, trainedNetworks(run.checkpoint));
+async function exportForTfjs(directory: string, run: TrainedRun, log: Log): Promise<void> {
+  const exportsIn = (place: string): readonly Export[] => exportsOf({ modelPath: join(place, 'model') }, trainedNetworks(run.checkpoint));
+  const exported = exportsIn(directory);
   for (const { directory: path, manifest, weights, state } of exported) await checkLoads(basename(path), filesOf(manifest, weights, state));
-  await makeDirectory(directory);
-  for (const { directory: path, manifest, weights, state } of exported) {
-    await exportNetwork(path, manifest, weights, state);
-    log.info(`Model: ${join(path, 'model.json')}`);
-  }
+  const { hasPage } = await fillDirectory(directory, (staging) => writeExport(staging, run, exportsIn(staging)));
+  for (const { directory: path } of exported) log.info(`Model: ${join(path, 'model.json')}`);
+  log.info(
+    hasPage
+      ? `Page: ${join(directory, 'index.html')}, for a web server: ${system.python} -m http.server --directory ${shellWord(directory)}`
+      : `${join(directory, 'export.json')} says where the bases are. There is no page: browsers cannot load them.`,
+  );
+}
+
+/** Writes a run's networks, and a web page for them if a browser can load all that they need. */
+async function writeExport(directory: string, run: TrainedRun, exported: readonly Export[]): Promise<{ readonly hasPage: boolean }> {
+  for (const { directory: path, manifest, weights, state } of exported) await exportNetwork(path, manifest, weights, state);
   const { recipeFile: source } = run.prepared;
   const copied = [...pageFiles, ...(source === undefined ? [] : [lockstepModule])];
   if (source !== undefined) await writeRecipe(directory, source, run);
@@ -107,11 +109,10 @@ async function writeExport(directory: string, run: TrainedRun, log: Log): Promis
   const classifier = await exportClassifier(directory, run);
   const description = { ...(await describe(run, exported)), ...bases, ...classifier, ...(await textsOf(directory, run)) };
   await writeFileAtomically(join(directory, 'export.json'), `${JSON.stringify(description, undefined, 2)}\n`);
-  if (bases.bases !== undefined && classifier.classifies === undefined)
-    return log.info(`${join(directory, 'export.json')} says where the bases are. There is no page: browsers cannot load them.`);
+  if (bases.bases !== undefined && classifier.classifies === undefined) return { hasPage: false };
   for (const name of copied) await copy(workerFile('dist', 'drawing-page', name), join(directory, name));
   await copy(workerFile('dist', 'drawing-page', 'page.html'), join(directory, 'index.html'));
-  log.info(`Page: ${join(directory, 'index.html')}, for a web server: ${system.python} -m http.server --directory ${shellWord(directory)}`);
+  return { hasPage: true };
 }
 
 /** Copies the tokenizer of a run that writes text, if it has one. Returns its entry for export.json. */

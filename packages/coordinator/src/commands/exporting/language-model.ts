@@ -11,9 +11,10 @@ import {
   transformersFiles,
   writeTensorFile,
 } from '@lockstep/models';
-import { LockstepError, type Log, makeDirectory, type Say, shellWord, writeFileAtomically } from '@lockstep/shared';
+import { LockstepError, type Log, type Say, shellWord, writeFileAtomically } from '@lockstep/shared';
 import { type TrainedNetwork, trainedNetworks } from '../../storage/run/results.ts';
 import type { TrainedRun } from '../sampling/trained-run.ts';
+import { fillDirectory } from './export-directory.ts';
 
 /** For each format, its files, and how its tool opens the directory or the file of weights. */
 const formats = {
@@ -50,16 +51,16 @@ interface Wanted {
   readonly dtype: Dtype | undefined;
 }
 
-/** The weights come first: if they cannot be written, the directory stays empty for another attempt. */
 export async function exportLanguageModel(run: TrainedRun, { directory, format, dtype }: Wanted, log: Log): Promise<void> {
   const say: Say = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
   const { filesOf, usage } = formats[format];
   const model = await fineTunedOf(run, format, basename(directory));
   const { weightsName, weights, texts } = await filesOf(model, dtype, say);
   const path = join(directory, weightsName);
-  await makeDirectory(directory);
-  const bytes = await writeTensorFile(path, weights, say);
-  for (const [name, text] of Object.entries(texts)) await writeFileAtomically(join(directory, name), text);
+  const bytes = await fillDirectory(directory, async (staging) => {
+    for (const [name, text] of Object.entries(texts)) await writeFileAtomically(join(staging, name), text);
+    return writeTensorFile(join(staging, weightsName), weights, say);
+  });
   const types = [...new Set(weights.tensors.filter(({ shape }) => shape.length > 1).map((tensor) => tensor.dtype))];
   log.info(`Model of step ${run.checkpoint.cursor.step}: ${path} (${types.join(' and ')}, ${sizeText(bytes)})`);
   log.info(usage(directory, path));
