@@ -1,11 +1,12 @@
 /** Runs that are closed to strangers, with real processes. What a socket refuses is tested beside its source (`shared/src/protocol/transport/curve.test.ts`). */
 import assert from 'node:assert/strict';
-import { copyFile, readFile, stat, writeFile } from 'node:fs/promises';
+import { copyFile, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { endless, eventually, refusal, type Run, start, startRun, startWorker, temporaryDirectory, within } from './harness.ts';
 import { needsProc, processesNaming, workerPid } from './processes.ts';
 import { eventsNamed, makeKeys, quick, spawnTwo, steps, stepsDone, undisturbed, assertUndisturbedSteps } from './scenarios.ts';
+import { mountSmallDisk } from './small-disk.ts';
 
 const secretIn = async (path: string): Promise<string> => /^secret-key (\S+)$/m.exec(await readFile(path, 'utf8'))![1]!;
 
@@ -35,6 +36,27 @@ describe('keys', { concurrency: false }, () => {
     const again = await refusal(t, 'coordinator', ['keys', '--keys', directory, '--worker', 'first']);
     assert.equal(again.code, 2);
     assert.match(again.output, /has a worker 'first' already/);
+    await writeFile(join(directory, 'authorized-workers'), '');
+    const revoked = await refusal(t, 'coordinator', ['keys', '--keys', directory, '--worker', 'first']);
+    assert.match(revoked.output, /first\.key is there already, with a key that is not on the list: remove that file first\./);
+  });
+
+  test('leave no empty file on a full disk, wherever it stops them, and are completed once it has room', async (t) => {
+    const disk = await mountSmallDisk(t, 1);
+    if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
+    const [filler, directory] = [join(disk, 'filler'), join(disk, 'keys')];
+    const make = () => refusal(t, 'coordinator', ['keys', '--keys', directory]);
+    const sizes = async () => Promise.all((await readdir(directory)).map(async (name) => (await stat(join(directory, name))).size));
+    const { blksize } = await stat(disk);
+    // Each attempt has room for one file more than the last.
+    for (const files of [0, 1, 2, 3]) {
+      await writeFile(filler, Buffer.alloc(2 ** 20 - files * blksize));
+      assert.match((await make()).output, /the disk is full/);
+      assert.deepEqual((await sizes()).map(Boolean), Array(files).fill(true));
+    }
+    await rm(filler);
+    assert.equal((await make()).code, 0);
+    assert.deepEqual((await sizes()).map(Boolean), Array(4).fill(true));
   });
 
   test('a run with keys lets in no stranger, and trains the same bits with its workers', async (t) => {

@@ -1,6 +1,6 @@
 /** `coordinator keys`: makes a directory of keys, or adds workers' keys to one. */
 import { randomBytes } from 'node:crypto';
-import { appendFile, mkdir, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, rm, writeFile } from 'node:fs/promises';
 import {
   coordinatorKeyText,
   createKeyPair,
@@ -36,15 +36,15 @@ const usage = {
   ],
 } as const;
 
+const listHeading = '# Workers that may join: NAME KEY. Remove a line to revoke its key.\n';
+
 export async function makeKeys(argv: readonly string[]): Promise<number> {
   const options = await readOptions(argv, table, usage);
   const directory = options.keys;
   const files = keyFilesIn(directory);
   await onDisk(directory, () => mkdir(directory, { recursive: true, mode: 0o700 }));
-  if (!(await exists(files.coordinator))) {
-    await writeNew(files.coordinator, coordinatorKeyText(createKeyPair()));
-    await writeNew(files.authorized, '# Workers that may join: NAME KEY. Remove a line to revoke its key.\n');
-  }
+  if (!(await exists(files.coordinator))) await writeNew(files.coordinator, coordinatorKeyText(createKeyPair()));
+  if (!(await exists(files.authorized))) await writeNew(files.authorized, listHeading);
   if (!(await exists(files.token))) await writeNew(files.token, `${randomBytes(32).toString('base64url')}\n`);
   const { publicKey: serverKey } = await readCoordinatorKey(files.coordinator);
   const known = await readAuthorizedWorkers(files.authorized);
@@ -53,6 +53,11 @@ export async function makeKeys(argv: readonly string[]): Promise<number> {
   for (const name of names) {
     const remedy = `remove its line and ${files.worker(name)} first`;
     if (taken.has(name)) throw new LockstepError('usage', `${files.authorized} has a worker '${name}' already: ${remedy}.`);
+    if (await exists(files.worker(name)))
+      throw new LockstepError(
+        'disk',
+        `${files.worker(name)} is there already, with a key that is not on the list: remove that file first.`,
+      );
     taken.add(name);
     const pair = createKeyPair();
     // The list comes last, so that every key on it has a file.
@@ -66,7 +71,15 @@ Whoever has that file can join. To revoke it, remove its line from ${files.autho
   return 0;
 }
 
-/** Writes a new file that only this user can read. Never replaces a key that is in use. */
+/** Writes a new file that only this user can read. Never replaces a key that is in use, and never leaves half of one. */
 async function writeNew(path: string, content: string): Promise<void> {
-  await onDisk(path, () => writeFile(path, content, { mode: 0o600, flag: 'wx' }));
+  await onDisk(path, async () => {
+    try {
+      await writeFile(path, content, { mode: 0o600, flag: 'wx' });
+    } catch (error) {
+      // Only a file that this call has opened is its own.
+      if ((error as NodeJS.ErrnoException).syscall !== 'open') await rm(path, { force: true });
+      throw error;
+    }
+  });
 }
