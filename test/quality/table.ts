@@ -60,12 +60,13 @@ export function notesOf(runs: readonly Scored[]): string {
   // The software, which may be another one for each run, is in quality.json.
   const places = new Set(runs.map(({ backend, machine }) => `${backend} on ${machine.split(';')[0]}`));
   const days = runs.map(({ day }) => day).toSorted();
+  const when = days[0] === days.at(-1) ? `on ${days[0]}` : `from ${days[0]} to ${days.at(-1)}`;
   return [
     ...[...judges.values()].map(
       ({ accuracy, weightsSha256 }) =>
         `The classifier tells ${(100 * accuracy).toFixed(2)} % of the test split's digits; the SHA-256 of its weights is ${weightsSha256}.`,
     ),
-    `Trained with two workers, from ${days[0]} to ${days.at(-1)}: ${[...places].join('; ')}.`,
+    `Trained with two workers, ${when}: ${[...places].join('; ')}.`,
   ].join('\n');
 }
 
