@@ -52,3 +52,6 @@ const notRead: readonly (readonly [RegExp, string])[] = [
 
 /** What to do about a file that is not read. */
 export const adviceOn = (name: string): string => notRead.find(([pattern]) => pattern.test(name))?.[1] ?? `--data takes ${formatsRead}`;
+
+/** Whether a file is a data module: JavaScript that gives the samples. */
+export const isModule = (name: string): boolean => /\.m?js$/i.test(name);

@@ -7,7 +7,7 @@ import { refuseData } from '../common/refuse-data.ts';
 import { openTable } from '../tables/table-dataset.ts';
 import type { DataKind } from '../common/data-kind.ts';
 import type { Dataset, Split } from '../common/dataset.ts';
-import { adviceOn, formatsRead, isAbout, isOtherFormat, isParquet, isPicture, isTable, isText } from '../common/file-kinds.ts';
+import { adviceOn, formatsRead, isAbout, isModule, isOtherFormat, isParquet, isPicture, isTable, isText } from '../common/file-kinds.ts';
 import { type Folder, foldersBelow, foldersIn, readFolder } from '../common/folder.ts';
 import { isIdx, openIdxDirectory, openIdxOf } from '../arrays/idx-dataset.ts';
 import { openModule } from './module-dataset.ts';
@@ -54,7 +54,7 @@ export async function findFile(search: Search): Promise<FoundData> {
   if (isIdx(basename(path))) return arrays([path], () => openIdxOf(path, split));
   if (/\.npz$/i.test(path)) return arrays([path], () => openNpz(path, split, understood));
   if (/\.npy$/i.test(path)) return split === 'train' ? arrays([path], () => openNpy(path, understood)) : noTestFile(path);
-  if (/\.m?js$/i.test(path)) return arrays([path], () => openModule(path, split));
+  if (isModule(path)) return arrays([path], () => openModule(path, split));
   if (isTable(path) || isText(path) || (isFile && !isOtherFormat(path) && (await isTableInText(path, understood)))) {
     const test = testNamesFor(path).length > 0 ? testFileBeside(path, (await readFolder(dirname(path))).files) : undefined;
     if (split === 'train') return arrays([path], () => openTable([path], { ...search, test: test === undefined ? [] : [test] }));

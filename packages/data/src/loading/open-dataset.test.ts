@@ -39,3 +39,11 @@ for (const [name, expected, given, files] of cases)
     assert.deepEqual([await hasTestSplit(request), opened !== undefined], [expected, expected]);
     assert.equal(await hasTestSplit({ ...request, holdOut: 0.1 }), true);
   });
+
+test('a data module is not run to find out', async (t) => {
+  const place = await mkdtemp(join(tmpdir(), 'lockstep-split-'));
+  t.after(() => rm(place, { recursive: true }));
+  await writeFiles(place, { 'data.mjs': 'globalThis.wasAskedForSplit = true;' });
+  assert.equal(await hasTestSplit({ path: join(place, 'data.mjs'), split: 'test' }), false);
+  assert.equal('wasAskedForSplit' in globalThis, false);
+});

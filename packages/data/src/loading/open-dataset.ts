@@ -5,6 +5,7 @@ import type { DataRequest } from '../common/data-request.ts';
 import { captionField } from '../images/caption-field.ts';
 import { kindReadBy } from '../common/data-kind.ts';
 import type { Dataset } from '../common/dataset.ts';
+import { isModule } from '../common/file-kinds.ts';
 import { openSampleArrays } from '../images/sample-arrays.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { type DataSearch, type FoundSets, understandData } from './understand-data.ts';
@@ -39,10 +40,14 @@ export async function openDataset(request: DataRequest, opening: OpenOptions = {
   return { ...dataset, decisions: [...(found.decisions ?? []), ...(dataset.decisions ?? [])] };
 }
 
-/** Whether the data has a test split that evaluations can read. Decodes no image, and tokenizes no text. */
+/**
+ * Whether the data is known to have a test split that evaluations can read. Decodes no image, tokenizes no text, and asks no data module,
+ * whose code may download the split.
+ */
 export async function hasTestSplit(request: DataRequest): Promise<boolean> {
   const { path, holdOut } = request;
   if (path === undefined || holdOut !== undefined) return true;
+  if (isModule(path)) return false;
   try {
     const found = await understandData(searchFor({ ...request, path, split: 'test' }));
     // Of text without a test split, a share is held out.

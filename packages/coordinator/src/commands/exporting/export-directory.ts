@@ -13,7 +13,7 @@ export async function checkEmpty(directory: string): Promise<void> {
 
 /**
  * Has `write` fill a staging directory, and moves its files into `directory`. That is not replaced as a whole: it may be a mount point, or
- * the user's current directory.
+ * the user's current directory. A page's `index.html` comes last: if it is there, all files are.
  */
 export async function fillDirectory<T>(directory: string, write: (staging: string) => Promise<T>): Promise<T> {
   const staging = join(directory, `${temporaryPrefix}export`);
@@ -23,7 +23,8 @@ export async function fillDirectory<T>(directory: string, write: (staging: strin
   try {
     const written = await write(staging);
     await onDisk(directory, async () => {
-      for (const name of await readdir(staging)) await renamePatiently(join(staging, name), join(directory, name));
+      const names = (await readdir(staging)).toSorted((one, other) => Number(one === 'index.html') - Number(other === 'index.html'));
+      for (const name of names) await renamePatiently(join(staging, name), join(directory, name));
     });
     return written;
   } finally {
