@@ -4,17 +4,22 @@
  */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { coordinatesOf, inputRows } from '@lockstep/shared';
+import { builtInRecipe } from '@lockstep/models';
+import { coordinatesOf, dataInputsOf, inputRows, newestArithmetic, sampleBlocks, sampleBytes } from '@lockstep/shared';
 import { openAccelerator } from '../../packages/tensorflow/src/backends/accelerator/accelerator.ts';
 import { kernelsPtx } from '../../packages/tensorflow/src/backends/accelerator/kernels.ptx.ts';
 import { tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
+import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { loadNativePackage } from '../../packages/tensorflow/src/backends/native-library.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import { fixedSamples } from '../../packages/worker/src/compute/fixed-rows.ts';
 import { findDisagreement } from '../../packages/worker/src/compute/replica/check-gpu.ts';
 import { trainHere } from '../e2e/here.ts';
 import { assertLent, everyUpdateRun, resultOf } from '../e2e/replicas.ts';
 import { eventsNamed } from '../e2e/scenarios.ts';
 import { isLong } from '../form.ts';
 import { emulatedGpu } from '../gpu/emulator/driver.ts';
+import { replicaOf } from '../gpu/replica.ts';
 import { requireBuild } from './tensorflow.ts';
 
 let loading: ReturnType<typeof loadNativePackage> | undefined;
@@ -52,6 +57,40 @@ test('so they do when their slices travel in messages', async (t) => {
   const star = await resultOf(await train(t, ['--workers', '1', '--topology', 'star']));
   assert.deepEqual(await resultOf(await train(t, ['--workers', '2', '--carrier', 'inline'])), star);
 });
+
+for (const [name, way] of [
+  ['dcgan', { wire: 'bf16' }],
+  ['gpt', {}],
+  ['gan', { precision: 'bf16' }],
+] as const)
+  test(`${name}: a replica's one graph for all its shards has the bits of a call for each, round after round`, async (t) => {
+    if (!requireBuild(t)) return;
+    const recipe = builtInRecipe(name);
+    const run = { seed: 5, batchSize: 3, shardCount: 3, arithmetic: newestArithmetic, execution: 'graph' as const, ...way };
+    const backend = backendFor(run, await gpuBackend());
+    const compute = await createCompute({ backend, recipe, run });
+    const replica = await replicaOf(compute, recipe);
+    const blocks = sampleBlocks(dataInputsOf(recipe, recipe.phases[0]!), run.batchSize);
+    const tensorCounts = new Set<number>();
+    for (const round of [0, 2, 4]) {
+      const samples = new Uint8Array(sampleBytes(blocks));
+      samples.set(fixedSamples(blocks[0]!.input, run.batchSize + round).subarray(-samples.length));
+      const job = { phase: 0, round, shards: [0, 1, 2], samples };
+      const { sums, outcomes, close } = await replica.gradient(job);
+      const total = sums!.read(0, { start: 0, end: sums!.length }, () => new Float32Array(sums!.length));
+      close(false);
+      const apart = await compute.gradient(job);
+      assert.deepEqual(outcomes, apart.outcomes);
+      assert.equal(
+        total.findIndex((sum, index) => !Object.is(sum, apart.flats[0]![index])),
+        -1,
+      );
+      tensorCounts.add(compute.tensorCount());
+    }
+    assert.equal(tensorCounts.size, 1, 'no tensor leaks');
+    replica.dispose();
+    compute.dispose();
+  });
 
 /** The PTX with the first `find` of a kernel replaced. */
 function changed(kernel: string, find: string, replace: string): string {

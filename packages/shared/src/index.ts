@@ -237,6 +237,7 @@ export {
   maximumStandardized,
   pictureInput,
   realName,
+  pixelTable,
   realRows,
   sampleBlocks,
   sampleBytes,

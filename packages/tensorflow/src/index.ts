@@ -1,7 +1,18 @@
 /** What computes with tensors, for the worker and for programs: TensorFlow.js on the devices that it knows, with its kernels repaired. */
 export { type DeviceFlat, type Gpu, sliceOnDevice } from './backends/accelerator/gpu.ts';
 export { createRestart } from './backends/arithmetic.ts';
-export type { Accelerator, Backend, CopiedBytes, PhaseFunction, PhaseInputs, PhaseOutputs, Replayed, Terms } from './backends/backend.ts';
+export type {
+  Accelerator,
+  Backend,
+  CallResults,
+  CombinedCalls,
+  CopiedBytes,
+  PhaseFunction,
+  PhaseInputs,
+  PhaseOutputs,
+  Replayed,
+  Terms,
+} from './backends/backend.ts';
 export { backendFor } from './backends/execution.ts';
 export { gpuFailure } from './backends/gpu-failure.ts';
 export { loadBackend, type LoadedBackend, type Skipped } from './backends/index.ts';

@@ -22,6 +22,7 @@ import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { tinyConfig, writeTinyLlama } from '../../../packages/models/src/families/llama/testing.ts';
 import { writeTinyResNet } from '../../../packages/models/src/families/resnet/testing.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
+import { replicaOf } from '../replica.ts';
 import { type Counts, countsBetween, countsOf } from './stand-in.ts';
 
 export interface Exercised {
@@ -30,6 +31,8 @@ export interface Exercised {
   /** Bytes of the gradients of a step, each once. */
   readonly gradientBytes: number;
   readonly step: Counts;
+  /** The gradients of a replica's step: with each shard in a call of its own, and as it trains. */
+  readonly replica: { readonly apart: Counts; readonly together: Counts };
   /** Of one shard of each evaluation. */
   readonly evaluations: readonly Counts[];
   /** Of one grid, or of one token. */
@@ -98,8 +101,16 @@ async function exercise(name: string, recipe: Recipe, execution: Execution, prec
     const source = Uint8Array.from({ length: 2 * 28 * 28 }, (_, index) => index % 2);
     await compute.generate({ count: 2, strength: 1, samples: source });
   }
+  const lent = await replicaOf(compute, recipe);
+  const ofReplica = (shardDone?: () => void): Promise<Counts> =>
+    counted(async () => {
+      for (const [round, { spec, phase }] of rounds.entries())
+        (await lent.gradient({ phase, round, shards, samples: samplesFor(spec, run.batchSize), shardDone })).close(false);
+    });
+  const replica = { apart: await ofReplica(() => {}), together: await ofReplica() };
+  lent.dispose();
   compute.dispose();
-  return { name, rounds: rounds.length, gradientBytes, step, evaluations, samples };
+  return { name, rounds: rounds.length, gradientBytes, step, replica, evaluations, samples };
 }
 
 /** `llama` on a tiny base, for chats in rows of 32 tokens. */

@@ -35,7 +35,7 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
   const lines = run.output().match(/^\{.*/gm)!;
   assert.equal(lines.length, recipes.length);
   for (const line of lines) {
-    const { name, rounds, gradientBytes, step, evaluations, samples } = JSON.parse(line) as Exercised;
+    const { name, rounds, gradientBytes, step, replica, evaluations, samples } = JSON.parse(line) as Exercised;
     const extra = { step: 0, evaluation: 0, ...readBack[name.split(':')[0]!] };
     await t.test(name, () => {
       assert.ok(step.launches > 0, line);
@@ -44,6 +44,9 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
       assert.ok(step.downloadedBytes - gradientBytes < 200 * rounds, line);
       assert.ok(step.pageableBytes < 1000, line);
       if (onlyFloats.includes(name)) assert.equal(step.uploads, rounds, line);
+      // One graph for all shards launches the same kernels, and copies nothing more.
+      for (const count of ['launches', 'products', 'downloads'] as const) assert.equal(replica.together[count], replica.apart[count], line);
+      assert.ok(replica.together.uploads <= replica.apart.uploads, line);
       for (const { downloads } of evaluations) assert.ok(downloads <= 1 + extra.evaluation, line);
       if (samples !== undefined) assert.equal(samples.downloads, 1, line);
     });

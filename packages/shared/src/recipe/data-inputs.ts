@@ -68,13 +68,26 @@ export function sampleBytes(blocks: readonly SampleBlock[]): number {
   return blocks.at(-1)?.end ?? 0;
 }
 
+const pixelTables = new WeakMap<RealSpec['range'], Float32Array>();
+
+/** The number that each byte of an image stands for. It must not be written. */
+export function pixelTable({ range }: Pick<RealSpec, 'range'>): Float32Array {
+  const [first, last] = range;
+  if (!pixelTables.has(range))
+    pixelTables.set(
+      range,
+      Float32Array.from({ length: 256 }, (_, pixel) => (first * (255 - pixel) + last * pixel) / 255),
+    );
+  return pixelTables.get(range)!;
+}
+
 /** Scales pixels from bytes to the range that the recipe gives, into `rows`. Bytes 0 and 255 become exactly its two numbers. */
 export function realRows(
-  { range: [first, last] }: Pick<RealSpec, 'range'>,
+  spec: Pick<RealSpec, 'range'>,
   pixels: Uint8Array,
   rows: Float32Array = new Float32Array(pixels.length),
 ): Float32Array {
-  const table = Float32Array.from({ length: 256 }, (_, pixel) => (first * (255 - pixel) + last * pixel) / 255);
+  const table = pixelTable(spec);
   for (let index = 0; index < pixels.length; index += 1) rows[index] = table[pixels[index]!]!;
   return rows;
 }

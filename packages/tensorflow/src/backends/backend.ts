@@ -45,6 +45,20 @@ export interface PackedImages {
 /** A tree of additions. Its leaves are gradients of shards, and earlier sums. */
 export type Terms = { readonly gradient: Tensor } | { readonly sum: Tensor } | { readonly left: Terms; readonly right: Terms };
 
+/** What calls on a device have computed: tensors that stay there, and float32 tensors whose values the host needs. */
+export interface CallResults {
+  readonly kept: readonly Tensor[];
+  readonly read: readonly Tensor[];
+}
+
+export interface CombinedCalls {
+  /** Makes the calls for other inputs of the same shapes. Returns new tensors for `kept`, and the values of `read`. */
+  readonly run: (inputs: readonly Tensor[]) => { readonly kept: Tensor[]; readonly values: Float32Array[] };
+  readonly close: () => void;
+}
+
+export type Combine = (inputs: readonly Tensor[], makeCalls: () => Promise<CallResults>) => Promise<CombinedCalls>;
+
 /** What a device with memory of its own offers, so that the host waits for it seldom. Tensors stay there until they are downloaded. */
 export interface Accelerator {
   /** Makes a function one graph for each set of input shapes. One that cannot be recorded runs eagerly. */
@@ -57,6 +71,12 @@ export interface Accelerator {
   lookUp(images: readonly PackedImages[]): Tensor[];
   /** Adds, in one call, with the bits of `sumInto`. A shard's gradient is first treated as by `flushTiny`, then as by `roundFlat`. */
   sum(terms: Terms, rounded: Rounded): Tensor;
+  /**
+   * Runs `makeCalls` once, and returns one graph that does the same. It may call phases, `lookUp` and `sum`, on `inputs`, which are on the
+   * device, and on earlier results. Throws `numerics-mismatch` if the graph gives other bits. Absent with XLA, which would
+   * compile each phase again.
+   */
+  readonly combine: Combine | undefined;
   /** Loads Lockstep's own kernels, once. Throws the driver's error if it does not take them. */
   readonly openGpu?: ((warn: (sentence: string) => void) => Gpu) | undefined;
 }

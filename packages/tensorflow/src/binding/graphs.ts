@@ -16,8 +16,11 @@ export interface Sessions {
 }
 
 export interface Functions {
-  /** Adds a GraphDef as the function `name`. Its placeholders `inputNames` become the arguments, and `outputNames` the results. */
-  readonly addFunction: (name: string, graphDef: Uint8Array, inputNames: string, outputNames: string) => void;
+  /**
+   * Adds a GraphDef as the function `name`. Its placeholders `inputNames` become the arguments, and `outputNames` the results.
+   * `staysWhole`: whether it remains a function of its own inside graphs that call it. TensorFlow inlines any other.
+   */
+  readonly addFunction: (name: string, graphDef: Uint8Array, inputNames: string, outputNames: string, staysWhole?: boolean) => void;
   readonly removeFunction: (name: string) => void;
 }
 
@@ -91,10 +94,13 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
   };
 }
 
+/** An encoded AttrValue whose field 5, `b`, is true. */
+const trueAttribute = Uint8Array.of(5 << 3, 1);
+
 export function createFunctions(runtime: Runtime): Functions {
   const { c, status, checked, context } = runtime;
   return {
-    addFunction(name, graphDef, inputNames, outputNames) {
+    addFunction(name, graphDef, inputNames, outputNames, staysWhole = false) {
       const [graph, options] = [c.TF_NewGraph(), c.TF_NewImportGraphDefOptions()];
       const definition = c.TF_NewBufferFromString(graphDef, graphDef.length);
       const allNodes = -1;
@@ -117,7 +123,9 @@ export function createFunctions(runtime: Runtime): Functions {
           null,
           status,
         );
-        checked(c.TFE_ContextAddFunction(context, checked(made, ''), status), '');
+        checked(made, '');
+        if (staysWhole) checked(c.TF_FunctionSetAttrValueProto(made, '_noinline', trueAttribute, trueAttribute.length, status), '');
+        checked(c.TFE_ContextAddFunction(context, made, status), '');
       } finally {
         c.TF_DeleteFunction(made);
         c.TF_DeleteBuffer(definition);

@@ -20,7 +20,7 @@ import { openBases } from '../networks/base.ts';
 import { buildNetworks, manifestsOf } from '../networks/networks.ts';
 import { createDecode } from './generation/decode-texts.ts';
 import { createDeviceNoise } from './device-noise.ts';
-import type { Device } from './device-sums.ts';
+import { type Device, forgetRounds } from './device-sums.ts';
 import { createDescribe, createGenerate, createWrite } from './generation/generate.ts';
 import { createEvaluator, type Evaluator } from './evaluate.ts';
 import { computeFingerprint } from './fingerprint.ts';
@@ -140,7 +140,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
   const held = createHeldWeights(networks, backend);
   const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
-  const device = accelerator && { accelerator, noise: createDeviceNoise(backend.tf, accelerator, recipe, arithmetic) };
+  const device = accelerator && { accelerator, noise: createDeviceNoise(backend.tf, accelerator, recipe, arithmetic), rounds: new Map() };
   // One chat keeps a language model busy, and the gradient of its adapter is smaller than its activations.
   const size = textGenerator(recipe)?.decode === undefined ? microBatchSize(batchSize, shardCount) : 1;
   const clipping = run.privacy && createClipping({ backend, recipe, networks, evaluator }, run.privacy.maxGradNorm, batchSize, size);
@@ -167,6 +167,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
       evaluator.dispose();
       clipping?.dispose();
       device?.noise.close();
+      if (device !== undefined) forgetRounds(device);
       held.dispose();
       for (const network of Object.values(networks)) network.dispose();
     },

@@ -1,19 +1,16 @@
 /** The gradients of a worker's shards on a GPU: one upload, sums in the tree of `tree.ts` on the device, one download. */
-import type { InputSpec, Rounded, ShardOutcome, ShortFormat, Tensor, Tf } from '@lockstep/shared';
 import {
-  atOnce,
-  flushTiny,
   foldTree,
   free,
-  gpuArithmetic,
-  LockstepError,
-  realRows,
-  roundFlat,
-  smallestAddend,
+  type InputSpec,
+  pixelTable,
+  type Rounded,
+  type ShardOutcome,
   streams,
-  sumInto,
+  type Tensor,
+  type Tf,
 } from '@lockstep/shared';
-import type { Accelerator, Terms } from '@lockstep/tensorflow';
+import type { Accelerator, CallResults, CombinedCalls, Terms } from '@lockstep/tensorflow';
 import type { ComputeContext } from './compute.ts';
 import type { DeviceNoise } from './device-noise.ts';
 import { noiseName } from './phase-pass.ts';
@@ -24,73 +21,131 @@ import { createInputTensors, statsOf, type Rows } from './tensors.ts';
 export interface Device {
   readonly accelerator: Accelerator;
   readonly noise: DeviceNoise;
+  /** For a replica of a small model: all that a round computes as one graph, by phase and shards. */
+  readonly rounds: Map<string, CombinedCalls & { readonly metrics: readonly string[] }>;
 }
 
 /**
  * Computes and sums shards on the device. Returns undefined if a shard may have had no sample that counts, and its gradient of NaN has
  * spoilt a sum: only the host can tell, shard by shard.
  */
-export async function sumOnDevice(device: Device, context: ComputeContext, all: ShardsToSum): Promise<Sums | undefined> {
-  const { tensors, flats, outcomes } = await computeOnDevice(device, context, all, true);
-  context.backend.tf.dispose(tensors);
-  const isSpoilt = ({ loss, weight }: ShardOutcome): boolean =>
-    Number.isNaN(loss) || (weight === 0 && flats.some((flat) => flat.some(Number.isNaN)));
-  if (!outcomes.some(isSpoilt)) return { flats, outcomes };
-  flats.forEach(free);
-  return undefined;
+export function sumOnDevice(device: Device, context: ComputeContext, all: ShardsToSum): Promise<Sums | undefined> {
+  return withRound(device, context, all, async ({ makeCalls }) => {
+    const { kept, read, metrics } = await makeCalls();
+    // Together, since the host waits for each download.
+    const values = device.accelerator.download([...kept, ...read]);
+    const [flats, outcomes] = [values.splice(0, kept.length), outcomesOf(all.shards, metrics, values)];
+    const isSpoilt = ({ loss, weight }: ShardOutcome): boolean =>
+      Number.isNaN(loss) || (weight === 0 && flats.some((flat) => flat.some(Number.isNaN)));
+    if (!outcomes.some(isSpoilt)) return { flats, outcomes };
+    flats.forEach(free);
+    return undefined;
+  });
 }
 
-/** Computes and sums shards on the device, and downloads only their losses. The caller disposes the sums. */
-export async function keepOnDevice(
+/**
+ * Computes and sums shards on the device, and downloads only their losses. The caller disposes the sums. A replica has the same shards
+ * in round after round, so for a small model it pays to make all their calls one.
+ */
+export function keepOnDevice(device: Device, context: ComputeContext, all: ShardsToSum): Promise<Pick<KeptAnswer, 'tensors' | 'outcomes'>> {
+  const { accelerator, rounds } = device;
+  const { phase, shards, shardDone } = all;
+  return withRound(device, context, all, async ({ inputs, isSmall, makeCalls }) => {
+    if (!isSmall || accelerator.combine === undefined || shardDone !== undefined) {
+      const { kept, read, metrics } = await makeCalls();
+      const outcomes = outcomesOf(shards, metrics, accelerator.download(read));
+      return { tensors: kept.map((sum) => sum.clone()), outcomes };
+    }
+    const key = `${phase} ${shards.join()}`;
+    if (!rounds.has(key)) {
+      if (rounds.size >= mostRounds) forgetRounds(device);
+      let metrics: readonly string[] = [];
+      const combined = await accelerator.combine(inputs, async () => {
+        const results = await makeCalls();
+        ({ metrics } = results);
+        return results;
+      });
+      rounds.set(key, { ...combined, metrics });
+    }
+    const { run, metrics } = rounds.get(key)!;
+    const { kept, values } = run(inputs);
+    return { tensors: kept, outcomes: outcomesOf(shards, metrics, values) };
+  });
+}
+
+/** Most graphs of rounds that are kept. A replica gets other shards when workers come and go. */
+const mostRounds = 32;
+
+export function forgetRounds({ rounds }: Device): void {
+  for (const { close } of rounds.values()) close();
+  rounds.clear();
+}
+
+interface Round {
+  /** The weights, and the inputs of all shards, on the device. */
+  readonly inputs: readonly Tensor[];
+  /** Whether the gradients and the pixels of all shards may wait in the GPU's memory together. */
+  readonly isSmall: boolean;
+  /** Computes the sums, and for each shard its loss, followed by the metrics of these names. */
+  readonly makeCalls: () => Promise<CallResults & { readonly metrics: readonly string[] }>;
+}
+
+/** Uploads the inputs of a round. They, and the results of `makeCalls`, are disposed after `use`. */
+async function withRound<Found>(
   device: Device,
   context: ComputeContext,
   all: ShardsToSum,
-): Promise<Pick<KeptAnswer, 'tensors' | 'outcomes'>> {
-  const { tensors, outcomes } = await computeOnDevice(device, context, all, false);
-  return { tensors, outcomes };
-}
-
-/** `downloadsSums`: whether `flats` has the sums too. They come with the losses, since the host waits for each download. */
-async function computeOnDevice(device: Device, context: ComputeContext, all: ShardsToSum, downloadsSums: boolean) {
+  use: (round: Round) => Promise<Found>,
+): Promise<Found> {
   const { accelerator } = device;
   const { tf } = context.backend;
-  const { shards, nodes, sizes, rounded, weights, shardDone } = all;
+  const { shards, nodes, sizes, rounded, shardDone } = all;
   /** Tensors that outlive a `tf.tidy`, and arrays that they were made of. */
   const [tensors, arrays] = [[] as Tensor[], [] as Float32Array[]];
-  const kept = <Found extends Tensor>(tensor: Found): Found => (tensors.push(tensor), tensor);
+  const kept = <Made extends Tensor>(tensor: Made): Made => (tensors.push(tensor), tensor);
   try {
     const prepared = new Map(shards.map((shard) => [shard, prepareShard(device, context, all, shard, tensors, arrays)]));
-    accelerator.upload([...Object.values(weights).flat(), ...tensors]);
-    const pixelsOf = createPixels(accelerator, prepared, kept);
+    const [weights, ofShards] = [Object.values(all.weights).flat(), [...prepared.values()].flatMap((each) => each.inputs)];
+    const inputs = [...weights, ...ofShards];
+    accelerator.upload(inputs);
     device.noise.wait();
-    const scalars: Tensor[] = [];
-    let names: string[] = [];
-    const { added, settled } = createLateSums(accelerator, rounded, kept);
-    const ofShard = (shard: number): Terms => {
-      const pixels = pixelsOf(shard);
-      const { gradient, loss, metrics } = tf.tidy(() => ({ ...prepared.get(shard)!.run(pixels) }));
-      tf.dispose(pixels);
-      names = Object.keys(metrics);
-      scalars.push(...[loss, ...Object.values(metrics)].map(kept));
-      shardDone?.();
-      return added({ gradient: kept(gradient) });
+    const makeCalls: Round['makeCalls'] = async () => {
+      const pixelsOf = createPixels(accelerator, prepared, kept);
+      const { added, settled } = createLateSums(accelerator, rounded, kept);
+      const [sums, scalars] = [[] as Tensor[], [] as Tensor[]];
+      let names: string[] = [];
+      const ofShard = (shard: number): Terms => {
+        const pixels = pixelsOf(shard);
+        const { gradient, loss, metrics } = tf.tidy(() => ({ ...prepared.get(shard)!.run(pixels) }));
+        tf.dispose(pixels);
+        names = Object.keys(metrics);
+        scalars.push(...[loss, ...Object.values(metrics)].map(kept));
+        shardDone?.();
+        return added({ gradient: kept(gradient) });
+      };
+      for (const node of nodes) sums.push(settled(await foldTree(node, sizes.length, ofShard, (left, right) => added({ left, right }))));
+      return { kept: sums, read: scalars, metrics: names };
     };
-    const sums: Tensor[] = [];
-    for (const node of nodes) sums.push(settled(await foldTree(node, sizes.length, ofShard, (left, right) => added({ left, right }))));
-    const fetched = downloadsSums ? sums : [];
-    const values = accelerator.download([...fetched, ...scalars]);
-    const flats = values.splice(0, fetched.length);
-    const outcomes = shards.map((shard): ShardOutcome => {
-      const [loss, ...metrics] = values.splice(0, 1 + names.length);
-      const stats = statsOf(names, metrics);
-      return { shard, loss: stats.weight === 0 ? 0 : loss![0]!, ...stats };
-    });
-    return { tensors: sums.map((sum) => sum.clone()), flats, outcomes };
+    // A packed pixel becomes four bytes.
+    const isSmall = shards.length * bytesOf(weights) + 4 * bytesOf(ofShards) <= waitingBytes;
+    return await use({ inputs, isSmall, makeCalls });
   } finally {
-    tf.dispose(tensors);
+    for (const tensor of tensors) tensor.dispose();
     arrays.forEach(free);
   }
 }
+
+/** `values`: of each shard, its loss and then the metrics of these names. */
+function outcomesOf(shards: readonly number[], names: readonly string[], values: readonly Float32Array[]): ShardOutcome[] {
+  const count = 1 + names.length;
+  return shards.map((shard, index) => {
+    const [loss, ...metrics] = values.slice(index * count, (index + 1) * count);
+    const stats = statsOf(names, metrics);
+    return { shard, loss: stats.weight === 0 ? 0 : loss![0]!, ...stats };
+  });
+}
+
+const bytesOf = (tensors: readonly Tensor[]): number => tensors.reduce((sum, { size }) => sum + 4 * size, 0);
 
 /** Most bytes that wait on the GPU for the work of several shards to be one call. For small models, calls are most of the host's time. */
 const waitingBytes = 2 ** 25;
@@ -107,14 +162,13 @@ function createLateSums(accelerator: Accelerator, rounded: Rounded, kept: Kept) 
     for (const leaf of leavesOf(terms)) leaf.dispose();
     return sum;
   }
-  const bytesOf = (terms: Terms): number => leavesOf(terms).reduce((sum, { size }) => sum + 4 * size, 0);
-  return { settled, added: (terms: Terms): Terms => (bytesOf(terms) > waitingBytes ? { sum: settled(terms) } : terms) };
+  return { settled, added: (terms: Terms): Terms => (bytesOf(leavesOf(terms)) > waitingBytes ? { sum: settled(terms) } : terms) };
 }
 
 /** Returns the function that gives a shard's images as numbers, by input. Small ones are converted for all shards at once. */
 function createPixels(accelerator: Accelerator, prepared: ReadonlyMap<number, ReturnType<typeof prepareShard>>, kept: Kept) {
   const all = [...prepared.values()].flatMap(({ images }) => images);
-  const isSmall = all.reduce((sum, { packed }) => sum + 16 * packed.size, 0) <= waitingBytes;
+  const isSmall = 4 * bytesOf(all.map(({ packed }) => packed)) <= waitingBytes;
   const early = isSmall ? accelerator.lookUp(all).map(kept) : undefined;
   return (shard: number): Record<string, Tensor> => {
     const { images } = prepared.get(shard)!;
@@ -155,19 +209,26 @@ function prepareShard(
   // Pixels travel as bytes, and become numbers on the device.
   const images = fields.flatMap(({ input: { name, spec }, bytes }) => {
     if (!('range' in spec)) return [];
-    const memory = new Float32Array(Math.ceil(bytes.length / 4));
-    new Uint8Array(memory.buffer).set(bytes);
-    arrays.push(memory);
-    return { name, packed: tf.tensor1d(memory), table: realRows(spec, everyByte), shape: [count, ...spec.shape] };
+    return { name, packed: tf.tensor1d(packedBytes(bytes)), table: pixelTable(spec), shape: [count, ...spec.shape] };
   });
   tensors.push(...images.map(({ packed }) => packed));
   return {
     images,
+    inputs: [...Object.values(inputs), ...images.map(({ packed }) => packed)],
     run(pixels: Readonly<Record<string, Tensor>>) {
       const normals = names.filter((name) => name in inputs).map((name) => [name, normalsOf(inputs[name]!)] as const);
       return run({ weights, inputs: { ...inputs, ...pixels, ...Object.fromEntries(normals) } });
     },
   };
+}
+
+/** Bytes as the elements of a tensor: in place, or in a copy if they do not fill whole elements. */
+function packedBytes(bytes: Uint8Array): Float32Array {
+  const { buffer, byteOffset, length } = bytes;
+  if (byteOffset % 4 === 0 && length % 4 === 0) return new Float32Array(buffer, byteOffset, length / 4);
+  const copy = new Float32Array(Math.ceil(length / 4));
+  new Uint8Array(copy.buffer).set(bytes);
+  return copy;
 }
 
 /** Reads back the normals that the device makes of these uniform numbers. */
@@ -176,49 +237,4 @@ export function normalsFromDevice(tf: Tf, { accelerator, noise }: Device, unifor
   const [values] = accelerator.download([normals]);
   normals.dispose();
   return values!;
-}
-
-const everyByte = Uint8Array.from({ length: 256 }, (_, byte) => byte);
-
-/** Numbers at which additions of float32 and bfloat16 may go wrong: zeros, denormals, sums that would be denormal, ties, overflow. */
-export const hardNumbers = [
-  0,
-  2 ** -149,
-  2 ** -126,
-  1.5 * 2 ** -126,
-  1,
-  1 + 2 ** -23,
-  1 + 2 ** -8,
-  1 + 3 * 2 ** -8,
-  2 ** -24,
-  Math.PI,
-  3e38,
-]
-  .concat([1 - 2 ** -24, 1, 1 + 2 ** -23, 1 + 2 ** -7].map((factor) => factor * smallestAddend))
-  .flatMap((number) => [number, -number]);
-
-/**
- * Adds every pair of hard numbers on the device, as float32 and in a short format, and returns the sums. Throws `numerics-mismatch` unless the
- * host gets the same bits: the coordinator adds what one worker with more shards adds itself.
- */
-export function checkedSums(tf: Tf, accelerator: Accelerator, format: ShortFormat = 'bf16'): Float32Array {
-  const { length } = hardNumbers;
-  const rounded = { format, count: length * length };
-  const numbers = (placeOf: (index: number) => number): Tensor =>
-    tf.tensor1d(Float32Array.from({ length: 2 * rounded.count }, (_, index) => hardNumbers[placeOf(index) % length]!));
-  const [found, left, right] = tf.tidy(() => {
-    const terms = [numbers((index) => index), numbers((index) => Math.floor(index / length))];
-    return accelerator.download([accelerator.sum({ left: { gradient: terms[0]! }, right: { gradient: terms[1]! } }, rounded), ...terms]);
-  }) as [Float32Array, Float32Array, Float32Array];
-  for (const term of [left, right]) {
-    flushTiny(term);
-    atOnce(roundFlat(term, rounded));
-  }
-  sumInto(left, [left, right], rounded);
-  const wrong = found.findIndex((sum, index) => !Object.is(sum, left[index]));
-  if (wrong < 0) return found;
-  throw new LockstepError(
-    'numerics-mismatch',
-    `This GPU adds gradients otherwise than the coordinator (${found[wrong]} instead of ${left[wrong]}). Start the run with --arithmetic ${gpuArithmetic - 1}, in which the host adds them, and please report it.`,
-  );
 }

@@ -24,7 +24,8 @@ import {
 import { whereIn } from '@lockstep/models';
 import { type Backend, explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import type { ComputeContext } from './compute.ts';
-import { checkedSums, type Device, normalsFromDevice } from './device-sums.ts';
+import { checkedSums } from './check-sums.ts';
+import { type Device, normalsFromDevice } from './device-sums.ts';
 import { createLogits } from './generation/generate.ts';
 import type { Stats, Rows } from './tensors.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';

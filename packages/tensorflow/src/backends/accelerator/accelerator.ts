@@ -5,6 +5,7 @@ import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import { type Graph, graphOf, recordableOps } from '../compile/trace.ts';
 import { widenedLate } from '../frozen.ts';
 import { compileFunction, type Session } from '../recording/compile.ts';
+import { createCombine } from './combine.ts';
 import { openFunctions } from './functions.ts';
 import { type Gpu, type GpuMeans, openGpu } from './gpu.ts';
 import { createSums } from './sums.ts';
@@ -23,11 +24,12 @@ export function openAccelerator(tf: Tf, staging: Staging, means?: GpuMeans): Nat
   if (functions === undefined) return undefined;
   const copied = { toDevice: 0, fromDevice: 0 };
   const transfers = createTransfers(tf, functions, staging, copied);
+  const { upload, download, lookUp } = transfers;
   const open = (graph: Graph, isOptimized: boolean): Session => {
     const { run, close } = functions.open(graph, isOptimized);
     return {
       run(inputs) {
-        transfers.upload(inputs);
+        upload(inputs);
         return run(inputs);
       },
       close,
@@ -35,7 +37,10 @@ export function openAccelerator(tf: Tf, staging: Staging, means?: GpuMeans): Nat
   };
   let gpu: Gpu | undefined;
   return {
-    ...transfers,
+    upload,
+    download,
+    lookUp,
+    combine: createCombine(tf, functions, transfers),
     openGpu: means && ((warn) => (gpu ??= openGpu(tf, means, copied, warn))),
     ...createSums(functions),
     copied,

@@ -7,11 +7,21 @@ import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import type { Graph } from '../compile/trace.ts';
 import type { Session } from '../recording/compile.ts';
 
+/** A call of a function, with the tensors that it took and returned. They may have been disposed since. */
+export interface FunctionCall {
+  readonly name: string;
+  readonly isOptimized: boolean;
+  readonly inputs: readonly Tensor[];
+  readonly results: readonly Tensor[];
+}
+
 export interface Functions {
   /** Gives TensorFlow a graph to run. `isOptimized`: whether Grappler rewrites it first, which takes time and may change last bits. */
   open(graph: Graph, isOptimized?: boolean): Session;
   /** Runs a small graph that is needed again and again. `key` must name all that `graphOf` depends on. */
   call(key: string, inputs: readonly Tensor[], graphOf: () => Graph): Tensor[];
+  /** Runs `work`, and returns its result with the calls that it made. */
+  trace<Result>(work: () => Promise<Result>): Promise<{ readonly result: Result; readonly calls: readonly FunctionCall[] }>;
 }
 
 /** Most small graphs that are kept. A run needs a few for each phase, and others when a worker's shards change. */
@@ -25,12 +35,13 @@ export function openFunctions(tf: Tf): Functions | undefined {
   const binding = bindingOf(tf);
   if (binding === undefined) return undefined;
   const backend = nodeBackendOf(tf);
+  let traced: FunctionCall[] | undefined;
   const open: Functions['open'] = (graph, isOptimized = false) => {
     const name = `lockstep_${(made += 1)}`;
     const used = usedInputs(graph);
     const bytes = encodeGraph(graph.nodes);
     try {
-      binding.addFunction(name, bytes, used.map(({ name }) => name).join(), graph.outputs.join());
+      binding.addFunction(name, bytes, used.map(({ name }) => name).join(), graph.outputs.join(), isOptimized);
     } catch (cause) {
       const reason = (cause as Error).message.split('\n')[0]!.slice(0, 200);
       throw new LockstepError('recipe-invalid', `TensorFlow cannot compile this phase (${reason}); run with --execution eager.`, { cause });
@@ -38,9 +49,12 @@ export function openFunctions(tf: Tf): Functions | undefined {
     // TensorFlow runs Grappler on a function that is called with a configuration, even an empty one.
     const attributes = isOptimized ? [{ name: 'config_proto', type: binding.TF_ATTR_STRING, value: '' }] : [];
     return {
-      run(inputs) {
-        const ids = backend.getInputTensorIds(used.map(({ index }) => inputs[index]!));
-        return binding.executeOp(name, attributes, ids, graph.outputs.length).map((output) => backend.createOutputTensor(output));
+      run(given) {
+        const inputs = used.map(({ index }) => given[index]!);
+        const outputs = binding.executeOp(name, attributes, backend.getInputTensorIds(inputs), graph.outputs.length);
+        const results = outputs.map((output) => backend.createOutputTensor(output));
+        traced?.push({ name, isOptimized, inputs, results });
+        return results;
       },
       close: () => binding.removeFunction(name),
     };
@@ -56,6 +70,14 @@ export function openFunctions(tf: Tf): Functions | undefined {
       const session = kept.get(key) ?? open(graphOf());
       kept.set(key, session);
       return session.run(inputs);
+    },
+    async trace(work) {
+      const calls = (traced = []);
+      try {
+        return { result: await work(), calls };
+      } finally {
+        traced = undefined;
+      }
     },
   };
 }

@@ -18,7 +18,8 @@ export function buildGraph(
   return { inputs, outputs: build(builder, inputs), nodes };
 }
 
-function createBuilder(nodes: GraphNode[]) {
+/** A builder that adds to the nodes of a graph. */
+export function createBuilder(nodes: GraphNode[]) {
   const op = (name: string, input: readonly string[], attr: GraphNode['attr'] = { T: typeOf('float32') }, device = ''): string => {
     nodes.push({ name: `node${nodes.length}`, op: name, input, attr, device });
     return nodes.at(-1)!.name;
@@ -33,6 +34,8 @@ function createBuilder(nodes: GraphNode[]) {
     op('Reshape', [input, list(...shape)], { T: typeOf(type) });
   const slice = (flat: string, start: number, length: number): string =>
     op('Slice', [flat, list(start), list(length)], { T: typeOf('float32'), Index: typeOf('int32') });
+  const concat = (flats: readonly string[]): string =>
+    flats.length === 1 ? flats[0]! : op('ConcatV2', [...flats, firstAxis()], { T: typeOf('float32'), N: { i: flats.length } });
   return {
     op,
     constant,
@@ -40,11 +43,11 @@ function createBuilder(nodes: GraphNode[]) {
     firstAxis,
     reshape,
     slice,
-    /** Copies a tensor into the host's pinned memory. One that the addon reads from the GPU itself goes to pageable memory. */
-    toHost: (input: string): string => op('Identity', [input], undefined, '/device:CPU:0'),
+    concat,
+    /** Copies tensors into one in the host's pinned memory. One that the addon reads from the GPU itself goes to pageable memory. */
+    toHost: (inputs: readonly string[]): string =>
+      op('Identity', [concat(inputs.map((each) => reshape(each, [-1])))], undefined, '/device:CPU:0'),
     cast: (input: string, from: TypeName, to: TypeName): string => op('Cast', [input], { SrcT: typeOf(from), DstT: typeOf(to) }),
-    concat: (flats: readonly string[]): string =>
-      flats.length === 1 ? flats[0]! : op('ConcatV2', [...flats, firstAxis()], { T: typeOf('float32'), N: { i: flats.length } }),
     /** The first elements of a tensor with `length` elements, in this shape. */
     beginning(input: string, length: number, shape: readonly number[]): string {
       const count = elementCount(shape);

@@ -20,12 +20,12 @@ const longestUpload = 2 ** 27;
 const rowsOf = ({ size }: Tensor): number => Math.ceil(size / rowLength);
 const keyOf = (name: string, tensors: readonly Tensor[]): string => `${name} ${tensors.map(({ shape }) => shape.join()).join(';')}`;
 
-export function createTransfers(
-  tf: Tf,
-  functions: Functions,
-  staging: Staging,
-  copied: CopiedBytes,
-): Pick<Accelerator, 'upload' | 'download' | 'lookUp'> {
+export interface Transfers extends Pick<Accelerator, 'upload' | 'download' | 'lookUp'> {
+  /** Disposes a tensor that a graph has made by `toHost`, and returns the values of its parts. */
+  readonly read: (joined: Tensor, parts: readonly { readonly size: number }[]) => Float32Array[];
+}
+
+export function createTransfers(tf: Tf, functions: Functions, staging: Staging, copied: CopiedBytes): Transfers {
   const { tensorMap } = nodeBackendOf(tf);
 
   const uploadTogether = (tensors: readonly Tensor[]): void => {
@@ -48,6 +48,15 @@ export function createTransfers(
     });
   };
 
+  const read: Transfers['read'] = (joined, parts) => {
+    const all = joined.dataSync<'float32'>();
+    joined.dispose();
+    copied.fromDevice += all.byteLength;
+    let end = 0;
+    // The others are copies, so that the first can be freed with all of the memory.
+    return parts.map(({ size }, index) => (index === 0 ? owningBuffer(all.subarray(0, (end = size))) : all.slice(end, (end += size))));
+  };
+
   return {
     upload(tensors) {
       const isWaiting = ({ dataId, dtype, size }: Tensor): boolean =>
@@ -59,18 +68,8 @@ export function createTransfers(
         uploadTogether(waiting.splice(0, fitting.length));
       }
     },
-    download(tensors) {
-      const shapes = tensors.map(({ shape }) => shape);
-      const joining = (): Graph =>
-        buildGraph(shapes, ({ toHost, concat, reshape }, inputs) => [toHost(concat(inputs.map((each) => reshape(each, [-1]))))]);
-      const [joined] = functions.call(keyOf('join', tensors), tensors, joining);
-      const all = joined!.dataSync<'float32'>();
-      joined!.dispose();
-      copied.fromDevice += all.byteLength;
-      let end = 0;
-      // The others are copies, so that the first can be freed with all of the memory.
-      return tensors.map(({ size }, index) => (index === 0 ? owningBuffer(all.subarray(0, (end = size))) : all.slice(end, (end += size))));
-    },
+    read,
+    download: (tensors) => read(functions.call(keyOf('join', tensors), tensors, () => joining(tensors))[0]!, tensors),
     lookUp(images) {
       const keys = images.map(
         ({ table, shape }) => `${shape.join()} ${Buffer.from(table.buffer, table.byteOffset, table.byteLength).toString('latin1')}`,
@@ -88,6 +87,11 @@ function splitting(tensors: readonly Tensor[], whole: Tensor): Graph {
     const split = op('SplitV', [rows!, list(...tensors.map(rowsOf)), firstAxis()], { ...types, num_split: { i: tensors.length } });
     return tensors.map((tensor, index) => beginning(`${split}:${index}`, rowLength * rowsOf(tensor), tensor.shape));
   });
+}
+
+function joining(tensors: readonly Tensor[]): Graph {
+  const shapes = tensors.map(({ shape }) => shape);
+  return buildGraph(shapes, ({ toHost }, inputs) => [toHost(inputs)]);
 }
 
 function lookingUp(images: readonly PackedImages[]): Graph {

@@ -32,7 +32,7 @@ export function tfjsNodeBackend(
       name,
       device,
       tf,
-      accelerator,
+      accelerator: accelerator && xla ? { ...accelerator, combine: undefined } : accelerator,
       copied: accelerator?.copied,
       ...(mode === '' ? {} : { mode }),
       ...(isEmulated && {

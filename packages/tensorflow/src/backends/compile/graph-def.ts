@@ -17,8 +17,10 @@ const schema = `
     }
     oneof value {
       ListValue list = 1; bytes s = 2; int64 i = 3; float f = 4; bool b = 5; int32 type = 6; TensorShapeProto shape = 7; TensorProto tensor = 8;
+      NameAttrList func = 10;
     }
   }
+  message NameAttrList { string name = 1; }
   message TensorShapeProto { message Dim { int64 size = 1; } repeated Dim dim = 2; }
   message TensorProto { int32 dtype = 1; TensorShapeProto tensor_shape = 2; bytes tensor_content = 4; repeated float float_val = 5; }
 `;
@@ -48,7 +50,7 @@ export type TensorValue = { readonly dtype: number; readonly tensor_shape: Shape
 
 /** One attribute of a node, which has exactly one of these members. */
 export interface AttributeValue {
-  readonly list?: Omit<{ readonly [Member in keyof AttributeValue]: readonly AttributeValue[Member][] }, 'list' | 'tensor'>;
+  readonly list?: Omit<{ readonly [Member in keyof AttributeValue]: readonly AttributeValue[Member][] }, 'list' | 'tensor' | 'func'>;
   readonly s?: Uint8Array;
   readonly i?: number;
   readonly f?: number;
@@ -56,6 +58,7 @@ export interface AttributeValue {
   readonly type?: number;
   readonly shape?: Shape;
   readonly tensor?: TensorValue;
+  readonly func?: { readonly name: string };
 }
 
 export interface GraphNode {

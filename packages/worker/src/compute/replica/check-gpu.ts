@@ -18,7 +18,7 @@ import {
   type Tensor,
 } from '@lockstep/shared';
 import type { DeviceFlat, Gpu } from '@lockstep/tensorflow';
-import { hardNumbers } from '../device-sums.ts';
+import { hardNumbers } from '../check-sums.ts';
 import { changingFlats, updateOnDevice, uploadNetwork } from './device-model.ts';
 
 /** Between them: every rule, both kinds of clipping, and the average. */
