@@ -125,7 +125,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
     assert.match(output, /book\.txt is there already/);
   },
-  'coordinator --spawn --data data/emoji': async (place) => {
+  'coordinator --spawn --data data/emoji --steps 3000': async (place) => {
     const { code, output } = await place.run(`coordinator --spawn --data data/emoji ${smallDiffusion}`);
     assert.equal(code, 0, output);
     assert.match(output, /images in 9 folders: training the recipe pictures/);
@@ -135,7 +135,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
     assert.match(output, /16 images/);
   },
-  'coordinator --spawn --data data/captioned': async (place) => {
+  'coordinator --spawn --data data/captioned --steps 3000': async (place) => {
     const { code, output } = await place.run(`coordinator --spawn --data data/captioned ${smallDiffusion}`);
     assert.equal(code, 0, output);
     assert.match(output, /Captions: [\d,]+, from the column 'text'/);
