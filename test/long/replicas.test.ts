@@ -1,17 +1,27 @@
 /** Every built-in recipe has the weights and losses of a star as replicas: on both backends of a CPU, and through every kind of fault. */
 import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { recipeNames } from '@lockstep/models';
+import { copyOf, recipeNames } from '@lockstep/models';
 import { eventually, type Run, start, startRun, temporaryDirectory } from '../e2e/harness.ts';
-import { writeRecipeData } from '../e2e/recipe-data.ts';
+import { gpt2s, writeRecipeData } from '../e2e/recipe-data.ts';
 import { assertLent, resultOf } from '../e2e/replicas.ts';
 import { eventsNamed } from '../e2e/scenarios.ts';
 import { longOnly } from '../form.ts';
 import { requireBuild } from '../native/tensorflow.ts';
 
-const withTokenizer = ['distilgpt2', 'gpt2'];
 const patienceMs = 900_000;
 const shape = '--batch-size 4 --shards 4 --grid-every 0 --checkpoint-every 0 --join-timeout 900'.split(' ');
+
+/** A copy of a GPT-2 with a context of 8 tokens: with all 128, one test on `wasm` takes most of an hour. */
+async function withShortContext(t: TestContext, name: string): Promise<string> {
+  const file = join(await temporaryDirectory(t), `${name}.ts`);
+  const source = copyOf(name).replace('"context": 128', '"context": 8');
+  assert.notEqual(source, copyOf(name));
+  await writeFile(file, source);
+  return file;
+}
 
 async function spawned(t: TestContext, backend: string, args: readonly string[], directory?: string) {
   const run = await startRun(t, { args: [...args, '--spawn', '--backend', backend], patienceMs, ...(directory && { directory }) });
@@ -46,11 +56,12 @@ async function disturbed(t: TestContext, backend: string, args: readonly string[
 }
 
 for (const backend of ['tensorflow', 'wasm'])
-  for (const recipe of recipeNames)
-    test(`${recipe} on ${backend}`, { skip: longOnly }, async (t) => {
+  for (const name of recipeNames)
+    test(`${name} on ${backend}`, { skip: longOnly }, async (t) => {
       if (backend === 'tensorflow' && !requireBuild(t)) return;
-      const args = ['--recipe', recipe, ...(await writeRecipeData(t)).argsFor(recipe), ...shape, '--schedule-steps', '1000'];
-      if (withTokenizer.includes(recipe)) args.push('--tokenizer', 'hf:openai-community/gpt2');
+      const recipe = gpt2s.includes(name) ? await withShortContext(t, name) : name;
+      const args = ['--recipe', recipe, ...(await writeRecipeData(t)).argsFor(name), ...shape, '--schedule-steps', '1000'];
+      if (gpt2s.includes(name)) args.push('--tokenizer', 'hf:openai-community/gpt2');
       const { run, steps } = await disturbed(t, backend, args);
       const toEnd = (topology: string, workers: number, count: number) =>
         `--topology ${topology} --workers ${workers} --steps ${count}`.split(' ');
