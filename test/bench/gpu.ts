@@ -27,7 +27,7 @@ import { flagsFor } from './subjects.ts';
  * Steps of the warm-up, and of a repeat: seconds of processor time, which Linux counts in hundredths. With three repeats, those of `gan`
  * are about a run with the defaults.
  */
-const subjects = { gan: 450, 'pictures-64': 25, gpt: 50, gpt2: 5, llama: 2, '1b': 8, '1b-xla': 8, '8b': 3, '8b-xla': 3 } as const;
+const subjects = { gan: 450, 'pictures-64': 150, gpt: 50, gpt2: 5, llama: 2, '1b': 8, '1b-xla': 8, '8b': 3, '8b-xla': 3 } as const;
 type Subject = keyof typeof subjects;
 const quickOnes: readonly Subject[] = ['gan', 'pictures-64', 'gpt', '1b'];
 /** The subjects that are LoRA on a Llama of a published size. They are measured on one GPU, beside PEFT. */

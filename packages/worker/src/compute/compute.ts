@@ -19,8 +19,7 @@ import { type Backend, useArithmetic } from '@lockstep/tensorflow';
 import { openBases } from '../networks/base.ts';
 import { buildNetworks, manifestsOf } from '../networks/networks.ts';
 import { createDecode } from './generation/decode-texts.ts';
-import { createDeviceNoise } from './device-noise.ts';
-import { type Device, forgetRounds } from './device-sums.ts';
+import { createDevice, type Device } from './device.ts';
 import { createDescribe, createGenerate, createWrite } from './generation/generate.ts';
 import { createEvaluator, type Evaluator } from './evaluate.ts';
 import { computeFingerprint } from './fingerprint.ts';
@@ -140,7 +139,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
   const held = createHeldWeights(networks, backend);
   const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
-  const device = accelerator && { accelerator, noise: createDeviceNoise(backend.tf, accelerator, recipe, arithmetic), rounds: new Map() };
+  const device = accelerator && createDevice(backend.tf, accelerator, recipe, arithmetic);
   // One chat keeps a language model busy, and the gradient of its adapter is smaller than its activations.
   const size = textGenerator(recipe)?.decode === undefined ? microBatchSize(batchSize, shardCount) : 1;
   const clipping = run.privacy && createClipping({ backend, recipe, networks, evaluator }, run.privacy.maxGradNorm, batchSize, size);
@@ -166,8 +165,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
     dispose() {
       evaluator.dispose();
       clipping?.dispose();
-      device?.noise.close();
-      if (device !== undefined) forgetRounds(device);
+      device?.close();
       held.dispose();
       for (const network of Object.values(networks)) network.dispose();
     },

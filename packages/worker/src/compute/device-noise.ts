@@ -3,18 +3,22 @@
  * for diffusion. Runs before `replicaArithmetic` go on making large normal noise of the host's uniform numbers, with other last bits.
  */
 import { type Coordinates, elementCount, type InputSpec, type Recipe, replicaArithmetic, type Tensor, type Tf } from '@lockstep/shared';
-import type { Accelerator, DeviceFlat, Gpu } from '@lockstep/tensorflow';
+import type { Accelerator } from '@lockstep/tensorflow';
+import type { InputMemory } from './input-memory.ts';
 
 /** Fewest numbers in a sample's noise that are worth a launch; and the dozen launches of `boxMuller`. */
 const [shortestRow, shortestFormerRow] = [16, 1024];
 
 export type DeviceNoise = ReturnType<typeof createDeviceNoise>;
 
-export function createDeviceNoise(tf: Tf, accelerator: Accelerator, { inputs }: Pick<Recipe, 'inputs'>, arithmetic: number) {
+export function createDeviceNoise(
+  tf: Tf,
+  accelerator: Accelerator,
+  memory: InputMemory,
+  { inputs }: Pick<Recipe, 'inputs'>,
+  arithmetic: number,
+) {
   const { run, close } = accelerator.compile(({ inputs: { uniforms } }) => [boxMuller(tf, uniforms!)]);
-  let gpu: Gpu | undefined;
-  /** The memory of each draw of a round, which the next step uses again: finding the address of a new tensor waits for the GPU. */
-  const memories = new Map<string, { readonly flat: DeviceFlat; readonly tensor: Tensor }>();
   return {
     /** The recipe's inputs that are drawn as uniform numbers, and made normal here. They come in pairs, which must not span two samples. */
     names: Object.keys(inputs).filter((name) => {
@@ -23,29 +27,11 @@ export function createDeviceNoise(tf: Tf, accelerator: Accelerator, { inputs }: 
     }),
     /** Call it inside `tf.tidy`. */
     normalsOf: (uniforms: Tensor): Tensor => run({ weights: {}, inputs: { uniforms } })[0]!,
-    /** From now on noise is drawn by this GPU, whose kernels have been checked. Until then the host draws the same. */
-    drawOn: (checked: Gpu): void => void (gpu = checked),
-    draws: ({ shape }: InputSpec): boolean => gpu !== undefined && elementCount(shape) >= shortestRow,
-    /** Draws rows of `spec` into a tensor of `shape`, which is valid from `wait` until the next draw with this `key`. */
-    draw(key: string, spec: InputSpec, shape: readonly number[], coordinates: Coordinates): Tensor {
-      const name = `${key} ${shape.join()}`;
-      if (!memories.has(name)) {
-        const flat = gpu!.allocate(elementCount(shape));
-        const tensor = tf.keep(tf.reshape(flat.tensor, [...shape]));
-        flat.tensor.dispose();
-        memories.set(name, { tensor, flat: gpu!.flatOf(tensor) });
-      }
-      const { flat, tensor } = memories.get(name)!;
-      gpu!.drawRows(flat, spec.distribution, elementCount(spec.shape), coordinates);
-      return tensor;
-    },
-    wait(): void {
-      if (memories.size > 0) gpu!.wait();
-    },
-    close(): void {
-      close();
-      for (const { tensor } of memories.values()) tensor.dispose();
-    },
+    draws: ({ shape }: InputSpec): boolean => memory.isInUse() && elementCount(shape) >= shortestRow,
+    /** Draws rows of `spec` into a tensor of `shape`, in the memory of this `key`. */
+    draw: (key: string, spec: InputSpec, shape: readonly number[], coordinates: Coordinates): Tensor =>
+      memory.filled(key, shape, (gpu, flat) => gpu.drawRows(flat, spec.distribution, elementCount(spec.shape), coordinates)),
+    close,
   };
 }
 

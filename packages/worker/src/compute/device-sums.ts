@@ -1,4 +1,4 @@
-/** The gradients of a worker's shards on a GPU: one upload, sums in the tree of `tree.ts` on the device, one download. */
+/** The gradients of a worker's shards on a GPU: their inputs go up together, sums follow the tree of `tree.ts`, and one download ends it. */
 import {
   foldTree,
   free,
@@ -10,20 +10,14 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import type { Accelerator, CallResults, CombinedCalls, Terms } from '@lockstep/tensorflow';
+import type { Accelerator, CallResults, Terms } from '@lockstep/tensorflow';
 import type { ComputeContext } from './compute.ts';
-import type { DeviceNoise } from './device-noise.ts';
+import type { Device } from './device.ts';
+import { pack } from './input-memory.ts';
 import { noiseName } from './phase-pass.ts';
 import { createDataRows, type FieldBytes } from './rows.ts';
 import type { KeptAnswer, ShardsToSum, Sums } from './shard-gradients.ts';
 import { createInputTensors, statsOf, type Rows } from './tensors.ts';
-
-export interface Device {
-  readonly accelerator: Accelerator;
-  readonly noise: DeviceNoise;
-  /** For a replica of a small model: all that a round computes as one graph, by phase and shards. */
-  readonly rounds: Map<string, CombinedCalls & { readonly metrics: readonly string[] }>;
-}
 
 /**
  * Computes and sums shards on the device. Returns undefined if a shard may have had no sample that counts, and its gradient of NaN has
@@ -48,37 +42,23 @@ export function sumOnDevice(device: Device, context: ComputeContext, all: Shards
  * in round after round, so for a small model it pays to make all their calls one.
  */
 export function keepOnDevice(device: Device, context: ComputeContext, all: ShardsToSum): Promise<Pick<KeptAnswer, 'tensors' | 'outcomes'>> {
-  const { accelerator, rounds } = device;
+  const { accelerator, roundFor } = device;
+  const { combine } = accelerator;
   const { phase, shards, shardDone } = all;
   return withRound(device, context, all, async ({ inputs, isSmall, makeCalls }) => {
-    if (!isSmall || accelerator.combine === undefined || shardDone !== undefined) {
+    if (!isSmall || combine === undefined || shardDone !== undefined) {
       const { kept, read, metrics } = await makeCalls();
       const outcomes = outcomesOf(shards, metrics, accelerator.download(read));
       return { tensors: kept.map((sum) => sum.clone()), outcomes };
     }
-    const key = `${phase} ${shards.join()}`;
-    if (!rounds.has(key)) {
-      if (rounds.size >= mostRounds) forgetRounds(device);
-      let metrics: readonly string[] = [];
-      const combined = await accelerator.combine(inputs, async () => {
-        const results = await makeCalls();
-        ({ metrics } = results);
-        return results;
-      });
-      rounds.set(key, { ...combined, metrics });
-    }
-    const { run, metrics } = rounds.get(key)!;
+    const { run, metrics } = await roundFor(`${phase} ${shards.join()}`, async () => {
+      let traced: ReturnType<Round['makeCalls']> | undefined;
+      const combined = await combine(inputs, () => (traced = makeCalls()));
+      return { ...combined, metrics: (await traced!).metrics };
+    });
     const { kept, values } = run(inputs);
     return { tensors: kept, outcomes: outcomesOf(shards, metrics, values) };
   });
-}
-
-/** Most graphs of rounds that are kept. A replica gets other shards when workers come and go. */
-const mostRounds = 32;
-
-export function forgetRounds({ rounds }: Device): void {
-  for (const { close } of rounds.values()) close();
-  rounds.clear();
 }
 
 interface Round {
@@ -105,10 +85,10 @@ async function withRound<Found>(
   const kept = <Made extends Tensor>(tensor: Made): Made => (tensors.push(tensor), tensor);
   try {
     const prepared = new Map(shards.map((shard) => [shard, prepareShard(device, context, all, shard, tensors, arrays)]));
-    const [weights, ofShards] = [Object.values(all.weights).flat(), [...prepared.values()].flatMap((each) => each.inputs)];
-    const inputs = [...weights, ...ofShards];
+    const weights = Object.values(all.weights).flat();
+    const inputs = [...weights, ...[...prepared.values()].flatMap((each) => each.inputs)];
     accelerator.upload(inputs);
-    device.noise.wait();
+    device.memory.wait();
     const makeCalls: Round['makeCalls'] = async () => {
       const pixelsOf = createPixels(accelerator, prepared, kept);
       const { added, settled } = createLateSums(accelerator, rounded, kept);
@@ -126,8 +106,7 @@ async function withRound<Found>(
       for (const node of nodes) sums.push(settled(await foldTree(node, sizes.length, ofShard, (left, right) => added({ left, right }))));
       return { kept: sums, read: scalars, metrics: names };
     };
-    // A packed pixel becomes four bytes.
-    const isSmall = shards.length * bytesOf(weights) + 4 * bytesOf(ofShards) <= waitingBytes;
+    const isSmall = shards.length * bytesOf(weights) + pixelBytesOf(prepared) <= waitingBytes;
     return await use({ inputs, isSmall, makeCalls });
   } finally {
     for (const tensor of tensors) tensor.dispose();
@@ -165,11 +144,16 @@ function createLateSums(accelerator: Accelerator, rounded: Rounded, kept: Kept) 
   return { settled, added: (terms: Terms): Terms => (bytesOf(leavesOf(terms)) > waitingBytes ? { sum: settled(terms) } : terms) };
 }
 
+type Prepared = ReadonlyMap<number, ReturnType<typeof prepareShard>>;
+
+/** The memory that the images of all shards take as numbers. */
+const pixelBytesOf = (prepared: Prepared): number =>
+  4 * bytesOf([...prepared.values()].flatMap(({ images }) => images.map(({ packed }) => packed)));
+
 /** Returns the function that gives a shard's images as numbers, by input. Small ones are converted for all shards at once. */
-function createPixels(accelerator: Accelerator, prepared: ReadonlyMap<number, ReturnType<typeof prepareShard>>, kept: Kept) {
+function createPixels(accelerator: Accelerator, prepared: Prepared, kept: Kept) {
   const all = [...prepared.values()].flatMap(({ images }) => images);
-  const isSmall = 4 * bytesOf(all.map(({ packed }) => packed)) <= waitingBytes;
-  const early = isSmall ? accelerator.lookUp(all).map(kept) : undefined;
+  const early = pixelBytesOf(prepared) <= waitingBytes ? accelerator.lookUp(all).map(kept) : undefined;
   return (shard: number): Record<string, Tensor> => {
     const { images } = prepared.get(shard)!;
     const numbers = early === undefined ? accelerator.lookUp(images).map(kept) : images.map((each) => early[all.indexOf(each)]!);
@@ -179,7 +163,7 @@ function createPixels(accelerator: Accelerator, prepared: ReadonlyMap<number, Re
 
 /** Makes a shard's inputs, and adds those that are still on the host to `tensors` and `arrays`. `run` runs its phase. */
 function prepareShard(
-  { noise: { names, normalsOf, draws, draw } }: Device,
+  { memory, noise: { names, normalsOf, draws, draw } }: Device,
   { backend: { tf }, recipe, evaluator }: ComputeContext,
   { phase, round, shards, sizes, weights, fieldsOf, random }: ShardsToSum,
   shard: number,
@@ -196,8 +180,9 @@ function prepareShard(
   const inputs = createInputTensors(tf, recipe)(rowsOf(declared, numbers), count);
   tensors.push(...Object.values(inputs));
   arrays.push(...Object.values(declared));
+  const place = `${phase} ${shards.indexOf(shard)}`;
   const drawnThere = (spec: InputSpec, shape: readonly number[], stream: number): Tensor =>
-    draw(`${phase} ${shards.indexOf(shard)} ${stream}`, spec, shape, random.coordinatesOf(round, shard, stream));
+    draw(`${place} ${stream}`, spec, shape, random.coordinatesOf(round, shard, stream));
   const drawnHere = (spec: InputSpec, shape: readonly number[], index: number): Tensor => {
     arrays.push(random.noiseOf(round, shard)(spec, index));
     tensors.push(tf.tensor(arrays.at(-1)!, [...shape]));
@@ -206,12 +191,17 @@ function prepareShard(
   for (const { name, spec, stream } of large) inputs[name] = drawnThere(spec, [count, ...spec.shape], stream);
   for (const [index, { spec, shape }] of noise.entries())
     inputs[noiseName(index)] = draws(spec) ? drawnThere(spec, shape, streams.layers + index) : drawnHere(spec, shape, index);
+  const packedHere = (bytes: Uint8Array): Tensor => {
+    arrays.push(pack(bytes));
+    tensors.push(tf.tensor1d(arrays.at(-1)!));
+    return tensors.at(-1)!;
+  };
   // Pixels travel as bytes, and become numbers on the device.
   const images = fields.flatMap(({ input: { name, spec }, bytes }) => {
     if (!('range' in spec)) return [];
-    return { name, packed: tf.tensor1d(packedBytes(bytes)), table: pixelTable(spec), shape: [count, ...spec.shape] };
+    const packed = memory.isInUse() ? memory.packed(`${place} ${name}`, bytes) : packedHere(bytes);
+    return { name, packed, table: pixelTable(spec), shape: [count, ...spec.shape] };
   });
-  tensors.push(...images.map(({ packed }) => packed));
   return {
     images,
     inputs: [...Object.values(inputs), ...images.map(({ packed }) => packed)],
@@ -220,15 +210,6 @@ function prepareShard(
       return run({ weights, inputs: { ...inputs, ...pixels, ...Object.fromEntries(normals) } });
     },
   };
-}
-
-/** Bytes as the elements of a tensor: in place, or in a copy if they do not fill whole elements. */
-function packedBytes(bytes: Uint8Array): Float32Array {
-  const { buffer, byteOffset, length } = bytes;
-  if (byteOffset % 4 === 0 && length % 4 === 0) return new Float32Array(buffer, byteOffset, length / 4);
-  const copy = new Float32Array(Math.ceil(length / 4));
-  new Uint8Array(copy.buffer).set(bytes);
-  return copy;
 }
 
 /** Reads back the normals that the device makes of these uniform numbers. */

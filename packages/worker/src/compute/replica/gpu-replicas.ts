@@ -30,7 +30,7 @@ export function gpuReplicas(context: ComputeContext, gradient: (job: GradientJob
         const disagreement = findDisagreement(opened);
         if (disagreement !== undefined) return fault(`Its GPU does not compute as the coordinator does: ${disagreement}`);
         gpu = opened;
-        device.noise.drawOn(gpu);
+        device.memory.use(gpu);
         return { hasDeviceReplica: true };
       } catch (error) {
         return fault(`Its GPU does not run Lockstep's kernels (${(error as Error).message.slice(0, 200)})`);

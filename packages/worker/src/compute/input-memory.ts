@@ -1,0 +1,60 @@
+/**
+ * The GPU's memory for the inputs of a round, which the next step uses again. Lockstep's own kernels and copies fill it, and TensorFlow
+ * is not called for that: finding the address of a new tensor waits for the GPU, and so does each of TensorFlow's uploads.
+ */
+import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
+import type { DeviceFlat, Gpu } from '@lockstep/tensorflow';
+
+export type InputMemory = ReturnType<typeof createInputMemory>;
+
+interface Memory {
+  readonly flat: DeviceFlat;
+  readonly tensor: Tensor;
+  /** Pinned memory of the host, to upload from. */
+  readonly staging: ReturnType<Gpu['staging']>;
+}
+
+/** A tensor that it returns is valid from `wait` until the next call with the same `key`. */
+export function createInputMemory(tf: Tf) {
+  let gpu: Gpu | undefined;
+  const memories = new Map<string, Memory>();
+  function memoryFor(key: string, shape: readonly number[]): Memory {
+    const name = `${key} ${shape.join()}`;
+    if (!memories.has(name)) {
+      const flat = gpu!.allocate(elementCount(shape));
+      const tensor = tf.keep(tf.reshape(flat.tensor, [...shape]));
+      flat.tensor.dispose();
+      memories.set(name, { tensor, flat: gpu!.flatOf(tensor), staging: gpu!.staging() });
+    }
+    return memories.get(name)!;
+  }
+  return {
+    /** From now on this GPU, whose kernels have been checked, is used. Until then the host makes the same inputs. */
+    use: (checked: Gpu): void => void (gpu = checked),
+    isInUse: (): boolean => gpu !== undefined,
+    /** Returns a tensor that `fill` has the GPU write. */
+    filled(key: string, shape: readonly number[], fill: (gpu: Gpu, flat: DeviceFlat) => void): Tensor {
+      const { flat, tensor } = memoryFor(key, shape);
+      fill(gpu!, flat);
+      return tensor;
+    },
+    /** Returns a tensor whose elements hold these bytes, four in each. */
+    packed(key: string, bytes: Uint8Array): Tensor {
+      const { flat, tensor, staging } = memoryFor(key, [Math.ceil(bytes.length / 4)]);
+      gpu!.upload(flat, pack(bytes, staging(flat.length)));
+      return tensor;
+    },
+    wait(): void {
+      if (memories.size > 0) gpu!.wait();
+    },
+    close(): void {
+      for (const { tensor } of memories.values()) tensor.dispose();
+    },
+  };
+}
+
+/** Copies bytes into the elements of an array, which it returns. */
+export function pack(bytes: Uint8Array, into: Float32Array = new Float32Array(Math.ceil(bytes.length / 4))): Float32Array {
+  new Uint8Array(into.buffer, into.byteOffset, into.byteLength).set(bytes);
+  return into;
+}
