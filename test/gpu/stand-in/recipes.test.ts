@@ -13,7 +13,7 @@ const program = fileURLToPath(new URL('exercise.ts', import.meta.url));
 
 /**
  * Numbers that a kernel reads back from the GPU, and waits for, by recipe: in a step of four shards, and in a shard of an evaluation. Any
- * other download shows an operation that fell to the CPU. The classifiers move their images by CropAndResize, which asks whether its indices are
+ * other download shows an operation that fell to the CPU. `classifier` moves its images by CropAndResize, which asks whether its indices are
  * valid. Accuracies compare int32, which TensorFlow does on the host.
  */
 const readBack: Record<string, { step?: number; evaluation?: number }> = {
