@@ -29,11 +29,16 @@ async function spawned(t: TestContext, backend: string, args: readonly string[],
 }
 
 /** Trains without end through one fault after the other, and returns the run with the number of steps that it has reported. */
-async function disturbed(t: TestContext, backend: string, args: readonly string[]): Promise<{ run: Run; steps: number }> {
+async function disturbed(
+  t: TestContext,
+  backend: string,
+  args: readonly string[],
+  ofWorkers: readonly string[],
+): Promise<{ run: Run; steps: number }> {
   const bind = `ipc://${await temporaryDirectory(t)}/socket`;
   const flags = [...args, '--topology', 'mesh', '--steps', '1000000', '--workers', '3', '--checkpoint-every', '5'];
   const run = await startRun(t, { args: flags, bind, patienceMs });
-  const worker = (name: string) => start(t, 'worker', ['--connect', bind, '--backend', backend, '--name', name]).child;
+  const worker = (name: string) => start(t, 'worker', ['--connect', bind, '--backend', backend, '--name', name, ...ofWorkers]).child;
   const steps = async () => (await run.losses()).length;
   const goesOn = async (what: string) => {
     const before = await steps();
@@ -62,7 +67,7 @@ for (const backend of ['tensorflow', 'wasm'])
       const recipe = gpt2s.includes(name) ? await withShortContext(t, name) : name;
       const args = ['--recipe', recipe, ...(await writeRecipeData(t)).argsFor(name), ...shape, '--schedule-steps', '1000'];
       if (gpt2s.includes(name)) args.push('--tokenizer', 'hf:openai-community/gpt2');
-      const { run, steps } = await disturbed(t, backend, args);
+      const { run, steps } = await disturbed(t, backend, args, recipe === name ? [] : ['--recipe', recipe]);
       const toEnd = (topology: string, workers: number, count: number) =>
         `--topology ${topology} --workers ${workers} --steps ${count}`.split(' ');
       const star = await spawned(t, backend, [...args, ...toEnd('star', 1, steps + 1)]);
