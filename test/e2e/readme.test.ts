@@ -130,8 +130,8 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
     assert.match(output, /images in 9 folders: training the recipe pictures/);
   },
-  'coordinator sample --class food --count 16': async (place) => {
-    const { code, output } = await place.run('coordinator sample --class food --count 16');
+  'coordinator sample --class flags --count 16': async (place) => {
+    const { code, output } = await place.run('coordinator sample --class flags --count 16');
     assert.equal(code, 0, output);
     assert.match(output, /16 images/);
   },
