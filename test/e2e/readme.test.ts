@@ -140,8 +140,8 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
     assert.match(output, /Captions: [\d,]+, from the column 'text'/);
   },
-  'coordinator sample --prompt "a red heart" --count 16': async (place) => {
-    const { code, output } = await place.run('coordinator sample --prompt "a red heart" --count 16');
+  'coordinator sample --prompt "blue square button" --count 16': async (place) => {
+    const { code, output } = await place.run('coordinator sample --prompt "blue square button" --count 16');
     assert.equal(code, 0, output);
     assert.doesNotMatch(output, /has not learned/);
   },
