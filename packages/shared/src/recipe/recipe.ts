@@ -15,7 +15,7 @@ export type LayersModel = TensorFlow.LayersModel;
 export interface Apply {
   /** Returns the output, or a list if the model has several: `const [mean, logVariance] = networks.encoder(real)`. */
   // A builder's type does not tell how many outputs its model has, so by default it is both. An author may say more: <[Tensor, Tensor]>.
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller states it.
   <Output extends Tensor | readonly Tensor[] = Tensor & Iterable<Tensor>>(...inputs: readonly Tensor[]): Output;
   /** The network's weights by name, such as `hidden1/kernel`, for losses that depend on them. */
   readonly weights: Readonly<Record<string, Tensor>>;

@@ -28,7 +28,7 @@ export function createCombine(tf: Tf, functions: Functions, { read, download }: 
     session.close();
     throw new LockstepError(
       'numerics-mismatch',
-      'This GPU computes other gradients for its shards together than one by one. Resume with --topology star, and please report it.',
+      'This GPU computes other gradients for its shards together than one by one. Train with --topology star, and please report it.',
     );
   };
 }
