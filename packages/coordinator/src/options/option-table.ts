@@ -55,7 +55,11 @@ const fixedTable = {
   },
   seed: { default: 1, describe: 'Random seed. Equal seeds give equal weights, bit for bit', check: whole(0, Number.MAX_SAFE_INTEGER) },
   initOptimizer: { describe: "With --init-from RUN: also take over the state of its optimizers, such as Adam's moments", check: truth },
-  learningRate: { defaultDescription: "the recipe's", describe: 'Learning rate of all networks', check: real(1e-12, 1e3) },
+  learningRate: {
+    defaultDescription: "the recipe's, which may be higher on GPUs",
+    describe: 'Learning rate of all networks',
+    check: real(1e-12, 1e3),
+  },
   pictureSize: {
     defaultDescription: "the recipe's, or one that fits the images",
     describe: 'Size to scale the images of a folder to: 64 crops the middle of each to a square, 64x48 keeps all of it',

@@ -23,12 +23,13 @@ export interface Announcement {
 }
 
 export function announce({ endpoint, url, link, isOpenToRead, hasKeys, options, prepared, run: opened, log }: Announcement): void {
-  const { bind, data, metricsPort, spawn } = options;
+  const { bind, data, metricsPort, spawn, learningRate } = options;
   const { recipe, run, dataset, totalSteps } = prepared;
   const { checkpoint } = opened;
   const resuming = checkpoint === undefined ? '' : ` Resuming after step ${checkpoint.cursor.step}.`;
   const length = `${totalSteps} steps of batch ${run.batchSize} in ${run.shardCount} shards, ${dataset.count} samples`;
-  log.info(`Recipe ${recipe.name}: ${length}, seed ${run.seed}.${resuming}`);
+  const rate = learningRate === undefined ? '' : `, learning rate ${learningRate}`;
+  log.info(`Recipe ${recipe.name}: ${length}${rate}, seed ${run.seed}.${resuming}`);
   if (data !== undefined) log.info(`Data: ${describeData(dataset, prepared.recipeFile !== undefined)}`);
   if (checkpoint === undefined && run.privacy === undefined && hasFewImages(prepared))
     log.info(

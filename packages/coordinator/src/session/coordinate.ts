@@ -152,12 +152,13 @@ async function trainOrFinish(
   }
   if (prepared.key !== undefined) announcePrivacy(prepared, resolved, step, log);
   const known = { checkpoint: checkpoint?.backend, config: origin.base && aboutOf(origin.base.file).backend };
-  const options = { ...resolved, backend: await chooseBackend(resolved, known, log.info) };
+  const { learningRate } = prepared.options;
+  const options = { ...resolved, learningRate, backend: await chooseBackend(resolved, known, log.info) };
   const devices = await devicesFor(options, prepared, run, expected, log);
   const notes = [
     sharingNote(options, devices),
     workNote({ ...options, ...prepared.run, ...devices }, origin.resumes !== undefined),
-    ...unsuitableSchedules(prepared, options.learningRate),
+    ...unsuitableSchedules(prepared, learningRate),
   ];
   for (const note of notes) if (note !== undefined) log.warn(note);
   const guessedDevices = expected.isGuess && prepared.dependsOnDevices ? expected.kind : undefined;

@@ -32,7 +32,7 @@ interface Known extends Partial<Numerics> {
 
 export function configOf(options: Options, prepared: Prepared, { runId, initialSha256, backend, fingerprint }: Known): object {
   const { recipe, recipeFile, run, dataset, tokenizer, totalSteps } = prepared;
-  const { pictureSize, target, columns, precision } = prepared.options;
+  const { pictureSize, target, columns, precision, learningRate } = prepared.options;
   const absolute = (path: string | undefined): string | undefined => (path === undefined ? undefined : resolve(path));
   // JSON leaves out what is undefined.
   return {
@@ -48,6 +48,7 @@ export function configOf(options: Options, prepared: Prepared, { runId, initialS
     target,
     columns,
     precision,
+    learningRate,
     batchSize: run.batchSize,
     shards: run.shardCount,
     steps: totalSteps,

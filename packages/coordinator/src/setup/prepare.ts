@@ -76,7 +76,8 @@ export async function prepare(asked: Options, about: About | undefined, say: Log
   const dataset = await opened((open ?? openData)({ ...common, batchSizeFor }));
   try {
     const batch = checkedBatch(chosen, devices, dataset.count);
-    const { batchSize, shardCount, onGpu, shardRows } = batch;
+    const { batchSize, shardCount, onGpu, shardRows, learningRate } = batch;
+    const decided = { ...options, learningRate };
     for (const decision of decisions) if (decision.isObvious !== true) say(sentenceOf(decision), decision.isWarning);
     const length = lengthOf(options, recipe, dataset, { batchSize, onGpu, asksFor });
     const { phases, totalSteps, evaluations, evaluateEvery, scheduleSteps } = length;
@@ -103,9 +104,9 @@ export async function prepare(asked: Options, about: About | undefined, say: Log
       workerBytes: given && needs.memory?.bytes(given, shardOf(given, shardRows)),
       run,
       /** What follows from the secret of a private run: its batches and their noise. */
-      key: secret && keyOf(secret, about?.privacyKey, options, { ...planned, run }),
-      /** The options, with those that were decided together with the recipe. */
-      options,
+      key: secret && keyOf(secret, about?.privacyKey, decided, { ...planned, run }),
+      /** The options, with those that were decided together with the recipe and the batch. */
+      options: decided,
       dependsOnDevices: dependsOnDevices(asked, chosen),
       dataset,
       /** The plan by which `dataset` was opened. Whoever opens the data again, also its test split, takes this. */

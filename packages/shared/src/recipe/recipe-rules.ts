@@ -143,6 +143,7 @@ const fields = z.strictObject({
       shards: whole(1, 4096).optional(),
       mostShards: whole(1, 4096).optional(),
       epochs: z.number().positive().optional(),
+      learningRate: z.number().min(1e-12).max(1).optional(),
     })
     .optional(),
   data: record(field, 0, maximumFields, 'fields').optional(),

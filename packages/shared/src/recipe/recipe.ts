@@ -240,9 +240,16 @@ export interface Recipe<
   readonly topology?: 'star';
   /**
    * Defaults on NVIDIA GPUs, which need more samples at a time than a CPU: they hold for a run without `--batch-size`. `shards`: 4.
-   * `mostShards`: with much data, batch and shards double up to this many.
+   * `mostShards`: with much data, batch and shards double up to this many. `learningRate`: the default of `--learning-rate`, which grows
+   * with the square root of the batch when that doubles.
    */
-  readonly onGpu?: { readonly batchSize: number; readonly shards?: number; readonly mostShards?: number; readonly epochs?: number };
+  readonly onGpu?: {
+    readonly batchSize: number;
+    readonly shards?: number;
+    readonly mostShards?: number;
+    readonly epochs?: number;
+    readonly learningRate?: number;
+  };
   /** The fields of the data set that losses read, such as `image` and `label`. */
   readonly data?: Readonly<Record<D, DataSpec>>;
   /** The first field of images, whatever its name. Losses read it as `real`. */

@@ -11,8 +11,8 @@ const pretrained = {
   vocabulary: 50_257,
   batchSize: 8,
   epochs: 3,
-  // A step sends half a gigabyte from GPU to GPU, which only a large batch pays for.
-  onGpu: { batchSize: 32, mostShards: 32 },
+  // A step sends half a gigabyte from GPU to GPU, which only a large batch pays for. Its fewer updates need a higher rate.
+  onGpu: { batchSize: 32, mostShards: 32, learningRate: 1e-4 },
   optimizer: { kind: 'adam', learningRate: 5e-5, clipNorm: 1 },
 } as const;
 
