@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { createLog } from '@lockstep/shared';
 import { type Announcement, announce } from './announce.ts';
 
-const usual = { bind: 'tcp://127.0.0.1:5555', metricsPort: 9464, data: undefined, spawn: true };
+const usual = { bind: 'tcp://127.0.0.1:5555', metricsPort: 9464, data: undefined, learningRate: undefined, spawn: true };
 
 function linesOf(options: Partial<Announcement['options']>, others: Partial<Announcement> = {}): string[] {
   let text = '';
@@ -28,6 +28,10 @@ test('a run with everything as usual begins with what is trained, and where to s
     'INFO Recipe digits: 937 steps of batch 64 in 4 shards, 60000 samples, seed 1.',
     'INFO Live page at http://127.0.0.1:9464/',
   ]);
+});
+
+test('a learning rate that replaces those of the recipe is shown', () => {
+  assert.match(linesOf({ learningRate: 1.41e-4 })[0]!, /60000 samples, learning rate 0\.000141, seed 1\.$/);
 });
 
 test('what is not as usual has its line', () => {

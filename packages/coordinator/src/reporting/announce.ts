@@ -16,7 +16,7 @@ export interface Announcement {
   /** Whether other hosts can read how the run goes without a token. */
   readonly isOpenToRead: boolean;
   readonly hasKeys: boolean;
-  readonly options: Pick<Options, 'bind' | 'data' | 'metricsPort' | 'spawn'>;
+  readonly options: Pick<Options, 'bind' | 'data' | 'learningRate' | 'metricsPort' | 'spawn'>;
   readonly prepared: Prepared;
   readonly run: Pick<OpenRun, 'checkpoint'>;
   readonly log: Log;
