@@ -16,7 +16,8 @@ import { memoryBytes } from './process-usage.ts';
 import { type Page, total } from './prometheus.ts';
 import { findPyTorch, peer } from './pytorch.ts';
 import type { Report } from './report.ts';
-import { whole } from './statistics.ts';
+import { median, spreadOf, whole, withRange } from './statistics.ts';
+import { type Contestant, type Measured, type Skip, skipNotes, takeTurns } from './turns.ts';
 
 interface Setting {
   readonly bytes: number;
@@ -42,6 +43,10 @@ interface Sample {
   readonly workerBytes: number;
 }
 
+/** Of PyTorch, only the time of a round is known. */
+type Measurement = Pick<Sample, 'secondsARound'> & Partial<Sample>;
+type Row = Measured<Measurement> & Pick<Setting, 'bytes'>;
+
 /** Words put before a worker's command: they give it the environment that `--spawn` gives. */
 const spawned = ['env', ...Object.entries(hugePages).map(([name, value]) => `${name}=${value}`)];
 const burnInRounds = 1;
@@ -50,30 +55,40 @@ const pollMs = 500;
 const askEveryMs = 60;
 const patienceMs = 3_600_000;
 
+const ways = {
+  star: { topology: 'star', hasCheckpoints: false },
+  checkpoints: { topology: 'star', hasCheckpoints: true },
+  mesh: { topology: 'mesh', hasCheckpoints: false },
+} as const;
+
 export async function large(options: Options, say: (line: string) => void): Promise<Report> {
   await build();
   const workers = options.workers?.[0] ?? 2;
   const sizes = [{ bytes: 1e8, rounds: 10, checkpointEvery: 4 }, ...(options.quick ? [] : [{ bytes: 1e9, rounds: 3, checkpointEvery: 2 }])];
   const found = await findPyTorch(options.python);
-  const peers: { bytes: number; seconds: number }[] = [];
   const carriers = options.carriers.filter((carrier) => carrier.name !== 'inline-ipc' && carrierFault(carrier) === undefined);
-  const measured: { setting: Setting; sample: Sample }[] = [];
+  const wanted = Object.entries(ways).flatMap(([row, way]) => (options.rows?.includes(row) === false ? [] : [way]));
+  const rows: Row[] = [];
+  const skipped: Skip[] = [];
   for (const size of sizes) {
-    for (const carrier of carriers) {
-      const ways = [{ topology: 'star', checkpointEvery: 0 }, { topology: 'star' }, { topology: 'mesh', checkpointEvery: 0 }] as const;
-      for (const way of ways) {
-        const setting = { ...size, ...way, carrier, workers };
-        say(nameOf(setting));
-        const sample = await measure(setting);
-        say(JSON.stringify(sample));
-        measured.push({ setting, sample });
-      }
-    }
-    if (typeof found === 'string') continue;
-    peers.push({ bytes: size.bytes, seconds: await secondsWithDdp(options.python, { ...size, workers }) });
-    say(`PyTorch DDP: ${JSON.stringify(peers.at(-1))}`);
+    const ours = carriers.flatMap((carrier) =>
+      wanted.map(({ topology, hasCheckpoints }): Contestant<Measurement> => {
+        const setting = { ...size, topology, checkpointEvery: hasCheckpoints ? size.checkpointEvery : 0, carrier, workers };
+        // Each measurement has a burn-in of its own.
+        return { name: nameOf(setting), workers, burnIn: async () => undefined, measure: () => measure(setting) };
+      }),
+    );
+    const ddp: Contestant<Measurement> = {
+      name: `${sizeOf(size.bytes)}, PyTorch DDP over Gloo`,
+      workers,
+      burnIn: async () => (typeof found === 'string' ? found : undefined),
+      measure: async () => ({ secondsARound: await secondsWithDdp(options.python, { ...size, workers }) }),
+    };
+    const turns = await takeTurns([...ours, ddp], options.repeats, say);
+    rows.push(...turns.measured.map((each) => ({ ...each, bytes: size.bytes })));
+    skipped.push(...turns.skipped);
   }
-  return reportOf(measured, workers, peers, typeof found === 'string' ? [`Skipped: PyTorch DDP. ${found}`] : []);
+  return reportOf(rows, workers, skipped);
 }
 
 /** Seconds for a round of the same network in PyTorch's DistributedDataParallel, whose workers compute nothing either. */
@@ -159,13 +174,11 @@ async function scrapeAfter(serving: Serving, rounds: number): Promise<Page> {
   }
 }
 
-function reportOf(
-  measured: readonly { setting: Setting; sample: Sample }[],
-  workers: number,
-  peers: readonly { bytes: number; seconds: number }[],
-  skipped: readonly string[],
-): Report {
+function reportOf(rows: readonly Row[], workers: number, skipped: readonly Skip[]): Report {
   const megabytes = (bytes: number): string => whole(bytes / 1e6);
+  const seconds = (value: number): string => value.toFixed(2);
+  const cell = ({ samples }: Row, field: keyof Sample, text: (value: number) => string): string =>
+    samples[0]![field] === undefined ? '' : text(median(samples.map((sample) => sample[field]!)));
   return {
     name: 'large',
     title: `A round of a network of 100 MB and of 1 GB (float32, Adam), ${workers} workers that compute nothing.`,
@@ -174,36 +187,28 @@ function reportOf(
         caption:
           'Seconds a round, of these in the sum and in the optimizer; milliseconds until /healthz answers, and for which the event loop is held (processor time)',
         columns: ['network', 'a round', 'reduce', 'apply', 'longest wait', 'median wait', 'longest hold', 'checkpoints'],
-        rows: measured
-          .map(({ setting, sample }) => [
-            nameOf(setting),
-            ...[sample.secondsARound, sample.reduceSeconds, sample.applySeconds].map((seconds) => seconds.toFixed(2)),
-            whole(sample.longestWaitMs),
-            whole(sample.usualWaitMs),
-            whole(sample.heldMs),
-            String(sample.checkpoints),
-          ])
-          .concat(
-            peers.map(({ bytes, seconds }) => [
-              `${sizeOf(bytes)}, PyTorch DDP over Gloo`,
-              seconds.toFixed(2),
-              ...Array<string>(6).fill(''),
-            ]),
-          ),
+        rows: rows.map((row) => [
+          row.name,
+          withRange(spreadOf(row.samples.map(({ secondsARound }) => secondsARound)), 2),
+          ...(['reduceSeconds', 'applySeconds'] as const).map((field) => cell(row, field, seconds)),
+          ...(['longestWaitMs', 'usualWaitMs', 'heldMs', 'checkpoints'] as const).map((field) => cell(row, field, whole)),
+        ]),
       },
       {
         caption: 'Peak resident memory in MB, memory that is shared counted in every process; the aim is for the coordinator',
         columns: ['network', 'coordinator', 'each worker', 'weights, optimizer and a gradient a worker, plus 10 %'],
-        rows: measured.map(({ setting, sample }) => [
-          nameOf(setting),
-          megabytes(sample.coordinatorBytes),
-          megabytes(sample.workerBytes),
-          megabytes((3 + workers) * setting.bytes * 1.1),
-        ]),
+        rows: rows
+          .filter(({ samples }) => samples[0]!.workerBytes !== undefined)
+          .map((row) => [
+            row.name,
+            cell(row, 'coordinatorBytes', megabytes),
+            cell(row, 'workerBytes', megabytes),
+            megabytes((3 + workers) * row.bytes * 1.1),
+          ]),
       },
     ],
-    notes: ['Workers compute nothing: a backend takes memory of its own.', ...skipped],
-    results: [...measured.map(({ setting, sample }) => ({ name: nameOf(setting), ...sample })), ...peers],
+    notes: ['Workers compute nothing: a backend takes memory of its own.', ...skipNotes(skipped)],
+    results: [...rows, ...skipped],
   };
 }
 

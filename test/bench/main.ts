@@ -55,7 +55,8 @@ ${Object.entries(benchmarks)
   --steps N          training steps that are measured [600]
   --compute-ms N     how long a phase takes the workers of observation [2]
   --speeds N,N,...   megabits a second of the links [100,1000]
-  --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16], or models of gpu
+  --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
+                     large [star,checkpoints,mesh], or models of gpu
   --recipe NAME      what training, strong and profile train: gan-seed, dcgan, pictures-32, captions-32, pictures-64 or stylegan; for training also llama [gan-seed]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
                      tensorflow-star and tensorflow-mesh with that --topology [wasm,tensorflow]
