@@ -269,7 +269,7 @@ const changeableTable = {
     check: choice(['auto', 'star', 'mesh'] as const),
   },
   threads: {
-    defaultDescription: 'the cores that local workers leave free, at most 16',
+    defaultDescription: 'one for each core, at most 16',
     describe: 'Threads of the coordinator, for networks of more than a million parameters. Any number gives the same weights',
     check: whole(1, 64),
   },

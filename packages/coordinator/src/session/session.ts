@@ -14,7 +14,6 @@ import {
   type ListenOptions,
   listenWithKeys,
   makeDirectory,
-  type OwnThreads,
   pictureGenerator,
   shellWord,
   type Stop,
@@ -111,7 +110,8 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
       ...run,
       ...parts,
       carriers: createCarriers(options.carrier),
-      threads: threadsOf(session, () => served),
+      // All cores: local workers wait while the weights are updated.
+      threads: createThreads({ count: () => options.threads ?? threadsBeside(0), warn: log.warn }),
       clock: systemClock,
       learningRate: options.learningRate,
       trace: options.trace ? createTrace({ plan, directory: directory.path, clock: systemClock, log }) : undefined,
@@ -174,13 +174,6 @@ async function startReporting(session: SessionOptions, plan: Plan, step: number,
     ...(onStep === undefined ? [] : [createTrainingSteps({ plan, samples: dataset.count, tell: onStep })]),
   ];
   return { metrics, progress, http, sinks };
-}
-
-/** The coordinator's threads for long arrays, counted when the first arrives: local workers, which need cores too, have joined then. */
-function threadsOf({ options, log }: SessionOptions, served: () => Served | undefined): OwnThreads {
-  const isLocal = ({ host }: { readonly host: string }): boolean => host === hostname();
-  const localWorkers = (): number => [...(served()?.runtime.state.workers.values() ?? [])].filter(isLocal).length;
-  return createThreads({ count: () => options.threads ?? threadsBeside(localWorkers()), warn: log.warn });
 }
 
 async function bind({ options, keys, log }: SessionOptions, refused: NonNullable<ListenOptions['refused']>): Promise<ZmqServer> {

@@ -59,8 +59,7 @@ export async function plan(argv: readonly string[]): Promise<number> {
   const { link, stepMs, constants, samples, threads, ...options } = await readOptions(argv, planTable, usage);
   const linkBitsPerSecond = Number(link.slice(0, -2)) * unitBits[link.slice(-2) as keyof typeof unitBits];
   const costs = constants === undefined ? usualCosts : await readCosts(constants);
-  const usualThreads =
-    constants === undefined ? threadsBeside(options.gpus, coresPerGpu * options.gpus) : costs.secondsPerByte.at(-1)!.threads;
+  const usualThreads = constants === undefined ? threadsBeside(0, coresPerGpu * options.gpus) : costs.secondsPerByte.at(-1)!.threads;
   const cluster = { ...options, linkBitsPerSecond, computeSeconds: stepMs / 1000, threads: threads ?? usualThreads, costs };
   console.log(describePlan(cluster, samples));
   return 0;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { coresIn, threadsBeside } from './free-cores.ts';
 
-test('long flats get the cores that local workers leave free: at least one, at most sixteen', () => {
+test('long flats get the cores that other processes leave free: at least one, at most sixteen', () => {
   assert.deepEqual(
     [
       [2, 2],

@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os';
 /** Most threads for long arrays. More would wait for memory. */
 const maximumThreads = 16;
 
-/** Default number of threads for long arrays. `computing`: workers on this host. `cores`: those that this process may use. */
+/** Default number of threads for long arrays. `computing`: processes of this host that compute meanwhile. `cores`: those that this process may use. */
 export function threadsBeside(computing: number, cores = usableCores()): number {
   return Math.min(maximumThreads, Math.max(1, cores - computing));
 }
