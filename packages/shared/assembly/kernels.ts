@@ -73,6 +73,19 @@ function rotated(words: v128): v128 {
   return v128.or(i32x4.shl(words, 5), i32x4.shr_u(words, 27));
 }
 
+/** target[i] = table[source[i]]: `source` has bytes, and `table` 256 numbers. */
+export function lookUp(target: usize, source: usize, count: u32, table: usize): void {
+  for (let left = count; left >= 4; left -= 4) {
+    const four = load<u32>(source);
+    store<u32>(target, load<u32>(table + 4 * (four & 255)));
+    store<u32>(target, load<u32>(table + 4 * ((four >> 8) & 255)), 4);
+    store<u32>(target, load<u32>(table + 4 * ((four >> 16) & 255)), 8);
+    store<u32>(target, load<u32>(table + 4 * (four >> 24)), 12);
+    target += 16;
+    source += 4;
+  }
+}
+
 /** A moving average: average[i] = f(average[i] + f(share * f(weights[i] - average[i]))). */
 export function moveAverage(average: usize, weights: usize, count: u32, share: f32): void {
   const shares = f32x4.splat(share);
@@ -211,17 +224,30 @@ export function adam(
   const r2s = f32x4.splat(r2);
   const es = f32x4.splat(e);
   const rates = f32x4.splat(negativeRate);
-  for (let left = count; left >= 4; left -= 4) {
-    const g = f32x4.mul(v128.load(gradient), scales);
-    const newM = f32x4.add(f32x4.mul(v128.load(m), b1s), f32x4.mul(g, c1s));
-    const newV = f32x4.add(f32x4.mul(v128.load(v), b2s), f32x4.mul(f32x4.mul(g, g), c2s));
-    v128.store(m, newM);
-    v128.store(v, newV);
-    const direction = f32x4.div(f32x4.div(newM, r1s), f32x4.add(f32x4.sqrt(f32x4.div(newV, r2s)), es));
-    v128.store(weights, f32x4.add(f32x4.mul(direction, rates), f32x4.mul(v128.load(weights), keeps)));
-    weights += 16;
-    gradient += 16;
-    m += 16;
-    v += 16;
+  // Two vectors at a time: each division waits for the one before it, and the processor fills that time with the other vector's.
+  for (let left = count; left >= 8; left -= 8) {
+    const lowG = f32x4.mul(v128.load(gradient), scales);
+    const highG = f32x4.mul(v128.load(gradient, 16), scales);
+    const lowV = f32x4.div(decayed(v, b2s, f32x4.mul(lowG, lowG), c2s), r2s);
+    const highV = f32x4.div(decayed(v + 16, b2s, f32x4.mul(highG, highG), c2s), r2s);
+    const lowM = f32x4.div(decayed(m, b1s, lowG, c1s), r1s);
+    const highM = f32x4.div(decayed(m + 16, b1s, highG, c1s), r1s);
+    const low = f32x4.div(lowM, f32x4.add(f32x4.sqrt(lowV), es));
+    const high = f32x4.div(highM, f32x4.add(f32x4.sqrt(highV), es));
+    const lowWeights = f32x4.add(f32x4.mul(low, rates), f32x4.mul(v128.load(weights), keeps));
+    const highWeights = f32x4.add(f32x4.mul(high, rates), f32x4.mul(v128.load(weights, 16), keeps));
+    v128.store(weights, lowWeights);
+    v128.store(weights, highWeights, 16);
+    weights += 32;
+    gradient += 32;
+    m += 32;
+    v += 32;
   }
+}
+
+/** Moves one of Adam's moments, and returns it: moment = f(f(moment * decay) + f(value * share)). The compiler inlines it. */
+function decayed(moment: usize, decays: v128, values: v128, shares: v128): v128 {
+  const moved = f32x4.add(f32x4.mul(v128.load(moment), decays), f32x4.mul(values, shares));
+  v128.store(moment, moved);
+  return moved;
 }

@@ -1,5 +1,5 @@
 /** Where a summed gradient becomes new weights, in the coordinator and in replicas: it is checked and clipped, and the optimizers apply it. */
-import { squaredNorm, squaredNormInBlocks, squaredNormInParts } from '../numbers/kernels/sums.ts';
+import { squaredDifference, squaredNorm, squaredNormInBlocks, squaredNormInParts } from '../numbers/kernels/sums.ts';
 import { inParts, partLength, type Chunked } from '../numbers/chunked.ts';
 import { oneThread, type Threads } from '../numbers/share.ts';
 import { type Manifest, movedLength } from '../numbers/tensor/manifest.ts';
@@ -98,7 +98,7 @@ function* measured(weights: Float32Array, change: (start: number, end: number) =
   yield* inParts(weights.length, (start, end) => {
     before.set(weights.subarray(start, end));
     change(start, end);
-    for (let index = start; index < end; index += 1) squares += (before[index - start]! - weights[index]!) ** 2;
+    squares += squaredDifference(weights.subarray(start, end), before);
   });
   return squares;
 }

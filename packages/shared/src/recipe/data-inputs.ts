@@ -1,4 +1,5 @@
 /** The fields that a recipe reads, and their places in WORK messages. Coordinator and workers both derive them from the recipe. */
+import { lookUp } from '../numbers/kernels/look-up.ts';
 import { elementCount } from '../numbers/shape.ts';
 import type { DataSpec, NumberSpec, Phase, RealSpec, Recipe } from './recipe.ts';
 
@@ -87,8 +88,7 @@ export function realRows(
   pixels: Uint8Array,
   rows: Float32Array = new Float32Array(pixels.length),
 ): Float32Array {
-  const table = pixelTable(spec);
-  for (let index = 0; index < pixels.length; index += 1) rows[index] = table[pixels[index]!]!;
+  lookUp(pixelTable(spec), pixels, rows);
   return rows;
 }
 

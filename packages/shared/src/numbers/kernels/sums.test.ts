@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { partLength } from '../chunked.ts';
 import { sumInto } from '../tensor/sum.ts';
 import { createArena } from './workspace.ts';
-import { squaredNorm } from './sums.ts';
+import { squaredDifference, squaredNorm } from './sums.ts';
 import { anyFloat, anyFormat, anyLength, bitsOf, finiteFloat, flatsOf } from './testing/bits.ts';
 import { addIntoReference, roundedReference, squaredNormReference } from './testing/reference.ts';
 
@@ -109,6 +109,14 @@ test('an arena that is full, or too narrow, gives other memory, and flats of bot
   assert.notEqual(flats[0]!.buffer, flats[2]!.buffer);
   sumInto(flats[0]!, [flats[0]!, flats[1]!, flats[3]!]);
   assert.deepEqual(flats[0], new Float32Array(10).fill(3));
+});
+
+test('the squared difference of two flats is the squared norm of their difference in float32', () => {
+  const property = fc.property(someValues(finiteFloat), anyLength, offsets, (values, length, offset) => {
+    const [left, right] = flatsOf(values, length, 2, offset) as [Float32Array, Float32Array];
+    assert.equal(squaredDifference(left, right), squaredNormReference(left.map((value, index) => value - right[index]!)));
+  });
+  fc.assert(property, { numRuns: 200 });
 });
 
 test('a squared norm has the bits of the plain loop in eight lanes', () => {

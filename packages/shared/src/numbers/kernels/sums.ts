@@ -3,7 +3,7 @@ import { atOnce, inParts, type Chunked } from '../chunked.ts';
 import type { Rounded } from '../wire-format.ts';
 import { lanes, wholeLanes } from './module.ts';
 import { roundInPlace, wholeBlocks } from './rounding.ts';
-import { blockLength, reaches, workspaceOf } from './workspace.ts';
+import { blockLength, reaches, scratch, workspaceOf } from './workspace.ts';
 
 /**
  * Adds arrays of one length from element `start` to `end`, without the checks of `sumInto`: target[i] = f(...f(f(sources[0][i]) +
@@ -57,6 +57,23 @@ export function* squaredNormInBlocks(flat: Float32Array): Chunked<number> {
     for (let start = from; start < to; start += normBlockLength) sum += squaredNorm(flat.subarray(start, start + normBlockLength));
   });
   return sum;
+}
+
+/** The `squaredNorm` of the difference of two arrays, which is rounded to float32. */
+export function squaredDifference(left: Float32Array, right: Float32Array): number {
+  const { kernels, sums, target, source } = scratch();
+  sums.fill(0);
+  for (let start = 0; start < left.length; start += blockLength) {
+    const length = Math.min(blockLength, left.length - start);
+    const count = wholeLanes(length);
+    target.set(left.subarray(start, start + length));
+    source.set(right.subarray(start, start + length));
+    // A step of gradient descent at the rate 1 subtracts.
+    kernels.descend(target.byteOffset, source.byteOffset, count, 1, -1);
+    target.fill(0, length, count);
+    kernels.addSquares(sums.byteOffset, target.byteOffset, count);
+  }
+  return sumOfLanes(sums);
 }
 
 /** Adds the eight sums of `squaredNorm`, which begin at index `at`. */
