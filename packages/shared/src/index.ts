@@ -66,7 +66,7 @@ export {
   standardInput,
   workerKeyText,
 } from './protocol/keys/key-file.ts';
-export { createArena } from './numbers/kernels/workspace.ts';
+export { createArena, createArenaFor } from './numbers/kernels/workspace.ts';
 export { checksumOf, copyWithChecksum } from './numbers/kernels/checksum.ts';
 export { quantizedGroupLength, type QuantizedRow, quantizeRow } from './numbers/kernels/quantize.ts';
 export { roundFlat } from './numbers/kernels/rounding.ts';

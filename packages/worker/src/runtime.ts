@@ -25,7 +25,7 @@ import { receive } from './wire/inbound.ts';
 import type { Sharing } from './wire/sharing.ts';
 
 /** Settings of a worker, and the functions with which it connects and computes. `endpoint` is only for messages to people. */
-export interface RuntimeOptions extends Options, Omit<JobsOptions, 'observer' | 'tell'> {
+export interface RuntimeOptions extends Options, Omit<JobsOptions, 'observer' | 'tell' | 'answerMemory'> {
   readonly connect: (events: ClientEvents) => ClientTransport;
   readonly identity: Omit<Hello, 'type' | 'region'>;
   readonly sharing: Sharing;
@@ -51,6 +51,7 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
     ...options,
     observer,
     tell,
+    answerMemory: answers.memoryFor,
     createCompute: async (run) => options.createCompute(await withBases(run, basePieces, log)),
   });
   const ignore = (reason: string): void => log.warn(`Ignored ${reason} from the coordinator.`);

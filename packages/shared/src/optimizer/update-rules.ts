@@ -2,7 +2,7 @@
  * The arithmetic of every optimizer, by kind. Settings are checked already (`recipe/optimizers.ts`). Clipping is
  * the caller's part (`apply-gradients.ts`), which reports the norm before it.
  */
-import { createResidentFlats } from '../numbers/kernels/resident.ts';
+import { createResidentFlats, type ResidentFlats } from '../numbers/kernels/resident.ts';
 import type { Chunked } from '../numbers/chunked.ts';
 import { copyInParts } from '../numbers/share.ts';
 import type { OptimizerKind, OptimizerSpec } from '../recipe/optimizers.ts';
@@ -11,7 +11,7 @@ import { type Optimizer, optimizerFrom, type Rule } from './optimizer.ts';
 
 type SpecOf<Kind extends OptimizerKind> = Extract<OptimizerSpec, { kind: Kind }>;
 
-type Create<Spec> = (spec: Spec, length: number) => Optimizer;
+type Create<Spec> = (spec: Spec, weights: Float32Array) => Optimizer;
 
 const updateRules: { readonly [Kind in OptimizerKind]: Create<SpecOf<Kind>> } = { adam, adamw, rmsprop, sgd };
 
@@ -20,11 +20,14 @@ export function* createOptimizer(spec: OptimizerSpec, weights: Float32Array, lea
   const resolved = learningRateOverride === undefined ? spec : { ...spec, learningRate: learningRateOverride };
   // Each function takes the spec of its own kind, which TypeScript cannot know here.
   const create = updateRules[resolved.kind] as Create<OptimizerSpec>;
-  const optimizer = create(resolved, weights.length);
+  const optimizer = create(resolved, weights);
   return resolved.average === undefined ? optimizer : averaging(optimizer, resolved.average.decay, yield* copyInParts(weights));
 }
 
 const f = Math.fround;
+
+const stateFor = (weights: Float32Array, slots: readonly string[]): ResidentFlats<string> =>
+  createResidentFlats(weights.length, slots, weights);
 
 /**
  * Adam (Kingma & Ba, "Adam: a method for stochastic optimization", ICLR 2015, algorithm 1) as TF.js 4.22 has it: epsilon outside the
@@ -44,24 +47,24 @@ const f = Math.fround;
  *
  * `keep` is 1, which changes no bit. State: slots `m`, `v`; scalars `accBeta1`, `accBeta2`.
  */
-function adam(spec: SpecOf<'adam'>, length: number): Optimizer {
-  return adamWith(spec, length, () => 1);
+function adam(spec: SpecOf<'adam'>, weights: Float32Array): Optimizer {
+  return adamWith(spec, weights, () => 1);
 }
 
 /**
  * AdamW (Loshchilov & Hutter, "Decoupled weight decay regularization", ICLR 2019, algorithm 2): Adam, with every weight multiplied by
  * keep = f(1 - rate * weightDecay) as well. `rate` includes the schedule, as in PyTorch and Keras, so that decay stops where learning does.
  */
-function adamw(spec: SpecOf<'adamw'>, length: number): Optimizer {
+function adamw(spec: SpecOf<'adamw'>, weights: Float32Array): Optimizer {
   const { weightDecay = 0.01 } = spec;
-  return adamWith(spec, length, (rate) => f(1 - rate * weightDecay));
+  return adamWith(spec, weights, (rate) => f(1 - rate * weightDecay));
 }
 
-function adamWith(spec: SpecOf<'adam' | 'adamw'>, length: number, keepAt: (rate: number) => number): Optimizer {
+function adamWith(spec: SpecOf<'adam' | 'adamw'>, weights: Float32Array, keepAt: (rate: number) => number): Optimizer {
   const { beta1 = 0.9, beta2 = 0.999, epsilon = 1e-7 } = spec;
   const [b1, b2, c1, c2, e] = [f(beta1), f(beta2), f(1 - beta1), f(1 - beta2), f(epsilon)];
   const scalars = { accBeta1: b1, accBeta2: b2 };
-  return optimizerFrom(spec, createResidentFlats(length, ['m', 'v']), scalars, {
+  return optimizerFrom(spec, stateFor(weights, ['m', 'v']), scalars, {
     step(scale, rate) {
       const [r1, r2] = [f(1 - scalars.accBeta1), f(1 - scalars.accBeta2)];
       return { kernel: 'adam', constants: [scale, b1, b2, c1, c2, r1, r2, e, -f(rate), keepAt(rate)] };
@@ -89,10 +92,10 @@ function adamWith(spec: SpecOf<'adam' | 'adamw'>, length: number, keepAt: (rate:
  *
  * State: slot `v`, and `velocity` with momentum; no scalars.
  */
-function rmsprop(spec: SpecOf<'rmsprop'>, length: number): Optimizer {
+function rmsprop(spec: SpecOf<'rmsprop'>, weights: Float32Array): Optimizer {
   const { decay = 0.9, momentum = 0, epsilon = 1e-7 } = spec;
   const [d, c, e, mu] = [f(decay), f(1 - decay), f(epsilon), f(momentum)];
-  const resident = createResidentFlats(length, mu === 0 ? ['v'] : ['v', 'velocity']);
+  const resident = stateFor(weights, mu === 0 ? ['v'] : ['v', 'velocity']);
   const step: Rule['step'] = (scale, rate) =>
     mu === 0
       ? { kernel: 'rmsprop', constants: [scale, d, c, e, f(rate)] }
@@ -113,10 +116,10 @@ function rmsprop(spec: SpecOf<'rmsprop'>, length: number): Optimizer {
  *
  * State: slot `velocity` with momentum, nothing without; no scalars.
  */
-function sgd(spec: SpecOf<'sgd'>, length: number): Optimizer {
+function sgd(spec: SpecOf<'sgd'>, weights: Float32Array): Optimizer {
   const { momentum = 0 } = spec;
   const mu = f(momentum);
-  const resident = createResidentFlats(length, mu === 0 ? [] : ['velocity']);
+  const resident = stateFor(weights, mu === 0 ? [] : ['velocity']);
   const step: Rule['step'] = (scale, rate) =>
     mu === 0 ? { kernel: 'descend', constants: [scale, -f(rate)] } : { kernel: 'descendWithMomentum', constants: [scale, mu, -f(rate)] };
   return optimizerFrom(spec, resident, {}, { step });

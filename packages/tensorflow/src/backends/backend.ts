@@ -12,6 +12,8 @@ export interface PhaseInputs {
 export interface PhaseOutputs {
   /** The gradient of the phase's loss in one array: that of each updated network, one after the other, in manifest order. */
   readonly gradient: Tensor;
+  /** For a backend with `readInto`, the gradient may stay in parts: these follow `gradient`. */
+  readonly rest?: Tensor[];
   readonly loss: Tensor;
   readonly metrics: Readonly<Record<string, Tensor>>;
 }
@@ -94,6 +96,8 @@ export interface Backend {
   readonly copied?: Readonly<CopiedBytes> | undefined;
   /** Absent if the backend computes in the host's memory, and for eager runs. */
   readonly accelerator?: Accelerator | undefined;
+  /** Copies the elements of float32 tensors into an array, one after the other. Present where that saves a copy: TensorFlow on a CPU. */
+  readonly readInto?: ((flat: Float32Array, tensors: readonly Tensor[]) => void) | undefined;
   /** Returns the phase in the form that runs fastest here: an eager backend returns it unchanged. */
   compile(eager: PhaseFunction): PhaseFunction;
   /** Makes a function faster that is called often with the same shapes; the bits stay. Absent for eager runs, and if unsupported. */

@@ -62,3 +62,17 @@ export function tensorHandle(tf: Tf, tensor: Tensor): Pointer {
   const backend = tf.backend() as unknown as BoundBackend;
   return backend.binding.tensors.get(backend.getInputTensorIds([tensor])[0]!).handle;
 }
+
+/** Copies the elements of float32 tensors on the CPU into an array, one after the other. Throws unless they fill it. */
+export function readInto(tf: Tf, flat: Float32Array, tensors: readonly Tensor[]): void {
+  if (tensors.some(({ dtype }) => dtype !== 'float32') || tensors.reduce((sum, { size }) => sum + size, 0) !== flat.length)
+    throw new Error(`These tensors do not have the ${flat.length} float32 numbers that they are read as`);
+  const { c, status, checked, copy } = bindingOf(tf)!.runtime;
+  let start = 0;
+  for (const tensor of tensors.filter(({ size }) => size > 0)) {
+    const part = flat.subarray(start, (start += tensor.size));
+    const resolved = checked(c.TFE_TensorHandleResolve(tensorHandle(tf, tensor), status));
+    copy(part, c.TF_TensorData(resolved), part.byteLength);
+    c.TF_DeleteTensor(resolved);
+  }
+}

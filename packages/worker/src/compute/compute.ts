@@ -29,7 +29,7 @@ import type { Networks } from './recipe-functions.ts';
 import { gpuReplicas } from './replica/gpu-replicas.ts';
 import type { LentNetwork, Replica, ReplicaCheck, ReplicaOptions } from './replica/replica.ts';
 import { createDataRows, createDeclaredInputs, cutSamples, drawInputs } from './rows.ts';
-import { ascending, createGradient, type GradientAnswer, type GradientJob, type ShardsJob } from './shard-gradients.ts';
+import { ascending, createGradient, type GradientAnswer, type GradientJob, type ShardsJob, type SumMemory } from './shard-gradients.ts';
 import { styledPictures } from './generation/styled-pictures.ts';
 
 export interface ComputeOptions {
@@ -86,7 +86,7 @@ export interface Compute {
   /** Whether it needs `setWeights` for a network, although its replica has those weights. */
   lacks?(network: string): boolean;
   /** Computes the summed gradients of a job's shards. One call at a time. Throws `compute-failed` when the backend fails. */
-  gradient(job: GradientJob): Promise<GradientAnswer>;
+  gradient(job: GradientJob, memory?: SumMemory): Promise<GradientAnswer>;
   /** Whether this device needs norms of gradients summed block by block. */
   readonly isNormInBlocks?: boolean;
   /** Finds out whether its GPU updates weights with the coordinator's bits. Absent if replicas stay in the host's memory. */

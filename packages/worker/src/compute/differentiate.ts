@@ -7,8 +7,14 @@ import { createPhasePass } from './phase-pass.ts';
 import { applyAll, callLoss, type Model, whereIs } from './recipe-functions.ts';
 import { weightName, withWeight } from './tensors.ts';
 
-/** Computes loss, metrics and gradient of a phase. TF.js computes no gradient for the weights of networks that it does not update. */
-export function eagerPhase(model: Model, phase: Phase, count: number, batchSize: number): PhaseFunction {
+/** Least mean number of elements for which a gradient stays in parts: reading one more tensor takes as long as copying so many. */
+const smallestPart = 2 ** 15;
+
+/**
+ * Computes loss, metrics and gradient of a phase. TF.js computes no gradient for the weights of networks that it does not update.
+ * `mayStayInParts`: whether the backend can join the gradients of the parameters while they are read.
+ */
+export function eagerPhase(model: Model, phase: Phase, count: number, batchSize: number, mayStayInParts = false): PhaseFunction {
   const { tf, recipe, networks } = model;
   const share = count / batchSize;
   const where = whereIs(recipe, 'phase', phase);
@@ -36,8 +42,14 @@ export function eagerPhase(model: Model, phase: Phase, count: number, batchSize:
       const states = updated.map((name) => networks[name]!);
       const { [weightName]: weight } = kept;
       const weighted = weight === undefined ? grads : grads.map((each) => tf.mul(each, tf.div(weight, count)));
-      const gradient = tf.concat([...weighted.map((each) => each.reshape([-1])), ...statistics(states, share, where)]);
-      return { gradient, loss: value, metrics: Object.fromEntries(Object.entries(kept).map(([name, metric]) => [name, metric.clone()])) };
+      const parts = [...weighted.map((each) => each.reshape([-1])), ...statistics(states, share, where)];
+      const staysInParts = mayStayInParts && parts.reduce((sum, { size }) => sum + size, 0) >= parts.length * smallestPart;
+      const gradient = staysInParts ? { gradient: parts[0]!, rest: parts.slice(1) } : { gradient: tf.concat(parts) };
+      return {
+        ...gradient,
+        loss: value,
+        metrics: Object.fromEntries(Object.entries(kept).map(([name, metric]) => [name, metric.clone()])),
+      };
     } finally {
       for (const metric of Object.values(kept)) metric.dispose();
       dispose();

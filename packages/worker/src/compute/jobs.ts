@@ -9,11 +9,14 @@ import { describeNetworks } from './describe-networks.ts';
 import { createReplica } from './replica/create-replica.ts';
 import { type ActiveLoan, createLoan, type LoanTools } from './replica/loan.ts';
 import type { Replica } from './replica/replica.ts';
+import type { SumMemory } from './shard-gradients.ts';
 
 export interface JobsOptions {
   readonly createCompute: (run: Run) => Promise<Compute>;
   readonly openMesh: () => Promise<Mesh>;
   readonly dataSha256?: () => string | undefined;
+  /** Offers memory for a sum of an answer in a star. `room`: elements of the longest that the run has. */
+  readonly answerMemory?: (sum: number, length: number, room: number) => Float32Array | undefined;
   readonly clock: Clock;
   readonly log: Log;
   readonly observer: Observer;
@@ -45,7 +48,7 @@ async function trainInLoan(
   return stopped;
 }
 
-type Tools = Pick<JobsOptions, 'clock' | 'observer' | 'tell'> & Prepared;
+type Tools = Pick<JobsOptions, 'clock' | 'observer' | 'tell' | 'answerMemory'> & Prepared;
 
 export function createJobs({ createCompute, openMesh, dataSha256, log, ...options }: JobsOptions) {
   const { clock, tell } = options;
@@ -180,7 +183,8 @@ async function computed(tools: Tools, order: Order, shardDone: (() => void) | un
   const { tensors, ...job } = order;
   const { samples, averages } = tensors;
   if (order.task === 'gradient') {
-    const { copied, ...found } = await compute.gradient({ ...job, samples, shardDone });
+    const memory: SumMemory = (sum, length) => tools.answerMemory?.(sum, length, compute.longestGradient);
+    const { copied, ...found } = await compute.gradient({ ...job, samples, shardDone }, memory);
     if (copied !== undefined) observer.copied(copied);
     return { ...found, rounded: compute.rounded[order.phase]! };
   }

@@ -6,7 +6,7 @@ import { eagerPhase } from './differentiate.ts';
 import { type DrawNoise, findNoise, noiseInputs } from './phase-pass.ts';
 import { applyAll, callLoss, type Model, type WeightsByNetwork, whereIs } from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
-import { createInputTensors, type Stats, statsOf, readAll, type Rows, weighed } from './tensors.ts';
+import { createInputTensors, type Stats, statsOf, type Offer, readGradient, type Rows, weighed } from './tensors.ts';
 
 export interface PhaseStats extends Stats {
   /** Gradient of (rows or weight / batchSize) * mean loss, network by network; then their batch statistics. The caller frees it. */
@@ -29,7 +29,7 @@ export function createPhases(
     const where = whereIs(recipe, 'phase', phase);
     const run = (pass: Pass): void => void callLoss(model, phase, applyAll(networks, weights, pass), inputs);
     const noise = drawsNoise ? findNoise(tf, count, where, run) : [];
-    const compiled = backend.compile(eagerPhase(model, phase, count, batchSize));
+    const compiled = backend.compile(eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined));
     return { noise, run: (given: PhaseInputs) => naming(where, () => compiled(given)), close: compiled.close };
   };
   /** A compiled function for each phase and shard size. A run has at most two shard sizes. */
@@ -45,14 +45,25 @@ export function createPhases(
 
   return {
     compiledFor,
-    /** Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for layers that draw any. */
-    async phase(phase: number, count: number, weights: WeightsByNetwork, rows: Rows, drawNoise: DrawNoise): Promise<PhaseStats> {
+    /**
+     * Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for layers that draw any. The gradient may
+     * be written to the memory that is `offered`.
+     */
+    async phase(
+      phase: number,
+      count: number,
+      weights: WeightsByNetwork,
+      rows: Rows,
+      drawNoise: DrawNoise,
+      offered?: Offer,
+    ): Promise<PhaseStats> {
       const { noise, run } = compiledFor(phase, count, weights, () => rows);
       const drawn = noise.map(({ spec }, index) => drawNoise(spec, index));
-      const { gradient, loss, metrics } = tf.tidy(() => ({
-        ...run({ weights, inputs: { ...tensors(rows, count), ...noiseInputs(tf, noise, drawn) } }),
-      }));
-      const [flat, [value], ...values] = (await readAll(backend, [gradient, loss, ...Object.values(metrics)])) as [
+      const { parts, loss, metrics } = tf.tidy(() => {
+        const { gradient, rest = [], ...means } = run({ weights, inputs: { ...tensors(rows, count), ...noiseInputs(tf, noise, drawn) } });
+        return { parts: [gradient, ...rest], ...means };
+      });
+      const [flat, [value], ...values] = (await readGradient(backend, parts, [loss, ...Object.values(metrics)], offered)) as [
         Float32Array,
         Float32Array,
       ];

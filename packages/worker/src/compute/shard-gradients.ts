@@ -1,9 +1,10 @@
 /** The gradient of each shard that a worker was given, summed as far as the worker has whole subtrees. */
 import type { Rounded, ShardOutcome, Tensor, TreeNode, Work } from '@lockstep/shared';
-import { atOnce, cover, dataInputsOf, flushTiny, foldTree, free, roundFlat, shardSizes, sumInto } from '@lockstep/shared';
+import { atOnce, cover, dataInputsOf, flushTiny, foldTree, free, roundFlat, shardSizes, shardsUnder, sumInto } from '@lockstep/shared';
 import type { CopiedBytes } from '@lockstep/tensorflow';
 import type { ComputeContext } from './compute.ts';
 import { keepOnDevice, normalsFromDevice, sumOnDevice } from './device-sums.ts';
+import type { Evaluator } from './evaluate.ts';
 import type { WeightsByNetwork } from './recipe-functions.ts';
 import { createDataRows, createDeclaredInputs, cutSamples, type DeclaredInputs, type FieldBytes } from './rows.ts';
 
@@ -17,6 +18,12 @@ export interface ShardsJob {
 }
 
 export type GradientJob = ShardsJob & Pick<Work, 'phase' | 'round' | 'samplePosition' | 'poisson'>;
+
+/**
+ * Offers memory for one of an answer's sums, by its index: where the sum is needed next, which saves copying it there. A backend that
+ * returns arrays of its own does not ask.
+ */
+export type SumMemory = (sum: number, length: number) => Float32Array | undefined;
 
 export interface GradientAnswer {
   /** The fewest nodes of the summation tree that cover the shards, one for each sum in `flats`, in shard order. */
@@ -76,9 +83,9 @@ export function createGradient(context: ComputeContext, inputs: DeclaredInputs, 
   }
 
   return {
-    gradient: (job: GradientJob): Promise<GradientAnswer> =>
+    gradient: (job: GradientJob, memory?: SumMemory): Promise<GradientAnswer> =>
       compute(job, async (all) => {
-        if (device === undefined || job.poisson !== undefined) return sumOnHost(context, dataRows, all);
+        if (device === undefined || job.poisson !== undefined) return sumOnHost(context, dataRows, all, memory);
         return (await sumOnDevice(device, context, all)) ?? sumOnHost(context, dataRows, { ...all, shardDone: undefined });
       }),
     /** For a replica on the GPU. A sum that a shard without samples has spoilt is not finite, and its round goes back to the star. */
@@ -91,17 +98,21 @@ async function sumOnHost(
   { backend, recipe, evaluator, device, clipping }: ComputeContext,
   dataRows: ReturnType<typeof createDataRows>,
   all: ShardsToSum,
+  memory?: SumMemory,
 ): Promise<Sums> {
   const { phase, round, nodes, sizes, rounded, weights, fieldsOf, random, shardDone } = all;
   const isPrivate = clipping?.covers(phase) === true;
   const outcomes: ShardOutcome[] = [];
   const ofShard = async (shard: number): Promise<Float32Array> => {
+    // A sum is made in the memory of its first shard's gradient.
+    const sum = nodes.findIndex((node) => shardsUnder(node, sizes.length)[0] === shard);
+    const offered = (length: number): Float32Array | undefined => (sum === -1 ? undefined : memory?.(sum, length));
     const declared = random.take(round, shard, recipe.phases[phase]!.inputs);
     const rows = { ...declared, ...dataRows(fieldsOf(shard)) };
     for (const name of device?.noise.names.filter((each) => each in declared && !isPrivate) ?? [])
       rows[name] = normalsFromDevice(backend.tf, device!, declared[name]!);
-    const compute = isPrivate ? clipping.sum : evaluator.phase;
-    const { flat, ...means } = await compute(phase, sizes[shard]!, weights, rows, random.noiseOf(round, shard));
+    const compute: Evaluator['phase'] = isPrivate ? clipping.sum : evaluator.phase;
+    const { flat, ...means } = await compute(phase, sizes[shard]!, weights, rows, random.noiseOf(round, shard), offered);
     Object.values(declared).forEach(free);
     outcomes.push({ shard, ...means });
     if (device !== undefined) flushTiny(flat);

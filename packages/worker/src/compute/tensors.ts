@@ -1,5 +1,5 @@
 /** Inputs and results of a recipe's functions: from plain arrays to tensors, and back. */
-import { dataInputs, type PhaseResult, type Recipe, stepName, type Tensor, type Tf } from '@lockstep/shared';
+import { dataInputs, emptyFlat, type PhaseResult, type Recipe, stepName, type Tensor, type Tf } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 
 /** Values of the inputs of a recipe's function, by name; row-major, samples first. `step` is one number. */
@@ -33,6 +33,28 @@ export async function readAll({ accelerator }: Pick<Backend, 'accelerator'>, ten
     return accelerator?.download(tensors) ?? (await Promise.all(tensors.map((tensor) => tensor.data<'float32'>())));
   } finally {
     for (const tensor of tensors) tensor.dispose();
+  }
+}
+
+/** Returns memory for an array of so many elements, if it has any. */
+export type Offer = (length: number) => Float32Array | undefined;
+
+/** Reads the parts of a gradient as one array, then other tensors, as `readAll` does. Only a backend with `readInto` has several parts. */
+export async function readGradient(
+  backend: Pick<Backend, 'accelerator' | 'readInto'>,
+  parts: readonly Tensor[],
+  others: readonly Tensor[],
+  offered?: Offer,
+): Promise<Float32Array[]> {
+  if (backend.readInto === undefined) return readAll(backend, [...parts, ...others]);
+  try {
+    const values = await readAll(backend, others);
+    const length = parts.reduce((sum, { size }) => sum + size, 0);
+    const flat = offered?.(length) ?? emptyFlat(length);
+    backend.readInto(flat, parts);
+    return [flat, ...values];
+  } finally {
+    for (const part of parts) part.dispose();
   }
 }
 

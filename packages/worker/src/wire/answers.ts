@@ -58,6 +58,8 @@ export function createAnswers({ sharing, send, longAnswerBytes, clock, observer 
   }
 
   return {
+    /** The memory from which the coordinator will read a sum of gradients, if that is shared. It is free once a WORK has come. */
+    memoryFor: (sum: number, length: number, room: number): Float32Array | undefined => sharing.memoryFor(String(sum), length, room),
     /** Sends a RESULT, and frees its arrays. `isLast`: the worker ends, so the coordinator cannot fetch anything afterwards. */
     *send(answer: Answer, isLast: boolean): Chunked<void> {
       const startMs = clock.nowMs();

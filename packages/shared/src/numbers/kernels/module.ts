@@ -8,7 +8,8 @@ export type { Kernels };
 export const lanes = 8;
 
 const pageBytes = 65_536;
-const maximumBytes = 65_536 * pageBytes;
+/** The most that a memory of WebAssembly holds. */
+export const maximumBytes = 65_536 * pageBytes;
 
 /** WebAssembly's interface: TypeScript declares it only among the browser's types. */
 interface Engine {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { blockLength } from './workspace.ts';
+import { blockLength, createArenaFor } from './workspace.ts';
 import { createResidentFlats, type Update } from './resident.ts';
 import { anyFloat, anyLength, bitsOf, finiteFloat, flatsOf } from './testing/bits.ts';
 import {
@@ -77,9 +77,22 @@ const someValues = fc.array(fc.oneof({ weight: 9, arbitrary: finiteFloat }, { we
   maxLength: 97,
 });
 
+const inArena = fc.subarray(['weights', 'gradient']);
+
+/** Copies arrays into one arena, which has room for an optimizer's state too, if they are among those `lying` there. */
+function copier(length: number, lying: readonly string[]) {
+  const allocate = createArenaFor(Array(3 + names.length).fill(length));
+  return (what: string, flat: Float32Array) => {
+    const copy = lying.includes(what) ? allocate(length) : new Float32Array(length);
+    copy.set(flat);
+    return copy;
+  };
+}
+
 for (const [name, { update, reference }] of Object.entries(cases)) {
   test(`${name} has the bits of the plain loop, update after update`, () => {
-    const property = fc.property(someValues, anyLength, scales, fc.integer({ min: 0, max: 9 }), (values, length, scale, offset) => {
+    const offsets = fc.integer({ min: 0, max: 9 });
+    const property = fc.property(someValues, anyLength, scales, offsets, inArena, (values, length, scale, offset, lying) => {
       const [weights, first, second, ...gradients] = flatsOf(values, length, 5, offset) as [
         Float32Array,
         Float32Array,
@@ -88,10 +101,12 @@ for (const [name, { update, reference }] of Object.entries(cases)) {
       ];
       // What Adam's v is: never negative.
       const state = { weights, first, second: second.map(Math.abs) };
-      const resident = createResidentFlats(length, names);
+      const copy = copier(length, lying);
+      const own = copy('weights', weights);
+      const resident = createResidentFlats(length, names, own);
+      assert.equal(resident.flats.first.buffer === own.buffer, lying.includes('weights'));
       for (const each of names) resident.flats[each].set(state[each]);
-      const own = weights.slice();
-      for (const gradient of gradients) {
+      for (const gradient of gradients.map((each) => copy('gradient', each))) {
         const before = bitsOf(gradient);
         resident.update(own, gradient, update(resident.addresses, scale));
         reference(state, gradient, scale);
@@ -106,10 +121,12 @@ for (const [name, { update, reference }] of Object.entries(cases)) {
 
 test('a limit clips each element of the gradient on its way, and leaves the gradient as it is', () => {
   const limits = fc.float({ min: Math.fround(0.01), max: 10, noNaN: true });
-  const property = fc.property(fc.array(finiteFloat, { minLength: 1, maxLength: 97 }), anyLength, limits, (values, length, limit) => {
-    const [weights, gradient] = flatsOf(values, length, 2, 0) as [Float32Array, Float32Array];
-    const resident = createResidentFlats(length, []);
-    const own = weights.slice();
+  const finite = fc.array(finiteFloat, { minLength: 1, maxLength: 97 });
+  const property = fc.property(finite, anyLength, limits, inArena, (values, length, limit, lying) => {
+    const [weights, given] = flatsOf(values, length, 2, 0) as [Float32Array, Float32Array];
+    const copy = copier(length, lying);
+    const [own, gradient] = [copy('weights', weights), copy('gradient', given)];
+    const resident = createResidentFlats(length, [], own);
     const before = bitsOf(gradient);
     const descend: Update = (kernels, w, g, _, count) => kernels.descend(w, g, count, 1, rate);
     resident.update(own, gradient, descend, limit);

@@ -1,11 +1,11 @@
 /**
- * An optimizer's state of one network, in a WebAssembly memory of its own: kernels update it in place. The weights lie in memory that workers
- * read (docs/decisions/memory.md), so weights and gradient are copied here block by block.
+ * An optimizer's state of one network, in a WebAssembly memory: kernels update it in place. A replica keeps weights and gradient in the same
+ * memory. The coordinator's lie in memory that it shares with workers (docs/decisions/memory.md), and are copied here block by block.
  *
  * WebAssembly's limit of 4 GiB allows three flats of 2^28 elements, the most that a manifest has.
  */
 import { type Kernels, wholeLanes } from './module.ts';
-import { blockLength, createWorkspace, restStart, scratch, type Workspace } from './workspace.ts';
+import { blockLength, createWorkspace, placeBeside, reaches, restStart, scratch, type Workspace } from './workspace.ts';
 
 /** Updates `count` weights. `weights` and `gradient` are addresses, `offset` the bytes before the elements in each array of state. */
 export type Update = (kernels: Kernels, weights: number, gradient: number, offset: number, count: number) => void;
@@ -22,12 +22,16 @@ export function kernelCall(kernel: UpdateKernel, addresses: readonly number[], c
 
 export type ResidentFlats<Name extends string> = ReturnType<typeof createResidentFlats<Name>>;
 
-/** Creates an optimizer's state: an array of `length` elements for each name. Throws as `createKernels` does. */
-export function createResidentFlats<Name extends string>(length: number, names: readonly Name[]) {
+/**
+ * Creates an optimizer's state: an array of `length` elements for each name. It lies in the same arena as `beside`, if there is one with
+ * room. Throws as `createKernels` does.
+ */
+export function createResidentFlats<Name extends string>(length: number, names: readonly Name[], beside?: Float32Array) {
   const flatBytes = wholeLanes(length) * 4;
   const content = `The optimizer of a network of ${length} parameters (${names.join(', ')})`;
-  const workspace = createWorkspace(content, names.length * flatBytes);
-  const addressOf = (index: number): number => restStart + index * flatBytes;
+  const place = beside && placeBeside(beside, names.length * wholeLanes(length));
+  const workspace = place?.workspace ?? createWorkspace(content, names.length * flatBytes);
+  const addressOf = (index: number): number => (place?.start ?? restStart) + index * flatBytes;
   const byName = <T>(valueOf: (index: number) => T): Readonly<Record<Name, T>> =>
     Object.fromEntries(names.map((name, index) => [name, valueOf(index)])) as Record<Name, T>;
   return {
@@ -48,23 +52,28 @@ export function createResidentFlats<Name extends string>(length: number, names: 
 
 /** Updates at most `blockLength` weights, and the optimizer's state for them, `offset` bytes behind the beginning of each array. */
 export function updateBlock(
-  { kernels, target, source }: Workspace,
+  workspace: Workspace,
   weights: Float32Array,
   gradient: Float32Array,
   offset: number,
   update: Update,
   limit: number | undefined,
 ): void {
+  const { kernels, target, source } = workspace;
   const { length } = weights;
   const count = wholeLanes(length);
-  target.set(weights);
-  source.set(gradient);
-  // The padding behind each flat is updated too: from zeros by zeros it stays zero.
-  target.fill(0, length, count);
-  source.fill(0, length, count);
-  if (limit !== undefined) kernels.clip(source.byteOffset, count, limit);
-  update(kernels, target.byteOffset, source.byteOffset, offset, count);
-  weights.set(target.subarray(0, length));
+  const isInPlace = (flat: Float32Array): boolean => count === length && reaches(workspace, flat);
+  const changed = isInPlace(weights) ? weights : padded(weights, target);
+  const direction = isInPlace(gradient) && limit === undefined ? gradient : padded(gradient, source);
+  if (limit !== undefined) kernels.clip(direction.byteOffset, count, limit);
+  update(kernels, changed.byteOffset, direction.byteOffset, offset, count);
+  if (changed !== weights) weights.set(changed.subarray(0, length));
+}
+
+/** Copies an array into a block, and fills its last lanes. The padding of the state is updated too: from zeros by zeros it stays zero. */
+function padded(flat: Float32Array, block: Float32Array): Float32Array {
+  block.set(flat);
+  return block.fill(0, flat.length, wholeLanes(flat.length));
 }
 
 /** Moves an average towards the weights. With f for float32: average[i] = f(average[i] + f(share * f(weights[i] - average[i]))). */

@@ -103,9 +103,9 @@ test('a squared norm is the same in place', () => {
   fc.assert(property, { numRuns: 300 });
 });
 
-test('an arena that is full, or too narrow, gives other memory, and flats of both can be added', () => {
+test('an arena that is full gives other memory, and flats of both can be added', () => {
   const allocate = createArena(1, 10);
-  const flats = [10, 10, 1000, 10].map((length) => allocate(length).fill(1));
+  const flats = [10, 10, 100_000, 10].map((length) => allocate(length).fill(1));
   assert.notEqual(flats[0]!.buffer, flats[2]!.buffer);
   sumInto(flats[0]!, [flats[0]!, flats[1]!, flats[3]!]);
   assert.deepEqual(flats[0], new Float32Array(10).fill(3));

@@ -1,5 +1,5 @@
 /** Memories in which kernels work: in place on flats that lie there, otherwise on copies, block by block. */
-import { createKernels, wholeLanes } from './module.ts';
+import { createKernels, maximumBytes } from './module.ts';
 
 /** Elements that a kernel works on at a time: enough to make calls cheap, few enough for the processor's cache. */
 export const blockLength = 8192;
@@ -31,27 +31,57 @@ export function scratch(): Workspace {
   return (made ??= createWorkspace('Scratch memory'));
 }
 
-const arenas = new WeakMap<ArrayBufferLike, Workspace>();
-/** Greatest size of an arena. Untouched memory takes none of the machine's, but some machines limit the address space. */
-const maximumArenaBytes = 2 ** 30;
+/** Memory in a workspace: `start` is its address. */
+export interface Place {
+  readonly workspace: Workspace;
+  readonly start: number;
+}
+
+/** A workspace whose memory is given out piece by piece, from `start` on. */
+interface Arena extends Place {
+  start: number;
+}
+
+const arenas = new WeakMap<ArrayBufferLike, Arena>();
+
+/** An array's bytes in an arena. TensorFlow computes from an array in place only if that begins at a multiple of 64 bytes. */
+const bytesFor = (length: number): number => Math.ceil(length / 16) * 64;
+
+/** Takes memory for `length` elements, which is still zero, from an arena. Undefined if it is full. */
+function takeFrom(arena: Arena, length: number): Place | undefined {
+  const { workspace, start } = arena;
+  if (start + bytesFor(length) > workspace.buffer.byteLength) return undefined;
+  arena.start += bytesFor(length);
+  return { workspace, start };
+}
 
 /**
- * Reserves an arena, a memory in which kernels work on arrays in place, for `slots` arrays of at most `length` elements. Returns a function
- * that allocates them, with undefined content. An array that does not fit gets ordinary memory. Throws as `createKernels`.
+ * Reserves an arena, a memory in which kernels work on arrays in place, for arrays of these lengths, as far as 4 GiB go. Returns a function
+ * that allocates them. An array that does not fit gets ordinary memory. Throws as `createKernels`.
  */
-export function createArena(slots: number, length: number): (length: number) => Float32Array {
-  const slotBytes = wholeLanes(length) * 4;
-  const slotCount = Math.min(slots, Math.floor((maximumArenaBytes - restStart) / slotBytes));
-  const arena = createWorkspace(`Memory for ${slots} flats of ${length} elements`, slotCount * slotBytes);
-  arenas.set(arena.buffer, arena);
-  let end = restStart;
-  return (count) => {
-    const start = end;
-    // WebAssembly rounds the size up to whole pages.
-    if (count > length || start + slotBytes > arena.buffer.byteLength) return new Float32Array(count);
-    end += slotBytes;
-    return new Float32Array(arena.buffer, start, count);
+export function createArenaFor(lengths: readonly number[]): (length: number) => Float32Array {
+  const bytes = lengths.reduce((sum, length) => sum + bytesFor(length), 0);
+  const workspace = createWorkspace('The memory for weights and gradients', Math.min(bytes, maximumBytes - restStart));
+  const arena = { workspace, start: restStart };
+  arenas.set(workspace.buffer, arena);
+  return (length) => {
+    const place = takeFrom(arena, length);
+    return place === undefined ? new Float32Array(length) : new Float32Array(workspace.buffer, place.start, length);
   };
+}
+
+/** Greatest size of an arena whose slots may never be used. Untouched memory takes none of the machine's, but some machines limit it too. */
+const maximumSlotsBytes = 2 ** 30;
+
+/** Reserves an arena for `slots` arrays of at most `length` elements. */
+export function createArena(slots: number, length: number): (length: number) => Float32Array {
+  return createArenaFor(Array<number>(Math.min(slots, Math.floor(maximumSlotsBytes / bytesFor(length)))).fill(length));
+}
+
+/** Takes memory for `length` elements, all zero, from the arena that an array lies in. Undefined if there is none, or it is full. */
+export function placeBeside(flat: Float32Array, length: number): Place | undefined {
+  const arena = arenas.get(flat.buffer);
+  return arena && takeFrom(arena, length);
 }
 
 export function reaches({ buffer }: Workspace, flat: Float32Array | Uint8Array): boolean {
@@ -60,6 +90,6 @@ export function reaches({ buffer }: Workspace, flat: Float32Array | Uint8Array):
 
 /** The workspace in which kernels work on an array: the arena that it lies in, or `scratch`. */
 export function workspaceOf(flat: Float32Array | Uint8Array): Workspace {
-  const arena = arenas.get(flat.buffer);
+  const arena = arenas.get(flat.buffer)?.workspace;
   return arena !== undefined && reaches(arena, flat) ? arena : scratch();
 }

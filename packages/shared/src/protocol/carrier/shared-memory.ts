@@ -84,11 +84,11 @@ export function createRegion() {
   return {
     offer: { pid: process.pid, descriptor, token } satisfies RegionOffer,
     /**
-     * Returns an array of zeros in shared memory, to be changed in place; `put` then copies nothing for this `key`. Undefined if memory ran
-     * out.
+     * Returns the array of this `key` in shared memory, zeros at first, to be changed in place; `put` then copies nothing. Undefined if
+     * memory ran out. `room`: as for `put`.
      */
-    *reserve(key: string, length: number): Chunked<SharedFlat | undefined> {
-      const slot = slotFor(key, length * 4);
+    *reserve(key: string, length: number, room?: number): Chunked<SharedFlat | undefined> {
+      const slot = slotFor(key, length * 4, room);
       try {
         yield* grow(slot);
       } catch {

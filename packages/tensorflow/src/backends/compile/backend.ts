@@ -1,5 +1,6 @@
 /** Backends on tfjs-node. A compiled phase is one graph with its loss and gradients, run by one call instead of some two hundred. */
 import { newestArithmetic, type Precision, type Tf, xlaArithmetic } from '@lockstep/shared';
+import { bindingOf, readInto } from '../../binding/binding.ts';
 import type { NativeAccelerator } from '../accelerator/accelerator.ts';
 import type { Backend, PhaseFunction } from '../backend.ts';
 import { widenedLate } from '../frozen.ts';
@@ -24,6 +25,9 @@ export function tfjsNodeBackend(
   tf: Tf,
   { computeCapability, allowTf32, accelerator }: TfjsNodeOptions = {},
 ): Backend {
+  // With tfjs-node's own addon, nothing is known of where tensors lie.
+  const runtime = bindingOf(tf)?.runtime;
+  const isOnCpu = runtime !== undefined && runtime.gpu === undefined && accelerator === undefined;
   const computing = (precision: Precision, xla: boolean, arithmetic = newestArithmetic): Backend => {
     const mixed = mixedPrecisionOf(precision, computeCapability);
     const mode = [...(xla ? ['xla'] : []), ...(mixed === undefined ? [] : [mixed])].join(' ');
@@ -34,6 +38,8 @@ export function tfjsNodeBackend(
       tf,
       accelerator: accelerator && xla ? { ...accelerator, combine: undefined } : accelerator,
       copied: accelerator?.copied,
+      // XLA might fuse other operations, and round elsewhere, if the gradient were not joined in its graph.
+      readInto: isOnCpu && !xla ? (flat, tensors) => readInto(tf, flat, tensors) : undefined,
       ...(mode === '' ? {} : { mode }),
       ...(isEmulated && {
         warning: `${device} has no tensor cores for bfloat16, so --precision bf16 is slow on it. Use --precision half.`,

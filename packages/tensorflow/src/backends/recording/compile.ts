@@ -25,15 +25,16 @@ export function compileRecorded<Call>(tf: Tf, eager: PhaseFunction, recorder: Re
   const { run, close } = compileFunction(
     tf,
     (inputs) => {
-      const { gradient, loss, metrics } = eager(inputs);
+      const { gradient, rest = [], loss, metrics } = eager(inputs);
       metricNames = Object.keys(metrics);
-      return [gradient, loss, ...Object.values(metrics)];
+      return [gradient, loss, ...Object.values(metrics), ...rest];
     },
     recorder,
   );
   const phase: PhaseFunction = (inputs) => {
-    const [gradient, loss, ...metrics] = run(inputs);
-    return { gradient: gradient!, loss: loss!, metrics: Object.fromEntries(metricNames.map((name, index) => [name, metrics[index]!])) };
+    const [gradient, loss, ...rest] = run(inputs);
+    const metrics = Object.fromEntries(metricNames.map((name) => [name, rest.shift()!]));
+    return { gradient: gradient!, ...(rest.length > 0 && { rest }), loss: loss!, metrics };
   };
   return Object.assign(phase, { close });
 }

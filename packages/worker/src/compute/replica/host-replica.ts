@@ -3,7 +3,7 @@ import {
   applyGradients,
   type Chunked,
   type Clock,
-  createArena,
+  createArenaFor,
   createOptimizer,
   formatsOf,
   free,
@@ -31,13 +31,14 @@ export async function createHostReplica(compute: Compute, run: Run, lent: readon
   const { weight: format } = formatsOf(run.wire);
   const networks = new Map<string, Network>();
   let version = 0;
+  const allocate = arenaFor(lent, format !== undefined, compute.longestGradient);
 
   function* copy({ name, optimizer: spec, slots, state, ...network }: LentNetwork): Chunked<Network> {
-    const weights = alignedFlat(network.weights.length);
+    const weights = allocate(network.weights.length);
     yield* inParts(weights.length, (start, end) => weights.set(network.weights.subarray(start, end), start));
     const optimizer = yield* createOptimizer(spec, weights);
     optimizer.restore({ ...optimizer.state(), slots });
-    const used = format === undefined ? weights : alignedFlat(weights.length);
+    const used = format === undefined ? weights : allocate(weights.length);
     return { name, manifest: compute.manifests[name]!, weights, used, optimizer, state: state?.slice() };
   }
 
@@ -47,10 +48,10 @@ export async function createHostReplica(compute: Compute, run: Run, lent: readon
     compute.setWeights(name, (version += 1), used, state);
   }
 
-  function* update(total: Float32Array, { networks: names, ...options }: Update): Chunked<Updated[] | undefined> {
+  function* update(gradient: Float32Array, { networks: names, ...options }: Update): Chunked<Updated[] | undefined> {
     const changed = names.map((name) => networks.get(name)!);
     const optimizers = Object.fromEntries(changed.map(({ name, optimizer }) => [name, optimizer.spec]));
-    const updated: Updated[] | undefined = yield* applyGradients(changed, { optimizers }, total, options);
+    const updated: Updated[] | undefined = yield* applyGradients(changed, { optimizers }, gradient, options);
     for (const [index, network] of updated === undefined ? [] : changed.entries()) {
       yield* publish(network, movedState(network));
       if (options.isMeasured) updated![index] = { ...updated![index]!, weightNorm: Math.sqrt(yield* squaredNormInBlocks(network.weights)) };
@@ -60,6 +61,7 @@ export async function createHostReplica(compute: Compute, run: Run, lent: readon
 
   for (const network of lent) networks.set(network.name, await paused(copy(network)));
   const scratch = createScratch();
+  const total = allocate(compute.longestGradient);
   return {
     async resume(loan) {
       for (const { name, scalars } of loan.networks) {
@@ -70,13 +72,13 @@ export async function createHostReplica(compute: Compute, run: Run, lent: readon
       return true;
     },
     async gradient(job) {
-      const answer = await compute.gradient(job);
+      const answer = await compute.gradient(job, (sum, length) => (sum === 0 ? total.subarray(0, length) : undefined));
       return {
         outcomes: answer.outcomes,
         copiedBytes: answer.copied,
         sums: sumsOnHost(answer, compute.rounded[job.phase]!, run.shardCount, scratch),
         update: (how) => paused(update(answer.flats[0]!, how)),
-        close: (isSending) => void (isSending || answer.flats.forEach(free)),
+        close: (isSending) => void (isSending || answer.flats.filter(({ buffer }) => buffer !== total.buffer).forEach(free)),
       };
     },
     save: async () =>
@@ -89,9 +91,10 @@ export async function createHostReplica(compute: Compute, run: Run, lent: readon
   };
 }
 
-/** TensorFlow computes from an array in place only if that begins at a multiple of 64 bytes, as one in an arena does. A short one it may copy. */
-function alignedFlat(length: number): Float32Array {
-  return length < 2 ** 16 ? new Float32Array(length) : createArena(1, length)(length);
+/** One memory for weights, their rounded copy, optimizers and a gradient: kernels and TensorFlow work there without copying. */
+function arenaFor(lent: readonly LentNetwork[], isRounded: boolean, gradientLength: number): (length: number) => Float32Array {
+  const arrays = lent.flatMap(({ weights, slots }) => [weights, ...(isRounded ? [weights] : []), ...Object.values(slots)]);
+  return createArenaFor([...arrays.map(({ length }) => length), gradientLength]);
 }
 
 function movedState({ manifest, state }: TrainedNetwork): Float32Array | undefined {
