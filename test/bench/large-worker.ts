@@ -4,7 +4,17 @@
  */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { connect, cover, createLog, type Manifests, notRounded, type RunSettings, type Stop, systemClock } from '@lockstep/shared';
+import {
+  connect,
+  cover,
+  createLog,
+  emptyFlat,
+  type Manifests,
+  notRounded,
+  type RunSettings,
+  type Stop,
+  systemClock,
+} from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
@@ -18,6 +28,7 @@ function computeNothing({ shardCount }: RunSettings, length: number): Compute {
   const manifests: Manifests = {
     [network]: { parameters: [{ name: 'all', shape: [length], offset: 0, initializer }], length, topology: {} },
   };
+  const computed = new Float32Array(length);
   return {
     manifests,
     longestGradient: length,
@@ -25,10 +36,14 @@ function computeNothing({ shardCount }: RunSettings, length: number): Compute {
     setWeights: (_network, _version, flat) => {
       if (!Number.isFinite(flat[0]! + flat.at(-1)!)) throw new Error('the weights that arrived are wrong');
     },
-    // A flat of its own for every answer, as a backend makes one: the worker frees what it has sent.
-    gradient: async ({ shards }) => {
+    // As on the backend tensorflow: the gradient is written to memory that is used again, and copied from there to what is offered.
+    gradient: async ({ shards }, memory) => {
       const nodes = cover(shards, shardCount);
-      const flats = nodes.map(() => new Float32Array(length).fill(1e-6));
+      const flats = nodes.map((_, sum) => {
+        const flat = memory?.(sum, length) ?? emptyFlat(length);
+        flat.set(computed.fill(1e-6));
+        return flat;
+      });
       return { nodes, flats, outcomes: shards.map((shard) => ({ shard, loss: 1, metrics: {} })) };
     },
     drawAhead: () => {},
