@@ -14,6 +14,7 @@ import asc from 'assemblyscript/asc';
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const sourceFiles = [
   'kernels',
+  'adam',
   'bfloat16',
   'eight-bits',
   'distances',

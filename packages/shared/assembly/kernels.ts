@@ -8,6 +8,7 @@
  * All addresses are in bytes, multiples of 16; `count` is in elements and a multiple of 8. Loops count down rather than compare
  * addresses, so that a flat may end where the address space does.
  */
+import { product, sampleHasTiny } from './denormals';
 
 /** target[i] = f(target[i] + source[i]). */
 export function add(target: usize, source: usize, count: u32): void {
@@ -122,10 +123,11 @@ export function descendWithMomentum(
   const scales = f32x4.splat(scale);
   const momenta = f32x4.splat(momentum);
   const rates = f32x4.splat(negativeRate);
+  const mayBeTiny = sampleHasTiny(velocity, velocity, count);
   for (let left = count; left >= 4; left -= 4) {
-    const direction = f32x4.add(f32x4.mul(momenta, v128.load(velocity)), f32x4.mul(v128.load(gradient), scales));
+    const direction = f32x4.add(product(momenta, v128.load(velocity), mayBeTiny), f32x4.mul(v128.load(gradient), scales));
     v128.store(velocity, direction);
-    v128.store(weights, f32x4.add(f32x4.mul(rates, direction), v128.load(weights)));
+    v128.store(weights, f32x4.add(product(rates, direction, mayBeTiny), v128.load(weights)));
     weights += 16;
     gradient += 16;
     velocity += 16;
@@ -149,9 +151,10 @@ export function rmsprop(weights: usize, gradient: usize, v: usize, count: u32, s
   const cs = f32x4.splat(c);
   const es = f32x4.splat(e);
   const rates = f32x4.splat(rate);
+  const mayBeTiny = sampleHasTiny(v, v, count);
   for (let left = count; left >= 4; left -= 4) {
     const g = f32x4.mul(v128.load(gradient), scales);
-    const newV = f32x4.add(f32x4.mul(v128.load(v), decays), f32x4.mul(f32x4.mul(g, g), cs));
+    const newV = f32x4.add(product(v128.load(v), decays, mayBeTiny), f32x4.mul(f32x4.mul(g, g), cs));
     v128.store(v, newV);
     const change = f32x4.div(f32x4.mul(g, rates), f32x4.sqrt(f32x4.add(newV, es)));
     v128.store(weights, f32x4.sub(v128.load(weights), change));
@@ -181,12 +184,13 @@ export function rmspropWithMomentum(
   const es = f32x4.splat(e);
   const momenta = f32x4.splat(momentum);
   const rates = f32x4.splat(rate);
+  const mayBeTiny = sampleHasTiny(v, velocity, count);
   for (let left = count; left >= 4; left -= 4) {
     const g = f32x4.mul(v128.load(gradient), scales);
-    const newV = f32x4.add(f32x4.mul(v128.load(v), decays), f32x4.mul(f32x4.mul(g, g), cs));
+    const newV = f32x4.add(product(v128.load(v), decays, mayBeTiny), f32x4.mul(f32x4.mul(g, g), cs));
     v128.store(v, newV);
     const change = f32x4.div(f32x4.mul(g, rates), f32x4.sqrt(f32x4.add(newV, es)));
-    const newVelocity = f32x4.add(f32x4.mul(v128.load(velocity), momenta), change);
+    const newVelocity = f32x4.add(product(v128.load(velocity), momenta, mayBeTiny), change);
     v128.store(velocity, newVelocity);
     v128.store(weights, f32x4.sub(v128.load(weights), newVelocity));
     weights += 16;
@@ -194,60 +198,4 @@ export function rmspropWithMomentum(
     v += 16;
     velocity += 16;
   }
-}
-
-/** Adam and AdamW; constants and order of operations as in packages/shared/src/optimizer/update-rules.ts. */
-export function adam(
-  weights: usize,
-  gradient: usize,
-  m: usize,
-  v: usize,
-  count: u32,
-  scale: f32,
-  b1: f32,
-  b2: f32,
-  c1: f32,
-  c2: f32,
-  r1: f32,
-  r2: f32,
-  e: f32,
-  negativeRate: f32,
-  keep: f32,
-): void {
-  const keeps = f32x4.splat(keep);
-  const scales = f32x4.splat(scale);
-  const b1s = f32x4.splat(b1);
-  const b2s = f32x4.splat(b2);
-  const c1s = f32x4.splat(c1);
-  const c2s = f32x4.splat(c2);
-  const r1s = f32x4.splat(r1);
-  const r2s = f32x4.splat(r2);
-  const es = f32x4.splat(e);
-  const rates = f32x4.splat(negativeRate);
-  // Two vectors at a time: each division waits for the one before it, and the processor fills that time with the other vector's.
-  for (let left = count; left >= 8; left -= 8) {
-    const lowG = f32x4.mul(v128.load(gradient), scales);
-    const highG = f32x4.mul(v128.load(gradient, 16), scales);
-    const lowV = f32x4.div(decayed(v, b2s, f32x4.mul(lowG, lowG), c2s), r2s);
-    const highV = f32x4.div(decayed(v + 16, b2s, f32x4.mul(highG, highG), c2s), r2s);
-    const lowM = f32x4.div(decayed(m, b1s, lowG, c1s), r1s);
-    const highM = f32x4.div(decayed(m + 16, b1s, highG, c1s), r1s);
-    const low = f32x4.div(lowM, f32x4.add(f32x4.sqrt(lowV), es));
-    const high = f32x4.div(highM, f32x4.add(f32x4.sqrt(highV), es));
-    const lowWeights = f32x4.add(f32x4.mul(low, rates), f32x4.mul(v128.load(weights), keeps));
-    const highWeights = f32x4.add(f32x4.mul(high, rates), f32x4.mul(v128.load(weights, 16), keeps));
-    v128.store(weights, lowWeights);
-    v128.store(weights, highWeights, 16);
-    weights += 32;
-    gradient += 32;
-    m += 32;
-    v += 32;
-  }
-}
-
-/** Moves one of Adam's moments, and returns it: moment = f(f(moment * decay) + f(value * share)). The compiler inlines it. */
-function decayed(moment: usize, decays: v128, values: v128, shares: v128): v128 {
-  const moved = f32x4.add(f32x4.mul(v128.load(moment), decays), f32x4.mul(values, shares));
-  v128.store(moment, moved);
-  return moved;
 }

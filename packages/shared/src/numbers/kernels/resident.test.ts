@@ -119,6 +119,30 @@ for (const [name, { update, reference }] of Object.entries(cases)) {
   });
 }
 
+for (const [name, { update, reference }] of Object.entries(cases))
+  test(`${name} has the bits of the plain loop while moments decay through the denormals, and wake up again`, () => {
+    const length = 64;
+    const of = (value: (index: number) => number) => Float32Array.from({ length }, (_, index) => value(index));
+    // Some weights are zero, so that the smallest change shows. Only in the second half is the second moment tiny too.
+    const state = {
+      weights: of((index) => (index % 3) * 0.01),
+      first: of((index) => Math.sin(index) * 2 ** -(90 + (index % 40))),
+      second: of((index) => (index < 32 ? 1e-9 : 1.1 * 2 ** -(85 + index))),
+    };
+    const resident = createResidentFlats(length, names);
+    for (const each of names) resident.flats[each].set(state[each]);
+    const own = state.weights.slice();
+    for (let round = 0; round < 500; round += 1) {
+      const gradient = of((index) => (round === 490 || index % 16 === 15 ? Math.cos(index) * 2 ** -index : 0));
+      resident.update(own, gradient, update(resident.addresses, 1));
+      reference(state, gradient, 1);
+      assert.deepEqual(
+        [own, resident.flats.first, resident.flats.second].map(bitsOf),
+        [state.weights, state.first, state.second].map(bitsOf),
+      );
+    }
+  });
+
 test('a limit clips each element of the gradient on its way, and leaves the gradient as it is', () => {
   const limits = fc.float({ min: Math.fround(0.01), max: 10, noNaN: true });
   const finite = fc.array(finiteFloat, { minLength: 1, maxLength: 97 });
