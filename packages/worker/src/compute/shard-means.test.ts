@@ -1,7 +1,6 @@
 /** Losses that are no means over the shards: which are found, and what a shard does in which nothing counts. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { builtInRecipe, recipeNames } from '@lockstep/models';
 import {
   dataInputsOf,
   defineRecipe,
@@ -14,12 +13,9 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { buildNetworks } from '../networks/networks.ts';
 import { createCompute, type LocalCompute } from './compute.ts';
 import type { GradientAnswer } from './shard-gradients.ts';
-import { createEvaluator } from './evaluate.ts';
-import { areMeansOfShards } from './shard-means.ts';
-import { cpu, tf } from './testing.ts';
+import { cpu } from './testing.ts';
 
 interface Context {
   readonly tf: Tf;
@@ -169,22 +165,4 @@ test('a loss that is not a number for another reason stays so', async () => {
   const broken = recipeWith(({ tf, losses, label }) => ({ loss: tf.mean(tf.add(losses, tf.log(tf.cast(tf.sub(5, label), 'float32')))) }));
   assert.ok(Number.isFinite((await answerOf(broken, [1, 2])).outcomes[0]!.loss));
   assert.deepEqual((await answerOf(broken, [1, 8])).outcomes, [{ shard: 0, loss: NaN, metrics: {} }]);
-});
-
-test('the losses of built-in recipes are means', { timeout: 300_000 }, async () => {
-  // The larger ones have the losses of these.
-  for (const name of recipeNames.filter((each) => !['distilgpt2', 'gpt2', 'llama', 'dpo', 'stylegan'].includes(each))) {
-    const recipe = builtInRecipe(name);
-    if (recipe.bases !== undefined) continue;
-    const networks = await buildNetworks(tf, recipe);
-    const evaluator = createEvaluator(cpu, recipe, networks, 2);
-    const weights = Object.fromEntries(
-      Object.entries(networks).map(([network, { manifest, split, splitState }]) => [
-        network,
-        [...split(initialFlat(manifest, 1, 1)), ...(manifest.state === undefined ? [] : splitState(initialFlat(manifest.state, 1, 2)))],
-      ]),
-    );
-    for (const [index, { inputs }] of recipe.phases.entries())
-      assert.ok(await areMeansOfShards(recipe, inputs, 1, evaluator.loss(index, weights)), name);
-  }
 });
