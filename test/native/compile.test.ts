@@ -12,7 +12,7 @@ import type { Recipe, Tensor, Tf } from '@lockstep/shared';
 import { givenMnist, initialFlat, inputRows, LockstepError } from '@lockstep/shared';
 import { gan } from '../../packages/models/src/families/gan/gan.ts';
 import type { PhaseFunction, PhaseInputs } from '../../packages/tensorflow/src/backends/backend.ts';
-import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
+import { compilePhase, tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { counted, labels, logits } from '../../packages/tensorflow/src/backends/testing/bools.ts';
 import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
 import { hasOp, requireXla } from '../../packages/tensorflow/src/backends/compile/xla.ts';
@@ -74,6 +74,42 @@ for (const slope of [0, 0.2]) {
     }
   });
 }
+
+test('a gradient that is read in parts has the bits of a joined one, lies in the memory that is offered, and leaves no tensor', async (context) => {
+  const tf = await loadNative(context);
+  if (!tf) return;
+  const recipe = ganWithSlope(0.2);
+  const networks = await buildNetworks(tf, recipe);
+  const backend = tfjsNodeBackend('tensorflow', '', tf);
+  if (backend.readInto === undefined) return context.skip("tfjs-node's own addon");
+  const partCounts = new Set<number>();
+  const counting: typeof backend.readInto = (flat, parts) => {
+    partCounts.add(parts.length);
+    backend.readInto!(flat, parts);
+  };
+  const joined = createEvaluator({ ...backend, readInto: undefined }, recipe, networks, recipe.batchSize);
+  const weights = Object.fromEntries(
+    Object.entries(networks).map(([name, network]) => [name, network.split(initialFlat(network.manifest, 4, 1))]),
+  );
+  for (const compile of [backend.compile, (eager: PhaseFunction) => eager]) {
+    const inParts = createEvaluator({ ...backend, compile, readInto: counting }, recipe, networks, recipe.batchSize);
+    for (const [index, phase] of recipe.phases.entries()) {
+      const rows = rowsFor(recipe, phase.inputs, 9, 2);
+      const wanted = await joined.phase(index, 9, weights, rows, assert.fail);
+      assert.deepEqual(await inParts.phase(index, 9, weights, rows, assert.fail), wanted);
+      const { numTensors } = tf.memory();
+      const memory = new Float32Array(wanted.flat.length + 2).fill(7);
+      const found = await inParts.phase(index, 9, weights, rows, assert.fail, (length) => memory.subarray(1, 1 + length));
+      assert.deepEqual(found, wanted);
+      assert.deepEqual([found.flat.buffer === memory.buffer, memory[0], memory.at(-1)], [true, 7, 7]);
+      assert.equal(tf.memory().numTensors, numTensors);
+    }
+    inParts.dispose();
+  }
+  assert.deepEqual([...partCounts], [8]);
+  joined.dispose();
+  for (const tensor of Object.values(weights).flat()) tensor.dispose();
+});
 
 test('gan through XLA: within 1e-6 of the norm of eager, bits that differ from those without XLA, and the same bits from every new session', async (context) => {
   const tf = await loadNative(context);
