@@ -30,33 +30,41 @@ export function adam(
   const es = f32x4.splat(e);
   const rates = f32x4.splat(negativeRate);
   const mayBeTiny = sampleHasTiny(m, v, count);
-  for (let left = count; left >= 8; left -= 8, weights += 32, gradient += 32, m += 32, v += 32) {
-    if (mayBeTiny && hasTiny(m, v)) {
-      for (let at: usize = 0; at < 32; at += 16) {
-        const g = f32x4.mul(v128.load(gradient + at), scales);
-        const newM = f32x4.add(wideProduct(v128.load(m + at), b1s), f32x4.mul(g, c1s));
-        v128.store(m + at, newM);
-        const root = hasTiny(v, v)
-          ? tinyRoot(v + at, b2s, f32x4.mul(f32x4.mul(g, g), c2s), r2s)
-          : f32x4.sqrt(f32x4.div(decayed(v + at, b2s, f32x4.mul(g, g), c2s), r2s));
-        const direction = wideQuotient(wideQuotient(newM, r1s), f32x4.add(root, es));
-        v128.store(weights + at, f32x4.add(wideProduct(direction, rates), f32x4.mul(v128.load(weights + at), keeps)));
+  let left = count;
+  while (left >= 8) {
+    // Ordinary numbers have a loop of their own, which V8 compiles to faster code than one loop for both kinds.
+    for (; left >= 8; left -= 8, weights += 32, gradient += 32, m += 32, v += 32) {
+      if (mayBeTiny && hasTiny(m, v)) break;
+      // Two vectors at a time: each division waits for the one before it, and the processor fills that time with the other vector's.
+      const lowG = f32x4.mul(v128.load(gradient), scales);
+      const highG = f32x4.mul(v128.load(gradient, 16), scales);
+      const lowV = f32x4.div(decayed(v, b2s, f32x4.mul(lowG, lowG), c2s), r2s);
+      const highV = f32x4.div(decayed(v + 16, b2s, f32x4.mul(highG, highG), c2s), r2s);
+      let lowM = decayed(m, b1s, lowG, c1s);
+      let highM = decayed(m + 16, b1s, highG, c1s);
+      // This bias correction soon rounds to 1: after 165 updates with beta1 = 0.9.
+      if (r1 !== 1) {
+        lowM = f32x4.div(lowM, r1s);
+        highM = f32x4.div(highM, r1s);
       }
-      continue;
+      const low = f32x4.div(lowM, f32x4.add(f32x4.sqrt(lowV), es));
+      const high = f32x4.div(highM, f32x4.add(f32x4.sqrt(highV), es));
+      const lowWeights = f32x4.add(f32x4.mul(low, rates), f32x4.mul(v128.load(weights), keeps));
+      const highWeights = f32x4.add(f32x4.mul(high, rates), f32x4.mul(v128.load(weights, 16), keeps));
+      v128.store(weights, lowWeights);
+      v128.store(weights, highWeights, 16);
     }
-    // Two vectors at a time: each division waits for the one before it, and the processor fills that time with the other vector's.
-    const lowG = f32x4.mul(v128.load(gradient), scales);
-    const highG = f32x4.mul(v128.load(gradient, 16), scales);
-    const lowV = f32x4.div(decayed(v, b2s, f32x4.mul(lowG, lowG), c2s), r2s);
-    const highV = f32x4.div(decayed(v + 16, b2s, f32x4.mul(highG, highG), c2s), r2s);
-    const lowM = f32x4.div(decayed(m, b1s, lowG, c1s), r1s);
-    const highM = f32x4.div(decayed(m + 16, b1s, highG, c1s), r1s);
-    const low = f32x4.div(lowM, f32x4.add(f32x4.sqrt(lowV), es));
-    const high = f32x4.div(highM, f32x4.add(f32x4.sqrt(highV), es));
-    const lowWeights = f32x4.add(f32x4.mul(low, rates), f32x4.mul(v128.load(weights), keeps));
-    const highWeights = f32x4.add(f32x4.mul(high, rates), f32x4.mul(v128.load(weights, 16), keeps));
-    v128.store(weights, lowWeights);
-    v128.store(weights, highWeights, 16);
+    if (left < 8) return;
+    for (let half = 0; half < 2; half += 1, left -= 4, weights += 16, gradient += 16, m += 16, v += 16) {
+      const g = f32x4.mul(v128.load(gradient), scales);
+      const newM = f32x4.add(wideProduct(v128.load(m), b1s), f32x4.mul(g, c1s));
+      v128.store(m, newM);
+      const root = hasTiny(v, v)
+        ? tinyRoot(v, b2s, f32x4.mul(f32x4.mul(g, g), c2s), r2s)
+        : f32x4.sqrt(f32x4.div(decayed(v, b2s, f32x4.mul(g, g), c2s), r2s));
+      const direction = wideQuotient(r1 === 1 ? newM : wideQuotient(newM, r1s), f32x4.add(root, es));
+      v128.store(weights, f32x4.add(wideProduct(direction, rates), f32x4.mul(v128.load(weights), keeps)));
+    }
   }
 }
 

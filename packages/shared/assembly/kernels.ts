@@ -27,12 +27,11 @@ export function addSquares(lanes: usize, source: usize, count: u32): void {
   let sum45 = v128.load(lanes, 32);
   let sum67 = v128.load(lanes, 48);
   for (let left = count; left >= 8; left -= 8) {
-    const low = v128.load(source);
-    const high = v128.load(source, 16);
-    sum01 = addSquaresOfLowHalf(sum01, low);
-    sum23 = addSquaresOfLowHalf(sum23, v128.shuffle<u64>(low, low, 1, 0));
-    sum45 = addSquaresOfLowHalf(sum45, high);
-    sum67 = addSquaresOfLowHalf(sum67, v128.shuffle<u64>(high, high, 1, 0));
+    // Loaded pair by pair: V8 makes one instruction of such a load and its conversion, and several of a shuffle.
+    sum01 = addSquaresOfLowHalf(sum01, v128.load64_zero(source));
+    sum23 = addSquaresOfLowHalf(sum23, v128.load64_zero(source, 8));
+    sum45 = addSquaresOfLowHalf(sum45, v128.load64_zero(source, 16));
+    sum67 = addSquaresOfLowHalf(sum67, v128.load64_zero(source, 24));
     source += 32;
   }
   v128.store(lanes, sum01);

@@ -39,6 +39,14 @@ const adam: AdamConstants = {
 };
 const rmsprop: RmspropConstants = { decay: f(0.9), c: f(0.1), e: f(1e-7), momentum, rate: -rate };
 
+const adamWith = (constants: AdamConstants): Case => ({
+  update: (at, scale) => (kernels, weights, gradient, offset, count) => {
+    const { b1, b2, c1, c2, r1, r2, e, negativeRate, keep } = constants;
+    kernels.adam(weights, gradient, at.first + offset, at.second + offset, count, scale, b1, b2, c1, c2, r1, r2, e, negativeRate, keep);
+  },
+  reference: ({ weights, first, second }, gradient, scale) => adamReference(weights, gradient, first, second, scale, constants),
+});
+
 const cases: Readonly<Record<string, Case>> = {
   descend: {
     update: (_, scale) => (kernels, weights, gradient, _offset, count) => kernels.descend(weights, gradient, count, scale, rate),
@@ -49,13 +57,8 @@ const cases: Readonly<Record<string, Case>> = {
       kernels.descendWithMomentum(weights, gradient, at.first + offset, count, scale, momentum, rate),
     reference: ({ weights, first }, gradient, scale) => descendReference(weights, gradient, scale, rate, first, momentum),
   },
-  adam: {
-    update: (at, scale) => (kernels, weights, gradient, offset, count) => {
-      const { b1, b2, c1, c2, r1, r2, e, negativeRate, keep } = adam;
-      kernels.adam(weights, gradient, at.first + offset, at.second + offset, count, scale, b1, b2, c1, c2, r1, r2, e, negativeRate, keep);
-    },
-    reference: ({ weights, first, second }, gradient, scale) => adamReference(weights, gradient, first, second, scale, adam),
-  },
+  adam: adamWith(adam),
+  'adam whose first bias correction has reached 1': adamWith({ ...adam, r1: 1 }),
   rmsprop: {
     update: (at, scale) => (kernels, weights, gradient, offset, count) =>
       kernels.rmsprop(weights, gradient, at.second + offset, count, scale, rmsprop.decay, rmsprop.c, rmsprop.e, rmsprop.rate),
