@@ -15,7 +15,7 @@ import { testVariables } from './swiftshader/environment.mjs';
 // As under `npm test`: the commands in advice depend on it (packages/shared/src/program/command-for.ts).
 process.env.npm_execpath ??= 'npm';
 
-/** Files and folders that show each promise once, within five minutes on two cores: what takes long does not belong here. */
+/** Files and folders that show each promise once, within five minutes on two cores: what takes long, or needs a registry, does not belong here. */
 const promises = [
   'packages', // what each part decides and computes
   'test/house', // documents say what is true
@@ -25,7 +25,6 @@ const promises = [
   'test/e2e/http.test.ts', // status and metrics
   'test/monitoring/dashboards.test.ts', // the dashboards are those of their source, which includes the runbook
   'test/browser/page.test.ts', // the live page
-  'test/e2e/one-package.test.ts', // an install, whose programs train
 ];
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));

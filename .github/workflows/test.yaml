@@ -51,9 +51,9 @@ jobs:
           cache: npm
       - run: npm ci
       - run: npm test
-      - name: The reference hashes of Linux on x64, kills and a resume
+      - name: The reference hashes of Linux on x64, kills and a resume, and an install of the package
         if: ${{ !cancelled() }}
-        run: node scripts/test.mjs test/e2e/reference-runs.test.ts test/systems/life.test.ts
+        run: node scripts/test.mjs test/e2e/reference-runs.test.ts test/systems/life.test.ts test/e2e/one-package.test.ts
       - name: TensorFlow is installed with Node alone, trains, resumes and samples
         if: ${{ !cancelled() }}
         run: node scripts/test.mjs --long test/systems/tensorflow.test.ts
