@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { appendFile, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
+import { appendFile, mkdtemp, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -43,8 +43,35 @@ test('a file that was cut, or replaced, is told, and read from its start', async
   assert.deepEqual(await read(), { lines: [], isSame: false });
   assert.deepEqual(await read(), { lines: ['one'], isSame: true });
   await rm(path);
-  await writeFile(`${path}-other`, '');
   await writeFile(path, 'uno\ndos\n');
   assert.deepEqual(await read(), { lines: [], isSame: false });
   assert.deepEqual((await read()).lines, ['uno', 'dos']);
+});
+
+// Written in place, a file keeps its inode, as does a new file to which the file system gives the inode of a deleted one.
+for (const [kind, before, after] of [
+  ['longer', 'one\ntwo\n', 'one\ndos\ntres\n'],
+  ['as long', 'one\ntwo\n', 'one\ndos\n'],
+  ['cut within an unfinished line', 'one\ntw', 'one\ndos\n'],
+  ['longer than a chunk', `${'x'.repeat(300_000)}\ntwo\n`, `${'x'.repeat(300_000)}\ndos\ntres\n`],
+] as const)
+  test(`a file that was cut and has grown again between two reads is read from its start: ${kind}`, async (t) => {
+    const { path, read } = await begin(t);
+    await writeFile(path, before);
+    await read();
+    await writeFile(path, after);
+    assert.deepEqual(await read(), { lines: [], isSame: false });
+    assert.deepEqual(await read(), { lines: after.trimEnd().split('\n'), isSame: true });
+    assert.deepEqual(await read(), { lines: [], isSame: true });
+  });
+
+test('another file that ends as this one did is read from its start', async (t) => {
+  const { path, read } = await begin(t);
+  const long = 'x'.repeat(300_000);
+  await writeFile(path, `one\n${long}\n`);
+  await read();
+  await writeFile(`${path}-other`, `uno\n${long}\n`);
+  await rename(`${path}-other`, path);
+  assert.deepEqual(await read(), { lines: [], isSame: false });
+  assert.deepEqual((await read()).lines, ['uno', long]);
 });

@@ -1,19 +1,22 @@
 /** Reads a file of lines as it grows. */
-import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { type FileHandle, open } from 'node:fs/promises';
 import { systemErrorCode } from '@lockstep/shared';
 
 /** Bytes to read at a time: few, so that a long file does not hold up the event loop. */
 const chunkBytes = 128 * 1024;
 /** Longest line that is read. A longer one is no line of a run, and is ignored. */
 const maximumLineBytes = 1024 * 1024;
+/** How many of the last bytes read are compared with the file at the next read: several lines. */
+const comparedBytes = 4096;
 
 export function createTail(path: string) {
   let end = 0;
   let rest = Buffer.alloc(0);
+  let last = Buffer.alloc(0);
   let inode: number | undefined;
   function take(bytes: Buffer, line: (text: string) => void): void {
     end += bytes.length;
+    last = Buffer.from(Buffer.concat([last, bytes]).subarray(-comparedBytes));
     rest = Buffer.concat([rest, bytes]);
     const lineEnd = rest.lastIndexOf(0x0a);
     if (lineEnd < 0) {
@@ -26,21 +29,35 @@ export function createTail(path: string) {
   return {
     /** Calls `line` for each whole line that is new. Resolves with false if the file was cut or replaced: the next call reads it anew. */
     async read(line: (text: string) => void): Promise<boolean> {
+      let file: FileHandle | undefined;
       try {
-        const { size, ino } = await stat(path);
-        if (size < end || (inode !== undefined && ino !== inode)) {
-          [end, rest, inode] = [0, Buffer.alloc(0), undefined];
+        file = await open(path);
+        const { size, ino } = await file.stat();
+        // Size and inode cannot tell: a file that was cut may have grown again, and a new file may get the inode of a deleted one.
+        const endsAsBefore = last.equals(await bytesBetween(file, end - last.length, end));
+        if (!endsAsBefore || (inode !== undefined && ino !== inode)) {
+          [end, rest, last, inode] = [0, Buffer.alloc(0), Buffer.alloc(0), undefined];
           return false;
         }
         inode = ino;
-        if (size === end) return true;
-        const added = createReadStream(path, { start: end, end: size - 1, highWaterMark: chunkBytes });
-        for await (const bytes of added) take(bytes as Buffer, line);
+        while (end < size) {
+          const bytes = await bytesBetween(file, end, Math.min(size, end + chunkBytes));
+          if (bytes.length === 0) break;
+          take(bytes, line);
+        }
         return true;
       } catch (error) {
         if (systemErrorCode(error) === 'ENOENT') return true;
         throw error;
+      } finally {
+        await file?.close();
       }
     },
   };
+}
+
+/** Fewer bytes, or none, if the file ends before `end`. */
+async function bytesBetween(file: FileHandle, start: number, end: number): Promise<Buffer> {
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(end - start), 0, end - start, start);
+  return buffer.subarray(0, bytesRead);
 }
