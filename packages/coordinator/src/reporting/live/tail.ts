@@ -1,6 +1,5 @@
 /** Reads a file of lines as it grows. */
-import { type FileHandle, open } from 'node:fs/promises';
-import { systemErrorCode } from '@lockstep/shared';
+import { readAt, systemErrorCode, withFile } from '@lockstep/shared';
 
 /** Bytes to read at a time: few, so that a long file does not hold up the event loop. */
 const chunkBytes = 128 * 1024;
@@ -29,35 +28,27 @@ export function createTail(path: string) {
   return {
     /** Calls `line` for each whole line that is new. Resolves with false if the file was cut or replaced: the next call reads it anew. */
     async read(line: (text: string) => void): Promise<boolean> {
-      let file: FileHandle | undefined;
       try {
-        file = await open(path);
-        const { size, ino } = await file.stat();
-        // Size and inode cannot tell: a file that was cut may have grown again, and a new file may get the inode of a deleted one.
-        const endsAsBefore = last.equals(await bytesBetween(file, end - last.length, end));
-        if (!endsAsBefore || (inode !== undefined && ino !== inode)) {
-          [end, rest, last, inode] = [0, Buffer.alloc(0), Buffer.alloc(0), undefined];
-          return false;
-        }
-        inode = ino;
-        while (end < size) {
-          const bytes = await bytesBetween(file, end, Math.min(size, end + chunkBytes));
-          if (bytes.length === 0) break;
-          take(bytes, line);
-        }
-        return true;
+        return await withFile(path, 'r', async (file) => {
+          const { size, ino } = await file.stat();
+          // Size and inode are not enough: a file that was cut may have grown again, and a new file may get the inode of a deleted one.
+          const endsAsBefore = last.equals(await readAt(file, end - last.length, end));
+          if (!endsAsBefore || (inode !== undefined && ino !== inode)) {
+            [end, rest, last, inode] = [0, Buffer.alloc(0), Buffer.alloc(0), undefined];
+            return false;
+          }
+          inode = ino;
+          while (end < size) {
+            const bytes = await readAt(file, end, Math.min(size, end + chunkBytes));
+            if (bytes.length === 0) break;
+            take(bytes, line);
+          }
+          return true;
+        });
       } catch (error) {
         if (systemErrorCode(error) === 'ENOENT') return true;
         throw error;
-      } finally {
-        await file?.close();
       }
     },
   };
-}
-
-/** Fewer bytes, or none, if the file ends before `end`. */
-async function bytesBetween(file: FileHandle, start: number, end: number): Promise<Buffer> {
-  const { buffer, bytesRead } = await file.read(Buffer.alloc(end - start), 0, end - start, start);
-  return buffer.subarray(0, bytesRead);
 }
