@@ -66,7 +66,8 @@ export type RoundMessage = z.infer<typeof round>;
 export const recall = z.object({ type: z.literal('recall'), ...fence, loan: loanId });
 export type Recall = z.infer<typeof recall>;
 
-const seconds = z.number().min(0);
+/** A time that a member measured. The bound keeps sums finite, as the counters of metrics need them. */
+const seconds = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
 
 /** REPORT, from each member after each round: its replica is updated. Losses and norms are the whole batch's, and equal for all members. */
 export const report = z.object({

@@ -32,11 +32,11 @@ export function createMetrics({ backend, device, gpuEnvironment, nowMs }: Metric
 }
 
 function observe({ loopTime, results, connected, copiedBytes }: Instruments<typeof metricTable>, nowMs: () => number): Observer {
-  const idle = loopTime.series({ part: 'idle' });
+  const idle = loopTime.labels({ part: 'idle' });
   let lastMs: number | undefined;
-  connected.set({}, 0);
+  connected.set(0);
   return {
-    connected: (isConnected) => connected.set({}, isConnected ? 1 : 0),
+    connected: (isConnected) => connected.set(isConnected ? 1 : 0),
     answered: (task) => results.inc({ task }),
     copied({ toDevice, fromDevice }) {
       copiedBytes.inc({ direction: 'to' }, toDevice);
@@ -46,7 +46,7 @@ function observe({ loopTime, results, connected, copiedBytes }: Instruments<type
       const now = nowMs();
       loopTime.inc({ part }, seconds);
       // Before its first WORK the worker started, or looked for a coordinator: that is not idle time.
-      if (lastMs !== undefined) idle.value += Math.max(0, (now - lastMs) / 1000 - seconds);
+      if (lastMs !== undefined) idle.inc(Math.max(0, (now - lastMs) / 1000 - seconds));
       lastMs = now;
     },
   };

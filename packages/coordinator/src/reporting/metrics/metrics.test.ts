@@ -184,6 +184,13 @@ test("a worker's series begin when it joins and end a minute after it has left, 
   assert.ok(whole.length > 30 && whole.length <= 150, `${whole.length} series a worker`);
 });
 
+test('a part of a round that was measured below zero adds nothing', async () => {
+  const metrics = create();
+  const round = { phase: 'generator', networks: [], loss: 0, metrics: {} };
+  tell(metrics, { do: 'time-round', round, seconds: { ...seconds, idle: -0.001 } });
+  assert.equal((await scrape(metrics)).get('lockstep_phase_time_seconds_total{phase="generator",part="idle"}'), '0');
+});
+
 test('worker names and recipe metrics are bounded, whatever workers send', async () => {
   const metrics = create();
   const round = { phase: 'generator', networks: [{ name: 'generator', gradientNorm: 0, updateNorm: 0 }], loss: 0 };

@@ -8,6 +8,7 @@ import { type Standing, stragglerCauses } from '../../training/core/stragglers.t
 import { type Fact, type RunSink, sinkOf } from '../fact.ts';
 import { metricTable, phaseParts, type WorkerPart, workerParts } from './table.ts';
 import { createWorkerLabels, overflow } from './worker-labels.ts';
+import { createWorkerSeries } from './worker-series.ts';
 
 type Instruments = InstrumentsOf<typeof metricTable>;
 
@@ -46,10 +47,10 @@ export function createMetrics({ recipe, runId, version, seed, processMetrics = t
     instruments,
     runsOn,
     planned(plan: { readonly term: number; readonly step: number; readonly steps: number; readonly workersWanted: number }): void {
-      instruments.coordinatorTerm.set({}, plan.term);
-      instruments.runStep.set({}, plan.step);
-      instruments.runPlannedSteps.set({}, plan.steps);
-      instruments.workersWanted.set({}, plan.workersWanted);
+      instruments.coordinatorTerm.set(plan.term);
+      instruments.runStep.set(plan.step);
+      instruments.runPlannedSteps.set(plan.steps);
+      instruments.workersWanted.set(plan.workersWanted);
     },
     tell(fact: Fact): void {
       if (fact.do === 'change-state') ({ state } = fact);
@@ -64,7 +65,8 @@ function trainingMetrics(instruments: Instruments, phases: readonly string[]): R
   const [isExported, isEvaluated] = [firstNames(), firstNames()];
   return sinkOf({
     'time-round'({ round: { phase, loss, networks, metrics }, seconds }) {
-      for (const part of phaseParts) instruments.phaseTime.inc({ phase, part }, seconds[part]);
+      // The parts are differences of times, and prom-client throws if a counter would decrease.
+      for (const part of phaseParts) instruments.phaseTime.inc({ phase, part }, Math.max(0, seconds[part]));
       for (const { name: network, gradientNorm, learningRate, updateNorm } of networks) {
         instruments.loss.set({ phase, network }, loss);
         instruments.gradientNorm.set({ phase, network }, gradientNorm);
@@ -75,28 +77,28 @@ function trainingMetrics(instruments: Instruments, phases: readonly string[]): R
         if (isExported(phase, name)) instruments.recipeMetric.set({ phase, name }, value);
     },
     'report-step'({ line, images, seconds, rate }) {
-      instruments.runStep.set({}, line.step);
+      instruments.runStep.set(line.step);
       if (line.privacy !== undefined) instruments.privacyEpsilon.set({ kind: 'spent' }, line.privacy.epsilon);
-      instruments.steps.inc({});
-      instruments.images.inc({}, images);
-      instruments.stepDuration.series({}).observe(seconds);
-      if (rate.remainingSeconds !== undefined) instruments.runRemaining.set({}, rate.remainingSeconds);
+      instruments.steps.inc();
+      instruments.images.inc(images);
+      instruments.stepDuration.observe(seconds);
+      if (rate.remainingSeconds !== undefined) instruments.runRemaining.set(rate.remainingSeconds);
     },
     'complete-evaluation'({ line: { evaluation, metrics } }) {
       for (const [name, value] of Object.entries(metrics))
         if (isEvaluated(evaluation, name)) instruments.evaluationMetric.set({ evaluation, name }, value);
     },
     'written-checkpoint'({ bytes, seconds }) {
-      instruments.checkpointSize.set({}, bytes);
-      instruments.checkpointDuration.series({}).observe(seconds);
-      instruments.checkpointLastSuccess.set({}, Date.now() / 1000);
+      instruments.checkpointSize.set(bytes);
+      instruments.checkpointDuration.observe(seconds);
+      instruments.checkpointLastSuccess.set(Date.now() / 1000);
     },
     'move-bytes': ({ carrier, direction, bytes }) => instruments.transferredBytes.inc({ carrier, direction }, bytes),
     refuse: ({ code }) => instruments.workerRefusals.inc({ code }),
     'count-nonfinite': ({ cursor }) => instruments.nonFiniteRounds.inc({ phase: phases[cursor.phase]! }),
-    'count-reassigned': ({ shards }) => instruments.shardsReassigned.inc({}, shards),
-    'count-copied': ({ shards }) => instruments.shardsCopied.inc({}, shards),
-    'count-audited': ({ shards }) => instruments.shardsAudited.inc({}, shards),
+    'count-reassigned': ({ shards }) => instruments.shardsReassigned.inc(shards),
+    'count-copied': ({ shards }) => instruments.shardsCopied.inc(shards),
+    'count-audited': ({ shards }) => instruments.shardsAudited.inc(shards),
     'count-dropped': ({ reason }) => instruments.resultsDropped.inc({ reason }),
     'count-damaged': ({ direction }) => instruments.damagedMessages.inc({ direction }),
   });
@@ -121,32 +123,25 @@ function firstNames(): (owner: string, name: string) => boolean {
 }
 
 function workerMetrics(instruments: Instruments, nowMs: () => number) {
-  const { workerInfo, workerCompute, workerAnswer, workerTime, workerLate, workerStraggler } = instruments;
+  const { workerCompute, workerAnswer, workerTime, workerLate, workerStraggler } = instruments;
   const labels = createWorkerLabels();
-  const endSeries = (worker: string): void => {
-    for (const metric of [workerInfo, workerCompute, workerAnswer, workerTime, workerLate, workerStraggler]) metric.remove({ worker });
-  };
-  const expire = (): void => labels.expire(nowMs()).forEach(endSeries);
+  const series = createWorkerSeries(instruments);
+  const expire = (): void => labels.expire(nowMs()).forEach(series.end);
   function join({ worker: name, host, backend, device, carrier }: Extract<RecordEntry, { event: 'worker-joined' }>): void {
     expire();
-    instruments.workerJoins.inc({});
-    const worker = labels.join({ name, host });
-    workerCompute.series({ worker });
-    workerAnswer.series({ worker });
-    for (const part of workerParts) workerTime.series({ worker, part });
-    workerInfo.remove({ worker });
-    if (worker !== overflow) workerInfo.set({ worker, name, host, backend, device, carrier }, 1);
+    instruments.workerJoins.inc();
+    series.begin({ worker: labels.join({ name, host }), name, host, backend, device, carrier });
   }
   return {
     expire,
     record(entry: RecordEntry): void {
       if (entry.event === 'worker-joined') join(entry);
-      else if (entry.event === 'worker-quarantined') instruments.workerQuarantines.inc({});
-      else if (entry.event === 'audit-differs') instruments.auditDifferences.inc({});
-      else if (entry.event === 'worker-wrong') instruments.workersWrong.inc({});
+      else if (entry.event === 'worker-quarantined') instruments.workerQuarantines.inc();
+      else if (entry.event === 'audit-differs') instruments.auditDifferences.inc();
+      else if (entry.event === 'worker-wrong') instruments.workersWrong.inc();
       else if (entry.event === 'worker-left') {
         instruments.workerLeaves.inc({ reason: entry.cause });
-        for (const metric of [workerLate, workerStraggler]) metric.remove({ worker: labels.of(entry.worker) });
+        series.endStanding(labels.of(entry.worker));
         labels.leave(entry.worker, nowMs());
       }
     },
@@ -154,8 +149,8 @@ function workerMetrics(instruments: Instruments, nowMs: () => number) {
     /** Observes the seconds that a worker took to answer one WORK, and how many of them it computed. */
     workerAnswered(name: string, { answer, compute }: { readonly answer: number; readonly compute: number }): void {
       const worker = labels.of(name);
-      workerCompute.series({ worker }).observe(compute);
-      workerAnswer.series({ worker }).observe(answer);
+      workerCompute.observe({ worker }, compute);
+      workerAnswer.observe({ worker }, answer);
     },
     /** Adds the seconds that a worker computed, exchanged messages and waited in a round of training. */
     workerTook(name: string, seconds: Readonly<Record<WorkerPart, number>>): void {

@@ -1,6 +1,6 @@
 /** Builds a program's metrics from its table (`metrics/table.ts` of the coordinator and of the worker). */
-import type { Registry } from 'prom-client';
-import { Counter, Gauge, Histogram } from './series.ts';
+import type { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { loadPromClient } from './load-prom-client.ts';
 
 /** The possible values of a metric's label: these, the names of the recipe's networks or phases, or any (`open`). */
 export type LabelValues = readonly string[] | keyof RecipeNames | 'open';
@@ -29,8 +29,6 @@ export const histogram = <L extends string = never>(buckets: readonly number[], 
   buckets,
 });
 
-const classes = { counter: Counter, gauge: Gauge, histogram: Histogram };
-
 type Labels<D extends MetricDeclaration> = keyof D['labels'] & string;
 
 type Instrument<L extends string> = { counter: Counter<L>; gauge: Gauge<L>; histogram: Histogram<L> };
@@ -43,12 +41,29 @@ export interface RecipeNames {
 
 /** Creates the metrics of a table. Counters and histograms begin at 0 if their labels' values are known; gauges are absent until they are set. */
 export function createInstruments<T extends MetricTable>(table: T, registry: Registry, recipe: RecipeNames): Instruments<T> {
-  const built = Object.entries(table).map(([key, declaration]) => {
-    const instrument = new classes[declaration.type](declaration, registry);
-    if (declaration.type !== 'gauge') for (const labels of knownSeries(declaration, recipe)) instrument.series(labels);
-    return [key, instrument];
-  });
+  const built = Object.entries(table).map(([key, declaration]) => [key, createInstrument(declaration, registry, recipe)]);
   return Object.fromEntries(built) as Instruments<T>;
+}
+
+function createInstrument(declaration: MetricDeclaration, registry: Registry, recipe: RecipeNames): Counter | Gauge | Histogram {
+  const { Counter, Gauge, Histogram } = loadPromClient();
+  const { type, name, help, labels, buckets } = declaration;
+  const configuration = { name, help, labelNames: Object.keys(labels), registers: [registry] };
+  if (type === 'gauge') {
+    const metric = new Gauge(configuration);
+    // prom-client starts a gauge without labels at 0, which would read as a measured value.
+    metric.remove({});
+    return metric;
+  }
+  if (type === 'counter') {
+    const metric = new Counter(configuration);
+    for (const series of knownSeries(declaration, recipe)) metric.inc(series, 0);
+    return metric;
+  }
+  if (buckets === undefined) throw new Error(`the histogram ${name} declares no buckets`);
+  const metric = new Histogram({ ...configuration, buckets: [...buckets] });
+  for (const series of knownSeries(declaration, recipe)) metric.zero(series);
+  return metric;
 }
 
 /** Every combination of a metric's label values; none if a label is open. */

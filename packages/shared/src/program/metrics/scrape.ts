@@ -1,8 +1,7 @@
 /** Work that is left until somebody scrapes the metrics. */
-import { createRequire } from 'node:module';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
-import type * as prometheus from 'prom-client';
 import type { Registry } from 'prom-client';
+import { loadPromClient } from './load-prom-client.ts';
 
 /** Calls `act` before every scrape of a registry, and before functions that were added earlier. */
 export function onScrape(registry: Registry, act: () => void): void {
@@ -48,8 +47,7 @@ export function addProcessMetrics(registry: Registry): void {
 }
 
 function begin(registry: Registry): void {
-  // Loaded here since it takes time, and most workers are never scraped.
-  const { collectDefaultMetrics, Gauge } = createRequire(import.meta.url)('prom-client') as typeof prometheus;
+  const { collectDefaultMetrics, Gauge } = loadPromClient();
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: neverMs });
   for (const name of misnamed) registry.removeSingleMetric(name);
   for (const { name } of registry.getMetricsAsArray()) if (name.startsWith('nodejs_eventloop_lag_')) registry.removeSingleMetric(name);
