@@ -1,7 +1,8 @@
-// Runs test files with node:test from the sources: `node scripts/test.mjs [--others | --long] [FILE-OR-DIR...]`. Without names these are:
-// - `npm test`: the files of `promises` below;
-// - `npm run test:all` (--others): every other test file, so that a new one runs without being listed anywhere;
-// - `npm run test:long` (--long): all of them in their long form, with the tests and sizes that test/form.ts leaves out otherwise.
+// Runs test files with node:test from the sources: `node scripts/test.mjs [--others | --long] [--suite NAME]... [FILE-OR-DIR...]`. The
+// suites are those of test/gate/suites.ts. Without suites and files it runs:
+// - `npm test`: the suite npm-test;
+// - `npm run test:all` (--others): all other suites;
+// - `npm run test:long` (--long): all suites in their long form, with the tests and sizes that test/form.ts leaves out otherwise.
 // Tests of webgpu run on SwiftShader if `npm run swiftshader` has fetched it.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -9,49 +10,54 @@ import { availableParallelism } from 'node:os';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { register } from 'tsx/esm/api';
 import { bundleTests } from './bundle-tests.mjs';
 import { testVariables } from './swiftshader/environment.mjs';
 
 // As under `npm test`: the commands in advice depend on it (packages/shared/src/program/command-for.ts).
 process.env.npm_execpath ??= 'npm';
 
-/** Files and folders that show each promise once, within five minutes on two cores: what takes long, or needs a registry, does not belong here. */
-const promises = [
-  'packages', // what each part decides and computes
-  'test/house', // documents say what is true
-  'test/simulation', // whole programs, in a hundred simulated worlds
-  'test/e2e/same-bits.test.ts', // equal bits for any number of workers, after kill -9 and after a resume
-  'test/e2e/chats-same-bits.test.ts', // the same for LoRA on a language model
-  'test/e2e/http.test.ts', // status and metrics
-  'test/monitoring/dashboards.test.ts', // the dashboards are those of their source, which includes the runbook
-  'test/browser/page.test.ts', // the live page
-];
+const sources = register({ namespace: 'gate' });
+const { npmTest, slowFiles, suites } = await sources.import('../test/gate/suites.ts', import.meta.url);
+const { suiteOf } = await sources.import('../test/gate/select.ts', import.meta.url);
+await sources.unregister();
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { others: { type: 'boolean', default: false }, long: { type: 'boolean', default: false } },
+  options: {
+    others: { type: 'boolean', default: false },
+    long: { type: 'boolean', default: false },
+    suite: { type: 'string', multiple: true, default: [] },
+  },
 });
 const isLong = values.long;
+const unknown = values.suite.find((name) => !suites.some((suite) => suite.name === name));
+if (unknown !== undefined) {
+  console.error(`There is no suite '${unknown}'. The suites are ${suites.map(({ name }) => name).join(', ')}.`);
+  process.exit(1);
+}
 const files = chosenFiles().sort();
 if (files.length === 0) {
   // node would pass.
   console.error(`No test files in ${positionals.join(', ')}.`);
   process.exit(1);
 }
-/** For what the test files of this command share. Here, since node runs files in the order of their paths, and `together` takes longest. */
+/** The bundles lie in node_modules, where they find the packages that they import. */
 const cache = join(root, 'node_modules/.cache');
 mkdirSync(cache, { recursive: true });
 const own = mkdtempSync(join(cache, 'tests-'));
 /** Of files that train in their own process. */
 const longestGroup = 6;
+/** A file that is not among the slow ones is assumed to take this long. */
+const usualFileSeconds = 20;
 /** Most start a coordinator and a worker or two, and wait a good part of their time. */
 const filesAtATime = Math.max(4, Math.floor(availableParallelism() / 2));
 const reporters = ['spec', './scripts/test-times.mjs'].flatMap((reporter) => [
   `--test-reporter=${reporter}`,
   '--test-reporter-destination=stdout',
 ]);
-// Longer than any of the short forms takes on a busy machine: a test that waits for ever fails, by its name, instead of stopping the suite.
+// test/watchdog.ts ends a hung test much earlier. This limit is for a process that outlives its test file and keeps its output open.
 const bound = isLong ? [] : ['--test-timeout=1800000'];
 const { status } = spawnSync(
   process.execPath,
@@ -76,11 +82,10 @@ rmSync(own, { recursive: true });
 process.exit(status ?? 1);
 
 function chosenFiles() {
+  const inSuites = (isChosen) => testFiles(['packages', 'test']).filter((file) => isChosen(suiteOf(file, suites)));
+  if (values.suite.length > 0) return [...new Set([...inSuites(({ name }) => values.suite.includes(name)), ...testFiles(positionals)])];
   if (positionals.length > 0) return testFiles(positionals);
-  const all = testFiles(['packages', 'test']);
-  if (isLong) return all;
-  const first = new Set(testFiles(promises));
-  return all.filter((file) => first.has(file) !== values.others);
+  return inSuites((suite) => isLong || (suite === npmTest) !== values.others);
 }
 
 /** Those among `places`, and in folders among them; from the root, with `/` on every system. */
@@ -96,31 +101,28 @@ function testFiles(places) {
 }
 
 /**
- * What node starts a process for, by its name: several files together, since to load the same modules again for each takes longer than most
- * tests do. Not too many, so that the last process does not run alone at the end, or into its bound on a busy machine.
+ * Returns the entry point of each process, by the name RANK/SUITE/PATH: node starts them in the order of their paths, and the longest must
+ * come first. Several files share a process, since to load the same modules again for each takes longer than most tests do.
  */
 function processes(files) {
   const groups = new Map();
   for (const file of files) {
-    const group = groupOf(file, readFileSync(join(root, file), 'utf8'));
+    const group = `${suiteOf(file, suites).name}/${groupOf(file, readFileSync(join(root, file), 'utf8'))}`;
     groups.set(group, [...(groups.get(group) ?? []), file]);
   }
-  const started = [...groups].flatMap(([group, members]) => {
-    if (members.length === 1) return [[members[0].replace(/\.ts$/, ''), join(root, members[0])]];
-    const most = group.startsWith('packages/') ? Infinity : longestGroup;
-    const count = Math.ceil(members.length / most) || 1;
+  const parts = [...groups].flatMap(([group, all]) => {
+    const count = all[0].startsWith('packages/') ? 1 : Math.ceil(all.length / longestGroup);
     return Array.from({ length: count }, (_, part) => {
-      const name = join(group, String(part + 1), 'together');
-      return [
-        name,
-        together(
-          name,
-          members.filter((_, index) => index % count === part),
-        ),
-      ];
+      const members = all.filter((_, index) => index % count === part);
+      const name = members.length === 1 ? `${group.split('/')[0]}/${members[0].replace(/\.ts$/, '')}` : `${group}/together-${part + 1}`;
+      return { name, members, seconds: members.reduce((sum, file) => sum + (slowFiles[file] ?? usualFileSeconds), 0) };
     });
   });
-  return Object.fromEntries(started);
+  return Object.fromEntries(
+    parts
+      .toSorted((a, b) => b.seconds - a.seconds)
+      .map(({ name, members }, rank) => [`${String(rank).padStart(3, '0')}/${name}`, entryPoint(name, members)]),
+  );
 }
 
 /**
@@ -134,16 +136,21 @@ function groupOf(file, source) {
 }
 
 /**
- * A file that imports these. No test starts before all have loaded: one that chooses a backend as it loads would change it under a test
- * that is running, whose bits would then depend on what it is grouped with.
+ * Writes a file that imports the members of a process. If they are several, no test starts before all have loaded: one that chooses a
+ * backend as it loads would change it under a test that is running, whose bits would then depend on what it is grouped with.
  */
-function together(name, members) {
-  const file = join(own, `${name}.ts`);
-  const lines = [
-    `import { loaded } from ${JSON.stringify(join(root, 'test/loading.ts'))};`,
-    ...members.map((member) => `import ${JSON.stringify(join(root, member))};`),
-    'loaded();\n',
-  ];
+function entryPoint(name, members) {
+  const file = join(own, 'entries', `${name}.ts`);
+  const quoted = (path) => JSON.stringify(join(root, path));
+  const lines = members.map((member) => `import ${quoted(member)};`);
+  if (members.length > 1) {
+    lines.unshift(`import { loaded } from ${quoted('test/loading.ts')};`);
+    lines.push('loaded();');
+  }
+  if (!isLong) {
+    lines.unshift(`import { allowSeconds } from ${quoted('test/watchdog.ts')};`);
+    lines.push(`allowSeconds(${4 * Math.max(...members.map((member) => slowFiles[member] ?? 0))});`);
+  }
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, lines.join('\n'));
   return file;

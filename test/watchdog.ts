@@ -1,0 +1,36 @@
+/**
+ * Kills a test process in which no test has begun or ended for five minutes, and names the test that began last. scripts/test.mjs imports
+ * this into each process. A thread keeps the time, so that an endless loop is ended too. Node 20's `--test-timeout` limits whole files.
+ */
+import { once } from 'node:events';
+import { afterEach, beforeEach } from 'node:test';
+import { Worker } from 'node:worker_threads';
+
+const thread = `
+  const { writeSync } = require('node:fs');
+  let timer;
+  require('node:worker_threads').parentPort.on('message', ({ lastTest, limitSeconds }) => {
+    clearTimeout(timer);
+    timer = setTimeout(() => {
+      writeSync(2, 'No test has begun or ended for ' + limitSeconds + ' s. The last to begin was: ' + lastTest + '\\n');
+      process.kill(process.pid, 'SIGKILL');
+    }, limitSeconds * 1000);
+  });`;
+const watchdog = new Worker(thread, { eval: true, execArgv: [] });
+await once(watchdog, 'online');
+watchdog.unref();
+
+const state = { lastTest: 'none', limitSeconds: 300 };
+const restartTimer = (): void => watchdog.postMessage(state);
+restartTimer();
+beforeEach((t) => {
+  state.lastTest = t.name;
+  restartTimer();
+});
+afterEach(restartTimer);
+
+/** Raises the limit for this process. */
+export function allowSeconds(seconds: number): void {
+  state.limitSeconds = Math.max(state.limitSeconds, seconds);
+  restartTimer();
+}
