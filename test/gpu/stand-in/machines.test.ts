@@ -99,6 +99,12 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     assert.equal(existsSync(join(system, 'used')), false);
   });
 
+  test("a worker prints only Lockstep's own lines, also where oneDNN is on, as it is with AVX-512", async (t) => {
+    const { environment } = await machine(t);
+    const worker = await loadedWorker(t, { ...environment, TF_ENABLE_ONEDNN_OPTS: '1' });
+    assert.match(worker.output(), /^\S+ INFO Backend cuda on Stand-in A100 .*\n$/);
+  });
+
   test('a library that is gone is named, in a warning where the worker takes the CPU instead', async (t) => {
     const { directory, environment } = await machine(t);
     const [whole, damaged] = [join(storeDirectory(), 'cuda'), join(directory, 'native/cuda')];

@@ -16,7 +16,7 @@ const fixedEnvironment = {
   // Else it plans oneDNN's kernel for the gradient of each convolution's filter anew in every step. The bits are the same.
   TF_MKL_OPTIMIZE_PRIMITIVE_MEMUSE: 'false',
 } as const;
-/** The level of TensorFlow's log, unless the user has set one: it hides informational messages. */
+/** The level of TensorFlow's log, unless the user has set one: it shows errors, and hides warnings and informational messages. */
 const defaultLogLevel = '2';
 
 /** The package whose TensorFlow this process has loaded. A second TensorFlow would share its symbols. */

@@ -2,6 +2,7 @@
 import type { LibraryHandle } from 'koffi';
 import { loadKoffi, system } from '@lockstep/shared';
 import { loadLibrary } from './load-library.ts';
+import { withoutLoadNotices } from './load-notices.ts';
 
 /** An address in the process. */
 export type Pointer = bigint;
@@ -133,7 +134,7 @@ export interface CApi {
 
 /** Loads libraries in this order. The last has the C interface, and needs the others. Throws a plain Error if one does not load. */
 export function openCApi(paths: readonly string[]): CApi {
-  const library = paths.map(loadLibrary).at(-1)!;
+  const library = withoutLoadNotices(() => paths.map(loadLibrary)).at(-1)!;
   const koffi = loadKoffi()!;
   const c = Object.fromEntries(prototypes.map((each) => [/TFE?_\w+/.exec(each)![0], library.func(each)])) as unknown as CFunctions;
   const status = c.TF_NewStatus();
