@@ -16,22 +16,34 @@ function helpOf(folder, program, ...args) {
 const rowsOf = (lines) =>
   lines.split(/\n(?= {2}\S)/).map((row) => {
     const [label, ...text] = row.trim().split(/\s{2,}/);
-    return [label, text.join(' ')];
+    // A long placeholder, such as a list of choices, stands on the first line of the text.
+    return /^\S+[|=]\S+$/.test(text[0]) ? [`${label} ${text[0]}`, text.slice(1).join(' ')] : [label, text.join(' ')];
   });
 
 const prose = (text) => text.replace(/[<|*_[]/g, '\\$&').replace(/(?<![\w`-])--[a-z][a-z-]*/g, '`$&`');
 
-function markdownOf(name, help) {
-  const [usage, ...blocks] = help.split('\n\n');
-  const parts = blocks.map((block) => {
-    const [, title, lines] = /^(?:(\S.*):\n)?( {2}[^]*)$/.exec(block) ?? [];
-    if (lines === undefined) return prose(block);
-    if (title === 'Help') return '';
-    const rows = rowsOf(lines).map(([label, text]) => `| \`${label.replaceAll('|', '\\|')}\` | ${prose(text)} |`);
-    const heading = name === 'coordinator' ? `### ${title}\n\n| argument | meaning |` : `| ${title ?? 'Options'} | meaning |`;
-    return `${heading}\n|---|---|\n${rows.join('\n')}`;
+/** Splits the examples into commands and their effects. The effect stands above its command, as a comment. */
+const examplesOf = (lines) =>
+  lines.split('\n\n').map((example) => {
+    const rows = example.split('\n').map((row) => row.trim());
+    return [rows.at(-1), rows.slice(0, -1).join(' ').replace('# ', '')];
   });
-  return [`## ${name}`, `    ${usage.replace('Usage: ', '')}`, ...parts].join('\n\n');
+
+function tableOf(name, title, rows) {
+  const lines = rows.map(([label, text]) => `| \`${label.replaceAll('|', '\\|')}\` | ${prose(text)} |`);
+  const heading = name === 'coordinator' ? `### ${title}\n\n| argument | meaning |` : `| ${title} | meaning |`;
+  return `${heading}\n|---|---|\n${lines.join('\n')}`;
+}
+
+function markdownOf(name, help) {
+  const [options, examples] = help.split('\n\nExamples:\n');
+  const [usage, ...blocks] = options.split('\n\n');
+  const parts = blocks.map((block) => {
+    const [, title, lines] = /^(\S.*):\n( {2}[^]*)$/.exec(block) ?? [];
+    if (lines === undefined) return prose(block);
+    return title === 'Help' ? '' : tableOf(name, title, rowsOf(lines));
+  });
+  return [`## ${name}`, `    ${usage.replace('Usage: ', '')}`, ...parts, tableOf(name, 'Examples', examplesOf(examples))].join('\n\n');
 }
 
 export function cliReference() {

@@ -26,8 +26,8 @@ const playing = (platform: string, arch: string): string =>
 test('an unknown flag is refused by name with exit code 2', (context) => {
   const machine = emptyMachine(context);
   addEarlierBuild(machine);
-  assertRefused(machine, runNative(machine, ['--cudda']), /'--cudda'/, 2);
-  assertRefused(machine, runNative(machine, ['--libtensorflow']), /--libtensorflow/, 2);
+  assertRefused(machine, runNative(machine, ['--cudda']), /Unknown argument: cudda\. Did you mean --cuda\?/, 2);
+  assertRefused(machine, runNative(machine, ['--libtensorflow']), /following: libtensorflow/, 2);
 });
 
 test('a platform without wheels is named: an Intel Mac, an unknown processor, CUDA on arm64, another C library, an old glibc', (context) => {

@@ -1,6 +1,6 @@
 /** The `coordinator` program: its commands, its terminal, signals and the exit code. */
-import { errorTable, runProgram, stopSignals } from '@lockstep/shared';
-import { runCommand } from './options/commands.ts';
+import { type Command, errorTable, runCommand, runProgram, stopSignals } from '@lockstep/shared';
+import type { commandPurposes } from './options/commands.ts';
 import { type CommandLine, parseCommandLine } from './options/command-line.ts';
 import { resolveOptions } from './options/resolve-options.ts';
 import { terminalConfirm } from './reporting/confirm.ts';
@@ -25,21 +25,23 @@ async function train(commandLine: CommandLine, isOneJob = false): Promise<number
 }
 
 /** The code of other commands is loaded when it is needed, so that training starts sooner. */
-const commands: Parameters<typeof runCommand>[0] = {
+const commands: Readonly<Record<keyof typeof commandPurposes, Command>> = {
   train: async (argv) => train(await parseCommandLine(argv)),
-  keys: async (argv) => (await import('./session/keys/make-keys.ts')).makeKeys(argv),
-  watch: async (argv) => (await import('./commands/watch/watch.ts')).watch(argv),
-  chaos: async (argv) => (await import('./commands/chaos/chaos.ts')).chaos(argv),
-  slurm: async (argv) => (await import('./commands/slurm/slurm.ts')).slurm(argv, train),
   inspect: async (argv) => (await import('./commands/inspecting/inspect.ts')).inspect(argv),
   sample: async (argv) => (await import('./commands/sampling/sample.ts')).sample(argv),
   predict: async (argv) => (await import('./commands/predicting/predict.ts')).predict(argv),
   evaluate: async (argv) => (await import('./commands/evaluating/evaluate.ts')).evaluate(argv),
   export: async (argv) => (await import('./commands/exporting/export.ts')).exportModel(argv),
+  watch: async (argv) => (await import('./commands/watch/watch.ts')).watch(argv),
   recipe: async (argv) => (await import('./commands/recipe/print-recipe.ts')).printRecipe(argv),
   doctor: async (argv) => (await import('./commands/doctor/doctor.ts')).doctor(argv),
   plan: async (argv) => (await import('./commands/planning/plan-command.ts')).plan(argv),
+  keys: async (argv) => (await import('./session/keys/make-keys.ts')).makeKeys(argv),
+  slurm: async (argv) => (await import('./commands/slurm/slurm.ts')).slurm(argv, train),
+  chaos: async (argv) => (await import('./commands/chaos/chaos.ts')).chaos(argv),
 };
 
+const main = (): Promise<number> => runCommand({ program: 'coordinator', commands, defaultCommand: 'train' }, process.argv.slice(2));
+
 // Exits instead of waiting for the event loop to be empty: nothing that is left is worth waiting for.
-process.exit(await runProgram('coordinator', () => runCommand(commands, process.argv.slice(2)), logFile.write));
+process.exit(await runProgram('coordinator', main, logFile.write));

@@ -87,6 +87,7 @@ export type { Instruments, LabelValues, MetricDeclaration, MetricTable, RecipeNa
 export { counter, createInstruments, gauge, histogram } from './program/metrics/instruments.ts';
 export { addProcessMetrics, createMetricsText, onScrape, scrapesPerSecond } from './program/metrics/scrape.ts';
 export { parseCommandLine, readOptions } from './program/command-line.ts';
+export { type Command, runCommand } from './program/run-command.ts';
 export type { HelpGroup, ProgramUsage } from './program/help.ts';
 export type { Duration, GivenOptions, OptionSpec, OptionTable, ValuesOf } from './program/option-table.ts';
 export {

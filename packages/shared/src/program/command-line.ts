@@ -1,5 +1,7 @@
-/** Reads a command line by an option table. */
-import readWords from 'yargs-parser';
+/** Reads a command line with yargs, by an option table. */
+import { closestNames } from './closest-names.ts';
+import { createParser } from './create-parser.ts';
+import { LockstepError } from './errors.ts';
 import { helpText, type ProgramUsage } from './help.ts';
 import { type Check, checkGiven, defaultsOf, flagOf, type GivenOptions, type OptionTable, type ValuesOf } from './option-table.ts';
 import { version } from './version.ts';
@@ -13,28 +15,40 @@ export async function readOptions<Table extends OptionTable>(
   return { ...defaultsOf(table), ...checkGiven(table, await parseCommandLine(argv, table, usage)) };
 }
 
-/** Reads a command line, and returns only what was typed. Throws `usage` for an unknown flag, and for one without its value. */
+/**
+ * Reads a command line, and returns only what was typed. Throws `usage` for an unknown flag, and for one without its value.
+ * For --help and --version it prints the answer and ends the process, whatever else the line has.
+ */
 export async function parseCommandLine<Table extends OptionTable>(
   argv: readonly string[],
   table: Table,
   usage: ProgramUsage,
 ): Promise<GivenOptions<Table>> {
-  const named = (type: (type: Check['type']) => boolean): string[] =>
-    Object.keys(table)
-      .filter((name) => type(table[name]!.check.type))
-      .map((name) => flagOf(name).slice(2));
-  const { _: loose, ...parsed } = readWords([...argv], {
-    boolean: [...named((type) => type === 'boolean'), 'version'],
-    // Numbers too: yargs-parser adds the values of a repeated number if the last is 1.
-    string: [...named((type) => type !== 'boolean'), 'help'],
-    array: named((type) => type === 'list'),
+  await answerHelp(argv, table, usage);
+  const parser = (await createParser(argv.map(withoutQuotes))).strict();
+  for (const [name, { check }] of Object.entries(table)) {
+    const flag = flagOf(name).slice(2);
+    // Numbers are declared as strings: yargs adds up the values of a repeated number if the last is 1.
+    const kind = check.type === 'boolean' ? { boolean: true } : { string: true, array: check.type === 'list', requiresArg: true };
+    parser.option(flag, { ...kind, alias: flag === name ? [] : name });
+  }
+  parser.fail((message) => {
+    throw new LockstepError('usage', `${explain(message, argv, table)} See ${usage.name} --help all.`);
   });
-  if (parsed['help'] !== undefined) print(helpText(table, usage, parsed['help'] === 'all'));
-  if (parsed['version'] === true) print(version);
-  const known = new Set(Object.keys(table).flatMap((name) => [name, flagOf(name).slice(2)]));
-  const isClear = loose.length === 0 && Object.entries(parsed).every(([word, value]) => known.has(word) && hasValue(value));
-  // The rest of yargs, which says what is wrong, takes a tenth of a second to load.
-  return givenOf(table, isClear ? parsed : await (await import('./checked-command-line.ts')).checkedCommandLine(argv, table, usage.name));
+  return givenOf(table, parser.parseSync());
+}
+
+/** Removes the quotes of --name="value", which remain where no shell reads the line, as in the `args` of a container. */
+function withoutQuotes(word: string): string {
+  return word.replace(/^(--[\w-]+=)(["'])(.*)\2$/s, '$1$3');
+}
+
+/** Prints the help or the version and ends the process, if the command line asks for one of them. */
+async function answerHelp(argv: readonly string[], table: OptionTable, usage: ProgramUsage): Promise<void> {
+  const parser = (await createParser(argv)).parserConfiguration({ 'unknown-options-as-args': true });
+  const asked = parser.string('help').boolean('version').parseSync();
+  if (asked.help !== undefined) print(await helpText(table, usage, { showsAll: asked.help === 'all', columns: process.stdout.columns }));
+  if (asked.version === true) print(version);
 }
 
 function print(text: string): never {
@@ -42,9 +56,18 @@ function print(text: string): never {
   process.exit(0);
 }
 
-/** Whether a flag was given with a value. One without is read as an empty text or an empty list. */
-function hasValue(value: unknown): boolean {
-  return Array.isArray(value) ? value.length > 0 && value.every(hasValue) : value !== '' && value !== undefined;
+/** Turns a message of yargs into a sentence, and adds what the user may have meant. */
+function explain(message: string, argv: readonly string[], table: OptionTable): string {
+  const sentence = message.split('\n')[0]!.replace(/\.$/, '');
+  // yargs takes -lr for l and r. Editors and web pages turn two hyphens into a dash.
+  const dashed = sentence.startsWith('Unknown') ? argv.find((word) => /^[-–—][a-z][\w-]/i.test(word)) : undefined;
+  if (dashed !== undefined) return `Unknown argument: ${dashed}. Options begin with two hyphens.`;
+  const flags = Object.keys(table)
+    .filter((name) => table[name]!.isHidden !== true)
+    .map((name) => flagOf(name).slice(2));
+  const unknown = /^Unknown argument: ([\w-]+)$/.exec(sentence)?.[1];
+  const [meant] = unknown === undefined ? [] : closestNames(unknown, flags);
+  return meant === undefined ? `${sentence}.` : `${sentence}. Did you mean --${meant}?`;
 }
 
 function givenOf<Table extends OptionTable>(table: Table, parsed: Readonly<Record<string, unknown>>): GivenOptions<Table> {

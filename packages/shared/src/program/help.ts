@@ -1,4 +1,5 @@
-/** The text of --help, from an option table. */
+/** Describes an option table to yargs, which lays out the text of --help. */
+import { createParser } from './create-parser.ts';
 import { withManualPages } from './manual.ts';
 import { flagOf, type OptionSpec, type OptionTable } from './option-table.ts';
 
@@ -22,14 +23,39 @@ export interface HelpGroup<Name extends string = string> {
   readonly others?: readonly Name[];
 }
 
+interface HelpRequest {
+  readonly showsAll: boolean;
+  /** Width of the terminal. Undefined if the output is no terminal. */
+  readonly columns: number | undefined;
+}
+
 type Row = readonly [label: string, text: string];
 
-const width = 80;
-/** Most characters of a flag with its placeholder. A longer one stands on a line above its description. */
+const [leastColumns, mostColumns] = [80, 120];
+/** Most characters of a flag with its placeholder. A longer placeholder, such as a list of choices, stands above the description. */
 const longestLabel = 22;
 
-export function helpText(table: OptionTable, usage: ProgramUsage, showsAll: boolean): string {
+export async function helpText(table: OptionTable, usage: ProgramUsage, { showsAll, columns = 0 }: HelpRequest): Promise<string> {
   const { name, synopsis = '[OPTIONS]', purpose, commands = {}, examples } = usage;
+  // yargs breaks a word that is longer than a line, and a broken path cannot be copied.
+  const width = Math.max(leastColumns, Math.min(columns, mostColumns), ...purpose.split(/\s/).map((word) => word.length));
+  const parser = (await createParser([])).scriptName('').wrap(width).usage(`Usage: ${name} ${synopsis}\n\n${purpose}`);
+  for (const [command, description] of Object.entries(commands)) parser.command(command, description);
+  const sections = sectionsOf(table, usage, showsAll);
+  const labelWidth = Math.max(...sections.flatMap(({ rows }) => rows.map(([label]) => label.length)));
+  for (const { title, rows } of sections) {
+    for (const [label, text] of rows) {
+      // yargs has no placeholders, so they are part of the key. Keys of one length give all groups the same columns.
+      const key = label.padEnd(labelWidth).slice('--'.length);
+      parser.describe(key, text).group(key, `${title}:`);
+    }
+  }
+  // With its description beside it, a command would be wrapped at half the width.
+  for (const [command, effect] of examples) parser.example(`# ${effect}\n${command}\n`, '');
+  return withManualPages(await parser.getHelp());
+}
+
+function sectionsOf(table: OptionTable, usage: ProgramUsage, showsAll: boolean): { title: string; rows: readonly Row[] }[] {
   const visible = Object.keys(table).filter((option) => table[option]!.isHidden !== true);
   const groups = usage.groups ?? [{ title: 'Options', common: visible }];
   const shown = groups.map(({ title, common, others = [] }) => ({
@@ -37,50 +63,19 @@ export function helpText(table: OptionTable, usage: ProgramUsage, showsAll: bool
     rows: (showsAll ? [...common, ...others] : common).map((option) => rowOf(option, table[option]!)),
   }));
   const help = usage.groups === undefined || showsAll ? 'Show this text' : `Show this text; --help all shows all ${visible.length} options`;
-  const own = [
+  const own: readonly Row[] = [
     ['--help', help],
     ['--version', 'Show the version'],
-  ] as const;
-  const sections = [...shown, { title: 'Help', rows: own }];
-  const indent = indentOf(sections.flatMap(({ rows }) => rows));
-  const lines = examples.map(([command, effect]) => `  ${command}\n${wrap(effect, 6)}`);
-  return [
-    `Usage: ${name} ${synopsis}`,
-    wrap(purpose, 0),
-    section('Commands', Object.entries(commands), indentOf(Object.entries(commands))),
-    ...sections.map(({ title, rows }) => section(title, rows, indent)),
-    `Examples:\n${lines.join('\n')}`,
-  ]
-    .filter((part) => part !== '')
-    .join('\n\n');
+  ];
+  return [...shown, { title: 'Help', rows: own }];
 }
 
 function rowOf(name: string, { describe, default: value, defaultDescription, check, ...spec }: OptionSpec): Row {
-  const placeholder = check.type === 'boolean' ? '' : ` ${spec.placeholder ?? check.placeholder ?? 'TEXT'}`;
+  const flag = flagOf(name);
   const usual = defaultDescription ?? value;
-  return [`${flagOf(name)}${placeholder}`, withManualPages(`${describe}${usual === undefined ? '' : ` (default: ${usual})`}`)];
-}
-
-/** Column at which descriptions begin. */
-function indentOf(rows: readonly Row[]): number {
-  return 4 + Math.max(0, ...rows.map(([label]) => label.length).filter((length) => length <= longestLabel));
-}
-
-function section(title: string, rows: readonly Row[], indent: number): string {
-  if (rows.length === 0) return '';
-  const lines = rows.map(([label, text]) => {
-    const wrapped = wrap(text, indent);
-    return label.length > longestLabel ? `  ${label}\n${wrapped}` : `  ${label}`.padEnd(indent) + wrapped.trimStart();
-  });
-  return `${title}:\n${lines.join('\n')}`;
-}
-
-function wrap(text: string, indent: number): string {
-  const lines = [''];
-  for (const word of text.split(' ')) {
-    const line = `${lines.at(-1)!} ${word}`.trimStart();
-    if (line.length <= width - indent) lines[lines.length - 1] = line;
-    else lines.push(word);
-  }
-  return lines.map((line) => ' '.repeat(indent) + line).join('\n');
+  const text = usual === undefined ? describe : `${describe} (default: ${usual})`;
+  if (check.type === 'boolean') return [flag, text];
+  const placeholder = spec.placeholder ?? check.placeholder ?? 'TEXT';
+  const label = `${flag} ${placeholder}`;
+  return label.length <= longestLabel ? [label, text] : [flag, `${placeholder}\n${text}`];
 }

@@ -1,45 +1,43 @@
 /** The flags of `lockstep-native`, and its help. */
-import { parseArgs } from 'node:util';
-import { commandFor, manualPage } from '@lockstep/shared';
+import { commandFor, filePath, LockstepError, type OptionTable, type ProgramUsage, readOptions, truth } from '@lockstep/shared';
 import { storeDirectory } from '../store/store-directory.ts';
 import { Failure } from './failure.ts';
 import type { Request } from './install.ts';
 
-export function helpText(): string {
-  const command = commandFor('lockstep-native');
-  return `lockstep-native [flags]
+const table = {
+  cuda: { describe: 'Install for NVIDIA GPUs on Linux, with CUDA and cuDNN (3.4 GB to download)', check: truth },
+  libtensorflow: {
+    describe: "Use the TensorFlow in DIR instead of downloading one: its C library, or the 'tensorflow' folder of Python",
+    placeholder: 'DIR',
+    check: filePath,
+  },
+  force: { describe: 'Install even when nothing changed', check: truth },
+} as const satisfies OptionTable;
 
-Installs a current TensorFlow into ${storeDirectory()} (git-ignored, kept by npm ci).
-Workers then use it as --backend tensorflow, or as --backend cuda after --cuda.
-
-  --cuda                 install for NVIDIA GPUs on Linux, with CUDA and cuDNN (3.4 GB to download)
-  --libtensorflow DIR    use the TensorFlow in DIR instead of downloading one: its C library, or the 'tensorflow' folder of Python
-  --force                install even when nothing changed
-  --help                 this text
-
-Examples:
-  ${command}
-  ${command} --cuda
-  ${command} --libtensorflow /opt/libtensorflow
-
-It runs on Linux, on Windows, and on Macs with Apple's processors. It downloads from PyPI, or from the mirror in pip's settings.
-See ${manualPage('start/install.md')}.`;
+function describeUsage(): ProgramUsage {
+  const name = commandFor('lockstep-native');
+  return {
+    name,
+    purpose: [
+      `Installs a current TensorFlow into ${storeDirectory()} (git-ignored, kept by npm ci). Workers then use it as --backend tensorflow, or as --backend cuda after --cuda.`,
+      "It runs on Linux, on Windows, and on Macs with Apple's processors. It downloads from PyPI, or from the mirror in pip's settings. See docs/start/install.md.",
+    ].join('\n\n'),
+    examples: [
+      [name, 'install for the CPU'],
+      [`${name} --cuda`, 'install for NVIDIA GPUs'],
+      [`${name} --libtensorflow /opt/libtensorflow`, 'use a TensorFlow that is already on this machine'],
+    ],
+  };
 }
 
-const options = {
-  cuda: { type: 'boolean', default: false },
-  libtensorflow: { type: 'string' },
-  force: { type: 'boolean', default: false },
-  help: { type: 'boolean', short: 'h', default: false },
-} as const;
-
-export function readArguments(args: string[]): Request & { readonly help: boolean } {
+/** Reads what to install. Throws a Failure with exit code 2 for a wrong command line. */
+export async function readArguments(argv: readonly string[]): Promise<Request> {
+  // Only this program has -h. As an alias in yargs, it would also be found in a mistyped flag such as -hosts.
+  const words = argv.map((word) => (word === '-h' ? '--help' : word));
   try {
-    const { cuda, libtensorflow, force, help } = parseArgs({ args, options, allowPositionals: false }).values;
-    if (libtensorflow === '') throw new Error('--libtensorflow needs a folder');
-    return { kind: cuda ? 'cuda' : 'tensorflow', libtensorflow, force, help };
+    const { cuda, libtensorflow, force } = await readOptions(words, table, describeUsage());
+    return { kind: cuda ? 'cuda' : 'tensorflow', libtensorflow, force };
   } catch (cause) {
-    const reason = (cause as Error).message.split(/\. |\n/)[0]!.replace(/\.$/, '');
-    throw new Failure(`${reason}; see ${commandFor('lockstep-native')} --help.`, { exitCode: 2, cause });
+    throw cause instanceof LockstepError ? new Failure(cause.message, { exitCode: cause.exitCode, cause }) : cause;
   }
 }

@@ -1,5 +1,5 @@
 /** `lockstep-native`: the command line, what is printed, the exit code, and stopping on a signal. */
-import { helpText, readArguments } from './arguments.ts';
+import { readArguments } from './arguments.ts';
 import { Failure, sentenceFor } from './failure.ts';
 import { install } from './install.ts';
 import { killChildren } from './process.ts';
@@ -15,9 +15,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
 }
 
 try {
-  const request = readArguments(process.argv.slice(2));
-  if (request.help) say(helpText());
-  else await install(request, { say, signal: stopped.signal });
+  await install(await readArguments(process.argv.slice(2)), { say, signal: stopped.signal });
 } catch (thrown) {
   const error: unknown = stopped.signal.aborted ? stopped.signal.reason : thrown;
   process.stderr.write(`lockstep-native: ${sentenceFor(error)}\n`);

@@ -51,7 +51,7 @@ const usage = {
   purpose: 'Estimates the time of a step, and says what limits it and which --batch-size and --shards the GPUs need.',
   examples: [
     ['coordinator plan --hosts 1 --gpus 8 --parameters 100e6 --step-ms 400', 'one machine with eight GPUs'],
-    ['coordinator plan --hosts 8 --gpus 8 --parameters 100e6 --link 25Gb --step-ms 400', 'eight such machines'],
+    ['coordinator plan --hosts 8 --gpus 8 --parameters 100e6 --link 25Gb', 'eight such machines, on a faster network'],
   ],
 } as const;
 
