@@ -5,6 +5,7 @@
 // - `npm run test:long` (--long): all suites in their long form, with the tests and sizes that test/form.ts leaves out otherwise.
 // Tests of webgpu run on SwiftShader if `npm run swiftshader` has fetched it.
 import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, relative, sep } from 'node:path';
@@ -32,6 +33,7 @@ const { values, positionals } = parseArgs({
   },
 });
 const isLong = values.long;
+if (isLong) process.env.LOCKSTEP_FUZZ_SEED ??= String(randomInt(1, 2 ** 31));
 const unknown = values.suite.find((name) => !suites.some((suite) => suite.name === name));
 if (unknown !== undefined) {
   console.error(`There is no suite '${unknown}'. The suites are ${suites.map(({ name }) => name).join(', ')}.`);
@@ -59,6 +61,7 @@ const reporters = ['spec', './scripts/test-times.mjs'].flatMap((reporter) => [
 ]);
 // test/watchdog.ts ends a hung test much earlier. This limit is for a process that outlives its test file and keeps its output open.
 const bound = isLong ? [] : ['--test-timeout=1800000'];
+if (isLong) console.log(`LOCKSTEP_FUZZ_SEED=${process.env.LOCKSTEP_FUZZ_SEED} repeats the random inputs of this run.`);
 const { status } = spawnSync(
   process.execPath,
   [
@@ -126,11 +129,11 @@ function processes(files) {
 }
 
 /**
- * The unit tests of a package, and those of a folder of test/ that compute in their own process. A file with hooks of its own is alone, since
- * they would be for all, and so is one that starts wasm, which ends what others have on it, or that counts the tensors of its process.
+ * The unit tests of a package share a process, and so do the files of a folder of test/ that compute in their own process. A file is alone
+ * if it has hooks that would run before or between the tests of others, starts wasm, which frees their tensors, or counts all tensors.
  */
 function groupOf(file, source) {
-  if (/^(?:before|after)(?:Each)?\(|loadWasm|\.memory\(\)/m.test(source)) return file;
+  if (/^(?:before|beforeEach|afterEach)\(|loadWasm|\.memory\(\)/m.test(source)) return file;
   const [, unit, folder] = /^(packages\/[^/]+)\/|^(test\/(?:e2e|numerics))\//.exec(file) ?? [];
   return unit ?? (/from '\.\/(?:here|setup)\.ts'/.test(source) ? folder : undefined) ?? file;
 }
@@ -151,6 +154,7 @@ function entryPoint(name, members) {
     lines.unshift(`import { allowSeconds } from ${quoted('test/watchdog.ts')};`);
     lines.push(`allowSeconds(${4 * Math.max(...members.map((member) => slowFiles[member] ?? 0))});`);
   }
+  lines.unshift(`import ${quoted('test/seed.ts')};`);
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, lines.join('\n'));
   return file;

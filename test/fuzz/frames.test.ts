@@ -41,8 +41,8 @@ import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { chance, type Chance, hostile } from './hostile-frames.ts';
 import { helloOf, parameters, readyOf, resultOf, runId, slicesOf, toCoordinator, toWorker } from './messages.ts';
 import { isLong } from '../form.ts';
+import { seed } from '../seed.ts';
 
-const seed = Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1);
 const count = isLong ? 500_000 : 10_000;
 const maxGrowthBytes = 32 * 2 ** 20;
 const peers = ['a', 'b', 'c'];

@@ -10,10 +10,11 @@ import { setCorrections } from '../../packages/tensorflow/src/backends/correctio
 import { loadTensorFlow } from '../../packages/tensorflow/src/index.ts';
 import { isLong } from '../form.ts';
 import { type Input, mapInputs, operationsWith, runOperation, shownCall, typed, unchecked } from './operations.ts';
+import { seed } from '../seed.ts';
 
 const callCount = Number(process.env['LOCKSTEP_OPERATION_CALLS'] ?? (isLong ? 300 : 12));
 
-let state = Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1);
+let state = seed;
 /** Park and Miller's generator, from 0 to below 1. */
 const next = (): number => ((state = (state * 48_271) % 2_147_483_647) - 1) / 2_147_483_646;
 

@@ -13,12 +13,13 @@ import { isLong } from '../form.ts';
 import { type Input, mapInputs, operationsWith, runOperation, shownCall } from '../numerics/operations.ts';
 import { wasm } from '../numerics/setup.ts';
 import { check, noRuntime, writeModel } from './runtimes.ts';
+import { seed } from '../seed.ts';
 
 const callCount = isLong ? 60 : 6;
 /** Sizes of the batch that are not traced. */
 const batches = [4, 7];
 
-const bits = sequence(Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1), 0, 0, 0);
+const bits = sequence(seed, 0, 0, 0);
 const next = (): number => uniform(bits);
 const whole = (least: number, most: number): number => least + Math.floor(next() * (most - least + 1));
 

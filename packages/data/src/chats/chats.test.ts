@@ -178,7 +178,7 @@ test('every target of a packed row follows the tokens of its own sequence, and e
     });
     assert.deepEqual(found.toSorted(), wanted.toSorted());
   });
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  fc.assert(property, { numRuns: 200 });
 });
 
 const model = await modelWith(null, tinyTokenizer(), { 'chat_template.jinja': chatMlTemplate });

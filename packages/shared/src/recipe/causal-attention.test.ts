@@ -56,7 +56,7 @@ test('what comes later changes nothing', () => {
       assert.deepEqual(changed!.slice(0, kept), found!.slice(0, kept));
       assert.notDeepEqual(changed, found);
     }),
-    { seed: 1, numRuns: 30 },
+    { numRuns: 30 },
   );
 });
 

@@ -31,7 +31,7 @@ test("the gradient of tile is TF.js's, for any shape and repetitions", () => {
       const tiled = (x: Tensor): Tensor => tf.tile(x, repetitions);
       assert.deepEqual(gradient(true, shape, tiled), gradient(false, shape, tiled));
     }),
-    { seed: 1, numRuns: 60 },
+    { numRuns: 60 },
   );
 });
 

@@ -46,7 +46,7 @@ test('rows that were looked up get their gradients added up, one after the other
         for (let column = 0; column < 3; column += 1) wanted[3 * index + column]! += rows[3 * row + column]!;
       assert.deepEqual(found, wanted);
     }),
-    { seed: 1, numRuns: 50 },
+    { numRuns: 50 },
   );
 });
 
@@ -81,6 +81,6 @@ test('repeating along any axes puts each number where it belongs', () => {
       assert.deepEqual([...tiled.dataSync()], wanted);
       tiled.dispose();
     }),
-    { seed: 1, numRuns: 100 },
+    { numRuns: 100 },
   );
 });

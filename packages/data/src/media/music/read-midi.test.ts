@@ -144,5 +144,5 @@ test('a file with wrong bytes is refused, or gives a bounded number of whole tok
       return error instanceof UnusableSource;
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  fc.assert(property, { numRuns: 500 });
 });

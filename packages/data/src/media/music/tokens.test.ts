@@ -54,7 +54,7 @@ test('file, tokens, file: each note stays within half a step, a 16th of its leng
       }
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 100 });
+  fc.assert(property, { numRuns: 100 });
 });
 
 test('any tokens are written as a file that has their notes, also unisons and more instruments than channels', () => {
@@ -70,7 +70,7 @@ test('any tokens are written as a file that has their notes, also unisons and mo
     const piece = pieceOfTokens([pitch.first, ...tokens], format);
     assert.deepEqual(listed(throughFile(piece, 4)), listed(piece));
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  fc.assert(property, { numRuns: 50 });
 });
 
 test('triplets, upbeats and changes of meter are kept, and empty bars at the start are not', () => {

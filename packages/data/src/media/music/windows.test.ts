@@ -22,7 +22,7 @@ test('evaluations predict each token once', () => {
     const predicted = windowsOf(numbered(length), formatWith({ context })).flatMap((window) => window.slice(1));
     assert.deepEqual(predicted.filter((token) => token !== marks.end), numbered(length).slice(1)); // prettier-ignore
   });
-  fc.assert(property, { seed: 1 });
+  fc.assert(property);
 });
 
 test('training reads stretches of the piece, without padding unless it is short, and in time all of it', () => {
@@ -32,7 +32,7 @@ test('training reads stretches of the piece, without padding unless it is short,
     for (const window of windows) assert.ok(window.every((token, index) => token === (index < length ? window[0]! + index : marks.end)));
     assert.equal(new Set([marks.end, ...windows.flat()]).size, length + 1);
   });
-  fc.assert(property, { seed: 1, numRuns: 30 });
+  fc.assert(property, { numRuns: 30 });
 });
 
 test('training transposes to all keys, but not drums, and not beyond the pitches of MIDI', () => {

@@ -62,7 +62,7 @@ test('each sound of a long recording is one piece, however the decoder divides i
     assert.deepEqual([pieces.length, remarks], [sounds.length, 'are longer than 0.51 s, and are cut into pieces']);
     for (const [index, sound] of sounds.entries()) assert.ok(differenceOf(pieces[index]!.subarray(lead - 1), sound) < 1e-3);
   });
-  await fc.assert(property, { seed: 1, numRuns: 15 });
+  await fc.assert(property, { numRuns: 15 });
 });
 
 test('a sound without a pause is cut to its end, and pieces come before all of it is read', async () => {

@@ -130,6 +130,6 @@ test('a file with random damage is decoded or refused, and nothing is printed', 
     const file = patched(fixture(name), (copy) => bytes.map(([at, value]) => (copy[at % copy.length] = value)));
     await decoded(file).catch((error: unknown) => assert.ok(error instanceof UnusableSource, error as Error));
   });
-  await fc.assert(survives, { seed: 1, numRuns: 60 });
+  await fc.assert(survives, { numRuns: 60 });
   assert.equal(printed.mock.callCount(), 0);
 });
