@@ -2,7 +2,7 @@
  * Every command in the README, in docs/reference/cli.md and in the comments of examples/, on a clean copy of the project, as a newcomer would type
  * it; training ones are shortened by extra flags.
  *
- * A command that is there but not in this file's table fails the test, and the other way round.
+ * A command that is there but not in this file's tables fails the test, and the other way round.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -11,6 +11,7 @@ import { delimiter, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
+import type { TestReference } from '../faults/table.ts';
 import { isLong } from '../form.ts';
 import { copyProject, linkPackages, projectFiles } from './clean-copy.ts';
 import { root, temporaryDirectory } from './harness.ts';
@@ -116,10 +117,6 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
     assert.match(output, /This machine can train with .*wasm/);
   },
-  // test/e2e/packages.test.ts does this, in a project of its own.
-  'lockstep-native': async () => {},
-  // Downloads 3.4 GB. What it chooses for which GPU: test/native/gpu-needs.test.ts.
-  'lockstep-native --cuda': async () => {},
   'node examples/data.mjs': async (place) => {
     const { code, output } = await place.run('node examples/data.mjs && node examples/data.mjs book');
     assert.equal(code, 0, output);
@@ -217,9 +214,6 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
     assert.match(output, /Recipe gan: 1 steps? of batch 256 in 4 shards/);
   },
-  // test/gpu/stand-in/machines.test.ts runs both, on four GPUs and with Prometheus.
-  'coordinator --workers 4': async () => {},
-  'worker --gpu 0': async () => {},
   'coordinator watch --run-dir DIR': async (place) => {
     const { output: newest } = await place.run('ls -t runs | head -1');
     // Ctrl-C after it has served its page once.
@@ -242,19 +236,31 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     process.kill(-watch.pid!, 'SIGINT');
     await ended;
   },
-  // .ci/run builds the site.
-  'npm run docs': async () => {},
-  // test/gpu/gpu.test.ts runs its smallest form.
-  'npm run test:gpu': async () => {},
-  // This very suite.
-  'npm ci && npm test': async () => {},
 };
 
-test('every command of the README and the examples works on a clean copy', { timeout: 28 * 60_000 }, async (t) => {
+const onFourGpus = { file: 'test/gpu/stand-in/machines.test.ts', name: 'four workers train the GAN on four GPUs' };
+/** These commands download gigabytes, need a GPU or run the tests. Each names the test or the line of the gate that covers it. */
+const coveredElsewhere: Record<string, TestReference> = {
+  'lockstep-native': { file: '.ci/run', name: 'bin/lockstep-native.js;' },
+  'lockstep-native --cuda': { file: '.ci/run', name: 'bin/lockstep-native.js --cuda' },
+  'coordinator --workers 4': onFourGpus,
+  'worker --gpu 0': onFourGpus,
+  'npm run docs': { file: '.ci/run', name: 'npm run build --prefix site' },
+  'npm run test:gpu': { file: 'test/gpu/gpu.test.ts', name: 'a report begins with what doctor found' },
+  'npm ci && npm test': { file: '.ci/run', name: 'npm test |' },
+};
+const knownCommands = [...Object.keys(commands), ...Object.keys(coveredElsewhere)];
+
+test('every command of the README and the examples is run here, or by a test that exists', async () => {
   const examples = (await readdir(join(root, 'examples'))).map((name) => join('examples', name));
   const texts = await Promise.all(['README.md', 'docs/reference/cli.md', ...examples].map((name) => readFile(join(root, name), 'utf8')));
   const named = new Set(texts.flatMap(commandsIn));
-  assert.deepEqual([...named].toSorted(), Object.keys(commands).toSorted(), 'the documents and this test name the same commands');
+  assert.deepEqual([...named].toSorted(), knownCommands.toSorted(), 'the documents and this test name the same commands');
+  for (const [command, { file, name }] of Object.entries(coveredElsewhere))
+    assert.ok((await readFile(join(root, file), 'utf8')).includes(name), `${command}: ${file} has no '${name}'`);
+});
+
+test('the commands work on a clean copy', async (t) => {
   const directory = join(await temporaryDirectory(t), 'lockstep');
   await copyProject(directory);
   const environment = newcomerEnvironment(join(directory, '../global'));
@@ -279,7 +285,7 @@ function commandsIn(text: string): string[] {
     match[1]!.trim(),
   );
   const inline = [...text.matchAll(/`((?:npm|coordinator|worker|lockstep-native)\b[^`]*)`/g)].map((match) => match[1]!);
-  return [...lines, ...inline.filter((each) => each in commands || !/^\S+( [a-z]+)?$| N$/.test(each))];
+  return [...lines, ...inline.filter((each) => knownCommands.includes(each) || !/^\S+( [a-z]+)?$| N$/.test(each))];
 }
 
 /** A shell that npm has not started, with a folder of its own for global packages, and without a GPU in software. */
