@@ -77,7 +77,7 @@ describe('coordinator export', { concurrency: 1 }, () => {
   });
 
   test('Python reads the weights by name, with the program of the manual', async (t) => {
-    const programs = await pythonPrograms(t, 'numpy', ['numpy']);
+    const programs = await pythonPrograms(t, 'numpy');
     if (programs === undefined) return;
     const run = await trainHere(t, { args: training });
     const program = /```python\n(.*?)```/s.exec(await readFile(join(root, 'docs/guides/using-a-model.md'), 'utf8'))![1]!;

@@ -10,7 +10,7 @@ import { eventsNamed, quick, spawnTwo, steps, undisturbed } from './scenarios.ts
 
 /** Starts an S3 store with one bucket, `runs`, and returns the environment variables that lead to it; undefined where there is no moto. */
 async function startStore(t: TestContext): Promise<NodeJS.ProcessEnv | undefined> {
-  const programs = await pythonPrograms(t, 'moto', ['moto[s3]>=5,<6', 'flask', 'flask-cors']);
+  const programs = await pythonPrograms(t, 'moto');
   if (programs === undefined) return undefined;
   const port = await freePort();
   const store = launch(t, [join(programs, 'python'), join(programs, 'moto_server'), '-H', '127.0.0.1', '-p', String(port)]);

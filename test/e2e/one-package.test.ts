@@ -14,6 +14,7 @@ import { promisify } from 'node:util';
 import { longOnly } from '../form.ts';
 import { copyProject, linkPackages } from './clean-copy.ts';
 import { root, type Summary } from './harness.ts';
+import { lockedVersions } from './locked-versions.ts';
 
 const pnpm = ['--yes', '--package=pnpm@10.34.10', '--', 'pnpm'];
 const timeout = 840_000;
@@ -37,7 +38,11 @@ async function run(cwd: string, command: string, args: readonly string[]): Promi
 async function makeProject(name: string): Promise<string> {
   const project = join(place, name);
   await mkdir(join(project, 'parts'), { recursive: true });
-  await writeFile(join(project, 'package.json'), JSON.stringify({ name: 'my-project', private: true, type: 'module' }));
+  const overrides = lockedVersions();
+  await writeFile(
+    join(project, 'package.json'),
+    JSON.stringify({ name: 'my-project', private: true, type: 'module', overrides, pnpm: { overrides } }),
+  );
   const text = (await readFile(join(root, 'test/fixtures/typed-gan.ts'), 'utf8')).replace('@lockstep/coordinator', 'lockstep');
   const [head, recipe] = text.split('export default ');
   const parts = head!.replace('defineRecipe, ', '').replaceAll(/^const (softplus|stack|adam)/gm, 'export const $1');

@@ -14,6 +14,7 @@ import { recipeNames } from '@lockstep/models';
 import { version } from '@lockstep/shared';
 import { copyOf } from '../../packages/models/src/recipes/built-in-copy.ts';
 import { startRun, root, type Summary } from './harness.ts';
+import { lockedVersions } from './locked-versions.ts';
 
 const names = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'] as const;
 const length = ['--steps', '4', '--grid-every', '0'];
@@ -50,7 +51,8 @@ before(async () => {
   place = await realpath(await mkdtemp(join(tmpdir(), 'lockstep-packages-')));
   project = join(place, 'project');
   await mkdir(project);
-  await writeFile(join(project, 'package.json'), JSON.stringify({ name: 'my-project', private: true, type: 'module' }));
+  const overrides = lockedVersions();
+  await writeFile(join(project, 'package.json'), JSON.stringify({ name: 'my-project', private: true, type: 'module', overrides }));
   await succeeded('npm', ['pack', '--workspaces', '--pack-destination', place], root);
   const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--omit=optional', '--ignore-scripts'];
   await succeeded('npm', ['install', ...flags, ...names.map(tarball)]);

@@ -1,10 +1,12 @@
 /**
  * Programs from PyPI that tests talk to, each in a virtual environment that is kept in node_modules/.cache.
+ * requirements/NAME.txt pins all packages of an environment, as `pip freeze` lists them.
  *
  * Where Python, pip or PyPI is missing the test is skipped by name; LOCKSTEP_REQUIRE_PYPI=1 (CI) makes it fail instead.
  */
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -14,13 +16,15 @@ import { root } from './harness.ts';
 const run = promisify(execFile);
 
 /** Installs packages from PyPI and returns the directory of their programs; undefined where that cannot be done: the test is skipped. */
-export async function pythonPrograms(t: TestContext, name: string, packages: readonly string[]): Promise<string | undefined> {
-  const environment = join(root, 'node_modules/.cache', name);
+export async function pythonPrograms(t: TestContext, name: string): Promise<string | undefined> {
+  const requirements = join(root, 'test/e2e/requirements', `${name}.txt`);
+  const hash = createHash('sha256').update(readFileSync(requirements)).digest('hex');
+  const environment = join(root, 'node_modules/.cache', `${name}-${hash.slice(0, 8)}`);
   const programs = join(environment, 'bin');
   if (existsSync(join(programs, 'python'))) return programs;
   try {
     await run('python3', ['-m', 'venv', environment]);
-    await run(join(programs, 'python'), ['-m', 'pip', 'install', '--quiet', ...packages], { timeout: 300_000 });
+    await run(join(programs, 'python'), ['-m', 'pip', 'install', '--quiet', '--requirement', requirements], { timeout: 300_000 });
     return programs;
   } catch (error) {
     await rm(environment, { recursive: true, force: true });

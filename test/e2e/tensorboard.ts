@@ -27,7 +27,7 @@ print(json.dumps({
 
 /** Installs TensorBoard and returns a function that reads a directory with it. Undefined where that cannot be done: the test is skipped. */
 export async function tensorBoard(t: TestContext): Promise<((directory: string) => Promise<Read>) | undefined> {
-  const programs = await pythonPrograms(t, 'tensorboard', ['tensorboard>=2.20,<3']);
+  const programs = await pythonPrograms(t, 'tensorboard');
   if (programs === undefined) return undefined;
   return async (directory) => {
     const { stdout } = await run(join(programs, 'python'), ['-c', script, directory], { maxBuffer: 64 * 1024 * 1024 });

@@ -94,7 +94,7 @@ test('the image', patience, async (t) => {
   });
 
   await t.test('trains as compose starts it: with a volume for the run, until that is over', async (t) => {
-    const programs = await pythonPrograms(t, 'podman-compose', ['podman-compose==1.6.0']);
+    const programs = await pythonPrograms(t, 'podman-compose');
     if (programs === undefined) return;
     await podman.image('cpu');
     const endpoint = `tcp://127.0.0.1:${await freePort()}`;
