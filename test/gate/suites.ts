@@ -90,7 +90,10 @@ export const suites: readonly Suite[] = [
   {
     name: 'data',
     seconds: 120,
-    tests: e2e('colour data-advice data-fields data-formats large-inputs media own-data tables tables-as-they-are text understood-data'),
+    tests: [
+      ...e2e('colour data-advice data-fields data-formats large-inputs media own-data tables tables-as-they-are text understood-data'),
+      'packages/coordinator/src/training/data/open-data.test.ts',
+    ],
     covers: ['packages/data/', ...sources('coordinator', 'training/data commands/predicting')],
     needs: ['ffmpeg'],
   },
@@ -123,7 +126,13 @@ export const suites: readonly Suite[] = [
     name: 'numerics',
     seconds: 80,
     tests: ['test/numerics/', 'test/layers/'],
-    covers: ['packages/models/', 'packages/tensorflow/', 'packages/shared/assembly/', ...sources('shared', 'numbers optimizer recipe')],
+    covers: [
+      'packages/models/',
+      'packages/tensorflow/',
+      'packages/shared/assembly/',
+      'scripts/kernels.mjs',
+      ...sources('shared', 'numbers optimizer recipe'),
+    ],
     needs: ['native'],
   },
   {

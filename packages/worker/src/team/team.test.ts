@@ -8,6 +8,7 @@ import { type Clock, initialFlat, LockstepError, type Log, streams, systemClock,
 import { loadRecipe } from '@lockstep/models';
 import fc from 'fast-check';
 import type { Backend } from '@lockstep/tensorflow';
+import { isLong } from '../../../../test/form.ts';
 import { type Compute, createCompute } from '../compute/compute.ts';
 import type { Run } from '../core/events.ts';
 import { createAnswering } from './answering.ts';
@@ -72,6 +73,7 @@ const alone = withWeights(await createCompute({ backend: cpu, recipe, run }));
 
 describe('a team', () => {
   test('gives the nodes, the bits and the outcomes of one process, whatever the number and whoever ends', async () => {
+    const generated = await alone.generate({ count: 3 });
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 1, max: 4 }),
@@ -90,10 +92,10 @@ describe('a team', () => {
           const expected = await alone.gradient(job);
           assert.deepEqual(await team.gradient(job), expected);
           assert.deepEqual(await team.gradient(job), expected);
-          assert.deepEqual(await team.generate({ count: 3 }), await alone.generate({ count: 3 }));
+          assert.deepEqual(await team.generate({ count: 3 }), generated);
         },
       ),
-      { numRuns: 20 },
+      { numRuns: isLong ? 40 : 8 },
     );
   });
 

@@ -8,6 +8,7 @@ import { describe, test } from 'node:test';
 import type { TestContext } from 'node:test';
 import { setImmediate as turn, setTimeout as pause } from 'node:timers/promises';
 import { LockstepError } from '@lockstep/shared';
+import { bundledProgram } from '../../../../../test/bundled-program.ts';
 import { scratchDirectory, smallDisk } from '../../../../shared/src/disk/testing.ts';
 import { checkpointOfStep, latestCheckpoint, readCheckpoint } from './read.ts';
 import { openCheckpointStore, removeNewer } from './store.ts';
@@ -34,14 +35,16 @@ describe('the checkpoint store', () => {
   for (const length of [257, 1_500_000]) {
     test(`reads flats of ${length} no more once it has said so, and nothing of a checkpoint that was given up comes into place`, async (t) => {
       const store = await openCheckpointStore(scratchDirectory(t));
-      const checkpoint = exampleCheckpoint(1, 0, length);
+      const expected = exampleCheckpoint(1, 0, length);
+      const checkpoint = structuredClone(expected);
       const spoil = (): void =>
         checkpoint.networks.forEach(({ weights, optimizer }) => [weights, optimizer.slots['m']!].map((flat) => flat.fill(7)));
       await store.write(checkpoint, { taken: spoil, signal: new AbortController().signal });
-      assert.deepEqual((await latestCheckpoint(store.directory)).latest?.checkpoint, exampleCheckpoint(1, 0, length));
+      assert.deepEqual((await latestCheckpoint(store.directory)).latest?.checkpoint, expected);
       const given = new AbortController();
       given.abort(new LockstepError('disk', 'Too slow.'));
-      await assert.rejects(store.write(exampleCheckpoint(2, 0, length), { taken: () => {}, signal: given.signal }), /Too slow/);
+      const next = { ...expected, cursor: exampleCheckpoint(2).cursor };
+      await assert.rejects(store.write(next, { taken: () => {}, signal: given.signal }), /Too slow/);
       assert.deepEqual(fileNames(store.directory), ['step-000001']);
     });
   }
@@ -334,7 +337,6 @@ describe('kill -9 while writing', () => {
       for (let step = (latest?.checkpoint.cursor.step ?? 0) + 1; ; step += 1) await store.write(exampleCheckpoint(step, 0, 5000));
     }
   `;
-  const flags = ['--conditions=source', '--import', 'tsx', '--input-type=module', '--eval', program];
 
   const whole = (directory: string): string[] => fileNames(directory).filter((name) => name.startsWith('step-'));
   const unfinished = (directory: string): string[] => fileNames(directory).filter((name) => name.startsWith('.tmp-'));
@@ -346,7 +348,7 @@ describe('kill -9 while writing', () => {
   /** Kills a writing child as soon as it has finished a checkpoint in each directory and `files` files of another in the first. */
   async function killAmid(directories: readonly string[], files: number): Promise<void> {
     const before = directories.map((directory) => whole(directory).join());
-    const child = spawn(process.execPath, [...flags, ...directories], { stdio: ['ignore', 'ignore', 'inherit'] });
+    const child = spawn(process.execPath, [...(await bundledProgram(program)), ...directories], { stdio: ['ignore', 'ignore', 'inherit'] });
     const exit = once(child, 'exit');
     const ready = (): boolean => directories.every((directory, index) => whole(directory).join() !== before[index]);
     while (child.exitCode === null && !(ready() && unfinishedFiles(directories[0]!) >= files)) await pause(1);

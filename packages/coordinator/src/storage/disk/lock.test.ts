@@ -9,6 +9,7 @@ import { basename, join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { TestContext } from 'node:test';
 import { LockstepError, system } from '@lockstep/shared';
+import { bundledProgram } from '../../../../../test/bundled-program.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { acquireLock } from './lock.ts';
 
@@ -21,7 +22,7 @@ const lockModule = JSON.stringify(new URL('./lock.ts', import.meta.url).href);
 /** A process that runs `code` (after which it holds a lock), says so, and stays until it is killed. */
 async function holder(t: TestContext, code: string): Promise<ChildProcess & { readonly pid: number }> {
   const program = `import { acquireLock } from ${lockModule}; ${code}; console.log('held'); setInterval(() => {}, 1e6);`;
-  const child = spawn(process.execPath, ['--conditions=source', '--import', 'tsx', '--input-type=module', '--eval', program], {
+  const child = spawn(process.execPath, await bundledProgram(program), {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   t.after(() => child.kill('SIGKILL'));
@@ -81,14 +82,7 @@ describe('a lock', () => {
   test('does not keep its process alive', async (t) => {
     const child = spawn(
       process.execPath,
-      [
-        '--conditions=source',
-        '--import',
-        'tsx',
-        '--input-type=module',
-        '--eval',
-        `import { acquireLock } from ${lockModule}; await acquireLock('endpoint', 'tcp://127.0.0.1:${process.pid}');`,
-      ],
+      await bundledProgram(`import { acquireLock } from ${lockModule}; await acquireLock('endpoint', 'tcp://127.0.0.1:${process.pid}');`),
       { stdio: ['ignore', 'ignore', 'inherit'] },
     );
     t.after(() => child.kill('SIGKILL'));

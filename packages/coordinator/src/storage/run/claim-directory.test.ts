@@ -3,20 +3,14 @@ import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { bundledProgram } from '../../../../../test/bundled-program.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 
 /** In a process of its own, as coordinators are: the path that it claims in `place/runs`. */
 async function claim(place: string, recipe: string): Promise<{ path: string; firstMade: string }> {
   const program = `import { claimRunDirectory } from ${JSON.stringify(new URL('run-directory.ts', import.meta.url).href)};
     console.log(JSON.stringify(await claimRunDirectory(${JSON.stringify(recipe)}, new Date(Date.UTC(2026, 0, 2, 3, 4, 5)))));`;
-  const child = spawn(
-    process.execPath,
-    ['--conditions=source', '--import', import.meta.resolve('tsx'), '--input-type=module', '-e', program],
-    {
-      cwd: place,
-      stdio: ['ignore', 'pipe', 'inherit'],
-    },
-  );
+  const child = spawn(process.execPath, await bundledProgram(program), { cwd: place, stdio: ['ignore', 'pipe', 'inherit'] });
   let output = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text));
   assert.equal(await new Promise((resolve) => child.once('close', resolve)), 0);

@@ -1,9 +1,7 @@
-/** Memories of the kernels: bounded, fixed, and refused in a sentence; and the committed bytes are those of the sources. */
+/** Memories of the kernels: bounded, fixed, and refused in a sentence. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
 import { totalmem } from 'node:os';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import v8 from 'node:v8';
 import { LockstepError } from '../../program/errors.ts';
 import { sumInto } from '../tensor/sum.ts';
@@ -19,12 +17,6 @@ const fails =
 
 /** Only touched pages are used, but Linux does not promise a process more than there is. */
 const needsAddresses = { skip: totalmem() < 5 * 2 ** 30 && 'needs a machine with 5 GiB of memory' };
-
-test('the committed WebAssembly is what the sources compile to', () => {
-  const script = fileURLToPath(new URL('../../../../../scripts/kernels.mjs', import.meta.url));
-  const { status, stderr } = spawnSync(process.execPath, [script, '--check'], { encoding: 'utf8' });
-  assert.equal(status, 0, stderr);
-});
 
 test('a thousand rounds make no memory and enlarge none: views stay valid', () => {
   const length = 3 * 8192 + 5;
