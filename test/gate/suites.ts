@@ -72,7 +72,7 @@ export const suites: readonly Suite[] = [
     seconds: 235,
     tests: ['test/gpu/stand-in/machines.test.ts', 'test/monitoring/real.test.ts', 'test/native/main-job.test.ts'],
     covers: 'always',
-    needs: ['cuda', 'native', 'prometheus'],
+    needs: ['cuda', 'grafana', 'native', 'prometheus'],
   },
   { name: 'readme', seconds: 110, tests: e2e('readme'), covers: ['README.md', 'docs/reference/cli.md', 'examples/'], needs: [] },
   {
