@@ -27,6 +27,11 @@ jobs:
       - run: docker compose -f deploy/compose/monitoring.yaml up --detach
       - name: Grafana answers
         run: curl --fail --silent --show-error --max-time 10 --retry 30 --retry-delay 4 --retry-all-errors http://127.0.0.1:3000/api/health
+      - name: The default password opens nothing
+        run: |
+          status() { curl --silent --output /dev/null --write-out '%{http_code}' "$@"; }
+          [[ $(status --user admin:admin http://127.0.0.1:3000/api/admin/settings) == 4* ]]
+          [[ $(status --json '{"user":"admin","password":"admin"}' http://127.0.0.1:3000/login) == 4* ]]
       - name: Every panel shows the run
         run: node --conditions=source --import tsx --test test/monitoring/grafana.ts
         env:

@@ -12,15 +12,21 @@ services:
     volumes:
       - ../prometheus:/etc/prometheus:ro
       - prometheus:/prometheus
+    # While no coordinator runs, Prometheus logs every second that it finds none.
+    logging: { driver: json-file, options: { max-size: 10m } }
     restart: unless-stopped
   grafana:
     image: grafana/grafana:13.3.1
     network_mode: host
     environment:
       GF_SERVER_HTTP_ADDR: 127.0.0.1
-      # Whoever can reach 127.0.0.1 may look, and nobody can change anything without an account.
+      # Whoever can reach 127.0.0.1 may look.
       GF_AUTH_ANONYMOUS_ENABLED: 'true'
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
+      # Nobody can sign in: Grafana makes no administrator, and accepts no password, also for an account that its volume already has.
+      GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: 'true'
+      GF_AUTH_DISABLE_LOGIN_FORM: 'true'
+      GF_AUTH_BASIC_ENABLED: 'false'
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /var/lib/lockstep/dashboards/training.json
     volumes:
       - ../grafana/provisioning:/etc/grafana/provisioning:ro
