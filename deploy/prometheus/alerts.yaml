@@ -7,6 +7,8 @@ groups:
           up{job="lockstep", role="coordinator"} == 0
           and on (job, run_id)
           (last_over_time(lockstep_run_step[1h]) < last_over_time(lockstep_run_planned_steps[1h]))
+          unless on (job, run_id, instance)
+          last_over_time(lockstep_run_outcome{outcome=~"completed|stopped"}[1h]) == 1
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -25,7 +27,9 @@ groups:
           runbook_url: docs/reference/runbook.md#lockstepnoprogress
 
       - alert: LockstepWorkerLost
-        expr: sum by (job, run_id) (lockstep_workers) < sum by (job, run_id) (lockstep_workers_wanted)
+        expr: >-
+          sum by (job, run_id) (lockstep_workers) < sum by (job, run_id) (lockstep_workers_wanted)
+          unless on (job, run_id) lockstep_run_stage{stage=~"gathering|ended"}
         for: 2m
         labels: { severity: warning }
         annotations:

@@ -12,6 +12,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import * as coordinator from '@lockstep/coordinator';
 import { errorTable, flagOf, type OptionSpec } from '@lockstep/shared';
+import { createLastScrape } from '../../packages/coordinator/src/reporting/http/last-scrape.ts';
 import { createRoutes } from '../../packages/coordinator/src/reporting/http/routes.ts';
 import { pageRoutes } from '../../packages/coordinator/src/reporting/live/page-routes.ts';
 import { optionNames, optionTable, sourceTable } from '../../packages/coordinator/src/options/option-table.ts';
@@ -75,7 +76,7 @@ test('programs find what they import', () => has('@lockstep/coordinator', Object
 test('HTTP routes answer', () => {
   const nothing = (): never => assert.fail('nobody asks');
   const registry = { metrics: nothing } as unknown as Parameters<typeof createRoutes>[0]['registry'];
-  const own = createRoutes({ registry, status: nothing, targets: nothing, nowMs: () => 0 });
+  const own = createRoutes({ runId: '', registry, lastScrape: createLastScrape(), status: nothing, targets: nothing, nowMs: () => 0 });
   has(
     'routes',
     Object.keys({ ...own, ...pageRoutes([], { connect: nothing } as unknown as Parameters<typeof pageRoutes>[1]) }),

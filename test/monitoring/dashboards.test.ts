@@ -1,6 +1,6 @@
 /**
  * The dashboards are what their source says, keep the rules of Grafana's dashboard linter, and show every metric that there is.
- * That their queries have answers is tested on a real Prometheus, in `prometheus.test.ts`.
+ * That their queries have answers is tested on a real Prometheus, in `real.test.ts`.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -37,7 +37,7 @@ describe("the rules of Grafana's dashboard linter", () => {
       const definitions = Object.fromEntries((templating.list ?? []).map(({ name, type, definition }) => [name, definition ?? type]));
       assert.equal(definitions['datasource'], 'datasource', file);
       assert.match(definitions['job']!, /^label_values\(.*, job\)$/, file);
-      assert.match(definitions['run']!, /^label_values\(.*job=~"\$job".*, run_id\)$/, file);
+      assert.match(definitions['run']!, /^query_result\(.*job=~"\$job".*\)$/, file);
     }
   });
 
@@ -78,7 +78,7 @@ describe("the rules of Grafana's dashboard linter", () => {
     for (const { where, expr } of shown) {
       assert.deepEqual(syntaxErrors(expr), [], where);
       for (const { metric, matchers } of selectors(expr)) {
-        assert.match(matchers, /job=~"\$job", run_id=~"\$run"/, `${where}: ${metric}`);
+        assert.match(matchers, /job=~"\$job", run_id=~"\$(shown_)?run"/, `${where}: ${metric}`);
       }
     }
   });
@@ -96,6 +96,20 @@ describe("the rules of Grafana's dashboard linter", () => {
       { metric: 'b', matchers: '' },
     ]);
   });
+});
+
+test("no panel leaves its colours to Grafana's defaults, which have red", () => {
+  for (const { where, type, fieldConfig, options } of drawn) {
+    const { color, thresholds } = fieldConfig!.defaults;
+    if (type === 'heatmap') assert.equal(options?.color?.scheme, 'Blues', where);
+    else if (type !== 'table') assert.match(color?.mode ?? '', /^(fixed|shades|thresholds)$/, where);
+    if (JSON.stringify(fieldConfig).includes('"mode":"thresholds"')) assert.ok(thresholds !== undefined, where);
+  }
+});
+
+test("the run that is shown is not in the page's address, where it would outlive a reload", () => {
+  const variables = dashboards.flatMap(({ templating }) => templating.list ?? []);
+  assert.equal(variables.find(({ name }) => name === 'shown_run')?.skipUrlSync, true);
 });
 
 describe('metrics', () => {

@@ -21,10 +21,17 @@ const viewport = { width: 1600, height: 8000 };
 
 test('Grafana shows every panel', async (t) => {
   const files = ['--recipe', await recipeFile(t, evaluated), '--run-dir', join(await temporaryDirectory(t), 'run')];
-  const run = start(t, 'coordinator', [...settings, ...files]);
-  await eventually(run, 'an evaluation', async () => run.output().includes('Evaluation test'));
   const browser = await startBrowser();
   t.after(() => browser.close());
+  const early = await browser.newPage();
+  await early.goto(grafana);
+  const stage = early.locator('[data-testid="data-testid Panel header Stage"]');
+  await stage.getByText('No data').waitFor({ timeout: patienceMs });
+  const run = start(t, 'coordinator', [...settings, '--spawn', '--backend', 'wasm', ...files]);
+  await eventually(run, 'an evaluation', async () => run.output().includes('Evaluation test'));
+  await t.test('a page that was opened before the run began shows it', () =>
+    stage.getByText('training', { exact: true }).waitFor({ timeout: patienceMs }),
+  );
   for (const { file, uid, panels } of dashboards)
     await t.test(file, async () => {
       const page = await browser.newPage({ viewport });

@@ -1,10 +1,11 @@
-/** A real Prometheus with the configuration of deploy/, only faster: started on a free port, asked over its HTTP API, gone after the test. */
+/** A real Prometheus with the configuration of deploy/: started on a free port, asked over its HTTP API, gone after the test. */
 import { spawnSync } from 'node:child_process';
-import { writeFile } from 'node:fs/promises';
+import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { stringify } from 'yaml';
-import { eventually, launch, temporaryDirectory } from '../e2e/harness.ts';
+import { eventually, launch, type Program, temporaryDirectory } from '../e2e/harness.ts';
 import { deploy, readYaml } from './sources.ts';
 
 const isThere = spawnSync('prometheus', ['--version']).error === undefined;
@@ -21,16 +22,31 @@ export interface Series {
   readonly points: readonly (readonly [number, number])[];
 }
 
+/** A time range, in seconds since 1970. */
+export interface Window {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** The time range with which the dashboards open. */
+export function lastMinutes(): Window {
+  const to = Date.now() / 1000;
+  return { from: to - 15 * 60, to };
+}
+
 export interface Prometheus {
   /** Asks Prometheus's HTTP API, and returns the answer's `data`; throws what Prometheus has to say against the question. */
   ask(path: string, parameters?: Readonly<Record<string, string>>): Promise<unknown>;
-  /** Evaluates an expression over the last `seconds`, with a point each second; or now alone. */
-  range(expr: string, seconds: number): Promise<Series[]>;
-  instant(expr: string): Promise<Series[]>;
+  /** Evaluates an expression over a time range, with a point each second; or at one time, by default now. */
+  range(expr: string, window: Window): Promise<Series[]>;
+  instant(expr: string, time?: number): Promise<Series[]>;
+  /** Waits until `probe` is true. It asks twice a second, since answers change only with a scrape. */
+  until(what: string, probe: () => Promise<boolean>): Promise<void>;
+  /** Has these pods scraped as well, as Prometheus's operator has the PodMonitor of deploy/kubernetes scrape them. */
+  scrapePods(pods: readonly Pod[]): Promise<void>;
 }
 
 interface Config {
-  readonly global: object;
   readonly rule_files: readonly string[];
   readonly scrape_configs: readonly { readonly http_sd_configs: readonly object[] }[];
 }
@@ -44,22 +60,19 @@ export interface Pod {
 export interface PrometheusOptions {
   /** File of the token that Prometheus shows to the coordinator; it also chooses the configuration for tokens. */
   readonly tokenFile?: string;
-  /** Pods to scrape as well, as Prometheus's operator has the PodMonitor of deploy/kubernetes scrape them. */
-  readonly pods?: readonly Pod[];
+  /** An alert that fires at once, without the minutes for which it would be pending. */
+  readonly firesAtOnce?: string;
 }
 
 /** The scrape configuration that the operator makes of the PodMonitor, but for how pods are found: there is no Kubernetes to ask. */
-function podMonitorScrape(pods: readonly Pod[], authorization: object): object {
+function podMonitorScrape(podsFile: string, tokenFile: string | undefined): object {
   const { metadata, spec } = readYaml(join(deploy, 'kubernetes/overlays/monitoring/pod-monitor.yaml')) as PodMonitor;
   const [{ relabelings }] = spec.podMetricsEndpoints as [(typeof spec.podMetricsEndpoints)[0]];
   const snakeCase = (key: string): string => key.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
   return {
     job_name: `podMonitor/lockstep/${metadata.name}/0`,
-    authorization,
-    static_configs: pods.map(({ address, labels }) => ({
-      targets: [address],
-      labels: { ...labels, __meta_kubernetes_namespace: 'lockstep' },
-    })),
+    ...(tokenFile !== undefined && { authorization: { type: 'Bearer', credentials_file: tokenFile } }),
+    file_sd_configs: [{ files: [podsFile] }],
     relabel_configs: [
       { target_label: 'job', replacement: `lockstep/${metadata.name}` },
       ...relabelings.map((each) => Object.fromEntries(Object.entries(each).map(([key, value]) => [snakeCase(key), value]))),
@@ -75,26 +88,25 @@ interface PodMonitor {
 export async function startPrometheus(
   t: TestContext,
   serviceDiscovery: string,
-  { tokenFile, pods = [] }: PrometheusOptions = {},
+  { tokenFile, firesAtOnce }: PrometheusOptions = {},
 ): Promise<Prometheus> {
   const directory = await temporaryDirectory(t);
   const name = tokenFile === undefined ? 'prometheus.yaml' : 'prometheus-with-token.yaml';
   const committed = JSON.parse(JSON.stringify(readYaml(join(deploy, 'prometheus', name))), (key, value: unknown) =>
     key === 'credentials_file' ? tokenFile : value,
   ) as Config;
-  const config: Config = {
-    global: { ...committed.global, scrape_interval: '1s', scrape_timeout: '1s', evaluation_interval: '1s' },
-    rule_files: committed.rule_files.map((file) => join(deploy, 'prometheus', file)),
-    scrape_configs: committed.scrape_configs.map((each) => ({
-      ...each,
-      http_sd_configs: each.http_sd_configs.map((one) => ({ ...one, url: serviceDiscovery, refresh_interval: '1s' })),
-    })),
-  };
-  const scrapes = [...config.scrape_configs, podMonitorScrape(pods, { type: 'Bearer', credentials_file: tokenFile })];
-  await writeFile(
-    join(directory, 'prometheus.yaml'),
-    stringify({ ...config, scrape_configs: pods.length > 0 ? scrapes : config.scrape_configs }),
-  );
+  for (const file of committed.rule_files) {
+    const rules = await readFile(join(deploy, 'prometheus', file), 'utf8');
+    const hurried = firesAtOnce === undefined ? rules : rules.replace(new RegExp(`(alert: ${firesAtOnce}\n[^]*?for:) \\w+`), '$1 0s');
+    await writeFile(join(directory, file), hurried);
+  }
+  const scrapes = committed.scrape_configs.map((each) => ({
+    ...each,
+    http_sd_configs: each.http_sd_configs.map((one) => ({ ...one, url: serviceDiscovery })),
+  }));
+  const podsFile = join(directory, 'pods.json');
+  const config = { ...committed, scrape_configs: [...scrapes, podMonitorScrape(podsFile, tokenFile)] };
+  await writeFile(join(directory, 'prometheus.yaml'), stringify(config));
   const program = launch(t, [
     'prometheus',
     `--config.file=${directory}/prometheus.yaml`,
@@ -104,10 +116,10 @@ export async function startPrometheus(
   const address = await eventually(program, 'address', () => /msg="Listening on".* address=(\S+)/.exec(program.output())?.[1]);
   // It listens before it can answer.
   await eventually(program, 'readiness', async () => (await fetch(`http://${address}/-/ready`)).ok);
-  return client(`http://${address}/api/v1`);
+  return client(`http://${address}/api/v1`, program, podsFile);
 }
 
-function client(api: string): Prometheus {
+function client(api: string, program: Program, podsFile: string): Prometheus {
   const ask: Prometheus['ask'] = async (path, parameters = {}) => {
     const response = await fetch(`${api}/${path}?${new URLSearchParams(parameters).toString()}`);
     const { status, error, data } = (await response.json()) as { status: string; error?: string; data: unknown };
@@ -116,11 +128,19 @@ function client(api: string): Prometheus {
   };
   return {
     ask,
-    async range(expr, seconds) {
-      const end = Date.now() / 1000;
-      return series(await ask('query_range', { query: expr, start: String(end - seconds), end: String(end), step: '1' }));
+    range: async (expr, { from, to }) => series(await ask('query_range', { query: expr, start: String(from), end: String(to), step: '1' })),
+    instant: async (expr, time) => series(await ask('query', { query: expr, ...(time !== undefined && { time: String(time) }) })),
+    async until(what, probe) {
+      await eventually(program, what, async () => (await probe()) || sleep(500, false));
     },
-    instant: async (expr) => series(await ask('query', { query: expr })),
+    async scrapePods(pods) {
+      const groups = pods.map(({ address, labels }) => ({
+        targets: [address],
+        labels: { ...labels, __meta_kubernetes_namespace: 'lockstep' },
+      }));
+      await writeFile(`${podsFile}.new`, JSON.stringify(groups));
+      await rename(`${podsFile}.new`, podsFile);
+    },
   };
 }
 

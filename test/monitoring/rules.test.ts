@@ -30,22 +30,45 @@ describe('promtool', { skip }, () => {
   test('sees every alert fire when it should, and not when it should not', () =>
     check(['test', 'rules', ...readdirSync(tests).map((file) => join(tests, file))]));
 
-  test('a worker that leaves is marked once, also when the scrape just then failed', async (t) => {
-    const { expr } = dashboards.flatMap(({ annotations }) => annotations.list ?? []).find(({ name }) => name === 'Workers that left')!;
-    const marked = substituted(expr, { job: '.+', run: '.+', __interval: '15s', __rate_interval: '1m' });
-    const samples = [0, 15, 30, 45, 60, 75].map((seconds) => ({
-      expr: marked,
-      eval_time: `${seconds}s`,
-      exp_samples: seconds === 45 ? [{ labels: '{job="lockstep", run_id="r", reason="timeout"}', value: 1 }] : [],
+  test('a run that trains comes before a newer one that has ended, and otherwise the newest is first', async (t) => {
+    const variables = dashboards.flatMap(({ templating }) => templating.list ?? []);
+    const query = /^query_result\((.*)\)$/.exec(variables.find(({ name }) => name === 'shown_run')!.definition!)![1]!;
+    const runs = [
+      { id: 'a', started: 1000, stages: '1 1 1 stale' },
+      { id: 'b', started: 1001, stages: '1 1 stale' },
+      { id: 'c', started: 1002, stages: '1 stale' },
+    ];
+    const series = runs.flatMap(({ id, started, stages }) => [
+      { series: `process_start_time_seconds{job="lockstep", role="coordinator", run_id="${id}"}`, values: String(started) },
+      { series: `lockstep_run_stage{job="lockstep", stage="training", run_id="${id}"}`, values: stages },
+    ]);
+    const samples = ['c', 'b', 'a', 'c'].map((id, minutes) => ({
+      expr: `group by (run_id) (${substituted(query, { job: '.+', run: '.+', __range: '15m' })})`,
+      eval_time: `${minutes}m`,
+      exp_samples: [{ labels: `{run_id="${id}"}`, value: 1 }],
     }));
-    for (const values of ['0 0 0 1 1 1', '0 0 stale 1 1 1']) {
-      const series = 'lockstep_worker_leaves_total{job="lockstep", run_id="r", reason="timeout"}';
-      const file = join(await temporaryDirectory(t), 'marks.yaml');
-      const tested = { interval: '15s', input_series: [{ series, values }], promql_expr_test: samples };
-      await writeFile(file, stringify({ evaluation_interval: '15s', tests: [tested] }));
-      check(['test', 'rules', file]);
-    }
+    const file = join(await temporaryDirectory(t), 'runs.yaml');
+    await writeFile(file, stringify({ tests: [{ interval: '1m', input_series: series, promql_expr_test: samples }] }));
+    check(['test', 'rules', file]);
   });
+
+  for (const [mark, reason] of Object.entries({ 'Workers that were lost': 'timeout', 'Workers that left': 'left' }))
+    test(`${mark} are marked once, also when the scrape just then failed`, async (t) => {
+      const { expr } = dashboards.flatMap(({ annotations }) => annotations.list ?? []).find(({ name }) => name === mark)!;
+      const marked = substituted(expr, { job: '.+', shown_run: '.+', __interval: '15s', __rate_interval: '1m' });
+      const samples = [0, 15, 30, 45, 60, 75].map((seconds) => ({
+        expr: marked,
+        eval_time: `${seconds}s`,
+        exp_samples: seconds === 45 ? [{ labels: `{job="lockstep", run_id="r", reason="${reason}"}`, value: 1 }] : [],
+      }));
+      for (const values of ['0 0 0 1 1 1', '0 0 stale 1 1 1']) {
+        const series = `lockstep_worker_leaves_total{job="lockstep", run_id="r", reason="${reason}"}`;
+        const file = join(await temporaryDirectory(t), 'marks.yaml');
+        const tested = { interval: '15s', input_series: [{ series, values }], promql_expr_test: samples };
+        await writeFile(file, stringify({ evaluation_interval: '15s', tests: [tested] }));
+        check(['test', 'rules', file]);
+      }
+    });
 });
 
 test('the configuration with a token differs from the other one by the token alone', () => {
@@ -128,6 +151,17 @@ describe('compose and provisioning', () => {
     const dashboardsAt = provider!.options.path;
     assert.ok(mounts.some(([source, target]) => target === dashboardsAt && basename(source!) === 'dashboards'));
     assert.ok(mounts.some(([source, target]) => target === '/etc/grafana/provisioning' && basename(source!) === 'provisioning'));
+  });
+
+  test('nobody can sign in to Grafana, and visitors only look', () => {
+    const { environment } = compose.services['grafana'] as unknown as { environment: Record<string, string> };
+    assert.deepEqual(Object.fromEntries(Object.entries(environment).filter(([name]) => /^GF_(AUTH|SECURITY)_/.test(name))), {
+      GF_AUTH_ANONYMOUS_ENABLED: 'true',
+      GF_AUTH_ANONYMOUS_ORG_ROLE: 'Viewer',
+      GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: 'true',
+      GF_AUTH_DISABLE_LOGIN_FORM: 'true',
+      GF_AUTH_BASIC_ENABLED: 'false',
+    });
   });
 
   test("the data source is the file's Prometheus, and knows how often it scrapes", () => {

@@ -18,14 +18,18 @@ export interface Panel {
   readonly fieldConfig?: {
     readonly defaults: {
       readonly unit?: string;
+      readonly decimals?: number;
       readonly min?: number;
+      readonly color?: { readonly mode: string };
+      readonly thresholds?: object;
       readonly custom?: { readonly stacking?: { readonly mode: string } };
     };
+    readonly overrides?: readonly object[];
   };
   readonly transformations?: readonly { readonly options: { readonly excludeByName?: Readonly<Record<string, boolean>> } }[];
   readonly targets?: readonly Target[];
   readonly gridPos: { readonly x: number; readonly y: number; readonly w: number; readonly h: number };
-  readonly options?: { readonly textMode?: string };
+  readonly options?: { readonly reduceOptions?: object; readonly color?: { readonly scheme: string } };
 }
 
 export interface Target {
@@ -33,6 +37,8 @@ export interface Target {
   readonly expr: string;
   readonly legendFormat?: string;
   readonly instant?: boolean;
+  /** The shortest interval between two points. */
+  readonly interval?: string;
   readonly datasource?: { readonly uid?: string };
 }
 
@@ -40,6 +46,10 @@ export interface Variable {
   readonly name: string;
   readonly type: string;
   readonly definition?: string;
+  readonly regex?: string;
+  readonly sort?: number;
+  readonly allValue?: string;
+  readonly skipUrlSync?: boolean;
   readonly current?: { readonly value: string };
 }
 
@@ -96,9 +106,6 @@ export function readYaml(path: string): unknown {
 export function substituted(expr: string, values: Readonly<Record<string, string>>): string {
   return expr.replace(/\$\{?(\w+)\}?/g, (variable, name: string) => values[name] ?? variable);
 }
-
-/** The variables of which a reader sees all values at first. */
-export const allValues = { job: '.+', worker: '.+', phase: '.+', metric: '.+', evaluation_metric: '.+' };
 
 const anyInterval = { __rate_interval: '1m', __interval: '1m', __range: '1h' };
 

@@ -3,9 +3,6 @@
 export const settings = [
   '--workers',
   '4',
-  '--spawn',
-  '--backend',
-  'wasm',
   '--shards',
   '4',
   '--batch-size',
@@ -20,8 +17,8 @@ export const settings = [
   '50',
 ];
 
-/** Matches questions that may have no answer: most machines that run tests have no GPU, and the run is not private. All others must have one. */
-export const unanswered = /: (GPU|Which GPUs|Privacy budget)/;
+/** Matches questions that may have no answer: most machines that run tests have no GPU, the run is not private, and no worker leaves by itself. All others must have one. */
+export const unanswered = /: (GPU|Which GPUs|Privacy budget|Workers that left)/;
 
 /** Adds an evaluation and a schedule to the tiny recipe, for the panels of evaluations and learning rates. */
 export const evaluated = (tiny: string): string =>

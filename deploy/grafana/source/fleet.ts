@@ -1,9 +1,13 @@
 /** The dashboard of all runs that a Prometheus scrapes. */
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
-import { dashboard, datasourceVariable, labelVariable, type Row, uids } from './frame.ts';
-import { figure, lines, table } from './panels.ts';
+import { numbered } from './colors.ts';
+import { dashboard, datasourceVariable, labelVariable, type Row, runVariable, uids } from './frame.ts';
+import { counts, figure, lines, table, troubleFigure } from './panels.ts';
+import { endedAs, firingAlerts } from './runs.ts';
 
 const run = 'job=~"$job", run_id=~"$run"';
+/** Prometheus goes on asking for the processes of a run until its coordinator's address has a new one. */
+const unfinished = `(last_over_time(lockstep_run_info{${run}}[$__range]) unless on (run_id) ${endedAs(run, 'completed|stopped')})`;
 
 const runs: Row = {
   title: 'Runs side by side',
@@ -14,16 +18,19 @@ const runs: Row = {
     ),
     figure(
       { title: 'Images per second', description: 'Of all runs together.', unit: 'short', width: 6 },
-      { 'images/s': `sum(run:lockstep_images:rate1m{${run}})` },
+      {
+        'images/s': `sum(rate(lockstep_images_total{${run}}[$__rate_interval]) and on (run_id) lockstep_run_stage{${run}, stage!="ended"})`,
+      },
     ),
-    figure(
-      { title: 'Processes down', description: 'Coordinators and workers that Prometheus cannot scrape.', unit: 'short', width: 6 },
-      { down: `count(up{${run}} == 0) or vector(0)` },
+    troubleFigure(
+      {
+        title: 'Processes down',
+        description: 'Coordinators and workers that Prometheus cannot scrape, without those of runs that were completed or stopped.',
+        width: 6,
+      },
+      { down: `sum(1 - up{${run}} and on (run_id) ${unfinished})` },
     ),
-    figure(
-      { title: 'Alerts', description: 'Pending or firing, of all runs.', unit: 'short', width: 6 },
-      { alerts: `count(ALERTS{${run}}) or vector(0)` },
-    ),
+    troubleFigure({ title: 'Alerts', description: 'Firing, of all runs.', width: 6 }, { alerts: firingAlerts(run) }),
     table(
       {
         title: 'What runs',
@@ -37,7 +44,7 @@ const runs: Row = {
     table(
       {
         title: 'Versions',
-        description: 'Of the coordinators, and of the protocol that they speak. Term: how many lives the coordinator of a run has had.',
+        description: 'Of the coordinators, and of the protocol that they speak. Value: how many lives the coordinator of a run has had.',
         unit: 'short',
         width: 12,
       },
@@ -47,12 +54,12 @@ const runs: Row = {
     lines(
       { title: 'Progress', description: 'Steps committed out of those planned.', unit: 'percentunit', width: 12 },
       { '{{run_id}}': `max by (run_id) (lockstep_run_step{${run}} / lockstep_run_planned_steps{${run}})` },
-      { from: 0 },
+      { from: 0, series: numbered },
     ),
     lines(
       { title: 'Images per second', description: 'Training images consumed by committed steps, by run.', unit: 'short', width: 12 },
       { '{{run_id}}': `sum by (run_id) (rate(lockstep_images_total{${run}}[$__rate_interval]))` },
-      { from: 0 },
+      { from: 0, series: numbered },
     ),
   ],
 };
@@ -60,27 +67,26 @@ const runs: Row = {
 const workers: Row = {
   title: 'Workers',
   panels: [
-    lines(
-      { title: 'Workers', description: 'Connected workers, by run.', unit: 'short', width: 8 },
+    counts(
+      { title: 'Workers', description: 'Connected workers, by run.', width: 8 },
       { '{{run_id}}': `sum by (run_id) (run:lockstep_workers:sum{${run}})` },
-      { from: 0 },
+      { series: numbered },
     ),
-    lines(
+    counts(
       {
         title: 'Workers lost',
-        description: 'In the interval, by run and reason, without those that left by themselves.',
-        unit: 'short',
+        description: 'Since the coordinator started, by run and reason, without those that left by themselves.',
         width: 8,
       },
       {
-        '{{run_id}} {{reason}}': `sum by (run_id, reason) (increase(lockstep_worker_leaves_total{${run}, reason!="left"}[$__rate_interval]))`,
+        '{{run_id}} {{reason}}': `sum by (run_id, reason) (lockstep_worker_leaves_total{${run}, reason!="left"})`,
       },
-      { from: 0 },
+      { troubles: '.+' },
     ),
-    lines(
-      { title: 'Stragglers', description: 'Workers that are late again and again, by run and cause.', unit: 'short', width: 8 },
+    counts(
+      { title: 'Stragglers', description: 'Workers that are late again and again, by run and cause.', width: 8 },
       { '{{run_id}}: {{cause}}': `sum by (run_id, cause) (lockstep_worker_straggler{${run}})` },
-      { from: 0 },
+      { troubles: '.+' },
     ),
     lines(
       {
@@ -90,7 +96,7 @@ const workers: Row = {
         width: 12,
       },
       { '{{run_id}}': `avg by (run_id) (worker:lockstep_worker_compute:ratio1m{${run}})` },
-      { from: 0 },
+      { from: 0, series: numbered },
     ),
     table(
       { title: 'Worker processes', description: 'What each runs and computes with, as it says itself.', unit: 'none', width: 12 },
@@ -111,12 +117,12 @@ const gpus: Row = {
         width: 8,
       },
       { '{{run_id}}': `avg by (run_id) (lockstep_gpu_utilization_ratio{${run}})` },
-      { from: 0 },
+      { from: 0, series: numbered },
     ),
     lines(
       { title: 'GPU memory in use', description: 'Share of the memory of each GPU.', unit: 'percentunit', width: 8 },
       { '{{run_id}} {{gpu}}': `max by (run_id, gpu) (lockstep_gpu_memory_used_bytes{${run}} / lockstep_gpu_memory_size_bytes{${run}})` },
-      { from: 0 },
+      { from: 0, series: numbered },
     ),
     table({ title: 'Which GPUs', description: 'GPUs that workers may use.', unit: 'none', width: 8 }, `lockstep_gpu_info{${run}}`, [
       '__name__',
@@ -134,6 +140,6 @@ export const fleet: Dashboard = dashboard(
   (builder) =>
     builder
       .withVariable(datasourceVariable())
-      .withVariable(labelVariable('job', 'Job', 'label_values(lockstep_run_info, job)', true))
-      .withVariable(labelVariable('run', 'Run', 'label_values(lockstep_run_info{job=~"$job"}, run_id)', true)),
+      .withVariable(labelVariable('job', 'Job', 'label_values(lockstep_run_info, job)'))
+      .withVariable(runVariable()),
 );

@@ -11,10 +11,12 @@ import {
   type Panel,
   QueryVariableBuilder,
   RowBuilder,
+  type VariableModel,
   VariableRefresh,
   VariableSort,
 } from '@grafana/grafana-foundation-sdk/dashboard';
 import { datasource } from './panels.ts';
+import { ranks } from './runs.ts';
 
 export const uids = { training: 'lockstep-training', fleet: 'lockstep-fleet', runbook: 'lockstep-runbook' } as const;
 
@@ -38,8 +40,8 @@ export function dashboard(text: DashboardText, rows: readonly Row[], adapt: (bui
     .tags(['lockstep'])
     .readonly()
     .timezone('browser')
-    .time({ from: 'now-30m', to: 'now' })
-    .refresh('10s')
+    .time({ from: 'now-15m', to: 'now' })
+    .refresh('5s')
     .tooltip(DashboardCursorSync.Crosshair)
     .links(linksFrom(text.uid));
   for (const { title, panels } of rows) {
@@ -64,18 +66,44 @@ export function datasourceVariable(): DatasourceVariableBuilder {
   return new DatasourceVariableBuilder('datasource').label('Data source').type('prometheus');
 }
 
-/** The values of a label. `all`: several can be chosen, and all are at first. */
-export function labelVariable(name: string, label: string, query: string, all: boolean): QueryVariableBuilder {
-  const variable = new QueryVariableBuilder(name)
+function queryVariable(name: string, label: string, query: string): QueryVariableBuilder {
+  return new QueryVariableBuilder(name)
     .label(label)
     .datasource(datasource)
     .query({ query, refId: `${name}-values` })
     .definition(query)
-    .refresh(VariableRefresh.OnTimeRangeChanged)
-    .sort(VariableSort.NaturalAsc)
-    .multi(all)
-    .includeAll(all);
-  return all ? variable.allValue('.+').current({ text: 'All', value: '$__all' }) : variable;
+    .refresh(VariableRefresh.OnTimeRangeChanged);
+}
+
+/** Lets the reader choose several values of a variable. All are chosen at first. */
+function withAll(variable: QueryVariableBuilder): QueryVariableBuilder {
+  return variable.multi(true).includeAll(true).allValue('.+').current({ text: 'All', value: '$__all' });
+}
+
+/** The values of a label. */
+export function labelVariable(name: string, label: string, query: string): QueryVariableBuilder {
+  return withAll(queryVariable(name, label, query).sort(VariableSort.NaturalAsc));
+}
+
+/** The runs in the result of an expression, in its order. */
+function runsOf(name: string, label: string, expr: string): QueryVariableBuilder {
+  return queryVariable(name, label, `query_result(${expr})`).regex('/run_id="([^"]+)"/').sort(VariableSort.Disabled);
+}
+
+/** The runs to choose from, with the newest one that trains at the top. */
+export function runVariable(): QueryVariableBuilder {
+  return withAll(runsOf('run', 'Runs', `sort_desc(${ranks('job=~"$job"')})`));
+}
+
+/**
+ * The first of the chosen runs. Grafana keeps a variable's value for as long as it is listed: this one lists a single run, and is not in the
+ * page's address, so that an open dashboard moves on when a new run begins.
+ */
+export function shownRunVariable(): Builder<VariableModel> {
+  const variable = runsOf('shown_run', 'Shown', `topk(1, ${ranks('job=~"$job", run_id=~"$run"')})`).description(
+    'Of the chosen runs, the newest that has not ended; or else the newest.',
+  );
+  return { build: () => ({ ...variable.build(), skipUrlSync: true }) };
 }
 
 /** A line across the panels wherever the expression has a value. `atValue`: the value is the time, in milliseconds since 1970. */
@@ -86,7 +114,7 @@ export function annotation(name: string, color: string, expr: string, title: str
     .datasource(datasource)
     .iconColor(color)
     .expr(expr)
-    .step('15s')
+    .step('5s')
     .titleFormat(title)
     .useValueForTime(atValue);
 }

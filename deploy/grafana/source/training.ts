@@ -1,6 +1,7 @@
 /** The dashboard of one run: its rows, variables and annotations. */
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
-import { annotation, dashboard, datasourceVariable, labelVariable, uids } from './frame.ts';
+import { colors } from './colors.ts';
+import { annotation, dashboard, datasourceVariable, labelVariable, runVariable, shownRunVariable, uids } from './frame.ts';
 import { checkpoints } from './training/checkpoints.ts';
 import { isItTraining } from './training/is-it-training.ts';
 import { lossesAndHealth } from './training/losses-and-health.ts';
@@ -23,21 +24,30 @@ export const training: Dashboard = dashboard(
   (builder) =>
     builder
       .withVariable(datasourceVariable())
-      .withVariable(labelVariable('job', 'Job', 'label_values(lockstep_run_info, job)', true))
-      .withVariable(labelVariable('run', 'Run', 'label_values(lockstep_run_info{job=~"$job"}, run_id)', false))
-      .withVariable(labelVariable('worker', 'Worker', `label_values(lockstep_worker_info{${run}}, worker)`, true))
-      .withVariable(labelVariable('phase', 'Phase', `label_values(lockstep_loss{${run}}, phase)`, true))
-      .withVariable(labelVariable('metric', 'Metric', `label_values(lockstep_recipe_metric{${run}}, name)`, true))
-      .withVariable(labelVariable('evaluation_metric', 'Evaluation metric', `label_values(lockstep_evaluation_metric{${run}}, name)`, true))
+      .withVariable(labelVariable('job', 'Job', 'label_values(lockstep_run_info, job)'))
+      .withVariable(runVariable())
+      .withVariable(shownRunVariable())
+      .withVariable(labelVariable('worker', 'Worker', `label_values(lockstep_worker_info{${run}}, worker)`))
+      .withVariable(labelVariable('phase', 'Phase', `label_values(lockstep_loss{${run}}, phase)`))
+      .withVariable(labelVariable('metric', 'Metric', `label_values(lockstep_recipe_metric{${run}}, name)`))
+      .withVariable(labelVariable('evaluation_metric', 'Evaluation metric', `label_values(lockstep_evaluation_metric{${run}}, name)`))
       .annotation(annotation('Workers that joined', 'green', rises(`lockstep_worker_joins_total{${run}}`), 'A worker joined'))
-      .annotation(annotation('Workers that left', 'red', rises(`lockstep_worker_leaves_total{${run}}`), 'A worker left: {{reason}}'))
+      .annotation(annotation('Workers that left', 'purple', rises(`lockstep_worker_leaves_total{${run}, reason="left"}`), 'A worker left'))
+      .annotation(
+        annotation(
+          'Workers that were lost',
+          colors.trouble,
+          rises(`lockstep_worker_leaves_total{${run}, reason!="left"}`),
+          'A worker was lost: {{reason}}',
+        ),
+      )
       .annotation(
         annotation('Checkpoints', 'blue', `lockstep_checkpoint_last_success_timestamp_seconds{${run}} * 1000`, 'Checkpoint written', true),
       )
       .annotation(
         annotation(
           'Starts of the coordinator',
-          'orange',
+          'yellow',
           `process_start_time_seconds{${coordinator}} * 1000`,
           'The coordinator started',
           true,

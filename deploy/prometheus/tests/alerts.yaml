@@ -40,6 +40,48 @@ tests:
         eval_time: 6m
         exp_alerts: []
 
+  - name: a run that was stopped, and one that failed
+    interval: 15s
+    input_series:
+      - series: up{job="lockstep", run_id="stopped", instance="c:1", role="coordinator"}
+        values: 1x8 0x20
+      - series: lockstep_run_step{job="lockstep", run_id="stopped", instance="c:1", role="coordinator"}
+        values: 0+10x8 stale
+      - series: lockstep_run_planned_steps{job="lockstep", run_id="stopped", instance="c:1", role="coordinator"}
+        values: 1000x8 stale
+      - series: lockstep_run_outcome{job="lockstep", run_id="stopped", instance="c:1", role="coordinator", outcome="stopped"}
+        values: 0x7 1 stale
+      - series: up{job="lockstep", run_id="failed", instance="c:1", role="coordinator"}
+        values: 1x8 0x20
+      - series: lockstep_run_step{job="lockstep", run_id="failed", instance="c:1", role="coordinator"}
+        values: 0+10x8 stale
+      - series: lockstep_run_planned_steps{job="lockstep", run_id="failed", instance="c:1", role="coordinator"}
+        values: 1000x8 stale
+      - series: lockstep_run_outcome{job="lockstep", run_id="failed", instance="c:1", role="coordinator", outcome="failed"}
+        values: 0x7 1 stale
+    alert_rule_test:
+      - alertname: LockstepCoordinatorDown
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: lockstep, run_id: failed, instance: 'c:1', role: coordinator }
+            exp_annotations:
+              summary: The coordinator of failed does not answer, and its run was not complete.
+              runbook_url: docs/reference/runbook.md#lockstepcoordinatordown
+
+  - name: a run that waits for its first workers has lost none
+    interval: 15s
+    input_series:
+      - series: lockstep_workers{job="lockstep", run_id="r", state="ready"}
+        values: 1x20
+      - series: lockstep_workers_wanted{job="lockstep", run_id="r"}
+        values: 4x20
+      - series: lockstep_run_stage{job="lockstep", run_id="r", stage="gathering"}
+        values: 1x20
+    alert_rule_test:
+      - alertname: LockstepWorkerLost
+        eval_time: 4m
+        exp_alerts: []
+
   - name: one run stands still, one advances, one is complete
     interval: 15s
     input_series:

@@ -1,27 +1,14 @@
 /**
  * Draws a row of a dashboard as SVG from its JSON and from what Prometheus answered. It is not Grafana's own rendering: it shows what the
- * panels say, at their places and in their units.
+ * panels say, at their places, with the texts and colours that Grafana's library computes.
  */
-import type { Series } from '../prometheus.ts';
-import type { Panel } from '../sources.ts';
-import { printed } from './units.ts';
-
-export interface Named {
-  /** Name of the series, from the target's legend. */
-  readonly name: string;
-  readonly series: Series;
-}
-
-export interface Window {
-  /** Beginning and end of the time that is drawn, in seconds since 1970. */
-  readonly from: number;
-  readonly to: number;
-}
+import type { Named } from '../grafana-data.ts';
+import type { Window } from '../prometheus.ts';
+import type { PanelView } from '../view.ts';
 
 const columnWidth = 50;
 const rowHeight = 32;
 const gap = 8;
-const colours = ['#3871dc', '#e0752d', '#37872d', '#c4162a', '#8f3bb8', '#0b8a8f', '#b8860b', '#6c757d', '#d44a8e', '#5a8f29'];
 const ink = '#24292e';
 const faint = '#6a737d';
 
@@ -32,17 +19,13 @@ interface Box {
   readonly h: number;
 }
 
-export function drawRow(
-  title: string,
-  panels: readonly { readonly panel: Panel; readonly data: readonly Named[] }[],
-  window: Window,
-): string {
+export function drawRow(title: string, panels: readonly PanelView[], window: Window): string {
   const top = Math.min(...panels.map(({ panel }) => panel.gridPos.y));
   const bottom = Math.max(...panels.map(({ panel }) => panel.gridPos.y + panel.gridPos.h));
   const [width, height] = [24 * columnWidth, (bottom - top) * rowHeight + 36];
-  const drawings = panels.map(({ panel, data }) => {
-    const { x, y, w, h } = panel.gridPos;
-    return drawPanel(panel, data, window, {
+  const drawings = panels.map((view) => {
+    const { x, y, w, h } = view.panel.gridPos;
+    return drawPanel(view, window, {
       x: x * columnWidth,
       y: (y - top) * rowHeight + 36,
       w: w * columnWidth - gap,
@@ -59,15 +42,15 @@ export function drawRow(
   ].join('\n');
 }
 
-function drawPanel(panel: Panel, data: readonly Named[], window: Window, box: Box): string {
-  const unit = panel.fieldConfig?.defaults.unit ?? 'short';
+function drawPanel(view: PanelView, window: Window, box: Box): string {
+  const { panel, data } = view;
   const inner = { x: box.x + 10, y: box.y + 26, w: box.w - 20, h: box.h - 32 };
   const draw = { stat: drawFigure, table: drawTable, heatmap: drawHeatmap, timeseries: drawLines }[panel.type];
   if (draw === undefined) throw new Error(`No way to draw a panel of type ${panel.type}.`);
   const body =
     data.length === 0
       ? text(inner.x + inner.w / 2, inner.y + inner.h / 2, 'No data', { anchor: 'middle', fill: faint, size: 13 })
-      : draw(panel, data, window, inner, unit);
+      : draw(view, inner, window);
   return [
     `<rect x="${box.x}" y="${box.y}" width="${box.w}" height="${box.h}" rx="3" fill="#fff" stroke="#d8dbdd"/>`,
     text(box.x + 10, box.y + 18, cut(panel.title, box.w / 7), { weight: 'bold', size: 12 }),
@@ -75,28 +58,17 @@ function drawPanel(panel: Panel, data: readonly Named[], window: Window, box: Bo
   ].join('\n');
 }
 
-function drawFigure(panel: Panel, data: readonly Named[], window: Window, box: Box, unit: string): string {
-  const { name, series } = data.at(-1)!;
-  const value = panel.options?.textMode === 'name' ? name : printed(series.points.at(-1)![1], unit);
-  const scale = scales(box, window, data, false);
-  const spark =
-    series.points.length > 1
-      ? path(
-          series.points.map(([time, each]) => [scale.x(time), scale.y(each)] as const),
-          colours[0]!,
-          1,
-          0.4,
-        )
-      : '';
-  return spark + text(box.x + box.w / 2, box.y + box.h / 2 + 8, value, { anchor: 'middle', size: 24, weight: 'bold', fill: '#1f60c4' });
+function drawFigure({ displayed }: PanelView, box: Box): string {
+  const { text: value, color } = displayed[0]!;
+  return text(box.x + box.w / 2, box.y + box.h / 2 + 8, value, { anchor: 'middle', size: 24, weight: 'bold', fill: color });
 }
 
-function drawTable(panel: Panel, data: readonly Named[], _: Window, box: Box, unit: string): string {
+function drawTable({ panel, data, format }: PanelView, box: Box): string {
   const organize = panel.transformations?.[0]?.options.excludeByName ?? {};
   const columns = [...new Set(data.flatMap(({ series }) => Object.keys(series.labels)))].filter((label) => organize[label] !== true);
   const rows = data.map(({ series }) => [
     ...columns.map((column) => series.labels[column] ?? ''),
-    ...(organize['Value'] === true ? [] : [printed(series.points.at(-1)![1], unit)]),
+    ...(organize['Value'] === true ? [] : [format(series.points.at(-1)![1])]),
   ]);
   const heads = organize['Value'] === true ? columns : [...columns, 'Value'];
   const widths = heads.map((head, index) => Math.max(head.length, ...rows.map((row) => row[index]!.length)) + 2);
@@ -112,7 +84,7 @@ function drawTable(panel: Panel, data: readonly Named[], _: Window, box: Box, un
   return parts.join('\n');
 }
 
-function drawHeatmap(_: Panel, data: readonly Named[], window: Window, box: Box, unit: string): string {
+function drawHeatmap({ data, format }: PanelView, box: Box, window: Window): string {
   const bound = ({ series }: Named): number => Number(series.labels['le']!.replace('Inf', 'Infinity'));
   const sorted = data.toSorted((a, b) => bound(a) - bound(b));
   // Buckets are cumulative: what is in one is what it has more than the one below.
@@ -131,12 +103,12 @@ function drawHeatmap(_: Panel, data: readonly Named[], window: Window, box: Box,
     ...used.flatMap(({ points, label }, index) => {
       const y = area.y + area.h - (index + 1) * height;
       return [
-        text(area.x - 4, y + height / 2 + 4, `≤ ${printed(label, unit)}`, { anchor: 'end', fill: faint }),
+        text(area.x - 4, y + height / 2 + 4, `≤ ${format(label)}`, { anchor: 'end', fill: faint }),
         ...points
           .filter(([, value]) => value > 0)
           .map(
             ([time, value]) =>
-              `<rect x="${fixed(area.x + (time - window.from) * width)}" y="${fixed(y)}" width="${fixed(width + 0.3)}" height="${fixed(height - 1)}" fill="#c4162a" fill-opacity="${fixed(0.1 + (0.9 * value) / most)}"/>`,
+              `<rect x="${fixed(area.x + (time - window.from) * width)}" y="${fixed(y)}" width="${fixed(width + 0.3)}" height="${fixed(height - 1)}" fill="#08519c" fill-opacity="${fixed(0.1 + (0.9 * value) / most)}"/>`,
           ),
       ];
     }),
@@ -144,20 +116,25 @@ function drawHeatmap(_: Panel, data: readonly Named[], window: Window, box: Box,
   ].join('\n');
 }
 
-function drawLines(panel: Panel, data: readonly Named[], window: Window, box: Box, unit: string): string {
+function drawLines({ panel, data, displayed, format }: PanelView, box: Box, window: Window): string {
+  const { unit, decimals } = panel.fieldConfig!.defaults;
   const stacked = panel.fieldConfig?.defaults.custom?.stacking?.mode === 'normal';
-  const legendLines = Math.min(data.length, 4);
+  // Grafana's legend scrolls. Here a long one leaves out the series that stay at 0.
+  const entries = [...data.entries()].filter(([, { series }]) => data.length <= 8 || series.points.some(([, value]) => value !== 0));
+  const legendLines = Math.min(entries.length, 4);
   const area = { x: box.x + 52, y: box.y + 2, w: box.w - 56, h: box.h - 22 - legendLines * 15 };
   const drawn = stacked ? stack(data) : data;
-  const scale = scales(area, window, drawn, true, panel.fieldConfig?.defaults.min);
-  const parts = ticks(scale.low, scale.high, unit === 'bytes' ? 2 : 10).map(
-    (value) =>
-      `<line x1="${area.x}" x2="${area.x + area.w}" y1="${fixed(scale.y(value))}" y2="${fixed(scale.y(value))}" stroke="#e8eaed"/>` +
-      text(area.x - 5, scale.y(value) + 4, printed(value, unit), { anchor: 'end', fill: faint }),
-  );
+  const scale = scales(area, window, drawn, panel.fieldConfig?.defaults.min);
+  const parts = ticks(scale.low, scale.high, unit === 'bytes' ? 2 : 10)
+    .filter((value) => decimals !== 0 || Number.isInteger(value))
+    .map(
+      (value) =>
+        `<line x1="${area.x}" x2="${area.x + area.w}" y1="${fixed(scale.y(value))}" y2="${fixed(scale.y(value))}" stroke="#e8eaed"/>` +
+        text(area.x - 5, scale.y(value) + 4, format(value), { anchor: 'end', fill: faint }),
+    );
   // The sum of all is behind, so that each area in front leaves its own share to be seen.
   for (const [index, { series }] of [...drawn.entries()].toReversed()) {
-    const colour = colours[index % colours.length]!;
+    const colour = displayed[index]!.color;
     const points = series.points
       .filter(([, value]) => Number.isFinite(value))
       .map(([time, value]) => [scale.x(time), scale.y(value)] as const);
@@ -172,13 +149,13 @@ function drawLines(panel: Panel, data: readonly Named[], window: Window, box: Bo
     }
     parts.push(path(points, colour, 1.4));
   }
-  const columns = Math.ceil(data.length / legendLines);
-  data.forEach(({ name, series }, index) => {
-    const x = box.x + (index % columns) * (box.w / columns);
-    const y = box.y + box.h - (legendLines - 1 - Math.floor(index / columns)) * 15;
-    const last = printed(series.points.at(-1)![1], unit);
-    parts.push(`<rect x="${fixed(x)}" y="${fixed(y - 8)}" width="12" height="4" fill="${colours[index % colours.length]}"/>`);
-    parts.push(text(x + 17, y - 2, `${cut(name, box.w / columns / 6.4 - last.length - 5)}  ${last}`));
+  const columns = Math.ceil(entries.length / legendLines);
+  entries.forEach(([index, { name }], place) => {
+    const x = box.x + (place % columns) * (box.w / columns);
+    const y = box.y + box.h - (legendLines - 1 - Math.floor(place / columns)) * 15;
+    const { text: last, color } = displayed[index]!;
+    parts.push(`<rect x="${fixed(x)}" y="${fixed(y - 8)}" width="12" height="4" fill="${color}"/>`);
+    parts.push(text(x + 17, y - 2, `${cut(name.trim(), box.w / columns / 6.4 - last.length - 5)}  ${last}`));
   });
   return [...parts, timeAxis(area, window)].join('\n');
 }
@@ -199,12 +176,12 @@ function stack(data: readonly Named[]): Named[] {
   }));
 }
 
-function scales(box: Box, { from, to }: Window, data: readonly Named[], room: boolean, min?: number) {
+function scales(box: Box, { from, to }: Window, data: readonly Named[], min?: number) {
   const values = data.flatMap(({ series }) => series.points.map(([, value]) => value)).filter(Number.isFinite);
   let low = min ?? Math.min(...values);
   let high = Math.max(...values, low);
   if (high === low) [low, high] = [min ?? low - 1, high + 1];
-  if (room) high += (high - low) * 0.05;
+  high += (high - low) * 0.05;
   return {
     low,
     high,
@@ -222,7 +199,7 @@ function ticks(low: number, high: number, base: 2 | 10): number[] {
   return Array.from({ length: Math.floor(high / step) - first + 1 }, (_, index) => (first + index) * step);
 }
 
-/** Width of an axis label: what '1.5 min' takes, with room around it. */
+/** Width of an axis label: what '120 s' takes, with room around it. */
 const labelWidth = 48;
 
 function timeAxis(area: Box, { from, to }: Window): string {
@@ -231,15 +208,15 @@ function timeAxis(area: Box, { from, to }: Window): string {
   const times = Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => index * step);
   return times
     .map((time) =>
-      text(area.x + (time / (to - from)) * area.w, area.y + area.h + 14, printed(time, 's'), { anchor: 'middle', fill: faint, size: 10 }),
+      text(area.x + (time / (to - from)) * area.w, area.y + area.h + 14, `${time} s`, { anchor: 'middle', fill: faint, size: 10 }),
     )
     .join('\n');
 }
 
-function path(points: readonly (readonly [number, number])[], colour: string, width: number, opacity = 1): string {
+function path(points: readonly (readonly [number, number])[], colour: string, width: number): string {
   if (points.length === 0) return '';
   const steps = points.map(([x, y]) => `${fixed(x)},${fixed(y)}`).join('L');
-  return `<path d="M${steps}" fill="none" stroke="${colour}" stroke-width="${width}" stroke-opacity="${opacity}" stroke-linejoin="round"/>`;
+  return `<path d="M${steps}" fill="none" stroke="${colour}" stroke-width="${width}" stroke-linejoin="round"/>`;
 }
 
 interface Style {

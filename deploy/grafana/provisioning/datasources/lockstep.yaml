@@ -9,4 +9,4 @@ datasources:
     editable: false
     jsonData:
       # That of deploy/prometheus/prometheus.yaml: Grafana fits $__rate_interval to it.
-      timeInterval: 5s
+      timeInterval: 2s

@@ -1,5 +1,5 @@
 import type { Row } from '../frame.ts';
-import { lines } from '../panels.ts';
+import { counts, lines } from '../panels.ts';
 import { run } from './selectors.ts';
 
 export const checkpoints: Row = {
@@ -22,10 +22,14 @@ export const checkpoints: Row = {
       { size: `max(lockstep_checkpoint_size_bytes{${run}})` },
       { from: 0 },
     ),
-    lines(
-      { title: 'Failed checkpoints', description: 'Those that could not be written. The one before stays valid.', unit: 'short', width: 6 },
-      { failed: `sum(increase(lockstep_checkpoint_failures_total{${run}}[$__rate_interval]))` },
-      { from: 0 },
+    counts(
+      {
+        title: 'Failed checkpoints',
+        description: 'Those that could not be written since the coordinator started. The one before stays valid.',
+        width: 6,
+      },
+      { failed: `sum(lockstep_checkpoint_failures_total{${run}})` },
+      { troubles: '.+' },
     ),
   ],
 };

@@ -1,6 +1,8 @@
 import type { Row } from '../frame.ts';
-import { lines } from '../panels.ts';
+import { counts, lines } from '../panels.ts';
 import { run } from './selectors.ts';
+
+const networks = ['discriminator', 'generator'];
 
 export const lossesAndHealth: Row = {
   title: 'Losses and GAN health',
@@ -55,23 +57,22 @@ export const lossesAndHealth: Row = {
         width: 8,
       },
       { '{{network}}': `lockstep_learning_rate{${run}}` },
-      { from: 0 },
+      { from: 0, series: networks },
     ),
     lines(
       { title: 'Update norms', description: 'How far a commit moved the weights of its network.', unit: 'short', width: 8 },
       { '{{phase}}': `lockstep_update_norm{${run}}` },
-      { from: 0 },
+      { from: 0, series: networks },
     ),
-    lines(
+    counts(
       {
         title: 'Rounds that were not finite',
         description:
           'Losses or gradients that were infinite or NaN, and were computed once more. If that did not help, the run has ended, or left the round out (--on-nonfinite skip).',
-        unit: 'short',
         width: 8,
       },
       { '{{phase}}': `sum by (phase) (lockstep_nonfinite_rounds_total{${run}})` },
-      { from: 0 },
+      { troubles: '.+' },
     ),
     lines(
       {
@@ -81,7 +82,7 @@ export const lossesAndHealth: Row = {
         width: 24,
       },
       { '{{kind}}': `lockstep_privacy_epsilon{${run}}` },
-      { from: 0 },
+      { from: 0, series: ['spent', 'budget'] },
     ),
   ],
 };

@@ -1,5 +1,5 @@
 import type { Row } from '../frame.ts';
-import { lines } from '../panels.ts';
+import { counts, lines } from '../panels.ts';
 import { run } from './selectors.ts';
 
 export const network: Row = {
@@ -13,21 +13,20 @@ export const network: Row = {
         width: 12,
       },
       { '{{carrier}} {{direction}}': `sum by (carrier, direction) (rate(lockstep_transferred_bytes_total{${run}}[$__rate_interval]))` },
-      { from: 0 },
+      { from: 0, series: ['inline sent', 'inline received', 'shm sent', 'shm received'] },
     ),
-    lines(
+    counts(
       {
         title: 'Results that did not count',
         description:
-          'By what did not match. A few are normal after a worker was lost; many at all times are not. Tensors that were damaged on their way point at a network or a machine to check.',
-        unit: 'short',
+          'Since the coordinator started, by what did not match. A few are normal after a worker was lost; many at all times are not. Tensors that were damaged on their way point at a network or a machine to check.',
         width: 12,
       },
       {
-        '{{reason}}': `sum by (reason) (increase(lockstep_results_dropped_total{${run}}[$__rate_interval]))`,
-        'damaged, {{direction}}': `sum by (direction) (increase(lockstep_damaged_messages_total{${run}}[$__rate_interval]))`,
+        '{{reason}}': `sum by (reason) (lockstep_results_dropped_total{${run}})`,
+        'damaged, {{direction}}': `sum by (direction) (lockstep_damaged_messages_total{${run}})`,
       },
-      { from: 0 },
+      { troubles: 'damaged, .+' },
     ),
   ],
 };

@@ -14,16 +14,16 @@ export const stepAnatomy: Row = {
         width: 12,
       },
       {
-        '{{part}}': `sum by (part) (rate(lockstep_phase_time_seconds_total{${run}}[$__rate_interval])) / ignoring (part) group_left () sum(rate(lockstep_steps_total{${run}}[$__rate_interval]))`,
+        '{{part}}': `sum by (part) (rate(lockstep_phase_time_seconds_total{${run}}[$__rate_interval])) / ignoring (part) group_left () (sum(rate(lockstep_steps_total{${run}}[$__rate_interval])) > 0)`,
       },
-      { stacked: true, from: 0 },
+      { stacked: true, from: 0, series: ['compute', 'wait', 'reduce', 'apply', 'send', 'serialise', 'idle', 'data', 'checkpoint'] },
     ),
     lines(
       { title: 'Time of each phase', description: 'Mean seconds a step, all parts together.', unit: 's', width: 12 },
       {
-        '{{phase}}': `sum by (phase) (rate(lockstep_phase_time_seconds_total{${run}}[$__rate_interval])) / ignoring (phase) group_left () sum(rate(lockstep_steps_total{${run}}[$__rate_interval]))`,
+        '{{phase}}': `sum by (phase) (rate(lockstep_phase_time_seconds_total{${run}}[$__rate_interval])) / ignoring (phase) group_left () (sum(rate(lockstep_steps_total{${run}}[$__rate_interval])) > 0)`,
       },
-      { stacked: true, from: 0 },
+      { stacked: true, from: 0, series: ['discriminator', 'generator'] },
     ),
     lines(
       { title: 'Step duration', description: 'From the first order of a step to its last commit.', unit: 's', width: 12 },
@@ -32,7 +32,7 @@ export const stepAnatomy: Row = {
         'slowest 5 %': quantile(0.95),
         'slowest 1 %': quantile(0.99),
       },
-      { from: 0 },
+      { from: 0, series: ['median', 'slowest 5 %', 'slowest 1 %'] },
     ),
     heatmap(
       {

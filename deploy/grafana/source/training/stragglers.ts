@@ -1,20 +1,20 @@
+import { numbered } from '../colors.ts';
 import type { Row } from '../frame.ts';
-import { lines, table } from '../panels.ts';
+import { counts, lines, table } from '../panels.ts';
 import { run, worker } from './selectors.ts';
 
 export const stragglers: Row = {
   title: 'Stragglers and why',
   panels: [
-    lines(
+    counts(
       {
         title: 'Stragglers',
         description:
           '1 while a worker is late again and again. compute: it computes longer than the others; link: its messages take longer. The others wait for it, or compute its shards as well.',
-        unit: 'short',
         width: 12,
       },
       { '{{worker}}: {{cause}}': `lockstep_worker_straggler{${worker}}` },
-      { from: 0 },
+      { troubles: '.+' },
     ),
     lines(
       {
@@ -24,6 +24,7 @@ export const stragglers: Row = {
         width: 12,
       },
       { '{{worker}}': `lockstep_worker_late_seconds{${worker}}` },
+      { series: numbered },
     ),
     lines(
       {
@@ -33,7 +34,7 @@ export const stragglers: Row = {
         width: 8,
       },
       { '{{worker}}': meanByWorker('lockstep_worker_compute_seconds') },
-      { from: 0 },
+      { from: 0, series: numbered },
     ),
     lines(
       {
@@ -43,7 +44,7 @@ export const stragglers: Row = {
         width: 8,
       },
       { '{{worker}}': meanByWorker('lockstep_worker_answer_seconds') },
-      { from: 0 },
+      { from: 0, series: numbered },
     ),
     lines(
       {
@@ -56,53 +57,51 @@ export const stragglers: Row = {
       {
         '{{part}}': `sum by (part) (rate(lockstep_worker_time_seconds_total{${worker}}[$__rate_interval])) / ignoring (part) group_left () sum(rate(lockstep_worker_time_seconds_total{${worker}}[$__rate_interval]))`,
       },
-      { stacked: true, from: 0 },
+      { stacked: true, from: 0, series: ['compute', 'link', 'waiting'] },
     ),
-    lines(
+    counts(
       {
         title: 'Workers that joined, left and were refused',
         description:
-          'In the interval, by reason. disconnected: its process or its network died. In quarantine: late again and again, so that it gets work only when nobody else can. Refusals are named as in docs/reference/exit-codes.md.',
-        unit: 'short',
+          'Since the coordinator started, by reason. left: by itself, also after an error. disconnected: its process or its network died. In quarantine: late again and again, so that it gets work only when nobody else can. Refusals are named as in docs/reference/exit-codes.md.',
         width: 8,
       },
       {
-        joined: `sum(increase(lockstep_worker_joins_total{${run}}[$__rate_interval]))`,
-        'left: {{reason}}': `sum by (reason) (increase(lockstep_worker_leaves_total{${run}}[$__rate_interval]))`,
-        'in quarantine': `sum(increase(lockstep_worker_quarantines_total{${run}}[$__rate_interval]))`,
-        'handshake refused: {{reason}}': `sum by (reason) (increase(lockstep_handshake_refusals_total{${run}}[$__rate_interval]))`,
-        'refused: {{code}}': `sum by (code) (increase(lockstep_worker_refusals_total{${run}}[$__rate_interval]))`,
+        joined: `sum(lockstep_worker_joins_total{${run}})`,
+        left: `sum(lockstep_worker_leaves_total{${run}, reason="left"})`,
+        'lost: {{reason}}': `sum by (reason) (lockstep_worker_leaves_total{${run}, reason!="left"})`,
+        'in quarantine': `sum(lockstep_worker_quarantines_total{${run}})`,
+        'handshake refused: {{reason}}': `sum by (reason) (lockstep_handshake_refusals_total{${run}})`,
+        'refused: {{code}}': `sum by (code) (lockstep_worker_refusals_total{${run}})`,
       },
-      { from: 0 },
+      { series: ['joined', 'left'], troubles: 'lost: .+|in quarantine|.*refused: .+' },
     ),
-    lines(
+    counts(
       {
         title: 'Work done twice',
         description:
-          'Shards assigned again because their worker was lost, copied because it was late, and audited (--audit). They cost time, never bits.',
-        unit: 'short',
+          'Since the coordinator started: shards assigned again because their worker was lost, copied because it was late, and audited (--audit). They cost time, never bits.',
         width: 4,
       },
       {
-        reassigned: `sum(increase(lockstep_shards_reassigned_total{${run}}[$__rate_interval]))`,
-        copied: `sum(increase(lockstep_shards_copied_total{${run}}[$__rate_interval]))`,
-        audited: `sum(increase(lockstep_shards_audited_total{${run}}[$__rate_interval]))`,
+        reassigned: `sum(lockstep_shards_reassigned_total{${run}})`,
+        copied: `sum(lockstep_shards_copied_total{${run}})`,
+        audited: `sum(lockstep_shards_audited_total{${run}})`,
       },
-      { from: 0 },
+      { series: ['reassigned', 'copied', 'audited'] },
     ),
-    lines(
+    counts(
       {
         title: 'Wrong answers',
         description:
           'Audits (--audit) whose answers differed, and workers found wrong. The log and events.jsonl name them; the runbook says what to do.',
-        unit: 'short',
         width: 12,
       },
       {
         'answers that differed': `sum(lockstep_audit_differences_total{${run}})`,
         'workers found wrong': `sum(lockstep_workers_wrong_total{${run}})`,
       },
-      { from: 0 },
+      { troubles: '.+' },
     ),
     table(
       {

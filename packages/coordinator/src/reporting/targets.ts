@@ -25,5 +25,6 @@ export function targetsOf(
       ? []
       : [{ targets: [asAsked(metricsAddress)], labels: { run_id: runId, role: 'worker', worker: labelOf(name) } }],
   );
-  return [{ targets: [ownAddress], labels: { run_id: runId, role: 'coordinator' } }, ...workers];
+  // Prometheus turns `__param_run` into /metrics?run=ID.
+  return [{ targets: [ownAddress], labels: { run_id: runId, role: 'coordinator', __param_run: runId } }, ...workers];
 }

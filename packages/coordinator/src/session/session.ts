@@ -28,6 +28,7 @@ import { announce } from '../reporting/announce.ts';
 import type { Console } from '../reporting/console.ts';
 import { createCopyWarning } from '../reporting/copy-warning.ts';
 import { createGpuAdvice } from '../reporting/gpu-advice.ts';
+import { createLastScrape } from '../reporting/http/last-scrape.ts';
 import { createRoutes } from '../reporting/http/routes.ts';
 import { type HttpServer, startHttpServer } from '../reporting/http/server.ts';
 import { createLivePage } from '../reporting/live/live-page.ts';
@@ -125,7 +126,12 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
     progress.stop();
     if (ending.replanFor !== undefined) throw new OtherDevices(ending.reason, ending.replanFor, { bind: endpoint, metricsPort: http.port });
     await localWorkers?.stop(workerGraceMs);
-    return await conclude({ ending, ...served, best, directory, prepared, options, log });
+    const summary = await conclude({ ending, ...served, best, directory, prepared, options, log });
+    metrics.endsAs(summary === undefined ? 'stopped' : 'completed');
+    return summary;
+  } catch (error) {
+    if (!(error instanceof OtherDevices)) reporting?.metrics.endsAs('failed');
+    throw error;
   } finally {
     for (const end of ends.toReversed()) await end();
   }
@@ -154,16 +160,17 @@ async function startReporting(session: SessionOptions, plan: Plan, step: number,
   const status = () => statusOf(plan, recipe.name, state(), workerSources);
   const targets = (asked: string | undefined) => targetsOf(plan, http, state(), workerLabel, asked);
   const live = createLivePage({ directory, recipe, status, workerTimes: () => served()?.recorder, log });
+  const lastScrape = createLastScrape();
   const http: HttpServer = await startHttpServer({
     host: options.metricsHost,
     port: options.metricsPort,
     publicUrl: options.metricsUrl,
     token: session.metricsToken,
     linkUsed: (link) => log.info(`Live page for another browser at ${link}`),
-    routes: { ...createRoutes({ registry, status, targets, nowMs }), ...live.routes },
+    routes: { ...createRoutes({ runId: plan.runId, registry, lastScrape, status, targets, nowMs }), ...live.routes },
     warn: log.warn,
   });
-  ends.push(http.close, live.end);
+  ends.push(http.close, lastScrape.wait, live.end);
   const tensorboard = { directory: join(directory.path, 'tensorboard'), term: plan.term, step, log };
   const sinks = [
     live.stats,

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Counter, Registry } from 'prom-client';
+import { createLastScrape } from './last-scrape.ts';
 import { type Answer, createRoutes } from './routes.ts';
 import type { Status } from '../status.ts';
 
@@ -19,12 +20,21 @@ function create(current: () => Status = () => status) {
   const registry = new Registry();
   const counter = new Counter({ name: 'lockstep_test_total', help: 'Test.', registers: [registry] });
   const clock = { nowMs: 0 };
-  const routes = createRoutes({ registry, status: current, targets: () => [{ targets: ['127.0.0.1:9464'] }], nowMs: () => clock.nowMs });
-  const answer = async (path: string): Promise<Answer & { body: string }> => {
-    const { body, ...rest } = (await routes[path]?.answer?.(path)) ?? assert.fail(`no route ${path}`);
+  const lastScrape = createLastScrape();
+  const routes = createRoutes({
+    runId: 'run-1',
+    registry,
+    lastScrape,
+    status: current,
+    targets: () => [{ targets: ['127.0.0.1:9464'] }],
+    nowMs: () => clock.nowMs,
+  });
+  const answer = async (path: string, query?: string): Promise<Answer & { body: string }> => {
+    const { body, ...rest } =
+      (await routes[path]?.answer?.(path, undefined, new URLSearchParams(query))) ?? assert.fail(`no route ${path}`);
     return { ...rest, body: String(body) };
   };
-  return { registry, counter, clock, routes, answer };
+  return { registry, counter, clock, lastScrape, routes, answer };
 }
 
 test('the five paths, each with a line about it', () => {
@@ -40,6 +50,24 @@ test("/metrics has the registry's text and content type", async () => {
   assert.equal(code, 200);
   assert.equal(type, registry.contentType);
   assert.match(body, /^lockstep_test_total 3$/m);
+});
+
+test('/metrics refuses a scrape that is meant for another run', async () => {
+  const { answer } = create();
+  assert.equal((await answer('/metrics', 'run=run-0')).code, 404);
+  assert.equal((await answer('/metrics', 'run=run-1')).code, 200);
+});
+
+test('the last scrape has the final values, however recent the one before is', async () => {
+  const { counter, lastScrape, answer } = create();
+  await answer('/metrics', 'run=run-1');
+  counter.inc();
+  const waiting = lastScrape.wait();
+  assert.equal((await answer('/metrics')).sent, undefined);
+  const { body, sent } = await answer('/metrics', 'run=run-1');
+  assert.match(body, /^lockstep_test_total 1$/m);
+  sent!();
+  await waiting;
 });
 
 test('/metrics is rendered at most four times a second', async () => {

@@ -3,6 +3,7 @@ import type { ServerResponse } from 'node:http';
 import { createMetricsText, createRateLimit, scrapesPerSecond } from '@lockstep/shared';
 import type { Registry } from 'prom-client';
 import type { Status } from '../status.ts';
+import type { LastScrape } from './last-scrape.ts';
 
 export interface Answer {
   readonly code: number;
@@ -10,13 +11,15 @@ export interface Answer {
   readonly body: string | Uint8Array;
   /** HTTP headers, added to the usual ones or in their place. */
   readonly headers?: Readonly<Record<string, string>>;
+  /** Called when the answer has been sent. */
+  readonly sent?: () => void;
 }
 
 export interface Route {
   /** What the path serves. The server answers a request for an unknown path with these texts. */
   readonly about: string;
   /** Answers a request. `asked` is the HOST:PORT by which the client knows this server. */
-  readonly answer?: (path: string, asked?: string) => Answer | Promise<Answer>;
+  readonly answer?: (path: string, asked?: string, query?: URLSearchParams) => Answer | Promise<Answer>;
   /** Replaces `answer` for a response that stays open. Returns false, and does nothing, if too many are open. */
   readonly stream?: (response: ServerResponse) => boolean;
   /** Whether the path is served under any host name, for programs such as Prometheus. */
@@ -31,21 +34,30 @@ export interface Route {
 export type Routes = Readonly<Record<string, Route>>;
 
 export interface RouteSources {
+  readonly runId: string;
   readonly registry: Registry;
+  readonly lastScrape: LastScrape;
   readonly status: () => Status;
   /** Addresses at which the coordinator and the workers serve metrics, in the format of Prometheus's http_sd. */
   readonly targets: (asked: string | undefined) => unknown;
   readonly nowMs: () => number;
 }
 
-export function createRoutes({ registry, status, targets, nowMs }: RouteSources): Routes {
+export function createRoutes({ runId, registry, lastScrape, status, targets, nowMs }: RouteSources): Routes {
   const render = createMetricsText(registry, nowMs);
   return {
     '/metrics': {
       about: 'metrics in the Prometheus text format',
       byAnyName: true,
       allows: createRateLimit(scrapesPerSecond, nowMs),
-      answer: async () => ({ code: 200, type: registry.contentType, body: await render() }),
+      async answer(_path, _asked, query) {
+        // A Prometheus that follows /sd names the run. It goes on asking for an ended one, and would store this run's values under that name.
+        const run = query?.get('run') ?? undefined;
+        if (run !== undefined && run !== runId) return plain(404, `that run has ended; this is ${runId}`);
+        const sent = run === undefined ? undefined : lastScrape.begin();
+        const answer = { code: 200, type: registry.contentType };
+        return sent === undefined ? { ...answer, body: await render() } : { ...answer, body: await registry.metrics(), sent };
+      },
     },
     '/sd': {
       about: 'everybody who serves metrics, for http_sd_configs of Prometheus',

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { Registry } from 'prom-client';
+import { createLastScrape } from './last-scrape.ts';
 import { createRoutes, plain, type Route, type RouteSources } from './routes.ts';
 import { type HttpServer, type HttpServerOptions, startHttpServer } from './server.ts';
 import type { Status } from '../status.ts';
@@ -32,6 +33,8 @@ async function start(
   const warnings: string[] = [];
   const warn = (sentence: string): void => void warnings.push(sentence);
   const own = createRoutes({
+    runId: 'run-1',
+    lastScrape: createLastScrape(),
     registry: new Registry(),
     status: () => status,
     targets: () => [],

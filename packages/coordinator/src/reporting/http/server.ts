@@ -99,7 +99,8 @@ function answerer(
     }
     let answer: Answer;
     try {
-      answer = (await route?.answer?.(path, addressIn(request.headers.host))) ?? notServed(routes);
+      const query = new URLSearchParams(request.url?.slice(path.length));
+      answer = (await route?.answer?.(path, addressIn(request.headers.host), query)) ?? notServed(routes);
     } catch (error) {
       if (!warned.has(served)) warn(`${served} cannot be served: ${error instanceof Error ? error.message : String(error)}`);
       warned.add(served);
@@ -138,7 +139,7 @@ const commonHeaders = {
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 };
 
-function send(request: IncomingMessage, response: ServerResponse, { code, type, body, headers }: Answer): void {
+function send(request: IncomingMessage, response: ServerResponse, { code, type, body, headers, sent }: Answer): void {
   response.writeHead(code, {
     ...commonHeaders,
     'content-type': type,
@@ -149,7 +150,7 @@ function send(request: IncomingMessage, response: ServerResponse, { code, type, 
     // The connection ends in place of reading a body, which may be endless.
     ...(hasBody(request) || code === 429 ? { connection: 'close' } : {}),
   });
-  response.end(request.method === 'HEAD' ? undefined : body);
+  response.end(request.method === 'HEAD' ? undefined : body, sent);
 }
 
 function stream(request: IncomingMessage, response: ServerResponse, open: NonNullable<Route['stream']>): void {

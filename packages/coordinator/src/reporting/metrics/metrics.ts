@@ -6,7 +6,7 @@ import type { State } from '../../training/core/state.ts';
 import { countWorkers, workerStates } from '../../training/core/describe.ts';
 import { type Standing, stragglerCauses } from '../../training/core/stragglers.ts';
 import { type Fact, type RunSink, sinkOf } from '../fact.ts';
-import { metricTable, phaseParts, type WorkerPart, workerParts } from './table.ts';
+import { metricTable, type Outcome, outcomes, phaseParts, type WorkerPart, workerParts } from './table.ts';
 import { createWorkerLabels, overflow } from './worker-labels.ts';
 import { createWorkerSeries } from './worker-series.ts';
 
@@ -41,16 +41,21 @@ export function createMetrics({ recipe, runId, version, seed, processMetrics = t
     instruments.runInfo.set({ run_id: runId, recipe: recipe.name, seed, backend }, 1);
   };
   runsOn('');
+  const endsAs = (found: Outcome | undefined): void => {
+    for (const outcome of outcomes) instruments.runOutcome.set({ outcome }, outcome === found ? 1 : 0);
+  };
   const training = trainingMetrics(instruments, recipe.phases);
   return {
     registry,
     instruments,
     runsOn,
+    endsAs,
     planned(plan: { readonly term: number; readonly step: number; readonly steps: number; readonly workersWanted: number }): void {
       instruments.coordinatorTerm.set(plan.term);
       instruments.runStep.set(plan.step);
       instruments.runPlannedSteps.set(plan.steps);
       instruments.workersWanted.set(plan.workersWanted);
+      endsAs(undefined);
     },
     tell(fact: Fact): void {
       if (fact.do === 'change-state') ({ state } = fact);

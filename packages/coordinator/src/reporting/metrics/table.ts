@@ -13,6 +13,9 @@ export type PhasePart = (typeof phaseParts)[number];
 export const workerParts = ['compute', 'link', 'waiting'] as const;
 export type WorkerPart = (typeof workerParts)[number];
 
+export const outcomes = ['completed', 'stopped', 'failed'] as const;
+export type Outcome = (typeof outcomes)[number];
+
 export const directions = ['sent', 'received'] as const;
 
 /** Upper bounds of histogram buckets for step times, in seconds: from a small step on a GPU to a large one on a slow CPU. */
@@ -42,6 +45,11 @@ export const metricTable = {
     'lockstep_run_stage',
     'Always 1, for the current stage of the run: gathering (waits for its first workers), training, starved (waits for lost workers), ended.',
     { stage: stages },
+  ),
+  runOutcome: gauge(
+    'lockstep_run_outcome',
+    'Whether (1 or 0) the run has ended this way. A coordinator that Prometheus found at /sd waits up to six seconds for a last scrape, which has it.',
+    { outcome: outcomes },
   ),
   runRemaining: gauge('lockstep_run_remaining_seconds', 'Estimated time until the run is complete, at the speed of the last half minute.'),
   steps: counter('lockstep_steps_total', 'Steps that this coordinator process completed.'),
