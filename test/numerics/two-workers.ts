@@ -39,7 +39,7 @@ export async function sumOfTwo(
   const sum = createTreeSum(shardCount, createFlatPool(shardCount));
   for (const shards of [[1], [0, 2]]) {
     const ranges = shards.map((shard) => ({ start: starts[shard]!, end: starts[shard]! + sizes[shard]! }));
-    const samples = batch.copy(ranges, new Uint8Array(job.samples.length));
+    const samples = batch.gather(ranges, new Uint8Array(job.samples.length));
     const { nodes, flats } = await compute.gradient({ ...job, shards, samples });
     nodes.forEach((node, index) => atOnce(sum.add(node, flats[index]!)));
   }

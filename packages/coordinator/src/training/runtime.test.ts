@@ -93,7 +93,7 @@ async function played(
     plan,
     start: { cursor: startOfRun, versions: { only: 0 }, gridDue: false },
     recipe,
-    batches: { bytes: 4, at: () => ({ copy: (_, memory) => memory }), until },
+    batches: { bytes: 4, at: () => ({ gather: (_, memory) => memory }), until },
     transport: {
       endpoint: 'memory',
       serve: (events) => (serve = events),

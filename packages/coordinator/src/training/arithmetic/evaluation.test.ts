@@ -21,7 +21,7 @@ test('the mean over any split, cut in any way', () => {
       const evaluated = { ...plan, run, evaluate: { everySteps: 0, evaluations } };
       const copied: number[][] = values.map(() => []);
       const at = ({ evaluation, start }: { evaluation: number; start: number }) => ({
-        copy: (ranges: readonly { start: number; end: number }[], memory: Uint8Array) => {
+        gather: (ranges: readonly { start: number; end: number }[], memory: Uint8Array) => {
           for (const range of ranges) for (let row = range.start; row < range.end; row += 1) copied[evaluation]!.push(start + row);
           return memory;
         },

@@ -44,7 +44,7 @@ export function createEvaluation(
       const starts = shardStarts(batch.count, shardCount());
       const sizes = shardSizes(batch.count, shardCount());
       const ranges = shards.map((shard) => ({ start: starts[shard]!, end: starts[shard]! + sizes[shard]! }));
-      return heldOut.at(batch).copy(ranges, memory);
+      return heldOut.at(batch).gather(ranges, memory);
     },
     accept(results: readonly ShardOutcome[]): void {
       for (const outcome of results) outcomes[outcome.shard] = outcome;

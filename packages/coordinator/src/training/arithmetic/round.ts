@@ -79,8 +79,8 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
     length,
     /** What workers are told of the batch of a private run. */
     poisson: poisson && { samples: poisson.ids.length, seed: poisson.seed },
-    /** Copies what the phase reads of these shards' samples to `sampleMemory`, in shard order, and returns those bytes. */
-    samples: (shards: readonly number[]): Uint8Array => copyShards(batch, shards, options.run, sampleMemory),
+    /** Returns what the phase reads of these shards' samples, in shard order. The next call may overwrite them. */
+    samples: (shards: readonly number[]): Uint8Array => gatherShards(batch, shards, options.run, sampleMemory),
     /** Adds a worker's answer to the sum of gradients, and notes its losses. `flats` must stay as they are until `detach` or `commit`. */
     *accept(nodes: readonly TreeNode[], flats: readonly Float32Array[], results: readonly ShardOutcome[]): Chunked<void> {
       const startMs = nowMs();
@@ -111,12 +111,17 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
   };
 }
 
-/** Copies the samples of these shards of a batch to `memory`, and returns those bytes. None for a phase that reads no data. */
-export function copyShards(batch: Batch | undefined, shards: readonly number[], run: RoundOptions['run'], memory: Uint8Array): Uint8Array {
+/** Returns the samples of these shards of a batch, for which it may use `memory`. None for a phase that reads no data. */
+export function gatherShards(
+  batch: Batch | undefined,
+  shards: readonly number[],
+  run: RoundOptions['run'],
+  memory: Uint8Array,
+): Uint8Array {
   if (batch === undefined || shards.length === 0) return memory.subarray(0, 0);
   const samples = batch.poisson?.ids.length ?? run.batchSize;
   const [sizes, starts] = [shardSizes(samples, run.shardCount), shardStarts(samples, run.shardCount)];
-  return batch.copy(
+  return batch.gather(
     shards.map((shard) => ({ start: starts[shard]!, end: starts[shard]! + sizes[shard]! })),
     memory,
   );

@@ -21,7 +21,7 @@ import type { HeldOut } from '../data/held-out.ts';
 import { createEvaluation, type EvaluationLine } from './evaluation.ts';
 import { returnLengths, takeBack } from './lent-model.ts';
 import type { Model } from './model.ts';
-import { beginRound, type Committed, copyShards, type NotFinite, type Round } from './round.ts';
+import { beginRound, type Committed, gatherShards, type NotFinite, type Round } from './round.ts';
 
 export interface TrainerOptions {
   readonly plan: Plan;
@@ -57,7 +57,7 @@ export function createTrainer(options: TrainerOptions) {
   /** The training round under way. Undefined for other tasks than `gradient`, and in a loan. */
   let round: Round | undefined;
   let pool: FlatPool | undefined;
-  /** The buffer to which the samples of each WORK are copied in turn. */
+  /** The buffer in which the samples of each WORK are gathered in turn. */
   const sampleMemory = described?.samples ?? new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
   /** When the norm of a phase's next update is measured, by the index of the phase. */
   const measureDueMs = new Map<number, number>();
@@ -84,7 +84,7 @@ export function createTrainer(options: TrainerOptions) {
       return round?.samples(shards) ?? described?.samples ?? noSamples;
     },
     /** The samples of these shards of a round that is handed out in a loan, once `batches.until` has them. */
-    samplesAt: (cursor: Cursor, shards: readonly number[]): Uint8Array => copyShards(batches.at(cursor), shards, plan.run, sampleMemory),
+    samplesAt: (cursor: Cursor, shards: readonly number[]): Uint8Array => gatherShards(batches.at(cursor), shards, plan.run, sampleMemory),
     takeBack: ({ payload, ...effect }: Do<'take-back'>): Chunked<void> =>
       takeBack(model!, { ...effect, flats: payload as readonly Float32Array[] }, threads),
     /** Copies sums that lie in the memory of a worker, which may write there once it has the next WORK. */

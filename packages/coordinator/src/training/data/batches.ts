@@ -11,8 +11,8 @@ export interface Rows {
 }
 
 export interface Batch {
-  /** Writes what the phase reads of the samples in these ranges to the start of `memory`, and returns those bytes. */
-  copy(ranges: readonly Rows[], memory: Uint8Array): Uint8Array;
+  /** Returns what the phase reads of the samples in these ranges: copied to the start of `memory`, or as a view of the batch. */
+  gather(ranges: readonly Rows[], memory: Uint8Array): Uint8Array;
   /** Which samples the batch of a private run has. Their number changes from round to round. */
   readonly poisson?: PoissonBatch | undefined;
 }
@@ -47,7 +47,7 @@ export function createResidentBatches(
       const random = poisson?.random ?? stream.randomAt(samplePosition, batchSize);
       return {
         poisson,
-        copy(ranges, memory) {
+        gather(ranges, memory) {
           const cut = (all: Uint32Array): Uint32Array[] => ranges.map(({ start, end }) => all.subarray(start, end));
           return reader.read(cut(ids), memory, cut(random));
         },

@@ -67,7 +67,7 @@ function residentSource(dataset: Readable, inputs: readonly DataInput[]): Omit<S
     count: dataset.count,
     until: () => undefined,
     at: ({ start }) => ({
-      copy: (ranges, memory) =>
+      gather: (ranges, memory) =>
         reader.read(
           ranges.map((rows) => Uint32Array.from({ length: rows.end - rows.start }, (_, index) => start + rows.start + index)),
           memory,

@@ -91,7 +91,7 @@ test('batches are the samples that the stream names, and the SHA-256 is computed
   let cursor = startOfRun;
   for (let round = 0; round < 60; round += 1) {
     await batches.until(cursor);
-    const samples = batches.at(cursor)!.copy([{ start: 1, end: 4 }], memory);
+    const samples = batches.at(cursor)!.gather([{ start: 1, end: 4 }], memory);
     const ids = [0, 1, 2].map((row) => samples[row * rowBytes]! + 256 * samples[row * rowBytes + 1]!);
     assert.deepEqual(ids, [...stream.idsAt(cursor.samplePosition + 1, 3)]);
     assert.deepEqual([...new Int32Array(samples.slice(3 * rowBytes).buffer)], [7, 7, 7]);
@@ -123,7 +123,7 @@ test('evaluations go through it in its order, batch by batch', async () => {
   ]) {
     await heldOut.until(batch);
     assert.equal(heldOut.until(batch), undefined);
-    const samples = heldOut.at(batch).copy([{ start: 1, end: batch.count }], memory);
+    const samples = heldOut.at(batch).gather([{ start: 1, end: batch.count }], memory);
     const ids = Array.from({ length: batch.count - 1 }, (_, row) => samples[row * rowBytes]! + 256 * samples[row * rowBytes + 1]!);
     assert.deepEqual(
       ids,
@@ -185,4 +185,21 @@ test('what is not finite is warned of before training, and remembered for the en
   const data = await openData({ ...reading([]), request, recipe: floats, say: (...what) => said.push(what) });
   const sentence = `${join(request.path, 'x.npy')}, field 'x': sample 1 holds NaN.`;
   assert.deepEqual([said, data.flaw()], [[[sentence, true]], sentence]);
+});
+
+test('large batches of data in memory are read ahead too, and hold the same samples', async (t) => {
+  const mnist = { name: 'mnist', real: { shape: [784], range: [0, 1] }, phases: [{ inputs: ['real'] }] } as unknown as Recipe;
+  const firstRows = async (size: number): Promise<{ isReadAhead: boolean; rows: number[] }> => {
+    const data = await openData({ ...reading([]), request: { path: undefined, split: 'train' }, recipe: mnist, batchSizeFor: () => size });
+    t.after(() => data.close());
+    const run = { seed, batchSize: size } as unknown as RunSettings;
+    const batches = data.batches({ run, phases: [{ name: 'p', updates: [], repeat: 1, readsData: true }] });
+    const waiting = batches.until(startOfRun);
+    await waiting;
+    const rows = batches.at(startOfRun)!.gather([{ start: 4, end: 8 }], new Uint8Array(batches.bytes));
+    return { isReadAhead: waiting !== undefined, rows: [...rows] };
+  };
+  const [small, large] = [await firstRows(128), await firstRows(2048)];
+  assert.deepEqual([small.isReadAhead, large.isReadAhead], [false, true]);
+  assert.deepEqual(large.rows, small.rows);
 });

@@ -84,6 +84,12 @@ export function tableChoicesOf({ target, set = [], columns, sheet, decimal }: Op
   return { hasTarget, isPreferred: hasTarget, target: target ?? predict, columns, sheet, decimal };
 }
 
+/**
+ * Batches of this size are read ahead even from data in memory: to gather their samples takes a millisecond for each MB, for which all workers
+ * of a star would wait. Smaller ones are not worth a thread's start, and its second copy of the data.
+ */
+const leastReadAheadBytes = 2 ** 20;
+
 /** Opens the data of a run, and checks it against the recipe. Throws `data-invalid`: nothing stays open then. */
 export async function openData({ batchSizeFor, ...opening }: Opening): Promise<OpenData> {
   const { request, recipe, recompute, say } = opening;
@@ -95,7 +101,8 @@ export async function openData({ batchSizeFor, ...opening }: Opening): Promise<O
     checkFields(recipe, dataset);
     const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
     const fileMarks = await fileMarksOf(dataset.paths);
-    return { ...(dataset.isResident ? openResident(dataset, inputs, reading) : await openInThread(dataset, inputs, reading)), fileMarks };
+    const isReadAhead = !dataset.isResident || batchBytes(inputs, reading.batchSize) >= leastReadAheadBytes;
+    return { ...(isReadAhead ? await openInThread(dataset, inputs, reading) : openResident(dataset, inputs, reading)), fileMarks };
   } finally {
     // The thread opens the files again.
     dataset.close();

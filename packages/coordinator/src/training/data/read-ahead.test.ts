@@ -5,7 +5,7 @@ import { dataInputsOf, type Recipe, type RunSettings } from '@lockstep/shared';
 import { createIdStream, createSampleReader, fileDataset, residentFile } from '@lockstep/data';
 import { advance, type Cursor, startOfRun } from '../core/cursor.ts';
 import { createResidentBatches } from './batches.ts';
-import { createReadAhead, slotCount } from './read-ahead.ts';
+import { batchIn, createReadAhead, slotCount } from './read-ahead.ts';
 
 const count = 11;
 const image = residentFile(
@@ -75,8 +75,8 @@ test('every batch equals what data in memory gives, for any rows, over epochs an
         { start: 3, end: 4 },
       ],
     ]) {
-      const own = batches.at(cursor)?.copy(ranges, new Uint8Array(batches.bytes));
-      assert.deepEqual(own, resident.at(cursor)?.copy(ranges, new Uint8Array(resident.bytes)));
+      const own = batches.at(cursor)?.gather(ranges, new Uint8Array(batches.bytes));
+      assert.deepEqual(own, resident.at(cursor)?.gather(ranges, new Uint8Array(resident.bytes)));
       assert.equal(own === undefined, cursor.phase === 1);
     }
     cursor = advance(plan, cursor);
@@ -124,6 +124,21 @@ test('data in memory gets the random number of each row, as the thread and worke
   const given: number[] = [];
   const watched = { ...dataset, read: (...all: Parameters<typeof dataset.read>) => void given.push(...all[3]!) };
   const batch = createResidentBatches([inputs[2]!], watched, plan.run).at({ ...startOfRun, samplePosition: 8 })!;
-  batch.copy([{ start: 1, end: 3 }], new Uint8Array(resident.bytes));
+  batch.gather([{ start: 1, end: 3 }], new Uint8Array(resident.bytes));
   assert.deepEqual(given, [...createIdStream(plan.run.seed, count).randomAt(8, plan.run.batchSize).subarray(1, 3)]);
+});
+
+test('adjacent rows of a single field are sent without a copy, if they begin at a multiple of four bytes', () => {
+  const bytes = Uint8Array.from({ length: 24 }, (_, index) => index);
+  const batch = batchIn(bytes, [inputs[0]![0]!], 8);
+  const gathered = (...rows: number[]): [boolean, number[]] => {
+    const found = batch.gather(
+      rows.map((start) => ({ start, end: start + 1 })),
+      new Uint8Array(24),
+    );
+    return [found.buffer === bytes.buffer, [...found]];
+  };
+  assert.deepEqual(gathered(4, 5), [true, [12, 13, 14, 15, 16, 17]]);
+  assert.deepEqual(gathered(1, 2), [false, [3, 4, 5, 6, 7, 8]]);
+  assert.deepEqual(gathered(4, 6), [false, [12, 13, 14, 18, 19, 20]]);
 });

@@ -3,7 +3,7 @@ import { type DataInput, sampleBlocks, sampleBytes } from '@lockstep/shared';
 import { advance, type Cursor } from '../core/cursor.ts';
 import type { Plan } from '../core/plan.ts';
 import type { PoissonBatch, PoissonSampler } from '../privacy/mechanism.ts';
-import type { Batch, Batches } from './batches.ts';
+import type { Batch, Batches, Rows } from './batches.ts';
 
 /** How many training batches are kept in memory: that of the current round, and the next two. */
 export const slotCount = 3;
@@ -77,9 +77,11 @@ function dataRounds(plan: Pick<Plan, 'run' | 'phases'>, cursor: Cursor, count: n
 export function batchIn(batch: Uint8Array, inputs: readonly DataInput[], batchSize: number): Batch {
   const sources = sampleBlocks(inputs, batchSize);
   return {
-    copy(ranges, memory) {
+    gather(ranges, memory) {
       const rows = ranges.reduce((sum, { start, end }) => sum + end - start, 0);
       const blocks = sampleBlocks(inputs, rows);
+      const offset = contiguousOffset(inputs, ranges);
+      if (offset !== undefined) return batch.subarray(offset, offset + sampleBytes(blocks));
       blocks.forEach(({ input: { rowBytes }, start }, index) => {
         const from = sources[index]!.start;
         let to = start;
@@ -91,4 +93,12 @@ export function batchIn(batch: Uint8Array, inputs: readonly DataInput[], batchSi
       return memory.subarray(0, sampleBytes(blocks));
     },
   };
+}
+
+/** Where these rows begin in a batch, if they can be sent without a copy: they lie together, and are aligned as float32. */
+function contiguousOffset([input, ...others]: readonly DataInput[], ranges: readonly Rows[]): number | undefined {
+  const areAdjacent = ranges.slice(1).every(({ start }, index) => start === ranges[index]!.end);
+  if (input === undefined || others.length > 0 || !areAdjacent) return undefined;
+  const offset = (ranges[0]?.start ?? 0) * input.rowBytes;
+  return offset % 4 === 0 ? offset : undefined;
 }
