@@ -27,3 +27,12 @@ test('with decay 0 it is the weights, up to rounding', () => {
   optimizer.apply(normals(1));
   for (const [index, weight] of optimizer.weights.entries()) assert.ok(Math.abs(optimizer.average![index]! - weight) < 1e-6);
 });
+
+test('with a warm-up the decay rises with the step, from 0.1 to the given one', () => {
+  const decayAt = (step: number): number => {
+    const optimizer = createTrained({ kind: 'sgd', learningRate: 1, average: { decay: 0.99, warmup: true } }, Float32Array.of(1));
+    optimizer.apply(Float32Array.of(1), { step });
+    return Number(optimizer.average![0]!.toFixed(6));
+  };
+  assert.deepEqual([0, 8, 90, 890, 10_000].map(decayAt), [0.1, 0.5, 0.91, 0.99, 0.99]);
+});

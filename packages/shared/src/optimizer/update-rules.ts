@@ -21,7 +21,7 @@ export function* createOptimizer(spec: OptimizerSpec, weights: Float32Array, lea
   // Each function takes the spec of its own kind, which TypeScript cannot know here.
   const create = updateRules[resolved.kind] as Create<OptimizerSpec>;
   const optimizer = create(resolved, weights);
-  return resolved.average === undefined ? optimizer : averaging(optimizer, resolved.average.decay, yield* copyInParts(weights));
+  return resolved.average === undefined ? optimizer : averaging(optimizer, resolved.average, yield* copyInParts(weights));
 }
 
 const f = Math.fround;

@@ -52,6 +52,14 @@ const reduceOnPlateau = z.strictObject({
 
 export type ReduceOnPlateau = Readonly<z.infer<typeof reduceOnPlateau>>;
 
+const average = z.strictObject({
+  decay: fraction,
+  /** Keeps the decay at most (1 + step) / (10 + step), as TensorFlow's `num_updates` does: early averages forget the initial weights. */
+  warmup: z.boolean().optional(),
+});
+
+export type AverageSpec = Readonly<z.infer<typeof average>>;
+
 const common = {
   learningRate: positive,
   schedule: schedule.optional(),
@@ -61,7 +69,7 @@ const common = {
   /** Clips each element of the gradient to [-clipValue, clipValue]. Not together with `clipNorm`. */
   clipValue: positive.optional(),
   /** Keeps an exponential moving average (EMA) of the weights, which grids, evaluations and exported models use. Each update changes it by 1 - decay. */
-  average: z.strictObject({ decay: fraction }).optional(),
+  average: average.optional(),
 };
 
 const adam = {
