@@ -212,7 +212,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
   'coordinator --spawn': async (place) => {
     const { code, output } = await place.run(`coordinator --spawn --steps 1 --grid-every 0 --metrics-port 0 ${anyPort}`);
     assert.equal(code, 0, output);
-    assert.match(output, /Recipe gan: 1 steps? of batch 256 in 4 shards/);
+    assert.match(output, /Recipe conv-gan: 1 steps? of batch 128 in 4 shards/);
   },
   'coordinator watch --run-dir DIR': async (place) => {
     const { output: newest } = await place.run('ls -t runs | head -1');

@@ -61,6 +61,7 @@ for (const [name, args, workerArgs, length = short] of [
   ['frozen layers', ['--recipe', frozen], ['--recipe', frozen], long],
   ['dcgan', ['--recipe', 'dcgan', '--batch-size', '8'], ['--recipe', 'dcgan'], shortest],
   ['dense-gan', ['--recipe', 'dense-gan', '--batch-size', '16'], ['--recipe', 'dense-gan']],
+  ['conv-gan', ['--recipe', 'conv-gan', '--batch-size', '8'], ['--recipe', 'conv-gan']],
   ['diffusion', ['--recipe', diffusion, '--batch-size', '8'], ['--recipe', diffusion], shortest],
   ['flow', ['--recipe', 'flow', '--batch-size', '8'], ['--recipe', 'flow'], shortest],
   ['gpt', ['--recipe', gpt, '--data', text], ['--recipe', gpt], long],

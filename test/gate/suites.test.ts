@@ -12,8 +12,6 @@ import { budgetSeconds, setupSeconds, slowFiles, suites } from './suites.ts';
 const files = await projectFiles();
 const testSeconds = budgetSeconds - setupSeconds;
 const covered = suites.flatMap(({ covers }) => (covers === 'always' ? [] : covers));
-/** The table may name these files before they exist. */
-const planned = ['test/native/main-job.test.ts'];
 
 test('every test file is in packages/ or test/, ends in .test.ts, and has a suite', () => {
   const testFiles = files.filter((file) => /\.(test|spec)\.\w+$/.test(file));
@@ -28,7 +26,7 @@ test('every path of the table exists, and no two suites share a name or a path o
   const tests = suites.flatMap((suite) => suite.tests);
   const paths = [...tests, ...covered, ...Object.keys(slowFiles)];
   assert.deepEqual(
-    paths.filter((path) => ![...files, ...planned].some((file) => contains(path, file))),
+    paths.filter((path) => !files.some((file) => contains(path, file))),
     [],
   );
   assert.equal(new Set(tests).size, tests.length);

@@ -22,14 +22,14 @@ const large = largeRecipe(100e6);
 
 interface Network {
   /** Name of the recipe in Lockstep, and of the same network in PyTorch's script. */
-  readonly name: 'gan' | 'dcgan' | 'large';
+  readonly name: 'conv-gan' | 'gan' | 'dcgan' | 'large';
   readonly title: string;
   readonly workers: number;
 }
 
 /** Networks to measure; the large one, and one with convolutions, are measured on all GPUs too, if there are several. */
 function networksOn(gpus: number, recipes: readonly string[]): readonly Network[] {
-  const small = (['gan', 'dcgan'] as const).filter((name) => recipes.includes(name));
+  const small = (['conv-gan', 'gan', 'dcgan'] as const).filter((name) => recipes.includes(name));
   const title = `${(large.parameters / 1e6).toFixed(0)} million parameters`;
   return [
     ...small.map((name) => ({ name, title: name, workers: 1 })),

@@ -28,6 +28,7 @@ const recipes: Record<string, { readonly load: () => Promise<Recipe>; readonly n
   'conditional-gan': { load: async () => builtInRecipe('conditional-gan'), name: 'conditional-gan' },
   classifier: { load: async () => builtInRecipe('classifier'), name: 'classifier' },
   'dense-gan': { load: async () => builtInRecipe('dense-gan'), name: 'dense-gan' },
+  'conv-gan': { load: async () => builtInRecipe('conv-gan'), name: 'conv-gan' },
   diffusion: { load: async () => builtInRecipe('diffusion'), name: 'diffusion' },
   flow: { load: async () => builtInRecipe('flow'), name: 'flow' },
   gpt: { load: async () => (await loadRecipe(gpt)).recipe, name: gpt, data: join(repository, 'README.md') },

@@ -51,7 +51,7 @@ async function exportedWithNoise(t: TestContext, runDir: string): Promise<string
 }
 
 /** The short form has each kind of network and of sampler once. */
-const inShort = 'digits dcgan stylegan classifier resnet-classifier pictures points numbers table gpt'.split(' ');
+const inShort = 'digits conv-gan dcgan stylegan classifier resnet-classifier pictures points numbers table gpt'.split(' ');
 const withLoop = ['diffusion', 'pictures', 'points', 'sound', 'stylegan', 'video'];
 const withZeros = ['diffusion', 'pictures', 'flow', 'points', 'sound', 'table', 'video'];
 const moreFlags: Readonly<Record<string, string[]>> = {

@@ -15,7 +15,7 @@ import { type Judge, merge, notesOf, type Scored, tableOf } from './table.ts';
 
 const { values: options } = parseArgs({
   options: {
-    recipes: { type: 'string', default: 'aae,gan,dense-gan,conditional-gan,vae,diffusion,flow,dcgan,wgan-gp' },
+    recipes: { type: 'string', default: 'conv-gan,aae,gan,dense-gan,conditional-gan,vae,diffusion,flow,dcgan,wgan-gp' },
     seeds: { type: 'string', default: '1,2,3' },
     /** Number of epochs in place of each recipe's own: for a short look, which is printed and not kept. */
     epochs: { type: 'string' },

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, realpath, symlink, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { usualRecipes } from '@lockstep/models';
 import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
 import { eventually, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
 import { workerPid } from '../../e2e/processes.ts';
@@ -41,16 +42,19 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         const { directory, environment } = await machine(t, { gpus: 4 });
         // The coordinator has no GPU, and plans for CPUs until its first worker joins.
         const run = await startRun(t, {
-          args: ['--recipe', 'gan', '--workers', '4', '--topology', topology, '--steps', '100000', ...waiting],
+          args: ['--recipe', usualRecipes.mnist, '--workers', '4', '--topology', topology, '--steps', '100000', ...waiting],
           patienceMs,
         });
         const [endpoint, metricsUrl] = [await run.endpoint(), await run.metricsUrl()];
         const flags = (gpu: number) => ['--gpu', String(gpu), '--name', `gpu-${gpu}`, '--connect', endpoint, '--reconnect-timeout', '600'];
         const workers = [0, 1, 2, 3].map((gpu) => start(t, 'worker', flags(gpu), environment));
         await eventually(run, 'a step', async () => (await run.losses()).length > 0, patienceMs);
-        assert.match(run.output(), /computes with cuda, so the run takes the defaults for GPUs\.[^]*steps of batch 1024 in 4 shards/);
-        const config = JSON.parse(await readFile(join(run.directory, 'config.json'), 'utf8')) as { batchSize: number };
-        assert.equal(config.batchSize, 1024);
+        assert.match(
+          run.output(),
+          /computes with cuda, so the run takes the defaults for GPUs\.[^]*steps of batch 8192 in 4 shards.* --set width=64 depth=1,/,
+        );
+        const config = JSON.parse(await readFile(join(run.directory, 'config.json'), 'utf8')) as Record<string, unknown>;
+        assert.deepEqual([config['batchSize'], config['set']], [8192, ['width=64', 'depth=1']]);
         const joined = (await eventsNamed(run, 'worker-joined')).map(({ backend, device }) => `${String(backend)} ${String(device)}`);
         assert.deepEqual(
           joined.toSorted(),

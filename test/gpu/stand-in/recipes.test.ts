@@ -26,7 +26,7 @@ const readBack: Record<string, { step?: number; evaluation?: number }> = {
   gpt2: { evaluation: 1 },
 };
 /** Recipes without whole numbers among their inputs. Those stay on the host, and each operation that reads some uploads them. */
-const onlyFloats = ['gan', 'gan-seed', 'dcgan', 'wgan-gp', 'vae'];
+const onlyFloats = ['gan', 'conv-gan', 'gan-seed', 'dcgan', 'wgan-gp', 'vae'];
 
 async function exercise(t: TestContext, recipes: readonly string[]) {
   const environment = await standIn(await temporaryDirectory(t));
@@ -55,7 +55,7 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
 }
 
 /** Between them they have every kind of layer, and of sampling, that the others have. */
-const representatives = ['gan', 'dcgan', 'classifier', 'pictures', 'stylegan', 'gpt'];
+const representatives = ['gan', 'conv-gan', 'dcgan', 'classifier', 'pictures', 'stylegan', 'gpt'];
 
 test('phases, evaluations and samples run on the GPU, and each downloads its result once', { skip: withoutCuda }, (t) =>
   exercise(

@@ -27,7 +27,7 @@ import {
   whole,
   wireFormats,
 } from '@lockstep/shared';
-import { recipeNames } from '@lockstep/models';
+import { recipeNames, usualRecipes } from '@lockstep/models';
 
 /** Options that name a source of other options: a resumed run, or a config file. */
 export const sourceTable = {
@@ -170,7 +170,7 @@ const changeableTable = {
   spawn: { describe: 'Also start the workers here: one for each NVIDIA GPU, or for each CPU core if there is none', check: truth },
   minWorkers: { default: 1, describe: 'Fewest workers to train with. A resumed run starts 10 s after they joined', check: whole(1, 1024) },
   recipe: {
-    defaultDescription: 'gan, or one that suits --data',
+    defaultDescription: `${usualRecipes.mnist}, or one that suits --data`,
     describe: `What to train: a recipe file, or a built-in recipe (${recipeNames.join(', ')})`,
     placeholder: 'NAME|FILE',
     check: filePath,

@@ -35,7 +35,10 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   const fromFile = base === undefined ? {} : checkFile(base, resume);
   const given: Values = { ...commandLine.typed };
   if (resume) {
-    // Supervisors repeat the first command of a run. Its file says more: the metric's order, and the copy of the tokenizer.
+    // Supervisors repeat the first command of a run. Its file says more: the metric's order, the copy of the tokenizer, and the
+    // recipe's settings for GPUs, which stand before those that were typed.
+    if (Array.isArray(given.set) && Array.isArray(fromFile.set) && isDeepStrictEqual(fromFile.set.slice(-given.set.length), given.set))
+      delete given.set;
     if (fromFile.keepBest === `${String(given.keepBest)}:max`) delete given.keepBest;
     if (fromFile.tokenizer !== undefined) delete given.tokenizer;
   }

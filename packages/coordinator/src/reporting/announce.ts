@@ -29,7 +29,9 @@ export function announce({ endpoint, url, link, isOpenToRead, hasKeys, options, 
   const resuming = checkpoint === undefined ? '' : ` Resuming after step ${checkpoint.cursor.step}.`;
   const length = `${totalSteps} steps of batch ${run.batchSize} in ${run.shardCount} shards, ${dataset.count} samples`;
   const rate = learningRate === undefined ? '' : `, learning rate ${learningRate}`;
-  log.info(`Recipe ${recipe.name}: ${length}${rate}, seed ${run.seed}.${resuming}`);
+  // They may be the recipe's own for GPUs, which nobody has typed.
+  const settings = prepared.options.set === undefined ? '' : `, --set ${prepared.options.set.join(' ')}`;
+  log.info(`Recipe ${recipe.name}: ${length}${rate}${settings}, seed ${run.seed}.${resuming}`);
   if (data !== undefined) log.info(`Data: ${describeData(dataset, prepared.recipeFile !== undefined)}`);
   if (checkpoint === undefined && run.privacy === undefined && hasFewImages(prepared))
     log.info(

@@ -1,5 +1,4 @@
 /** One run from its options to its end, for `main.ts` and `train`. What can be refused is refused before a port is opened. */
-import { usualRecipes } from '@lockstep/models';
 import { LockstepError, type Log, readToken, type Logger } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import type { Options } from '../options/option-table.ts';
@@ -85,7 +84,7 @@ async function withDownload(prepared: Prepared, { initFrom }: Options, say: Logg
 async function describeMissing({ runDir, recipe, data }: Options): Promise<string> {
   const near = runDir === undefined ? [] : await runsNear(runDir);
   const meant = near.length === 0 ? '' : ` Runs with names like it: ${near.join(', ')}.`;
-  const trained = `${recipe ?? (data === undefined ? usualRecipes.mnist : 'a model')} on ${data ?? 'MNIST'}`;
+  const trained = `${recipe ?? (data === undefined ? 'a GAN' : 'a model')} on ${data ?? 'MNIST'}`;
   return `${runDir ?? 'The directory runs/'} holds no run yet: starting a new one, which trains ${trained}.${meant}`;
 }
 

@@ -16,9 +16,12 @@ export interface Batch {
 /** A batch grows only while an epoch keeps this many updates: a model learns less from fewer. */
 const fewestBatches = 128;
 
+/** Whether a recipe's defaults for GPUs hold. They belong together, so `--batch-size` drops them all. */
+export const takesGpuDefaults = ({ batchSize }: Options, devices: DeviceKind): boolean => devices === 'gpu' && batchSize === undefined;
+
 /** `samples`: of the data, once that is known. */
 export function batchOf(options: Options, recipe: Recipe, devices: DeviceKind, samples = 0): Batch {
-  const onGpu = devices === 'gpu' && options.batchSize === undefined ? recipe.onGpu : undefined;
+  const onGpu = takesGpuDefaults(options, devices) ? recipe.onGpu : undefined;
   let batchSize = options.batchSize ?? onGpu?.batchSize ?? recipe.batchSize;
   let shardCount =
     options.shards ?? (onGpu === undefined ? usualShardCount(batchSize) : Math.min(batchSize, onGpu.shards ?? fewestUsualShards));

@@ -14,13 +14,13 @@ import { type ClassOrder, createDetector, type Decision, type Detector, formatTo
 import type { Options } from '../options/option-table.ts';
 import type { Secret } from '../storage/run/privacy-secret.ts';
 import { tableChoicesOf } from '../training/data/open-data.ts';
-import { batchOf } from './batch.ts';
+import { batchOf, takesGpuDefaults } from './batch.ts';
 import type { About } from './config-file.ts';
 import { type Described, type Describing, givenPackedRows, givenSamples } from './given-data.ts';
 import { givenBase } from './initial-weights/bases.ts';
 import { partsOf } from './initial-weights/read.ts';
 import { fitToMemory } from './memory.ts';
-import { type EarlierStage, inheritSettings, readEarlierStage } from './second-stage/earlier-stage.ts';
+import { type EarlierStage, inheritSettings, namesSet, readEarlierStage } from './second-stage/earlier-stage.ts';
 import { inherit } from './second-stage/inherit.ts';
 import { createTrainingSplit, type TrainingSplit } from './training-split.ts';
 import { usualRecipe } from './usual-recipe.ts';
@@ -48,7 +48,7 @@ export function chooseRecipe(
 }
 
 async function storedRecipe(options: Options, { given }: About, say: Logger): Promise<ChosenRecipe> {
-  const definition = await openRecipe(options.recipe ?? usualRecipes.mnist);
+  const definition = await openRecipe(options.recipe ?? usualRecipes.denseMnist);
   return { ...definition.make(given), needs: needsOf(definition, given?.base), options, detector: createDetector(say) };
 }
 
@@ -63,7 +63,8 @@ async function newRecipe(flags: Options, say: Logger, devices: DeviceKind, secre
   try {
     const definition = await openRecipe(flags.recipe ?? (await usualRecipe(flags, base, data, say)));
     const needs = needsOf(definition, base);
-    const { given, ...described } = await describeFor(definition, { options: flags, needs, base, earlier, data, secret, say });
+    const options = withGpuSettings(flags, needs, devices);
+    const { given, ...described } = await describeFor(definition, { options, needs, base, earlier, data, secret, say });
     const loaded =
       given === undefined || base === undefined ? definition.make(given) : makeOnBase(definition, given, base, flags.initFrom!);
     checkOptionsApply(described.options, loaded, needs);
@@ -75,6 +76,13 @@ async function newRecipe(flags: Options, say: Logger, devices: DeviceKind, secre
   } finally {
     data.close();
   }
+}
+
+/** Puts the recipe's settings for GPUs before those of `--set`. As options, they reach config.json, and so a run with `--config`. */
+function withGpuSettings(options: Options, { settingsOnGpu = {} }: Needs, devices: DeviceKind): Options {
+  if (!takesGpuDefaults(options, devices) || options.initFrom !== undefined) return options;
+  const added = Object.entries(settingsOnGpu).filter(([name]) => !namesSet(options).includes(name));
+  return added.length === 0 ? options : { ...options, set: [...added.map((pair) => pair.join('=')), ...(options.set ?? [])] };
 }
 
 interface Known extends Pick<Describing, 'options' | 'needs' | 'secret' | 'say'> {

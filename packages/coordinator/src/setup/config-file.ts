@@ -32,7 +32,7 @@ interface Known extends Partial<Numerics> {
 
 export function configOf(options: Options, prepared: Prepared, { runId, initialSha256, backend, fingerprint }: Known): object {
   const { recipe, recipeFile, run, dataset, tokenizer, totalSteps } = prepared;
-  const { pictureSize, target, columns, precision, learningRate } = prepared.options;
+  const { set, pictureSize, target, columns, precision, learningRate } = prepared.options;
   const absolute = (path: string | undefined): string | undefined => (path === undefined ? undefined : resolve(path));
   // JSON leaves out what is undefined.
   return {
@@ -44,6 +44,7 @@ export function configOf(options: Options, prepared: Prepared, { runId, initialS
     privacySecret: absolute(options.privacySecret),
     metricsToken: absolute(options.metricsToken),
     initFrom: options.initFrom && absoluteSource(options.initFrom),
+    set,
     pictureSize,
     target,
     columns,

@@ -38,7 +38,7 @@ import { openHeldOut } from '../training/data/held-out.ts';
 import { type OpenData, openData, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import { findBases, firstNamedBase } from './initial-weights/bases.ts';
-import { type Batch, batchOf } from './batch.ts';
+import { type Batch, batchOf, takesGpuDefaults } from './batch.ts';
 import { chooseRecipe, type ChosenRecipe } from './choose-recipe.ts';
 import type { About } from './config-file.ts';
 import { shardOf } from './memory.ts';
@@ -134,11 +134,11 @@ function precisionOf({ options: { precision, execution, epsilon }, needs }: Chos
   return precision ?? (takesHalf ? 'half' : 'tf32');
 }
 
-/** Whether the run would have another batch or precision, or images of another size, on the other kind of device. */
+/** Whether the run would have another batch, other settings or another precision, or images of another size, on the other kind of device. */
 function dependsOnDevices(asked: Options, chosen: ChosenRecipe): boolean {
-  const { options, recipe } = chosen;
-  const hasOtherBatch = options.batchSize === undefined && recipe.onGpu !== undefined;
-  return hasOtherBatch || options.pictureSize !== asked.pictureSize || precisionOf(chosen, 'gpu') !== precisionOf(chosen, 'cpu');
+  const { options, recipe, needs } = chosen;
+  const hasGpuDefaults = takesGpuDefaults(options, 'gpu') && (recipe.onGpu ?? needs.settingsOnGpu) !== undefined;
+  return hasGpuDefaults || options.pictureSize !== asked.pictureSize || precisionOf(chosen, 'gpu') !== precisionOf(chosen, 'cpu');
 }
 
 function checkedBatch({ options, recipe }: ChosenRecipe, devices: DeviceKind, samples?: number): Batch {

@@ -1,9 +1,10 @@
 /** Chooses the recipe of a run without `--recipe`: the one that its pretrained model or its data calls for. */
 import { elementCount, type GivenBase, LockstepError, maximumFields, type Logger } from '@lockstep/shared';
-import { isLlamaFamily, usualRecipes } from '@lockstep/models';
+import { isLlamaFamily, isRemote, usualRecipes } from '@lockstep/models';
 import { type Dataset, describeData } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
 import { requestOf, tableChoicesOf } from '../training/data/open-data.ts';
+import { partsOf, readWeights } from './initial-weights/read.ts';
 import type { TrainingSplit } from './training-split.ts';
 
 export async function usualRecipe(options: Options, base: GivenBase | undefined, split: TrainingSplit, say: Logger): Promise<string> {
@@ -15,12 +16,22 @@ export async function usualRecipe(options: Options, base: GivenBase | undefined,
   if (isLlamaFamily(base?.config)) return chosen(usualRecipes.languageModel, `${initFrom} is a language model of the Llama family`);
   // A language model that is not implemented is refused by that recipe.
   if (String(base?.config['architectures']).endsWith('ForCausalLM')) return usualRecipes.languageModel;
-  if (data === undefined) return usualRecipes.mnist;
+  const forMnist = async (): Promise<string> =>
+    options.epsilon !== undefined || (await startsDense(initFrom)) ? usualRecipes.denseMnist : usualRecipes.mnist;
+  if (data === undefined) return forMnist();
   const choices = tableChoicesOf(options, true);
   const table = { ...choices, isPreferred: choices.target !== undefined };
   const { kind, why, usualRecipe: ofMedium } = await describeData(data, { ...requestOf(options, 'train'), table }, split.detector);
   const name = kind === 'media' ? ofMedium! : kind === 'text' ? usualRecipes.text : recipeForFields(await split.open(options), kind);
-  return chosen(name, `${data} holds ${why}`);
+  return chosen(name === usualRecipes.mnist ? await forMnist() : name, `${data} holds ${why}`);
+}
+
+/** Whether `--init-from` names weights without a convolution, such as a generator that `gan` has exported. */
+async function startsDense(initFrom: string | undefined): Promise<boolean> {
+  if (initFrom === undefined || isRemote(partsOf(initFrom).place)) return false;
+  // Weights that cannot be read are refused later, in the terms of the chosen recipe.
+  const given = await readWeights(initFrom, [partsOf(initFrom).named ?? ''], () => {}).catch(() => undefined);
+  return given !== undefined && [...given.networks.values()].flat().every(({ shape }) => shape.length <= 2);
 }
 
 function recipeForFields({ source, fields, unusable = [] }: Dataset, kind: 'pictures' | 'numbers'): string {

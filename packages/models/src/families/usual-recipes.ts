@@ -1,7 +1,9 @@
 /** The built-in recipe for each task, which a run without `--recipe` gets. */
 export const usualRecipes = {
   /** MNIST, and images of its size. */
-  mnist: 'gan',
+  mnist: 'conv-gan',
+  /** For runs and weights that began with it, and for private runs: a gradient penalty would have them clipped one sample at a time. */
+  denseMnist: 'gan',
   images: 'pictures',
   /** Only advised: it downloads a base. */
   fewImages: 'stylegan',

@@ -11,6 +11,12 @@ export function checkNeeds({ needs, settings = {} }: Partial<RecipeFunction>, su
   const method = z.custom((value) => typeof value === 'function', 'it must be a function');
   const schema = z.strictObject({
     halfPrecision: z.boolean(),
+    settingsOnGpu: z
+      .record(z.string(), z.unknown())
+      .refine(
+        (values) => Object.entries(values).every(([name, value]) => typeof value === typeof settings[name]),
+        'each must have the name and the type of a setting',
+      ),
     classes: z.boolean(),
     target: z.union([z.boolean(), setting('string')]),
     columns: z.union([z.boolean(), z.literal('counts')]),

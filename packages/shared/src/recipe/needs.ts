@@ -20,6 +20,8 @@ export interface Needs<S extends Settings = Settings> {
   readonly untrainedTokens?: keyof S & string;
   /** On GPUs, the recipe trains with `--precision half` unless another is given. */
   readonly halfPrecision?: boolean;
+  /** Other defaults of settings, such as a larger width, where the recipe's `onGpu` holds and no `--init-from` gives the model its size. */
+  readonly settingsOnGpu?: Partial<S>;
   /** The memory of a worker. A run that would not fit is refused before any weights are downloaded. */
   readonly memory?: MemoryNeed;
 }

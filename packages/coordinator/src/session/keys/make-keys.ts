@@ -31,7 +31,7 @@ const usage = {
   name: 'coordinator keys',
   purpose: 'Makes keys, with which a coordinator and its workers recognize each other and encrypt their messages.',
   examples: [
-    ['coordinator keys', 'make keys/coordinator.key, keys/worker.key and the list keys/authorized-workers'],
+    ['coordinator keys', 'make keys/ with coordinator.key, worker.key and authorized-workers'],
     ['coordinator keys --worker host-1 host-2', 'make one more key for each of two hosts, which can be revoked one by one'],
   ],
 } as const;

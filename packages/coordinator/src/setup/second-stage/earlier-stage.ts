@@ -60,8 +60,9 @@ export async function inheritOptions(options: Options, say: Logger): Promise<Opt
       `The run ${options.initFrom} was private, and this one is not: nothing protects its data. --epsilon gives it a budget of its own.`,
       true,
     );
-  // No recipe and no data mean MNIST, if the earlier recipe is the one for it.
-  const takesData = options.recipe === undefined && options.data === undefined && earlier.recipe !== usualRecipes.mnist;
+  // No recipe and no data mean MNIST, if the earlier recipe is a default for it.
+  const isForMnist = earlier.recipe === usualRecipes.mnist || earlier.recipe === usualRecipes.denseMnist;
+  const takesData = options.recipe === undefined && options.data === undefined && !isForMnist;
   const isSamePlace = takesData || (options.data !== undefined && resolve(options.data) === earlier.data);
   const names = ['recipe', ...(takesData ? (['data'] as const) : []), ...(isSamePlace ? readingOptions : [])] as const;
   const usual = defaultsOf(optionTable);

@@ -2,8 +2,7 @@
  * A GAN of dense layers that draws cleaner digits than `gan`:
  *
  * - Its discriminator has a gradient penalty, on real and on generated images (Mescheder, Geiger & Nowozin, ICML 2018). Without it, the
- *   discriminator may reward single bright pixels, which the generator then draws as speckle. The penalty needs second derivatives, which
- *   TensorFlow.js has for dense layers, but not for convolutions.
+ *   discriminator may reward single bright pixels, which the generator then draws as speckle.
  * - Images are drawn with a moving average of the generator's weights, which evens out the random part of its updates.
  */
 import { defineRecipe, elementCount, type Scalar, type Tensor, type Tf } from '@lockstep/shared';

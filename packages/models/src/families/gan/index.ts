@@ -1,6 +1,8 @@
 /** Generative adversarial networks. */
+import type { RecipeFunction } from '@lockstep/shared';
 import { type Family, madeBy } from '../family.ts';
 import { conditionalGan } from './conditional-gan.ts';
+import { convGan } from './conv-gan.ts';
 import { dcgan } from './dcgan.ts';
 import { denseGan } from './dense-gan.ts';
 import { gan } from './gan.ts';
@@ -32,6 +34,14 @@ const convolutional = madeBy('dcgan', dcgan, { dcgan: 64 });
 const critic = madeBy('wgan-gp', wganGp, { 'wgan-gp': 512 });
 
 export const gans: Family = {
-  recipes: { ...dense.recipes, ...convolutional.recipes, ...critic.recipes, 'conditional-gan': conditionalGan, 'dense-gan': denseGan },
+  recipes: {
+    ...dense.recipes,
+    ...convolutional.recipes,
+    ...critic.recipes,
+    'conditional-gan': conditionalGan,
+    'dense-gan': denseGan,
+    // Its settings have fixed types, and `RecipeFunction` takes any.
+    'conv-gan': convGan as unknown as RecipeFunction,
+  },
   made: { ...dense.made, ...convolutional.made, ...critic.made },
 };
