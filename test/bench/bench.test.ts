@@ -107,7 +107,7 @@ test('a mistake on the command line gives one sentence and exit code 2', async (
     [['--repeats', '0'], /--repeats takes whole numbers from 1 to 100, not '0'/],
     [
       ['--recipe', 'vae'],
-      /--recipe takes gan-seed, dcgan, pictures-32, captions-32, pictures-64, stylegan, llama, which the PyTorch peer has too, not 'vae'/,
+      /--recipe takes conv-gan, gan-seed, dcgan, pictures-32, captions-32, pictures-64, stylegan, llama, which the PyTorch peer has too, not 'vae'/,
     ],
     [['--backends', 'cuda'], /--backends takes wasm, tensorflow, tensorflow-eager/],
     [['--carriers', 'pigeon'], /--carriers takes shm, inline-ipc, inline-tcp/],

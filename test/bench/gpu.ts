@@ -27,9 +27,21 @@ import { flagsFor } from './subjects.ts';
  * Steps of the warm-up, and of a repeat: seconds of processor time, which Linux counts in hundredths. With three repeats, those of `gan`
  * are about a run with the defaults.
  */
-const subjects = { gan: 450, 'pictures-64': 150, gpt: 50, gpt2: 5, llama: 2, '1b': 8, '1b-xla': 8, '8b': 3, '8b-xla': 3 } as const;
+const subjects = {
+  'conv-gan': 450,
+  gan: 450,
+  'pictures-64': 150,
+  gpt: 50,
+  gpt2: 5,
+  llama: 2,
+  '1b': 8,
+  '1b-xla': 8,
+  '8b': 3,
+  '8b-xla': 3,
+} as const;
 type Subject = keyof typeof subjects;
-const quickOnes: readonly Subject[] = ['gan', 'pictures-64', 'gpt', '1b'];
+const isMnistGan = (subject: Subject): boolean => subject === 'conv-gan' || subject === 'gan';
+const quickOnes: readonly Subject[] = ['conv-gan', 'pictures-64', 'gpt', '1b'];
 /** The subjects that are LoRA on a Llama of a published size. They are measured on one GPU, beside PEFT. */
 const largeModels: Partial<Record<Subject, { readonly size: keyof typeof shapes; readonly execution: Execution }>> = {
   '1b': { size: '1b', execution: 'graph' },
@@ -92,8 +104,8 @@ async function compare(
   const isWanted = (each: Subject): boolean => options.rows?.includes(each) ?? (!options.quick || quickOnes.includes(each));
   for (const subject of offered.filter(isWanted)) {
     const known: { modelled?: Modelled } = {};
-    // The MNIST GAN keeps the star with several workers, so it is measured in both ways.
-    const topologiesOf = (workers: number): string[] => (subject === 'gan' && workers > 1 ? ['auto', 'mesh'] : ['auto']);
+    // The MNIST GANs keep the star with several workers, so they are measured in both ways.
+    const topologiesOf = (workers: number): string[] => (isMnistGan(subject) && workers > 1 ? ['auto', 'mesh'] : ['auto']);
     const rows = (options.workers ?? (subject in largeModels ? [1] : [1, 4])).flatMap((workers) =>
       topologiesOf(workers).map((topology) => ({ workers, topology })),
     );
@@ -139,7 +151,7 @@ async function compare(
 }
 
 async function flagsOfSubject(subject: Subject, directory: string): Promise<string[]> {
-  if (subject === 'gan') return [];
+  if (isMnistGan(subject)) return flagsOf({ recipe: subject });
   const large = largeModels[subject];
   if (large !== undefined) {
     const [model, data] = [await writeEmptyLlama(join(directory, 'model'), shapes[large.size]), join(directory, 'chats.jsonl')];

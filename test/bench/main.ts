@@ -57,7 +57,8 @@ ${Object.entries(benchmarks)
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
                      large [star,checkpoints,mesh], or models of gpu
-  --recipe NAME      what training, strong and profile train: gan-seed, dcgan, pictures-32, captions-32, pictures-64 or stylegan; for training also llama [gan-seed]
+  --recipe NAME      what training, strong and profile train: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
+                     pictures-64 or stylegan; for training also llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
                      tensorflow-star and tensorflow-mesh with that --topology [wasm,tensorflow]
   --carriers NAMES   ways for tensors to travel [shm,inline-ipc,inline-tcp]

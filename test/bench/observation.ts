@@ -21,7 +21,7 @@ import { type Contestant, type Measured, type Skip, skipNotes, takeTurns } from 
 /** Steps before measuring begins; there are fewer where few are measured, for a short look. */
 const warmUpSteps = 1200;
 /** How often Prometheus reads each path of the coordinator, as deploy/prometheus/prometheus.yaml has it. */
-const readEveryMs = { '/metrics': 5_000, '/sd': 15_000 } as const;
+const readEveryMs = { '/metrics': 2_000, '/sd': 1_000 } as const;
 /** How often pages are read while Node still compiles the code that answers. The coordinator keeps an answer for 250 ms. */
 const warmUpReadEveryMs = 300;
 /** Time that a live page has to open, when it is told everything once. */

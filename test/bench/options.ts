@@ -72,7 +72,7 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
     computeMs: whole('--compute-ms', values['compute-ms'] ?? '2', maximum.computeMs),
     speeds: (values.speeds ?? '100,1000').split(',').map((each) => whole('--speeds', each, maximum.speed)),
     rows: values.rows?.split(','),
-    recipe: recipe(values.recipe ?? 'gan-seed'),
+    recipe: recipe(values.recipe ?? 'conv-gan'),
     backends: (values.backends ?? 'wasm,tensorflow').split(',').map(backend),
     carriers: values.carriers?.split(',').map(carrier) ?? carriers,
     python: values.python ?? 'python3',

@@ -42,7 +42,7 @@ export interface DdpRun {
   /**
    * The network that PyTorch trains. `large` is that of large-recipe.ts, of this width; images of `pictures` and `captions` have this side.
    */
-  readonly recipe: 'gan' | 'gan-seed' | 'dcgan' | 'large' | 'pictures' | 'captions' | 'stylegan' | 'llama';
+  readonly recipe: 'conv-gan' | 'gan' | 'gan-seed' | 'dcgan' | 'large' | 'pictures' | 'captions' | 'stylegan' | 'llama';
   readonly width?: number;
   readonly side?: number;
   readonly workers: number;

@@ -15,6 +15,7 @@ export interface Subject {
 }
 
 export const subjects = {
+  'conv-gan': { about: 'the default GAN (conv-gan)', peer: { recipe: 'conv-gan' } },
   'gan-seed': { about: 'the seed GAN', peer: { recipe: 'gan-seed' } },
   dcgan: { about: 'the convolutional GAN (dcgan)', peer: { recipe: 'dcgan' } },
   'pictures-32': { about: 'the diffusion model (pictures), 32 x 32 in colour,', peer: { recipe: 'pictures', side: 32 } },

@@ -64,7 +64,7 @@ async function compare(
     measured.length === 0 ? [] : [rateTable(measured, workers), ratioTable(measured, workers), efficiencyTable(measured, workers)];
   return {
     // Each recipe's tables have a place of their own in the document.
-    name: options.recipe === 'gan-seed' ? name : `${name}-${options.recipe}`,
+    name: options.recipe === 'conv-gan' ? name : `${name}-${options.recipe}`,
     title,
     tables: tables.filter(({ rows }) => rows.length > 0),
     notes: [...(typeof pyTorch === 'string' ? [] : [`PyTorch ${pyTorch.version}.`]), ...skipNotes(skipped)],

@@ -1,6 +1,6 @@
 """A network in PyTorch, data-parallel with DistributedDataParallel: what `npm run bench -- training` and `npm run test:gpu` compare Lockstep with.
 
-The same work as Lockstep's recipe `gan`, `gan-seed` or `dcgan`: architecture, losses (from logits, non-saturating), optimizer, 128 images a
+The same work as Lockstep's recipe `conv-gan`, `gan`, `gan-seed` or `dcgan`: architecture, losses (from logits, non-saturating), optimizer, 128 images a
 worker, one process a worker with one thread each, MNIST drawn without replacement, fresh noise for each phase. `large` is the autoencoder of
 `large-recipe.ts`, and `pictures` and `captions` the recipe `pictures`, for random pixels of `--side` x `--side` in colour, with classes or captions; `stylegan` is that recipe, for 64 x 64. On CPUs gradients are summed by Gloo, in float32; with `--device cuda` by NCCL, one GPU for each worker, and products are
 in TF32, as Lockstep's are there unless a run says otherwise.
@@ -87,7 +87,45 @@ def dcgan(width=64):
     return generator, discriminator
 
 
+class ConvGenerator(nn.Module):
+    def __init__(self, width):
+        super().__init__()
+        self.mapping = nn.Sequential(nn.Linear(NOISE, 128), nn.LeakyReLU(0.3))
+        self.seed = nn.Sequential(nn.Linear(128 + NOISE, 49 * 2 * width), nn.LeakyReLU(0.3))
+        self.up = nn.Sequential(
+            nn.ConvTranspose2d(2 * width, width, 4, stride=2, padding=1),
+            nn.LeakyReLU(0.3),
+            nn.ConvTranspose2d(width, 1, 4, stride=2, padding=1),
+            nn.Tanh(),
+        )
+
+    def forward(self, noise):
+        grid = self.seed(torch.cat([self.mapping(noise), noise], 1))
+        # The permuted view has its channels last, without a copy.
+        return self.up(grid.view(len(noise), 7, 7, -1).permute(0, 3, 1, 2))
+
+
+class ConvDiscriminator(nn.Module):
+    def __init__(self, width):
+        super().__init__()
+        self.down = nn.Sequential(
+            nn.Conv2d(1, width, 4, stride=2, padding=1),
+            nn.LeakyReLU(0.3),
+            nn.Conv2d(width, 2 * width, 4, stride=2, padding=1),
+            nn.LeakyReLU(0.3),
+        )
+        self.head = dense_stack([49 * 2 * width, 128, 128, 1], None, 0.3)
+
+    def forward(self, images):
+        return self.head(self.down(images).permute(0, 2, 3, 1).flatten(1))
+
+
 RECIPES = {
+    "conv-gan": {
+        "networks": lambda: (ConvGenerator(16), ConvDiscriminator(16)),
+        "adam": {"lr": 2.5e-3, "betas": (0.0, 0.9)},
+        "shape": (1, 28, 28),
+    },
     "gan": {"networks": lambda: gan(0.2), "adam": {"lr": 1e-3, "betas": (0.5, 0.999)}, "shape": (PIXELS,)},
     "gan-seed": {"networks": gan, "adam": {"lr": 1e-4, "betas": (0.9, 0.999)}, "shape": (PIXELS,)},
     "large": {
@@ -143,6 +181,9 @@ class Gan(Trainer):
     def noise(self):
         return torch.randn(self.batch, NOISE, device=self.device)
 
+    def discriminator_loss(self, discriminator, real, fake):
+        return softplus(-discriminator(real)).mean() + softplus(discriminator(fake)).mean()
+
     def step(self):
         plain_generator, plain_discriminator = self.plain
         generator, discriminator = self.replicas
@@ -150,7 +191,7 @@ class Gan(Trainer):
         with torch.no_grad():
             fake = plain_generator(self.noise())
         discriminator_adam.zero_grad(set_to_none=True)
-        discriminator_loss = softplus(-discriminator(self.real())).mean() + softplus(discriminator(fake)).mean()
+        discriminator_loss = self.discriminator_loss(discriminator, self.real(), fake)
         discriminator_loss.backward()
         discriminator_adam.step()
 
@@ -164,6 +205,27 @@ class Gan(Trainer):
         for parameter in frozen:
             parameter.requires_grad_(True)
         return discriminator_loss.detach(), generator_loss.detach()
+
+
+class ConvGan(Gan):
+    """Adds the R1 penalty, and the moving average of the generator."""
+
+    def __init__(self, *args):
+        super().__init__(*args)
+        self.weights = [each.detach() for each in self.plain[0].parameters()]
+        self.average = [each.clone() for each in self.weights]
+
+    def discriminator_loss(self, discriminator, real, fake):
+        real_logits = discriminator(real.requires_grad_())
+        (slope,) = torch.autograd.grad(real_logits.sum(), real, create_graph=True)
+        # The last backward pass need not reach the images.
+        real.requires_grad_(False)
+        return softplus(-real_logits).mean() + softplus(discriminator(fake)).mean() + 0.5 * slope.square().sum() / len(real)
+
+    def step(self):
+        losses = super().step()
+        torch._foreach_lerp_(self.average, self.weights, 0.001)
+        return losses
 
 
 class Autoencoder(Trainer):
@@ -226,7 +288,7 @@ class StyleGan(Pictures):
         return (loss.detach(),)
 
 
-TRAINERS = {"large": Autoencoder, "pictures": Pictures, "captions": Captions, "stylegan": StyleGan}
+TRAINERS = {"conv-gan": ConvGan, "large": Autoencoder, "pictures": Pictures, "captions": Captions, "stylegan": StyleGan}
 
 
 def work(rank, options, rendezvous):
