@@ -23,7 +23,7 @@ async function plan(args: string[], devices: DeviceKind, base?: Base) {
 }
 
 const small = { recipe: 'conv-gan', batchSize: 128, width: 16, depth: 0 };
-const large = { recipe: 'conv-gan', batchSize: 8192, width: 64, depth: 1 };
+const large = { recipe: 'conv-gan', batchSize: 8192, width: 32, depth: 1 };
 
 test('GPUs get the larger size, as far as no flag says otherwise', async () => {
   assert.deepEqual((await plan([], 'cpu')).size, small);

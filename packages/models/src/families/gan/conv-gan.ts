@@ -27,7 +27,7 @@ const kernelInitializer = 'heNormal';
 const strided = { kernelSize: 4, strides: 2, padding: 'same', kernelInitializer } as const;
 const unstrided = { kernelSize: 3, padding: 'same', kernelInitializer } as const;
 
-export const convGan = defineRecipe(recipeFor, { width: 16, depth: 0 }, { settingsOnGpu: { width: 64, depth: 1 } });
+export const convGan = defineRecipe(recipeFor, { width: 16, depth: 0 }, { settingsOnGpu: { width: 32, depth: 1 } });
 
 function recipeFor({ real, samples, settings }: Given<Size>): Recipe {
   checkSize(settings);
@@ -41,7 +41,7 @@ function recipeFor({ real, samples, settings }: Given<Size>): Recipe {
     batchSize: 128,
     topology: 'star',
     epochs,
-    onGpu: { batchSize: gpuBatchSize, epochs: (2 * epochs * gpuBatchSize) / 128 },
+    onGpu: { batchSize: gpuBatchSize, epochs: (3 * epochs * gpuBatchSize) / 128 },
     real: { shape: [elementCount(shape)], range: [-1, 1] },
     inputs: { z: { shape: [noiseLength], distribution: 'normal' } },
     networks: { generator: (tf) => generator(tf, settings, shape), discriminator: (tf) => discriminator(tf, settings, shape) },
