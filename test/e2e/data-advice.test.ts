@@ -123,7 +123,7 @@ const cases: Readonly<Record<string, Case>> = {
   },
   'several sets of IDX files': {
     files: { 'emnist-digits-train-images-idx3-ubyte': digits(2), 'emnist-letters-train-images-idx3-ubyte': digits(3) },
-    outcomes: ['gan 2+0'],
+    outcomes: ['conv-gan 2+0'],
   },
   'several .npz files': { files: { 'a.npz': points(2), 'b.npz': points(3) }, outcomes: ['points 2+0'] },
   'several .npz files for a split': { files: { 'train-1.npz': points(2), 'train-2.npz': points(3) }, outcomes: ['points 3+0'] },
