@@ -36,7 +36,7 @@ export interface Suite {
 /** `.ci/run` may take this long, so that a machine that is 1.6 times slower stays within half an hour. */
 export const budgetSeconds = 1080;
 /** Installation, checks and the site take this long. They wait for CUDA, and optional installations run meanwhile. */
-export const setupSeconds = 215;
+export const setupSeconds = 235;
 
 const e2e = (names: string): string[] => names.split(' ').map((name) => `test/e2e/${name}.test.ts`);
 /** Returns the folders with these names in a package's sources. */
@@ -44,7 +44,7 @@ const sources = (name: string, folders: string): string[] => folders.split(' ').
 
 export const npmTest: Suite = {
   name: 'npm-test',
-  seconds: 200,
+  seconds: 215,
   tests: [
     'packages/',
     'test/gate/',
