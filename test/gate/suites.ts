@@ -69,15 +69,15 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'main-job',
-    seconds: 235,
+    seconds: 195,
     tests: ['test/gpu/stand-in/machines.test.ts', 'test/monitoring/real.test.ts', 'test/native/main-job.test.ts'],
     covers: 'always',
     needs: ['cuda', 'grafana', 'native', 'prometheus'],
   },
-  { name: 'readme', seconds: 110, tests: e2e('readme'), covers: ['README.md', 'docs/reference/cli.md', 'examples/'], needs: [] },
+  { name: 'readme', seconds: 135, tests: e2e('readme'), covers: ['README.md', 'docs/reference/cli.md', 'examples/'], needs: [] },
   {
     name: 'lifecycle',
-    seconds: 90,
+    seconds: 215,
     tests: e2e('audit chaos dead-output exit-codes faults gpus leftovers lifecycle mirror resume stragglers'),
     covers: [
       ...sources('coordinator', 'session storage commands/chaos'),
@@ -89,7 +89,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'data',
-    seconds: 120,
+    seconds: 95,
     tests: [
       ...e2e('colour data-advice data-fields data-formats large-inputs media own-data tables tables-as-they-are text understood-data'),
       'packages/coordinator/src/training/data/open-data.test.ts',
@@ -99,14 +99,14 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'native',
-    seconds: 165,
+    seconds: 190,
     tests: ['test/native/'],
     covers: [...sources('tensorflow', 'backends binding installer store'), ...sources('worker', 'compute')],
     needs: ['native'],
   },
   {
     name: 'network',
-    seconds: 65,
+    seconds: 175,
     tests: e2e('damaged-link keys mesh other-host proxy slow-link team wire'),
     covers: [
       ...sources('shared', 'protocol protocol/transport'),
@@ -117,14 +117,14 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'commands',
-    seconds: 70,
+    seconds: 75,
     tests: e2e('chosen-run export sample sample-numbers sample-text state-export tensorboard trace'),
     covers: sources('coordinator', 'commands reporting'),
     needs: [],
   },
   {
     name: 'numerics',
-    seconds: 80,
+    seconds: 105,
     tests: ['test/numerics/', 'test/layers/'],
     covers: [
       'packages/models/',
@@ -137,7 +137,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'faults',
-    seconds: 100,
+    seconds: 135,
     tests: ['test/faults/', 'test/fuzz/'],
     covers: [
       'test/simulation/',
@@ -149,7 +149,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'language-models',
-    seconds: 100,
+    seconds: 80,
     tests: e2e('chats export-language-model fine-tuning gguf-base preferences published-weights second-stage'),
     covers: [
       ...sources('models', 'bases export families/llama formats hub'),
@@ -160,14 +160,14 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'options',
-    seconds: 45,
+    seconds: 50,
     tests: e2e('bad-input config recipe-errors searched-once'),
     covers: [...sources('coordinator', 'options setup'), ...sources('worker', 'options'), ...sources('shared', 'program')],
     needs: [],
   },
   {
     name: 'stand-in',
-    seconds: 100,
+    seconds: 120,
     tests: ['test/gpu/'],
     covers: [
       'packages/tensorflow/cuda/',
@@ -179,7 +179,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'recipes',
-    seconds: 120,
+    seconds: 125,
     tests: ['test/e2e/'],
     covers: [
       'packages/coordinator/',
@@ -191,7 +191,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'conformance',
-    seconds: 55,
+    seconds: 60,
     tests: ['test/conformance/', 'test/webgpu/'],
     covers: [
       'packages/data/',
@@ -203,7 +203,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'installation',
-    seconds: 90,
+    seconds: 130,
     tests: e2e('one-package packages public-examples tutorial'),
     covers: [
       'package.json',
@@ -217,7 +217,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'monitoring',
-    seconds: 25,
+    seconds: 10,
     tests: ['test/monitoring/', 'test/browser/grafana-panels.test.ts'],
     covers: [
       'deploy/',
@@ -229,7 +229,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'browser',
-    seconds: 65,
+    seconds: 80,
     tests: ['test/browser/'],
     covers: [
       ...sources('coordinator', 'reporting/live reporting/page'),
@@ -240,35 +240,35 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'privacy',
-    seconds: 45,
+    seconds: 135,
     tests: e2e('privacy privacy-audit privacy-neighbours'),
     covers: [...sources('coordinator', 'training/privacy'), ...sources('data', 'tables')],
     needs: [],
   },
   {
     name: 'onnx',
-    seconds: 80,
+    seconds: 90,
     tests: ['test/onnx/'],
     covers: [...sources('tensorflow', 'onnx'), ...sources('coordinator', 'commands/exporting')],
     needs: ['chromium', 'native', 'onnxruntime'],
   },
   {
     name: 'clusters',
-    seconds: 30,
+    seconds: 60,
     tests: ['test/clusters/'],
     covers: ['deploy/', ...sources('coordinator', 'commands/slurm')],
     needs: ['iproute2', 'slurm'],
   },
   {
     name: 'systems',
-    seconds: 95,
+    seconds: 100,
     tests: ['test/systems/'],
     covers: ['packages/shared/src/program/system.ts', 'scripts/systems.sh', ...sources('shared', 'disk'), ...sources('data', 'media')],
     needs: ['native', 'systems'],
   },
   {
     name: 'learning',
-    seconds: 40,
+    seconds: 45,
     tests: ['test/long/', 'test/bench/', 'test/quality/'],
     covers: ['examples/', ...sources('models', 'families')],
     needs: ['native', 'prometheus'],
@@ -281,7 +281,7 @@ export const suites: readonly Suite[] = [
  */
 export const slowFiles: Readonly<Record<string, number>> = {
   'test/native/main-job.test.ts': 450,
-  'test/e2e/readme.test.ts': 435,
+  'test/e2e/readme.test.ts': 530,
   'test/gpu/stand-in/recipes.test.ts': 255,
   'test/e2e/packages.test.ts': 185,
   'test/browser/drawing-page.test.ts': 165,

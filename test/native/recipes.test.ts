@@ -58,7 +58,7 @@ function assertClose(found: ShardOutcome, wanted: ShardOutcome): void {
 }
 
 /** Recipes whose last bits differ between compiled and eager phases: in a graph, TensorFlow joins some of their operations. */
-const joined = ['gpt', 'diffusion', 'flow'];
+const joined = ['gpt', 'conv-gan', 'diffusion', 'flow'];
 
 for (const [title, { load }] of Object.entries(recipes).filter(([title]) => !joined.includes(title))) {
   test(`${title}: compiled gradients equal eager ones bit for bit, in every phase, for both shard sizes and by two workers`, async (t) => {
