@@ -135,7 +135,8 @@ async function compare(
     return [nameOf(each), ms(busySeconds(costs, shape)), ms(seconds), whole(batchSize / seconds), speedUp, ofPeer];
   });
   return {
-    name,
+    // The tables of a single model have a place of their own in the document.
+    name: options.rows?.length === 1 ? `${name}-${options.rows[0]}` : name,
     title,
     tables: [
       {
