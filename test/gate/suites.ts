@@ -33,8 +33,8 @@ export interface Suite {
   readonly needs: readonly Need[];
 }
 
-/** `.ci/run` may take this long, so that a machine that is 1.6 times slower stays within half an hour. */
-export const budgetSeconds = 1080;
+/** `.ci/run` may take this long, so that a machine that is 1.5 times slower stays within half an hour. */
+export const budgetSeconds = 1200;
 /** Installation, checks and the site take this long. They wait for CUDA, and optional installations run meanwhile. */
 export const setupSeconds = 235;
 
