@@ -1,4 +1,5 @@
-// Compiles the packages and bundles the pages: `npm run build`, and the first start of a bin in a fresh checkout.
+// Compiles the packages and bundles the pages: `npm run build`, and the first start of a bin in a
+// fresh checkout.
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -12,25 +13,39 @@ if (!existsSync(join(root, 'node_modules/esbuild'))) {
 }
 const { build } = await import('esbuild');
 await import('./link-packages.mjs');
-const compiler = join(dirname(createRequire(import.meta.url).resolve('typescript/package.json')), 'bin', 'tsc');
-const packages = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'].map((name) => `packages/${name}`);
+const compiler = join(
+  dirname(createRequire(import.meta.url).resolve('typescript/package.json')),
+  'bin',
+  'tsc',
+);
+const packages = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'].map(
+  (name) => `packages/${name}`,
+);
 // Types are checked by `npm run check`: here that would take two thirds of the time.
-const { status } = spawnSync(process.execPath, [compiler, '-b', '--noCheck', ...packages], { cwd: root, stdio: ['ignore', 2, 2] });
+const { status } = spawnSync(process.execPath, [compiler, '-b', '--noCheck', ...packages], {
+  cwd: root,
+  stdio: ['ignore', 2, 2],
+});
 if (status !== 0) {
   console.error('Lockstep could not be compiled: see the messages above.');
   process.exit(1);
 }
 
 /**
- * What Node loads of each package: few files, since a program of two hundred takes half a second of a core to load. They lie as deep as the
- * folders of src, so that what a module finds beside itself, or in its package, is where it was. Other packages stay outside: so there is one
- * of each in a process, and one LockstepError.
+ * What Node loads of each package: few files, since a program of two hundred takes half a second of
+ * a core to load. They lie as deep as the folders of src, so that what a module finds beside
+ * itself, or in its package, is where it was. Other packages stay outside: so there is one of each
+ * in a process, and one LockstepError.
  */
 const programs = {
   shared: { index: 'index', thread: 'numbers/threads/thread' },
   data: { index: 'index' },
   models: { index: 'index', authoring: 'recipes/authoring' },
-  tensorflow: { index: 'index', 'lockstep-native': 'installer/main', 'train-one-step': 'installer/train-one-step' },
+  tensorflow: {
+    index: 'index',
+    'lockstep-native': 'installer/main',
+    'train-one-step': 'installer/train-one-step',
+  },
   coordinator: { index: 'index', main: 'main', 'data-thread': 'training/data/data-thread' },
   worker: {
     main: 'main',
@@ -39,20 +54,40 @@ const programs = {
   },
 };
 for (const [name, files] of Object.entries(programs)) {
-  const entryPoints = Object.entries(files).map(([out, file]) => ({ out, in: join(root, 'packages', name, 'src', `${file}.ts`) }));
+  const entryPoints = Object.entries(files).map(([out, file]) => ({
+    out,
+    in: join(root, 'packages', name, 'src', `${file}.ts`),
+  }));
   const outdir = join(root, 'packages', name, 'dist/bundle');
-  const node = { platform: 'node', target: 'node20', format: 'esm', splitting: true, packages: 'external' };
-  const { metafile } = await build({ bundle: true, ...node, entryPoints, outdir, metafile: true, sourcemap: true, sourcesContent: false });
+  const node = {
+    platform: 'node',
+    target: 'node20',
+    format: 'esm',
+    splitting: true,
+    packages: 'external',
+  };
+  const { metafile } = await build({
+    bundle: true,
+    ...node,
+    entryPoints,
+    outdir,
+    metafile: true,
+    sourcemap: true,
+    sourcesContent: false,
+  });
   // Parts have a hash in their names: those of earlier builds would add up.
   const written = Object.keys(metafile.outputs).map((file) => basename(file));
   removeOthers(outdir, written);
-  const [sources, declarations] = ['src', 'dist'].map((folder) => join(root, 'packages', name, folder));
+  const [sources, declarations] = ['src', 'dist'].map((folder) =>
+    join(root, 'packages', name, folder),
+  );
   for (const file of readdirSync(declarations, { recursive: true }))
     if (file.endsWith('.d.ts') && !existsSync(join(sources, file.replace('.d.ts', '.ts'))))
       rmSync(join(declarations, file), { force: true });
 }
 
-// The manual, for who has installed the packages: sentences lead there (packages/shared/src/program/manual.ts). Decisions and pictures stay here.
+// The manual, for who has installed the packages: sentences lead there
+// (packages/shared/src/program/manual.ts). Decisions and pictures stay here.
 const parts = ['start', 'guides', 'reference'];
 for (const part of parts) {
   const manual = join(root, 'packages/shared/docs', part);
@@ -65,15 +100,26 @@ removeOthers(join(root, 'packages/shared/docs'), parts);
 
 const require = createRequire(join(root, 'packages/worker/package.json'));
 const settings = { bundle: true, minify: true, target: 'es2023', logLevel: 'warning' };
-const folders = (name, folder) => [join(root, 'packages', name, 'src', folder), join(root, 'packages', name, 'dist', folder)];
+const folders = (name, folder) => [
+  join(root, 'packages', name, 'src', folder),
+  join(root, 'packages', name, 'dist', folder),
+];
 
 const [page, outdir] = folders('coordinator', 'reporting/page');
-await build({ ...settings, entryPoints: ['page.ts', 'page.css'].map((name) => join(page, name)), outdir });
+await build({
+  ...settings,
+  entryPoints: ['page.ts', 'page.css'].map((name) => join(page, name)),
+  outdir,
+});
 for (const name of ['page.html', 'icon.svg']) copyFileSync(join(page, name), join(outdir, name));
 // Its licence wants to go where it goes.
-copyFileSync(createRequire(join(page, 'page.ts')).resolve('uplot/LICENSE'), join(outdir, 'uplot-LICENSE.txt'));
+copyFileSync(
+  createRequire(join(page, 'page.ts')).resolve('uplot/LICENSE'),
+  join(outdir, 'uplot-LICENSE.txt'),
+);
 
-// What `coordinator export` puts beside a model. Of `shared`, `models` and `data` it uses what is pure; the rest, and their packages, fall away.
+// What `coordinator export` puts beside a model. Of `shared`, `models` and `data` it uses what is
+// pure; the rest, and their packages, fall away.
 const [drawing, drawingOut] = folders('worker', 'drawing-page');
 const entryPoints = [
   ...['page.ts', 'page.css'].map((name) => ({ in: join(drawing, name), out: 'page' })),
@@ -91,7 +137,9 @@ const withoutReaders = {
   name: 'without-readers',
   setup: ({ onResolve }) =>
     onResolve({ filter: /^\./ }, ({ kind, importer }) =>
-      kind === 'dynamic-import' && importer.startsWith(join(root, 'packages/data')) ? { external: true } : undefined,
+      kind === 'dynamic-import' && importer.startsWith(join(root, 'packages/data'))
+        ? { external: true }
+        : undefined,
     ),
 };
 const drawn = await build({
@@ -104,13 +152,26 @@ const drawn = await build({
   conditions: ['source'],
   metafile: true,
 });
-const [needed] = Object.values(drawn.metafile.outputs).flatMap(({ imports }) => imports.filter(({ kind }) => kind === 'import-statement'));
-if (needed !== undefined) throw new Error(`The page beside an exported model imports '${needed.path}', which browsers cannot load.`);
-for (const name of ['page.html', 'icon.svg']) copyFileSync(join(drawing, name), join(drawingOut, name));
+const [needed] = Object.values(drawn.metafile.outputs).flatMap(({ imports }) =>
+  imports.filter(({ kind }) => kind === 'import-statement'),
+);
+if (needed !== undefined)
+  throw new Error(
+    `The page beside an exported model imports '${needed.path}', which browsers cannot load.`,
+  );
+for (const name of ['page.html', 'icon.svg'])
+  copyFileSync(join(drawing, name), join(drawingOut, name));
 const simd = 'tfjs-backend-wasm-simd.wasm';
-copyFileSync(join(dirname(require.resolve('@tensorflow/tfjs-backend-wasm')), simd), join(drawingOut, simd));
+copyFileSync(
+  join(dirname(require.resolve('@tensorflow/tfjs-backend-wasm')), simd),
+  join(drawingOut, simd),
+);
 
-/** What earlier builds left. Another build may be under way, such as that of a program's first start. */
+/**
+ * What earlier builds left. Another build may be under way, such as that of a program's first
+ * start.
+ */
 function removeOthers(directory, names) {
-  for (const name of readdirSync(directory)) if (!names.includes(name)) rmSync(join(directory, name), { force: true });
+  for (const name of readdirSync(directory))
+    if (!names.includes(name)) rmSync(join(directory, name), { force: true });
 }

@@ -1,9 +1,11 @@
 #!/usr/bin/env node
 /**
- * `npm run swiftshader`: a Vulkan driver that computes on the CPU, for tests of the backend `webgpu` on machines without a GPU.
+ * `npm run swiftshader`: a Vulkan driver that computes on the CPU, for tests of the backend
+ * `webgpu` on machines without a GPU.
  *
  * Responsible for: the flags, what is printed, the exit code, and stopping on a signal.
- * Not responsible for: the work (`swiftshader/build.mjs`), or making it visible to tests (`swiftshader/environment.mjs`, scripts/test.mjs).
+ * Not responsible for: the work (`swiftshader/build.mjs`), or making it visible to tests
+ * (`swiftshader/environment.mjs`, scripts/test.mjs).
  */
 import { parseArgs } from 'node:util';
 import { Failure, sentenceFor } from '../packages/tensorflow/src/installer/failure.ts';
@@ -23,7 +25,9 @@ Needs: Linux on x64, npm (70 MB to download), tar.`;
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, () => {
     killChildren();
-    process.stderr.write(`npm run swiftshader: Stopped by ${signal}; what was there before is unchanged.\n`);
+    process.stderr.write(
+      `npm run swiftshader: Stopped by ${signal}; what was there before is unchanged.\n`,
+    );
     process.exit(1);
   });
 }
@@ -39,8 +43,16 @@ try {
 
 function flags() {
   try {
-    return parseArgs({ options: { force: { type: 'boolean', default: false }, help: { type: 'boolean', short: 'h', default: false } } });
+    return parseArgs({
+      options: {
+        force: { type: 'boolean', default: false },
+        help: { type: 'boolean', short: 'h', default: false },
+      },
+    });
   } catch (cause) {
-    throw new Failure(`${cause.message.split(/\. |\n/)[0]}; see npm run swiftshader -- --help.`, { exitCode: 2, cause });
+    throw new Failure(`${cause.message.split(/\. |\n/)[0]}; see npm run swiftshader -- --help.`, {
+      exitCode: 2,
+      cause,
+    });
   }
 }

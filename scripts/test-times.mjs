@@ -1,4 +1,5 @@
-// Reporter for node:test: after all files, the seconds of each suite and of the slowest processes, as test/gate/suites.ts lists them.
+// Reporter for node:test: after all files, the seconds of each suite and of the slowest processes,
+// as test/gate/suites.ts lists them.
 import { relative, resolve, sep } from 'node:path';
 
 const slowestFiles = 25;
@@ -8,10 +9,16 @@ const own = process.env.LOCKSTEP_TESTS;
 export default async function* (events) {
   const files = [];
   for await (const { type, data } of events) {
-    // A test with the name of its file stands for the whole file, from the start of its process to its end.
-    if (type !== 'test:complete' || data.file === undefined || resolve(data.name) !== data.file) continue;
+    // A test with the name of its file stands for the whole file, from the start of its process to
+    // its end.
+    if (type !== 'test:complete' || data.file === undefined || resolve(data.name) !== data.file)
+      continue;
     const [, suite, ...path] = relative(own, data.file).split(sep);
-    files.push({ suite, name: `${path.join('/')} (${suite})`, seconds: data.details.duration_ms / 1000 });
+    files.push({
+      suite,
+      name: `${path.join('/')} (${suite})`,
+      seconds: data.details.duration_ms / 1000,
+    });
   }
   // Files run side by side, so their times are scaled to add up to the duration of the run.
   const scale = process.uptime() / total(files);
@@ -28,5 +35,7 @@ function total(rows) {
 
 function table(rows, longest = rows.length) {
   const slowestFirst = rows.toSorted((a, b) => b.seconds - a.seconds).slice(0, longest);
-  return slowestFirst.map(({ name, seconds }) => `${seconds.toFixed(1).padStart(8)} s  ${name}\n`).join('');
+  return slowestFirst
+    .map(({ name, seconds }) => `${seconds.toFixed(1).padStart(8)} s  ${name}\n`)
+    .join('');
 }

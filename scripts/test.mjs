@@ -1,12 +1,22 @@
-// Runs test files with node:test from the sources: `node scripts/test.mjs [--others | --long] [--suite NAME]... [FILE-OR-DIR...]`. The
-// suites are those of test/gate/suites.ts. Without suites and files it runs:
+// Runs test files with node:test from the sources: `node scripts/test.mjs [--others | --long]
+// [--suite NAME]... [FILE-OR-DIR...]`. The suites are those of test/gate/suites.ts. Without suites
+// and files it runs:
 // - `npm test`: the suite npm-test;
 // - `npm run test:all` (--others): all other suites;
-// - `npm run test:long` (--long): all suites in their long form, with the tests and sizes that test/form.ts leaves out otherwise.
+// - `npm run test:long` (--long): all suites in their long form, with the tests and sizes that
+//   test/form.ts leaves out otherwise.
 // Tests of webgpu run on SwiftShader if `npm run swiftshader` has fetched it.
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,11 +25,15 @@ import { register } from 'tsx/esm/api';
 import { bundleTests } from './bundle-tests.mjs';
 import { testVariables } from './swiftshader/environment.mjs';
 
-// As under `npm test`: the commands in advice depend on it (packages/shared/src/program/command-for.ts).
+// As under `npm test`: the commands in advice depend on it
+// (packages/shared/src/program/command-for.ts).
 process.env.npm_execpath ??= 'npm';
 
 const sources = register({ namespace: 'gate' });
-const { npmTest, slowFiles, suites } = await sources.import('../test/gate/suites.ts', import.meta.url);
+const { npmTest, slowFiles, suites } = await sources.import(
+  '../test/gate/suites.ts',
+  import.meta.url,
+);
 const { suiteOf } = await sources.import('../test/gate/select.ts', import.meta.url);
 await sources.unregister();
 
@@ -36,7 +50,9 @@ const isLong = values.long;
 if (isLong) process.env.LOCKSTEP_FUZZ_SEED ??= String(randomInt(1, 2 ** 31));
 const unknown = values.suite.find((name) => !suites.some((suite) => suite.name === name));
 if (unknown !== undefined) {
-  console.error(`There is no suite '${unknown}'. The suites are ${suites.map(({ name }) => name).join(', ')}.`);
+  console.error(
+    `There is no suite '${unknown}'. The suites are ${suites.map(({ name }) => name).join(', ')}.`,
+  );
   process.exit(1);
 }
 const files = chosenFiles().sort();
@@ -59,9 +75,13 @@ const reporters = ['spec', './scripts/test-times.mjs'].flatMap((reporter) => [
   `--test-reporter=${reporter}`,
   '--test-reporter-destination=stdout',
 ]);
-// test/watchdog.ts ends a hung test much earlier. This limit is for a process that outlives its test file and keeps its output open.
+// test/watchdog.ts ends a hung test much earlier. This limit is for a process that outlives its
+// test file and keeps its output open.
 const bound = isLong ? [] : ['--test-timeout=1800000'];
-if (isLong) console.log(`LOCKSTEP_FUZZ_SEED=${process.env.LOCKSTEP_FUZZ_SEED} repeats the random inputs of this run.`);
+if (isLong)
+  console.log(
+    `LOCKSTEP_FUZZ_SEED=${process.env.LOCKSTEP_FUZZ_SEED} repeats the random inputs of this run.`,
+  );
 const { status } = spawnSync(
   process.execPath,
   [
@@ -78,15 +98,27 @@ const { status } = spawnSync(
   {
     cwd: root,
     stdio: 'inherit',
-    env: { ...process.env, ...testVariables(process.env), LOCKSTEP_TESTS: own, ...(isLong ? { LOCKSTEP_LONG: '1' } : {}) },
+    env: {
+      ...process.env,
+      ...testVariables(process.env),
+      LOCKSTEP_TESTS: own,
+      ...(isLong ? { LOCKSTEP_LONG: '1' } : {}),
+    },
   },
 );
 rmSync(own, { recursive: true });
 process.exit(status ?? 1);
 
 function chosenFiles() {
-  const inSuites = (isChosen) => testFiles(['packages', 'test']).filter((file) => isChosen(suiteOf(file, suites)));
-  if (values.suite.length > 0) return [...new Set([...inSuites(({ name }) => values.suite.includes(name)), ...testFiles(positionals)])];
+  const inSuites = (isChosen) =>
+    testFiles(['packages', 'test']).filter((file) => isChosen(suiteOf(file, suites)));
+  if (values.suite.length > 0)
+    return [
+      ...new Set([
+        ...inSuites(({ name }) => values.suite.includes(name)),
+        ...testFiles(positionals),
+      ]),
+    ];
   if (positionals.length > 0) return testFiles(positionals);
   return inSuites((suite) => isLong || (suite === npmTest) !== values.others);
 }
@@ -104,8 +136,9 @@ function testFiles(places) {
 }
 
 /**
- * Returns the entry point of each process, by the name RANK/SUITE/PATH: node starts them in the order of their paths, and the longest must
- * come first. Several files share a process, since to load the same modules again for each takes longer than most tests do.
+ * Returns the entry point of each process, by the name RANK/SUITE/PATH: node starts them in the
+ * order of their paths, and the longest must come first. Several files share a process, since to
+ * load the same modules again for each takes longer than most tests do.
  */
 function processes(files) {
   const groups = new Map();
@@ -117,20 +150,31 @@ function processes(files) {
     const count = all[0].startsWith('packages/') ? 1 : Math.ceil(all.length / longestGroup);
     return Array.from({ length: count }, (_, part) => {
       const members = all.filter((_, index) => index % count === part);
-      const name = members.length === 1 ? `${group.split('/')[0]}/${members[0].replace(/\.ts$/, '')}` : `${group}/together-${part + 1}`;
-      return { name, members, seconds: members.reduce((sum, file) => sum + (slowFiles[file] ?? usualFileSeconds), 0) };
+      const name =
+        members.length === 1
+          ? `${group.split('/')[0]}/${members[0].replace(/\.ts$/, '')}`
+          : `${group}/together-${part + 1}`;
+      return {
+        name,
+        members,
+        seconds: members.reduce((sum, file) => sum + (slowFiles[file] ?? usualFileSeconds), 0),
+      };
     });
   });
   return Object.fromEntries(
     parts
       .toSorted((a, b) => b.seconds - a.seconds)
-      .map(({ name, members }, rank) => [`${String(rank).padStart(3, '0')}/${name}`, entryPoint(name, members)]),
+      .map(({ name, members }, rank) => [
+        `${String(rank).padStart(3, '0')}/${name}`,
+        entryPoint(name, members),
+      ]),
   );
 }
 
 /**
- * The unit tests of a package share a process, and so do the files of a folder of test/ that compute in their own process. A file is alone
- * if it has hooks that would run before or between the tests of others, starts wasm, which frees their tensors, or counts all tensors.
+ * The unit tests of a package share a process, and so do the files of a folder of test/ that
+ * compute in their own process. A file is alone if it has hooks that would run before or between
+ * the tests of others, starts wasm, which frees their tensors, or counts all tensors.
  */
 function groupOf(file, source) {
   if (/^(?:before|beforeEach|afterEach)\(|loadWasm|\.memory\(\)/m.test(source)) return file;
@@ -139,8 +183,9 @@ function groupOf(file, source) {
 }
 
 /**
- * Writes a file that imports the members of a process. If they are several, no test starts before all have loaded: one that chooses a
- * backend as it loads would change it under a test that is running, whose bits would then depend on what it is grouped with.
+ * Writes a file that imports the members of a process. If they are several, no test starts before
+ * all have loaded: one that chooses a backend as it loads would change it under a test that is
+ * running, whose bits would then depend on what it is grouped with.
  */
 function entryPoint(name, members) {
   const file = join(own, 'entries', `${name}.ts`);
@@ -152,7 +197,9 @@ function entryPoint(name, members) {
   }
   if (!isLong) {
     lines.unshift(`import { allowSeconds } from ${quoted('test/watchdog.ts')};`);
-    lines.push(`allowSeconds(${4 * Math.max(...members.map((member) => slowFiles[member] ?? 0))});`);
+    lines.push(
+      `allowSeconds(${4 * Math.max(...members.map((member) => slowFiles[member] ?? 0))});`,
+    );
   }
   lines.unshift(`import ${quoted('test/seed.ts')};`);
   mkdirSync(dirname(file), { recursive: true });

@@ -1,4 +1,5 @@
-// The reference of what programs import: TypeDoc's Markdown of the declarations that the build has written.
+// The reference of what programs import: TypeDoc's Markdown of the declarations that the build has
+// written.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,8 +10,16 @@ export async function apiReference() {
   const folder = mkdtempSync(join(tmpdir(), 'lockstep-api-'));
   try {
     const entry = join(root, 'packages/coordinator/dist/index.d.ts');
-    const compilerOptions = { module: 'nodenext', target: 'es2024', strict: true, skipLibCheck: true };
-    writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: [entry] }));
+    const compilerOptions = {
+      module: 'nodenext',
+      target: 'es2024',
+      strict: true,
+      skipLibCheck: true,
+    };
+    writeFileSync(
+      join(folder, 'tsconfig.json'),
+      JSON.stringify({ compilerOptions, files: [entry] }),
+    );
     const typedoc = await Application.bootstrapWithPlugins({
       plugin: ['typedoc-plugin-markdown'],
       entryPoints: [entry.replaceAll('\\', '/')],
@@ -32,7 +41,8 @@ export async function apiReference() {
     });
     await typedoc.generateOutputs(await typedoc.convert());
     const text = readFileSync(join(folder, 'out/README.md'), 'utf8');
-    // TypeDoc has no name for TensorFlow.js's module, nor for a parameter that is taken apart. Headings go below the page's own.
+    // TypeDoc has no name for TensorFlow.js's module, nor for a parameter that is taken apart.
+    // Headings go below the page's own.
     return text
       .replaceAll('__module', 'Tf')
       .replaceAll('__namedParameters', '_')

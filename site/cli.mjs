@@ -8,21 +8,34 @@ const local = join(root, '.native');
 
 function helpOf(folder, program, ...args) {
   const file = join(root, 'packages', folder, 'bin', `${program}.js`);
-  const text = execFileSync(process.execPath, [file, ...args], { cwd: root, encoding: 'utf8', timeout: 60_000 });
+  const text = execFileSync(process.execPath, [file, ...args], {
+    cwd: root,
+    encoding: 'utf8',
+    timeout: 60_000,
+  });
   return text.trim().replaceAll(local, '.native').replaceAll('npx --no -- ', '');
 }
 
-/** Splits the lines below a title into labels and their texts. A text goes on in lines that are indented further. */
+/**
+ * Splits the lines below a title into labels and their texts. A text goes on in lines that are
+ * indented further.
+ */
 const rowsOf = (lines) =>
   lines.split(/\n(?= {2}\S)/).map((row) => {
     const [label, ...text] = row.trim().split(/\s{2,}/);
     // A long placeholder, such as a list of choices, stands on the first line of the text.
-    return /^\S+[|=]\S+$/.test(text[0]) ? [`${label} ${text[0]}`, text.slice(1).join(' ')] : [label, text.join(' ')];
+    return /^\S+[|=]\S+$/.test(text[0])
+      ? [`${label} ${text[0]}`, text.slice(1).join(' ')]
+      : [label, text.join(' ')];
   });
 
-const prose = (text) => text.replace(/[<|*_[]/g, '\\$&').replace(/(?<![\w`-])--[a-z][a-z-]*/g, '`$&`');
+const prose = (text) =>
+  text.replace(/[<|*_[]/g, '\\$&').replace(/(?<![\w`-])--[a-z][a-z-]*/g, '`$&`');
 
-/** Splits the examples into commands and their effects. The effect stands above its command, as a comment. */
+/**
+ * Splits the examples into commands and their effects. The effect stands above its command, as a
+ * comment.
+ */
 const examplesOf = (lines) =>
   lines.split('\n\n').map((example) => {
     const rows = example.split('\n').map((row) => row.trim());
@@ -30,8 +43,11 @@ const examplesOf = (lines) =>
   });
 
 function tableOf(name, title, rows) {
-  const lines = rows.map(([label, text]) => `| \`${label.replaceAll('|', '\\|')}\` | ${prose(text)} |`);
-  const heading = name === 'coordinator' ? `### ${title}\n\n| argument | meaning |` : `| ${title} | meaning |`;
+  const lines = rows.map(
+    ([label, text]) => `| \`${label.replaceAll('|', '\\|')}\` | ${prose(text)} |`,
+  );
+  const heading =
+    name === 'coordinator' ? `### ${title}\n\n| argument | meaning |` : `| ${title} | meaning |`;
   return `${heading}\n|---|---|\n${lines.join('\n')}`;
 }
 
@@ -43,7 +59,12 @@ function markdownOf(name, help) {
     if (lines === undefined) return prose(block);
     return title === 'Help' ? '' : tableOf(name, title, rowsOf(lines));
   });
-  return [`## ${name}`, `    ${usage.replace('Usage: ', '')}`, ...parts, tableOf(name, 'Examples', examplesOf(examples))].join('\n\n');
+  return [
+    `## ${name}`,
+    `    ${usage.replace('Usage: ', '')}`,
+    ...parts,
+    tableOf(name, 'Examples', examplesOf(examples)),
+  ].join('\n\n');
 }
 
 export function cliReference() {
@@ -54,7 +75,10 @@ export function cliReference() {
     markdownOf('coordinator', main),
     markdownOf('worker', helpOf('worker', 'worker', '--help', 'all')),
     ...commands
-      .map((name) => [`coordinator ${name}`, helpOf('coordinator', 'coordinator', name, '--help', 'all')])
+      .map((name) => [
+        `coordinator ${name}`,
+        helpOf('coordinator', 'coordinator', name, '--help', 'all'),
+      ])
       // Some have the options of training.
       .filter(([, help]) => help !== main)
       .map(([name, help]) => markdownOf(name, help)),

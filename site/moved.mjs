@@ -1,4 +1,7 @@
-/** Where the pages are that lay in docs/ itself until 0.7.2. Messages and alerts of those releases name them. */
+/**
+ * Where the pages are that lay in docs/ itself until 0.7.2. Messages and alerts of those releases
+ * name them.
+ */
 export const moved = {
   bases: 'docs/guides/pretrained-models.md#frozen-bases',
   chats: 'docs/guides/language-models.md',

@@ -1,4 +1,7 @@
-/** Prepares a short program that a test runs in another process. Through tsx, each start would take a second or two of a core. */
+/**
+ * Prepares a short program that a test runs in another process. Through tsx, each start would take
+ * a second or two of a core.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +12,10 @@ import { bundleTests } from '../scripts/bundle-tests.mjs';
 const cache = fileURLToPath(new URL('../node_modules/.cache', import.meta.url));
 const bundles = new Map<string, Promise<string[]>>();
 
-/** Returns Node's arguments that run `source` as `--eval` would. The program may import the project's sources by their file URLs. */
+/**
+ * Returns Node's arguments that run `source` as `--eval` would. The program may import the
+ * project's sources by their file URLs.
+ */
 export function bundledProgram(source: string): Promise<string[]> {
   if (!bundles.has(source)) bundles.set(source, bundle(source));
   return bundles.get(source)!;
@@ -22,8 +28,14 @@ async function bundle(source: string): Promise<string[]> {
   const program = join(directory, 'program.ts');
   await writeFile(
     program,
-    source.replaceAll(/"(file:[^"]+\.ts)"/g, (_, url: string) => JSON.stringify(fileURLToPath(url))),
+    source.replaceAll(/"(file:[^"]+\.ts)"/g, (_, url: string) =>
+      JSON.stringify(fileURLToPath(url)),
+    ),
   );
   const [file] = await bundleTests({ program }, directory);
-  return ['--input-type=module', '--eval', `await import(${JSON.stringify(pathToFileURL(file!).href)});`];
+  return [
+    '--input-type=module',
+    '--eval',
+    `await import(${JSON.stringify(pathToFileURL(file!).href)});`,
+  ];
 }

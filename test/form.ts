@@ -1,8 +1,11 @@
 /**
- * The two forms of the tests. The short one, `npm test` and `npm run test:all`, has everything that must hold, each thing once. The long one,
- * `npm run test:long`, has variations of it, and more of what is repeated, drawn or trained.
+ * The two forms of the tests. The short one, `npm test` and `npm run test:all`, has everything that
+ * must hold, each thing once. The long one, `npm run test:long`, has variations of it, and more of
+ * what is repeated, drawn or trained.
  */
 export const isLong = process.env['LOCKSTEP_LONG'] === '1';
 
-/** Why a test that only the long form has is skipped, for its `skip` option; false in the long form. */
+/**
+ * Why a test that only the long form has is skipped, for its `skip` option; false in the long form.
+ */
 export const longOnly = isLong ? false : 'only in npm run test:long';

@@ -1,4 +1,7 @@
-/** Holds back the tests of this process until `loaded` is called, for test files that share a process (scripts/test.mjs). */
+/**
+ * Holds back the tests of this process until `loaded` is called, for test files that share a
+ * process (scripts/test.mjs).
+ */
 import { before } from 'node:test';
 
 let release: () => void;

@@ -1,6 +1,7 @@
 /**
- * Kills a test process in which no test has begun or ended for five minutes, and names the test that began last. scripts/test.mjs imports
- * this into each process. A thread keeps the time, so that an endless loop is ended too. Node 20's `--test-timeout` limits whole files.
+ * Kills a test process in which no test has begun or ended for five minutes, and names the test
+ * that began last. scripts/test.mjs imports this into each process. A thread keeps the time, so
+ * that an endless loop is ended too. Node 20's `--test-timeout` limits whole files.
  */
 import { once } from 'node:events';
 import { afterEach, beforeEach } from 'node:test';

@@ -2,7 +2,8 @@
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 
-// `webgpu` is a dependency of the worker; wherever npm put it, Node's own resolution finds it from there.
+// `webgpu` is a dependency of the worker; wherever npm put it, Node's own resolution finds it from
+// there.
 const workerRequire = createRequire(new URL('../../packages/worker/package.json', import.meta.url));
 const { create } = await import(pathToFileURL(workerRequire.resolve('webgpu')).href);
 const gpu = create([]);

@@ -8,12 +8,16 @@ const slugify = (heading) =>
     .replace(/[^\p{L}\p{N}\s_-]/gu, '')
     .replace(/\s/g, '-');
 
-/** Indented blocks are commands: they get colours and a button to copy them. Braces in code are no templates of Vue. */
+/**
+ * Indented blocks are commands: they get colours and a button to copy them. Braces in code are no
+ * templates of Vue.
+ */
 function asOnGitHub(markdown) {
   markdown.core.ruler.push('commands', ({ tokens }) => {
     for (const token of tokens) {
       if (token.type === 'code_block') Object.assign(token, { type: 'fence', info: 'sh' });
-      for (const child of token.children ?? []) if (child.type === 'code_inline') child.attrSet('v-pre', '');
+      for (const child of token.children ?? [])
+        if (child.type === 'code_inline') child.attrSet('v-pre', '');
     }
   });
 }
@@ -22,7 +26,8 @@ const base = `${process.env.SITE_BASE ?? ''}/`;
 
 export default defineConfig({
   title: 'Lockstep',
-  description: 'Data-parallel training for TensorFlow.js, with the same weights for any number of workers',
+  description:
+    'Data-parallel training for TensorFlow.js, with the same weights for any number of workers',
   base,
   head: [['link', { rel: 'icon', href: `${base}icon.svg` }]],
   srcDir: 'pages',
@@ -31,7 +36,10 @@ export default defineConfig({
   markdown: { anchor: { slugify }, config: asOnGitHub },
   themeConfig: {
     sidebar: sidebar(),
-    search: { provider: 'local', options: { miniSearch: { searchOptions: { combineWith: 'AND' } } } },
+    search: {
+      provider: 'local',
+      options: { miniSearch: { searchOptions: { combineWith: 'AND' } } },
+    },
     outline: [2, 3],
   },
 });

@@ -1,6 +1,7 @@
 /**
- * What zeromq.js alone takes to all-reduce among hosts: the floor under a mesh. Each of N workers sends its N-th of a flat to every other one, as
- * it would with gradients, and once more, as with their sums. Nothing is added, checked or kept.
+ * What zeromq.js alone takes to all-reduce among hosts: the floor under a mesh. Each of N workers
+ * sends its N-th of a flat to every other one, as it would with gradients, and once more, as with
+ * their sums. Nothing is added, checked or kept.
  *
  * Runs on each host, forked by `forkFile`.
  */
@@ -22,7 +23,8 @@ async function main(port: string, bytes: number, others: readonly string[]): Pro
     await Promise.all(outgoing.map((socket) => socket.send(slice)));
     for (let missing = others.length; missing > 0; missing -= 1) {
       const [theirs] = await incoming.receive();
-      if (theirs!.byteLength !== slice.byteLength) throw new Error('a slice is not whole: nothing was measured');
+      if (theirs!.byteLength !== slice.byteLength)
+        throw new Error('a slice is not whole: nothing was measured');
       free(theirs!);
     }
   }

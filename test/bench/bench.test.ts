@@ -1,4 +1,7 @@
-/** The benchmark program itself, on its shortest work: that it runs, says what it skipped, and writes what it promises. */
+/**
+ * The benchmark program itself, on its shortest work: that it runs, says what it skipped, and
+ * writes what it promises.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,19 +15,24 @@ import { carrierFault, carriers } from './carriers.ts';
 import { isLong, longOnly } from '../form.ts';
 
 /**
- * The ways for tensors to travel that these tests measure: all of them only in long tests, since each starts a coordinator and two workers,
- * and inline-tcp three of those, for its keys.
+ * The ways for tensors to travel that these tests measure: all of them only in long tests, since
+ * each starts a coordinator and two workers, and inline-tcp three of those, for its keys.
  */
 const measuredCarriers = isLong ? carriers : carriers.slice(0, 1);
 
 const program = fileURLToPath(new URL('main.ts', import.meta.url));
 
 async function bench(args: readonly string[]): Promise<{ code: number | null; output: string }> {
-  const child = spawn(process.execPath, ['--conditions=source', '--import', 'tsx', program, ...args], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
+  const child = spawn(
+    process.execPath,
+    ['--conditions=source', '--import', 'tsx', program, ...args],
+    {
+      stdio: ['ignore', 'pipe', 'pipe'],
+    },
+  );
   let output = '';
-  for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (text: string) => (output += text));
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding('utf8').on('data', (text: string) => (output += text));
   const [code] = (await once(child, 'close')) as [number | null];
   return { code, output };
 }
@@ -33,7 +41,10 @@ test('measures, skips PyTorch by name where it is absent, and writes JSON and Ma
   const directory = await mkdtemp(join(tmpdir(), 'lockstep-test-'));
   t.after(() => rm(directory, { recursive: true, force: true }));
   const [json, markdown] = [join(directory, 'results.json'), join(directory, 'page.md')];
-  await writeFile(markdown, 'before\n<!-- bench:synchronisation -->\n<!-- /bench:synchronisation -->\nafter\n');
+  await writeFile(
+    markdown,
+    'before\n<!-- bench:synchronisation -->\n<!-- /bench:synchronisation -->\nafter\n',
+  );
   const flags = [
     '--quick',
     '--repeats',
@@ -51,19 +62,26 @@ test('measures, skips PyTorch by name where it is absent, and writes JSON and Ma
   ];
   const { code, output } = await bench(['synchronisation', ...flags]);
   assert.equal(code, 0, output);
-  assert.match(output, /Skipped: Gloo all_reduce\. There is no such interpreter .*pip install torch==/);
+  assert.match(
+    output,
+    /Skipped: Gloo all_reduce\. There is no such interpreter .*pip install torch==/,
+  );
   const { machine, reports } = JSON.parse(await readFile(json, 'utf8')) as {
     machine: { cores: number };
     reports: { results: { name: string; samples?: number[] }[] }[];
   };
   assert.ok(machine.cores > 0);
-  const measured = reports[0]!.results.filter(({ samples }) => samples?.every((value) => value > 0));
+  const measured = reports[0]!.results.filter(({ samples }) =>
+    samples?.every((value) => value > 0),
+  );
   const usable = measuredCarriers.filter((carrier) => carrierFault(carrier) === undefined);
   assert.deepEqual(
     measured.map(({ name }) => name),
     [
       ...usable.map(({ name }) => `Lockstep ${name}`),
-      ...(isLong ? encryptionChoices.map((each) => `Lockstep inline-tcp with keys, --encrypt ${each}`) : []),
+      ...(isLong
+        ? encryptionChoices.map((each) => `Lockstep inline-tcp with keys, --encrypt ${each}`)
+        : []),
       'zeromq.js alone, tcp',
     ],
   );
@@ -72,7 +90,10 @@ test('measures, skips PyTorch by name where it is absent, and writes JSON and Ma
     page,
     /^before\n<!-- bench:synchronisation -->\n[^]*\| zeromq.js alone, tcp \|[^]*Node v[^]*<!-- \/bench:synchronisation -->\nafter\n$/,
   );
-  assert.match(page, /Made by `npm run bench -- synchronisation --quick --repeats 1 --workers 2 --carriers [\w,-]+`/);
+  assert.match(
+    page,
+    /Made by `npm run bench -- synchronisation --quick --repeats 1 --workers 2 --carriers [\w,-]+`/,
+  );
   assert.ok(!page.includes(directory), 'the page shows whose machine it was');
 });
 
@@ -84,22 +105,26 @@ test('shows in which kernels a step on wasm spends its time', { skip: longOnly }
   assert.match(output, /^outside kernels +[\d.]+ +\d+ %$/m);
 });
 
-test('compares a coordinator that is watched with one that is not', { skip: longOnly }, async () => {
-  const { code, output } = await bench([
-    'observation',
-    '--quick',
-    '--repeats',
-    '1',
-    '--steps',
-    '5',
-    '--workers',
-    '1',
-    '--carriers',
-    'inline-tcp',
-  ]);
-  assert.equal(code, 0, output);
-  assert.match(output, /^inline-tcp, 1 workers( +[\d.]+){3} +-?[\d.]+ % +-?[\d.]+ ms$/m);
-});
+test(
+  'compares a coordinator that is watched with one that is not',
+  { skip: longOnly },
+  async () => {
+    const { code, output } = await bench([
+      'observation',
+      '--quick',
+      '--repeats',
+      '1',
+      '--steps',
+      '5',
+      '--workers',
+      '1',
+      '--carriers',
+      'inline-tcp',
+    ]);
+    assert.equal(code, 0, output);
+    assert.match(output, /^inline-tcp, 1 workers( +[\d.]+){3} +-?[\d.]+ % +-?[\d.]+ ms$/m);
+  },
+);
 
 test('a mistake on the command line gives one sentence and exit code 2', async () => {
   for (const [args, sentence] of [

@@ -1,5 +1,6 @@
 /**
- * The ways tensors travel between a coordinator and workers on one machine: one entry each, used by `synchronisation` and `scaling`.
+ * The ways tensors travel between a coordinator and workers on one machine: one entry each, used by
+ * `synchronisation` and `scaling`.
  *
  * A new way is a new entry here and nothing else.
  */
@@ -8,11 +9,17 @@ import { type Carrier, createRegion, openRegion } from '@lockstep/shared';
 
 export interface CarrierEntry {
   readonly name: string;
-  /** How tensors travel between the two processes, `shm` or `inline`. Where another carrier is used, the measurement is void. */
+  /**
+   * How tensors travel between the two processes, `shm` or `inline`. Where another carrier is used,
+   * the measurement is void.
+   */
   readonly carrier: Carrier['name'];
   /** The coordinator's `--carrier` flag. */
   readonly choice: 'auto' | 'inline';
-  /** The address for the coordinator's `--bind` flag; an `ipc://` socket is put into `directory`, which is temporary. */
+  /**
+   * The address for the coordinator's `--bind` flag; an `ipc://` socket is put into `directory`,
+   * which is temporary.
+   */
   bind(directory: string): string;
 }
 
@@ -20,7 +27,12 @@ const tcp = (): string => 'tcp://127.0.0.1:0';
 
 export const carriers: readonly CarrierEntry[] = [
   { name: 'shm', carrier: 'shm', choice: 'auto', bind: tcp },
-  { name: 'inline-ipc', carrier: 'inline', choice: 'inline', bind: (directory) => `ipc://${join(directory, 'socket')}` },
+  {
+    name: 'inline-ipc',
+    carrier: 'inline',
+    choice: 'inline',
+    bind: (directory) => `ipc://${join(directory, 'socket')}`,
+  },
   { name: 'inline-tcp', carrier: 'inline', choice: 'inline', bind: tcp },
 ];
 

@@ -1,9 +1,11 @@
 /**
- * What the arithmetic of a long flat costs on this machine, by the number of the coordinator's threads: the constants of `coordinator plan`.
+ * What the arithmetic of a long flat costs on this machine, by the number of the coordinator's
+ * threads: the constants of `coordinator plan`.
  *
- * Method: one process, a network of 100 MB, burn-in until all threads take part, medians. Adding and updating are wall time, since threads are
- * what shortens it. A message is processor time, with ZeroMQ's own threads: it travels to this process itself, so both of its ends are counted,
- * and half of that is one end.
+ * Method: one process, a network of 100 MB, burn-in until all threads take part, medians. Adding
+ * and updating are wall time, since threads are what shortens it. A message is processor time, with
+ * ZeroMQ's own threads: it travels to this process itself, so both of its ends are counted, and
+ * half of that is one end.
  */
 import { writeFile } from 'node:fs/promises';
 import {
@@ -26,11 +28,17 @@ import {
 } from '@lockstep/shared';
 import type { Table } from './report.ts';
 
-/** Measured costs of the coordinator's arithmetic, from which `coordinator plan` estimates steps. docs/guides/gpus.md says what each means. */
+/**
+ * Measured costs of the coordinator's arithmetic, from which `coordinator plan` estimates steps.
+ * docs/guides/gpus.md says what each means.
+ */
 export interface Constants {
   readonly machine: string;
   readonly date: string;
-  /** Seconds that the coordinator takes for a byte of gradients or weights, for each number of threads, ascending. */
+  /**
+   * Seconds that the coordinator takes for a byte of gradients or weights, for each number of
+   * threads, ascending.
+   */
   readonly secondsPerByte: readonly {
     readonly threads: number;
     readonly added: number;
@@ -49,11 +57,9 @@ export async function measureConstants(
   say: (line: string) => void,
 ): Promise<Constants['secondsPerByte']> {
   const elements = quick ? quickLength : length;
-  const [weights, gradient, other] = [0.1, 1e-3, 1e-6].map((value) => new Float32Array(elements).fill(value)) as [
-    Float32Array,
-    Float32Array,
-    Float32Array,
-  ];
+  const [weights, gradient, other] = [0.1, 1e-3, 1e-6].map((value) =>
+    new Float32Array(elements).fill(value),
+  ) as [Float32Array, Float32Array, Float32Array];
   const optimizer = atOnce(createOptimizer({ kind: 'adam', learningRate: 1e-4 }, weights));
   say('messages');
   const message = await secondsOfMessages(gradient);
@@ -68,10 +74,17 @@ export async function measureConstants(
       yield* threads.share(elements, part, task);
       complete();
     }
-    const added = await secondsOf(() => sumInParts(gradient, [gradient, other], notRounded, threads));
+    const added = await secondsOf(() =>
+      sumInParts(gradient, [gradient, other], notRounded, threads),
+    );
     const updated = await secondsOf(update);
     await threads.close();
-    constants.push({ threads: count, added: added / (4 * elements), updated: updated / (4 * elements), message });
+    constants.push({
+      threads: count,
+      added: added / (4 * elements),
+      updated: updated / (4 * elements),
+      message,
+    });
   }
   return constants;
 }
@@ -80,8 +93,16 @@ export function constantsTable(constants: Constants['secondsPerByte']): Table {
   const nanoseconds = (seconds: number): string => (seconds * 1e9).toFixed(3);
   return {
     caption: 'Nanoseconds for a byte of a network of 100 MB, by threads of the coordinator',
-    columns: ['threads', 'gradient added', 'weights updated (norm and Adam)', 'in a message (processor time)'],
-    rows: constants.map(({ threads, added, updated, message }) => [String(threads), ...[added, updated, message].map(nanoseconds)]),
+    columns: [
+      'threads',
+      'gradient added',
+      'weights updated (norm and Adam)',
+      'in a message (processor time)',
+    ],
+    rows: constants.map(({ threads, added, updated, message }) => [
+      String(threads),
+      ...[added, updated, message].map(nanoseconds),
+    ]),
   };
 }
 
@@ -97,7 +118,10 @@ function fail(sentence: string): never {
 
 const pause = (goOn: () => void): void => void setImmediate(goOn);
 
-/** Copies a long array of numbers until all of the coordinator's threads take part: they start with the first one. */
+/**
+ * Copies a long array of numbers until all of the coordinator's threads take part: they start with
+ * the first one.
+ */
 async function untilShared(threads: OwnThreads, flat: Float32Array): Promise<void> {
   const copy = new Float32Array(flat.length);
   for (let own = flat.length; own === flat.length;) {
@@ -110,7 +134,10 @@ async function untilShared(threads: OwnThreads, flat: Float32Array): Promise<voi
   }
 }
 
-/** Median wall time of a piece of work, done as the coordinator does it: seeing to other things between parts. */
+/**
+ * Median wall time of a piece of work, done as the coordinator does it: seeing to other things
+ * between parts.
+ */
 async function secondsOf(work: () => Chunked<void>): Promise<number> {
   const samples: number[] = [];
   for (let repeat = -2; repeat < repeats; repeat += 1) {
@@ -121,21 +148,30 @@ async function secondsOf(work: () => Chunked<void>): Promise<number> {
   return median(samples);
 }
 
-/** Seconds of processor time for a byte of a message that is packed and sent, or received and checked. */
+/**
+ * Seconds of processor time for a byte of a message that is packed and sent, or received and
+ * checked.
+ */
 async function secondsOfMessages(flat: Float32Array): Promise<number> {
   const server = await listen('tcp://127.0.0.1:0');
   const pool = createFlatPool(1, createArena(1, flat.length), flat.length);
   let arrived: (pieces: readonly Uint8Array[]) => void = () => {};
   server.serve({ message: (_peer, pieces) => arrived(pieces), down: () => {} });
   const client = await new Promise<ReturnType<typeof connect>>((resolve) => {
-    const own = connect(server.endpoint, 'bench', { up: () => resolve(own), message: () => {}, down: () => {} });
+    const own = connect(server.endpoint, 'bench', {
+      up: () => resolve(own),
+      message: () => {},
+      down: () => {},
+    });
   });
   const samples: number[] = [];
   for (let repeat = -1; repeat < repeats; repeat += 1) {
     const before = process.cpuUsage();
     const snapshot = flat.subarray();
     const { payload, frames } = atOnce(
-      inlineCarrier.pack([{ key: 'gradient', version: repeat, live: flat, snapshot: () => ready(snapshot) }]),
+      inlineCarrier.pack([
+        { key: 'gradient', version: repeat, live: flat, snapshot: () => ready(snapshot) },
+      ]),
     );
     const pieces = await new Promise<readonly Uint8Array[]>((resolve) => {
       arrived = resolve;

@@ -1,7 +1,9 @@
 /**
- * Real coordinators for benchmarks: the programs as they are installed (dist/), on free ports, in a temporary run directory.
+ * Real coordinators for benchmarks: the programs as they are installed (dist/), on free ports, in a
+ * temporary run directory.
  *
- * Responsible for: starting, watching and stopping one. Not responsible for: which runs are compared.
+ * Responsible for: starting, watching and stopping one. Not responsible for: which runs are
+ * compared.
  */
 import { rmSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -26,9 +28,14 @@ export async function build(): Promise<void> {
 }
 
 const directories = new Set<string>();
-process.on('exit', () => directories.forEach((path) => rmSync(path, { recursive: true, force: true })));
+process.on('exit', () =>
+  directories.forEach((path) => rmSync(path, { recursive: true, force: true })),
+);
 
-/** Creates a temporary directory, which is deleted when `remove` is called, or when this process ends. */
+/**
+ * Creates a temporary directory, which is deleted when `remove` is called, or when this process
+ * ends.
+ */
 export async function temporaryDirectory(): Promise<{ path: string; remove: () => Promise<void> }> {
   const path = await mkdtemp(join(tmpdir(), 'lockstep-bench-'));
   directories.add(path);
@@ -48,15 +55,22 @@ export interface Summary {
 }
 
 export interface Trained extends Summary {
-  /** What went wrong with loans, in the log's words. Such a run ends with the right weights, but was not trained by replicas alone. */
+  /**
+   * What went wrong with loans, in the log's words. Such a run ends with the right weights, but was
+   * not trained by replicas alone.
+   */
   readonly troubles: readonly string[];
 }
 
 /**
- * Runs a training to its end and returns its summary. Throws with the last lines of its output when it fails, or takes longer than
- * `timeoutMs`.
+ * Runs a training to its end and returns its summary. Throws with the last lines of its output when
+ * it fails, or takes longer than `timeoutMs`.
  */
-export async function train(args: readonly string[], timeoutMs?: number, bind = 'tcp://127.0.0.1:0'): Promise<Trained> {
+export async function train(
+  args: readonly string[],
+  timeoutMs?: number,
+  bind = 'tcp://127.0.0.1:0',
+): Promise<Trained> {
   const directory = await temporaryDirectory();
   try {
     const runDirectory = join(directory.path, 'run');
@@ -67,14 +81,19 @@ export async function train(args: readonly string[], timeoutMs?: number, bind = 
       .trim()
       .split('\n')
       .map((line) => JSON.parse(line) as { event: string; reason: string });
-    const troubles = events.filter(({ event }) => /^(loan|mesh|replica)-/.test(event)).map(({ reason }) => reason);
+    const troubles = events
+      .filter(({ event }) => /^(loan|mesh|replica)-/.test(event))
+      .map(({ reason }) => reason);
     return { ...(JSON.parse(await read('summary.json')) as Summary), troubles };
   } finally {
     await directory.remove();
   }
 }
 
-/** Flags of a coordinator that draws no pictures and writes no checkpoints but the last ones, which come after the last measured step. */
+/**
+ * Flags of a coordinator that draws no pictures and writes no checkpoints but the last ones, which
+ * come after the last measured step.
+ */
 export const quiet = ['--grid-every', '0', '--checkpoint-every', '0', '--metrics-port', '0'];
 
 export interface Serving {
@@ -88,7 +107,10 @@ export interface Serving {
   scrape(): Promise<Page>;
   /** Asks the coordinator's /healthz, and resolves when it has answered. */
   askHealth(): Promise<void>;
-  /** The longest time for which the coordinator's event loop was blocked, in milliseconds of processor time; undefined outside Linux. */
+  /**
+   * The longest time for which the coordinator's event loop was blocked, in milliseconds of
+   * processor time; undefined outside Linux.
+   */
   heldMs(): Promise<number | undefined>;
   /** Throws if the coordinator has ended, with the last lines that it printed. */
   check(): void;
@@ -96,7 +118,9 @@ export interface Serving {
   stop(): Promise<void>;
 }
 
-/** Starts a coordinator and waits until it listens, for workers that the benchmark starts itself. */
+/**
+ * Starts a coordinator and waits until it listens, for workers that the benchmark starts itself.
+ */
 export async function serve(
   args: readonly string[],
   bind: string,
@@ -115,13 +139,34 @@ export async function serve(
   } = {},
 ): Promise<Serving> {
   const heldFile = join(directory, 'held');
-  const before = watchesLoop && process.platform === 'linux' ? ['--import', join(root, 'test/bench/held-loop.mjs')] : [];
-  const places = ['--run-dir', join(directory, 'run'), '--bind', bind, '--checkpoint-every', String(checkpointEvery)];
-  const [file, ...all] = [...enter, process.execPath, ...node, ...before, bins.coordinator, ...args, ...quiet, ...places];
+  const before =
+    watchesLoop && process.platform === 'linux'
+      ? ['--import', join(root, 'test/bench/held-loop.mjs')]
+      : [];
+  const places = [
+    '--run-dir',
+    join(directory, 'run'),
+    '--bind',
+    bind,
+    '--checkpoint-every',
+    String(checkpointEvery),
+  ];
+  const [file, ...all] = [
+    ...enter,
+    process.execPath,
+    ...node,
+    ...before,
+    bins.coordinator,
+    ...args,
+    ...quiet,
+    ...places,
+  ];
   const program = start(file!, all, { environment: { LOCKSTEP_HELD_FILE: heldFile } });
   const [endpoint, metricsUrl] = await listening(program);
-  const reader = enter.length === 0 ? undefined : forkFile<{ url: string }, string>('page-reader.ts', [], enter);
-  const read = (url: string): Promise<string> => reader?.ask({ url }) ?? fetch(url).then((response) => response.text());
+  const reader =
+    enter.length === 0 ? undefined : forkFile<{ url: string }, string>('page-reader.ts', [], enter);
+  const read = (url: string): Promise<string> =>
+    reader?.ask({ url }) ?? fetch(url).then((response) => response.text());
   if (watchesLoop) await writeFile(heldFile, '0');
   return {
     endpoint,
@@ -158,14 +203,24 @@ async function listening(program: Program): Promise<[endpoint: string, metricsUr
 function failIfEnded(program: Program): void {
   const { exitCode, signalCode } = program.child;
   if (exitCode === null && signalCode === null) return;
-  throw new Error(`${program.command}\nended with ${exitCode ?? signalCode}:\n${lastLines(program)}`);
+  throw new Error(
+    `${program.command}\nended with ${exitCode ?? signalCode}:\n${lastLines(program)}`,
+  );
 }
 
 /** Why a backend cannot be used on this machine, in the worker's own words; undefined if it can. */
 export async function backendFault(backend: string): Promise<string | undefined> {
   const directory = await temporaryDirectory();
   const nobody = `ipc://${join(directory.path, 'nobody')}`;
-  const worker = start(process.execPath, [bins.worker, '--backend', backend, '--connect', nobody, '--reconnect-timeout', '1']);
+  const worker = start(process.execPath, [
+    bins.worker,
+    '--backend',
+    backend,
+    '--connect',
+    nobody,
+    '--reconnect-timeout',
+    '1',
+  ]);
   const { code } = await worker.ended;
   await directory.remove();
   if (code === errorTable['coordinator-unreachable'].exitCode) return undefined;

@@ -1,6 +1,7 @@
 /**
- * How opening data grows with its size: the table of docs/reference/data.md. `node --conditions=source --import tsx test/bench/data-scale.ts`.
- * Each data set is opened and hashed by a process of its own, with an empty cache.
+ * How opening data grows with its size: the table of docs/reference/data.md. `node --conditions=source --import
+ * tsx test/bench/data-scale.ts`. Each data set is opened and hashed by a process of its own, with
+ * an empty cache.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -17,19 +18,35 @@ import { writeFiles } from '../../packages/data/src/testing.ts';
 type Files = Readonly<Record<string, Uint8Array>>;
 type Columns = Readonly<Record<string, unknown[]>>;
 
-const each = <T>(count: number, valueOf: (id: number) => T): T[] => Array.from({ length: count }, (_, id) => valueOf(id));
-/** An image of 16 x 16 pixels with 8 kB behind it: as large as a small photo, but quickly decoded. */
-const image = Buffer.concat([PNG.sync.write(new PNG({ width: 16, height: 16 })), Buffer.alloc(8000, 1)]);
+const each = <T>(count: number, valueOf: (id: number) => T): T[] =>
+  Array.from({ length: count }, (_, id) => valueOf(id));
+/**
+ * An image of 16 x 16 pixels with 8 kB behind it: as large as a small photo, but quickly decoded.
+ */
+const image = Buffer.concat([
+  PNG.sync.write(new PNG({ width: 16, height: 16 })),
+  Buffer.alloc(8000, 1),
+]);
 const captionOf = (id: number): string => `a photo of thing ${id % 500} beside thing ${id % 7}`;
 
 const tableOf = (count: number): Columns => ({
-  ...Object.fromEntries(each(9, (column) => [`x${column}`, each(count, (row) => ((row * 7919 + column * 104_729) % 100_003) / 100)])),
+  ...Object.fromEntries(
+    each(9, (column) => [
+      `x${column}`,
+      each(count, (row) => ((row * 7919 + column * 104_729) % 100_003) / 100),
+    ]),
+  ),
   kind: each(count, (row) => `kind ${row % 5}`),
 });
 
 function csv(columns: Columns): Buffer {
   const values = Object.values(columns);
-  return Buffer.from([Object.keys(columns), ...each(values[0]!.length, (row) => values.map((column) => column[row]))].join('\n'));
+  return Buffer.from(
+    [
+      Object.keys(columns),
+      ...each(values[0]!.length, (row) => values.map((column) => column[row])),
+    ].join('\n'),
+  );
 }
 
 function parquet(columns: Columns, rowGroupSize: number): Uint8Array {
@@ -46,19 +63,34 @@ function tar(files: Files): Buffer {
   return Buffer.concat([...entries, Buffer.alloc(1024)]);
 }
 
-const inClasses = (count: number): Files => Object.fromEntries(each(count, (id) => [`class ${Math.floor(id / 10)}/${id}.png`, image]));
+const inClasses = (count: number): Files =>
+  Object.fromEntries(each(count, (id) => [`class ${Math.floor(id / 10)}/${id}.png`, image]));
 
 /** The smaller number of samples, and the files for a number. */
 const subjects: Readonly<Record<string, readonly [number, (count: number) => Files]>> = {
   'rows of 10 columns, CSV': [30_000, (count) => ({ 'a.csv': csv(tableOf(count)) })],
-  'rows of 10 columns, CSV in zip': [30_000, (count) => ({ 'a.zip': zipSync({ 'a.csv': csv(tableOf(count)) }, { level: 1 }) })],
-  'rows of 10 columns, Parquet': [30_000, (count) => ({ 'a.parquet': parquet(tableOf(count), 10_000) })],
+  'rows of 10 columns, CSV in zip': [
+    30_000,
+    (count) => ({ 'a.zip': zipSync({ 'a.csv': csv(tableOf(count)) }, { level: 1 }) }),
+  ],
+  'rows of 10 columns, Parquet': [
+    30_000,
+    (count) => ({ 'a.parquet': parquet(tableOf(count), 10_000) }),
+  ],
   'texts of 1 kB, Parquet': [
     10_000,
-    (count) => ({ 'a.parquet': parquet({ text: each(count, (id) => `${id} ${captionOf(id).repeat(27)}`) }, 1000) }),
+    (count) => ({
+      'a.parquet': parquet(
+        { text: each(count, (id) => `${id} ${captionOf(id).repeat(27)}`) },
+        1000,
+      ),
+    }),
   ],
   'images in folders of 10': [1000, inClasses],
-  'images in folders of 10, zip': [1000, (count) => ({ 'a.zip': zipSync(inClasses(count), { level: 0 }) })],
+  'images in folders of 10, zip': [
+    1000,
+    (count) => ({ 'a.zip': zipSync(inClasses(count), { level: 0 }) }),
+  ],
   'images with captions, WebDataset': [
     1000,
     (count) => ({
@@ -76,7 +108,10 @@ const subjects: Readonly<Record<string, readonly [number, (count: number) => Fil
     1000,
     (count) => ({
       'a.parquet': parquet(
-        { image: each(count, (id) => Buffer.concat([image, Buffer.from(String(id))])), text: each(count, captionOf) },
+        {
+          image: each(count, (id) => Buffer.concat([image, Buffer.from(String(id))])),
+          text: each(count, captionOf),
+        },
         100,
       ),
     }),
@@ -87,7 +122,9 @@ async function measure(path: string): Promise<void> {
   const before = process.cpuUsage();
   (await openDataset({ path, split: 'train', table: { hasTarget: true } })).computeSha256();
   const { user, system } = process.cpuUsage(before);
-  console.log(`${((user + system) / 1e6).toFixed(1)} s, ${Math.round(process.resourceUsage().maxRSS / 1000)} MB`);
+  console.log(
+    `${((user + system) / 1e6).toFixed(1)} s, ${Math.round(process.resourceUsage().maxRSS / 1000)} MB`,
+  );
 }
 
 async function measured(files: Files): Promise<string> {
@@ -108,4 +145,6 @@ const [, , given] = process.argv;
 if (given !== undefined) await measure(given);
 else
   for (const [name, [count, filesOf]] of Object.entries(subjects))
-    console.log(`| ${count.toLocaleString('en')} ${name} | ${await measured(filesOf(count))} | ${await measured(filesOf(10 * count))} |`);
+    console.log(
+      `| ${count.toLocaleString('en')} ${name} | ${await measured(filesOf(count))} | ${await measured(filesOf(10 * count))} |`,
+    );

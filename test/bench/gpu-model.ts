@@ -1,11 +1,19 @@
 /**
- * A program for the stand-in: prints, as JSON, the `seconds` that an A100 is predicted to compute for one shard of each round of a step
- * (`roofline.ts`), its `rounds`, and the `gradientBytes` of these. Argument: the config.json of a run of a built-in recipe.
+ * A program for the stand-in: prints, as JSON, the `seconds` that an A100 is predicted to compute
+ * for one shard of each round of a step (`roofline.ts`), its `rounds`, and the `gradientBytes` of
+ * these. Argument: the config.json of a run of a built-in recipe.
  */
 import { readFileSync } from 'node:fs';
 import { builtInRecipe } from '@lockstep/models';
 import type { Precision, RecipeGiven, RunSettings } from '@lockstep/shared';
-import { dataInputsOf, initialFlat, newestArithmetic, sampleBlocks, sampleBytes, streams } from '@lockstep/shared';
+import {
+  dataInputsOf,
+  initialFlat,
+  newestArithmetic,
+  sampleBlocks,
+  sampleBytes,
+  streams,
+} from '@lockstep/shared';
 import { type Backend, backendFor, loadBackend } from '@lockstep/tensorflow';
 import { mixedPrecisionOf } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
@@ -24,7 +32,13 @@ const config = JSON.parse(readFileSync(process.argv[2]!, 'utf8')) as {
 const recipe = builtInRecipe(config.recipe, config.about.given);
 const { backend } = await loadBackend('cuda', undefined);
 const { bases } = config.about;
-const run = { seed: 1, batchSize: config.batchSize, shardCount: config.shards, arithmetic: newestArithmetic, ...(bases && { bases }) };
+const run = {
+  seed: 1,
+  batchSize: config.batchSize,
+  shardCount: config.shards,
+  arithmetic: newestArithmetic,
+  ...(bases && { bases }),
+};
 let kernels: readonly Kernel[] = [];
 const compile: Backend['compile'] = (eager) => (inputs) => {
   let outputs!: ReturnType<typeof eager>;
@@ -36,13 +50,24 @@ const compile: Backend['compile'] = (eager) => (inputs) => {
   kernels = kernelsOfGraph(recording, { mixed: mixedPrecisionOf(config.precision) });
   return outputs;
 };
-const compute = await createCompute({ backend: { ...backendFor({ execution: 'eager' }, backend), compile }, recipe, run });
+const compute = await createCompute({
+  backend: { ...backendFor({ execution: 'eager' }, backend), compile },
+  recipe,
+  run,
+});
 for (const [network, manifest] of Object.entries(compute.manifests))
-  compute.setWeights(network, 0, initialFlat(manifest, 1, 0), manifest.state && initialFlat(manifest.state, 1, streams.initialState));
+  compute.setWeights(
+    network,
+    0,
+    initialFlat(manifest, 1, 0),
+    manifest.state && initialFlat(manifest.state, 1, streams.initialState),
+  );
 
 let [seconds, rounds, gradientBytes] = [0, 0, 0];
 for (const [phase, spec] of recipe.phases.entries()) {
-  const samples = new Uint8Array(sampleBytes(sampleBlocks(dataInputsOf(recipe, spec), run.batchSize / run.shardCount)));
+  const samples = new Uint8Array(
+    sampleBytes(sampleBlocks(dataInputsOf(recipe, spec), run.batchSize / run.shardCount)),
+  );
   const { flats } = await compute.gradient({ phase, round: 0, shards: [0], samples });
   rounds += spec.repeat ?? 1;
   gradientBytes += (spec.repeat ?? 1) * flats[0]!.byteLength;

@@ -1,11 +1,15 @@
 /**
  * How long each kernel of a TF.js backend takes.
  *
- * Why not `tf.profile`: it counts a kernel that is called by another one twice, and reads every output.
+ * Why not `tf.profile`: it counts a kernel that is called by another one twice, and reads every
+ * output.
  */
 import type { Tf } from '@lockstep/shared';
 
-/** Starts to add up the seconds that each kernel of a backend takes, by name, without those of kernels that it calls. Cannot be undone. */
+/**
+ * Starts to add up the seconds that each kernel of a backend takes, by name, without those of
+ * kernels that it calls. Cannot be undone.
+ */
 export function timeKernels(tf: Tf, backendName: string): Record<string, number> {
   const seconds: Record<string, number> = {};
   /** Time taken by kernels that the running kernel has called. */

@@ -1,16 +1,24 @@
 /**
- * Benchmark `kernels`: a round's arithmetic in the coordinator, in plain JavaScript (as it once was) and in SIMD WebAssembly (as it is).
+ * Benchmark `kernels`: a round's arithmetic in the coordinator, in plain JavaScript (as it once
+ * was) and in SIMD WebAssembly (as it is).
  *
- * Responsible for: measuring each part and all of it on flats of one size. It fails only when both sides do not compute the same bits.
+ * Responsible for: measuring each part and all of it on flats of one size. It fails only when both
+ * sides do not compute the same bits.
  *
- * Method: one process, burn-in until both are compiled, then both in turn, each time on the same flats; medians. The gradients are put back
- * and garbage is collected in between, unmeasured, so that no part pays for the garbage of another.
- * Gradients lie in memory like any other, as shared memory is to a process, and sums in an arena, as the coordinator's do.
+ * Method: one process, burn-in until both are compiled, then both in turn, each time on the same
+ * flats; medians. The gradients are put back and garbage is collected in between, unmeasured, so
+ * that no part pays for the garbage of another.
+ * Gradients lie in memory like any other, as shared memory is to a process, and sums in an arena,
+ * as the coordinator's do.
  */
 import v8 from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { atOnce, createArena, createFlatPool, createTreeSum, squaredNorm } from '@lockstep/shared';
-import { adamReference, addIntoReference, squaredNormReference } from '../../packages/shared/src/numbers/kernels/testing/reference.ts';
+import {
+  adamReference,
+  addIntoReference,
+  squaredNormReference,
+} from '../../packages/shared/src/numbers/kernels/testing/reference.ts';
 import { createTrained } from '../../packages/shared/src/optimizer/testing.ts';
 import { constantsTable, measureConstants, writeConstants } from './constants.ts';
 import { describeMachine } from './machine.ts';
@@ -49,10 +57,17 @@ export async function kernels(options: Options, say: (line: string) => void): Pr
   const secondsPerByte = await measureConstants(threads, options, say);
   const machine = describeMachine();
   if (path !== undefined) {
-    const about = { machine: `${machine.cpu}, ${machine.cores} cores`, date: new Date().toISOString().slice(0, 10) };
+    const about = {
+      machine: `${machine.cpu}, ${machine.cores} cores`,
+      date: new Date().toISOString().slice(0, 10),
+    };
     await writeConstants(path, { ...about, secondsPerByte });
   }
-  return { ...report, tables: [...report.tables, constantsTable(secondsPerByte)], results: [...report.results, ...secondsPerByte] };
+  return {
+    ...report,
+    tables: [...report.tables, constantsTable(secondsPerByte)],
+    results: [...report.results, ...secondsPerByte],
+  };
 }
 
 function compared({ quick }: Options, say: (line: string) => void): Report {
@@ -61,7 +76,11 @@ function compared({ quick }: Options, say: (line: string) => void): Report {
   const arrived = gradients.map((flat) => flat.slice());
   const collect = collector();
   const samples = Object.values(sides).map(
-    () => Object.fromEntries(parts.map((part): [Part, number[]] => [part, []])) as Record<Part, number[]>,
+    () =>
+      Object.fromEntries(parts.map((part): [Part, number[]] => [part, []])) as Record<
+        Part,
+        number[]
+      >,
   );
   say(`burn-in: ${burnInRepeats} repeats, then ${quick ? quickRepeats : repeats}`);
   for (let repeat = -burnInRepeats; repeat < (quick ? quickRepeats : repeats); repeat += 1) {
@@ -69,14 +88,25 @@ function compared({ quick }: Options, say: (line: string) => void): Report {
       arrived.forEach((flat, shard) => flat.set(gradients[shard]!));
       collect();
       const { times, norm } = round(side, arrived);
-      if (repeat >= 0) for (const part of parts) samples[index]![part].push(Math.round(times[part] * 1000) / 1000);
+      if (repeat >= 0)
+        for (const part of parts) samples[index]![part].push(Math.round(times[part] * 1000) / 1000);
       return norm;
     });
-    const [plain, lockstep] = Object.values(sides).map(({ weights }) => bytesOf(weights)) as [Buffer, Buffer];
-    if (norms[0] !== norms[1] || !plain.equals(lockstep)) throw new Error('both sides do not compute the same bits: nothing was measured');
+    const [plain, lockstep] = Object.values(sides).map(({ weights }) => bytesOf(weights)) as [
+      Buffer,
+      Buffer,
+    ];
+    if (norms[0] !== norms[1] || !plain.equals(lockstep))
+      throw new Error('both sides do not compute the same bits: nothing was measured');
   }
   const names = Object.keys(sides);
-  const spreads = samples.map((bySide) => Object.fromEntries(parts.map((part) => [part, spreadOf(bySide[part])])) as Record<Part, Spread>);
+  const spreads = samples.map(
+    (bySide) =>
+      Object.fromEntries(parts.map((part) => [part, spreadOf(bySide[part])])) as Record<
+        Part,
+        Spread
+      >,
+  );
   return {
     name: 'kernels',
     title: `A round's arithmetic in the coordinator, ${shards} shards, flats of ${(length * 4) / 1e6} MB, milliseconds.`,
@@ -86,17 +116,34 @@ function compared({ quick }: Options, say: (line: string) => void): Report {
         columns: ['', ...names, 'ratio'],
         rows: parts.map((part) => {
           const [plain, lockstep] = spreads.map((bySide) => bySide[part]) as [Spread, Spread];
-          return [titles[part], withRange(plain, 2), withRange(lockstep, 2), (plain.median / lockstep.median).toFixed(1)];
+          return [
+            titles[part],
+            withRange(plain, 2),
+            withRange(lockstep, 2),
+            (plain.median / lockstep.median).toFixed(1),
+          ];
         }),
       },
     ],
     notes: [],
-    results: parts.flatMap((part) => spreads.map((bySide, index) => ({ name: `${part}, ${names[index]}`, unit: 'ms', ...bySide[part] }))),
+    results: parts.flatMap((part) =>
+      spreads.map((bySide, index) => ({
+        name: `${part}, ${names[index]}`,
+        unit: 'ms',
+        ...bySide[part],
+      })),
+    ),
   };
 }
 
-/** Times the coordinator's arithmetic of one round: sum of the gradients, check, update, and a copy of the weights that messages share. */
-function round(side: Side, flats: readonly Float32Array[]): { times: Record<Part, number>; norm: number } {
+/**
+ * Times the coordinator's arithmetic of one round: sum of the gradients, check, update, and a copy
+ * of the weights that messages share.
+ */
+function round(
+  side: Side,
+  flats: readonly Float32Array[],
+): { times: Record<Part, number>; norm: number } {
   const marks = [performance.now()];
   const total = side.sum(flats);
   marks.push(performance.now());
@@ -107,8 +154,13 @@ function round(side: Side, flats: readonly Float32Array[]): { times: Record<Part
   const copy = side.weights.slice();
   marks.push(performance.now());
   if (copy.length !== length) throw new Error('the copy is not whole');
-  const [sum, finite, update, copied] = marks.slice(1).map((mark, index) => mark - marks[index]!) as [number, number, number, number];
-  return { times: { sum, norm: finite, update, copy: copied, all: marks.at(-1)! - marks[0]! }, norm };
+  const [sum, finite, update, copied] = marks
+    .slice(1)
+    .map((mark, index) => mark - marks[index]!) as [number, number, number, number];
+  return {
+    times: { sum, norm: finite, update, copy: copied, all: marks.at(-1)! - marks[0]! },
+    norm,
+  };
 }
 
 function createLockstep(): Side {
@@ -139,12 +191,14 @@ function createPlain(): Side {
     weights,
     sum(flats) {
       for (let stride = 1; stride < flats.length; stride *= 2) {
-        for (let index = 0; index + stride < flats.length; index += 2 * stride) addIntoReference(flats[index]!, flats[index + stride]!);
+        for (let index = 0; index + stride < flats.length; index += 2 * stride)
+          addIntoReference(flats[index]!, flats[index + stride]!);
       }
       return flats[0]!;
     },
     norm(flat) {
-      for (let index = 0; index < flat.length; index += 1) if (!Number.isFinite(flat[index]!)) return Number.NaN;
+      for (let index = 0; index < flat.length; index += 1)
+        if (!Number.isFinite(flat[index]!)) return Number.NaN;
       return squaredNormReference(flat);
     },
     update(gradient) {
@@ -176,7 +230,9 @@ function collector(): () => void {
   return runInNewContext('gc') as () => void;
 }
 
-/** Test values: a sine wave, whose numbers are of one size and have no pattern in their last bits. */
+/**
+ * Test values: a sine wave, whose numbers are of one size and have no pattern in their last bits.
+ */
 function wave(frequency: number, amplitude: number): Float32Array {
   return Float32Array.from({ length }, (_, index) => Math.sin(index * frequency) * amplitude);
 }

@@ -1,4 +1,7 @@
-/** A dense network of any size, as a recipe file: an autoencoder of MNIST, whose width gives its parameters. */
+/**
+ * A dense network of any size, as a recipe file: an autoencoder of MNIST, whose width gives its
+ * parameters.
+ */
 
 const pixels = 784;
 

@@ -1,6 +1,7 @@
 /**
- * A worker of a large network that computes nothing: Lockstep's own worker (runtime, core, transport, carrier), whose gradient is always the
- * same flat. So what is measured is the coordinator and the way there and back, and the memory of both, not a backend's.
+ * A worker of a large network that computes nothing: Lockstep's own worker (runtime, core,
+ * transport, carrier), whose gradient is always the same flat. So what is measured is the
+ * coordinator and the way there and back, and the memory of both, not a backend's.
  */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
@@ -26,7 +27,11 @@ const network = 'autoencoder';
 function computeNothing({ shardCount }: RunSettings, length: number): Compute {
   const initializer = { kind: 'uniform', min: -0.1, max: 0.1 } as const;
   const manifests: Manifests = {
-    [network]: { parameters: [{ name: 'all', shape: [length], offset: 0, initializer }], length, topology: {} },
+    [network]: {
+      parameters: [{ name: 'all', shape: [length], offset: 0, initializer }],
+      length,
+      topology: {},
+    },
   };
   const computed = new Float32Array(length);
   return {
@@ -34,9 +39,11 @@ function computeNothing({ shardCount }: RunSettings, length: number): Compute {
     longestGradient: length,
     rounded: [notRounded],
     setWeights: (_network, _version, flat) => {
-      if (!Number.isFinite(flat[0]! + flat.at(-1)!)) throw new Error('the weights that arrived are wrong');
+      if (!Number.isFinite(flat[0]! + flat.at(-1)!))
+        throw new Error('the weights that arrived are wrong');
     },
-    // As on the backend tensorflow: the gradient is written to memory that is used again, and copied from there to what is offered.
+    // As on the backend tensorflow: the gradient is written to memory that is used again, and
+    // copied from there to what is offered.
     gradient: async ({ shards }, memory) => {
       const nodes = cover(shards, shardCount);
       const flats = nodes.map((_, sum) => {
@@ -64,7 +71,9 @@ function computeNothing({ shardCount }: RunSettings, length: number): Compute {
 const [endpoint, name, length] = process.argv.slice(2) as [string, string, string];
 const peer = randomBytes(8).toString('hex');
 // However the benchmark ends, its channel closes.
-const stop = new Promise<Stop>((resolve) => process.once('disconnect', () => resolve({ reason: 'the benchmark is over' })));
+const stop = new Promise<Stop>((resolve) =>
+  process.once('disconnect', () => resolve({ reason: 'the benchmark is over' })),
+);
 const { code, reason } = await runWorker({
   endpoint,
   connect: (events) => connect(endpoint, peer, events),

@@ -1,7 +1,8 @@
 /**
- * Benchmark `large`: a real coordinator with networks of 100 MB and 1 GB, and two workers that compute nothing. How long a round takes, how
- * long the coordinator keeps /healthz waiting meanwhile, without checkpoints and with them, and how much memory both take. Beside it, a round of
- * PyTorch's DistributedDataParallel.
+ * Benchmark `large`: a real coordinator with networks of 100 MB and 1 GB, and two workers that
+ * compute nothing. How long a round takes, how long the coordinator keeps /healthz waiting
+ * meanwhile, without checkpoints and with them, and how much memory both take. Beside it, a round
+ * of PyTorch's DistributedDataParallel.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -33,10 +34,16 @@ interface Sample {
   readonly secondsARound: number;
   readonly reduceSeconds: number;
   readonly applySeconds: number;
-  /** The longest time that the coordinator's /healthz took to answer; the next field has the usual time. */
+  /**
+   * The longest time that the coordinator's /healthz took to answer; the next field has the usual
+   * time.
+   */
   readonly longestWaitMs: number;
   readonly usualWaitMs: number;
-  /** The longest time for which the coordinator's event loop was blocked, in milliseconds of processor time. */
+  /**
+   * The longest time for which the coordinator's event loop was blocked, in milliseconds of
+   * processor time.
+   */
   readonly heldMs: number;
   readonly checkpoints: number;
   readonly coordinatorBytes: number;
@@ -64,25 +71,45 @@ const ways = {
 export async function large(options: Options, say: (line: string) => void): Promise<Report> {
   await build();
   const workers = options.workers?.[0] ?? 2;
-  const sizes = [{ bytes: 1e8, rounds: 10, checkpointEvery: 4 }, ...(options.quick ? [] : [{ bytes: 1e9, rounds: 3, checkpointEvery: 2 }])];
+  const sizes = [
+    { bytes: 1e8, rounds: 10, checkpointEvery: 4 },
+    ...(options.quick ? [] : [{ bytes: 1e9, rounds: 3, checkpointEvery: 2 }]),
+  ];
   const found = await findPyTorch(options.python);
-  const carriers = options.carriers.filter((carrier) => carrier.name !== 'inline-ipc' && carrierFault(carrier) === undefined);
-  const wanted = Object.entries(ways).flatMap(([row, way]) => (options.rows?.includes(row) === false ? [] : [way]));
+  const carriers = options.carriers.filter(
+    (carrier) => carrier.name !== 'inline-ipc' && carrierFault(carrier) === undefined,
+  );
+  const wanted = Object.entries(ways).flatMap(([row, way]) =>
+    options.rows?.includes(row) === false ? [] : [way],
+  );
   const rows: Row[] = [];
   const skipped: Skip[] = [];
   for (const size of sizes) {
     const ours = carriers.flatMap((carrier) =>
       wanted.map(({ topology, hasCheckpoints }): Contestant<Measurement> => {
-        const setting = { ...size, topology, checkpointEvery: hasCheckpoints ? size.checkpointEvery : 0, carrier, workers };
+        const setting = {
+          ...size,
+          topology,
+          checkpointEvery: hasCheckpoints ? size.checkpointEvery : 0,
+          carrier,
+          workers,
+        };
         // Each measurement has a burn-in of its own.
-        return { name: nameOf(setting), workers, burnIn: async () => undefined, measure: () => measure(setting) };
+        return {
+          name: nameOf(setting),
+          workers,
+          burnIn: async () => undefined,
+          measure: () => measure(setting),
+        };
       }),
     );
     const ddp: Contestant<Measurement> = {
       name: `${sizeOf(size.bytes)}, PyTorch DDP over Gloo`,
       workers,
       burnIn: async () => (typeof found === 'string' ? found : undefined),
-      measure: async () => ({ secondsARound: await secondsWithDdp(options.python, { ...size, workers }) }),
+      measure: async () => ({
+        secondsARound: await secondsWithDdp(options.python, { ...size, workers }),
+      }),
     };
     const turns = await takeTurns([...ours, ddp], options.repeats, say);
     rows.push(...turns.measured.map((each) => ({ ...each, bytes: size.bytes })));
@@ -91,12 +118,25 @@ export async function large(options: Options, say: (line: string) => void): Prom
   return reportOf(rows, workers, skipped);
 }
 
-/** Seconds for a round of the same network in PyTorch's DistributedDataParallel, whose workers compute nothing either. */
-async function secondsWithDdp(python: string, { bytes, workers, rounds }: Pick<Setting, 'bytes' | 'workers' | 'rounds'>): Promise<number> {
+/**
+ * Seconds for a round of the same network in PyTorch's DistributedDataParallel, whose workers
+ * compute nothing either.
+ */
+async function secondsWithDdp(
+  python: string,
+  { bytes, workers, rounds }: Pick<Setting, 'bytes' | 'workers' | 'rounds'>,
+): Promise<number> {
   const { width, parameters } = largeRecipe(bytes);
-  const output = await run(python, [peer('large_ddp.py'), ...flagsOf({ workers, width, steps: rounds })]);
-  const result = JSON.parse(output.trim().split('\n').at(-1)!) as { secondsAStep: number; parameters: number };
-  if (result.parameters !== parameters) throw new Error(`the networks differ: ${result.parameters} parameters, not ${parameters}`);
+  const output = await run(python, [
+    peer('large_ddp.py'),
+    ...flagsOf({ workers, width, steps: rounds }),
+  ]);
+  const result = JSON.parse(output.trim().split('\n').at(-1)!) as {
+    secondsAStep: number;
+    parameters: number;
+  };
+  if (result.parameters !== parameters)
+    throw new Error(`the networks differ: ${result.parameters} parameters, not ${parameters}`);
   return result.secondsAStep;
 }
 
@@ -106,16 +146,35 @@ async function measure(setting: Setting): Promise<Sample> {
   const { text, parameters } = largeRecipe(bytes);
   const recipe = join(directory.path, 'large.mjs');
   await writeFile(recipe, text);
-  const flags = { recipe, workers, shards: workers, 'batch-size': workers, steps: 1_000_000, carrier: carrier.choice, keep: 1 };
+  const flags = {
+    recipe,
+    workers,
+    shards: workers,
+    'batch-size': workers,
+    steps: 1_000_000,
+    carrier: carrier.choice,
+    keep: 1,
+  };
   const processes: Forked<object, object>[] = [];
   let serving: Serving | undefined;
   try {
-    serving = await serve(flagsOf({ ...flags, topology, 'worker-timeout': 600 }), carrier.bind(directory.path), directory.path, {
-      checkpointEvery,
-      watchesLoop: true,
-    });
+    serving = await serve(
+      flagsOf({ ...flags, topology, 'worker-timeout': 600 }),
+      carrier.bind(directory.path),
+      directory.path,
+      {
+        checkpointEvery,
+        watchesLoop: true,
+      },
+    );
     for (let index = 0; index < workers; index += 1)
-      processes.push(forkFile('large-worker.ts', [serving.endpoint, `worker-${index}`, String(parameters)], spawned));
+      processes.push(
+        forkFile(
+          'large-worker.ts',
+          [serving.endpoint, `worker-${index}`, String(parameters)],
+          spawned,
+        ),
+      );
     return await observe(serving, processes, setting);
   } finally {
     await Promise.all(processes.map((each) => each.end()));
@@ -124,7 +183,11 @@ async function measure(setting: Setting): Promise<Sample> {
   }
 }
 
-async function observe(serving: Serving, workers: readonly Forked<object, object>[], setting: Setting): Promise<Sample> {
+async function observe(
+  serving: Serving,
+  workers: readonly Forked<object, object>[],
+  setting: Setting,
+): Promise<Sample> {
   const waits: number[] = [];
   const over = new AbortController();
   const asking = (async () => {
@@ -139,9 +202,13 @@ async function observe(serving: Serving, workers: readonly Forked<object, object
     const before = await scrapeAfter(serving, burnInRounds);
     const after = await scrapeAfter(serving, burnInRounds + setting.rounds);
     const rounds = total(after, roundCount) - total(before, roundCount);
-    const perRound = (name: string, label?: string): number => (total(after, name, label) - total(before, name, label)) / rounds;
-    const part = (name: string): number => perRound('lockstep_phase_time_seconds_total', `part="${name}"`);
-    const memory = await Promise.all([serving.pid, ...workers.map(({ pid }) => pid)].map(memoryBytes));
+    const perRound = (name: string, label?: string): number =>
+      (total(after, name, label) - total(before, name, label)) / rounds;
+    const part = (name: string): number =>
+      perRound('lockstep_phase_time_seconds_total', `part="${name}"`);
+    const memory = await Promise.all(
+      [serving.pid, ...workers.map(({ pid }) => pid)].map(memoryBytes),
+    );
     const sorted = waits.toSorted((a, b) => a - b);
     return {
       secondsARound: perRound('lockstep_step_duration_seconds_sum'),
@@ -169,7 +236,8 @@ async function scrapeAfter(serving: Serving, rounds: number): Promise<Page> {
     serving.check();
     const page = await serving.scrape();
     if (total(page, roundCount) >= rounds) return page;
-    if (performance.now() > deadlineMs) throw new Error(`no ${rounds} rounds within ${patienceMs / 1000} s:\n${serving.output()}`);
+    if (performance.now() > deadlineMs)
+      throw new Error(`no ${rounds} rounds within ${patienceMs / 1000} s:\n${serving.output()}`);
     await sleep(pollMs);
   }
 }
@@ -186,17 +254,34 @@ function reportOf(rows: readonly Row[], workers: number, skipped: readonly Skip[
       {
         caption:
           'Seconds a round, of these in the sum and in the optimizer; milliseconds until /healthz answers, and for which the event loop is held (processor time)',
-        columns: ['network', 'a round', 'reduce', 'apply', 'longest wait', 'median wait', 'longest hold', 'checkpoints'],
+        columns: [
+          'network',
+          'a round',
+          'reduce',
+          'apply',
+          'longest wait',
+          'median wait',
+          'longest hold',
+          'checkpoints',
+        ],
         rows: rows.map((row) => [
           row.name,
           withRange(spreadOf(row.samples.map(({ secondsARound }) => secondsARound)), 2),
           ...(['reduceSeconds', 'applySeconds'] as const).map((field) => cell(row, field, seconds)),
-          ...(['longestWaitMs', 'usualWaitMs', 'heldMs', 'checkpoints'] as const).map((field) => cell(row, field, whole)),
+          ...(['longestWaitMs', 'usualWaitMs', 'heldMs', 'checkpoints'] as const).map((field) =>
+            cell(row, field, whole),
+          ),
         ]),
       },
       {
-        caption: 'Peak resident memory in MB, memory that is shared counted in every process; the aim is for the coordinator',
-        columns: ['network', 'coordinator', 'each worker', 'weights, optimizer and a gradient a worker, plus 10 %'],
+        caption:
+          'Peak resident memory in MB, memory that is shared counted in every process; the aim is for the coordinator',
+        columns: [
+          'network',
+          'coordinator',
+          'each worker',
+          'weights, optimizer and a gradient a worker, plus 10 %',
+        ],
         rows: rows
           .filter(({ samples }) => samples[0]!.workerBytes !== undefined)
           .map((row) => [

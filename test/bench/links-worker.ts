@@ -1,10 +1,20 @@
 /**
- * A worker of `links`: Lockstep's own runtime, transport and mesh, with networks of the seed GAN's sizes. It sleeps instead of computing,
- * which blocks its thread as a backend does, and loads no TensorFlow.js.
+ * A worker of `links`: Lockstep's own runtime, transport and mesh, with networks of the seed GAN's
+ * sizes. It sleeps instead of computing, which blocks its thread as a backend does, and loads no
+ * TensorFlow.js.
  */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { connect, cover, createLog, type Manifest, roundedPart, type RunSettings, type Stop, systemClock } from '@lockstep/shared';
+import {
+  connect,
+  cover,
+  createLog,
+  type Manifest,
+  roundedPart,
+  type RunSettings,
+  type Stop,
+  systemClock,
+} from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
@@ -13,7 +23,11 @@ import { noSharing } from '../../packages/worker/src/wire/sharing.ts';
 
 function manifestOf(length: number): Manifest {
   const initializer = { kind: 'uniform', min: -0.1, max: 0.1 } as const;
-  return { parameters: [{ name: 'all', shape: [length], offset: 0, initializer }], length, topology: {} };
+  return {
+    parameters: [{ name: 'all', shape: [length], offset: 0, initializer }],
+    length,
+    topology: {},
+  };
 }
 
 function sleeping({ shardCount, wire }: RunSettings, shardMs: number): Compute {
@@ -30,7 +44,8 @@ function sleeping({ shardCount, wire }: RunSettings, shardMs: number): Compute {
       const nodes = cover(shards, shardCount);
       // New memory for every answer, as a backend has it. Every format holds the value.
       const flats = nodes.map(() => new Float32Array(byPhase[phase]!.length).fill(2 ** -10));
-      if (shardMs > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, endMs - performance.now());
+      if (shardMs > 0)
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, endMs - performance.now());
       return { nodes, flats, outcomes: shards.map((shard) => ({ shard, loss: 1, metrics: {} })) };
     },
     generate: async ({ count }) => new Float32Array(count * 784),
@@ -44,7 +59,9 @@ function sleeping({ shardCount, wire }: RunSettings, shardMs: number): Compute {
 const [endpoint, name, milliseconds] = process.argv.slice(2) as [string, string, string];
 const peer = randomBytes(8).toString('hex');
 // However the benchmark ends, its channel closes.
-const stop = new Promise<Stop>((resolve) => process.once('disconnect', () => resolve({ reason: 'the benchmark is over' })));
+const stop = new Promise<Stop>((resolve) =>
+  process.once('disconnect', () => resolve({ reason: 'the benchmark is over' })),
+);
 const { code, reason } = await runWorker({
   endpoint,
   connect: (events) => connect(endpoint, peer, events),

@@ -1,9 +1,11 @@
 /**
- * Benchmark `links`: what hosts with links of a given speed need to synchronise, in a star, in a mesh, and with Gloo's `all_reduce`. zeromq.js alone
- * moves the bytes of an all-reduce, and does nothing else (`all-reduce-bare.ts`). Rows "computing" are whole steps, beside PyTorch's DDP.
+ * Benchmark `links`: what hosts with links of a given speed need to synchronise, in a star, in a
+ * mesh, and with Gloo's `all_reduce`. zeromq.js alone moves the bytes of an all-reduce, and does
+ * nothing else (`all-reduce-bare.ts`). Rows "computing" are whole steps, beside PyTorch's DDP.
  *
- * Hosts are namespaces of this machine (`hosts.ts`), one for each worker and one for the coordinator. Programs, messages, sums and optimizer are
- * the real ones, but workers sleep or do nothing: with the cores of one machine for all hosts, computing would be all that is measured.
+ * Hosts are namespaces of this machine (`hosts.ts`), one for each worker and one for the
+ * coordinator. Programs, messages, sums and optimizer are the real ones, but workers sleep or do
+ * nothing: with the cores of one machine for all hosts, computing would be all that is measured.
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -55,7 +57,9 @@ const titles = {
 } as const;
 type Row = keyof typeof titles;
 
-/** Milliseconds a step, and the processor time in it of the coordinator and all workers together. */
+/**
+ * Milliseconds a step, and the processor time in it of the coordinator and all workers together.
+ */
 interface Sample {
   readonly step: number;
   readonly processor?: number;
@@ -63,22 +67,46 @@ interface Sample {
 
 export async function links(options: Options, say: (line: string) => void): Promise<Report> {
   const title = `Synchronising the seed GAN's ${((4 * elements) / 1e6).toFixed(1)} MB of parameters between a coordinator and workers, each on a host of its own. Workers compute nothing; in the rows "computing" they sleep ${computingMs} ms a step.`;
-  if (needsHosts !== false) return { name: 'links', title, tables: [], notes: [`Not measured: ${needsHosts}.`], results: [] };
+  if (needsHosts !== false)
+    return {
+      name: 'links',
+      title,
+      tables: [],
+      notes: [`Not measured: ${needsHosts}.`],
+      results: [],
+    };
   const rows = (options.rows ?? Object.keys(titles)) as readonly Row[];
   const unknown = rows.find((row) => !Object.hasOwn(titles, row));
-  if (unknown !== undefined) throw new LockstepError('usage', `--rows takes ${Object.keys(titles).join(', ')}, not '${unknown}'.`);
+  if (unknown !== undefined)
+    throw new LockstepError(
+      'usage',
+      `--rows takes ${Object.keys(titles).join(', ')}, not '${unknown}'.`,
+    );
   await build();
   // Bundled, as installed workers are: from the sources, each message costs more.
-  const [worker] = await bundleTests({ worker: join(root, 'test/bench/links-worker.ts') }, join(root, 'node_modules/.cache/links'));
+  const [worker] = await bundleTests(
+    { worker: join(root, 'test/bench/links-worker.ts') },
+    join(root, 'node_modules/.cache/links'),
+  );
   const counts = options.workers ?? [2, 4, 8];
-  const pyTorch = rows.some((row) => /gloo|ddp/.test(row)) ? await findPyTorch(options.python) : 'not needed';
-  const reports: { readonly speed: number; readonly measured: readonly Measured<Sample>[]; readonly notes: readonly string[] }[] = [];
+  const pyTorch = rows.some((row) => /gloo|ddp/.test(row))
+    ? await findPyTorch(options.python)
+    : 'not needed';
+  const reports: {
+    readonly speed: number;
+    readonly measured: readonly Measured<Sample>[];
+    readonly notes: readonly string[];
+  }[] = [];
   for (const speed of options.speeds) {
     const network = await openHosts(Math.max(...counts) + 1, { megabits: speed });
     const setting = { network, speed, pyTorch, options, program: pathToFileURL(worker!).href };
-    const all = counts.flatMap((workers) => rows.map((row) => ({ ...contestantOf(row, workers, setting), name: titles[row] })));
+    const all = counts.flatMap((workers) =>
+      rows.map((row) => ({ ...contestantOf(row, workers, setting), name: titles[row] })),
+    );
     try {
-      const { measured, skipped } = await takeTurns(all, options.repeats, (line) => say(`${speed} Mb/s, ${line}`));
+      const { measured, skipped } = await takeTurns(all, options.repeats, (line) =>
+        say(`${speed} Mb/s, ${line}`),
+      );
       reports.push({ speed, measured, notes: skipNotes(skipped) });
     } finally {
       await network.close();
@@ -95,8 +123,13 @@ export async function links(options: Options, say: (line: string) => void): Prom
     name: `links-${options.speeds.join('-')}`,
     title,
     tables: reports.map(({ speed, measured }) => tableOf(speed, counts, rows, measured)),
-    notes: [...(typeof pyTorch === 'string' ? [] : [`PyTorch ${pyTorch.version}.`]), ...new Set(reports.flatMap(({ notes }) => notes))],
-    results: reports.flatMap(({ speed, measured }) => measured.map((each) => ({ ...resultOf(each), speed, unit: 'ms' }))),
+    notes: [
+      ...(typeof pyTorch === 'string' ? [] : [`PyTorch ${pyTorch.version}.`]),
+      ...new Set(reports.flatMap(({ notes }) => notes)),
+    ],
+    results: reports.flatMap(({ speed, measured }) =>
+      measured.map((each) => ({ ...resultOf(each), speed, unit: 'ms' })),
+    ),
   };
 }
 
@@ -110,32 +143,67 @@ interface Setting {
   readonly program: string;
 }
 
-function contestantOf(row: Row, workers: number, { network, speed, pyTorch, options, program }: Setting): Contestant<Sample> {
+function contestantOf(
+  row: Row,
+  workers: number,
+  { network, speed, pyTorch, options, program }: Setting,
+): Contestant<Sample> {
   const isSlow = speed < 1000 || /computing|ddp/.test(row);
-  // Unmeasured steps, until V8 has optimized the programs and a mesh has found its segments. The long steps of a star hide that.
+  // Unmeasured steps, until V8 has optimized the programs and a mesh has found its segments. The
+  // long steps of a star hide that.
   const burnIn = row === 'star' ? (isSlow ? 3 : 10) : isSlow ? 12 : 30;
   const steps = Math.min(options.steps, options.quick ? 3 : isSlow ? 10 : 20);
   if (Object.hasOwn(variants, row)) {
     const { stepMs, ...variant }: Variant = variants[row as keyof typeof variants];
     const carrier = carriers.find(({ name }) => name === 'inline-tcp')!;
-    const shape = { ...variant, carrier, workers, shards: workers, sleepMs: stepMs / phases, network, program };
+    const shape = {
+      ...variant,
+      carrier,
+      workers,
+      shards: workers,
+      sleepMs: stepMs / phases,
+      network,
+      program,
+    };
     const measure = async (): Promise<Sample> => {
-      const sample = await measureScaling({ ...shape, burnInSteps: burnIn, steps, minimumSeconds: 1 });
-      return { step: sample.step, processor: sample.coordinatorProcessor + sample.workersProcessor! };
+      const sample = await measureScaling({
+        ...shape,
+        burnInSteps: burnIn,
+        steps,
+        minimumSeconds: 1,
+      });
+      return {
+        step: sample.step,
+        processor: sample.coordinatorProcessor + sample.workersProcessor!,
+      };
     };
     // Each measurement starts its own programs, and leaves out their first steps.
     return { name: row, workers, burnIn: async () => undefined, measure };
   }
   const hosts = network.hosts.slice(1, workers + 1);
-  const ddp = row.startsWith('ddp') ? ({ stepMs: computingMs, bits: row === 'ddp' ? 32 : 16 } as const) : undefined;
+  const ddp = row.startsWith('ddp')
+    ? ({ stepMs: computingMs, bits: row === 'ddp' ? 32 : 16 } as const)
+    : undefined;
   const peer =
     row === 'zeromq'
       ? bareContestant(hosts, steps, burnIn)
-      : allReduceContestant({ python: options.python, found: pyTorch, workers, elements, rounds: steps, hosts, ddp });
+      : allReduceContestant({
+          python: options.python,
+          found: pyTorch,
+          workers,
+          elements,
+          rounds: steps,
+          hosts,
+          ddp,
+        });
   return { ...peer, measure: async () => ({ step: await peer.measure() }) };
 }
 
-function bareContestant(hosts: readonly Host[], rounds: number, burnIn: number): Contestant<number> {
+function bareContestant(
+  hosts: readonly Host[],
+  rounds: number,
+  burnIn: number,
+): Contestant<number> {
   let programs: readonly Forked<Request, Answer>[] = [];
   const measure = async (count: number): Promise<number> => {
     const answers = await Promise.all(programs.map((program) => program.ask({ rounds: count })));
@@ -146,7 +214,10 @@ function bareContestant(hosts: readonly Host[], rounds: number, burnIn: number):
     workers: hosts.length,
     burnIn: async () => {
       // A port for each number of workers: programs for other numbers are on the same hosts.
-      const shape = [String(6000 + hosts.length), String(elements * Float32Array.BYTES_PER_ELEMENT)];
+      const shape = [
+        String(6000 + hosts.length),
+        String(elements * Float32Array.BYTES_PER_ELEMENT),
+      ];
       programs = hosts.map((host) => {
         const others = hosts.filter((other) => other !== host).map(({ address }) => address);
         return forkFile('all-reduce-bare.ts', [...shape, ...others], host.enter);
@@ -159,12 +230,22 @@ function bareContestant(hosts: readonly Host[], rounds: number, burnIn: number):
   };
 }
 
-function tableOf(speed: number, counts: readonly number[], rows: readonly Row[], measured: readonly Measured<Sample>[]): Table {
-  const line = (title: string, cell: (workers: number) => string): string[] => [title, ...counts.map(cell)];
+function tableOf(
+  speed: number,
+  counts: readonly number[],
+  rows: readonly Row[],
+  measured: readonly Measured<Sample>[],
+): Table {
+  const line = (title: string, cell: (workers: number) => string): string[] => [
+    title,
+    ...counts.map(cell),
+  ];
   const linesOf = (row: Row): string[][] => {
     const cellOf = (figure: keyof Sample) => (workers: number) => {
       const found = measured.find((each) => each.name === titles[row] && each.workers === workers);
-      return found === undefined ? '-' : withRange(spreadOf(found.samples.map((sample) => sample[figure]!)), 0);
+      return found === undefined
+        ? '-'
+        : withRange(spreadOf(found.samples.map((sample) => sample[figure]!)), 0);
     };
     const variant = (variants as Partial<Record<Row, Variant>>)[row];
     if (variant === undefined || variant.stepMs > 0) return [line(titles[row], cellOf('step'))];
@@ -181,10 +262,22 @@ function tableOf(speed: number, counts: readonly number[], rows: readonly Row[],
   };
 }
 
-/** Milliseconds a step that `coordinator plan` estimates for workers on hosts of their own, with the coordinator on another. */
+/**
+ * Milliseconds a step that `coordinator plan` estimates for workers on hosts of their own, with the
+ * coordinator on another.
+ */
 function plannedMs(speed: number, workers: number, { topology, wire }: Variant): number {
   // The coordinator's host carries no tensors in a mesh.
   const hosts = topology === 'mesh' ? workers : workers + 1;
-  const cluster = { hosts, gpus: 1, isOnCpus: true, parameters: elements, linkBitsPerSecond: speed * 1e6, computeSeconds: 0, phases, wire };
+  const cluster = {
+    hosts,
+    gpus: 1,
+    isOnCpus: true,
+    parameters: elements,
+    linkBitsPerSecond: speed * 1e6,
+    computeSeconds: 0,
+    phases,
+    wire,
+  };
   return 1000 * estimate(cluster, { topology, isHostOneWorker: false }).stepSeconds;
 }

@@ -1,6 +1,7 @@
 /**
- * `training --recipe llama`: LoRA on SmolLM2-135M in Lockstep, and in transformers with PEFT (`peers/pytorch_lora.py`), with the same
- * shapes. A step takes seconds, so a few are measured, from the end of the first. Both read the model from Hugging Face's cache.
+ * `training --recipe llama`: LoRA on SmolLM2-135M in Lockstep, and in transformers with PEFT
+ * (`peers/pytorch_lora.py`), with the same shapes. A step takes seconds, so a few are measured,
+ * from the end of the first. Both read the model from Hugging Face's cache.
  */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -42,7 +43,11 @@ export async function lora(options: Options, say: (line: string) => void): Promi
     "from importlib.metadata import version as v; print('transformers', v('transformers') + ', PEFT', v('peft'))",
   ]).catch(() => undefined);
   const peerFault =
-    typeof pyTorch === 'string' ? pyTorch : versions === undefined ? 'Install them: pip install transformers peft.' : undefined;
+    typeof pyTorch === 'string'
+      ? pyTorch
+      : versions === undefined
+        ? 'Install them: pip install transformers peft.'
+        : undefined;
   const contestants = (options.workers ?? [1, 2]).flatMap((workers): Contestant<Sample>[] => [
     ...options.backends.map((choice) => ({
       name: `Lockstep ${choice}`,
@@ -57,27 +62,46 @@ export async function lora(options: Options, say: (line: string) => void): Promi
       async measure() {
         const flags = flagsOf({ model, workers, steps, ...shape, started: Date.now() / 1000 });
         return JSON.parse(
-          (await run(python, [peer('pytorch_lora.py'), ...flags], { timeoutMs: patienceMs })).trim().split('\n').at(-1)!,
+          (await run(python, [peer('pytorch_lora.py'), ...flags], { timeoutMs: patienceMs }))
+            .trim()
+            .split('\n')
+            .at(-1)!,
         ) as Sample;
       },
     },
   ]);
   const { measured, skipped } = await takeTurns(contestants, options.repeats, say);
-  const columns = ['', 'workers', 'tokens/s', "times PEFT's", 'processor s a step', 'first step done, s', "a worker's GB"];
+  const columns = [
+    '',
+    'workers',
+    'tokens/s',
+    "times PEFT's",
+    'processor s a step',
+    'first step done, s',
+    "a worker's GB",
+  ];
   return {
     name: 'training-llama',
     title: `LoRA of rank 8 on SmolLM2-135M in float32: ${shape.rows} rows of ${shape.length} tokens a step, logits for ${shape.predictions} of each row, one thread a worker; ${steps} steps after the first.`,
-    tables: [{ caption: 'Medians (range)', columns, rows: measured.map((each) => rowOf(each, measured)) }],
+    tables: [
+      { caption: 'Medians (range)', columns, rows: measured.map((each) => rowOf(each, measured)) },
+    ],
     notes: [
-      ...(typeof pyTorch === 'string' || versions === undefined ? [] : [`PyTorch ${pyTorch.version}, ${versions.trim()}.`]),
+      ...(typeof pyTorch === 'string' || versions === undefined
+        ? []
+        : [`PyTorch ${pyTorch.version}, ${versions.trim()}.`]),
       ...skipNotes(skipped),
     ],
     results: [...measured, ...skipped],
   };
 }
 
-function rowOf({ name, workers, samples }: Measured<Sample>, all: readonly Measured<Sample>[]): string[] {
-  const rates = (each: readonly Sample[]): number[] => each.map(({ stepSeconds }) => (shape.rows * shape.length) / stepSeconds);
+function rowOf(
+  { name, workers, samples }: Measured<Sample>,
+  all: readonly Measured<Sample>[],
+): string[] {
+  const rates = (each: readonly Sample[]): number[] =>
+    each.map(({ stepSeconds }) => (shape.rows * shape.length) / stepSeconds);
   const middle = (figure: keyof Sample): number => median(samples.map((sample) => sample[figure]));
   const other = all.find((each) => each.name === peerName && each.workers === workers);
   return [
@@ -91,20 +115,45 @@ function rowOf({ name, workers, samples }: Measured<Sample>, all: readonly Measu
   ];
 }
 
-async function inLockstep(model: string, choice: BackendChoice, workers: number, steps: number): Promise<Sample> {
+async function inLockstep(
+  model: string,
+  choice: BackendChoice,
+  workers: number,
+  steps: number,
+): Promise<Sample> {
   const { path, remove } = await temporaryDirectory();
-  // Each fills a row. They are too few for any to be held out, so no evaluation comes between the steps.
-  const chat = (index: number): string => JSON.stringify({ prompt: `${index}${' cat'.repeat(76)}`, completion: `A${' dog'.repeat(17)}` });
-  await writeFile(join(path, 'chats.jsonl'), Array.from({ length: 8 }, (_, index) => `${chat(index)}\n`).join(''));
-  const flags = flagsOf({ 'init-from': model, data: join(path, 'chats.jsonl'), workers, steps: 1000 });
+  // Each fills a row. They are too few for any to be held out, so no evaluation comes between the
+  // steps.
+  const chat = (index: number): string =>
+    JSON.stringify({ prompt: `${index}${' cat'.repeat(76)}`, completion: `A${' dog'.repeat(17)}` });
+  await writeFile(
+    join(path, 'chats.jsonl'),
+    Array.from({ length: 8 }, (_, index) => `${chat(index)}\n`).join(''),
+  );
+  const flags = flagsOf({
+    'init-from': model,
+    data: join(path, 'chats.jsonl'),
+    workers,
+    steps: 1000,
+  });
   const startMs = performance.now();
-  const coordinator = await serve(['--spawn', ...backendArgs[choice], ...flags], 'tcp://127.0.0.1:0', path);
+  const coordinator = await serve(
+    ['--spawn', ...backendArgs[choice], ...flags],
+    'tcp://127.0.0.1:0',
+    path,
+  );
   try {
     const firstMs = await whenStep(coordinator, 1);
-    assert.match(coordinator.output(), new RegExp(`tokens ${shape.length} int32.*targets ${shape.predictions} int32`));
+    assert.match(
+      coordinator.output(),
+      new RegExp(`tokens ${shape.length} int32.*targets ${shape.predictions} int32`),
+    );
     const events = await readFile(join(path, 'run', 'events.jsonl'), 'utf8');
-    const pids = [...events.matchAll(/"worker-joined".*"pid":(\d+)/g)].map(([, pid]) => Number(pid));
-    const used = async (): Promise<number> => (await processorSeconds([coordinator.pid, ...pids])) ?? NaN;
+    const pids = [...events.matchAll(/"worker-joined".*"pid":(\d+)/g)].map(([, pid]) =>
+      Number(pid),
+    );
+    const used = async (): Promise<number> =>
+      (await processorSeconds([coordinator.pid, ...pids])) ?? NaN;
     const before = await used();
     const lastMs = await whenStep(coordinator, 1 + steps);
     return {
@@ -124,7 +173,9 @@ async function whenStep(coordinator: Serving, steps: number): Promise<number> {
   const deadlineMs = performance.now() + patienceMs;
   while (performance.now() < deadlineMs) {
     coordinator.check();
-    const { step } = (await (await fetch(`${coordinator.url}/status`)).json()) as { readonly step: number };
+    const { step } = (await (await fetch(`${coordinator.url}/status`)).json()) as {
+      readonly step: number;
+    };
     if (step >= steps) return performance.now();
     await sleep(100);
   }

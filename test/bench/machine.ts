@@ -14,7 +14,10 @@ export interface Machine {
   readonly system: string;
   readonly node: string;
   readonly lockstep: string;
-  /** Git commit that was measured, with `+changes` when the working tree was not clean; absent outside a repository. */
+  /**
+   * Git commit that was measured, with `+changes` when the working tree was not clean; absent
+   * outside a repository.
+   */
   readonly commit?: string;
   readonly libzmq: string;
   readonly tensorflowJs: string;
@@ -39,7 +42,8 @@ export function describeMachine(): Machine {
 
 /** Describes the machine and its software in one line for people. */
 export function machineLine(machine: Machine): string {
-  const { cpu, cores, memoryGigabytes, system, node, lockstep, commit, libzmq, tensorflowJs } = machine;
+  const { cpu, cores, memoryGigabytes, system, node, lockstep, commit, libzmq, tensorflowJs } =
+    machine;
   const at = commit === undefined ? '' : ` (${commit})`;
   return `${cpu}, ${cores} cores, ${memoryGigabytes} GB; ${system}; Node ${node}, Lockstep ${lockstep}${at}, TF.js ${tensorflowJs}, libzmq ${libzmq}`;
 }
@@ -48,21 +52,31 @@ export function machineLine(machine: Machine): string {
 const quietCores = 0.15;
 const [lookMs, longestWaitMs] = [2000, 600_000];
 
-/** Waits until nothing else runs. It looks at the processors, since the load average remembers the build for a minute. Throws `usage`. */
+/**
+ * Waits until nothing else runs. It looks at the processors, since the load average remembers the
+ * build for a minute. Throws `usage`.
+ */
 export async function untilQuiet(say: (line: string) => void): Promise<void> {
-  const busyMs = (): number => cpus().reduce((sum, { times: { user, nice, sys, irq } }) => sum + user + nice + sys + irq, 0);
+  const busyMs = (): number =>
+    cpus().reduce((sum, { times: { user, nice, sys, irq } }) => sum + user + nice + sys + irq, 0);
   for (let waitedMs = 0; waitedMs < longestWaitMs; waitedMs += lookMs) {
     const before = busyMs();
     await sleep(lookMs);
     const cores = (busyMs() - before) / lookMs;
     if (cores <= quietCores) return;
-    if (waitedMs === 0) say(`waiting for a quiet machine: other programs use ${cores.toFixed(1)} cores`);
+    if (waitedMs === 0)
+      say(`waiting for a quiet machine: other programs use ${cores.toFixed(1)} cores`);
   }
-  throw new LockstepError('usage', 'The machine has been busy for ten minutes. Close other programs, or take rough figures with --quick.');
+  throw new LockstepError(
+    'usage',
+    'The machine has been busy for ten minutes. Close other programs, or take rough figures with --quick.',
+  );
 }
 
 function packageVersion(name: string): string {
-  const { version: found } = createRequire(import.meta.url)(`${name}/package.json`) as { version: string };
+  const { version: found } = createRequire(import.meta.url)(`${name}/package.json`) as {
+    version: string;
+  };
   return found;
 }
 
@@ -73,5 +87,7 @@ function commitOf(): string | undefined {
   };
   const commit = git(['rev-parse', '--short', 'HEAD']);
   if (commit === undefined) return undefined;
-  return git(['status', '--porcelain', '--untracked-files=no']) === '' ? commit : `${commit}+changes`;
+  return git(['status', '--porcelain', '--untracked-files=no']) === ''
+    ? commit
+    : `${commit}+changes`;
 }

@@ -1,7 +1,9 @@
 /**
- * `npm run bench`: measures Lockstep beside its peers and prints the results. It never judges: no figure makes it fail.
+ * `npm run bench`: measures Lockstep beside its peers and prints the results. It never judges: no
+ * figure makes it fail.
  *
- * Responsible for: which benchmarks run, and where their reports go. Not responsible for: measuring (one file per benchmark).
+ * Responsible for: which benchmarks run, and where their reports go. Not responsible for: measuring
+ * (one file per benchmark).
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { runProgram } from '@lockstep/shared';
@@ -25,20 +27,50 @@ import { wasm } from './wasm.ts';
 type Benchmark = (options: Options, say: (line: string) => void) => Promise<Report>;
 
 const benchmarks: Readonly<Record<string, { readonly about: string; readonly run: Benchmark }>> = {
-  training: { about: 'images/s of Lockstep and of PyTorch DDP, 128 images a worker', run: training },
+  training: {
+    about: 'images/s of Lockstep and of PyTorch DDP, 128 images a worker',
+    run: training,
+  },
   strong: { about: 'images/s of both with one global batch of 512', run: strong },
   privacy: { about: 'images/s of DP-SGD (--epsilon) in Lockstep and in Opacus', run: privacy },
-  profile: { about: 'where a step of training goes: computing, waiting, messages, updates', run: profile },
-  synchronisation: { about: "one round's gather, sum and scatter, against Gloo's all_reduce", run: synchronisation },
-  scaling: { about: 'cost of a step with 1 to 64 workers that sleep instead of computing', run: scaling },
+  profile: {
+    about: 'where a step of training goes: computing, waiting, messages, updates',
+    run: profile,
+  },
+  synchronisation: {
+    about: "one round's gather, sum and scatter, against Gloo's all_reduce",
+    run: synchronisation,
+  },
+  scaling: {
+    about: 'cost of a step with 1 to 64 workers that sleep instead of computing',
+    run: scaling,
+  },
   links: { about: "what a star, a mesh and Gloo's all_reduce need over slow links", run: links },
-  stragglers: { about: 'what one slow, pausing or frozen worker of four costs a step', run: stragglers },
-  gpu: { about: 'what a step asks of a GPU and of its host, on the stand-in, and what that predicts', run: gpu },
-  'gpu-llama': { about: 'the same for LoRA on Llamas of 1B and 8B, with and without XLA, beside PEFT', run: gpuLlama },
-  wasm: { about: "a worker's step on Lockstep's wasm backend against TF.js's own, and by kernel", run: wasm },
-  large: { about: 'a round with networks of 100 MB and 1 GB: time, longest wait for /healthz, memory', run: large },
+  stragglers: {
+    about: 'what one slow, pausing or frozen worker of four costs a step',
+    run: stragglers,
+  },
+  gpu: {
+    about: 'what a step asks of a GPU and of its host, on the stand-in, and what that predicts',
+    run: gpu,
+  },
+  'gpu-llama': {
+    about: 'the same for LoRA on Llamas of 1B and 8B, with and without XLA, beside PEFT',
+    run: gpuLlama,
+  },
+  wasm: {
+    about: "a worker's step on Lockstep's wasm backend against TF.js's own, and by kernel",
+    run: wasm,
+  },
+  large: {
+    about: 'a round with networks of 100 MB and 1 GB: time, longest wait for /healthz, memory',
+    run: large,
+  },
   kernels: { about: "the coordinator's sum and optimizer", run: kernels },
-  observation: { about: "what metrics, page and trace add to the coordinator's processor time", run: observation },
+  observation: {
+    about: "what metrics, page and trace add to the coordinator's processor time",
+    run: observation,
+  },
 };
 
 const help = `npm run bench -- [names...] [options]
@@ -84,16 +116,24 @@ async function main(): Promise<number> {
   for (const name of options.names) {
     const startMs = performance.now();
     const say = (line: string): void =>
-      void process.stderr.write(`[${name}, ${Math.round((performance.now() - startMs) / 1000)} s] ${line}\n`);
+      void process.stderr.write(
+        `[${name}, ${Math.round((performance.now() - startMs) / 1000)} s] ${line}\n`,
+      );
     if (!options.quick) await untilQuiet(say);
     const report = await benchmarks[name]!.run(options, say);
     reports.push({ ...report, seconds: Math.round((performance.now() - startMs) / 1000) });
     process.stdout.write(`\n== ${name} ==\n${textOf(report)}\n`);
     // After each, so that hours of measuring are not lost with the last benchmark.
     if (options.json !== undefined)
-      await writeFile(options.json, `${JSON.stringify({ date, machine, args, options, reports }, null, 2)}\n`);
+      await writeFile(
+        options.json,
+        `${JSON.stringify({ date, machine, args, options, reports }, null, 2)}\n`,
+      );
     if (options.markdown !== undefined)
-      await publish(options.markdown, report, [`${date}, ${machineLine(machine)}.`, commandLine(name, args)]);
+      await publish(options.markdown, report, [
+        `${date}, ${machineLine(machine)}.`,
+        commandLine(name, args),
+      ]);
   }
   return 0;
 }
@@ -101,15 +141,21 @@ async function main(): Promise<number> {
 async function publish(path: string, report: Report, facts: readonly string[]): Promise<void> {
   const document = await readFile(path, 'utf8');
   if (hasBlock(document, report.name))
-    await writeFile(path, replaceBlock(document, report.name, `${markdownOf(report)}\n\n${facts.join('\n')}`));
-  else process.stdout.write(`Not written to ${path}, which has no <!-- bench:${report.name} -->.\n`);
+    await writeFile(
+      path,
+      replaceBlock(document, report.name, `${markdownOf(report)}\n\n${facts.join('\n')}`),
+    );
+  else
+    process.stdout.write(`Not written to ${path}, which has no <!-- bench:${report.name} -->.\n`);
 }
 
 /** The command that repeats this benchmark alone, without the paths of whoever typed it. */
 function commandLine(name: string, args: readonly string[]): string {
   const paths = ['--python', '--json', '--markdown', '--constants'];
   const shown = args.filter(
-    (arg, index) => !(arg in benchmarks) && !paths.some((flag) => arg === flag || arg.startsWith(`${flag}=`) || args[index - 1] === flag),
+    (arg, index) =>
+      !(arg in benchmarks) &&
+      !paths.some((flag) => arg === flag || arg.startsWith(`${flag}=`) || args[index - 1] === flag),
   );
   return `Made by \`${['npm run bench --', name, ...shown].join(' ')}\`.`;
 }

@@ -1,10 +1,13 @@
 /**
- * Benchmark `observation`: what metrics, the live page and a trace together add to the coordinator's processor time.
+ * Benchmark `observation`: what metrics, the live page and a trace together add to the
+ * coordinator's processor time.
  *
- * Watched: a trace, one page open, whose events are read, and a Prometheus that asks as often as deploy/prometheus/ has it. Two equal runs train
- * side by side, and take turns at being watched. So what else the machine does meets both, and so does what makes one process a little faster than
- * another: the few hundredths that are looked for would drown in either. Their workers sleep instead of computing. The first steps are not measured:
- * in them Node compiles. Steps are counted in losses.jsonl, so that counting them costs the coordinator nothing.
+ * Watched: a trace, one page open, whose events are read, and a Prometheus that asks as often as
+ * deploy/prometheus/ has it. Two equal runs train side by side, and take turns at being watched. So
+ * what else the machine does meets both, and so does what makes one process a little faster than
+ * another: the few hundredths that are looked for would drown in either. Their workers sleep
+ * instead of computing. The first steps are not measured: in them Node compiles. Steps are counted
+ * in losses.jsonl, so that counting them costs the coordinator nothing.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,9 +23,15 @@ import { type Contestant, type Measured, type Skip, skipNotes, takeTurns } from 
 
 /** Steps before measuring begins; there are fewer where few are measured, for a short look. */
 const warmUpSteps = 1200;
-/** How often Prometheus reads each path of the coordinator, as deploy/prometheus/prometheus.yaml has it. */
+/**
+ * How often Prometheus reads each path of the coordinator, as deploy/prometheus/prometheus.yaml has
+ * it.
+ */
 const readEveryMs = { '/metrics': 2_000, '/sd': 1_000 } as const;
-/** How often pages are read while Node still compiles the code that answers. The coordinator keeps an answer for 250 ms. */
+/**
+ * How often pages are read while Node still compiles the code that answers. The coordinator keeps
+ * an answer for 250 ms.
+ */
 const warmUpReadEveryMs = 300;
 /** Time that a live page has to open, when it is told everything once. */
 const openingMs = 1_000;
@@ -46,7 +55,12 @@ export async function observation(options: Options, say: (line: string) => void)
   // Measured one after the other, since the runs of a pair go on training all the while.
   for (const workers of counts)
     for (const carrier of options.carriers) {
-      const shape = { carrier, workers, computeMs: options.computeMs, steps: Math.ceil(options.steps / 2) };
+      const shape = {
+        carrier,
+        workers,
+        computeMs: options.computeMs,
+        steps: Math.ceil(options.steps / 2),
+      };
       const turns = await takeTurns([pairOfRuns(shape)], options.repeats, say);
       measured.push(...turns.measured);
       skipped.push(...turns.skipped);
@@ -60,8 +74,11 @@ export async function observation(options: Options, say: (line: string) => void)
     caption: `Coordinator: milliseconds of processor time a step (medians), and what watching adds (median of ${options.repeats} samples, interval)`,
     columns: ['carrier', 'a step takes', 'unwatched', 'watched', 'added', 'added a second'],
     rows: results.map(({ name, workers, samples, interval }) => {
-      const milliseconds = (of: (sample: Sample) => number): string => (1000 * median(samples.map(of))).toFixed(1);
-      const perSecond = milliseconds(({ unwatched, added, stepSeconds }) => (unwatched * added) / stepSeconds);
+      const milliseconds = (of: (sample: Sample) => number): string =>
+        (1000 * median(samples.map(of))).toFixed(1);
+      const perSecond = milliseconds(
+        ({ unwatched, added, stepSeconds }) => (unwatched * added) / stepSeconds,
+      );
       const figures = [
         milliseconds((sample) => sample.stepSeconds),
         milliseconds((sample) => sample.unwatched),
@@ -73,7 +90,13 @@ export async function observation(options: Options, say: (line: string) => void)
   const title = `Metrics (a scrape every ${readEveryMs['/metrics'] / 1000} s), one live page and a trace together: what they add to the coordinator's processor time, user and system, over ${options.steps} steps of the recipe gan. A phase takes each worker ${options.computeMs} ms.`;
   const method =
     'The interval is that of the sign test for the median: between two of the ordered values, without assumptions about their distribution, at 95 % or more. Fewer than six samples have none.';
-  return { name: 'observation', title, tables: [table], notes: [method, ...skipNotes(skipped)], results };
+  return {
+    name: 'observation',
+    title,
+    tables: [table],
+    notes: [method, ...skipNotes(skipped)],
+    results,
+  };
 }
 
 interface Shape {
@@ -95,7 +118,9 @@ function pairOfRuns(shape: Shape): Contestant<Sample> {
       await sleep(pollMs);
     }
   };
-  /** Watches one of the two runs, and measures the processor time of both coordinators meanwhile. */
+  /**
+   * Watches one of the two runs, and measures the processor time of both coordinators meanwhile.
+   */
   const watch = async (index: number) => {
     runs[index]!.watch(readEveryMs);
     await sleep(openingMs);
@@ -104,7 +129,9 @@ function pairOfRuns(shape: Shape): Contestant<Sample> {
     const seconds = (performance.now() - startMs) / 1000;
     runs[index]!.unwatch();
     const done = to.map((usage, run) => usage.steps - from[run]!.steps);
-    const [first, second] = to.map((usage, run) => (usage.seconds - from[run]!.seconds) / done[run]!) as [number, number];
+    const [first, second] = to.map(
+      (usage, run) => (usage.seconds - from[run]!.seconds) / done[run]!,
+    ) as [number, number];
     const [watched, unwatched] = index === 0 ? [first, second] : [second, first];
     return { watched, unwatched, stepSeconds: (2 * seconds) / (done[0]! + done[1]!) };
   };
@@ -115,7 +142,8 @@ function pairOfRuns(shape: Shape): Contestant<Sample> {
       const fault = carrierFault(carrier);
       if (fault !== undefined) return fault;
       runs = await Promise.all([startRun(shape), startRun(shape)]);
-      for (const run of runs) run.watch({ '/metrics': warmUpReadEveryMs, '/sd': warmUpReadEveryMs });
+      for (const run of runs)
+        run.watch({ '/metrics': warmUpReadEveryMs, '/sd': warmUpReadEveryMs });
       await passed(
         runs.map(() => ({ steps: 0, seconds: 0 })),
         Math.min(warmUpSteps, 4 * steps),
@@ -125,12 +153,17 @@ function pairOfRuns(shape: Shape): Contestant<Sample> {
     },
     async measure() {
       const halves = [await watch(0), await watch(1)] as const;
-      const [one, other] = halves.map(({ watched, unwatched }) => watched / unwatched) as [number, number];
-      const mean = (of: (half: (typeof halves)[number]) => number): number => (of(halves[0]) + of(halves[1])) / 2;
+      const [one, other] = halves.map(({ watched, unwatched }) => watched / unwatched) as [
+        number,
+        number,
+      ];
+      const mean = (of: (half: (typeof halves)[number]) => number): number =>
+        (of(halves[0]) + of(halves[1])) / 2;
       return {
         unwatched: mean((half) => half.unwatched),
         watched: mean((half) => half.watched),
-        // A process that is a little slower than the other raises one ratio and lowers the other as much: the geometric mean cancels it.
+        // A process that is a little slower than the other raises one ratio and lowers the other as
+        // much: the geometric mean cancels it.
         added: Math.sqrt(one * other) - 1,
         stepSeconds: mean((half) => half.stepSeconds),
       };
@@ -149,7 +182,14 @@ type WatchedRun = Awaited<ReturnType<typeof startRun>>;
 async function startRun({ carrier, workers, computeMs }: Shape) {
   const directory = await temporaryDirectory();
   // One sample a shard: TF.js computes the first gradient of a sleeping worker.
-  const flags = flagsOf({ recipe: 'gan', workers, shards: workers, 'batch-size': workers, steps: 1_000_000, carrier: carrier.choice });
+  const flags = flagsOf({
+    recipe: 'gan',
+    workers,
+    shards: workers,
+    'batch-size': workers,
+    steps: 1_000_000,
+    carrier: carrier.choice,
+  });
   const serving = await serve([...flags, '--trace'], carrier.bind(directory.path), directory.path, {
     node: ['--import', new URL('switched-trace.mjs', import.meta.url).href],
   });
@@ -161,10 +201,13 @@ async function startRun({ carrier, workers, computeMs }: Shape) {
   let observer: ReturnType<typeof observe> | undefined;
   return {
     async usage(): Promise<Usage> {
-      const lines = await readFile(join(directory.path, 'run', 'losses.jsonl'), 'latin1').catch(() => '');
+      const lines = await readFile(join(directory.path, 'run', 'losses.jsonl'), 'latin1').catch(
+        () => '',
+      );
       const seconds = await processorSeconds([serving.pid]);
       serving.check();
-      if (seconds === undefined) throw new Error('processor time is read from /proc, which is not here');
+      if (seconds === undefined)
+        throw new Error('processor time is read from /proc, which is not here');
       return { steps: lines.split('\n').length - 1, seconds };
     },
     watch(everyMs: Readonly<Record<string, number>>): void {
@@ -187,7 +230,10 @@ async function startRun({ carrier, workers, computeMs }: Shape) {
 }
 
 /** Reads a coordinator's pages as a Prometheus and a browser with the live page do. */
-function observe({ url }: Serving, everyMs: Readonly<Record<string, number>>): { end(): void; check(): void } {
+function observe(
+  { url }: Serving,
+  everyMs: Readonly<Record<string, number>>,
+): { end(): void; check(): void } {
   const abort = new AbortController();
   let fault: unknown;
   const failed = (error: unknown): void => void (abort.signal.aborted || (fault ??= error));
@@ -205,7 +251,8 @@ function observe({ url }: Serving, everyMs: Readonly<Record<string, number>>): {
     );
   read('/events').catch(failed);
   const timers = new Map<string, NodeJS.Timeout>();
-  // Reads at the multiples of the page's period, whenever watching began: or a rare one would never happen in a short time.
+  // Reads at the multiples of the page's period, whenever watching began: or a rare one would never
+  // happen in a short time.
   const wait = (path: string, ms: number): void => {
     const askAndWait = (): void => {
       ask(path);
@@ -227,5 +274,7 @@ function observe({ url }: Serving, everyMs: Readonly<Record<string, number>>): {
 
 function percents({ median: middle, low, high }: Interval): string {
   const text = (share: number): string => `${(share * 100).toFixed(1)} %`;
-  return low === undefined || high === undefined ? text(middle) : `${text(middle)} (${text(low)} to ${text(high)})`;
+  return low === undefined || high === undefined
+    ? text(middle)
+    : `${text(middle)} (${text(low)} to ${text(high)})`;
 }

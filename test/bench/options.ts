@@ -1,4 +1,7 @@
-/** The command line of `npm run bench`: names of benchmarks, and flags. Every mistake in it is reported before anything is measured. */
+/**
+ * The command line of `npm run bench`: names of benchmarks, and flags. Every mistake in it is
+ * reported before anything is measured.
+ */
 import { parseArgs } from 'node:util';
 import { LockstepError } from '@lockstep/shared';
 import { type CarrierEntry, carriers } from './carriers.ts';
@@ -14,7 +17,10 @@ export interface Options {
   readonly repeats: number;
   /** Numbers of workers to measure; undefined: each benchmark's own. */
   readonly workers: readonly number[] | undefined;
-  /** Numbers of coordinator threads for which `kernels` measures the arithmetic of a large network; undefined: for none. */
+  /**
+   * Numbers of coordinator threads for which `kernels` measures the arithmetic of a large network;
+   * undefined: for none.
+   */
   readonly threads: readonly number[] | undefined;
   /** Number of measured training steps. */
   readonly steps: number;
@@ -51,15 +57,28 @@ export const backendArgs = {
 } as const satisfies Readonly<Record<string, readonly string[]>>;
 export type BackendChoice = keyof typeof backendArgs;
 
-const maximum = { repeats: 100, workers: 256, threads: 64, steps: 1_000_000, computeMs: 10_000, speed: 100_000 };
+const maximum = {
+  repeats: 100,
+  workers: 256,
+  threads: 64,
+  steps: 1_000_000,
+  computeMs: 10_000,
+  speed: 100_000,
+};
 
-/** Parses the command line of `npm run bench`. Without names, all of the `known` benchmarks run. Throws LockstepError('usage'). */
+/**
+ * Parses the command line of `npm run bench`. Without names, all of the `known` benchmarks run.
+ * Throws LockstepError('usage').
+ */
 export function parseOptions(args: readonly string[], known: readonly string[]): Options {
   const { values, positionals } = parse(args);
   const unknown = positionals.find((name) => !known.includes(name));
-  if (unknown !== undefined) throw usage(`There is no benchmark '${unknown}'. Benchmarks are ${known.join(', ')}.`);
+  if (unknown !== undefined)
+    throw usage(`There is no benchmark '${unknown}'. Benchmarks are ${known.join(', ')}.`);
   if (values.constants !== undefined && values.threads === undefined)
-    throw usage('--constants says where to write what --threads measures: add --threads 1,2,4,8 to kernels.');
+    throw usage(
+      '--constants says where to write what --threads measures: add --threads 1,2,4,8 to kernels.',
+    );
   const quick = values.quick ?? false;
   return {
     names: positionals.length === 0 ? known : known.filter((name) => positionals.includes(name)),
@@ -70,7 +89,9 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
     threads: values.threads?.split(',').map((each) => whole('--threads', each, maximum.threads)),
     steps: whole('--steps', values.steps ?? (quick ? '40' : '600'), maximum.steps),
     computeMs: whole('--compute-ms', values['compute-ms'] ?? '2', maximum.computeMs),
-    speeds: (values.speeds ?? '100,1000').split(',').map((each) => whole('--speeds', each, maximum.speed)),
+    speeds: (values.speeds ?? '100,1000')
+      .split(',')
+      .map((each) => whole('--speeds', each, maximum.speed)),
     rows: values.rows?.split(','),
     recipe: recipe(values.recipe ?? 'conv-gan'),
     backends: (values.backends ?? 'wasm,tensorflow').split(',').map(backend),
@@ -120,18 +141,24 @@ function whole(name: string, value: string, most: number): number {
 
 function recipe(name: string): SubjectName {
   if (Object.hasOwn(subjects, name)) return name as SubjectName;
-  throw usage(`--recipe takes ${Object.keys(subjects).join(', ')}, which the PyTorch peer has too, not '${name}'.`);
+  throw usage(
+    `--recipe takes ${Object.keys(subjects).join(', ')}, which the PyTorch peer has too, not '${name}'.`,
+  );
 }
 
 function backend(name: string): BackendChoice {
   if (Object.hasOwn(backendArgs, name)) return name as BackendChoice;
-  throw usage(`--backends takes ${Object.keys(backendArgs).join(', ')}, or several with commas, not '${name}'.`);
+  throw usage(
+    `--backends takes ${Object.keys(backendArgs).join(', ')}, or several with commas, not '${name}'.`,
+  );
 }
 
 function carrier(name: string): CarrierEntry {
   const found = carriers.find((entry) => entry.name === name);
   if (found !== undefined) return found;
-  throw usage(`--carriers takes ${carriers.map((entry) => entry.name).join(', ')}, or several with commas, not '${name}'.`);
+  throw usage(
+    `--carriers takes ${carriers.map((entry) => entry.name).join(', ')}, or several with commas, not '${name}'.`,
+  );
 }
 
 function usage(sentence: string): LockstepError {

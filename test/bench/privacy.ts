@@ -1,4 +1,7 @@
-/** `privacy`: DP-SGD on the recipe `small-classifier` in Lockstep, and on the same network in Opacus (`peers/pytorch_opacus.py`). */
+/**
+ * `privacy`: DP-SGD on the recipe `small-classifier` in Lockstep, and on the same network in Opacus
+ * (`peers/pytorch_opacus.py`).
+ */
 import { backendFault, build, train } from './coordinator.ts';
 import { backendArgs, type Options } from './options.ts';
 import { flagsOf, run } from './processes.ts';
@@ -8,24 +11,44 @@ import { median, spreadOf, withRange } from './statistics.ts';
 import { type Contestant, skipNotes, takeTurns } from './turns.ts';
 
 const batch = 1024;
-/** Opacus's ways to clip: from the gradient of each sample, or from norms and a second backward pass. */
+/**
+ * Opacus's ways to clip: from the gradient of each sample, or from norms and a second backward
+ * pass.
+ */
 const modes = ['hooks', 'ghost'];
 /** Neither measures its first steps. */
 const warmUpSteps = 10;
 
-export async function privacy({ python, backends, repeats, ...options }: Options, say: (line: string) => void): Promise<Report> {
+export async function privacy(
+  { python, backends, repeats, ...options }: Options,
+  say: (line: string) => void,
+): Promise<Report> {
   await build();
   const steps = warmUpSteps + options.steps;
   const pyTorch = await findPyTorch(python);
-  const version = await run(python, ['-c', "from importlib.metadata import version; print(version('opacus'))"]).catch(() => undefined);
-  const peerFault = typeof pyTorch === 'string' ? pyTorch : version === undefined ? 'Install it: pip install opacus.' : undefined;
+  const version = await run(python, [
+    '-c',
+    "from importlib.metadata import version; print(version('opacus'))",
+  ]).catch(() => undefined);
+  const peerFault =
+    typeof pyTorch === 'string'
+      ? pyTorch
+      : version === undefined
+        ? 'Install it: pip install opacus.'
+        : undefined;
   const contestants = (options.workers ?? [1, 2]).flatMap((workers): Contestant<number>[] => [
     ...backends.map((choice) => ({
       name: `Lockstep ${choice}`,
       workers,
       burnIn: () => backendFault(backendArgs[choice][1]),
       async measure() {
-        const flags = flagsOf({ recipe: 'small-classifier', epsilon: 3, 'batch-size': batch, workers, steps });
+        const flags = flagsOf({
+          recipe: 'small-classifier',
+          epsilon: 3,
+          'batch-size': batch,
+          workers,
+          steps,
+        });
         return (await train(['--spawn', ...backendArgs[choice], ...flags])).imagesPerSecond;
       },
     })),
@@ -34,23 +57,43 @@ export async function privacy({ python, backends, repeats, ...options }: Options
       workers,
       burnIn: async () => peerFault,
       async measure() {
-        const output = await run(python, [peer('pytorch_opacus.py'), ...flagsOf({ mode, workers, batch, steps })]);
-        return (JSON.parse(output.trim().split('\n').at(-1)!) as { readonly imagesPerSecond: number }).imagesPerSecond;
+        const output = await run(python, [
+          peer('pytorch_opacus.py'),
+          ...flagsOf({ mode, workers, batch, steps }),
+        ]);
+        return (
+          JSON.parse(output.trim().split('\n').at(-1)!) as { readonly imagesPerSecond: number }
+        ).imagesPerSecond;
       },
     })),
   ]);
   const { measured, skipped } = await takeTurns(contestants, repeats, say);
   const rows = measured.map(({ name, workers, samples }) => {
-    const peers = measured.filter((each) => each.name.startsWith('Opacus') && each.workers === workers);
+    const peers = measured.filter(
+      (each) => each.name.startsWith('Opacus') && each.workers === workers,
+    );
     const fastest = Math.max(...peers.map((each) => median(each.samples)));
-    return [name, String(workers), withRange(spreadOf(samples)), peers.length === 0 ? '-' : (median(samples) / fastest).toFixed(2)];
+    return [
+      name,
+      String(workers),
+      withRange(spreadOf(samples)),
+      peers.length === 0 ? '-' : (median(samples) / fastest).toFixed(2),
+    ];
   });
   return {
     name: 'privacy',
     title: `DP-SGD on a network of two convolutions and two dense layers: Poisson batches of ${batch} images, one thread a worker; ${options.steps} steps after the first ${warmUpSteps}.`,
-    tables: [{ caption: 'Medians (range)', columns: ['', 'workers', 'images/s', "times the faster Opacus's"], rows }],
+    tables: [
+      {
+        caption: 'Medians (range)',
+        columns: ['', 'workers', 'images/s', "times the faster Opacus's"],
+        rows,
+      },
+    ],
     notes: [
-      ...(typeof pyTorch === 'string' || version === undefined ? [] : [`PyTorch ${pyTorch.version}, Opacus ${version.trim()}.`]),
+      ...(typeof pyTorch === 'string' || version === undefined
+        ? []
+        : [`PyTorch ${pyTorch.version}, Opacus ${version.trim()}.`]),
       ...skipNotes(skipped),
     ],
     results: [...measured, ...skipped],

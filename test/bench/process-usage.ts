@@ -1,7 +1,13 @@
-/** Processor time and memory of processes, from /proc. Undefined where there is no /proc (outside Linux). */
+/**
+ * Processor time and memory of processes, from /proc. Undefined where there is no /proc (outside
+ * Linux).
+ */
 import { readFile } from 'node:fs/promises';
 
-/** Clock ticks in a second, the unit in which /proc gives processor times: USER_HZ, 100 on every Linux that Node runs on. */
+/**
+ * Clock ticks in a second, the unit in which /proc gives processor times: USER_HZ, 100 on every
+ * Linux that Node runs on.
+ */
 const ticksPerSecond = 100;
 
 /** Seconds of processor time, user and system, of these processes so far. */
@@ -27,7 +33,8 @@ async function ticksOf(pid: number | string): Promise<number | undefined> {
 /** Bytes of memory that a process holds now (resident), and the most that it ever held. */
 export async function memoryBytes(pid: number): Promise<{ now: number; peak: number } | undefined> {
   const text = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => undefined);
-  const field = (name: string): number => 1024 * Number(new RegExp(`^${name}:\\s+(\\d+) kB$`, 'm').exec(text!)?.[1]);
+  const field = (name: string): number =>
+    1024 * Number(new RegExp(`^${name}:\\s+(\\d+) kB$`, 'm').exec(text!)?.[1]);
   return text === undefined ? undefined : { now: field('VmRSS'), peak: field('VmHWM') };
 }
 

@@ -1,8 +1,9 @@
 /**
  * Child processes of a benchmark: started, queried, and ended with it.
  *
- * Responsible for: seeing that no process outlives the benchmark, however it ends short of kill -9 (and then: standard input or the IPC
- * channel closes, on which every process written for a benchmark ends).
+ * Responsible for: seeing that no process outlives the benchmark, however it ends short of kill -9
+ * (and then: standard input or the IPC channel closes, on which every process written for a
+ * benchmark ends).
  */
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -39,18 +40,29 @@ export interface Program {
 }
 
 /** Starts a program with piped streams. `input`: keep its standard input open for writing. */
-export function start(command: string, args: readonly string[], { input = false, environment = {} }: StartOptions = {}): Program {
+export function start(
+  command: string,
+  args: readonly string[],
+  { input = false, environment = {} }: StartOptions = {},
+): Program {
   const child = spawn(command, args, {
     cwd: root,
     env: { ...process.env, ...environment },
     stdio: [input ? 'pipe' : 'ignore', 'pipe', 'pipe'],
   });
   const output = { stdout: '', stderr: '' };
-  for (const name of ['stdout', 'stderr'] as const) child[name]!.setEncoding('utf8').on('data', (text: string) => (output[name] += text));
+  for (const name of ['stdout', 'stderr'] as const)
+    child[name]!.setEncoding('utf8').on('data', (text: string) => (output[name] += text));
   // Writing to a program that has ended: its exit is reported, the broken pipe is not.
   child.stdin?.on('error', () => undefined);
   const ended = watch(child, 'close');
-  return { command: [command, ...args].join(' '), child, ended, stdout: () => output.stdout, stderr: () => output.stderr };
+  return {
+    command: [command, ...args].join(' '),
+    child,
+    ended,
+    stdout: () => output.stdout,
+    stderr: () => output.stderr,
+  };
 }
 
 interface StartOptions {
@@ -59,8 +71,9 @@ interface StartOptions {
 }
 
 /**
- * Runs a program to its end and returns what it printed. Throws with its last lines unless it exits with 0, or if it takes longer than
- * `timeoutMs`: then it is asked to stop, and killed if it does not.
+ * Runs a program to its end and returns what it printed. Throws with its last lines unless it exits
+ * with 0, or if it takes longer than `timeoutMs`: then it is asked to stop, and killed if it does
+ * not.
  */
 export async function run(
   command: string,
@@ -70,19 +83,28 @@ export async function run(
   const program = start(command, args, options);
   if (timeoutMs !== undefined) await endWithin(program, timeoutMs);
   const { code, signal } = await program.ended;
-  if (code !== 0) throw new Error(`${program.command}\nended with ${code ?? signal}:\n${lastLines(program)}`);
+  if (code !== 0)
+    throw new Error(`${program.command}\nended with ${code ?? signal}:\n${lastLines(program)}`);
   return program.stdout();
 }
 
 async function endWithin(program: Program, timeoutMs: number): Promise<void> {
   const late = new AbortController();
-  const isLate = await Promise.race([program.ended.then(() => false), sleep(timeoutMs, true, { signal: late.signal }).catch(() => false)]);
+  const isLate = await Promise.race([
+    program.ended.then(() => false),
+    sleep(timeoutMs, true, { signal: late.signal }).catch(() => false),
+  ]);
   late.abort();
   if (!isLate) return;
   program.child.kill('SIGTERM');
   // A process that waits for a driver may outlive even SIGKILL.
-  await Promise.race([kill(program.child, program.ended), sleep(2 * graceMs, undefined, { ref: false })]);
-  throw new Error(`${program.command}\ndid not end within ${Math.round(timeoutMs / 1000)} s:\n${lastLines(program)}`);
+  await Promise.race([
+    kill(program.child, program.ended),
+    sleep(2 * graceMs, undefined, { ref: false }),
+  ]);
+  throw new Error(
+    `${program.command}\ndid not end within ${Math.round(timeoutMs / 1000)} s:\n${lastLines(program)}`,
+  );
 }
 
 /** Turns an object into command-line flags: `{ steps: 3 }` -> `--steps 3` */
@@ -96,14 +118,17 @@ export function lastLines(program: Program): string {
 
 export interface Forked<Request, Answer> {
   readonly pid: number;
-  /** Sends a request and resolves with its answer. One at a time. Throws when the process ends instead of answering. */
+  /**
+   * Sends a request and resolves with its answer. One at a time. Throws when the process ends
+   * instead of answering.
+   */
   ask(request: Request): Promise<Answer>;
   end(): Promise<void>;
 }
 
 /**
- * Runs a TypeScript file of this folder in a process of its own, which answers requests over IPC and ends with this one. `enter` is put
- * before its command.
+ * Runs a TypeScript file of this folder in a process of its own, which answers requests over IPC
+ * and ends with this one. `enter` is put before its command.
  */
 export function forkFile<Request extends object, Answer>(
   file: string,
@@ -111,7 +136,10 @@ export function forkFile<Request extends object, Answer>(
   enter: readonly string[] = [],
 ): Forked<Request, Answer> {
   const [execPath, ...execArgv] = [...enter, process.execPath, ...process.execArgv];
-  const child = fork(fileURLToPath(new URL(file, import.meta.url)), args, { execPath: execPath!, execArgv });
+  const child = fork(fileURLToPath(new URL(file, import.meta.url)), args, {
+    execPath: execPath!,
+    execArgv,
+  });
   let ending = false;
   const ended = watch(child, 'exit');
   const broken = ended.then(({ code, signal }): never => {
@@ -135,15 +163,19 @@ export function forkFile<Request extends object, Answer>(
 }
 
 /** Waits a moment for a process to end by itself, then kills it. */
-export async function kill(child: ChildProcess, ended: Promise<Ended>, patienceMs = graceMs): Promise<void> {
+export async function kill(
+  child: ChildProcess,
+  ended: Promise<Ended>,
+  patienceMs = graceMs,
+): Promise<void> {
   const timer = setTimeout(() => child.kill('SIGKILL'), patienceMs);
   await ended;
   clearTimeout(timer);
 }
 
 /**
- * Resolves when a process has ended; with `close`, once its output has been read as well. A process with a channel that was disconnected
- * may never emit `close`.
+ * Resolves when a process has ended; with `close`, once its output has been read as well. A process
+ * with a channel that was disconnected may never emit `close`.
  */
 function watch(child: ChildProcess, last: 'close' | 'exit'): Promise<Ended> {
   alive.add(child);

@@ -1,4 +1,7 @@
-/** Benchmark `profile`: where a step of training goes, by the spans of a run's trace (docs/guides/monitoring.md). */
+/**
+ * Benchmark `profile`: where a step of training goes, by the spans of a run's trace
+ * (docs/guides/monitoring.md).
+ */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { bins, build, quiet, temporaryDirectory } from './coordinator.ts';
@@ -13,7 +16,10 @@ const tracedSteps = 100;
 /** Number of first steps that are left out, since Node compiles in them. */
 const burnInSteps = 40;
 
-/** Parts of a step as the table names them, each with its span's name in the trace: the coordinator's, then the workers'. */
+/**
+ * Parts of a step as the table names them, each with its span's name in the trace: the
+ * coordinator's, then the workers'.
+ */
 const parts = [
   ['a step', 'step'],
   ['a worker computes', 'compute'],
@@ -38,12 +44,17 @@ interface Span {
 
 export async function profile(options: Options, say: (line: string) => void): Promise<Report> {
   await build();
-  const runs = (options.workers ?? [1, 2]).flatMap((workers) => options.backends.map((backend) => ({ workers, backend })));
+  const runs = (options.workers ?? [1, 2]).flatMap((workers) =>
+    options.backends.map((backend) => ({ workers, backend })),
+  );
   const columns: { readonly title: string; readonly milliseconds: readonly number[] }[] = [];
   for (const { workers, backend } of runs) {
     const title = `${backend}, ${workers}`;
     say(title);
-    columns.push({ title, milliseconds: partsOf(await spansOf(options.recipe, backend, workers), workers) });
+    columns.push({
+      title,
+      milliseconds: partsOf(await spansOf(options.recipe, backend, workers), workers),
+    });
   }
   return {
     name: 'profile',
@@ -52,7 +63,10 @@ export async function profile(options: Options, say: (line: string) => void): Pr
       {
         caption: 'Milliseconds a step, by backend and number of workers',
         columns: ['', ...columns.map(({ title }) => title)],
-        rows: parts.map(([what], index) => [what, ...columns.map(({ milliseconds }) => milliseconds[index]!.toFixed(1))]),
+        rows: parts.map(([what], index) => [
+          what,
+          ...columns.map(({ milliseconds }) => milliseconds[index]!.toFixed(1)),
+        ]),
       },
     ],
     notes: [],
@@ -60,7 +74,11 @@ export async function profile(options: Options, say: (line: string) => void): Pr
   };
 }
 
-async function spansOf(recipe: SubjectName, backend: BackendChoice, workers: number): Promise<readonly Span[]> {
+async function spansOf(
+  recipe: SubjectName,
+  backend: BackendChoice,
+  workers: number,
+): Promise<readonly Span[]> {
   const { path, remove } = await temporaryDirectory();
   try {
     const directory = join(path, 'run');
@@ -73,8 +91,18 @@ async function spansOf(recipe: SubjectName, backend: BackendChoice, workers: num
       steps: tracedSteps,
     });
     const places = ['--run-dir', directory, '--bind', 'tcp://127.0.0.1:0'];
-    await run(process.execPath, [bins.coordinator, '--spawn', '--trace', ...backendArgs[backend], ...flags, ...quiet, ...places]);
-    const events = JSON.parse(await readFile(join(directory, 'trace.json'), 'utf8')) as readonly Span[];
+    await run(process.execPath, [
+      bins.coordinator,
+      '--spawn',
+      '--trace',
+      ...backendArgs[backend],
+      ...flags,
+      ...quiet,
+      ...places,
+    ]);
+    const events = JSON.parse(
+      await readFile(join(directory, 'trace.json'), 'utf8'),
+    ) as readonly Span[];
     return events.filter(({ ph }) => ph === 'X');
   } finally {
     await remove();
@@ -82,15 +110,22 @@ async function spansOf(recipe: SubjectName, backend: BackendChoice, workers: num
 }
 
 /**
- * Mean time of each part of a step, over the steps after the burn-in and over workers. The coordinator also has spans called `wait`: for
- * its workers.
+ * Mean time of each part of a step, over the steps after the burn-in and over workers. The
+ * coordinator also has spans called `wait`: for its workers.
  */
 function partsOf(spans: readonly Span[], workers: number): number[] {
   const steps = spans.filter(({ name }) => name.startsWith('step')).slice(burnInSteps);
   const late = spans.filter(({ ts }) => ts >= steps[0]!.ts);
   return parts.map(([, start]) => {
-    const found = late.filter(({ name, pid }) => name.startsWith(start) && (start !== 'wait' || pid > 1));
+    const found = late.filter(
+      ({ name, pid }) => name.startsWith(start) && (start !== 'wait' || pid > 1),
+    );
     const isOfWorkers = found.some(({ pid }) => pid > 1);
-    return found.reduce((sum, { dur }) => sum + dur, 0) / 1000 / steps.length / (isOfWorkers ? workers : 1);
+    return (
+      found.reduce((sum, { dur }) => sum + dur, 0) /
+      1000 /
+      steps.length /
+      (isOfWorkers ? workers : 1)
+    );
   });
 }

@@ -23,7 +23,9 @@ export interface Report {
 }
 
 export function textOf({ title, tables, notes }: Report): string {
-  const blocks = tables.map(({ caption, columns, rows }) => `${caption}\n${aligned([columns, ...rows])}`);
+  const blocks = tables.map(
+    ({ caption, columns, rows }) => `${caption}\n${aligned([columns, ...rows])}`,
+  );
   return [title, ...blocks, ...notes].join('\n\n');
 }
 
@@ -38,8 +40,16 @@ export function markdownOf({ title, tables, notes }: Report): string {
 
 /** Aligns the cells of a table as text: the first column to the left, the others to the right. */
 function aligned(lines: readonly (readonly string[])[]): string {
-  const widths = lines[0]!.map((_, column) => Math.max(...lines.map((line) => line[column]!.length)));
+  const widths = lines[0]!.map((_, column) =>
+    Math.max(...lines.map((line) => line[column]!.length)),
+  );
   return lines
-    .map((line) => line.map((cell, column) => (column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]! + 3))).join(''))
+    .map((line) =>
+      line
+        .map((cell, column) =>
+          column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]! + 3),
+        )
+        .join(''),
+    )
     .join('\n');
 }

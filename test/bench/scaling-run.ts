@@ -1,8 +1,9 @@
 /**
- * One measurement of `scaling.ts`: a real coordinator, N workers that sleep, and what the coordinator's metrics say meanwhile.
+ * One measurement of `scaling.ts`: a real coordinator, N workers that sleep, and what the
+ * coordinator's metrics say meanwhile.
  *
- * The coordinator trains without end; its /metrics page is read once the burn-in is over and again some steps later, and the difference
- * is what counts. Memory and processor time come from /proc.
+ * The coordinator trains without end; its /metrics page is read once the burn-in is over and again
+ * some steps later, and the difference is what counts. Memory and processor time come from /proc.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WireFormat } from '@lockstep/shared';
@@ -23,7 +24,10 @@ export interface ScalingSetting {
   readonly slowness?: number;
   /** Disturbs the last worker from the end of the burn-in on; returns what ends that. */
   readonly disturb?: (pid: number) => () => void;
-  /** Hosts to measure on: the coordinator on the first, and a worker on each of the others. Default: all on this machine. */
+  /**
+   * Hosts to measure on: the coordinator on the first, and a worker on each of the others. Default:
+   * all on this machine.
+   */
   readonly network?: Hosts;
   readonly topology?: 'star' | 'mesh';
   readonly wire?: WireFormat;
@@ -36,7 +40,10 @@ export interface ScalingSetting {
 }
 
 export const parts = ['compute', 'wait', 'reduce', 'apply'] as const;
-/** Parts of a step that count as waiting for workers, which the coordinator's sending of work does, too. */
+/**
+ * Parts of a step that count as waiting for workers, which the coordinator's sending of work does,
+ * too.
+ */
 const partsOfWait = ['data', 'serialise', 'send', 'wait'] as const;
 
 /** Figures of one measurement: per step and in milliseconds, unless they say otherwise. */
@@ -50,31 +57,54 @@ export interface ScalingSample {
   /** Memory of the coordinator's process at the end of measuring; its peak is the next field. */
   readonly residentMegabytes: number | undefined;
   readonly peakMegabytes: number | undefined;
-  /** Megabytes of messages that the coordinator sends in a step; the next field has what it receives. */
+  /**
+   * Megabytes of messages that the coordinator sends in a step; the next field has what it
+   * receives.
+   */
   readonly sentMegabytes: number;
   readonly receivedMegabytes: number;
 }
 
-/** Pause between two readings of /metrics, each of which costs the coordinator some milliseconds itself. */
+/**
+ * Pause between two readings of /metrics, each of which costs the coordinator some milliseconds
+ * itself.
+ */
 const pollMs = 500;
 /** How long a run may go without a commit or a new worker before it counts as broken. */
 const patienceMs = 120_000;
 
 export async function measureScaling(setting: ScalingSetting): Promise<ScalingSample> {
-  const { carrier, workers, shards, sleepMs, network, topology = 'star', wire = 'float32', program = 'sleep-worker.ts' } = setting;
+  const {
+    carrier,
+    workers,
+    shards,
+    sleepMs,
+    network,
+    topology = 'star',
+    wire = 'float32',
+    program = 'sleep-worker.ts',
+  } = setting;
   const directory = await temporaryDirectory();
-  // One sample per shard: a worker that sleeps must cost next to nothing, since all of them share this machine.
+  // One sample per shard: a worker that sleeps must cost next to nothing, since all of them share
+  // this machine.
   const run = { recipe: 'gan-seed', workers, shards, 'batch-size': shards, steps: 1_000_000 };
   const flags = flagsOf({ ...run, topology, wire, carrier: carrier.choice, 'log-level': 'info' });
   const args = network === undefined ? flags : [...flags, '--insecure'];
-  const bind = network === undefined ? carrier.bind(directory.path) : `tcp://${network.hosts[0]!.address}:0`;
+  const bind =
+    network === undefined ? carrier.bind(directory.path) : `tcp://${network.hosts[0]!.address}:0`;
   let serving: Serving | undefined;
   const processes: { readonly pid: number; end(): Promise<void> }[] = [];
   try {
     serving = await serve(args, bind, directory.path, { enter: network?.hosts[0]!.enter });
     for (let index = 0; index < workers; index += 1) {
       const sleeps = index === workers - 1 ? sleepMs * (setting.slowness ?? 1) : sleepMs;
-      processes.push(forkFile(program, [serving.endpoint, `sleeper-${index}`, String(sleeps)], network?.hosts[index + 1]!.enter));
+      processes.push(
+        forkFile(
+          program,
+          [serving.endpoint, `sleeper-${index}`, String(sleeps)],
+          network?.hosts[index + 1]!.enter,
+        ),
+      );
     }
     return await observe(
       serving,
@@ -88,7 +118,11 @@ export async function measureScaling(setting: ScalingSetting): Promise<ScalingSa
   }
 }
 
-async function observe(serving: Serving, workers: readonly number[], setting: ScalingSetting): Promise<ScalingSample> {
+async function observe(
+  serving: Serving,
+  workers: readonly number[],
+  setting: ScalingSetting,
+): Promise<ScalingSample> {
   const before = await scrapeAfter(serving, setting.burnInSteps);
   checkCarrier(serving, setting);
   const calm = setting.disturb?.(workers.at(-1)!);
@@ -99,7 +133,12 @@ async function observe(serving: Serving, workers: readonly number[], setting: Sc
   }
 }
 
-async function measureFrom(before: Page, serving: Serving, workers: readonly number[], setting: ScalingSetting): Promise<ScalingSample> {
+async function measureFrom(
+  before: Page,
+  serving: Serving,
+  workers: readonly number[],
+  setting: ScalingSetting,
+): Promise<ScalingSample> {
   // On a host, a worker is the child of the program that entered it.
   const pids = setting.network === undefined ? workers : await Promise.all(workers.map(childOf));
   const workersBefore = await processorSeconds(pids);
@@ -108,32 +147,45 @@ async function measureFrom(before: Page, serving: Serving, workers: readonly num
   const workersAfter = await processorSeconds(pids);
   const memory = await memoryBytes(serving.pid);
   const steps = total(after, stepCount) - total(before, stepCount);
-  const perStep = (name: string, label?: string): number => (total(after, name, label) - total(before, name, label)) / steps;
-  const megabytes = (bytes: number | undefined): number | undefined => (bytes === undefined ? undefined : bytes / 1e6);
+  const perStep = (name: string, label?: string): number =>
+    (total(after, name, label) - total(before, name, label)) / steps;
+  const megabytes = (bytes: number | undefined): number | undefined =>
+    bytes === undefined ? undefined : bytes / 1e6;
   return {
     step: 1000 * perStep('lockstep_step_duration_seconds_sum'),
     parts: Object.fromEntries(
       parts.map((part) => {
         const measured = part === 'wait' ? partsOfWait : [part];
-        const seconds = measured.map((each) => perStep('lockstep_phase_time_seconds_total', `part="${each}"`));
+        const seconds = measured.map((each) =>
+          perStep('lockstep_phase_time_seconds_total', `part="${each}"`),
+        );
         return [part, 1000 * seconds.reduce((sum, each) => sum + each, 0)];
       }),
     ) as ScalingSample['parts'],
     coordinatorProcessor: 1000 * perStep('process_cpu_seconds_total'),
     workersProcessor:
-      workersBefore === undefined || workersAfter === undefined ? undefined : (1000 * (workersAfter - workersBefore)) / steps,
+      workersBefore === undefined || workersAfter === undefined
+        ? undefined
+        : (1000 * (workersAfter - workersBefore)) / steps,
     residentMegabytes: megabytes(memory?.now),
     peakMegabytes: megabytes(memory?.peak),
-    sentMegabytes: perStep('lockstep_transferred_bytes_total', 'carrier="inline",direction="sent"') / 1e6,
-    receivedMegabytes: perStep('lockstep_transferred_bytes_total', 'carrier="inline",direction="received"') / 1e6,
+    sentMegabytes:
+      perStep('lockstep_transferred_bytes_total', 'carrier="inline",direction="sent"') / 1e6,
+    receivedMegabytes:
+      perStep('lockstep_transferred_bytes_total', 'carrier="inline",direction="received"') / 1e6,
   };
 }
 
-/** Throws unless every worker's tensors travel by the carrier to measure, as the coordinator logs for each that joins. */
+/**
+ * Throws unless every worker's tensors travel by the carrier to measure, as the coordinator logs
+ * for each that joins.
+ */
 function checkCarrier(serving: Serving, { carrier, workers }: ScalingSetting): void {
-  const sentence = carrier.carrier === 'shm' ? 'tensors through shared memory' : 'tensors in messages';
+  const sentence =
+    carrier.carrier === 'shm' ? 'tensors through shared memory' : 'tensors in messages';
   const count = serving.output().split(sentence).length - 1;
-  if (count !== workers) throw new Error(`${count} of ${workers} workers joined with ${sentence}: nothing was measured`);
+  if (count !== workers)
+    throw new Error(`${count} of ${workers} workers joined with ${sentence}: nothing was measured`);
 }
 
 const stepCount = 'lockstep_step_duration_seconds_count';
@@ -152,7 +204,9 @@ async function scrapeAfter(serving: Serving, steps: number): Promise<Page> {
     if (progress > last) deadlineMs = performance.now() + patienceMs;
     last = progress;
     if (performance.now() > deadlineMs)
-      throw new Error(`the coordinator has stood at step ${count} for ${patienceMs / 1000} s:\n${serving.output()}`);
+      throw new Error(
+        `the coordinator has stood at step ${count} for ${patienceMs / 1000} s:\n${serving.output()}`,
+      );
     await sleep(pollMs);
   }
 }

@@ -1,9 +1,11 @@
 /**
- * Benchmark `scaling`: what a step costs as workers are added, when computing costs nothing but time.
+ * Benchmark `scaling`: what a step costs as workers are added, when computing costs nothing but
+ * time.
  *
- * Workers sleep 50 ms a step (25 for each of its two phases) for every shard they have. Weak: as many shards as workers, so that a perfect
- * step takes 50 ms for any number of them. Strong: eight shards for any number of workers, so that a perfect step takes 400 ms / N.
- * Responsible for: settings and tables. One measurement is `scaling-run.ts`.
+ * Workers sleep 50 ms a step (25 for each of its two phases) for every shard they have. Weak: as
+ * many shards as workers, so that a perfect step takes 50 ms for any number of them. Strong: eight
+ * shards for any number of workers, so that a perfect step takes 400 ms / N. Responsible for:
+ * settings and tables. One measurement is `scaling-run.ts`.
  */
 import { carrierFault, type CarrierEntry } from './carriers.ts';
 import { build } from './coordinator.ts';
@@ -25,7 +27,11 @@ export async function scaling(options: Options, say: (line: string) => void): Pr
   const weak = options.workers ?? (options.quick ? [1, 4, 8] : [1, 2, 4, 8, 16, 32, 64]);
   const strong = weak.filter((workers) => workers <= strongShards);
   const contestants = options.carriers.flatMap((carrier) => [
-    ...weak.map((workers) => ({ ...contestant(carrier, 'weak', workers, workers, options), carrier: carrier.name, kind: 'weak' as const })),
+    ...weak.map((workers) => ({
+      ...contestant(carrier, 'weak', workers, workers, options),
+      carrier: carrier.name,
+      kind: 'weak' as const,
+    })),
     ...strong.map((workers) => ({
       ...contestant(carrier, 'strong', workers, strongShards, options),
       carrier: carrier.name,
@@ -34,7 +40,9 @@ export async function scaling(options: Options, say: (line: string) => void): Pr
   ]);
   const { measured, skipped } = await takeTurns(contestants, options.repeats, say);
   const rows = measured.map((each): Row => {
-    const { carrier, kind } = contestants.find(({ name, workers }) => name === each.name && workers === each.workers)!;
+    const { carrier, kind } = contestants.find(
+      ({ name, workers }) => name === each.name && workers === each.workers,
+    )!;
     return { ...each, carrier, kind };
   });
   return {
@@ -104,16 +112,29 @@ function tablesOf(carrier: string, rows: readonly Row[]): Table[] {
 function weakTable(carrier: string, rows: readonly Row[]): Table {
   return {
     caption: `Weak scaling over ${carrier}: as many shards as workers. Milliseconds a step (medians; the step with its range)`,
-    columns: ['workers', 'step', 'efficiency', 'against one', ...parts, 'coordinator CPU', 'workers CPU', 'coordinator MB', 'at most MB'],
+    columns: [
+      'workers',
+      'step',
+      'efficiency',
+      'against one',
+      ...parts,
+      'coordinator CPU',
+      'workers CPU',
+      'coordinator MB',
+      'at most MB',
+    ],
     rows: rows.map(({ workers, samples }) => {
       const step = spreadOf(samples.map((sample) => sample.step));
       const one = rows.find((row) => row.workers === 1);
-      const middle = (pick: (sample: ScalingSample) => number | undefined, digits = 1): string => middleOf(samples.map(pick), digits);
+      const middle = (pick: (sample: ScalingSample) => number | undefined, digits = 1): string =>
+        middleOf(samples.map(pick), digits);
       return [
         String(workers),
         withRange(step, 1),
         percent(sleepMsPerStep / step.median),
-        one === undefined ? '-' : percent(median(one.samples.map((sample) => sample.step)) / step.median),
+        one === undefined
+          ? '-'
+          : percent(median(one.samples.map((sample) => sample.step)) / step.median),
         ...parts.map((part) => middle((sample) => sample.parts[part])),
         middle((sample) => sample.coordinatorProcessor),
         middle((sample) => sample.workersProcessor),
@@ -133,15 +154,25 @@ function strongTable(carrier: string, rows: readonly Row[]): Table {
       const step = spreadOf(samples.map((sample) => sample.step));
       // Shards are not divided: the worker with the most of them decides.
       const perfect = sleepMsPerStep * Math.ceil(strongShards / workers);
-      return [String(workers), withRange(step, 1), perfect.toFixed(0), percent(perfectOfOne / workers / step.median)];
+      return [
+        String(workers),
+        withRange(step, 1),
+        perfect.toFixed(0),
+        percent(perfectOfOne / workers / step.median),
+      ];
     }),
   };
 }
 
-/** A note on how much memory one more worker costs the coordinator: from the fewest workers to the most. */
+/**
+ * A note on how much memory one more worker costs the coordinator: from the fewest workers to the
+ * most.
+ */
 function memoryNote(carrier: string, rows: readonly Row[]): string[] {
   const peaks = rows.flatMap(({ workers, samples }) => {
-    const known = samples.map(({ peakMegabytes }) => peakMegabytes).filter((value) => value !== undefined);
+    const known = samples
+      .map(({ peakMegabytes }) => peakMegabytes)
+      .filter((value) => value !== undefined);
     return known.length === 0 ? [] : [{ workers, megabytes: median(known) }];
   });
   const [fewest, most] = [peaks[0], peaks.at(-1)];

@@ -1,15 +1,29 @@
 /**
- * A worker that sleeps instead of computing: Lockstep's own worker (runtime, core, transport, carrier) over a backend that does nothing.
+ * A worker that sleeps instead of computing: Lockstep's own worker (runtime, core, transport,
+ * carrier) over a backend that does nothing.
  *
- * Its thread is blocked while it sleeps, as a real computation blocks it, but its core is free: so one machine can play 64.
- * The gradient is computed once and then repeated: the numbers stay finite, and the optimizer has its usual work.
+ * Its thread is blocked while it sleeps, as a real computation blocks it, but its core is free: so
+ * one machine can play 64. The gradient is computed once and then repeated: the numbers stay
+ * finite, and the optimizer has its usual work.
  */
 import { randomBytes } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { hostname } from 'node:os';
-import { connect, createLog, type Recipe, type Stop, systemClock, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  connect,
+  createLog,
+  type Recipe,
+  type Stop,
+  systemClock,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
-import type { Backend, PhaseFunction, PhaseOutputs } from '../../packages/tensorflow/src/backends/backend.ts';
+import type {
+  Backend,
+  PhaseFunction,
+  PhaseOutputs,
+} from '../../packages/tensorflow/src/backends/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
@@ -22,7 +36,8 @@ function sleep(milliseconds: number): void {
 }
 
 /**
- * Replaces a phase by one that always returns its first result, and takes `milliseconds` for it: making the answer is part of computing.
+ * Replaces a phase by one that always returns its first result, and takes `milliseconds` for it:
+ * making the answer is part of computing.
  */
 function sleeping(tf: Tf, eager: PhaseFunction, milliseconds: number): PhaseFunction {
   let known: { gradient: Float32Array; loss: number; metrics: Record<string, number> } | undefined;
@@ -32,18 +47,26 @@ function sleeping(tf: Tf, eager: PhaseFunction, milliseconds: number): PhaseFunc
     known ??= valuesOf(eager(inputs));
     // A copy, since the worker frees what it has sent.
     const gradient = tf.tensor1d(known.gradient.slice());
-    const metrics = Object.fromEntries(Object.entries(known.metrics).map(([name, value]) => [name, tf.scalar(value)]));
+    const metrics = Object.fromEntries(
+      Object.entries(known.metrics).map(([name, value]) => [name, tf.scalar(value)]),
+    );
     if (!isFirst) sleep(milliseconds - (performance.now() - startMs));
     return { gradient, loss: tf.scalar(known.loss), metrics };
   };
 }
 
-function valuesOf({ gradient, loss, metrics }: PhaseOutputs): { gradient: Float32Array; loss: number; metrics: Record<string, number> } {
+function valuesOf({ gradient, loss, metrics }: PhaseOutputs): {
+  gradient: Float32Array;
+  loss: number;
+  metrics: Record<string, number>;
+} {
   const valueOf = (scalar: Tensor): number => scalar.dataSync<'float32'>()[0]!;
   return {
     gradient: gradient.dataSync<'float32'>().slice(),
     loss: valueOf(loss),
-    metrics: Object.fromEntries(Object.entries(metrics).map(([name, metric]) => [name, valueOf(metric)])),
+    metrics: Object.fromEntries(
+      Object.entries(metrics).map(([name, metric]) => [name, valueOf(metric)]),
+    ),
   };
 }
 
@@ -58,19 +81,32 @@ async function main(endpoint: string, name: string, milliseconds: number): Promi
     compile: (eager) => sleeping(tf, eager, milliseconds),
   };
   // However the benchmark ends, its channel closes.
-  const stop = new Promise<Stop>((resolve) => process.once('disconnect', () => resolve({ reason: 'the benchmark is over' })));
+  const stop = new Promise<Stop>((resolve) =>
+    process.once('disconnect', () => resolve({ reason: 'the benchmark is over' })),
+  );
   const peer = randomBytes(8).toString('hex');
   const { code, reason } = await runWorker({
     endpoint,
     connect: (events) => connect(endpoint, peer, events),
-    identity: { peer, name, host: hostname(), pid: process.pid, backend: backend.name, device: backend.device },
+    identity: {
+      peer,
+      name,
+      host: hostname(),
+      pid: process.pid,
+      backend: backend.name,
+      device: backend.device,
+    },
     reconnectTimeoutMs: 60_000,
     sharing: createSharing(),
     openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
     createCompute: async (run) => {
       const { recipe } = await loadRecipe(run.recipe.name);
-      // Pictures are not measured, and TF.js's plain `cpu` backend, chosen for its short start-up, would take long to draw them.
-      const withoutPictures: Recipe = { ...recipe, generate: ({ tf, z }) => tf.zeros([z!.shape[0], 784]) };
+      // Pictures are not measured, and TF.js's plain `cpu` backend, chosen for its short start-up,
+      // would take long to draw them.
+      const withoutPictures: Recipe = {
+        ...recipe,
+        generate: ({ tf, z }) => tf.zeros([z!.shape[0], 784]),
+      };
       return createCompute({ backend, recipe: withoutPictures, run });
     },
     clock: systemClock,

@@ -16,7 +16,8 @@ test('a spread keeps its samples in their order and prints its range', () => {
 });
 
 test('the interval of a median is between the ordered samples that tables of the sign test name', () => {
-  const oneTo = (count: number): number[] => Array.from({ length: count }, (_, index) => count - index);
+  const oneTo = (count: number): number[] =>
+    Array.from({ length: count }, (_, index) => count - index);
   for (const [count, low, high] of [
     [6, 1, 6],
     [8, 1, 8],

@@ -34,8 +34,9 @@ export interface Interval {
 }
 
 /**
- * The narrowest interval between two of the ordered samples that holds the true median with 95 % or more, whatever the distribution: of n
- * samples, as many are below the median as heads come up in n throws of a coin. Conover, Practical Nonparametric Statistics, 3.2.
+ * The narrowest interval between two of the ordered samples that holds the true median with 95 % or
+ * more, whatever the distribution: of n samples, as many are below the median as heads come up in n
+ * throws of a coin. Conover, Practical Nonparametric Statistics, 3.2.
  */
 export function medianInterval(samples: readonly number[]): Interval {
   const sorted = samples.toSorted((left, right) => left - right);
@@ -48,7 +49,11 @@ export function medianInterval(samples: readonly number[]): Interval {
     chance *= (count - cut + 1) / cut;
   }
   const known = cut > 0;
-  return { median: median(samples), low: known ? sorted[cut - 1] : undefined, high: known ? sorted[count - cut] : undefined };
+  return {
+    median: median(samples),
+    low: known ? sorted[cut - 1] : undefined,
+    high: known ? sorted[count - cut] : undefined,
+  };
 }
 
 /** Rounds a number and writes it with commas: `6,614` */

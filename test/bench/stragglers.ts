@@ -1,8 +1,10 @@
 /**
- * Benchmark `stragglers`: what one bad worker costs a step, of four workers that sleep and 16 shards.
+ * Benchmark `stragglers`: what one bad worker costs a step, of four workers that sleep and 16
+ * shards.
  *
- * Healthy: each sleeps 10 ms for each shard and phase. Five times slower: one sleeps 50 ms. Pausing: one is stopped (SIGSTOP) for 3 s of
- * every 3.3 s. Frozen: one is stopped as measuring begins, and never continues. A sleeping worker needs no core, so two cores can play four.
+ * Healthy: each sleeps 10 ms for each shard and phase. Five times slower: one sleeps 50 ms.
+ * Pausing: one is stopped (SIGSTOP) for 3 s of every 3.3 s. Frozen: one is stopped as measuring
+ * begins, and never continues. A sleeping worker needs no core, so two cores can play four.
  */
 import { carrierFault } from './carriers.ts';
 import { build } from './coordinator.ts';
@@ -36,7 +38,8 @@ const disturbances: Readonly<Record<string, Disturbance>> = {
 
 export async function stragglers(options: Options, say: (line: string) => void): Promise<Report> {
   await build();
-  // Messages over ipc:// are left out: they would say what tcp:// says, and the benchmark takes ten minutes as it is.
+  // Messages over ipc:// are left out: they would say what tcp:// says, and the benchmark takes ten
+  // minutes as it is.
   const carriers = options.carriers.filter(({ name }) => name !== 'inline-ipc');
   const contestants = carriers.flatMap((carrier) =>
     Object.entries(disturbances).map(([name, disturbance]): Contestant<number> => ({
@@ -47,7 +50,9 @@ export async function stragglers(options: Options, say: (line: string) => void):
         const length = options.quick
           ? { burnInSteps: 10, steps: 10, minimumSeconds: 4 }
           : { burnInSteps: 40, steps: Math.min(options.steps, 100), minimumSeconds };
-        return (await measureScaling({ carrier, workers, shards, sleepMs, ...length, ...disturbance })).step;
+        return (
+          await measureScaling({ carrier, workers, shards, sleepMs, ...length, ...disturbance })
+        ).step;
       },
     })),
   );
@@ -68,11 +73,18 @@ export async function stragglers(options: Options, say: (line: string) => void):
       },
     ],
     notes: skipNotes(skipped),
-    results: measured.map(({ name, samples }) => ({ name, unit: 'ms', ...spreadOf(samples), samples })),
+    results: measured.map(({ name, samples }) => ({
+      name,
+      unit: 'ms',
+      ...spreadOf(samples),
+      samples,
+    })),
   };
 }
 
-/** Stops a process (SIGSTOP) and continues it, again and again. Returns a function that ends that. */
+/**
+ * Stops a process (SIGSTOP) and continues it, again and again. Returns a function that ends that.
+ */
 function pausing(pid: number): () => void {
   let timer: NodeJS.Timeout;
   const stop = (): void => {

@@ -1,6 +1,7 @@
 /**
- * `node --import` of this file lets SIGURG switch the trace of a coordinator on and off, beginning with on: off, it hears nothing. So one run
- * can be measured with and without it, and no option is needed that nobody else wants.
+ * `node --import` of this file lets SIGURG switch the trace of a coordinator on and off, beginning
+ * with on: off, it hears nothing. So one run can be measured with and without it, and no option is
+ * needed that nobody else wants.
  */
 import { register } from 'node:module';
 

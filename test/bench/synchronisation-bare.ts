@@ -1,8 +1,10 @@
 /**
- * What zeromq.js alone takes for the bytes of `synchronisation.ts`: the floor under Lockstep's inline carrier. A hub gives one frame of the
- * weights' size to N workers, each gives one of the gradient's size back. Nothing is added, checked or kept: the frames are let go.
+ * What zeromq.js alone takes for the bytes of `synchronisation.ts`: the floor under Lockstep's
+ * inline carrier. A hub gives one frame of the weights' size to N workers, each gives one of the
+ * gradient's size back. Nothing is added, checked or kept: the frames are let go.
  *
- * Both sides are in this file: forked by `forkFile` it is the hub, which forks it again as its workers.
+ * Both sides are in this file: forked by `forkFile` it is the hub, which forks it again as its
+ * workers.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -13,7 +15,11 @@ async function hub(workers: number, bytes: number): Promise<void> {
   const router = new Router({ mandatory: true, sendHighWaterMark: 0, receiveHighWaterMark: 0 });
   await router.bind('tcp://127.0.0.1:*');
   const children = Array.from({ length: workers }, (): ChildProcess => {
-    const child = fork(fileURLToPath(import.meta.url), ['worker', router.lastEndpoint!, String(bytes)]);
+    const child = fork(fileURLToPath(import.meta.url), [
+      'worker',
+      router.lastEndpoint!,
+      String(bytes),
+    ]);
     return child.once('exit', (code) => {
       throw new Error(`a worker ended with ${code}`);
     });
@@ -30,7 +36,8 @@ async function hub(workers: number, bytes: number): Promise<void> {
       await Promise.all(peers.map((peer) => router.send([peer, weights])));
       for (let missing = workers; missing > 0; missing -= 1) {
         const gradient = (await router.receive())[1]!;
-        if (gradient.byteLength !== bytes) throw new Error('a gradient is not whole: nothing was measured');
+        if (gradient.byteLength !== bytes)
+          throw new Error('a gradient is not whole: nothing was measured');
       }
     }
     process.send!({ seconds: (performance.now() - start) / 1000 } satisfies Answer);

@@ -1,8 +1,10 @@
 /**
- * Benchmarks `training` and `strong`: images per second of Lockstep and of PyTorch DDP over Gloo, on the same network (`--recipe`), batch and process count.
+ * Benchmarks `training` and `strong`: images per second of Lockstep and of PyTorch DDP over Gloo,
+ * on the same network (`--recipe`), batch and process count.
  *
- * `training` gives each worker 128 images (weak scaling); `strong` divides one global batch of 512 (strong scaling).
- * Responsible for: contestants and tables. Lockstep is measured from outside: the real coordinator with --spawn, read from summary.json.
+ * `training` gives each worker 128 images (weak scaling); `strong` divides one global batch of 512
+ * (strong scaling). Responsible for: contestants and tables. Lockstep is measured from outside: the
+ * real coordinator with --spawn, read from summary.json.
  */
 import { cpus } from 'node:os';
 import { backendFault, build, train } from './coordinator.ts';
@@ -30,13 +32,21 @@ interface Setting {
 export async function training(options: Options, say: (line: string) => void): Promise<Report> {
   if (options.recipe === 'llama') return lora(options, say);
   const { batchPerWorker = usualBatchPerWorker }: Subject = subjects[options.recipe];
-  const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({ workers, batchSize: batchPerWorker * workers, shards: workers }));
+  const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({
+    workers,
+    batchSize: batchPerWorker * workers,
+    shards: workers,
+  }));
   const title = `Images per second of training ${subjects[options.recipe].about} with ${batchPerWorker} images a worker and step, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
   return compare('training', title, settings, options, say);
 }
 
 export async function strong(options: Options, say: (line: string) => void): Promise<Report> {
-  const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({ workers, batchSize: strongBatch, shards: Math.max(4, workers) }));
+  const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({
+    workers,
+    batchSize: strongBatch,
+    shards: Math.max(4, workers),
+  }));
   const title = `Images per second of training ${subjects[options.recipe].about} with ${strongBatch} images a step, whatever the number of workers, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
   return compare('strong', title, settings, options, say);
 }
@@ -51,24 +61,41 @@ async function compare(
   await build();
   const pyTorch = await findPyTorch(options.python);
   const lockstep = await Promise.all(
-    options.backends.map(async (choice) => lockstepContestants(settings, choice, await backendFault(backendArgs[choice][1]), options)),
+    options.backends.map(async (choice) =>
+      lockstepContestants(settings, choice, await backendFault(backendArgs[choice][1]), options),
+    ),
   );
   const peers = (options.torchCompile ? [false, true] : [false]).map((compiled) =>
     pyTorchContestants(settings, compiled, pyTorch, options),
   );
-  // Ordered by number of workers first: those that are compared with each other run next to each other.
-  const contestants = settings.flatMap((_, index) => [...lockstep, ...peers].map((each) => each[index]!));
+  // Ordered by number of workers first: those that are compared with each other run next to each
+  // other.
+  const contestants = settings.flatMap((_, index) =>
+    [...lockstep, ...peers].map((each) => each[index]!),
+  );
   const { measured, skipped } = await takeTurns(contestants, options.repeats, say);
   const workers = settings.map((setting) => setting.workers);
   const tables =
-    measured.length === 0 ? [] : [rateTable(measured, workers), ratioTable(measured, workers), efficiencyTable(measured, workers)];
+    measured.length === 0
+      ? []
+      : [
+          rateTable(measured, workers),
+          ratioTable(measured, workers),
+          efficiencyTable(measured, workers),
+        ];
   return {
     // Each recipe's tables have a place of their own in the document.
     name: options.recipe === 'conv-gan' ? name : `${name}-${options.recipe}`,
     title,
     tables: tables.filter(({ rows }) => rows.length > 0),
-    notes: [...(typeof pyTorch === 'string' ? [] : [`PyTorch ${pyTorch.version}.`]), ...skipNotes(skipped)],
-    results: [...measured.map((each) => ({ ...each, unit: 'images/s', ...spreadOf(each.samples) })), ...skipped],
+    notes: [
+      ...(typeof pyTorch === 'string' ? [] : [`PyTorch ${pyTorch.version}.`]),
+      ...skipNotes(skipped),
+    ],
+    results: [
+      ...measured.map((each) => ({ ...each, unit: 'images/s', ...spreadOf(each.samples) })),
+      ...skipped,
+    ],
   };
 }
 
@@ -80,11 +107,20 @@ function lockstepContestants(
 ): Contestant<number>[] {
   const given = flagsFor(recipe);
   const rate = async ({ workers, batchSize, shards }: Setting, count: number): Promise<number> => {
-    const flags = flagsOf({ ...(await given), workers, shards, 'batch-size': batchSize, steps: count, 'log-level': 'warn' });
+    const flags = flagsOf({
+      ...(await given),
+      workers,
+      shards,
+      'batch-size': batchSize,
+      steps: count,
+      'log-level': 'warn',
+    });
     const summary = await train(['--spawn', ...backendArgs[choice], ...flags]);
     const backend = backendArgs[choice][1];
     if (summary.backend !== backend || summary.workers !== workers) {
-      throw new Error(`asked for ${workers} workers on ${backend}, and ${summary.workers} on ${summary.backend} trained`);
+      throw new Error(
+        `asked for ${workers} workers on ${backend}, and ${summary.workers} on ${summary.backend} trained`,
+      );
     }
     return summary.imagesPerSecond;
   };
@@ -132,7 +168,13 @@ function pyTorchContestants(
 type Rates = readonly Measured<number>[];
 
 /** A table with one row for each contestant and one column for each number of workers. */
-function grid(caption: string, rates: Rates, workers: readonly number[], cell: (each: Measured<number>) => string, first = ''): Table {
+function grid(
+  caption: string,
+  rates: Rates,
+  workers: readonly number[],
+  cell: (each: Measured<number>) => string,
+  first = '',
+): Table {
   const names = [...new Set(rates.map(({ name }) => name))];
   const cellOf = (name: string, count: number): string => {
     const found = rates.find((each) => each.name === name && each.workers === count);
@@ -146,16 +188,27 @@ function grid(caption: string, rates: Rates, workers: readonly number[], cell: (
 }
 
 function rateTable(rates: Rates, workers: readonly number[]): Table {
-  return grid('Images per second: median (range)', rates, workers, ({ samples }) => withRange(spreadOf(samples)), 'images/s');
+  return grid(
+    'Images per second: median (range)',
+    rates,
+    workers,
+    ({ samples }) => withRange(spreadOf(samples)),
+    'images/s',
+  );
 }
 
-/** A table of Lockstep's rates divided by those of PyTorch's plain step, without torch.compile: the one that people run. */
+/**
+ * A table of Lockstep's rates divided by those of PyTorch's plain step, without torch.compile: the
+ * one that people run.
+ */
 function ratioTable(rates: Rates, workers: readonly number[]): Table {
   const peerOf = (count: number): number | undefined => {
     const peer = rates.find(({ name, workers: each }) => name === 'PyTorch DDP' && each === count);
     return peer === undefined ? undefined : median(peer.samples);
   };
-  const compared = rates.filter(({ name, workers: count }) => name !== 'PyTorch DDP' && peerOf(count) !== undefined);
+  const compared = rates.filter(
+    ({ name, workers: count }) => name !== 'PyTorch DDP' && peerOf(count) !== undefined,
+  );
   return grid(
     'Times the rate of PyTorch DDP (medians)',
     compared,

@@ -16,8 +16,25 @@ function contestant(name: string, log: string[], reason?: string): Contestant<st
 
 test('all burn in, then take turns, starting with a different one each time, and all are ended', async () => {
   const log: string[] = [];
-  const { measured, skipped } = await takeTurns([contestant('a', log), contestant('b', log), contestant('c', log, 'no c')], 3, silent);
-  assert.deepEqual(log, ['burn a', 'burn b', 'burn c', 'a', 'b', 'b', 'a', 'a', 'b', 'end a', 'end b', 'end c']);
+  const { measured, skipped } = await takeTurns(
+    [contestant('a', log), contestant('b', log), contestant('c', log, 'no c')],
+    3,
+    silent,
+  );
+  assert.deepEqual(log, [
+    'burn a',
+    'burn b',
+    'burn c',
+    'a',
+    'b',
+    'b',
+    'a',
+    'a',
+    'b',
+    'end a',
+    'end b',
+    'end c',
+  ]);
   assert.deepEqual(
     measured.map(({ name, samples }) => [name, samples]),
     [
@@ -41,6 +58,8 @@ test('when one breaks, what was measured has been printed, and all are ended', a
 });
 
 test('skips with the same reason become one note', () => {
-  const skips = [1, 2].flatMap((workers) => ['x', 'y'].map((name) => ({ name, workers, reason: 'Install it.' })));
+  const skips = [1, 2].flatMap((workers) =>
+    ['x', 'y'].map((name) => ({ name, workers, reason: 'Install it.' })),
+  );
   assert.deepEqual(skipNotes(skips), ['Skipped: x, y. Install it.']);
 });

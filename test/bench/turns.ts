@@ -1,15 +1,17 @@
 /**
- * The method of every benchmark: burn in all contestants, then measure each once per repeat, in turn.
+ * The method of every benchmark: burn in all contestants, then measure each once per repeat, in
+ * turn.
  *
- * Taking turns makes a disturbance of the machine affect all contestants alike; which one goes first changes from repeat to repeat.
+ * Taking turns makes a disturbance of the machine affect all contestants alike; which one goes
+ * first changes from repeat to repeat.
  */
 
 export interface Contestant<Sample> {
   readonly name: string;
   readonly workers: number;
   /**
-   * Does the work once, briefly and unmeasured: starts it, warms files and caches, shows that it works. Returns why it cannot take part
-   * on this machine and what to do, if it cannot.
+   * Does the work once, briefly and unmeasured: starts it, warms files and caches, shows that it
+   * works. Returns why it cannot take part on this machine and what to do, if it cannot.
    */
   burnIn(): Promise<string | undefined>;
   measure(): Promise<Sample>;
@@ -35,8 +37,8 @@ export interface Measurements<Sample> {
 }
 
 /**
- * Burns in all contestants and measures them in turn. Throws what a contestant throws; what was measured by then has been printed. Every
- * contestant is ended, whatever happens.
+ * Burns in all contestants and measures them in turn. Throws what a contestant throws; what was
+ * measured by then has been printed. Every contestant is ended, whatever happens.
  */
 export async function takeTurns<Sample>(
   contestants: readonly Contestant<Sample>[],
@@ -56,25 +58,39 @@ export async function takeTurns<Sample>(
     for (let repeat = 0; repeat < repeats; repeat += 1) {
       const first = able.length === 0 ? 0 : repeat % able.length;
       for (const { contestant, samples } of [...able.slice(first), ...able.slice(0, first)]) {
-        say(`repeat ${repeat + 1} of ${repeats}: ${contestant.name}, workers ${contestant.workers}`);
+        say(
+          `repeat ${repeat + 1} of ${repeats}: ${contestant.name}, workers ${contestant.workers}`,
+        );
         const sample = await contestant.measure();
         samples.push(sample);
         // Printed at once: the next measurement may fail, hours later.
         say(`  ${JSON.stringify(sample)}`);
       }
     }
-    return { measured: able.map(({ contestant: { name, workers }, samples }) => ({ name, workers, samples })), skipped };
+    return {
+      measured: able.map(({ contestant: { name, workers }, samples }) => ({
+        name,
+        workers,
+        samples,
+      })),
+      skipped,
+    };
   } finally {
     await Promise.all(contestants.map(async (contestant) => contestant.end?.()));
   }
 }
 
-/** Notes on the contestants that were skipped: one line for each reason, with all the names it holds for. */
+/**
+ * Notes on the contestants that were skipped: one line for each reason, with all the names it holds
+ * for.
+ */
 export function skipNotes(skipped: readonly Skip[]): string[] {
   const namesByReason = new Map<string, Set<string>>();
   for (const { name, reason } of skipped) {
     const names = namesByReason.get(reason) ?? new Set();
     namesByReason.set(reason, names.add(name));
   }
-  return [...namesByReason].map(([reason, names]) => `Skipped: ${[...names].join(', ')}. ${reason}`);
+  return [...namesByReason].map(
+    ([reason, names]) => `Skipped: ${[...names].join(', ')}. ${reason}`,
+  );
 }

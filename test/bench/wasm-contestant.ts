@@ -1,7 +1,9 @@
 /**
- * One side of `wasm.ts`, in its own process: computes steps on request and answers with the time they took.
+ * One side of `wasm.ts`, in its own process: computes steps on request and answers with the time
+ * they took.
  *
- * Responsible for: Lockstep's own worker code over either backend, so that kernels are the only difference.
+ * Responsible for: Lockstep's own worker code over either backend, so that kernels are the only
+ * difference.
  */
 import { createRequire } from 'node:module';
 import { builtInRecipe } from '@lockstep/models';
@@ -15,15 +17,17 @@ export type Contestant = 'stock' | 'lockstep';
 
 export interface Request {
   readonly steps: number;
-  /** Whether to measure how long each kernel takes as well, which itself costs time: once, and last. */
+  /**
+   * Whether to measure how long each kernel takes as well, which itself costs time: once, and last.
+   */
   readonly timeKernels: boolean;
 }
 
 export interface Answer {
   readonly seconds: number;
   /**
-   * Sampled gradients of the last step, one list for each phase: elements at a fixed stride, divided by the largest. To compare
-   * contestants.
+   * Sampled gradients of the last step, one list for each phase: elements at a fixed stride,
+   * divided by the largest. To compare contestants.
    */
   readonly gradients: readonly (readonly number[])[];
   /** Seconds that each kernel took, by its name. */
@@ -32,7 +36,10 @@ export interface Answer {
 
 const recipeName = 'gan-seed';
 const seed = 1;
-/** Distance between two sampled elements of a gradient: coprime to the networks' widths, so that every column is sampled. */
+/**
+ * Distance between two sampled elements of a gradient: coprime to the networks' widths, so that
+ * every column is sampled.
+ */
 const sampleStride = 997;
 
 /** Loads TF.js's own wasm backend, as it is installed. */
@@ -45,7 +52,10 @@ async function loadStock(): Promise<Backend> {
 }
 
 /** Builds the networks, and returns a function that computes one step. */
-async function prepare(backend: Backend, batchSize: number): Promise<() => Promise<Float32Array[]>> {
+async function prepare(
+  backend: Backend,
+  batchSize: number,
+): Promise<() => Promise<Float32Array[]>> {
   const recipe = builtInRecipe(recipeName);
   const compute = await createCompute({ backend, recipe, run: { seed, batchSize, shardCount: 1 } });
   const weights = Object.entries(compute.manifests).map(
@@ -55,10 +65,12 @@ async function prepare(backend: Backend, batchSize: number): Promise<() => Promi
   return async () => {
     const flats: Float32Array[] = [];
     for (const [phase, { inputs }] of recipe.phases.entries()) {
-      // As after a commit: the weights that the last phase updated are new tensors, and nothing packed for the old ones is of use.
+      // As after a commit: the weights that the last phase updated are new tensors, and nothing
+      // packed for the old ones is of use.
       const { updates } = recipe.phases.at(phase - 1)!;
       for (const [network, flat] of weights) {
-        if (network === updates || compute.version(network) === undefined) compute.setWeights(network, phase, flat);
+        if (network === updates || compute.version(network) === undefined)
+          compute.setWeights(network, phase, flat);
       }
       const samples = inputs.includes('real') ? pixels : new Uint8Array(0);
       flats.push(...(await compute.gradient({ phase, round: phase, shards: [0], samples })).flats);
@@ -74,7 +86,8 @@ async function main(contestant: Contestant, batchSize: number): Promise<void> {
     let kernelSeconds: Record<string, number> = {};
     if (request.timeKernels) {
       kernelSeconds = timeKernels(backend.tf, 'wasm');
-      // The first step records which kernels later steps call, so it has to run after the kernels were replaced by timed ones.
+      // The first step records which kernels later steps call, so it has to run after the kernels
+      // were replaced by timed ones.
       step = await prepare(backend, batchSize);
       await step();
       for (const name of Object.keys(kernelSeconds)) kernelSeconds[name] = 0;

@@ -8,32 +8,54 @@ import { extname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 
-const places = [process.env['LOCKSTEP_CHROMIUM'], '/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'];
+const places = [
+  process.env['LOCKSTEP_CHROMIUM'],
+  '/usr/bin/chromium',
+  '/usr/bin/chromium-browser',
+  '/usr/bin/google-chrome',
+];
 const executablePath = places.find((place) => place !== undefined && existsSync(place));
 
-/** Why tests with a browser are skipped; false where there is a Chromium, or where one is demanded. */
+/**
+ * Why tests with a browser are skipped; false where there is a Chromium, or where one is demanded.
+ */
 export const noChromium: string | false =
-  executablePath === undefined && process.env['LOCKSTEP_REQUIRE_CHROMIUM'] !== '1' && 'Chromium is not here (Debian: chromium)';
+  executablePath === undefined &&
+  process.env['LOCKSTEP_REQUIRE_CHROMIUM'] !== '1' &&
+  'Chromium is not here (Debian: chromium)';
 
 export async function startBrowser(): Promise<Browser> {
-  // Chromium runs without its sandbox, which root in a container cannot have; it opens nothing but the page under test.
-  return chromium.launch({ ...(executablePath === undefined ? {} : { executablePath }), args: ['--no-sandbox'] });
+  // Chromium runs without its sandbox, which root in a container cannot have; it opens nothing but
+  // the page under test.
+  return chromium.launch({
+    ...(executablePath === undefined ? {} : { executablePath }),
+    args: ['--no-sandbox'],
+  });
 }
 
 export interface OpenPage {
   readonly page: Page;
-  /** Errors of the page, from its console and uncaught, but for addresses of `gone`: a coordinator that is down cannot be reached. */
+  /**
+   * Errors of the page, from its console and uncaught, but for addresses of `gone`: a coordinator
+   * that is down cannot be reached.
+   */
   readonly errors: string[];
 }
 
-export async function openPage(t: TestContext, browser: Browser, url: string, options: BrowserContextOptions = {}): Promise<OpenPage> {
+export async function openPage(
+  t: TestContext,
+  browser: Browser,
+  url: string,
+  options: BrowserContextOptions = {},
+): Promise<OpenPage> {
   const context = await browser.newContext(options);
   t.after(() => context.close());
   const page = await context.newPage();
   const errors: string[] = [];
   page.on('pageerror', (error) => errors.push(error.message));
   page.on('console', (message) => {
-    if (message.type() === 'error' || message.type() === 'warning') errors.push(`${message.text()} ${message.location().url}`);
+    if (message.type() === 'error' || message.type() === 'warning')
+      errors.push(`${message.text()} ${message.location().url}`);
   });
   await page.goto(url);
   return { page, errors };
@@ -41,15 +63,23 @@ export async function openPage(t: TestContext, browser: Browser, url: string, op
 
 // Programs for the browser are text: its names are not known to these types.
 export const isSideways = (page: Page): Promise<boolean> =>
-  page.evaluate<boolean>('document.documentElement.scrollWidth > document.documentElement.clientWidth');
-export const focused = (page: Page): Promise<string> => page.evaluate<string>('document.activeElement?.id');
+  page.evaluate<boolean>(
+    'document.documentElement.scrollWidth > document.documentElement.clientWidth',
+  );
+export const focused = (page: Page): Promise<string> =>
+  page.evaluate<string>('document.activeElement?.id');
 
 /** Accessibility rules that the page breaks, as axe-core finds them. */
 export async function violations(page: Page): Promise<string[]> {
-  const source = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
+  const source = await readFile(
+    createRequire(import.meta.url).resolve('axe-core/axe.min.js'),
+    'utf8',
+  );
   await page.evaluate(source);
   return page.evaluate(async () => {
-    const { axe } = globalThis as unknown as { axe: { run(): Promise<{ violations: { id: string; nodes: { html: string }[] }[] }> } };
+    const { axe } = globalThis as unknown as {
+      axe: { run(): Promise<{ violations: { id: string; nodes: { html: string }[] }[] }> };
+    };
     const found = (await axe.run()).violations;
     return found.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join(' ')}`);
   });
@@ -70,7 +100,10 @@ export async function serve(t: TestContext, directory: string): Promise<string> 
   const server = createServer((request, response) => {
     const path = request.url === '/' ? '/index.html' : request.url!;
     readFile(join(directory, path)).then(
-      (content) => response.setHeader('content-type', types[extname(path)] ?? 'application/octet-stream').end(content),
+      (content) =>
+        response
+          .setHeader('content-type', types[extname(path)] ?? 'application/octet-stream')
+          .end(content),
       () => response.writeHead(404).end(),
     );
   });

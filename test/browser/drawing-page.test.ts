@@ -1,4 +1,7 @@
-/** The page beside an exported model, in a real browser: it draws what `coordinator sample` draws, and can be used by everybody. */
+/**
+ * The page beside an exported model, in a real browser: it draws what `coordinator sample` draws,
+ * and can be used by everybody.
+ */
 import assert from 'node:assert/strict';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,7 +17,15 @@ import { root, start, temporaryDirectory } from '../e2e/harness.ts';
 import { cacheIn, trainHere } from '../e2e/here.ts';
 import { recipeFile, writeCaptioned, writePictures } from '../e2e/scenarios.ts';
 import { tinyStylegan } from '../e2e/tiny-stylegan.ts';
-import { focused, isSideways, noChromium, openPage, serve, startBrowser, violations } from './browser.ts';
+import {
+  focused,
+  isSideways,
+  noChromium,
+  openPage,
+  serve,
+  startBrowser,
+  violations,
+} from './browser.ts';
 import { longOnly } from '../form.ts';
 
 const training = '--steps 4 --batch-size 16 --grid-every 0'.split(' ');
@@ -33,12 +44,19 @@ async function trainAndExport(t: TestContext, args: readonly string[]): Promise<
   const run = await trainHere(t, { args: [...training, ...args] });
   await run.completed();
   const directory = join(await temporaryDirectory(t), 'export');
-  const exporting = start(t, 'coordinator', ['export', '--run-dir', run.directory, '--to', directory]);
+  const exporting = start(t, 'coordinator', [
+    'export',
+    '--run-dir',
+    run.directory,
+    '--to',
+    directory,
+  ]);
   assert.deepEqual(await exporting.exited, { code: 0, signal: null }, exporting.output());
   return { runDirectory: run.directory, directory, url: await serve(t, directory) };
 }
 
-const state = (page: Page, text: string): Promise<void> => page.locator('#state', { hasText: text }).waitFor(patience);
+const state = (page: Page, text: string): Promise<void> =>
+  page.locator('#state', { hasText: text }).waitFor(patience);
 const pixels = (page: Page): Promise<number[]> =>
   page.evaluate<number[]>(`(() => {
     const shown = document.getElementById('picture');
@@ -48,16 +66,27 @@ const pixels = (page: Page): Promise<number[]> =>
     return [...copy.getImageData(0, 0, shown.width, shown.height).data].filter((_, index) => index % 4 !== 3);
   })()`);
 
-/** Converts values of a picture to three bytes a pixel, as the page shows them in the range from `black` to `white`. */
+/**
+ * Converts values of a picture to three bytes a pixel, as the page shows them in the range from
+ * `black` to `white`.
+ */
 function bytesOf(values: Iterable<number>, black: number, channels: 1 | 3, white = 1): number[] {
-  const levels = [...values].map((value) => Math.min(255, Math.max(0, ((value - black) / (white - black)) * 255)));
+  const levels = [...values].map((value) =>
+    Math.min(255, Math.max(0, ((value - black) / (white - black)) * 255)),
+  );
   return channels === 3 ? levels : levels.flatMap((level) => [level, level, level]);
 }
 
-/** Compares pixels, which may differ by one level of 256: what rounding may make of values that differ by their last bits. */
+/**
+ * Compares pixels, which may differ by one level of 256: what rounding may make of values that
+ * differ by their last bits.
+ */
 function assertSame(shown: readonly number[], expected: readonly number[], message: string): void {
   assert.equal(shown.length, expected.length, message);
-  const most = shown.reduce((most, level, index) => Math.max(most, Math.abs(level - expected[index]!)), 0);
+  const most = shown.reduce(
+    (most, level, index) => Math.max(most, Math.abs(level - expected[index]!)),
+    0,
+  );
   assert.ok(most <= 1, `${message}: ${most} levels apart`);
 }
 
@@ -69,171 +98,267 @@ async function sampled(
   more: readonly string[] = [],
 ): Promise<Float32Array> {
   const to = await temporaryDirectory(t);
-  const args = ['sample', '--run-dir', runDirectory, '--to', to, '--count', '1', '--seed', String(seed), ...more];
+  const args = [
+    'sample',
+    '--run-dir',
+    runDirectory,
+    '--to',
+    to,
+    '--count',
+    '1',
+    '--seed',
+    String(seed),
+    ...more,
+  ];
   const program = start(t, 'coordinator', args);
   assert.deepEqual(await program.exited, { code: 0, signal: null }, program.output());
   const bytes = await readFile(join(to, 'samples.npy'));
   return new Float32Array(Uint8Array.from(bytes.subarray(-4 * length)).buffer);
 }
 
-describe('page beside an exported model', { skip: noChromium, concurrency: false, timeout: 600_000 }, () => {
-  let browser: Browser;
-  before(async () => void (browser = await startBrowser()));
-  after(() => browser?.close());
+describe(
+  'page beside an exported model',
+  { skip: noChromium, concurrency: false, timeout: 600_000 },
+  () => {
+    let browser: Browser;
+    before(async () => void (browser = await startBrowser()));
+    after(() => browser?.close());
 
-  for (const [what, recipe] of [
-    ['a file in TypeScript', fixture('typed-gan.ts')],
-    ['a built-in with convolutions', 'dcgan'],
-    ['an average, batch and spectral normalization', fixture('layers.mjs')],
-  ] as const) {
-    test(`draws what coordinator sample draws: ${what}`, { skip: recipe === 'dcgan' && longOnly }, async (t) => {
-      const exported = await trainAndExport(t, ['--recipe', recipe]);
+    for (const [what, recipe] of [
+      ['a file in TypeScript', fixture('typed-gan.ts')],
+      ['a built-in with convolutions', 'dcgan'],
+      ['an average, batch and spectral normalization', fixture('layers.mjs')],
+    ] as const) {
+      test(
+        `draws what coordinator sample draws: ${what}`,
+        { skip: recipe === 'dcgan' && longOnly },
+        async (t) => {
+          const exported = await trainAndExport(t, ['--recipe', recipe]);
+          const { page, errors } = await openPage(t, browser, exported.url);
+          await state(page, 'Image 0.');
+          await page.locator('#new').click();
+          await state(page, 'Image 1.');
+          const expected = bytesOf(await sampled(t, exported, 1, 784), -1, 1);
+          assert.ok(new Set(expected).size > 50, 'a picture of many levels');
+          assertSame(await pixels(page), expected, what);
+          assert.deepEqual(errors, []);
+        },
+      );
+    }
+
+    test('truncates and mixes the styles of stylegan as coordinator sample does, and plays a path, without the ResNet', async (t) => {
+      const exported = await trainAndExport(t, [
+        ...(await tinyStylegan(t)),
+        '--steps',
+        '12',
+        '--picture-size',
+        '32',
+      ]);
+      assert.ok(!(await readdir(exported.directory)).includes('bases'));
       const { page, errors } = await openPage(t, browser, exported.url);
-      await state(page, 'Image 0.');
-      await page.locator('#new').click();
-      await state(page, 'Image 1.');
-      const expected = bytesOf(await sampled(t, exported, 1, 784), -1, 1);
-      assert.ok(new Set(expected).size > 50, 'a picture of many levels');
-      assertSame(await pixels(page), expected, what);
+      await state(page, 'Image 0 of class cat.');
+      const plain = await pixels(page);
+      await page.locator('#truncation').fill('0.5');
+      const length = 32 * 32 * 3;
+      const flags = ['--truncation', '0.5', '--class', 'cat', '--path', '2'];
+      const to = await temporaryDirectory(t);
+      await start(t, 'coordinator', [
+        'sample',
+        '--run-dir',
+        exported.runDirectory,
+        '--to',
+        to,
+        ...flags,
+      ]).exited;
+      const bytes = (await readFile(join(to, 'samples.npy'))).subarray(
+        -4 * length * 2 * framesPerLeg,
+      );
+      const frames = splitRows(new Float32Array(Uint8Array.from(bytes).buffer), 2 * framesPerLeg);
+      const shown = [plain, await pixels(page)];
+      assertSame(shown[1]!, bytesOf(frames[0]!, -1, 3), 'truncated');
+      for (const style of ['fine', 'coarse']) {
+        await page.locator(`#${style}`).fill('1');
+        shown.push(await pixels(page));
+      }
+      assertSame(shown[3]!, bytesOf(frames[framesPerLeg]!, -1, 3), 'the other picture');
+      assert.equal(new Set(shown.map(String)).size, 4, 'each slider changes the picture');
+      await page.locator('#play').click();
+      await page.locator('#play[aria-pressed=true]').waitFor(patience);
+      while ((await page.locator('#fine').inputValue()) === '1');
+      await page.locator('#play').click();
+      assert.deepEqual(await violations(page), []);
       assert.deepEqual(errors, []);
     });
-  }
 
-  test('truncates and mixes the styles of stylegan as coordinator sample does, and plays a path, without the ResNet', async (t) => {
-    const exported = await trainAndExport(t, [...(await tinyStylegan(t)), '--steps', '12', '--picture-size', '32']);
-    assert.ok(!(await readdir(exported.directory)).includes('bases'));
-    const { page, errors } = await openPage(t, browser, exported.url);
-    await state(page, 'Image 0 of class cat.');
-    const plain = await pixels(page);
-    await page.locator('#truncation').fill('0.5');
-    const length = 32 * 32 * 3;
-    const flags = ['--truncation', '0.5', '--class', 'cat', '--path', '2'];
-    const to = await temporaryDirectory(t);
-    await start(t, 'coordinator', ['sample', '--run-dir', exported.runDirectory, '--to', to, ...flags]).exited;
-    const bytes = (await readFile(join(to, 'samples.npy'))).subarray(-4 * length * 2 * framesPerLeg);
-    const frames = splitRows(new Float32Array(Uint8Array.from(bytes).buffer), 2 * framesPerLeg);
-    const shown = [plain, await pixels(page)];
-    assertSame(shown[1]!, bytesOf(frames[0]!, -1, 3), 'truncated');
-    for (const style of ['fine', 'coarse']) {
-      await page.locator(`#${style}`).fill('1');
-      shown.push(await pixels(page));
-    }
-    assertSame(shown[3]!, bytesOf(frames[framesPerLeg]!, -1, 3), 'the other picture');
-    assert.equal(new Set(shown.map(String)).size, 4, 'each slider changes the picture');
-    await page.locator('#play').click();
-    await page.locator('#play[aria-pressed=true]').waitFor(patience);
-    while ((await page.locator('#fine').inputValue()) === '1');
-    await page.locator('#play').click();
-    assert.deepEqual(await violations(page), []);
-    assert.deepEqual(errors, []);
-  });
-
-  test('draws the class that a person chooses, as plain TF.js does with the exported model', async (t) => {
-    const { url, directory } = await trainAndExport(t, ['--recipe', 'conditional-gan']);
-    const { page, errors } = await openPage(t, browser, url);
-    await state(page, 'Image 0 of class 0.');
-    await page.locator('#class').selectOption('7');
-    await state(page, 'Image 0 of class 7.');
-    for (const width of [390, 960]) {
-      await page.setViewportSize({ width, height: 600 });
-      const [field, list] = await Promise.all(['#class-field', '#class'].map((id) => page.locator(id).boundingBox()));
-      assert.equal(field!.height, list!.height, `the label is beside its list at ${width} pixels`);
-    }
-    const file = async (name: string): Promise<Buffer> => readFile(join(directory, 'model/generator', name));
-    const { modelTopology, weightsManifest } = JSON.parse((await file('model.json')).toString()) as {
-      modelTopology: object;
-      weightsManifest: [{ weights: tf.io.WeightsManifestEntry[] }];
-    };
-    const weightData = Uint8Array.from(await file('weights.bin')).buffer;
-    // Otherwise TF.js prints advice.
-    tf.enableProdMode();
-    // Other tests train in this process.
-    const backend = tf.getBackend();
-    t.after(() => tf.setBackend(backend));
-    await tf.setBackend('cpu');
-    const model = await tf.loadLayersModel({ load: async () => ({ modelTopology, weightSpecs: weightsManifest[0].weights, weightData }) });
-    const z = inputRows({ shape: [100], distribution: 'normal' }, 1, streams.samples, 0, 0, 1);
-    const input = tf.tensor2d([...z, ...Array.from({ length: 10 }, (_, each) => (each === 7 ? labelLength : 0))], [1, 110]);
-    const expected = (model.predict(input) as tf.Tensor).dataSync<'float32'>();
-    assertSame(await pixels(page), bytesOf(expected, -1, 1), 'class 7');
-    assert.deepEqual(errors, []);
-  });
-
-  test('can be used by everybody: by keyboard, in both themes, on a phone; and says that it needs a web server', async (t) => {
-    const { url, directory } = await trainAndExport(t, []);
-    await state((await openPage(t, browser, `file://${directory}/index.html`)).page, 'the page was opened as a file');
-    for (const colorScheme of ['light', 'dark'] as const) {
-      const { page, errors } = await openPage(t, browser, url, { colorScheme });
-      await state(page, 'Image 0.');
-      assert.deepEqual(await violations(page), [], colorScheme);
-      assert.deepEqual(errors, []);
-    }
-    const { page, errors } = await openPage(t, browser, url, { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true });
-    await state(page, 'Image 0.');
-    assert.equal(await isSideways(page), false);
-    const tabTo = async (id: string): Promise<void> => {
-      for (let presses = 0; (await focused(page)) !== id; presses += 1) {
-        assert.ok(presses < 20, `${id} can be reached with the Tab key`);
-        await page.keyboard.press('Tab');
+    test('draws the class that a person chooses, as plain TF.js does with the exported model', async (t) => {
+      const { url, directory } = await trainAndExport(t, ['--recipe', 'conditional-gan']);
+      const { page, errors } = await openPage(t, browser, url);
+      await state(page, 'Image 0 of class 0.');
+      await page.locator('#class').selectOption('7');
+      await state(page, 'Image 0 of class 7.');
+      for (const width of [390, 960]) {
+        await page.setViewportSize({ width, height: 600 });
+        const [field, list] = await Promise.all(
+          ['#class-field', '#class'].map((id) => page.locator(id).boundingBox()),
+        );
+        assert.equal(
+          field!.height,
+          list!.height,
+          `the label is beside its list at ${width} pixels`,
+        );
       }
-    };
-    await tabTo('new');
-    await page.keyboard.press('Enter');
-    await state(page, 'Image 1.');
-    const before = await pixels(page);
-    await tabTo('direction-1');
-    for (let presses = 0; presses < 10; presses += 1) await page.keyboard.press('ArrowRight');
-    await state(page, 'Image 1, moved.');
-    assert.equal(await page.locator('#direction-1').getAttribute('aria-valuetext'), '1.0 standard deviations');
-    assert.notDeepEqual(await pixels(page), before);
-    await tabTo('reset');
-    await page.keyboard.press('Enter');
-    await state(page, 'Image 1.');
-    assert.deepEqual(await pixels(page), before);
-    await page.locator('#seed').fill('-3');
-    await page.keyboard.press('Enter');
-    await state(page, 'Image 0.');
-    assert.deepEqual(errors, []);
-  });
+      const file = async (name: string): Promise<Buffer> =>
+        readFile(join(directory, 'model/generator', name));
+      const { modelTopology, weightsManifest } = JSON.parse(
+        (await file('model.json')).toString(),
+      ) as {
+        modelTopology: object;
+        weightsManifest: [{ weights: tf.io.WeightsManifestEntry[] }];
+      };
+      const weightData = Uint8Array.from(await file('weights.bin')).buffer;
+      // Otherwise TF.js prints advice.
+      tf.enableProdMode();
+      // Other tests train in this process.
+      const backend = tf.getBackend();
+      t.after(() => tf.setBackend(backend));
+      await tf.setBackend('cpu');
+      const model = await tf.loadLayersModel({
+        load: async () => ({ modelTopology, weightSpecs: weightsManifest[0].weights, weightData }),
+      });
+      const z = inputRows({ shape: [100], distribution: 'normal' }, 1, streams.samples, 0, 0, 1);
+      const input = tf.tensor2d(
+        [...z, ...Array.from({ length: 10 }, (_, each) => (each === 7 ? labelLength : 0))],
+        [1, 110],
+      );
+      const expected = (model.predict(input) as tf.Tensor).dataSync<'float32'>();
+      assertSame(await pixels(page), bytesOf(expected, -1, 1), 'class 7');
+      assert.deepEqual(errors, []);
+    });
 
-  test('names the classes of the data, and draws them as coordinator sample --class does', async (t) => {
-    const data = join(await temporaryDirectory(t), 'photos');
-    await writePictures(data);
-    const exported = await trainAndExport(t, ['--recipe', fixture('any-pictures.mjs'), '--data', data, '--picture-size', '8']);
-    const { page, errors } = await openPage(t, browser, exported.url);
-    await state(page, 'Image 0 of class cat.');
-    await page.locator('#class').selectOption('dog');
-    await state(page, 'Image 0 of class dog.');
-    const expected = bytesOf(await sampled(t, exported, 0, 8 * 8 * 3, ['--class', 'Dog']), 0, 3);
-    assert.ok(new Set(expected).size > 10, 'a picture of many levels');
-    assertSame(await pixels(page), expected, 'dog');
-    assert.deepEqual(errors, []);
-  });
+    test('can be used by everybody: by keyboard, in both themes, on a phone; and says that it needs a web server', async (t) => {
+      const { url, directory } = await trainAndExport(t, []);
+      await state(
+        (await openPage(t, browser, `file://${directory}/index.html`)).page,
+        'the page was opened as a file',
+      );
+      for (const colorScheme of ['light', 'dark'] as const) {
+        const { page, errors } = await openPage(t, browser, url, { colorScheme });
+        await state(page, 'Image 0.');
+        assert.deepEqual(await violations(page), [], colorScheme);
+        assert.deepEqual(errors, []);
+      }
+      const { page, errors } = await openPage(t, browser, url, {
+        viewport: { width: 390, height: 844 },
+        isMobile: true,
+        hasTouch: true,
+      });
+      await state(page, 'Image 0.');
+      assert.equal(await isSideways(page), false);
+      const tabTo = async (id: string): Promise<void> => {
+        for (let presses = 0; (await focused(page)) !== id; presses += 1) {
+          assert.ok(presses < 20, `${id} can be reached with the Tab key`);
+          await page.keyboard.press('Tab');
+        }
+      };
+      await tabTo('new');
+      await page.keyboard.press('Enter');
+      await state(page, 'Image 1.');
+      const before = await pixels(page);
+      await tabTo('direction-1');
+      for (let presses = 0; presses < 10; presses += 1) await page.keyboard.press('ArrowRight');
+      await state(page, 'Image 1, moved.');
+      assert.equal(
+        await page.locator('#direction-1').getAttribute('aria-valuetext'),
+        '1.0 standard deviations',
+      );
+      assert.notDeepEqual(await pixels(page), before);
+      await tabTo('reset');
+      await page.keyboard.press('Enter');
+      await state(page, 'Image 1.');
+      assert.deepEqual(await pixels(page), before);
+      await page.locator('#seed').fill('-3');
+      await page.keyboard.press('Enter');
+      await state(page, 'Image 0.');
+      assert.deepEqual(errors, []);
+    });
 
-  test('draws what a person types, as coordinator sample --prompt does', async (t) => {
-    const data = join(await temporaryDirectory(t), 'captioned');
-    await writeCaptioned(data);
-    const settings = '--recipe pictures --set width=8 --set drawingSteps=2'.split(' ');
-    const exported = await trainAndExport(t, [...settings, '--data', data]);
-    const { page, errors } = await openPage(t, browser, exported.url);
-    await state(page, "Image 0 of 'black sea'.");
-    await page.locator('#caption').fill('The green sky');
-    await page.keyboard.press('Enter');
-    await state(page, "Image 0 of 'the green sky', without words that the model has not learned (the).");
-    const expected = bytesOf(await sampled(t, exported, 0, 16 * 16 * 3, ['--prompt', 'green SKY!']), -2, 3, 2);
-    assertSame(await pixels(page), expected, 'green sky');
-    assert.deepEqual(errors, []);
-  });
+    test('names the classes of the data, and draws them as coordinator sample --class does', async (t) => {
+      const data = join(await temporaryDirectory(t), 'photos');
+      await writePictures(data);
+      const exported = await trainAndExport(t, [
+        '--recipe',
+        fixture('any-pictures.mjs'),
+        '--data',
+        data,
+        '--picture-size',
+        '8',
+      ]);
+      const { page, errors } = await openPage(t, browser, exported.url);
+      await state(page, 'Image 0 of class cat.');
+      await page.locator('#class').selectOption('dog');
+      await state(page, 'Image 0 of class dog.');
+      const expected = bytesOf(await sampled(t, exported, 0, 8 * 8 * 3, ['--class', 'Dog']), 0, 3);
+      assert.ok(new Set(expected).size > 10, 'a picture of many levels');
+      assertSame(await pixels(page), expected, 'dog');
+      assert.deepEqual(errors, []);
+    });
 
-  test('shows colours, with a slider for each dimension where there are few', async (t) => {
-    const [height, width] = [4, 2];
-    const data = join(await temporaryDirectory(t), 'data');
-    await mkdir(data);
-    const header = Buffer.from([0, 0, 8, 4, 0, 0, 0, 16, 0, 0, 0, height, 0, 0, 0, width, 0, 0, 0, 3]);
-    await writeFile(join(data, 'train-images-idx4-ubyte'), Buffer.concat([header, Buffer.alloc(16 * height * width * 3, 200)]));
-    const recipe = await recipeFile(
-      t,
-      () => `export default {
+    test('draws what a person types, as coordinator sample --prompt does', async (t) => {
+      const data = join(await temporaryDirectory(t), 'captioned');
+      await writeCaptioned(data);
+      const settings = '--recipe pictures --set width=8 --set drawingSteps=2'.split(' ');
+      const exported = await trainAndExport(t, [...settings, '--data', data]);
+      const { page, errors } = await openPage(t, browser, exported.url);
+      await state(page, "Image 0 of 'black sea'.");
+      await page.locator('#caption').fill('The green sky');
+      await page.keyboard.press('Enter');
+      await state(
+        page,
+        "Image 0 of 'the green sky', without words that the model has not learned (the).",
+      );
+      const expected = bytesOf(
+        await sampled(t, exported, 0, 16 * 16 * 3, ['--prompt', 'green SKY!']),
+        -2,
+        3,
+        2,
+      );
+      assertSame(await pixels(page), expected, 'green sky');
+      assert.deepEqual(errors, []);
+    });
+
+    test('shows colours, with a slider for each dimension where there are few', async (t) => {
+      const [height, width] = [4, 2];
+      const data = join(await temporaryDirectory(t), 'data');
+      await mkdir(data);
+      const header = Buffer.from([
+        0,
+        0,
+        8,
+        4,
+        0,
+        0,
+        0,
+        16,
+        0,
+        0,
+        0,
+        height,
+        0,
+        0,
+        0,
+        width,
+        0,
+        0,
+        0,
+        3,
+      ]);
+      await writeFile(
+        join(data, 'train-images-idx4-ubyte'),
+        Buffer.concat([header, Buffer.alloc(16 * height * width * 3, 200)]),
+      );
+      const recipe = await recipeFile(
+        t,
+        () => `export default {
         name: 'colours', batchSize: 4, epochs: 1, real: { shape: [${height}, ${width}, 3], range: [0, 1] },
         inputs: { u: { shape: [1], distribution: 'uniform' } },
         networks: { line: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'line', inputShape: [${height}, ${width}, 3], units: 1 })] }) },
@@ -241,64 +366,95 @@ describe('page beside an exported model', { skip: noChromium, concurrency: false
         optimizers: { line: { kind: 'sgd', learningRate: 0.01 } },
         generate: ({ tf, u }) => tf.add(tf.mul(tf.reshape(u, [-1, 1, 1, 1]), tf.tensor([0, 0, 1], [1, 1, 1, 3])), tf.zeros([u.shape[0], ${height}, ${width}, 3])),
       };`,
-    );
-    const { url } = await trainAndExport(t, ['--recipe', recipe, '--data', data]);
-    const { page, errors } = await openPage(t, browser, url);
-    await state(page, 'Image 0.');
-    assert.equal(await page.locator('#directions input').count(), 1);
-    const u = inputRows({ shape: [1], distribution: 'uniform' }, 1, streams.samples, 0, 0, 1)[0]!;
-    const wanted = (blue: number): number[] => bytesOf(Array.from({ length: height * width }, () => [0, 0, blue]).flat(), 0, 3);
-    assertSame(await pixels(page), wanted(u), 'blue');
-    // The slider moves a uniform number by three deviations, which is beyond its range on both sides: it stays at the range's end.
-    const ends: number[] = [];
-    for (const end of ['-3', '3']) {
-      await page.locator('#direction-1').fill(end);
-      // The first time, the page says that it has to find the directions.
-      await state(page, 'Image 0, moved.');
-      ends.push((await pixels(page))[2]!);
-    }
-    assert.deepEqual(
-      ends.toSorted((a, b) => a - b),
-      [0, 255],
-    );
-    assert.deepEqual(errors, []);
-  });
+      );
+      const { url } = await trainAndExport(t, ['--recipe', recipe, '--data', data]);
+      const { page, errors } = await openPage(t, browser, url);
+      await state(page, 'Image 0.');
+      assert.equal(await page.locator('#directions input').count(), 1);
+      const u = inputRows({ shape: [1], distribution: 'uniform' }, 1, streams.samples, 0, 0, 1)[0]!;
+      const wanted = (blue: number): number[] =>
+        bytesOf(Array.from({ length: height * width }, () => [0, 0, blue]).flat(), 0, 3);
+      assertSame(await pixels(page), wanted(u), 'blue');
+      // The slider moves a uniform number by three deviations, which is beyond its range on both
+      // sides: it stays at the range's end.
+      const ends: number[] = [];
+      for (const end of ['-3', '3']) {
+        await page.locator('#direction-1').fill(end);
+        // The first time, the page says that it has to find the directions.
+        await state(page, 'Image 0, moved.');
+        ends.push((await pixels(page))[2]!);
+      }
+      assert.deepEqual(
+        ends.toSorted((a, b) => a - b),
+        [0, 255],
+      );
+      assert.deepEqual(errors, []);
+    });
 
-  test('of a classifier on a ResNet gives the probabilities of coordinator predict', async (t) => {
-    const folder = await temporaryDirectory(t);
-    cacheIn(t, folder);
-    const picture = (index: number): Buffer => {
-      const image = new PNG({ width: 24 + index, height: 20 });
-      image.data.forEach((_, at) => (image.data[at] = at % 4 === 3 ? 255 : at % 4 === index % 2 ? 220 : (at * 7) % 128));
-      return PNG.sync.write(image);
-    };
-    const names = Array.from({ length: 8 }, (_, index) => `photos/${index % 2 === 0 ? 'red' : 'green'}/${index}.png`);
-    await writeFiles(folder, { ...Object.fromEntries(names.map((name, index) => [name, picture(index)])), 'new.png': picture(21) });
-    const sources = ['--data', join(folder, 'photos'), '--init-from', await writeTinyResNet(join(folder, 'resnet'))];
-    const { url, runDirectory } = await trainAndExport(t, ['--recipe', 'resnet-classifier', ...sources]);
-    const predictor = await loadPredictor(await loadTensorFlow({ backend: 'wasm' }), runDirectory);
-    const [{ prediction, probability }] = (await predictor.predict([join(folder, 'new.png')])) as [Prediction];
-    predictor.dispose();
-    assert.equal(prediction, 'green');
+    test('of a classifier on a ResNet gives the probabilities of coordinator predict', async (t) => {
+      const folder = await temporaryDirectory(t);
+      cacheIn(t, folder);
+      const picture = (index: number): Buffer => {
+        const image = new PNG({ width: 24 + index, height: 20 });
+        image.data.forEach(
+          (_, at) =>
+            (image.data[at] = at % 4 === 3 ? 255 : at % 4 === index % 2 ? 220 : (at * 7) % 128),
+        );
+        return PNG.sync.write(image);
+      };
+      const names = Array.from(
+        { length: 8 },
+        (_, index) => `photos/${index % 2 === 0 ? 'red' : 'green'}/${index}.png`,
+      );
+      await writeFiles(folder, {
+        ...Object.fromEntries(names.map((name, index) => [name, picture(index)])),
+        'new.png': picture(21),
+      });
+      const sources = [
+        '--data',
+        join(folder, 'photos'),
+        '--init-from',
+        await writeTinyResNet(join(folder, 'resnet')),
+      ];
+      const { url, runDirectory } = await trainAndExport(t, [
+        '--recipe',
+        'resnet-classifier',
+        ...sources,
+      ]);
+      const predictor = await loadPredictor(
+        await loadTensorFlow({ backend: 'wasm' }),
+        runDirectory,
+      );
+      const [{ prediction, probability }] = (await predictor.predict([
+        join(folder, 'new.png'),
+      ])) as [Prediction];
+      predictor.dispose();
+      assert.equal(prediction, 'green');
 
-    const { page, errors } = await openPage(t, browser, url);
-    await state(page, 'Choose an image.');
-    await page.getByLabel('Image', { exact: true }).setInputFiles(join(folder, 'new.png'));
-    await state(page, `new.png is most likely green: ${(100 * probability!).toFixed(1)} %.`);
-    assert.match((await page.locator('#about').textContent())!, /on wasm/);
-    assert.deepEqual(await violations(page), []);
-    await page.getByLabel('Image', { exact: true }).setInputFiles(join(folder, 'resnet/config.json'));
-    await state(page, 'This browser cannot read config.json as an image.');
-    assert.deepEqual(errors, []);
-  });
+      const { page, errors } = await openPage(t, browser, url);
+      await state(page, 'Choose an image.');
+      await page.getByLabel('Image', { exact: true }).setInputFiles(join(folder, 'new.png'));
+      await state(page, `new.png is most likely green: ${(100 * probability!).toFixed(1)} %.`);
+      assert.match((await page.locator('#about').textContent())!, /on wasm/);
+      assert.deepEqual(await violations(page), []);
+      await page
+        .getByLabel('Image', { exact: true })
+        .setInputFiles(join(folder, 'resnet/config.json'));
+      await state(page, 'This browser cannot read config.json as an image.');
+      assert.deepEqual(errors, []);
+    });
 
-  test('of a recipe that draws nothing says so, and where the networks are', async (t) => {
-    const { url } = await trainAndExport(t, ['--recipe', fixture('tiny-classifier.mjs')]);
-    const { page, errors } = await openPage(t, browser, url);
-    await state(page, "The recipe 'tiny-classifier' generates no images.");
-    assert.match((await page.locator('#models').textContent())!, /tf\.loadLayersModel\('model\/\w+\/model\.json'\)/);
-    assert.equal(await page.locator('#drawing').isVisible(), false);
-    assert.deepEqual(await violations(page), []);
-    assert.deepEqual(errors, []);
-  });
-});
+    test('of a recipe that draws nothing says so, and where the networks are', async (t) => {
+      const { url } = await trainAndExport(t, ['--recipe', fixture('tiny-classifier.mjs')]);
+      const { page, errors } = await openPage(t, browser, url);
+      await state(page, "The recipe 'tiny-classifier' generates no images.");
+      assert.match(
+        (await page.locator('#models').textContent())!,
+        /tf\.loadLayersModel\('model\/\w+\/model\.json'\)/,
+      );
+      assert.equal(await page.locator('#drawing').isVisible(), false);
+      assert.deepEqual(await violations(page), []);
+      assert.deepEqual(errors, []);
+    });
+  },
+);

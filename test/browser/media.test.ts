@@ -1,4 +1,7 @@
-/** Music, sound and video in a real browser: the live page and the page beside an exported model play them. */
+/**
+ * Music, sound and video in a real browser: the live page and the page beside an exported model
+ * play them.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
@@ -12,7 +15,10 @@ import { noChromium, openPage, serve, startBrowser, violations } from './browser
 
 const patience = { timeout: 180_000 };
 
-/** Resolves once the browser has played some of the sound, or has decoded the animation, which has several frames. */
+/**
+ * Resolves once the browser has played some of the sound, or has decoded the animation, which has
+ * several frames.
+ */
 async function plays(page: Page, selector: string, ending: 'wav' | 'gif'): Promise<void> {
   const element = page.locator(selector);
   await element.waitFor(patience);
@@ -27,7 +33,8 @@ async function plays(page: Page, selector: string, ending: 'wav' | 'gif'): Promi
 
 /** The pages forbid `eval`, which Playwright's own waiting needs. */
 async function waitUntil(page: Page, condition: string): Promise<void> {
-  while (!(await page.evaluate<boolean>(condition))) await page.evaluate('new Promise(requestAnimationFrame)');
+  while (!(await page.evaluate<boolean>(condition)))
+    await page.evaluate('new Promise(requestAnimationFrame)');
 }
 
 describe('media in a browser', { skip: noChromium, concurrency: false, timeout: 900_000 }, () => {
@@ -48,19 +55,42 @@ describe('media in a browser', { skip: noChromium, concurrency: false, timeout: 
       const live = await openPage(
         t,
         browser,
-        await eventually(watching, 'an address', () => /Live page at (\S+)/.exec(watching.output())?.[1]),
+        await eventually(
+          watching,
+          'an address',
+          () => /Live page at (\S+)/.exec(watching.output())?.[1],
+        ),
       );
-      await plays(live.page, previewEnding === 'wav' ? '#pictures audio' : '#pictures img', previewEnding);
+      await plays(
+        live.page,
+        previewEnding === 'wav' ? '#pictures audio' : '#pictures img',
+        previewEnding,
+      );
       assert.equal(await live.page.locator('#pictures-title').textContent(), 'Samples');
       assert.deepEqual([await violations(live.page), live.errors], [[], []]);
 
       const directory = join(run.directory, 'export');
-      const exporting = start(t, 'coordinator', ['export', '--run-dir', run.directory, '--to', directory]);
+      const exporting = start(t, 'coordinator', [
+        'export',
+        '--run-dir',
+        run.directory,
+        '--to',
+        directory,
+      ]);
       assert.equal((await exporting.exited).code, 0, exporting.output());
       const { page, errors } = await openPage(t, browser, await serve(t, directory));
-      await page.locator('#state', { hasText: `The ${nouns.sample} with the seed 0` }).waitFor(patience);
-      await plays(page, previewEnding === 'wav' ? '#media-sound' : '#media-animation', previewEnding);
-      const [download] = await Promise.all([page.waitForEvent('download', patience), page.locator('#media-file').click()]);
+      await page
+        .locator('#state', { hasText: `The ${nouns.sample} with the seed 0` })
+        .waitFor(patience);
+      await plays(
+        page,
+        previewEnding === 'wav' ? '#media-sound' : '#media-animation',
+        previewEnding,
+      );
+      const [download] = await Promise.all([
+        page.waitForEvent('download', patience),
+        page.locator('#media-file').click(),
+      ]);
       await download.saveAs(join(directory, 'saved', download.suggestedFilename()));
       assert.equal((await describeData(join(directory, 'saved'))).why, `1 ${nouns.source}`);
       assert.deepEqual([await violations(page), errors], [[], []]);

@@ -1,4 +1,7 @@
-/** The live page in a real browser, on a real run: draws, goes on, comes back, and can be used by everybody. */
+/**
+ * The live page in a real browser, on a real run: draws, goes on, comes back, and can be used by
+ * everybody.
+ */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -23,14 +26,26 @@ import { spawnTwo } from '../e2e/scenarios.ts';
 import { longOnly } from '../form.ts';
 import { focused, isSideways, noChromium, openPage, startBrowser, violations } from './browser.ts';
 
-const length = ['--shards', '2', '--batch-size', '16', '--grid-every', '2', '--checkpoint-every', '4'];
+const length = [
+  '--shards',
+  '2',
+  '--batch-size',
+  '16',
+  '--grid-every',
+  '2',
+  '--checkpoint-every',
+  '4',
+];
 const goesOn = [...length, ...spawnTwo, ...endless];
 /** Longest wait for something to appear in the browser. */
 const patience = { timeout: 60_000 };
 
 const stepOf = async (page: Page): Promise<number> =>
-  Number((await page.locator('#figures dd').first().textContent())!.split(' ')[0]!.replaceAll(',', ''));
-const shows = (page: Page, text: string): Promise<void> => page.locator('#state', { hasText: text }).waitFor(patience);
+  Number(
+    (await page.locator('#figures dd').first().textContent())!.split(' ')[0]!.replaceAll(',', ''),
+  );
+const shows = (page: Page, text: string): Promise<void> =>
+  page.locator('#state', { hasText: text }).waitFor(patience);
 // Programs for the browser are text: its names are not known to these types.
 const isDrawn = (page: Page): Promise<boolean> =>
   page.evaluate<boolean>(`(() => {
@@ -44,12 +59,16 @@ const isDrawn = (page: Page): Promise<boolean> =>
     return false;
   })()`);
 const stepShown = (address: string | null): number => Number(/step-(\d+)/.exec(address!)![1]);
-const hasPicture = (page: Page): Promise<boolean> => page.evaluate<boolean>(`document.querySelector('#pictures img')?.naturalWidth > 0`);
+const hasPicture = (page: Page): Promise<boolean> =>
+  page.evaluate<boolean>(`document.querySelector('#pictures img')?.naturalWidth > 0`);
 
 async function until(page: Page, what: string, isTrue: () => Promise<boolean>): Promise<void> {
   const deadline = performance.now() + patience.timeout;
   while (!(await isTrue())) {
-    assert.ok(performance.now() < deadline, `waited in vain for ${what}; the page says: ${await page.locator('#state').textContent()}`);
+    assert.ok(
+      performance.now() < deadline,
+      `waited in vain for ${what}; the page says: ${await page.locator('#state').textContent()}`,
+    );
     await page.waitForTimeout(50);
   }
 }
@@ -64,7 +83,11 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     await writeFile(file, 'a-token-of-some-length\n', { mode: 0o600 });
     const run = await startRun(t, { args: [...goesOn, '--metrics-token', file] });
     const url = await run.metricsUrl();
-    const link = await eventually(run, 'its link', () => /Live page at (\S+)/.exec(run.output())?.[1]);
+    const link = await eventually(
+      run,
+      'its link',
+      () => /Live page at (\S+)/.exec(run.output())?.[1],
+    );
     const { page, errors } = await openPage(t, browser, link);
     assert.equal(page.url(), `${url}/`);
     await shows(page, 'Training');
@@ -94,7 +117,9 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
       ['workers', /local-0.* ms.* %.*/],
       ['events', /joined/],
     ] as const)
-      await until(page, id, async () => pattern.test((await page.locator(`#${id}`).textContent()) ?? ''));
+      await until(page, id, async () =>
+        pattern.test((await page.locator(`#${id}`).textContent()) ?? ''),
+      );
     assert.deepEqual(errors, []);
 
     run.child.kill('SIGKILL');
@@ -112,7 +137,10 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     await until(page, 'later steps', async () => (await stepOf(page)) > first + 5);
     // Nobody answered meanwhile, which browsers tell the console.
     assert.deepEqual(
-      errors.filter((error) => !/^Failed to load resource: net::ERR_|ERR_INCOMPLETE_CHUNKED_ENCODING/.test(error)),
+      errors.filter(
+        (error) =>
+          !/^Failed to load resource: net::ERR_|ERR_INCOMPLETE_CHUNKED_ENCODING/.test(error),
+      ),
       [],
     );
 
@@ -124,7 +152,9 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
   test('says whom a run waits for, and why it failed', async (t) => {
     const recipe = join(await temporaryDirectory(t), 'runaway.mjs');
     await writeFile(recipe, runaway);
-    const run = await startRun(t, { args: ['--recipe', recipe, '--steps', '100', '--shards', '1', '--workers', '1'] });
+    const run = await startRun(t, {
+      args: ['--recipe', recipe, '--steps', '100', '--shards', '1', '--workers', '1'],
+    });
     const { page } = await openPage(t, browser, await run.metricsUrl());
     await shows(page, 'Waiting: Waiting for 1 of 1 workers');
     await startWorker(t, run, ['--recipe', recipe]);
@@ -137,11 +167,16 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
   });
 
   test('has the last pictures when the coordinator is gone, even if nobody looked at it meanwhile', async (t) => {
-    const run = await startRun(t, { args: [...length, ...spawnTwo, '--steps', '60'], environment: { [pauseVariable]: '20' } });
+    const run = await startRun(t, {
+      args: [...length, ...spawnTwo, '--steps', '60'],
+      environment: { [pauseVariable]: '20' },
+    });
     const { page } = await openPage(t, browser, await run.metricsUrl());
     await until(page, 'pictures', () => hasPicture(page));
     // As a browser does with a tab in the background.
-    await page.evaluate('void (globalThis.requestAnimationFrame = (draw) => (globalThis.drawLater = draw))');
+    await page.evaluate(
+      'void (globalThis.requestAnimationFrame = (draw) => (globalThis.drawLater = draw))',
+    );
     await run.completed();
     assert.notEqual(await page.getAttribute('#pictures img', 'src').then(stepShown), 60);
     await page.evaluate('drawLater()');
@@ -151,36 +186,48 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
   });
 
   // What the page is told of them is in test/e2e/stragglers.test.ts too.
-  test('names who is late and why, and who is in quarantine for it', { skip: longOnly }, async (t) => {
-    // Three of five decide what is usual.
-    const shape = ['--shards', '5', '--batch-size', '20', '--grid-every', '0', ...endless];
-    const run = await startRun(t, { args: [...shape, '--workers', '5', '--carrier', 'inline'] });
-    const endpoint = await run.endpoint();
-    const slow = await startProxy(t, endpoint);
-    slow.set({ delayMs: 500 });
-    const join = (name: string, to: string, environment = {}) =>
-      start(t, 'worker', ['--connect', to, '--name', name, '--backend', 'wasm', '--recipe', tinyRecipe], environment);
-    const usual = ['a', 'b', 'c'];
-    for (const name of usual) join(name, endpoint);
-    join('computes-long', endpoint, { [pauseVariable]: '1000' });
-    join('far-away', slow.endpoint);
-    const { page } = await openPage(t, browser, await run.metricsUrl());
-    const note = (name: string): Promise<string | null> =>
-      page
-        .locator('#workers tr', { has: page.getByText(name, { exact: true }) })
-        .locator('td')
-        .last()
-        .textContent();
-    for (const [name, said] of [
-      ['computes-long', /^In quarantine\. \d+ ms late: it computes longer$/],
-      ['far-away', /^In quarantine\. \d+ ms late: its messages take longer$/],
-    ] as const)
-      await until(page, name, async () => said.test((await note(name)) ?? ''));
-    assert.deepEqual(await Promise.all(usual.map(note)), ['', '', '']);
-    assert.match((await page.locator('#events').textContent())!, /Worker computes-long is in quarantine: /);
-    run.child.kill('SIGTERM');
-    await within(run, 'its end', run.exited);
-  });
+  test(
+    'names who is late and why, and who is in quarantine for it',
+    { skip: longOnly },
+    async (t) => {
+      // Three of five decide what is usual.
+      const shape = ['--shards', '5', '--batch-size', '20', '--grid-every', '0', ...endless];
+      const run = await startRun(t, { args: [...shape, '--workers', '5', '--carrier', 'inline'] });
+      const endpoint = await run.endpoint();
+      const slow = await startProxy(t, endpoint);
+      slow.set({ delayMs: 500 });
+      const join = (name: string, to: string, environment = {}) =>
+        start(
+          t,
+          'worker',
+          ['--connect', to, '--name', name, '--backend', 'wasm', '--recipe', tinyRecipe],
+          environment,
+        );
+      const usual = ['a', 'b', 'c'];
+      for (const name of usual) join(name, endpoint);
+      join('computes-long', endpoint, { [pauseVariable]: '1000' });
+      join('far-away', slow.endpoint);
+      const { page } = await openPage(t, browser, await run.metricsUrl());
+      const note = (name: string): Promise<string | null> =>
+        page
+          .locator('#workers tr', { has: page.getByText(name, { exact: true }) })
+          .locator('td')
+          .last()
+          .textContent();
+      for (const [name, said] of [
+        ['computes-long', /^In quarantine\. \d+ ms late: it computes longer$/],
+        ['far-away', /^In quarantine\. \d+ ms late: its messages take longer$/],
+      ] as const)
+        await until(page, name, async () => said.test((await note(name)) ?? ''));
+      assert.deepEqual(await Promise.all(usual.map(note)), ['', '', '']);
+      assert.match(
+        (await page.locator('#events').textContent())!,
+        /Worker computes-long is in quarantine: /,
+      );
+      run.child.kill('SIGTERM');
+      await within(run, 'its end', run.exited);
+    },
+  );
 
   test('of finished runs is served by watch', async (t) => {
     const directory = `${await temporaryDirectory(t)}/run`;
@@ -191,7 +238,11 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
       [[directory, directory], 2],
     ] as const) {
       const watching = start(t, 'coordinator', ['watch', '--run-dir', ...runs]);
-      const url = await eventually(watching, 'an address', () => /Live page at (\S+)/.exec(watching.output())?.[1]);
+      const url = await eventually(
+        watching,
+        'an address',
+        () => /Live page at (\S+)/.exec(watching.output())?.[1],
+      );
       await (count === 1 ? oneRun : severalRuns)(t, browser, url);
       await stopWith(watching, 'SIGTERM', 0);
     }
@@ -206,7 +257,11 @@ async function oneRun(t: TestContext, browser: Browser, url: string): Promise<vo
     assert.deepEqual(await violations(page), [], colorScheme);
     assert.deepEqual(errors, []);
   }
-  const phone = await openPage(t, browser, url, { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true });
+  const phone = await openPage(t, browser, url, {
+    viewport: { width: 390, height: 844 },
+    isMobile: true,
+    hasTouch: true,
+  });
   await shows(phone.page, 'Finished');
   await until(phone.page, 'a curve', () => isDrawn(phone.page));
   assert.equal(await isSideways(phone.page), false);
@@ -215,7 +270,8 @@ async function oneRun(t: TestContext, browser: Browser, url: string): Promise<vo
 
 /** Goes from the newest pictures to earlier ones and back, by keyboard alone. */
 async function scrubs(page: Page): Promise<void> {
-  const shown = async (): Promise<string> => (await page.locator('#pictures img').getAttribute('src'))!.split('?')[0]!;
+  const shown = async (): Promise<string> =>
+    (await page.locator('#pictures img').getAttribute('src'))!.split('?')[0]!;
   assert.equal(await shown(), 'grids/0/step-000040.png');
   for (let presses = 0; (await focused(page)) !== 'step'; presses += 1) {
     assert.ok(presses < 20, 'the scrubber can be reached with the Tab key');
@@ -239,8 +295,14 @@ async function severalRuns(t: TestContext, browser: Browser, url: string): Promi
   await until(page, 'a curve', () => isDrawn(page));
   assert.equal(await page.locator('#runs tr').count(), 2);
   assert.equal(await page.locator('#pictures figure').count(), 2);
-  assert.equal(await page.locator('.chart-group').first().locator('.chart:visible .swatch').count(), 4);
-  assert.equal(await page.locator('.chart', { hasText: 'D(x)' }).locator('.name').textContent(), 'Discriminator');
+  assert.equal(
+    await page.locator('.chart-group').first().locator('.chart:visible .swatch').count(),
+    4,
+  );
+  assert.equal(
+    await page.locator('.chart', { hasText: 'D(x)' }).locator('.name').textContent(),
+    'Discriminator',
+  );
   assert.deepEqual(await violations(page), []);
   assert.deepEqual(errors, []);
 }

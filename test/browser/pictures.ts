@@ -1,6 +1,7 @@
 /**
- * Makes the images of the live page, the exported page and the timeline in docs/images: `npm run page:pictures`. Best on a machine that does
- * nothing else, since they show how fast it trains.
+ * Makes the images of the live page, the exported page and the timeline in docs/images:
+ * `npm run page:pictures`. Best on a machine that does nothing else, since they show how fast it
+ * trains.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -8,7 +9,14 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import type { BrowserContextOptions } from 'playwright-core';
-import { pauseVariable, root, start, startRun, temporaryDirectory, tinyRecipe } from '../e2e/harness.ts';
+import {
+  pauseVariable,
+  root,
+  start,
+  startRun,
+  temporaryDirectory,
+  tinyRecipe,
+} from '../e2e/harness.ts';
 import { serve, startBrowser } from './browser.ts';
 
 const desktop = { viewport: { width: 1280, height: 900 } };
@@ -17,13 +25,18 @@ const pictures: Readonly<Record<string, BrowserContextOptions>> = {
   phone: { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true },
 };
 const minutes = 60_000;
-/** Lets the browser ignore the page's content security policy, which forbids to evaluate scripts: waiting for a condition does that. */
+/**
+ * Lets the browser ignore the page's content security policy, which forbids to evaluate scripts:
+ * waiting for a condition does that.
+ */
 const bypassCSP = true;
 
 const imagePath = (name: string): string => join(root, 'docs/images', name);
 
 test('the live page in the last fifth of a run like that of npm start, and the page of its model', async (t) => {
-  const { scripts } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as { scripts: { start: string } };
+  const { scripts } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as {
+    scripts: { start: string };
+  };
   // As in a fresh clone, whatever is installed here.
   const args = [...scripts.start.split('coordinator.js ')[1]!.split(' '), '--backend', 'wasm'];
   const run = await startRun(t, { args, patienceMs: 10 * minutes });
@@ -32,7 +45,10 @@ test('the live page in the last fifth of a run like that of npm start, and the p
   t.after(() => browser.close());
   const page = await browser.newPage({ bypassCSP });
   await page.goto(url);
-  await page.waitForFunction('document.querySelector("progress")?.position >= 0.8', undefined, { timeout: 10 * minutes, polling: 1000 });
+  await page.waitForFunction('document.querySelector("progress")?.position >= 0.8', undefined, {
+    timeout: 10 * minutes,
+    polling: 1000,
+  });
   await page.close();
   // All at once: the run may end before one is taken after the other.
   const taking = Object.entries(pictures).map(async ([name, options]) => {
@@ -47,7 +63,13 @@ test('the live page in the last fifth of a run like that of npm start, and the p
   await run.completed();
 
   const directory = join(await temporaryDirectory(t), 'export');
-  const exporting = start(t, 'coordinator', ['export', '--run-dir', run.directory, '--to', directory]);
+  const exporting = start(t, 'coordinator', [
+    'export',
+    '--run-dir',
+    run.directory,
+    '--to',
+    directory,
+  ]);
   assert.equal((await exporting.exited).code, 0, exporting.output());
   const exported = await browser.newPage({ viewport: { width: 960, height: 600 } });
   await exported.goto(await serve(t, directory));
@@ -58,16 +80,36 @@ test('the live page in the last fifth of a run like that of npm start, and the p
 });
 
 /** Starts a run whose workers, by name, sleep so many milliseconds in each loss. */
-async function startSleepers(t: TestContext, pausesMs: Readonly<Record<string, number>>, args: readonly string[]) {
+async function startSleepers(
+  t: TestContext,
+  pausesMs: Readonly<Record<string, number>>,
+  args: readonly string[],
+) {
   const count = String(Object.keys(pausesMs).length);
-  const run = await startRun(t, { args: ['--workers', count, '--shards', count, '--batch-size', '20', '--grid-every', '0', ...args] });
+  const run = await startRun(t, {
+    args: [
+      '--workers',
+      count,
+      '--shards',
+      count,
+      '--batch-size',
+      '20',
+      '--grid-every',
+      '0',
+      ...args,
+    ],
+  });
   const connect = ['--connect', await run.endpoint(), '--backend', 'wasm', '--recipe', tinyRecipe];
-  for (const [name, ms] of Object.entries(pausesMs)) start(t, 'worker', [...connect, '--name', name], { [pauseVariable]: String(ms) });
+  for (const [name, ms] of Object.entries(pausesMs))
+    start(t, 'worker', [...connect, '--name', name], { [pauseVariable]: String(ms) });
   return run;
 }
 
 test('the workers of a run, of which one is late', async (t) => {
-  const run = await startSleepers(t, { 'node-0': 40, 'node-1': 70, 'node-2': 40, 'node-3': 40 }, ['--steps', '80']);
+  const run = await startSleepers(t, { 'node-0': 40, 'node-1': 70, 'node-2': 40, 'node-3': 40 }, [
+    '--steps',
+    '80',
+  ]);
   const browser = await startBrowser();
   t.after(() => browser.close());
   const page = await browser.newPage(desktop);
@@ -80,6 +122,11 @@ test('the workers of a run, of which one is late', async (t) => {
 test('a timeline with a slow worker', async (t) => {
   const run = await startSleepers(t, { quick: 5, slow: 9 }, ['--steps', '40', '--trace']);
   await run.completed();
-  const plot = [join(root, 'scripts/timeline-picture.mjs'), join(run.directory, 'trace.json'), '30', '31'];
+  const plot = [
+    join(root, 'scripts/timeline-picture.mjs'),
+    join(run.directory, 'trace.json'),
+    '30',
+    '31',
+  ];
   await writeFile(imagePath('timeline.svg'), execFileSync(process.execPath, plot));
 });

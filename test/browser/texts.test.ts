@@ -1,4 +1,7 @@
-/** What a model of text writes, in a real browser: on the live page, and on the page beside an exported model. */
+/**
+ * What a model of text writes, in a real browser: on the live page, and on the page beside an
+ * exported model.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +12,12 @@ import { trainHere } from '../e2e/here.ts';
 import { noChromium, openPage, serve, startBrowser, violations } from './browser.ts';
 
 const training = '--steps 20 --grid-every 10'.split(' ');
-const recipe = ['--recipe', join(root, 'test/fixtures/tiny-text.mjs'), '--data', join(root, 'test/fixtures/tiny-text-data.mjs')];
+const recipe = [
+  '--recipe',
+  join(root, 'test/fixtures/tiny-text.mjs'),
+  '--data',
+  join(root, 'test/fixtures/tiny-text-data.mjs'),
+];
 const patience = { timeout: 60_000 };
 
 describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 300_000 }, () => {
@@ -20,12 +28,24 @@ describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 
   test('the live page shows the newest, and earlier ones by its slider', async (t) => {
     const run = await trainHere(t, { args: [...training, ...recipe] });
     await run.completed();
-    const texts = await Promise.all(['10', '20'].map((step) => readFile(join(run.directory, `texts/step-0000${step}.txt`), 'utf8')));
+    const texts = await Promise.all(
+      ['10', '20'].map((step) =>
+        readFile(join(run.directory, `texts/step-0000${step}.txt`), 'utf8'),
+      ),
+    );
     const watching = start(t, 'coordinator', ['watch', '--run-dir', run.directory]);
-    const url = await eventually(watching, 'an address', () => /Live page at (\S+)/.exec(watching.output())?.[1]);
+    const url = await eventually(
+      watching,
+      'an address',
+      () => /Live page at (\S+)/.exec(watching.output())?.[1],
+    );
     const { page, errors } = await openPage(t, browser, url);
     const shows = (text: string): Promise<unknown> =>
-      eventually(watching, 'the text', async () => (await page.locator('#pictures pre').textContent(patience)) === text);
+      eventually(
+        watching,
+        'the text',
+        async () => (await page.locator('#pictures pre').textContent(patience)) === text,
+      );
     await shows(texts[1]!);
     assert.equal(await page.locator('#pictures-title').textContent(), 'Texts');
     await page.locator('#step').focus();
@@ -41,7 +61,13 @@ describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 
     const run = await trainHere(t, { args: [...training, ...recipe] });
     await run.completed();
     const directory = join(run.directory, 'export');
-    const exporting = start(t, 'coordinator', ['export', '--run-dir', run.directory, '--to', directory]);
+    const exporting = start(t, 'coordinator', [
+      'export',
+      '--run-dir',
+      run.directory,
+      '--to',
+      directory,
+    ]);
     assert.deepEqual(await exporting.exited, { code: 0, signal: null }, exporting.output());
     const options = ['--prompt', 'Row, ü', '--length', '30', '--seed', '3'];
     const sampling = start(t, 'coordinator', ['sample', '--run-dir', run.directory, ...options]);
@@ -49,7 +75,8 @@ describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 
     const wanted = await readFile(join(run.directory, 'samples/step-000020-seed-3/0.txt'), 'utf8');
 
     const { page, errors } = await openPage(t, browser, await serve(t, directory));
-    const says = (text: string): Promise<void> => page.locator('#state', { hasText: text }).waitFor(patience);
+    const says = (text: string): Promise<void> =>
+      page.locator('#state', { hasText: text }).waitFor(patience);
     await says('Say how the text begins');
     for (const [field, value] of [
       ['prompt', 'Row, ü'],

@@ -1,13 +1,32 @@
-/** Several hosts, each with a network, processes and a link of its own: the same bits wherever workers run, and what crosses each link. */
+/**
+ * Several hosts, each with a network, processes and a link of its own: the same bits wherever
+ * workers run, and what crosses each link.
+ */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
-import { endless, type Line, type Program, type Run, startRun, startWorker } from '../e2e/harness.ts';
+import {
+  endless,
+  type Line,
+  type Program,
+  type Run,
+  startRun,
+  startWorker,
+} from '../e2e/harness.ts';
 import { type Host, needsHosts, startHosts } from '../e2e/hosts.ts';
 import { eventsNamed, type Outcome, recipeFile, stepsDone } from '../e2e/scenarios.ts';
 import { longOnly } from '../form.ts';
 
 const steps = 24;
-const short = ['--shards', '8', '--grid-every', '0', '--checkpoint-every', '0', '--steps', String(steps)];
+const short = [
+  '--shards',
+  '8',
+  '--grid-every',
+  '0',
+  '--checkpoint-every',
+  '0',
+  '--steps',
+  String(steps),
+];
 const gigabit = { megabits: 1000 };
 
 const startOn = (t: TestContext, { address, enter }: Host, args: readonly string[]): Promise<Run> =>
@@ -20,7 +39,9 @@ async function outcomeOf(run: Run): Promise<Outcome> {
 
 /** Bytes that cross this host's link in a step, both ways together. */
 async function linkBytesPerStep(run: Run, host: Host): Promise<number> {
-  const look = async (count: number): Promise<{ readonly bytes: number; readonly step: number }> => {
+  const look = async (
+    count: number,
+  ): Promise<{ readonly bytes: number; readonly step: number }> => {
     await stepsDone(run, count);
     const { received, sent } = await host.bytes();
     return { bytes: received + sent, step: (await run.losses()).length };
@@ -33,7 +54,9 @@ async function linkBytesPerStep(run: Run, host: Host): Promise<number> {
 describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
   let reference: Promise<Outcome>;
   const undisturbed = (t: TestContext): Promise<Outcome> =>
-    (reference ??= startRun(t, { args: [...short, '--workers', '1', '--spawn', '--backend', 'wasm'] }).then(outcomeOf));
+    (reference ??= startRun(t, {
+      args: [...short, '--workers', '1', '--spawn', '--backend', 'wasm'],
+    }).then(outcomeOf));
 
   for (const topology of ['star', 'mesh']) {
     test(
@@ -42,8 +65,15 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
       async (t) => {
         const hosts = await startHosts(t, 3, gigabit);
         const run = await startOn(t, hosts[0]!, ['--workers', '5', '--topology', topology]);
-        const on = (host: number, ...args: string[]): Promise<Program> => startWorker(t, run, args, hosts[host]!.enter);
-        const [killed] = await Promise.all([on(1, '--name', 'killed'), on(0), on(1), on(1), on(2, '--processes', '2')]);
+        const on = (host: number, ...args: string[]): Promise<Program> =>
+          startWorker(t, run, args, hosts[host]!.enter);
+        const [killed] = await Promise.all([
+          on(1, '--name', 'killed'),
+          on(0),
+          on(1),
+          on(1),
+          on(2, '--processes', '2'),
+        ]);
         await stepsDone(run, 6);
         killed.child.kill('SIGKILL');
         assert.deepEqual(await outcomeOf(run), await undisturbed(t));
@@ -56,23 +86,45 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
     );
   }
 
-  test("in a mesh put little but samples on the coordinator's link", { skip: longOnly }, async (t) => {
-    // Wide enough that headers count for little.
-    const recipe = ['--recipe', await recipeFile(t, (tiny) => tiny.replaceAll('units: 24', 'units: 128'))];
-    const [first, ...others] = await startHosts(t, 9, gigabit);
-    const measure = async (topology: string, workers: number): Promise<{ readonly bytes: number; readonly losses: readonly Line[] }> => {
-      const run = await startOn(t, first!, [...endless, '--workers', String(workers), '--topology', topology, ...recipe]);
-      await Promise.all(others.slice(0, workers).map(({ enter }) => startWorker(t, run, recipe, enter)));
-      const bytes = Math.round(await linkBytesPerStep(run, first!));
-      run.child.kill('SIGKILL');
-      t.diagnostic(`${topology}, ${workers} workers: ${bytes} bytes a step`);
-      return { bytes, losses: (await run.losses()).slice(0, steps) };
-    };
-    const star = await measure('star', 8);
-    for (const workers of [2, 4, 8]) {
-      const mesh = await measure('mesh', workers);
-      assert.ok(mesh.bytes < star.bytes / 50, `${mesh.bytes} bytes a step; a star with 8 workers: ${star.bytes}`);
-      assert.deepEqual(mesh.losses, star.losses);
-    }
-  });
+  test(
+    "in a mesh put little but samples on the coordinator's link",
+    { skip: longOnly },
+    async (t) => {
+      // Wide enough that headers count for little.
+      const recipe = [
+        '--recipe',
+        await recipeFile(t, (tiny) => tiny.replaceAll('units: 24', 'units: 128')),
+      ];
+      const [first, ...others] = await startHosts(t, 9, gigabit);
+      const measure = async (
+        topology: string,
+        workers: number,
+      ): Promise<{ readonly bytes: number; readonly losses: readonly Line[] }> => {
+        const run = await startOn(t, first!, [
+          ...endless,
+          '--workers',
+          String(workers),
+          '--topology',
+          topology,
+          ...recipe,
+        ]);
+        await Promise.all(
+          others.slice(0, workers).map(({ enter }) => startWorker(t, run, recipe, enter)),
+        );
+        const bytes = Math.round(await linkBytesPerStep(run, first!));
+        run.child.kill('SIGKILL');
+        t.diagnostic(`${topology}, ${workers} workers: ${bytes} bytes a step`);
+        return { bytes, losses: (await run.losses()).slice(0, steps) };
+      };
+      const star = await measure('star', 8);
+      for (const workers of [2, 4, 8]) {
+        const mesh = await measure('mesh', workers);
+        assert.ok(
+          mesh.bytes < star.bytes / 50,
+          `${mesh.bytes} bytes a step; a star with 8 workers: ${star.bytes}`,
+        );
+        assert.deepEqual(mesh.losses, star.losses);
+      }
+    },
+  );
 });

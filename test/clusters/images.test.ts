@@ -1,4 +1,7 @@
-/** deploy/docker and deploy/compose, as far as they can be checked without an engine. `npm run test:long` builds and runs the image. */
+/**
+ * deploy/docker and deploy/compose, as far as they can be checked without an engine.
+ * `npm run test:long` builds and runs the image.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +15,11 @@ import { root } from '../e2e/harness.ts';
 
 interface Service {
   readonly image: string;
-  readonly build: { readonly context: string; readonly dockerfile: string; readonly target: string };
+  readonly build: {
+    readonly context: string;
+    readonly dockerfile: string;
+    readonly target: string;
+  };
   readonly command?: readonly string[];
   readonly read_only?: boolean;
   readonly cap_drop?: readonly string[];
@@ -21,10 +28,19 @@ interface Service {
 
 const at = (path: string): string => join(root, 'deploy', path);
 const compose = (file: string): [string, Service][] =>
-  Object.entries((parse(readFileSync(at(`compose/${file}`), 'utf8'), { merge: true }) as { services: Record<string, Service> }).services);
+  Object.entries(
+    (
+      parse(readFileSync(at(`compose/${file}`), 'utf8'), { merge: true }) as {
+        services: Record<string, Service>;
+      }
+    ).services,
+  );
 const services = [...compose('training.yaml'), ...compose('gpu.yaml')];
 const containerfile = readFileSync(at('docker/Containerfile'), 'utf8');
-const stages = [...containerfile.matchAll(/^FROM (\S+) AS (\S+)$/gm)].map(([, base, name]) => ({ base: base!, name: name! }));
+const stages = [...containerfile.matchAll(/^FROM (\S+) AS (\S+)$/gm)].map(([, base, name]) => ({
+  base: base!,
+  name: name!,
+}));
 
 test('every image of compose and Kubernetes is a target of the Containerfile, and bears its name', () => {
   const targets = stages.map(({ name }) => name);
@@ -33,7 +49,9 @@ test('every image of compose and Kubernetes is a target of the Containerfile, an
     assert.ok(targets.includes(build.target), build.target);
     assert.ok(existsSync(at(join('compose', build.context, build.dockerfile))));
   }
-  const overlays = ['cpu', 'gpu'].map((name) => readFileSync(at(`kubernetes/overlays/${name}/kustomization.yaml`), 'utf8'));
+  const overlays = ['cpu', 'gpu'].map((name) =>
+    readFileSync(at(`kubernetes/overlays/${name}/kustomization.yaml`), 'utf8'),
+  );
   for (const text of overlays) assert.ok(targets.includes(/newTag: (\S+)/.exec(text)![1]!));
 });
 
@@ -45,7 +63,8 @@ test('no target runs as root, and each begins with a stage that is there', () =>
   }
   const common = containerfile.split(/^FROM /m).find((stage) => /AS common\n/.test(stage))!;
   assert.match(common, /^USER 10001:10001$/m);
-  for (const name of ['wasm', 'cpu', 'cuda']) assert.equal(stages.find((stage) => stage.name === name)?.base, 'common');
+  for (const name of ['wasm', 'cpu', 'cuda'])
+    assert.equal(stages.find((stage) => stage.name === name)?.base, 'common');
 });
 
 test('services can write to their volumes alone, and are started with options that their programs have', async () => {

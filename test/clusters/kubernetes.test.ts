@@ -1,4 +1,7 @@
-/** What deploy/kubernetes holds is what its source says, valid by the schemas of Kubernetes, and starts programs with options that they have. */
+/**
+ * What deploy/kubernetes holds is what its source says, valid by the schemas of Kubernetes, and
+ * starts programs with options that they have.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -25,8 +28,12 @@ interface Container {
 }
 
 interface JobSpec {
-  readonly podFailurePolicy: { readonly rules: readonly { readonly onExitCodes?: { readonly values: readonly number[] } }[] };
-  readonly template: { readonly spec: { readonly containers: readonly [Container]; readonly securityContext: object } };
+  readonly podFailurePolicy: {
+    readonly rules: readonly { readonly onExitCodes?: { readonly values: readonly number[] } }[];
+  };
+  readonly template: {
+    readonly spec: { readonly containers: readonly [Container]; readonly securityContext: object };
+  };
 }
 
 interface Found {
@@ -35,7 +42,8 @@ interface Found {
   readonly spec?: Record<string, unknown>;
 }
 
-const committed = (file: string): Found[] => documents(readFileSync(join(root, 'deploy/kubernetes', file), 'utf8'));
+const committed = (file: string): Found[] =>
+  documents(readFileSync(join(root, 'deploy/kubernetes', file), 'utf8'));
 
 function documents(text: string): Found[] {
   return parseAllDocuments(text).map((each) => each.toJS() as Found);
@@ -44,7 +52,9 @@ function documents(text: string): Found[] {
 /** Specs of the Jobs that a Kubernetes object describes: its own, or those of its set. */
 function jobsOf({ kind, spec = {} }: Found): JobSpec[] {
   if (kind === 'Job') return [spec as unknown as JobSpec];
-  const set = (kind === 'ClusterTrainingRuntime' ? (spec['template'] as { spec: object }).spec : spec) as {
+  const set = (
+    kind === 'ClusterTrainingRuntime' ? (spec['template'] as { spec: object }).spec : spec
+  ) as {
     replicatedJobs?: { template: { spec: JobSpec } }[];
   };
   return (set.replicatedJobs ?? []).map(({ template }) => template.spec);
@@ -66,7 +76,10 @@ test('every object is valid by its schema', () => {
       if (object.kind === 'Kustomization') continue;
       if (Object.hasOwn(schemas, object.kind)) {
         const validate = ajv.compile(schemas[object.kind as keyof typeof schemas]);
-        assert.ok(validate(JSON.parse(JSON.stringify(object))), `${file}: ${JSON.stringify(validate.errors)}`);
+        assert.ok(
+          validate(JSON.parse(JSON.stringify(object))),
+          `${file}: ${JSON.stringify(validate.errors)}`,
+        );
       } else object.validate!();
       checked.add(object.kind);
     }
@@ -83,18 +96,39 @@ test('every object is valid by its schema', () => {
   ];
   assert.deepEqual([...checked].toSorted(), kinds);
   for (const spec of jobs) new Job({ metadata: { name: 'x' }, spec: spec as never }).validate();
-  assert.throws(() => new Job({ metadata: { name: 'x' }, spec: { ...jobs[0], backoffLimit: 'many' } as never }).validate());
-  assert.equal(ajv.validate(schemas.JobSet, { apiVersion: 'jobset.x-k8s.io/v1alpha2', kind: 'JobSet', metadata: {}, spec: {} }), false);
+  assert.throws(() =>
+    new Job({
+      metadata: { name: 'x' },
+      spec: { ...jobs[0], backoffLimit: 'many' } as never,
+    }).validate(),
+  );
+  assert.equal(
+    ajv.validate(schemas.JobSet, {
+      apiVersion: 'jobset.x-k8s.io/v1alpha2',
+      kind: 'JobSet',
+      metadata: {},
+      spec: {},
+    }),
+    false,
+  );
 });
 
 test('every pod keeps the Pod Security Standard "restricted", and writes to its volumes alone', () => {
   assert.equal(jobs.length, 6);
   for (const { template } of jobs) {
     const { securityContext, containers: all } = template.spec;
-    const expected = { runAsNonRoot: true, runAsUser: 10_001, seccompProfile: { type: 'RuntimeDefault' } };
+    const expected = {
+      runAsNonRoot: true,
+      runAsUser: 10_001,
+      seccompProfile: { type: 'RuntimeDefault' },
+    };
     assert.deepEqual({ ...securityContext, ...expected }, securityContext);
     assert.equal(all.length, 1);
-    const own = { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: ['ALL'] } };
+    const own = {
+      allowPrivilegeEscalation: false,
+      readOnlyRootFilesystem: true,
+      capabilities: { drop: ['ALL'] },
+    };
     assert.deepEqual(all[0].securityContext, own);
   }
 });
@@ -109,37 +143,64 @@ test('every program is started with options that it has', async () => {
       checkGiven(workerTable, await parseCommandLine(filled, workerTable, usage));
     }
   }
-  assert.deepEqual(containers.map(({ command }) => command[0]).filter((each) => each === 'coordinator').length, 3);
+  assert.deepEqual(
+    containers.map(({ command }) => command[0]).filter((each) => each === 'coordinator').length,
+    3,
+  );
 });
 
 test('a Job, or an index of it, gives up at exit codes of errors that stay, never where another start or another node may help', () => {
-  const retried = ['address-in-use', 'disk', 'gpu-unavailable', 'workers-missing', 'coordinator-unreachable', 'compute-failed', 'stopped'];
-  const given = new Map<number, string>(Object.entries(errorTable).map(([code, { exitCode }]) => [exitCode, code]));
+  const retried = [
+    'address-in-use',
+    'disk',
+    'gpu-unavailable',
+    'workers-missing',
+    'coordinator-unreachable',
+    'compute-failed',
+    'stopped',
+  ];
+  const given = new Map<number, string>(
+    Object.entries(errorTable).map(([code, { exitCode }]) => [exitCode, code]),
+  );
   for (const { podFailurePolicy } of jobs) {
     const codes = podFailurePolicy.rules.flatMap(({ onExitCodes }) => onExitCodes?.values ?? []);
     assert.ok(codes.length > 10);
-    for (const each of codes) assert.ok(given.has(each) && !retried.includes(given.get(each)!), String(each));
+    for (const each of codes)
+      assert.ok(given.has(each) && !retried.includes(given.get(each)!), String(each));
   }
 });
 
 test('the pods of a run have one run_id under the PodMonitor, by Jobs, in a JobSet and in a TrainJob', () => {
   const [{ spec }] = committed('overlays/monitoring/pod-monitor.yaml') as [Found];
-  const [endpoint] = spec!['podMetricsEndpoints'] as [{ relabelings: { targetLabel: string; regex: string }[] }];
+  const [endpoint] = spec!['podMetricsEndpoints'] as [
+    { relabelings: { targetLabel: string; regex: string }[] },
+  ];
   const { regex } = endpoint.relabelings.find(({ targetLabel }) => targetLabel === 'run_id')!;
-  const runOf = (job: string): string | undefined => new RegExp(`^(?:${regex})$`).exec(`space/${job}`)?.[1];
-  for (const job of ['lockstep-coordinator', 'lockstep-workers', 'lockstep-coordinator-0', 'lockstep-worker-0'])
+  const runOf = (job: string): string | undefined =>
+    new RegExp(`^(?:${regex})$`).exec(`space/${job}`)?.[1];
+  for (const job of [
+    'lockstep-coordinator',
+    'lockstep-workers',
+    'lockstep-coordinator-0',
+    'lockstep-worker-0',
+  ])
     assert.equal(runOf(job), 'space/lockstep', job);
-  for (const job of ['my-node-coordinator-0', 'my-node-node-0']) assert.equal(runOf(job), 'space/my-node', job);
+  for (const job of ['my-node-coordinator-0', 'my-node-node-0'])
+    assert.equal(runOf(job), 'space/my-node', job);
 });
 
 const hasKubectl = spawnSync('kubectl', ['version', '--client']).status === 0;
 
 describe('kubectl kustomize', { skip: hasKubectl ? false : 'kubectl is not on PATH' }, () => {
   const render = (folder: string): Found[] => {
-    const { status, stdout, stderr } = spawnSync('kubectl', ['kustomize', join('deploy/kubernetes', folder)], {
-      cwd: root,
-      encoding: 'utf8',
-    });
+    const { status, stdout, stderr } = spawnSync(
+      'kubectl',
+      ['kustomize', join('deploy/kubernetes', folder)],
+      {
+        cwd: root,
+        encoding: 'utf8',
+      },
+    );
     assert.equal(status, 0, stderr);
     return documents(stdout);
   };
@@ -151,13 +212,18 @@ describe('kubectl kustomize', { skip: hasKubectl ? false : 'kubectl is not on PA
     test(`makes ${folder} of the base`, () => {
       const rendered = render(folder);
       assert.deepEqual(rendered.length, render('base').length);
-      for (const job of rendered.filter(({ kind }) => kind === 'Job')) new Job(job as never).validate();
+      for (const job of rendered.filter(({ kind }) => kind === 'Job'))
+        new Job(job as never).validate();
       const of = (name: string): Container =>
-        jobsOf(rendered.find(({ metadata, kind }) => kind === 'Job' && metadata.name === name)!)[0]!.template.spec.containers[0];
+        jobsOf(rendered.find(({ metadata, kind }) => kind === 'Job' && metadata.name === name)!)[0]!
+          .template.spec.containers[0];
       assert.equal(of('lockstep-coordinator').image, tag);
       assert.equal(of('lockstep-workers').image, tag);
       assert.deepEqual(of('lockstep-workers').args.slice(-args.length), args);
-      assert.equal(of('lockstep-workers').resources.limits['nvidia.com/gpu'], folder === 'overlays/gpu' ? 8 : undefined);
+      assert.equal(
+        of('lockstep-workers').resources.limits['nvidia.com/gpu'],
+        folder === 'overlays/gpu' ? 8 : undefined,
+      );
     });
   }
 

@@ -1,4 +1,7 @@
-/** A run as a job of a real Slurm: as one step, as the manual says, and as deploy/slurm/lockstep.sbatch, disturbed in every way that it promises to survive. */
+/**
+ * A run as a job of a real Slurm: as one step, as the manual says, and as
+ * deploy/slurm/lockstep.sbatch, disturbed in every way that it promises to survive.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -21,7 +24,18 @@ import { gpus, library, machine } from '../e2e/gpu-machine.ts';
 import { skipWithoutSlurm, startSlurm } from './slurm.ts';
 import { longOnly } from '../form.ts';
 
-const options = ['--recipe', tinyRecipe, '--shards', '2', '--batch-size', '16', '--grid-every', '0', '--steps', '100'];
+const options = [
+  '--recipe',
+  tinyRecipe,
+  '--shards',
+  '2',
+  '--batch-size',
+  '16',
+  '--grid-every',
+  '0',
+  '--steps',
+  '100',
+];
 const settings = [...options, '--backend', 'wasm', '--checkpoint-every', '20'];
 
 interface RunFiles {
@@ -34,11 +48,14 @@ async function runFiles(t: TestContext): Promise<RunFiles> {
   const directory = join(await temporaryDirectory(t), 'run');
   return {
     directory,
-    summary: async () => JSON.parse(await readFile(join(directory, 'summary.json'), 'utf8')) as Summary,
+    summary: async () =>
+      JSON.parse(await readFile(join(directory, 'summary.json'), 'utf8')) as Summary,
     async named(event) {
       const text = await readFile(join(directory, 'events.jsonl'), 'utf8').catch(() => '');
       const lines = text.split('\n').slice(0, -1);
-      return lines.map((line) => JSON.parse(line) as Line).filter((line) => line['event'] === event);
+      return lines
+        .map((line) => JSON.parse(line) as Line)
+        .filter((line) => line['event'] === event);
     },
   };
 }
@@ -47,7 +64,11 @@ async function runFiles(t: TestContext): Promise<RunFiles> {
 async function keys(t: TestContext): Promise<string> {
   const directory = join(await temporaryDirectory(t), 'keys');
   const made = start(t, 'coordinator', ['keys', '--keys', directory]);
-  assert.deepEqual(await within(made, 'the keys', made.exited), { code: 0, signal: null }, made.output());
+  assert.deepEqual(
+    await within(made, 'the keys', made.exited),
+    { code: 0, signal: null },
+    made.output(),
+  );
   return directory;
 }
 
@@ -67,8 +88,16 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
       .replace('coordinator', join(root, 'node_modules/.bin/coordinator'))
       .replace('--keys keys', `--keys ${await keys(t)}`)
       .replace('runs/mine', files.directory);
-    const step = launch(t, ['srun', '--nodes=2', '--ntasks-per-node=1', ...here.split(' '), ...settings], environment);
-    assert.deepEqual(await within(step, 'its end', step.exited), { code: 0, signal: null }, step.output());
+    const step = launch(
+      t,
+      ['srun', '--nodes=2', '--ntasks-per-node=1', ...here.split(' '), ...settings],
+      environment,
+    );
+    assert.deepEqual(
+      await within(step, 'its end', step.exited),
+      { code: 0, signal: null },
+      step.output(),
+    );
     const names = (await files.named('worker-joined')).map(({ worker }) => String(worker));
     assert.deepEqual(names.toSorted(), ['task-0', 'task-1']);
     assert.deepEqual((await files.summary()).weightsSha256, await undisturbed(t));
@@ -78,20 +107,52 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
     const { environment } = await startSlurm(t);
     const { PATH, ...others } = await machine(t, gpus(2));
     const files = await runFiles(t);
-    const settings = ['--recipe', tinyRecipe, '--shards', '4', '--execution', 'eager', '--steps', '2', '--grid-every', '0'];
+    const settings = [
+      '--recipe',
+      tinyRecipe,
+      '--shards',
+      '4',
+      '--execution',
+      'eager',
+      '--steps',
+      '2',
+      '--grid-every',
+      '0',
+    ];
     const own = ['--keys', await keys(t), '--run-dir', files.directory];
-    const step = launch(t, ['srun', '--nodes=2', '--ntasks-per-node=1', 'npx', '--no', '--', 'coordinator', 'slurm', ...settings, ...own], {
-      ...environment,
-      ...others,
-      ...library,
-      PATH: `${PATH!.split(':')[0]}:${environment.PATH}`,
-    });
-    assert.deepEqual(await within(step, 'its end', step.exited), { code: 0, signal: null }, step.output());
+    const step = launch(
+      t,
+      [
+        'srun',
+        '--nodes=2',
+        '--ntasks-per-node=1',
+        'npx',
+        '--no',
+        '--',
+        'coordinator',
+        'slurm',
+        ...settings,
+        ...own,
+      ],
+      {
+        ...environment,
+        ...others,
+        ...library,
+        PATH: `${PATH!.split(':')[0]}:${environment.PATH}`,
+      },
+    );
+    assert.deepEqual(
+      await within(step, 'its end', step.exited),
+      { code: 0, signal: null },
+      step.output(),
+    );
     const joined = await files.named('worker-joined');
-    assert.deepEqual(joined.map(({ worker, device }) => `${String(worker)}: ${String(device).slice(0, 12)}`).toSorted(), [
-      'task-0: 2 x Fake GPU',
-      'task-1: 2 x Fake GPU',
-    ]);
+    assert.deepEqual(
+      joined
+        .map(({ worker, device }) => `${String(worker)}: ${String(device).slice(0, 12)}`)
+        .toSorted(),
+      ['task-0: 2 x Fake GPU', 'task-1: 2 x Fake GPU'],
+    );
   });
 
   test(
@@ -104,13 +165,27 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
       // One task a node, as Slurm has it where nobody says a number.
       const flags = ['--parsable', '--nodes=2', `--output=${logPath}`];
       const own = ['--keys', await keys(t), '--run-dir', files.directory];
-      const job = await run('sbatch', ...flags, 'deploy/slurm/lockstep.sbatch', ...settings, ...own);
+      const job = await run(
+        'sbatch',
+        ...flags,
+        'deploy/slurm/lockstep.sbatch',
+        ...settings,
+        ...own,
+      );
       const log = followed(t, logPath);
       const joined = (count: number): Promise<unknown> =>
-        eventually(log, `${count} workers`, async () => (await files.named('worker-joined')).length >= count);
+        eventually(
+          log,
+          `${count} workers`,
+          async () => (await files.named('worker-joined')).length >= count,
+        );
 
       await joined(2);
-      await eventually(log, 'a checkpoint', async () => (await files.named('checkpoint')).length > 0);
+      await eventually(
+        log,
+        'a checkpoint',
+        async () => (await files.named('checkpoint')).length > 0,
+      );
       const steps = await run('squeue', '--steps', '-h', '-o', '%i %j');
       await run('scancel', '--signal=KILL', /^(\S+) workers$/m.exec(steps)![1]!);
       await joined(4);
@@ -118,7 +193,11 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
 
       // The signal that Slurm sends the job two minutes before the end of its time.
       await run('scancel', '--batch', '--signal=USR2', job);
-      await eventually(log, 'the job in the queue', async () => (await run('squeue', '-h', '-o', '%T')) === 'PENDING');
+      await eventually(
+        log,
+        'the job in the queue',
+        async () => (await run('squeue', '-h', '-o', '%T')) === 'PENDING',
+      );
       assert.match(log.output(), /Stopped after step \d+: stopped by SIG/);
       // Slurm leaves two minutes between two lives of a job.
       await run('scontrol', 'update', `JobId=${job}`, 'StartTime=now');

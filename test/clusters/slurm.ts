@@ -1,6 +1,7 @@
 /**
- * A real Slurm of two nodes on this machine, started for a test and gone after it: Debian's slurmctld, slurmd, slurm-client,
- * slurm-wlm-basic-plugins and munge, installed, or unpacked (`dpkg-deb --extract`) with their libraries where LOCKSTEP_SLURM says.
+ * A real Slurm of two nodes on this machine, started for a test and gone after it: Debian's
+ * slurmctld, slurmd, slurm-client, slurm-wlm-basic-plugins and munge, installed, or unpacked
+ * (`dpkg-deb --extract`) with their libraries where LOCKSTEP_SLURM says.
  *
  * Everything is its own: directory, ports, key and configuration. Nothing runs as another user.
  */
@@ -12,15 +13,29 @@ import { hostname, userInfo } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { afterwards, eventually, launch, type Program, root as project, temporaryDirectory } from '../e2e/harness.ts';
+import {
+  afterwards,
+  eventually,
+  launch,
+  type Program,
+  root as project,
+  temporaryDirectory,
+} from '../e2e/harness.ts';
 import { freePort } from '../e2e/processes.ts';
 
 const root = process.env['LOCKSTEP_SLURM'] ?? '/';
-const libraries = join(root, 'usr/lib', process.arch === 'arm64' ? 'aarch64-linux-gnu' : 'x86_64-linux-gnu');
+const libraries = join(
+  root,
+  'usr/lib',
+  process.arch === 'arm64' ? 'aarch64-linux-gnu' : 'x86_64-linux-gnu',
+);
 const plugins = join(libraries, 'slurm-wlm');
 const daemon = (name: string): string => join(root, 'usr/sbin', name);
 const isThere = ['slurmctld-wlm', 'slurmd-wlm', 'munged'].every((name) => existsSync(daemon(name)));
-export const skipWithoutSlurm = isThere || process.env['LOCKSTEP_REQUIRE_SLURM'] === '1' ? false : 'needs Slurm (test/clusters/slurm.ts)';
+export const skipWithoutSlurm =
+  isThere || process.env['LOCKSTEP_REQUIRE_SLURM'] === '1'
+    ? false
+    : 'needs Slurm (test/clusters/slurm.ts)';
 
 export interface Slurm {
   /** Environment for programs that use this Slurm: PATH, SLURM_CONF. */
@@ -45,15 +60,30 @@ export async function startSlurm(t: TestContext): Promise<Slurm> {
     const options = { cwd: project, env: { ...process.env, ...environment } };
     return (await promisify(execFile)(command, [...args], options)).stdout.trim();
   };
-  const start = (name: string, ...args: readonly string[]): Program => launch(t, [daemon(name), ...args], environment);
-  const own = ['socket', 'key', 'pid', 'seed', 'log'].map((name) => `--${fileOption(name)}=${at(`munge/${name}`)}`);
+  const start = (name: string, ...args: readonly string[]): Program =>
+    launch(t, [daemon(name), ...args], environment);
+  const own = ['socket', 'key', 'pid', 'seed', 'log'].map(
+    (name) => `--${fileOption(name)}=${at(`munge/${name}`)}`,
+  );
   const munged = start('munged', '--foreground', '--force', ...own);
   await eventually(munged, 'its socket', () => existsSync(at('munge/socket')));
   const controller = start('slurmctld-wlm', '-D', '-c');
-  for (const node of ['n1', 'n2']) start('slurmd-wlm', '-D', '-N', node, '-d', daemon('slurmstepd-wlm'));
-  // Before the daemons are ended: they leave the processes of jobs alone, and without them this would wait for a minute.
-  afterwards(t, async () => void (await run('scancel', '--full', '--signal=KILL', `--user=${userInfo().username}`).catch(() => {})));
-  await eventually(controller, 'two idle nodes', async () => (await run('sinfo', '-h', '-t', 'idle', '-o', '%D').catch(() => '')) === '2');
+  for (const node of ['n1', 'n2'])
+    start('slurmd-wlm', '-D', '-N', node, '-d', daemon('slurmstepd-wlm'));
+  // Before the daemons are ended: they leave the processes of jobs alone, and without them this
+  // would wait for a minute.
+  afterwards(
+    t,
+    async () =>
+      void (await run('scancel', '--full', '--signal=KILL', `--user=${userInfo().username}`).catch(
+        () => {},
+      )),
+  );
+  await eventually(
+    controller,
+    'two idle nodes',
+    async () => (await run('sinfo', '-h', '-t', 'idle', '-o', '%D').catch(() => '')) === '2',
+  );
   return { environment, run };
 }
 
@@ -61,10 +91,14 @@ function fileOption(name: string): string {
   return name === 'socket' ? name : `${name}-file`;
 }
 
-function configuration(directory: string, [controllerPort, ...nodePorts]: readonly [number, number, number]): string {
+function configuration(
+  directory: string,
+  [controllerPort, ...nodePorts]: readonly [number, number, number],
+): string {
   const { username } = userInfo();
   const nodes = nodePorts.map(
-    (port, index) => `NodeName=n${index + 1} NodeHostname=${hostname()} NodeAddr=127.0.0.1 Port=${port} CPUs=2 State=UNKNOWN`,
+    (port, index) =>
+      `NodeName=n${index + 1} NodeHostname=${hostname()} NodeAddr=127.0.0.1 Port=${port} CPUs=2 State=UNKNOWN`,
   );
   return [
     'ClusterName=lockstep',

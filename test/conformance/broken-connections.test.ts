@@ -1,4 +1,7 @@
-/** What a broken connection does to messages and to the server, where the suite of all transports cannot break one. */
+/**
+ * What a broken connection does to messages and to the server, where the suite of all transports
+ * cannot break one.
+ */
 import assert from 'node:assert/strict';
 import { type AddressInfo, connect as connectTcp, createServer, type Socket } from 'node:net';
 import { test, type TestContext } from 'node:test';
@@ -75,7 +78,10 @@ interface RelayedLink {
 }
 
 /** Starts a relay that passes connections on to a server. Each can be ended on either side. */
-async function startRelay(t: TestContext, endpoint: string): Promise<{ endpoint: string; links: readonly RelayedLink[] }> {
+async function startRelay(
+  t: TestContext,
+  endpoint: string,
+): Promise<{ endpoint: string; links: readonly RelayedLink[] }> {
   const { hostname, port } = new URL(endpoint);
   const links: RelayedLink[] = [];
   const relay = createServer((near) => {
@@ -99,17 +105,20 @@ test('what an earlier connection still brings, and how it ends, does no harm to 
   const worker = await client(t, endpoint, 'w1');
   worker.transport.send([bytes('one')]);
   assert.deepEqual(texts(await next()), ['one']);
-  // As when a network is gone for a while: the client gave up its connection, and its kernel has still something to deliver.
+  // As when a network is gone for a while: the client gave up its connection, and its kernel has
+  // still something to deliver.
   links[0]!.near.destroy();
   assert.equal(await worker.next(), 'down');
   assert.equal(await worker.next(), 'up');
   worker.transport.send([bytes('two')]);
   assert.deepEqual(texts(await next()), ['two']);
   // Two messages of one frame each, by ZMTP 3.1: flags, length, content.
-  for (let count = 0; count < 2; count += 1) links[0]!.far.write(Uint8Array.of(0, 4, ...bytes('late')));
+  for (let count = 0; count < 2; count += 1)
+    links[0]!.far.write(Uint8Array.of(0, 4, ...bytes('late')));
   await pause(100);
   links[0]!.far.resetAndDestroy();
-  // ZeroMQ's next heartbeat on that connection used to end the process: `Assertion failed: !_io_error`.
+  // ZeroMQ's next heartbeat on that connection used to end the process:
+  // `Assertion failed: !_io_error`.
   await pause(2000);
   worker.transport.send([bytes('three')]);
   assert.deepEqual(texts(await next()), ['three']);
@@ -126,10 +135,13 @@ test('a peer that sends more than is read, and whose connection then breaks, doe
   for (let count = 0; count < sent; count += 1) await stranger.send('nonsense');
   await pause(200);
   links[0]!.far.resetAndDestroy();
-  // With a bound on what waits to be read, ZeroMQ's next heartbeat on that connection ended the process: `Assertion failed: !_io_error`.
+  // With a bound on what waits to be read, ZeroMQ's next heartbeat on that connection ended the
+  // process: `Assertion failed: !_io_error`.
   await pause(2000);
   let heard = 0;
-  await new Promise<void>((resolve) => transport.serve({ message: () => void (heard += 1), down: () => resolve() }));
+  await new Promise<void>((resolve) =>
+    transport.serve({ message: () => void (heard += 1), down: () => resolve() }),
+  );
   assert.equal(heard, sent);
 });
 
@@ -148,7 +160,8 @@ test('a server that closes while a client still sends, over a link that is slow 
   await until('more from the client', async () => proxy.passedBytes('up') > heard + 1000);
   proxy.cut();
   await closing;
-  // With ZeroMQ's own way to linger, its next heartbeat on that connection ended the process: `Assertion failed: !_io_error`.
+  // With ZeroMQ's own way to linger, its next heartbeat on that connection ended the process:
+  // `Assertion failed: !_io_error`.
   await pause(2000);
   await server(t, transport.endpoint);
 });

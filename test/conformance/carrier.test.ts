@@ -1,7 +1,16 @@
 /** One suite over every carrier: flats arrive with their bits. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { closeSync, ftruncateSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  ftruncateSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
@@ -39,7 +48,8 @@ const region = (t: TestContext): RegionWriter => {
 };
 
 /** Puts an array of numbers into shared memory in one go, without pauses. */
-const put = (writer: RegionWriter, ...args: Parameters<RegionWriter['put']>) => atOnce(writer.put(...args));
+const put = (writer: RegionWriter, ...args: Parameters<RegionWriter['put']>) =>
+  atOnce(writer.put(...args));
 
 const pairs: Record<string, Pair> = {
   inline: () => ({ sender: inlineCarrier, receiver: inlineCarrier }),
@@ -51,11 +61,18 @@ const pairs: Record<string, Pair> = {
   },
 };
 
-const keyed = (key: string, flat: Float32Array): KeyedFlat => ({ key, version: 1, live: flat, snapshot: () => ready(flat) });
+const keyed = (key: string, flat: Float32Array): KeyedFlat => ({
+  key,
+  version: 1,
+  live: flat,
+  snapshot: () => ready(flat),
+});
 /** Cuts each frame into two pieces: a message may arrive cut anywhere. */
 const inPieces = (frames: readonly Uint8Array[]): Pieces[] =>
   frames.map((frame) => [frame.subarray(0, frame.length / 3), frame.subarray(frame.length / 3)]);
-const bitsOf = (flat: Float32Array): number[] => [...new Uint32Array(flat.buffer, flat.byteOffset, flat.length)];
+const bitsOf = (flat: Float32Array): number[] => [
+  ...new Uint32Array(flat.buffer, flat.byteOffset, flat.length),
+];
 
 for (const [name, pair] of Object.entries(pairs)) {
   describe(`carrier ${name}`, () => {
@@ -64,7 +81,9 @@ for (const [name, pair] of Object.entries(pairs)) {
       let count = 0;
       fc.assert(
         fc.property(fc.array(fc.uint32Array({ maxLength: 50 }), { maxLength: 5 }), (words) => {
-          const flats = words.map((flat) => keyed(`k${(count += 1)}`, new Float32Array(flat.buffer, flat.byteOffset, flat.length)));
+          const flats = words.map((flat) =>
+            keyed(`k${(count += 1)}`, new Float32Array(flat.buffer, flat.byteOffset, flat.length)),
+          );
           const { payload, frames } = atOnce(sender.pack(flats));
           for (const memory of [undefined, createFlatPool(0)]) {
             const arrived = atOnce(receiver.unpack(payload, inPieces(frames), memory));
@@ -82,7 +101,9 @@ for (const [name, pair] of Object.entries(pairs)) {
       const { sender, receiver } = pair(t);
       const { payload, frames } = atOnce(sender.pack([keyed('a', new Float32Array(8))]));
       const wrong =
-        payload.carrier === 'inline' ? { ...payload, lengths: [9] } : { ...payload, slots: [{ ...payload.slots[0]!, length: 1e7 }] };
+        payload.carrier === 'inline'
+          ? { ...payload, lengths: [9] }
+          : { ...payload, slots: [{ ...payload.slots[0]!, length: 1e7 }] };
       assert.equal(atOnce(receiver.unpack(wrong, inPieces(frames))), undefined);
     });
   });
@@ -100,7 +121,9 @@ for (const [format, bytes] of [
         const rounded = { format, count };
         const flat = new Float32Array(words.buffer, words.byteOffset, words.length);
         atOnce(roundFlat(flat, rounded));
-        const { payload, frames } = atOnce(inlineCarrier.pack([{ ...keyed('a', flat), rounded }, keyed('b', flat)]));
+        const { payload, frames } = atOnce(
+          inlineCarrier.pack([{ ...keyed('a', flat), rounded }, keyed('b', flat)]),
+        );
         assert.deepEqual(
           frames.map((frame) => frame.length),
           [4 * (words.length - count) + Math.ceil(bytes * count), 4 * words.length],
@@ -108,7 +131,10 @@ for (const [format, bytes] of [
         for (const wrong of [count + 1, words.length + 2])
           assert.equal(
             atOnce(
-              inlineCarrier.unpack({ ...payload, rounded: [{ format, count: wrong }, notRounded] } as typeof payload, inPieces(frames)),
+              inlineCarrier.unpack(
+                { ...payload, rounded: [{ format, count: wrong }, notRounded] } as typeof payload,
+                inPieces(frames),
+              ),
             ),
             undefined,
           );
@@ -122,7 +148,12 @@ for (const [format, bytes] of [
 test('carrier inline notices any bit that changes on the way', () => {
   fc.assert(
     fc.property(fc.uint32Array({ minLength: 1, maxLength: 50 }), fc.nat(), (words, at) => {
-      const { payload, frames } = atOnce(inlineCarrier.pack([keyed('a', new Float32Array(8)), keyed('b', new Float32Array(words.buffer))]));
+      const { payload, frames } = atOnce(
+        inlineCarrier.pack([
+          keyed('a', new Float32Array(8)),
+          keyed('b', new Float32Array(words.buffer)),
+        ]),
+      );
       const [, sent] = frames;
       const received = Buffer.from(sent!);
       const bit = at % (received.length * 8);
@@ -130,7 +161,15 @@ test('carrier inline notices any bit that changes on the way', () => {
       const pool = createFlatPool(2);
       const taken: Float32Array[] = [];
       const take = (length: number): Float32Array => taken[taken.push(pool.take(length)) - 1]!;
-      assert.equal(atOnce(inlineCarrier.unpack(payload, inPieces([frames[0]!, received]), { take, give: pool.give })), 'damaged');
+      assert.equal(
+        atOnce(
+          inlineCarrier.unpack(payload, inPieces([frames[0]!, received]), {
+            take,
+            give: pool.give,
+          }),
+        ),
+        'damaged',
+      );
       assert.ok(!taken.some(pool.lends), 'their memory is given back');
     }),
   );
@@ -194,7 +233,9 @@ describe('shared memory', () => {
 
   test('a key with room for the longest keeps its place from the start', (t) => {
     const writer = region(t);
-    const offsets = [1000, 20_000, 10].map((length, version) => put(writer, 'k', version, new Float32Array(length), 20_000)!.offset);
+    const offsets = [1000, 20_000, 10].map(
+      (length, version) => put(writer, 'k', version, new Float32Array(length), 20_000)!.offset,
+    );
     assert.equal(new Set(offsets).size, 1);
   });
 
@@ -227,34 +268,39 @@ describe('shared memory', () => {
     assert.throws(() => ftruncateSync(offer.descriptor, 1), { code: 'EPERM' });
   });
 
-  test('a flat stays readable when the peer and its reader are gone, and is freed when nobody reads it', { timeout: 30_000 }, async (t) => {
-    setFlagsFromString('--expose-gc');
-    const collectGarbage = runInNewContext('gc') as () => void;
-    const mappings = (): number => readFileSync('/proc/self/maps', 'utf8').split('memfd:lockstep').length;
-    const flat = new Float32Array(100_000).fill(3);
-    const lend = (): Float32Array => {
-      const writer = createRegion()!;
-      const reader = openRegion(writer.offer)!;
-      const lent = reader.take(put(writer, 'k', 1, flat)!, flat.length)!;
-      writer.close();
-      reader.close();
-      return lent;
-    };
-    collectGarbage();
-    const before = mappings();
-    (() => {
-      const lent = lend();
+  test(
+    'a flat stays readable when the peer and its reader are gone, and is freed when nobody reads it',
+    { timeout: 30_000 },
+    async (t) => {
+      setFlagsFromString('--expose-gc');
+      const collectGarbage = runInNewContext('gc') as () => void;
+      const mappings = (): number =>
+        readFileSync('/proc/self/maps', 'utf8').split('memfd:lockstep').length;
+      const flat = new Float32Array(100_000).fill(3);
+      const lend = (): Float32Array => {
+        const writer = createRegion()!;
+        const reader = openRegion(writer.offer)!;
+        const lent = reader.take(put(writer, 'k', 1, flat)!, flat.length)!;
+        writer.close();
+        reader.close();
+        return lent;
+      };
       collectGarbage();
-      assert.deepEqual(lent, flat);
-      assert.ok(mappings() > before);
-    })();
-    // Memory of earlier tests may be freed, too.
-    while (mappings() > before) {
-      t.signal.throwIfAborted();
-      collectGarbage();
-      await setImmediate();
-    }
-  });
+      const before = mappings();
+      (() => {
+        const lent = lend();
+        collectGarbage();
+        assert.deepEqual(lent, flat);
+        assert.ok(mappings() > before);
+      })();
+      // Memory of earlier tests may be freed, too.
+      while (mappings() > before) {
+        t.signal.throwIfAborted();
+        collectGarbage();
+        await setImmediate();
+      }
+    },
+  );
 
   test('refuses slots that are not where the message says', (t) => {
     const writer = region(t);
@@ -270,7 +316,9 @@ describe('shared memory', () => {
     ] as const) {
       assert.equal(reader.take({ offset: elsewhere, sequence }, length), undefined);
       assert.equal(
-        reader.take({ offset: elsewhere, sequence }, length, () => assert.fail('nothing is allocated')),
+        reader.take({ offset: elsewhere, sequence }, length, () =>
+          assert.fail('nothing is allocated'),
+        ),
         undefined,
       );
     }
@@ -287,9 +335,13 @@ describe('shared memory', () => {
       };
       console.log([put('a', 1, 100), put('b', 1, 1e6), put('b', 1, 1e6), put('a', 2, 99)].join());`;
     // The limit on file sizes applies to files in memory too, and needs no special rights.
-    const output = execFileSync('bash', ['-c', 'ulimit -f 256; exec "$0" "$@"', process.execPath, ...source, program], {
-      encoding: 'utf8',
-    });
+    const output = execFileSync(
+      'bash',
+      ['-c', 'ulimit -f 256; exec "$0" "$@"', process.execPath, ...source, program],
+      {
+        encoding: 'utf8',
+      },
+    );
     assert.equal(output.trim(), '100,,,99');
   });
 
@@ -303,7 +355,10 @@ describe('shared memory', () => {
         return load(name, ...others);
       };
       console.log(String(createRegion()));`;
-    assert.equal(execFileSync(process.execPath, [...source, program], { encoding: 'utf8' }).trim(), 'undefined');
+    assert.equal(
+      execFileSync(process.execPath, [...source, program], { encoding: 'utf8' }).trim(),
+      'undefined',
+    );
   });
 
   test('has no name in /dev/shm from the start, so that nothing can be left behind', (t) => {
@@ -317,7 +372,11 @@ describe('shared memory', () => {
     const reference = put(writer, 'k', 1, new Float32Array([1.5, -2]))!;
     const program = `import { openRegion } from '@lockstep/shared'; console.log([...openRegion(JSON.parse(process.argv[1])).take(JSON.parse(process.argv[2]), 2)].join());`;
     const slot = JSON.stringify({ offset: reference.offset, sequence: reference.sequence });
-    const output = execFileSync(process.execPath, [...source, program, JSON.stringify(writer.offer), slot], { encoding: 'utf8' });
+    const output = execFileSync(
+      process.execPath,
+      [...source, program, JSON.stringify(writer.offer), slot],
+      { encoding: 'utf8' },
+    );
     assert.equal(output.trim(), '1.5,-2');
   });
 });

@@ -1,5 +1,6 @@
 /**
- * What every backend must compute as TF.js's `cpu` backend does: the operations that recipes are made of, in plain and in odd shapes.
+ * What every backend must compute as TF.js's `cpu` backend does: the operations that recipes are
+ * made of, in plain and in odd shapes.
  *
  * Responsible for: the list. Not responsible for: evaluating it (`suite.ts`), or tolerances.
  */
@@ -16,7 +17,10 @@ const activations: Readonly<Record<string, (tf: Tf, x: Tensor) => Tensor>> = {
   sigmoid: (tf, x) => tf.sigmoid(x),
 };
 
-/** Shapes of dense layers, as [batch, inputs, outputs]; 100 inputs are more than one block of any kernel. */
+/**
+ * Shapes of dense layers, as [batch, inputs, outputs]; 100 inputs are more than one block of any
+ * kernel.
+ */
 const denseShapes = [
   [7, 13, 11],
   [32, 100, 64],
@@ -29,7 +33,8 @@ const dense: Computation[] = Object.entries(activations).flatMap(([activation, a
     name: `dense ${inputs} -> ${outputs}, ${activation}, batch ${batch}`,
     inputs: [[batch, inputs], [inputs, outputs], [outputs]],
     // Scaled as an initializer does, so that no activation saturates.
-    compute: (tf, x, weights, bias) => apply(tf, tf.add(tf.matMul(x, tf.mul(weights, inputs ** -0.5)), bias)),
+    compute: (tf, x, weights, bias) =>
+      apply(tf, tf.add(tf.matMul(x, tf.mul(weights, inputs ** -0.5)), bias)),
   })),
 );
 
@@ -52,7 +57,10 @@ const products: Computation[] = [false, true].flatMap((transposeA) =>
   [false, true].flatMap((transposeB) =>
     productShapes.map(([rows, shared, columns]) => ({
       name: `matMul ${rows}x${shared} by ${shared}x${columns}${transposeA ? ', A transposed' : ''}${transposeB ? ', B transposed' : ''}`,
-      inputs: [transposeA ? [shared, rows] : [rows, shared], transposeB ? [columns, shared] : [shared, columns]],
+      inputs: [
+        transposeA ? [shared, rows] : [rows, shared],
+        transposeB ? [columns, shared] : [shared, columns],
+      ],
       compute: (tf: Tf, a?: Tensor, b?: Tensor) => tf.matMul(a!, b!, transposeA, transposeB),
     })),
   ),
@@ -77,7 +85,10 @@ const batched: Computation[] = [
   },
 ];
 
-/** Computations that use a tensor twice: weights forwards and, through the gradient, transposed; and one tensor under two shapes. */
+/**
+ * Computations that use a tensor twice: weights forwards and, through the gradient, transposed; and
+ * one tensor under two shapes.
+ */
 const shared: Computation[] = [
   {
     name: 'tied weights',
@@ -94,7 +105,8 @@ const shared: Computation[] = [
       [8, 4],
       [6, 4],
     ],
-    compute: (tf, x, w, y) => tf.matMul(tf.matMul(x, w), tf.matMul(y, tf.reshape(w, [4, 8])), true, false),
+    compute: (tf, x, w, y) =>
+      tf.matMul(tf.matMul(x, w), tf.matMul(y, tf.reshape(w, [4, 8])), true, false),
   },
 ];
 
@@ -106,7 +118,8 @@ const convolutions: Computation[] = ([1, 2] as const).flatMap((stride) =>
         [2, 9, 8, 3],
         [3, 3, 3, 5],
       ],
-      compute: (tf: Tf, x?: Tensor, filter?: Tensor) => tf.conv2d(x as Image, filter as Image, stride, pad),
+      compute: (tf: Tf, x?: Tensor, filter?: Tensor) =>
+        tf.conv2d(x as Image, filter as Image, stride, pad),
     },
     {
       name: `conv2d 5x5, stride ${stride}, ${pad}`,
@@ -114,7 +127,8 @@ const convolutions: Computation[] = ([1, 2] as const).flatMap((stride) =>
         [3, 14, 14, 1],
         [5, 5, 1, 8],
       ],
-      compute: (tf: Tf, x?: Tensor, filter?: Tensor) => tf.conv2d(x as Image, filter as Image, stride, pad),
+      compute: (tf: Tf, x?: Tensor, filter?: Tensor) =>
+        tf.conv2d(x as Image, filter as Image, stride, pad),
     },
     {
       name: `conv2dTranspose, stride ${stride}, ${pad}`,
@@ -124,13 +138,22 @@ const convolutions: Computation[] = ([1, 2] as const).flatMap((stride) =>
       ],
       compute: (tf: Tf, x?: Tensor, filter?: Tensor) => {
         const length = (size: number) => (pad === 'same' ? size * stride : (size - 1) * stride + 3);
-        return tf.conv2dTranspose(x as Image, filter as Image, [2, length(4), length(5), 6], stride, pad);
+        return tf.conv2dTranspose(
+          x as Image,
+          filter as Image,
+          [2, length(4), length(5), 6],
+          stride,
+          pad,
+        );
       },
     },
   ]),
 );
 
-/** Convolutions with a filter smaller than its stride, with sizes that need no padding, some, or some along one axis. */
+/**
+ * Convolutions with a filter smaller than its stride, with sizes that need no padding, some, or
+ * some along one axis.
+ */
 const sparse: Computation[] = (
   [
     [6, 6, 2, 3],
@@ -145,13 +168,21 @@ const sparse: Computation[] = (
       [2, height, width, 3],
       [size, size, 3, 5],
     ],
-    compute: (tf: Tf, x?: Tensor, filter?: Tensor) => tf.conv2d(x as Image, filter as Image, stride, 'same'),
+    compute: (tf: Tf, x?: Tensor, filter?: Tensor) =>
+      tf.conv2d(x as Image, filter as Image, stride, 'same'),
   },
   {
     name: `fused conv2d ${size}x${size} of ${height}x${width}, stride ${stride}, same`,
     inputs: [[2, height, width, 3], [size, size, 3, 5], [5]],
     compute: (tf: Tf, x?: Tensor, filter?: Tensor, bias?: Tensor) =>
-      tf.fused.conv2d({ x: x as Image, filter: filter as Image, strides: stride, pad: 'same', bias: bias!, activation: 'relu' }),
+      tf.fused.conv2d({
+        x: x as Image,
+        filter: filter as Image,
+        strides: stride,
+        pad: 'same',
+        bias: bias!,
+        activation: 'relu',
+      }),
   },
 ]);
 
@@ -163,14 +194,19 @@ const depthwise: Computation[] = (['same', 'valid'] as const).flatMap((pad) =>
         [2, 9, 8, 4],
         [3, 2, 4, multiplier],
       ],
-      compute: (tf: Tf, x?: Tensor, filter?: Tensor) => tf.depthwiseConv2d(x as Image, filter as Image, stride, pad),
+      compute: (tf: Tf, x?: Tensor, filter?: Tensor) =>
+        tf.depthwiseConv2d(x as Image, filter as Image, stride, pad),
     })),
   ),
 );
 
 const others: Computation[] = [
   { name: 'softplus', inputs: [[13, 7]], compute: (tf, x) => tf.softplus(tf.mul(x, 5)) },
-  { name: 'leakyRelu, negative slope', inputs: [[4, 9]], compute: (tf, x) => tf.leakyRelu(x, -0.5) },
+  {
+    name: 'leakyRelu, negative slope',
+    inputs: [[4, 9]],
+    compute: (tf, x) => tf.leakyRelu(x, -0.5),
+  },
   // What a gradient penalty does. Its own gradient is the second derivative.
   ...(['relu', 'tanh'] as const).map((name) => ({
     name: `gradient of ${name}`,
@@ -210,11 +246,26 @@ const others: Computation[] = [
       [2, 5, 4, 9],
       [size, size, channels, 9],
     ],
-    compute: (tf, x, filter) => tf.conv2dTranspose(x as Image, filter as Image, [2, 5 * stride, 4 * stride, channels], stride, 'same'),
+    compute: (tf, x, filter) =>
+      tf.conv2dTranspose(
+        x as Image,
+        filter as Image,
+        [2, 5 * stride, 4 * stride, channels],
+        stride,
+        'same',
+      ),
   })),
   ...[1, 2, 9].flatMap((channels): Computation[] => [
-    { name: `sum of each of ${channels} channels`, inputs: [[3, 5, 4, channels]], compute: (tf, x) => tf.sum(x, [0, 1, 2]) },
-    { name: `mean of each of ${channels} channels`, inputs: [[3, 5, 4, channels]], compute: (tf, x) => tf.mean(x, [2, 0, 1], true) },
+    {
+      name: `sum of each of ${channels} channels`,
+      inputs: [[3, 5, 4, channels]],
+      compute: (tf, x) => tf.sum(x, [0, 1, 2]),
+    },
+    {
+      name: `mean of each of ${channels} channels`,
+      inputs: [[3, 5, 4, channels]],
+      compute: (tf, x) => tf.mean(x, [2, 0, 1], true),
+    },
   ]),
   {
     name: 'neg, sub, square, div',
@@ -226,7 +277,10 @@ const others: Computation[] = [
   },
 ];
 
-/** Max pooling: windows without a positive number, of which TF.js's wasm kernels lose the maximum; windows of one, and of more than fit. */
+/**
+ * Max pooling: windows without a positive number, of which TF.js's wasm kernels lose the maximum;
+ * windows of one, and of more than fit.
+ */
 const pooling: Computation[] = [
   ...([1, 2, 3] as const).flatMap((size) =>
     (['valid', 'same'] as const).map((padding) => ({
@@ -238,11 +292,15 @@ const pooling: Computation[] = [
   ...(['valid', 'same'] as const).map((padding) => ({
     name: `maxPool3d, ${padding}, all below 0`,
     inputs: [[2, 5, 4, 6, 2]],
-    compute: (tf: Tf, x?: Tensor) => tf.maxPool3d(tf.sub<ReturnType<Tf['tensor5d']>>(x!, 10), 2, 2, padding),
+    compute: (tf: Tf, x?: Tensor) =>
+      tf.maxPool3d(tf.sub<ReturnType<Tf['tensor5d']>>(x!, 10), 2, 2, padding),
   })),
 ];
 
-/** Convolutions with a wide stride, which need padding on one side, the other or none; stride 4 leaves out part of the picture. */
+/**
+ * Convolutions with a wide stride, which need padding on one side, the other or none; stride 4
+ * leaves out part of the picture.
+ */
 const widelyStrided: Computation[] = [4, 6, 7].flatMap((size) =>
   ([1, 2] as const).flatMap((filter) =>
     ([3, 4] as const).flatMap((stride) => [
@@ -252,7 +310,8 @@ const widelyStrided: Computation[] = [4, 6, 7].flatMap((size) =>
           [2, size, size, 2],
           [filter, filter, 2, 3],
         ],
-        compute: (tf: Tf, x?: Tensor, weights?: Tensor) => tf.conv2d(x as Image, weights as Image, stride, 'same'),
+        compute: (tf: Tf, x?: Tensor, weights?: Tensor) =>
+          tf.conv2d(x as Image, weights as Image, stride, 'same'),
       },
     ]),
   ),
@@ -261,15 +320,23 @@ const widelyStrided: Computation[] = [4, 6, 7].flatMap((size) =>
 const oneHot: Computation = {
   name: 'oneHot as float32, smoothed',
   inputs: [[4, 5]],
-  compute: (tf, x) => tf.matMul(tf.oneHot(tf.tensor1d([3, 0, 4, 9], 'int32'), 5, 0.9, 0.025, 'float32'), tf.transpose(x)),
+  compute: (tf, x) =>
+    tf.matMul(
+      tf.oneHot(tf.tensor1d([3, 0, 4, 9], 'int32'), 5, 0.9, 0.025, 'float32'),
+      tf.transpose(x),
+    ),
 };
 
-/** The generator's loss of a small dense GAN, with all its parameters: a whole training step in small. */
+/**
+ * The generator's loss of a small dense GAN, with all its parameters: a whole training step in
+ * small.
+ */
 const smallGan: Computation = {
   name: 'generator loss of a small GAN',
   inputs: [[16, 10], [10, 24], [24], [24, 30], [30], [30, 12], [12], [12, 1], [1]],
   compute(tf, z, ...[w1, b1, w2, b2, w3, b3, w4, b4]) {
-    const layer = (x: Tensor, weights?: Tensor, bias?: Tensor) => tf.add(tf.matMul(x, tf.mul(weights!, 0.3)), bias!);
+    const layer = (x: Tensor, weights?: Tensor, bias?: Tensor) =>
+      tf.add(tf.matMul(x, tf.mul(weights!, 0.3)), bias!);
     const picture = tf.tanh(layer(tf.leakyRelu(layer(z, w1, b1), 0.2), w2, b2));
     const logits = layer(tf.leakyRelu(layer(picture, w3, b3), 0.2), w4, b4);
     return tf.mean(tf.softplus(tf.neg(logits)));
@@ -277,8 +344,8 @@ const smallGan: Computation = {
 };
 
 /**
- * Operations that move values in memory, as attention, recurrence and cropping do. Weighted, so that each element has a gradient of its
- * own.
+ * Operations that move values in memory, as attention, recurrence and cropping do. Weighted, so
+ * that each element has a gradient of its own.
  */
 const moved: Computation[] = [
   ...[
@@ -294,7 +361,8 @@ const moved: Computation[] = [
   ...[0, 1, 2].map((axis): Computation => ({
     name: `unstack and split along axis ${axis}`,
     inputs: [[4, 2, 6]],
-    compute: (tf, x) => tf.add(tf.unstack(x, axis)[1]!, tf.squeeze(tf.split(x, x.shape[axis]!, axis)[0]!, [axis])),
+    compute: (tf, x) =>
+      tf.add(tf.unstack(x, axis)[1]!, tf.squeeze(tf.split(x, x.shape[axis]!, axis)[0]!, [axis])),
   })),
   ...[
     [

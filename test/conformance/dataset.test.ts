@@ -1,4 +1,7 @@
-/** What every dataset must do, over every format: the same samples in all of them, read by any ids, hashed, and refused where they are bad. */
+/**
+ * What every dataset must do, over every format: the same samples in all of them, read by any ids,
+ * hashed, and refused where they are bad.
+ */
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,7 +17,10 @@ import { temporaryDirectory } from '../e2e/harness.ts';
 const count = 6;
 const [side, channels] = [32, 3];
 const imageBytes = side * side * channels;
-const images = Uint8Array.from({ length: count * imageBytes }, (_, index) => (index * 7 + (index >> 8)) & 255);
+const images = Uint8Array.from(
+  { length: count * imageBytes },
+  (_, index) => (index * 7 + (index >> 8)) & 255,
+);
 const labels = Uint8Array.of(0, 0, 1, 1, 1, 2);
 
 type Files = Readonly<Record<string, Uint8Array | string>>;
@@ -22,7 +28,9 @@ type Files = Readonly<Record<string, Uint8Array | string>>;
 /** A recipe that reads a dataset, and the numbers that each sample must have. */
 interface Samples {
   readonly recipe: Recipe;
-  readonly fields: Readonly<Record<string, { readonly shape: readonly number[]; of(id: number): ArrayLike<number> }>>;
+  readonly fields: Readonly<
+    Record<string, { readonly shape: readonly number[]; of(id: number): ArrayLike<number> }>
+  >;
 }
 
 interface Implementation {
@@ -35,7 +43,8 @@ interface Implementation {
   readonly files: Files;
   readonly hasTest: boolean;
   /**
-   * A changed file, which must change the hash: its last byte is one of the last training sample's, or it may be damaged in another way.
+   * A changed file, which must change the hash: its last byte is one of the last training sample's,
+   * or it may be damaged in another way.
    */
   readonly altered: readonly [name: string, bytes: Uint8Array | string];
   /** A damaged file of the training split, and the error message that must refuse it. */
@@ -53,7 +62,8 @@ function cifar(pixels: Uint8Array, from: number, to: number): Buffer {
     const record = Buffer.alloc(1 + imageBytes, labels[id]);
     for (let pixel = 0; pixel < side * side; pixel += 1) {
       for (let channel = 0; channel < channels; channel += 1)
-        record[1 + channel * side * side + pixel] = pixels[id * imageBytes + pixel * channels + channel]!;
+        record[1 + channel * side * side + pixel] =
+          pixels[id * imageBytes + pixel * channels + channel]!;
     }
     return record;
   });
@@ -63,13 +73,24 @@ function cifar(pixels: Uint8Array, from: number, to: number): Buffer {
 function png(pixels: Uint8Array, id: number): Buffer {
   const image = new PNG({ width: side, height: side });
   for (let pixel = 0; pixel < side * side; pixel += 1)
-    image.data.set([...pixels.subarray(id * imageBytes + pixel * channels, id * imageBytes + (pixel + 1) * channels), 255], pixel * 4);
+    image.data.set(
+      [
+        ...pixels.subarray(
+          id * imageBytes + pixel * channels,
+          id * imageBytes + (pixel + 1) * channels,
+        ),
+        255,
+      ],
+      pixel * 4,
+    );
   return PNG.sync.write(image);
 }
 
 const pictureName = (id: number): string => `class-${labels[id]}/${id}.png`;
 const pictures = (folder: string): Files =>
-  Object.fromEntries(Array.from({ length: count }, (_, id) => [`${folder}/${pictureName(id)}`, png(images, id)]));
+  Object.fromEntries(
+    Array.from({ length: count }, (_, id) => [`${folder}/${pictureName(id)}`, png(images, id)]),
+  );
 
 const shape = [count, side, side, channels];
 const archive = (pixels: Uint8Array, level: 0 | 6): Uint8Array =>
@@ -102,28 +123,51 @@ const pictureSamples: Samples = {
     phases: [],
   } as unknown as Recipe,
   fields: {
-    image: { shape: shape.slice(1), of: (id) => images.subarray(id * imageBytes, (id + 1) * imageBytes) },
+    image: {
+      shape: shape.slice(1),
+      of: (id) => images.subarray(id * imageBytes, (id + 1) * imageBytes),
+    },
     label: { shape: [], of: (id) => [labels[id]!] },
   },
 };
 
 const length = 9;
 /** A text that is read in windows, each of which begins with the last token of the one before. */
-const text = Array.from({ length: count * (length - 1) }, (_, index) => String.fromCharCode(33 + index)).join('');
+const text = Array.from({ length: count * (length - 1) }, (_, index) =>
+  String.fromCharCode(33 + index),
+).join('');
 const textSamples: Samples = {
-  recipe: { name: 'r', data: { tokens: { shape: [length], dtype: 'int32', classes: 256 } }, phases: [] } as unknown as Recipe,
-  fields: { tokens: { shape: [length], of: (id) => Buffer.from(`${text}\n`).subarray(id * (length - 1), id * (length - 1) + length) } },
+  recipe: {
+    name: 'r',
+    data: { tokens: { shape: [length], dtype: 'int32', classes: 256 } },
+    phases: [],
+  } as unknown as Recipe,
+  fields: {
+    tokens: {
+      shape: [length],
+      of: (id) => Buffer.from(`${text}\n`).subarray(id * (length - 1), id * (length - 1) + length),
+    },
+  },
 };
 
 /** Lines of a CSV table, with a number and a word for each sample. */
-const table = Array.from({ length: count }, (_, id) => `${id * 3},${labels[id] === 1 ? 'round' : 'flat'}\n`).join('');
+const table = Array.from(
+  { length: count },
+  (_, id) => `${id * 3},${labels[id] === 1 ? 'round' : 'flat'}\n`,
+).join('');
 const tableSamples: Samples = {
   recipe: {
     name: 'r',
-    data: { size: { shape: [], dtype: 'float32' }, form: { shape: [], dtype: 'int32', classes: 2 } },
+    data: {
+      size: { shape: [], dtype: 'float32' },
+      form: { shape: [], dtype: 'int32', classes: 2 },
+    },
     phases: [],
   } as unknown as Recipe,
-  fields: { size: { shape: [], of: (id) => [id * 3] }, form: { shape: [], of: (id) => [labels[id] === 1 ? 1 : 0] } },
+  fields: {
+    size: { shape: [], of: (id) => [id * 3] },
+    form: { shape: [], of: (id) => [labels[id] === 1 ? 1 : 0] },
+  },
 };
 
 const implementations: readonly Implementation[] = [
@@ -138,7 +182,11 @@ const implementations: readonly Implementation[] = [
     },
     hasTest: true,
     altered: ['train-images-idx4-ubyte', idx(shape, changedImages)],
-    damaged: ['train-labels-idx1-ubyte', idx([count - 1], labels.subarray(1)), /counts 6 images .*train-labels.* counts 5 labels/],
+    damaged: [
+      'train-labels-idx1-ubyte',
+      idx([count - 1], labels.subarray(1)),
+      /counts 6 images .*train-labels.* counts 5 labels/,
+    ],
   },
   {
     name: 'a directory of .npy files',
@@ -151,7 +199,11 @@ const implementations: readonly Implementation[] = [
     ),
     hasTest: true,
     altered: ['train/image.npy', npy(shape, changedImages)],
-    damaged: ['train/label.npy', npy([5], labels.subarray(1)), /image\.npy counts 6 samples, but .*label\.npy counts 5/],
+    damaged: [
+      'train/label.npy',
+      npy([5], labels.subarray(1)),
+      /image\.npy counts 6 samples, but .*label\.npy counts 5/,
+    ],
   },
   {
     name: 'a .npz archive',
@@ -159,7 +211,11 @@ const implementations: readonly Implementation[] = [
     files: { 'data.npz': archive(images, 0) },
     hasTest: true,
     altered: ['data.npz', archive(changedImages, 0)],
-    damaged: ['data.npz', archive(images, 0).subarray(0, -30), /data\.npz cannot be used: .*Save it again with numpy\.savez/],
+    damaged: [
+      'data.npz',
+      archive(images, 0).subarray(0, -30),
+      /data\.npz cannot be used: .*Save it again with numpy\.savez/,
+    ],
   },
   {
     name: 'a compressed .npz archive',
@@ -172,10 +228,18 @@ const implementations: readonly Implementation[] = [
   {
     name: "CIFAR-10's binary files",
     path: '.',
-    files: { 'data_batch_1.bin': cifar(images, 0, 4), 'data_batch_2.bin': cifar(images, 4, 6), 'test_batch.bin': cifar(images, 0, 6) },
+    files: {
+      'data_batch_1.bin': cifar(images, 0, 4),
+      'data_batch_2.bin': cifar(images, 4, 6),
+      'test_batch.bin': cifar(images, 0, 6),
+    },
     hasTest: true,
     altered: ['data_batch_2.bin', cifar(changedImages, 4, 6)],
-    damaged: ['data_batch_2.bin', cifar(images, 4, 6).subarray(1), /data_batch_2\.bin has 6145 bytes, .* truncated/],
+    damaged: [
+      'data_batch_2.bin',
+      cifar(images, 4, 6).subarray(1),
+      /data_batch_2\.bin has 6145 bytes, .* truncated/,
+    ],
   },
   {
     name: 'folders of pictures',
@@ -183,7 +247,11 @@ const implementations: readonly Implementation[] = [
     files: { ...pictures('train'), ...pictures('test') },
     hasTest: true,
     altered: [`train/${pictureName(count - 1)}`, png(changedImages, count - 1)],
-    damaged: [`train/${pictureName(3)}`, png(images, 3).subarray(0, 60), /train\/class-1\/3\.png cannot be used: /],
+    damaged: [
+      `train/${pictureName(3)}`,
+      png(images, 3).subarray(0, 60),
+      /train\/class-1\/3\.png cannot be used: /,
+    ],
   },
   {
     name: 'folders of pictures without splits',
@@ -191,7 +259,11 @@ const implementations: readonly Implementation[] = [
     files: pictures('train'),
     hasTest: false,
     altered: [`train/${pictureName(count - 1)}`, png(changedImages, count - 1)],
-    damaged: [`train/${pictureName(0)}`, 'no picture', /train\/class-0\/0\.png cannot be used: it is not PNG, JPEG/],
+    damaged: [
+      `train/${pictureName(0)}`,
+      'no picture',
+      /train\/class-0\/0\.png cannot be used: it is not PNG, JPEG/,
+    ],
   },
   {
     name: 'a module',
@@ -209,10 +281,17 @@ const implementations: readonly Implementation[] = [
     name: 'a table',
     samples: tableSamples,
     path: 'train.csv',
-    files: { 'train.csv': `size,form\n${table}`, 'test.csv': `size;form\r\n${table.replaceAll(',', ';')}` },
+    files: {
+      'train.csv': `size,form\n${table}`,
+      'test.csv': `size;form\r\n${table.replaceAll(',', ';')}`,
+    },
     hasTest: true,
     altered: ['train.csv', `size,form\n${table.replace('flat', 'round')}`],
-    damaged: ['train.csv', `size,form\n${table.slice(0, -6)}`, /train\.csv: .* line 7 has 1 columns, and the first row 2/],
+    damaged: [
+      'train.csv',
+      `size,form\n${table.slice(0, -6)}`,
+      /train\.csv: .* line 7 has 1 columns, and the first row 2/,
+    ],
   },
   {
     name: 'text',
@@ -221,27 +300,44 @@ const implementations: readonly Implementation[] = [
     files: { 'train.txt': text, 'test.txt': `\ufeff${text}\r\n` },
     hasTest: true,
     altered: ['train.txt', `${text.slice(0, -1)}!`],
-    damaged: ['train.txt', Buffer.from([...Buffer.from(text), 0xe9]), /train\.txt: byte 49, in line 1, is not UTF-8/],
+    damaged: [
+      'train.txt',
+      Buffer.from([...Buffer.from(text), 0xe9]),
+      /train\.txt: byte 49, in line 1, is not UTF-8/,
+    ],
   },
   {
     name: 'lines of JSON',
     samples: textSamples,
     path: '.',
-    files: { 'train.jsonl': JSON.stringify({ text: `${text}\n` }), 'test.jsonl': JSON.stringify({ id: 7, text: `${text}\n` }) },
+    files: {
+      'train.jsonl': JSON.stringify({ text: `${text}\n` }),
+      'test.jsonl': JSON.stringify({ id: 7, text: `${text}\n` }),
+    },
     hasTest: true,
     altered: ['train.jsonl', JSON.stringify({ text: `${text.slice(0, -1)}!\n` })],
-    damaged: ['train.jsonl', `{"text": "${text.replaceAll(/["\\]/g, '')}`, /train\.jsonl: line 1 is not JSON/],
+    damaged: [
+      'train.jsonl',
+      `{"text": "${text.replaceAll(/["\\]/g, '')}`,
+      /train\.jsonl: line 1 is not JSON/,
+    ],
   },
 ];
 
 for (const implementation of implementations) {
   describe(implementation.name, () => {
     const { recipe, fields } = implementation.samples ?? pictureSamples;
-    const place = async (t: TestContext): Promise<{ directory: string; open: (split?: Split, path?: string) => Promise<Dataset> }> => {
+    const place = async (
+      t: TestContext,
+    ): Promise<{ directory: string; open: (split?: Split, path?: string) => Promise<Dataset> }> => {
       const directory = await temporaryDirectory(t);
       await writeFiles(directory, implementation.files);
       const open = (split: Split = 'train', path = implementation.path): Promise<Dataset> =>
-        openDataset({ path: join(directory, path), split, recipe: { name: recipe.name, data: recipe.data } });
+        openDataset({
+          path: join(directory, path),
+          split,
+          recipe: { name: recipe.name, data: recipe.data },
+        });
       return { directory, open };
     };
 
@@ -259,11 +355,16 @@ for (const implementation of implementations) {
           for (const field of dataset.fields) {
             const out = new Uint8Array(ids.length * fieldBytes(field));
             dataset.read(field.name, ids, out);
-            const numbers = new { uint8: Uint8Array, int32: Int32Array, float32: Float32Array }[field.dtype](out.buffer);
+            const numbers = new { uint8: Uint8Array, int32: Int32Array, float32: Float32Array }[
+              field.dtype
+            ](out.buffer);
             const width = numbers.length / ids.length;
             wanted.forEach((id, row) => {
               const own = numbers.subarray(row * width, (row + 1) * width);
-              assert.ok(Buffer.from(own).equals(Buffer.from(fields[field.name]!.of(id))), `sample ${id}, field ${field.name}`);
+              assert.ok(
+                Buffer.from(own).equals(Buffer.from(fields[field.name]!.of(id))),
+                `sample ${id}, field ${field.name}`,
+              );
             });
           }
         }),
@@ -283,7 +384,10 @@ for (const implementation of implementations) {
       again.close();
       const [name, bytes] = implementation.altered;
       await writeFiles(directory, { [name]: bytes });
-      const other = await open('train', implementation.path.endsWith('.mjs') ? name : implementation.path);
+      const other = await open(
+        'train',
+        implementation.path.endsWith('.mjs') ? name : implementation.path,
+      );
       assert.notEqual(other.computeSha256(), sha256);
       if (first.stamp !== undefined) assert.equal(again.stamp, first.stamp);
       other.close();
@@ -296,7 +400,10 @@ for (const implementation of implementations) {
         assert.equal(dataset.count, count);
         return dataset.close();
       }
-      return assert.rejects(open('test'), (error) => error instanceof LockstepError && /has no test split/.test(error.message));
+      return assert.rejects(
+        open('test'),
+        (error) => error instanceof LockstepError && /has no test split/.test(error.message),
+      );
     });
 
     test('ids, fields and memory that do not fit are mistakes of the program', async (t) => {
@@ -317,7 +424,10 @@ for (const implementation of implementations) {
       await rm(join(directory, name), { force: true });
       await writeFiles(directory, { [name]: bytes });
       const prepare = async (): Promise<void> => {
-        const dataset = await open('train', implementation.path.endsWith('.mjs') ? name : implementation.path);
+        const dataset = await open(
+          'train',
+          implementation.path.endsWith('.mjs') ? name : implementation.path,
+        );
         // What a run does with its data before it begins.
         checkFields(recipe, dataset);
         dataset.computeSha256();

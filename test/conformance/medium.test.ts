@@ -11,7 +11,8 @@ import { media } from '../../packages/data/src/media/kinds.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { writeRecipeData } from '../e2e/recipe-data.ts';
 
-const distance = (one: Uint8Array, other: Uint8Array): number => one.reduce((sum, level, at) => sum + Math.abs(level - other[at]!), 0);
+const distance = (one: Uint8Array, other: Uint8Array): number =>
+  one.reduce((sum, level, at) => sum + Math.abs(level - other[at]!), 0);
 
 for (const medium of media)
   describe(medium.kind, () => {
@@ -23,9 +24,21 @@ for (const medium of media)
       t.after(() => dataset.close());
       const field = dataset.fields[0]!;
       const format = field.medium!;
-      const own = mediumOf({ data: { [field.name]: { shape: field.shape, dtype: 'int32', medium: format } } })!;
-      const reopen = (other: string) => openDataset({ path: other, split: 'train', medium: { kind, format } });
-      return { folder, path, dataset, field, format, reopen, own, real: someSamples(dataset, own, 64) };
+      const own = mediumOf({
+        data: { [field.name]: { shape: field.shape, dtype: 'int32', medium: format } },
+      })!;
+      const reopen = (other: string) =>
+        openDataset({ path: other, split: 'train', medium: { kind, format } });
+      return {
+        folder,
+        path,
+        dataset,
+        field,
+        format,
+        reopen,
+        own,
+        real: someSamples(dataset, own, 64),
+      };
     }
 
     test('its files are recognised, its recipe needs it, and its format survives JSON', async (t) => {
@@ -51,29 +64,51 @@ for (const medium of media)
     test('whatever an untrained model generates is written, drawn and measured', async (t) => {
       const { field, format, real } = await setUp(t);
       const bits = sequence(1, 0, 0, 0);
-      const any = (): number => (field.vocabulary === undefined ? 900 * uniform(bits) - 300 : Math.floor(field.vocabulary * uniform(bits)));
+      const any = (): number =>
+        field.vocabulary === undefined
+          ? 900 * uniform(bits) - 300
+          : Math.floor(field.vocabulary * uniform(bits));
       const length = elementCount(field.shape);
-      const samples = [Array.from({ length }, any), Array.from({ length }, any), Array<number>(length).fill(0)];
+      const samples = [
+        Array.from({ length }, any),
+        Array.from({ length }, any),
+        Array<number>(length).fill(0),
+      ];
       for (const sample of samples) {
         assert.ok((await medium.encode(sample, format)).bytes.length > 0);
         const { shape, levels } = medium.draw(sample, format);
-        assert.deepEqual([shape, levels.length], [medium.draw(real.samples[0]!, format).shape, elementCount(shape)]);
+        assert.deepEqual(
+          [shape, levels.length],
+          [medium.draw(real.samples[0]!, format).shape, elementCount(shape)],
+        );
       }
       assert.equal((await medium.preview(samples, format, 2)).ending, medium.previewEnding);
       const [reader, references] = [await medium.loadReader(), { training: real, heldOut: real }];
-      const valuesOf = (set: typeof real): number[] => reader.measure(set, references, format).map(({ value }) => value);
+      const valuesOf = (set: typeof real): number[] =>
+        reader.measure(set, references, format).map(({ value }) => value);
       assert.notDeepEqual(valuesOf({ samples, labels: [0, 0, 0] }), valuesOf(real));
-      assert.notDeepEqual(valuesOf(reader.baseline(references, format)), valuesOf(real), 'a measure tells the baseline from real samples');
+      assert.notDeepEqual(
+        valuesOf(reader.baseline(references, format)),
+        valuesOf(real),
+        'a measure tells the baseline from real samples',
+      );
     });
 
     test('a damaged file is read as far as it goes, or refused by its name', async (t) => {
       const { folder, path, dataset, reopen } = await setUp(t);
       const name = dataset.nameOf!(0);
-      const [whole, damaged] = [await readFile(join(path, name)), join(folder, `damaged${extname(name)}`)];
+      const [whole, damaged] = [
+        await readFile(join(path, name)),
+        join(folder, `damaged${extname(name)}`),
+      ];
       const bits = sequence(2, 0, 0, 0);
       const below = (count: number): number => Math.floor(count * uniform(bits));
-      const cut = [0, 5, 20, 50].map((length) => whole.subarray(0, length)).concat(whole.subarray(0, whole.length >> 1));
-      const changed = Array.from({ length: 12 }, (_, index) => Buffer.from(whole).fill(below(256), 4 * index, 4 * index + 4));
+      const cut = [0, 5, 20, 50]
+        .map((length) => whole.subarray(0, length))
+        .concat(whole.subarray(0, whole.length >> 1));
+      const changed = Array.from({ length: 12 }, (_, index) =>
+        Buffer.from(whole).fill(below(256), 4 * index, 4 * index + 4),
+      );
       for (const [index, bytes] of [...cut, ...changed].entries()) {
         const file = damaged.replace('damaged', `damaged-${index}`);
         await writeFile(file, bytes);
@@ -81,7 +116,9 @@ for (const medium of media)
         if (!(outcome instanceof Error)) outcome.close();
         else
           assert.ok(
-            outcome instanceof LockstepError && outcome.code === 'data-invalid' && outcome.message.includes(`damaged-${index}`),
+            outcome instanceof LockstepError &&
+              outcome.code === 'data-invalid' &&
+              outcome.message.includes(`damaged-${index}`),
             outcome.stack,
           );
       }

@@ -1,27 +1,34 @@
 /**
  * The conformance suite: one backend against TF.js's plain `cpu` backend, in one process.
  *
- * Responsible for: values and gradients within the tolerance, equal bits from equal inputs, and no tensor left over.
- * Not responsible for: speed, or which backends exist. Where a backend cannot be loaded its tests are skipped, with the reason as name;
- * where it is required, they fail instead.
+ * Responsible for: values and gradients within the tolerance, equal bits from equal inputs, and no
+ * tensor left over.
+ * Not responsible for: speed, or which backends exist. Where a backend cannot be loaded its tests
+ * are skipped, with the reason as name; where it is required, they fail instead.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type BackendName, LockstepError } from '@lockstep/shared';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { loadBackend } from '../../packages/tensorflow/src/backends/index.ts';
-import { evaluate, type Outcome, outcomeDifference, referenceTf } from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
+import {
+  evaluate,
+  type Outcome,
+  outcomeDifference,
+  referenceTf,
+} from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
 import { computations } from './computations.ts';
 
 /**
- * Largest difference allowed, relative to the largest element of the tensor. float32 has a unit roundoff of 6e-8; sums here have up to
- * a few hundred terms, and backends add them in different orders. Measured: at most 3e-6.
+ * Largest difference allowed, relative to the largest element of the tensor. float32 has a unit
+ * roundoff of 6e-8; sums here have up to a few hundred terms, and backends add them in different
+ * orders. Measured: at most 3e-6.
  */
 const tolerance = 1e-5;
 
 /**
- * Declares the tests that compare a backend with TF.js's own; it must load if `required`. A process holds one TensorFlow, so one call per
- * test file.
+ * Declares the tests that compare a backend with TF.js's own; it must load if `required`. A process
+ * holds one TensorFlow, so one call per test file.
  */
 export async function conformance(name: BackendName, { required = false } = {}): Promise<void> {
   const references = await referenceOutcomes();
@@ -34,8 +41,8 @@ export async function conformance(name: BackendName, { required = false } = {}):
 }
 
 /**
- * Values and gradients by TF.js's `cpu` backend, before any other backend is loaded: a repaired gradient replaces TF.js's on every backend,
- * and would otherwise check itself.
+ * Values and gradients by TF.js's `cpu` backend, before any other backend is loaded: a repaired
+ * gradient replaces TF.js's on every backend, and would otherwise check itself.
  */
 async function referenceOutcomes(): Promise<Outcome[]> {
   const tf = await referenceTf();
@@ -73,5 +80,7 @@ function storedTensors(tf: Backend['tf']): number {
 
 /** Bytes of a value and its gradients, to compare them with their NaNs and signs of zeros. */
 function bits({ value, gradients }: Outcome): Buffer[] {
-  return [value, ...gradients].map((each) => Buffer.from(each.buffer, each.byteOffset, each.byteLength));
+  return [value, ...gradients].map((each) =>
+    Buffer.from(each.buffer, each.byteOffset, each.byteLength),
+  );
 }

@@ -1,4 +1,7 @@
-/** One suite over every transport: what the cores rely on, and nothing about ZeroMQ except for real processes and addresses. */
+/**
+ * One suite over every transport: what the cores rely on, and nothing about ZeroMQ except for real
+ * processes and addresses.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -24,21 +27,35 @@ after(() => rm(directory, { recursive: true, force: true }));
 
 const [serverPair, workerPair] = [createKeyPair(), createKeyPair()];
 const clientKeys = { ...workerPair, serverKey: serverPair.publicKey };
-const serverKeys = { secretKey: serverPair.secretKey, allows: (key: string) => key === workerPair.publicKey };
+const serverKeys = {
+  secretKey: serverPair.secretKey,
+  allows: (key: string) => key === workerPair.publicKey,
+};
 const keyed = (encryption: Encryption): Transport => ({
   listen: (endpoint) => listenWithKeys(endpoint, { keys: serverKeys, encryption }),
   connect: (endpoint, identity, events) => connectWithKey(endpoint, identity, events, clientKeys),
 });
 
 let named = 0;
-const hasIPv6 = Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === '::1'));
+const hasIPv6 = Object.values(networkInterfaces()).some((addresses) =>
+  addresses?.some(({ address }) => address === '::1'),
+);
 const tcp = {
   address: () => 'tcp://127.0.0.1:0',
   fixed: () => freeTcpAddress(),
   named: /^tcp:\/\/127\.0\.0\.1:[1-9]\d*$/,
 };
-/** The transports that are tested, with the addresses they listen on. `fixed`: an address that is known before anybody listens. */
-const transports: readonly { name: string; transport: Transport; address: () => string; fixed: () => Promise<string>; named: RegExp }[] = [
+/**
+ * The transports that are tested, with the addresses they listen on. `fixed`: an address that is
+ * known before anybody listens.
+ */
+const transports: readonly {
+  name: string;
+  transport: Transport;
+  address: () => string;
+  fixed: () => Promise<string>;
+  named: RegExp;
+}[] = [
   {
     name: 'tcp',
     transport: zmq,
@@ -60,8 +77,20 @@ const transports: readonly { name: string; transport: Transport; address: () => 
     transport: keyed(encryption),
     ...tcp,
   })),
-  { name: 'ipc', transport: zmq, address: ipcAddress, fixed: async () => ipcAddress(), named: /^ipc:\/\// },
-  { name: 'memory', transport: createMemoryNetwork(), address: memoryAddress, fixed: async () => memoryAddress(), named: /^memory:\/\// },
+  {
+    name: 'ipc',
+    transport: zmq,
+    address: ipcAddress,
+    fixed: async () => ipcAddress(),
+    named: /^ipc:\/\//,
+  },
+  {
+    name: 'memory',
+    transport: createMemoryNetwork(),
+    address: memoryAddress,
+    fixed: async () => memoryAddress(),
+    named: /^memory:\/\//,
+  },
   {
     name: 'memory in small pieces',
     transport: createMemoryNetwork(1024),
@@ -90,7 +119,8 @@ for (const { name, transport: over, address, fixed, named: pattern } of transpor
       const { transport, next } = await server(t, address(), over);
       const worker = await client(t, transport.endpoint, 'w1', over);
       const large = new Uint8Array(4_600_000).fill(7);
-      for (const text of ['a', 'b', 'c']) worker.transport.send([bytes(text), new Uint8Array(0), large]);
+      for (const text of ['a', 'b', 'c'])
+        worker.transport.send([bytes(text), new Uint8Array(0), large]);
       for (const text of ['a', 'b', 'c']) {
         const happening = await next();
         assert.ok(happening.what === 'message' && happening.peer === 'w1');
@@ -119,13 +149,18 @@ for (const { name, transport: over, address, fixed, named: pattern } of transpor
       worker.transport.send(long);
       worker.transport.send([bytes('short')]);
       await worker.transport.close(10_000);
-      assert.deepEqual([texts(await next())[0], texts(await next())[0], texts(await next())[0]], ['long', 'short', 'down']);
+      assert.deepEqual(
+        [texts(await next())[0], texts(await next())[0], texts(await next())[0]],
+        ['long', 'short', 'down'],
+      );
     });
 
     test('carries frames of any length around that of a piece', async (t) => {
       const { transport, next } = await server(t, address(), over);
       const worker = await client(t, transport.endpoint, 'w1', over);
-      const lengths = [0, 1, 2].flatMap((pieces) => [-1, 0, 1].map((more) => Math.max(0, pieces * pieceBytes + more)));
+      const lengths = [0, 1, 2].flatMap((pieces) =>
+        [-1, 0, 1].map((more) => Math.max(0, pieces * pieceBytes + more)),
+      );
       const sent = lengths.map((length, index) => Buffer.alloc(length, index + 1));
       worker.transport.send(sent);
       const happening = await next();
@@ -178,7 +213,11 @@ for (const { name, transport: over, address, fixed, named: pattern } of transpor
     test('a client waits for a server that starts later, and finds it again after a restart', async (t) => {
       const endpoint = await fixed();
       const happened = inbox<string>();
-      const worker = over.connect(endpoint, 'w1', { up: () => happened.put('up'), down: () => happened.put('down'), message: () => {} });
+      const worker = over.connect(endpoint, 'w1', {
+        up: () => happened.put('up'),
+        down: () => happened.put('down'),
+        message: () => {},
+      });
       t.after(() => worker.close(0));
       const first = await over.listen(endpoint);
       assert.equal(await happened.next(), 'up');
@@ -190,11 +229,17 @@ for (const { name, transport: over, address, fixed, named: pattern } of transpor
   });
 }
 
-for (const address of transports.filter(({ name }) => name === 'tcp' || name === 'ipc').map(({ address }) => address)) {
+for (const address of transports
+  .filter(({ name }) => name === 'tcp' || name === 'ipc')
+  .map(({ address }) => address)) {
   test(`a real process killed with -9 is reported over ${address().split(':')[0]}`, async (t) => {
     const { transport, next } = await server(t, address());
     const program = `import { Dealer } from 'zeromq'; const d = new Dealer({ routingId: 'victim' }); d.connect(process.argv[1]); await d.send('here'); setInterval(() => d, 1000);`;
-    const child = spawn(process.execPath, ['--input-type=module', '-e', program, transport.endpoint], { stdio: 'inherit' });
+    const child = spawn(
+      process.execPath,
+      ['--input-type=module', '-e', program, transport.endpoint],
+      { stdio: 'inherit' },
+    );
     assert.deepEqual(texts(await next()), ['here']);
     child.kill('SIGKILL');
     assert.deepEqual(await next(), { what: 'down', peer: 'victim' });
@@ -207,18 +252,24 @@ for (const { name, address, transport: over } of transports.filter(({ name }) =>
     const { transport } = await server(t, address(), over);
     await assert.rejects(
       over.listen(transport.endpoint),
-      (error: unknown) => error instanceof LockstepError && error.code === 'address-in-use' && /--bind/.test(error.message),
+      (error: unknown) =>
+        error instanceof LockstepError &&
+        error.code === 'address-in-use' &&
+        /--bind/.test(error.message),
     );
   });
 }
 
 test('an address of another host cannot be bound', async () => {
-  await assert.rejects(listen('tcp://192.0.2.1:0'), (error: unknown) => error instanceof LockstepError && error.code === 'address-invalid');
+  await assert.rejects(
+    listen('tcp://192.0.2.1:0'),
+    (error: unknown) => error instanceof LockstepError && error.code === 'address-invalid',
+  );
 });
 
 /**
- * The next TCP port to try. Ports are below those that the system gives away by itself, where another process cannot get one meanwhile; and
- * so is the next, for a second channel.
+ * The next TCP port to try. Ports are below those that the system gives away by itself, where
+ * another process cannot get one meanwhile; and so is the next, for a second channel.
  */
 let port = 20_000 + ((process.pid * 20) % 12_000);
 async function freeTcpAddress(host = '127.0.0.1'): Promise<string> {

@@ -8,8 +8,8 @@ import { eventsNamed, quick, recipeFile, steps, undisturbed } from './scenarios.
 const length = ['--steps', String(steps)];
 
 /**
- * A recipe in which a worker that has TEST_WRONG_BIT in its environment flips a bit of a gradient on its way through the logits, once it
- * has computed for a while.
+ * A recipe in which a worker that has TEST_WRONG_BIT in its environment flips a bit of a gradient
+ * on its way through the logits, once it has computed for a while.
  */
 const wrongBit = (tiny: string): string =>
   tiny.replace(
@@ -31,7 +31,10 @@ const spoil = (tf, logits) => {
 }`,
   );
 
-/** Starts a run that audits this share of its rounds, with workers a, b and so on, each with its own of the `environments`. */
+/**
+ * Starts a run that audits this share of its rounds, with workers a, b and so on, each with its own
+ * of the `environments`.
+ */
 async function audited(
   t: TestContext,
   rate: number,
@@ -39,10 +42,17 @@ async function audited(
 ): Promise<{ run: Run; workers: readonly Program[] }> {
   const recipe = await recipeFile(t, wrongBit);
   const count = ['--workers', String(environments.length), '--join-timeout', '30'];
-  const run = await startRun(t, { args: [...quick, ...length, ...count, '--audit', String(rate), '--recipe', recipe] });
+  const run = await startRun(t, {
+    args: [...quick, ...length, ...count, '--audit', String(rate), '--recipe', recipe],
+  });
   const endpoint = await run.endpoint();
   const workers = environments.map((environment, index) =>
-    start(t, 'worker', ['--connect', endpoint, '--name', 'abc'[index]!, '--backend', 'wasm', '--recipe', recipe], environment),
+    start(
+      t,
+      'worker',
+      ['--connect', endpoint, '--name', 'abc'[index]!, '--backend', 'wasm', '--recipe', recipe],
+      environment,
+    ),
   );
   return { run, workers };
 }
@@ -65,14 +75,20 @@ describe('audits', { concurrency: 2 }, () => {
       [['a', true]],
     );
     assert.match(run.output(), /Worker a was wrong: .*Nothing wrong was committed/);
-    assert.equal((await within(workers[0]!, 'its end', workers[0]!.exited)).code, errorTable['numerics-mismatch'].exitCode);
+    assert.equal(
+      (await within(workers[0]!, 'its end', workers[0]!.exited)).code,
+      errorTable['numerics-mismatch'].exitCode,
+    );
   });
 
   test('of two workers the one that corrects itself stays, and the weights are the right ones', async (t) => {
     const { run } = await audited(t, 1, [{ TEST_WRONG_BIT: 'once' }, honest]);
     assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
     assert.deepEqual(
-      (await eventsNamed(run, 'worker-wrong')).map(({ worker, quarantined }) => [worker, quarantined]),
+      (await eventsNamed(run, 'worker-wrong')).map(({ worker, quarantined }) => [
+        worker,
+        quarantined,
+      ]),
       [['a', false]],
     );
   });
@@ -81,7 +97,10 @@ describe('audits', { concurrency: 2 }, () => {
     const { run } = await audited(t, 1, [{ TEST_WRONG_BIT: 'always' }, honest]);
     const { code } = await within(run, 'its end', run.exited);
     assert.equal(code, errorTable['audit-failed'].exitCode, run.output());
-    assert.match(run.output(), /Workers (a and b|b and a) give different answers to shards .* no other worker to decide\./);
+    assert.match(
+      run.output(),
+      /Workers (a and b|b and a) give different answers to shards .* no other worker to decide\./,
+    );
   });
 
   test('audits that find nothing change nothing', async (t) => {

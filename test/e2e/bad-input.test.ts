@@ -1,9 +1,10 @@
 /**
- * Everything that is refused before anything starts, with real programs: the exit code, one sentence without a stack, and nothing created
- * or bound.
+ * Everything that is refused before anything starts, with real programs: the exit code, one
+ * sentence without a stack, and nothing created or bound.
  *
- * One list for each code of the error table. Codes that only a running run produces are in `exit-codes.test.ts`; the types make sure that
- * every code is in one of the two. Each rule has its own cases beside the sources; here it is enough that each kind reaches the user.
+ * One list for each code of the error table. Codes that only a running run produces are in
+ * `exit-codes.test.ts`; the types make sure that every code is in one of the two. Each rule has its
+ * own cases beside the sources; here it is enough that each kind reaches the user.
  */
 import assert from 'node:assert/strict';
 import { chmod, copyFile, cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
@@ -20,26 +21,55 @@ interface Refusal {
   readonly args: readonly string[];
   readonly says: RegExp;
   readonly environment?: NodeJS.ProcessEnv;
-  /** Starts the program without the flags that other cases get: the tiny recipe, a run directory and addresses of its own. */
+  /**
+   * Starts the program without the flags that other cases get: the tiny recipe, a run directory and
+   * addresses of its own.
+   */
   readonly bare?: true;
 }
 
-/** A command that must be refused, or a function that prepares one in `place`, an empty directory. */
+/**
+ * A command that must be refused, or a function that prepares one in `place`, an empty directory.
+ */
 type Case = Refusal | ((t: TestContext, place: string) => Promise<Refusal>);
 
-const worker = (args: string, says: RegExp): Refusal => ({ program: 'worker', args: args.split(' '), says });
+const worker = (args: string, says: RegExp): Refusal => ({
+  program: 'worker',
+  args: args.split(' '),
+  says,
+});
 const coordinator = (args: string, says: RegExp): Refusal => ({ args: args.split(' '), says });
 
-const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Readonly<Record<string, Case>>>> = {
+const cases: Readonly<
+  Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Readonly<Record<string, Case>>>
+> = {
   usage: {
-    'an unknown flag': coordinator('--wrokers 4', /Unknown argument: wrokers\. Did you mean --workers\? See coordinator --help all\./),
+    'an unknown flag': coordinator(
+      '--wrokers 4',
+      /Unknown argument: wrokers\. Did you mean --workers\? See coordinator --help all\./,
+    ),
     'a word that is not a flag': coordinator('--spawn foo', /Unknown argument: foo\./),
-    'a value that is not a number': coordinator('--workers many', /--workers takes a whole number from 1 to 1024, not 'many'/),
+    'a value that is not a number': coordinator(
+      '--workers many',
+      /--workers takes a whole number from 1 to 1024, not 'many'/,
+    ),
     'a number out of bounds': coordinator('--shards 0', /--shards takes a whole number from 1/),
-    'steps and epochs': coordinator('--steps 5 --epochs 1', /--steps contradicts --epochs.*Drop one of them\./),
-    'more workers needed than wanted': coordinator('--workers 2 --min-workers 3', /--min-workers 3 is more than --workers 2/),
-    'a backend for workers it does not start': coordinator('--backend wasm', /--backend .*add --spawn/),
-    'more shards than samples': coordinator('--shards 8 --batch-size 4', /--shards 8 is more than --batch-size 4/),
+    'steps and epochs': coordinator(
+      '--steps 5 --epochs 1',
+      /--steps contradicts --epochs.*Drop one of them\./,
+    ),
+    'more workers needed than wanted': coordinator(
+      '--workers 2 --min-workers 3',
+      /--min-workers 3 is more than --workers 2/,
+    ),
+    'a backend for workers it does not start': coordinator(
+      '--backend wasm',
+      /--backend .*add --spawn/,
+    ),
+    'more shards than samples': coordinator(
+      '--shards 8 --batch-size 4',
+      /--shards 8 is more than --batch-size 4/,
+    ),
     'less than a step': coordinator('--epochs 0.00001', /--epochs 0\.00001 is less than one step/),
     'resume and config': withFile('run/config.json', '{}', (path) => ({
       args: ['--resume', '--config', path],
@@ -47,39 +77,75 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
       bare: true,
     })),
     'a malformed address': {
-      ...coordinator('--bind localhost:5555', /--bind takes tcp:\/\/HOST:PORT or ipc:\/\/PATH.*not 'localhost:5555'/),
+      ...coordinator(
+        '--bind localhost:5555',
+        /--bind takes tcp:\/\/HOST:PORT or ipc:\/\/PATH.*not 'localhost:5555'/,
+      ),
       bare: true,
     },
     'an unknown command': coordinator(
       'foo --spawn',
       /There is no command 'foo'\. Commands are train, inspect, sample, predict, evaluate, export, watch, recipe, doctor, plan, keys, slurm, chaos\. See coordinator --help\./,
     ),
-    'watch: a place without a run': { ...coordinator('watch', /--run-dir \S+ holds no run: give the directory of one\./), bare: true },
-    'watch: an unknown flag': {
-      ...coordinator('watch --spawn', /Unknown argument: spawn\. See coordinator watch --help all\./),
+    'watch: a place without a run': {
+      ...coordinator('watch', /--run-dir \S+ holds no run: give the directory of one\./),
       bare: true,
     },
-    'sample: a place without a run': { ...coordinator('sample', /holds no run: give the directory of one with --run-dir/), bare: true },
-    'evaluate: too few pictures': { ...coordinator('evaluate --count 3', /--count takes a whole number from 64/), bare: true },
-    'worker: an unknown flag': worker('--gpus 0', /Unknown argument: gpus\. Did you mean --gpu\? See worker --help all\./),
-    'worker: an unknown backend': worker('--backend magic', /--backend takes one of auto, cuda, tensorflow, wasm.*not 'magic'/),
-    'worker: a UUID for WebGPU': worker('--gpu GPU-1f --backend webgpu', /--gpu GPU-1f: only NVIDIA's GPUs have UUIDs/),
+    'watch: an unknown flag': {
+      ...coordinator(
+        'watch --spawn',
+        /Unknown argument: spawn\. See coordinator watch --help all\./,
+      ),
+      bare: true,
+    },
+    'sample: a place without a run': {
+      ...coordinator('sample', /holds no run: give the directory of one with --run-dir/),
+      bare: true,
+    },
+    'evaluate: too few pictures': {
+      ...coordinator('evaluate --count 3', /--count takes a whole number from 64/),
+      bare: true,
+    },
+    'worker: an unknown flag': worker(
+      '--gpus 0',
+      /Unknown argument: gpus\. Did you mean --gpu\? See worker --help all\./,
+    ),
+    'worker: an unknown backend': worker(
+      '--backend magic',
+      /--backend takes one of auto, cuda, tensorflow, wasm.*not 'magic'/,
+    ),
+    'worker: a UUID for WebGPU': worker(
+      '--gpu GPU-1f --backend webgpu',
+      /--gpu GPU-1f: only NVIDIA's GPUs have UUIDs/,
+    ),
     'worker: neither an index nor a UUID': worker(
       '--gpu MIG-1f/x',
       /--gpu takes the index of a visible GPU, or its UUID \(GPU-\.\.\., MIG-\.\.\.\), not 'MIG-1f\/x'/,
     ),
-    'worker: a GPU on the CPU': worker('--gpu 0 --backend wasm', /--gpu 0 contradicts --backend wasm/),
+    'worker: a GPU on the CPU': worker(
+      '--gpu 0 --backend wasm',
+      /--gpu 0 contradicts --backend wasm/,
+    ),
     'worker: a bad name': worker('--name a/b', /--name takes .*not 'a\/b'/),
     'worker: a malformed address': worker('--connect http://x:1', /--connect takes tcp:/),
   },
   'config-invalid': {
-    'a missing config file': coordinator('--config nowhere.json', /--config nowhere\.json cannot be read/),
-    'one that is not JSON': withFile('c.json', '{', (path) => ({ args: ['--config', path], says: /c\.json is not JSON/ })),
+    'a missing config file': coordinator(
+      '--config nowhere.json',
+      /--config nowhere\.json cannot be read/,
+    ),
+    'one that is not JSON': withFile('c.json', '{', (path) => ({
+      args: ['--config', path],
+      says: /c\.json is not JSON/,
+    })),
     'an unknown option': withFile('c.json', '{"wrokers":4}', (path) => ({
       args: ['--config', path],
       says: /c\.json: 'wrokers' is not an option/,
     })),
-    'keys that were never made': coordinator('--keys nowhere', /nowhere\/coordinator\.key cannot be read.*coordinator keys/),
+    'keys that were never made': coordinator(
+      '--keys nowhere',
+      /nowhere\/coordinator\.key cannot be read.*coordinator keys/,
+    ),
     'worker: a key that is none': withFile('w.key', 'secret\n', async (path) => {
       await chmod(path, 0o600);
       return worker(`--key ${path}`, /w\.key is no key that coordinator keys made/);
@@ -94,7 +160,10 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
     })),
   },
   'data-invalid': {
-    'no such directory': coordinator('--data /nowhere', /\/nowhere: the data cannot be read: there is no such file.*--data/),
+    'no such directory': coordinator(
+      '--data /nowhere',
+      /\/nowhere: the data cannot be read: there is no such file.*--data/,
+    ),
     'a directory without data': withFile('empty/notes.pdf', '', (path) => ({
       args: ['--data', join(path, '..')],
       says: /empty has no data that can be read, but notes\.pdf \(0 bytes\)\. Save the document as plain text/,
@@ -119,9 +188,15 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
     ),
     'a field that is not there': withFile('data.npy', '', async (path) => {
       await copyFile(join(root, 'test/fixtures/data/version3.npy'), path);
-      return { args: ['--data', path], says: /The recipe 'tiny-gan' expects samples of 784 pixels as real, but NumPy file .* has 2 there/ };
+      return {
+        args: ['--data', path],
+        says: /The recipe 'tiny-gan' expects samples of 784 pixels as real, but NumPy file .* has 2 there/,
+      };
     }),
-    'a file of labels that is malformed': data({ labels: Buffer.alloc(4) }, /train-labels-idx1-ubyte, offset 0: wrong magic number/),
+    'a file of labels that is malformed': data(
+      { labels: Buffer.alloc(4) },
+      /train-labels-idx1-ubyte, offset 0: wrong magic number/,
+    ),
     'a directory that has been moved': withFile('c.json', '{"data":"/nowhere"}', (path) => ({
       args: ['--config', path],
       says: /c\.json has --data \/nowhere, which no longer exists: give its new location with --data\./,
@@ -130,10 +205,22 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
       { images: idx([2, 28, 28], 0x0d03) },
       /train-images-idx3-ubyte, offset 0: wrong magic number, expected 0x00000803.* found 0x00000d03/,
     ),
-    truncated: data({ images: idx([2, 28, 28]).subarray(0, 1000) }, /train-images-idx3-ubyte, offset 1000: the file is truncated/),
-    'too long': data({ images: Buffer.concat([idx([2, 28, 28]), Buffer.alloc(3)]) }, /offset 1584: 3 bytes follow/),
-    'damaged gzip': data({ images: gzipSync(idx([2, 28, 28])).subarray(0, 30) }, /train-images-idx3-ubyte.*gzip data is truncated/),
-    'counts that disagree': data({ labels: idx([3]) }, /counts 2 images \(offset 4\), but .* counts 3 labels/),
+    truncated: data(
+      { images: idx([2, 28, 28]).subarray(0, 1000) },
+      /train-images-idx3-ubyte, offset 1000: the file is truncated/,
+    ),
+    'too long': data(
+      { images: Buffer.concat([idx([2, 28, 28]), Buffer.alloc(3)]) },
+      /offset 1584: 3 bytes follow/,
+    ),
+    'damaged gzip': data(
+      { images: gzipSync(idx([2, 28, 28])).subarray(0, 30) },
+      /train-images-idx3-ubyte.*gzip data is truncated/,
+    ),
+    'counts that disagree': data(
+      { labels: idx([3]) },
+      /counts 2 images \(offset 4\), but .* counts 3 labels/,
+    ),
     'images of another size than the recipe wants': data(
       { images: idx([2, 4, 4]) },
       /expects samples of 784 pixels as real, but IDX files in .* has 4 x 4/,
@@ -141,12 +228,18 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
   },
   'recipe-invalid': {
     'an unknown name': { ...coordinator('--recipe gam', /gam/) },
-    'a file that is not there': coordinator('--recipe ./nowhere.mjs', /\.\/nowhere\.mjs cannot be read: there is no such file/),
+    'a file that is not there': coordinator(
+      '--recipe ./nowhere.mjs',
+      /\.\/nowhere\.mjs cannot be read: there is no such file/,
+    ),
     'a file that is not a module': withFile('r.txt', 'x', (path) => ({
       args: ['--recipe', path],
       says: /r\.txt is not JavaScript or TypeScript/,
     })),
-    'a syntax error': withFile('r.mjs', 'export default {', (path) => ({ args: ['--recipe', path], says: /r\.mjs cannot be parsed/ })),
+    'a syntax error': withFile('r.mjs', 'export default {', (path) => ({
+      args: ['--recipe', path],
+      says: /r\.mjs cannot be parsed/,
+    })),
     'an error while loading': withFile('r.mjs', 'null.x', (path) => ({
       args: ['--recipe', path],
       says: /r\.mjs failed while loading in line 1/,
@@ -155,10 +248,14 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
       args: ['--recipe', path],
       says: /r\.mjs has no default export/,
     })),
-    'a file that has been moved': withFile('run/config.json', '{"recipe":"/nowhere/r.mjs"}', () => ({
-      args: ['--resume'],
-      says: /config\.json has --recipe \/nowhere\/r\.mjs, which no longer exists: give its new location with --recipe\./,
-    })),
+    'a file that has been moved': withFile(
+      'run/config.json',
+      '{"recipe":"/nowhere/r.mjs"}',
+      () => ({
+        args: ['--resume'],
+        says: /config\.json has --recipe \/nowhere\/r\.mjs, which no longer exists: give its new location with --recipe\./,
+      }),
+    ),
     'a missing field': withFile('r.mjs', 'export default { name: "x" };', (path) => ({
       args: ['--recipe', path],
       says: /r\.mjs: batchSize is missing/,
@@ -183,7 +280,10 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
     })),
     'weights that end early': withFile('w.bin', '1234', async (_, place) => {
       const weights = [{ name: 'a/kernel', shape: [2], dtype: 'float32' }];
-      await writeFile(join(place, 'model.json'), JSON.stringify({ weightsManifest: [{ paths: ['w.bin'], weights }] }));
+      await writeFile(
+        join(place, 'model.json'),
+        JSON.stringify({ weightsManifest: [{ paths: ['w.bin'], weights }] }),
+      );
       return {
         args: ['--init-from', `generator=${place}`],
         says: /model\.json cannot be used: its files \(w\.bin\) have 4 bytes, and end before weight 'a\/kernel' does: save it again\./,
@@ -213,7 +313,10 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
       '--metrics-host 203.0.113.1',
       /metrics cannot be served on 203\.0\.113\.1:0: no network interface.*--metrics-host/,
     ),
-    'worker: a wildcard address': worker('--backend wasm --connect tcp://*:5555', /Cannot connect to 'tcp:\/\/\*:5555'.*--connect/),
+    'worker: a wildcard address': worker(
+      '--backend wasm --connect tcp://*:5555',
+      /Cannot connect to 'tcp:\/\/\*:5555'.*--connect/,
+    ),
   },
   'run-exists': {
     'a run directory that holds a run': withFile('run/config.json', '{}', () => ({
@@ -226,7 +329,15 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
       const stored = join(root, 'test/fixtures/stored-runs');
       await cp(join(stored, 'format-1'), join(place, 'run'), { recursive: true });
       return {
-        args: ['--resume', '--recipe', join(stored, 'recipe.mjs'), '--data', join(stored, 'data'), '--steps', '156'],
+        args: [
+          '--resume',
+          '--recipe',
+          join(stored, 'recipe.mjs'),
+          '--data',
+          join(stored, 'data'),
+          '--steps',
+          '156',
+        ],
         says: /step-000156-round-1 cannot be resumed: it is past step 156; give a larger total with --steps or --epochs\./,
       };
     },
@@ -234,31 +345,65 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
       args: ['--resume'],
       says: /run holds a part of a run, but no config\.json: restore that file, or choose another --run-dir\./,
     })),
-    'another recipe': withFile('run/config.json', configOf({ recipe: 'gan', recipeHash: '0' }), () => ({
-      args: ['--resume', '--recipe', tinyRecipe],
-      says: /run cannot be resumed: the recipe 'tiny-gan' is not the one that the run began with\. Restore it, give its location with --recipe, or start a new run/,
-    })),
-    'a built-in recipe with other numbers': withFile('run/config.json', configOf({ recipe: 'gan', recipeHash: '0' }), () => ({
-      args: ['--resume'],
-      says: /the recipe 'gan' is not the one that the run began with\. Resume it with the version of Lockstep that began it \(about\.lockstep/,
-    })),
-    'other data': withFile('run/config.json', configOf({ recipe: tinyRecipe, datasetSha256: '0' }), () => ({
-      args: ['--resume'],
-      says: /run cannot be resumed: the data set is not the one that the run began with\. Restore it, give its location with --data, or start a new run/,
-    })),
+    'another recipe': withFile(
+      'run/config.json',
+      configOf({ recipe: 'gan', recipeHash: '0' }),
+      () => ({
+        args: ['--resume', '--recipe', tinyRecipe],
+        says: /run cannot be resumed: the recipe 'tiny-gan' is not the one that the run began with\. Restore it, give its location with --recipe, or start a new run/,
+      }),
+    ),
+    'a built-in recipe with other numbers': withFile(
+      'run/config.json',
+      configOf({ recipe: 'gan', recipeHash: '0' }),
+      () => ({
+        args: ['--resume'],
+        says: /the recipe 'gan' is not the one that the run began with\. Resume it with the version of Lockstep that began it \(about\.lockstep/,
+      }),
+    ),
+    'other data': withFile(
+      'run/config.json',
+      configOf({ recipe: tinyRecipe, datasetSha256: '0' }),
+      () => ({
+        args: ['--resume'],
+        says: /run cannot be resumed: the data set is not the one that the run began with\. Restore it, give its location with --data, or start a new run/,
+      }),
+    ),
     'a changed flag': withFile('run/config.json', '{"seed":1}', () => ({
       args: ['--resume', '--seed', '2'],
       says: /--seed cannot change when a run is resumed: the run has '?1'?\./,
     })),
-    'a damaged checkpoint': withFile('run/checkpoints/step-000005/checkpoint.json', '{}', async (_, place) => {
-      await writeFile(join(place, 'run', 'config.json'), JSON.stringify({ recipe: tinyRecipe, steps: 9, about: { runId: 'x' } }));
-      return { args: ['--resume'], says: /No checkpoint in \S+ can be used\. .*step-000005\/\S+ .*\. Restore a good copy/, bare: true };
-    }),
-    'checkpoints that somebody has removed': withFile('run/events.jsonl', '{"event":"checkpoint"}\n', async (_, place) => {
-      await mkdir(join(place, 'run', 'checkpoints'));
-      await writeFile(join(place, 'run', 'config.json'), JSON.stringify({ recipe: tinyRecipe, steps: 9, about: { runId: 'x' } }));
-      return { args: ['--resume'], says: /The checkpoints of \S+run are gone\. Restore them, or start a new run\./, bare: true };
-    }),
+    'a damaged checkpoint': withFile(
+      'run/checkpoints/step-000005/checkpoint.json',
+      '{}',
+      async (_, place) => {
+        await writeFile(
+          join(place, 'run', 'config.json'),
+          JSON.stringify({ recipe: tinyRecipe, steps: 9, about: { runId: 'x' } }),
+        );
+        return {
+          args: ['--resume'],
+          says: /No checkpoint in \S+ can be used\. .*step-000005\/\S+ .*\. Restore a good copy/,
+          bare: true,
+        };
+      },
+    ),
+    'checkpoints that somebody has removed': withFile(
+      'run/events.jsonl',
+      '{"event":"checkpoint"}\n',
+      async (_, place) => {
+        await mkdir(join(place, 'run', 'checkpoints'));
+        await writeFile(
+          join(place, 'run', 'config.json'),
+          JSON.stringify({ recipe: tinyRecipe, steps: 9, about: { runId: 'x' } }),
+        );
+        return {
+          args: ['--resume'],
+          says: /The checkpoints of \S+run are gone\. Restore them, or start a new run\./,
+          bare: true,
+        };
+      },
+    ),
   },
   disk: {
     'a file where the run directory should go': withFile('run', 'a file', () => ({
@@ -282,11 +427,17 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
   },
   'gpu-unavailable': {
     'worker: a GPU on a machine without GPUs': async (_, place) => ({
-      ...worker('--gpu 0', /No NVIDIA GPU can be used: nvidia-smi is not on the PATH\. .*--backend wasm/),
+      ...worker(
+        '--gpu 0',
+        /No NVIDIA GPU can be used: nvidia-smi is not on the PATH\. .*--backend wasm/,
+      ),
       environment: { PATH: place },
     }),
     'worker: a GPU that does not exist': async (_, place) => ({
-      ...worker('--gpu 1', /--gpu: there is no visible GPU '1'\. Visible: 0 \(Fake GPU, GPU-0abc\)/),
+      ...worker(
+        '--gpu 1',
+        /--gpu: there is no visible GPU '1'\. Visible: 0 \(Fake GPU, GPU-0abc\)/,
+      ),
       environment: { PATH: await fakeNvidiaSmi(place) },
     }),
     'more spawned workers than GPUs': async (_, place) => ({
@@ -303,12 +454,21 @@ const cases: Readonly<Record<Exclude<ErrorCode, (typeof lateCodes)[number]>, Rea
   },
 };
 
-for (const [code, byName] of Object.entries(cases) as [keyof typeof cases, Readonly<Record<string, Case>>][]) {
+for (const [code, byName] of Object.entries(cases) as [
+  keyof typeof cases,
+  Readonly<Record<string, Case>>,
+][]) {
   describe(`${code} (exit code ${errorTable[code].exitCode})`, { concurrency: 2 }, () => {
     for (const [name, each] of Object.entries(byName)) {
       test(name, async (t) => {
         const place = await temporaryDirectory(t);
-        const { program = 'coordinator', args, says, environment, bare } = typeof each === 'function' ? await each(t, place) : each;
+        const {
+          program = 'coordinator',
+          args,
+          says,
+          environment,
+          bare,
+        } = typeof each === 'function' ? await each(t, place) : each;
         const before = await listing(place);
         const own = program === 'worker' || bare === true ? [] : defaults(args, place);
         const runDirectory = program === 'worker' ? [] : ['--run-dir', join(place, 'run')];
@@ -320,10 +480,17 @@ for (const [code, byName] of Object.entries(cases) as [keyof typeof cases, Reado
         started.child.stderr!.on('data', (text: string) => (complaint += text));
         const found = await within(started, 'a refusal', started.exited);
         // It waited for a coordinator, so the backend works.
-        if (code === 'backend-unavailable' && found.code === errorTable['coordinator-unreachable'].exitCode)
+        if (
+          code === 'backend-unavailable' &&
+          found.code === errorTable['coordinator-unreachable'].exitCode
+        )
           return t.skip(`${args[1]} works here`);
         assert.equal(found.code, errorTable[code].exitCode, started.output());
-        assert.match(complaint, new RegExp(`^${program}: [^\\n]+\\.\\n$`), 'one sentence, and nothing else');
+        assert.match(
+          complaint,
+          new RegExp(`^${program}: [^\\n]+\\.\\n$`),
+          'one sentence, and nothing else',
+        );
         assert.match(complaint, says);
         assert.deepEqual(await listing(place), before, 'nothing was made');
       });
@@ -340,14 +507,24 @@ describe('asked for help', { concurrency: 2 }, () => {
       const help = await refusal(t, program, ['--help']);
       assert.equal(help.code, 0);
       assert.ok(help.output.includes('Examples:') && help.output.includes(example), help.output);
-      assert.deepEqual(await refusal(t, program, ['--version']), { code: 0, output: `${version}\n` });
+      assert.deepEqual(await refusal(t, program, ['--version']), {
+        code: 0,
+        output: `${version}\n`,
+      });
     });
   }
 });
 
-/** Adds the tiny recipe and addresses of its own to a program's flags, unless the case has others, so that tests do not collide. */
+/**
+ * Adds the tiny recipe and addresses of its own to a program's flags, unless the case has others,
+ * so that tests do not collide.
+ */
 function defaults(args: readonly string[], place: string): string[] {
-  const flags = { '--recipe': tinyRecipe, '--bind': `ipc://${place}/lockstep.sock`, '--metrics-port': '0' };
+  const flags = {
+    '--recipe': tinyRecipe,
+    '--bind': `ipc://${place}/lockstep.sock`,
+    '--metrics-port': '0',
+  };
   return Object.entries(flags).flatMap(([flag, value]) =>
     args.includes(flag) || (args.includes('--resume') && flag === '--recipe') ? [] : [flag, value],
   );
@@ -358,12 +535,23 @@ async function listing(place: string): Promise<string[]> {
 }
 
 /** Content of a config.json, as a run left it that began with other recipe or data hashes. */
-function configOf({ recipe, ...about }: { recipe: string; recipeHash?: string; datasetSha256?: string }): string {
+function configOf({
+  recipe,
+  ...about
+}: {
+  recipe: string;
+  recipeHash?: string;
+  datasetSha256?: string;
+}): string {
   return JSON.stringify({ recipe, about: { runId: 'x', ...about } });
 }
 
 /** A case for which a file with this content is written first. */
-function withFile(name: string, content: string, then: (path: string, place: string) => Refusal | Promise<Refusal>): Case {
+function withFile(
+  name: string,
+  content: string,
+  then: (path: string, place: string) => Refusal | Promise<Refusal>,
+): Case {
   return async (_, place) => {
     const path = join(place, name);
     await mkdir(join(path, '..'), { recursive: true });
@@ -377,11 +565,18 @@ function idx(shape: readonly number[], magic = 0x0800 | shape.length): Buffer {
   const header = Buffer.alloc(4 + 4 * shape.length);
   header.writeUInt32BE(magic, 0);
   shape.forEach((dimension, axis) => header.writeUInt32BE(dimension, 4 + 4 * axis));
-  return Buffer.concat([header, Buffer.alloc(shape.reduce((product, dimension) => product * dimension, 1))]);
+  return Buffer.concat([
+    header,
+    Buffer.alloc(shape.reduce((product, dimension) => product * dimension, 1)),
+  ]);
 }
 
 /** A case with an MNIST data set of two images, valid except for the files that are `replaced`. */
-function data(replaced: { images?: Buffer; labels?: Buffer }, says: RegExp, recipe: readonly string[] = []): Case {
+function data(
+  replaced: { images?: Buffer; labels?: Buffer },
+  says: RegExp,
+  recipe: readonly string[] = [],
+): Case {
   const { images, labels } = { images: idx([2, 28, 28]), labels: idx([2]), ...replaced };
   return async (_, place) => {
     const directory = join(place, 'data');
@@ -392,7 +587,10 @@ function data(replaced: { images?: Buffer; labels?: Buffer }, says: RegExp, reci
   };
 }
 
-/** A case with a folder of two pictures; the second is cut short after its header, so that only decoding it finds that. */
+/**
+ * A case with a folder of two pictures; the second is cut short after its header, so that only
+ * decoding it finds that.
+ */
 async function truncatedPicture(_: TestContext, place: string): Promise<Refusal> {
   const folder = join(place, 'pictures', 'cats');
   await mkdir(folder, { recursive: true });
@@ -419,7 +617,10 @@ async function takenPort(t: TestContext): Promise<number> {
 async function fakeNvidiaSmi(place: string): Promise<string> {
   const directory = join(place, 'bin');
   await mkdir(directory);
-  await writeFile(join(directory, 'nvidia-smi'), '#!/bin/sh\necho "GPU 0: Fake GPU (UUID: GPU-0abc)"\n');
+  await writeFile(
+    join(directory, 'nvidia-smi'),
+    '#!/bin/sh\necho "GPU 0: Fake GPU (UUID: GPU-0abc)"\n',
+  );
   await chmod(join(directory, 'nvidia-smi'), 0o755);
   return directory;
 }

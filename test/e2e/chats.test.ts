@@ -1,4 +1,7 @@
-/** Fine-tuning on chats as a user types it, with a tiny model: the log, the answers during training, `sample`, and what is refused. */
+/**
+ * Fine-tuning on chats as a user types it, with a tiny model: the log, the answers during training,
+ * `sample`, and what is refused.
+ */
 import assert from 'node:assert/strict';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,8 +16,13 @@ const colours = { sky: 'blue', coal: 'black', rose: 'red' };
 async function setUp(t: TestContext, config = {}) {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
-  const [model, data] = [await writeTinyLlama(join(folder, 'model'), { config }), join(folder, 'chats.jsonl')];
-  const chats = Object.entries(colours).map(([prompt, completion]) => `${JSON.stringify({ system: 'Name it', prompt, completion })}\n`);
+  const [model, data] = [
+    await writeTinyLlama(join(folder, 'model'), { config }),
+    join(folder, 'chats.jsonl'),
+  ];
+  const chats = Object.entries(colours).map(
+    ([prompt, completion]) => `${JSON.stringify({ system: 'Name it', prompt, completion })}\n`,
+  );
   await writeFile(data, chats.join('').repeat(8));
   const coordinator = async (...args: string[]) => {
     const program = start(t, 'coordinator', args, {}, folder);
@@ -42,7 +50,10 @@ async function setUp(t: TestContext, config = {}) {
 }
 
 test('a model learns its chats, shows its answers beside those of the base, and answers without its data', async (t) => {
-  const { folder, model, data, coordinator, train } = await setUp(t, { model_type: 'qwen3', tie_word_embeddings: false });
+  const { folder, model, data, coordinator, train } = await setUp(t, {
+    model_type: 'qwen3',
+    tie_word_embeddings: false,
+  });
   const trained = await train(
     '--init-from',
     model,
@@ -61,9 +72,15 @@ test('a model learns its chats, shows its answers beside those of the base, and 
     /training the recipe llama[^]*assistant\\n⟦\w+<\|im_end\|>⟧[^]*Evaluation test after step 100: .* accuracy 1\./,
   );
   const texts = join(folder, 'runs/a/texts');
-  const shown = await Promise.all((await readdir(texts)).map((name) => readFile(join(texts, name), 'utf8')));
+  const shown = await Promise.all(
+    (await readdir(texts)).map((name) => readFile(join(texts, name), 'utf8')),
+  );
   assert.match(shown.at(-1)!, /^prompt: +\w+\nbase: [^]*?\ntrained: (\w+)\ndata: +\1\n/);
-  assert.equal(new Set(shown.map((text) => /base:[^]*?trained:/.exec(text)![0])).size, 1, 'the base answers the same at every step');
+  assert.equal(
+    new Set(shown.map((text) => /base:[^]*?trained:/.exec(text)![0])).size,
+    1,
+    'the base answers the same at every step',
+  );
 
   await rm(data);
   // The answer depends on the system prompt of the data, which nobody types here.
@@ -77,11 +94,32 @@ test('all weights learn plain text, in a copy of the recipe, and a later run goe
   const [data, recipe] = [join(folder, 'book.txt'), join(folder, 'mine.ts')];
   await writeFile(data, 'the sky is blue. '.repeat(60));
   await writeFile(recipe, copyOf('llama'));
-  const args = ['--recipe', recipe, '--data', data, '--set', 'lora=false', 'context=16', '--learning-rate', '0.01', '--grid-every', '0'];
+  const args = [
+    '--recipe',
+    recipe,
+    '--data',
+    data,
+    '--set',
+    'lora=false',
+    'context=16',
+    '--learning-rate',
+    '0.01',
+    '--grid-every',
+    '0',
+  ];
   const first = await trainHere(t, { args: [...args, '--init-from', model, '--steps', '30'] });
-  const second = await trainHere(t, { args: [...args, '--init-from', first.directory, '--steps', '3'] });
-  const losses = await Promise.all([first, second].map(async (run) => ((await run.losses())[0]!['loss'] as { predict: number }).predict));
-  assert.ok(losses[0]! > 4 && losses[1]! < losses[0]! / 2, `the first losses are ${losses.join(' and ')}`);
+  const second = await trainHere(t, {
+    args: [...args, '--init-from', first.directory, '--steps', '3'],
+  });
+  const losses = await Promise.all(
+    [first, second].map(
+      async (run) => ((await run.losses())[0]!['loss'] as { predict: number }).predict,
+    ),
+  );
+  assert.ok(
+    losses[0]! > 4 && losses[1]! < losses[0]! / 2,
+    `the first losses are ${losses.join(' and ')}`,
+  );
 });
 
 test('what cannot be trained is refused from config.json alone, with what would work', async (t) => {
@@ -96,8 +134,16 @@ test('what cannot be trained is refused from config.json alone, with what would 
     head_dim: 64,
   };
   for (const [config, set, message] of [
-    [{ model_type: 'gemma2', architectures: ['Gemma2ForCausalLM'] }, 'rank=8', /model_type "gemma2"/],
-    [large, 'rank=8', /needs about \d\.\d GB of memory, and the backend wasm has 4\.3 GB\..*lockstep-native/],
+    [
+      { model_type: 'gemma2', architectures: ['Gemma2ForCausalLM'] },
+      'rank=8',
+      /model_type "gemma2"/,
+    ],
+    [
+      large,
+      'rank=8',
+      /needs about \d\.\d GB of memory, and the backend wasm has 4\.3 GB\..*lockstep-native/,
+    ],
     [large, 'lora=false', /lora=false would train \d+ parameters/],
     [{}, 'modules=query', /--set modules names 'query'/],
   ] as const) {

@@ -9,7 +9,10 @@ const execute = promisify(execFile);
 
 /** Paths of the files that a clone would have: tracked files, and new ones that are not ignored. */
 export async function projectFiles(): Promise<string[]> {
-  const { stdout } = await execute('git', ['ls-files', '-co', '--exclude-standard', '-z'], { cwd: root, maxBuffer: 1e7 });
+  const { stdout } = await execute('git', ['ls-files', '-co', '--exclude-standard', '-z'], {
+    cwd: root,
+    maxBuffer: 1e7,
+  });
   return stdout.split('\0').filter(Boolean);
 }
 
@@ -24,12 +27,20 @@ export async function copyProject(directory: string): Promise<void> {
   await execute('git', ['init', '-q'], { cwd: directory });
 }
 
-/** Gives the copy the packages that `npm ci` would install, as links to where they are installed already: a gigabyte less to write. */
+/**
+ * Gives the copy the packages that `npm ci` would install, as links to where they are installed
+ * already: a gigabyte less to write.
+ */
 export async function linkPackages(directory: string): Promise<void> {
-  const [from, to] = [root, directory].map((each) => join(each, 'node_modules')) as [string, string];
+  const [from, to] = [root, directory].map((each) => join(each, 'node_modules')) as [
+    string,
+    string,
+  ];
   await mkdir(to);
   // Links of the project to itself: they lead into the copy.
-  for (const name of ['@lockstep', '.bin']) await cp(join(from, name), join(to, name), { recursive: true, verbatimSymlinks: true });
+  for (const name of ['@lockstep', '.bin'])
+    await cp(join(from, name), join(to, name), { recursive: true, verbatimSymlinks: true });
   for (const name of await readdir(from))
-    if (!['@lockstep', '.bin', '.cache'].includes(name)) await symlink(join(from, name), join(to, name));
+    if (!['@lockstep', '.bin', '.cache'].includes(name))
+      await symlink(join(from, name), join(to, name));
 }

@@ -1,6 +1,6 @@
 /**
- * Colour images of one's own, without labels: they train, and the grid shows them in colour and in their proportions. The recipe imports a
- * package, which the coordinator and both workers find.
+ * Colour images of one's own, without labels: they train, and the grid shows them in colour and in
+ * their proportions. The recipe imports a package, which the coordinator and both workers find.
  */
 import assert from 'node:assert/strict';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -28,17 +28,32 @@ test('colour images without labels', async (t) => {
   const header = Buffer.from([0, 0, 8, 4, 0, 0, 0, 8, 0, 0, 0, height, 0, 0, 0, width, 0, 0, 0, 3]);
   const data = join(directory, 'data');
   await mkdir(data);
-  await writeFile(join(data, 'train-images-idx4-ubyte'), Buffer.concat([header, Buffer.alloc(8 * height * width * 3, 200)]));
+  await writeFile(
+    join(data, 'train-images-idx4-ubyte'),
+    Buffer.concat([header, Buffer.alloc(8 * height * width * 3, 200)]),
+  );
   await writeFile(join(directory, 'red.mjs'), recipe);
   const colours = join(directory, 'node_modules/colours');
   await mkdir(colours, { recursive: true });
   await writeFile(join(colours, 'package.json'), '{ "type": "module", "exports": "./index.js" }');
   await writeFile(join(colours, 'index.js'), 'export const red = [1, 0, 0];');
   const run = await trainHere(t, {
-    args: ['--recipe', join(directory, 'red.mjs'), '--data', data, '--workers', '2', '--steps', '2'],
+    args: [
+      '--recipe',
+      join(directory, 'red.mjs'),
+      '--data',
+      data,
+      '--workers',
+      '2',
+      '--steps',
+      '2',
+    ],
   });
   const grid = PNG.sync.read(await readFile(join(run.directory, 'grids', 'step-000002.png')));
   // Eight rows of eight, doubled, with gutters of two.
   assert.deepEqual([grid.width, grid.height], [8 * (2 * width + 2) + 2, 8 * (2 * height + 2) + 2]);
-  assert.deepEqual([...grid.data.subarray((2 * grid.width + 2) * 4, (2 * grid.width + 2) * 4 + 3)], [255, 0, 0]);
+  assert.deepEqual(
+    [...grid.data.subarray((2 * grid.width + 2) * 4, (2 * grid.width + 2) * 4 + 3)],
+    [255, 0, 0],
+  );
 });

@@ -1,4 +1,7 @@
-/** A link that changes bits, which TCP's own checksum lets pass now and then: no tensor that was damaged is used. */
+/**
+ * A link that changes bits, which TCP's own checksum lets pass now and then: no tensor that was
+ * damaged is used.
+ */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
@@ -7,8 +10,13 @@ import { needsProc } from './processes.ts';
 import { type Direction, startProxy } from './proxy.ts';
 import { eventsNamed, quick, steps, undisturbed } from './scenarios.ts';
 
-/** Counts the parts of messages that are long enough to be sure that they hold a tensor, and flips a bit in the chosen ones. */
-function damaging(isDamaged: (n: number) => boolean): (bytes: Buffer, direction: Direction) => Buffer {
+/**
+ * Counts the parts of messages that are long enough to be sure that they hold a tensor, and flips a
+ * bit in the chosen ones.
+ */
+function damaging(
+  isDamaged: (n: number) => boolean,
+): (bytes: Buffer, direction: Direction) => Buffer {
   const seen = { up: 0, down: 0 };
   return (bytes, direction) => {
     if (bytes.length < 16_384) return bytes;
@@ -21,13 +29,30 @@ function damaging(isDamaged: (n: number) => boolean): (bytes: Buffer, direction:
   };
 }
 
-async function runOver(t: TestContext, isDamaged: (n: number) => boolean, topology = 'star'): Promise<{ run: Run; worker: Program }> {
+async function runOver(
+  t: TestContext,
+  isDamaged: (n: number) => boolean,
+  topology = 'star',
+): Promise<{ run: Run; worker: Program }> {
   const run = await startRun(t, {
-    args: [...quick, '--carrier', 'inline', '--topology', topology, '--workers', '1', '--steps', String(steps)],
+    args: [
+      ...quick,
+      '--carrier',
+      'inline',
+      '--topology',
+      topology,
+      '--workers',
+      '1',
+      '--steps',
+      String(steps),
+    ],
   });
   const proxy = await startProxy(t, await run.endpoint());
   proxy.set({ change: damaging(isDamaged) });
-  return { run, worker: await startWorker(t, { ...run, endpoint: async () => proxy.endpoint }, ['--name', 'a']) };
+  return {
+    run,
+    worker: await startWorker(t, { ...run, endpoint: async () => proxy.endpoint }, ['--name', 'a']),
+  };
 }
 
 describe('a link that changes bits', { concurrency: true, skip: needsProc }, () => {
@@ -43,7 +68,8 @@ describe('a link that changes bits', { concurrency: true, skip: needsProc }, () 
   });
 
   test('of a model that is lent or returned leaves the weights as they would have been', async (t) => {
-    // A replica gets and sends few tensors. The first that travel are the lent model in one direction, and the returned one in the other.
+    // A replica gets and sends few tensors. The first that travel are the lent model in one
+    // direction, and the returned one in the other.
     const { run } = await runOver(t, (n) => n === 1, 'mesh');
     const { weightsSha256 } = await run.completed();
     assert.deepEqual(weightsSha256, (await undisturbed(t)).weightsSha256);
@@ -52,13 +78,22 @@ describe('a link that changes bits', { concurrency: true, skip: needsProc }, () 
 
   test('in every message ends the worker with a sentence that says what to check', async (t) => {
     const { run, worker } = await runOver(t, () => true);
-    assert.equal((await within(worker, 'its end', worker.exited)).code, errorTable.refused.exitCode);
-    assert.match(worker.output(), /Tensors arrived damaged 4 times in a row\. Check the network between it and the coordinator/);
+    assert.equal(
+      (await within(worker, 'its end', worker.exited)).code,
+      errorTable.refused.exitCode,
+    );
+    assert.match(
+      worker.output(),
+      /Tensors arrived damaged 4 times in a row\. Check the network between it and the coordinator/,
+    );
     assert.equal((await run.losses()).length, 0);
   });
 });
 
-/** Reads /metrics until the run ends, and returns the last counts of damaged messages, sent and received. */
+/**
+ * Reads /metrics until the run ends, and returns the last counts of damaged messages, sent and
+ * received.
+ */
 async function watchFigures(url: string): Promise<{ sent: number; received: number }> {
   let last = { sent: 0, received: 0 };
   for (;;) {
@@ -68,7 +103,12 @@ async function watchFigures(url: string): Promise<{ sent: number; received: numb
     );
     if (text === undefined) return last;
     const figure = (direction: 'sent' | 'received'): number =>
-      Number(new RegExp(`^lockstep_damaged_messages_total\\{direction="${direction}"\\} (\\d+)$`, 'm').exec(text)?.[1] ?? last[direction]);
+      Number(
+        new RegExp(
+          `^lockstep_damaged_messages_total\\{direction="${direction}"\\} (\\d+)$`,
+          'm',
+        ).exec(text)?.[1] ?? last[direction],
+      );
     last = { sent: figure('sent'), received: figure('received') };
   }
 }

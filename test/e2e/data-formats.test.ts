@@ -1,4 +1,7 @@
-/** Data of other formats, from the command line to the weights: a folder of JPEGs, and a module; by one worker and by two. */
+/**
+ * Data of other formats, from the command line to the weights: a folder of JPEGs, and a module; by
+ * one worker and by two.
+ */
 import assert from 'node:assert/strict';
 import { access, mkdir, readFile, truncate, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -6,7 +9,14 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
-import { eventually, type Finished, root, startRun, temporaryDirectory, within } from './harness.ts';
+import {
+  eventually,
+  type Finished,
+  root,
+  startRun,
+  temporaryDirectory,
+  within,
+} from './harness.ts';
 import { cacheIn, trainHere } from './here.ts';
 
 const side = 32;
@@ -17,13 +27,18 @@ type Encode = (rgba: Uint8Array, width: number, height: number, options: object)
 /** Loads MozJPEG's encoder, from the package whose decoder reads the pictures. */
 async function jpegEncoder(): Promise<Encode> {
   const require = createRequire(join(root, 'packages/coordinator/package.json'));
-  const { default: create } = (await import(require.resolve('@jsquash/jpeg/codec/enc/mozjpeg_enc.js'))) as {
+  const { default: create } = (await import(
+    require.resolve('@jsquash/jpeg/codec/enc/mozjpeg_enc.js')
+  )) as {
     default: (options: object) => Promise<{ encode: Encode }>;
   };
   const wasmBinary = await readFile(require.resolve('@jsquash/jpeg/codec/enc/mozjpeg_enc.wasm'));
-  const { defaultOptions } = (await import(require.resolve('@jsquash/jpeg/meta.js'))) as { defaultOptions: object };
+  const { defaultOptions } = (await import(require.resolve('@jsquash/jpeg/meta.js'))) as {
+    defaultOptions: object;
+  };
   const { encode } = await create({ noInitialRun: true, wasmBinary });
-  return (rgba, width, height, options) => encode(rgba, width, height, { ...defaultOptions, ...options });
+  return (rgba, width, height, options) =>
+    encode(rgba, width, height, { ...defaultOptions, ...options });
 }
 
 /** Writes a folder of JPEGs: discs and stripes of changing colours and places. */
@@ -35,24 +50,42 @@ async function writePictures(directory: string): Promise<void> {
       const rgba = new Uint8Array(side * side * 4).fill(255);
       for (let pixel = 0; pixel < side * side; pixel += 1) {
         const [x, y] = [pixel % side, Math.floor(pixel / side)];
-        const isInside = label === 0 ? (x - 10 - (index % 12)) ** 2 + (y - 16) ** 2 < 49 : (y + index) % 8 < 4;
-        rgba.set(isInside ? [200, (index * 37) % 200, 90] : [30, 60, (index * 53) % 255], pixel * 4);
+        const isInside =
+          label === 0 ? (x - 10 - (index % 12)) ** 2 + (y - 16) ** 2 < 49 : (y + index) % 8 < 4;
+        rgba.set(
+          isInside ? [200, (index * 37) % 200, 90] : [30, 60, (index * 53) % 255],
+          pixel * 4,
+        );
       }
-      await writeFile(join(directory, name, `${index}.jpg`), encode(rgba, side, side, { quality: 85 }));
+      await writeFile(
+        join(directory, name, `${index}.jpg`),
+        encode(rgba, side, side, { quality: 85 }),
+      );
     }
   }
 }
 
 async function train(t: TestContext, workers: number, args: readonly string[]): Promise<Finished> {
   cacheIn(t, await temporaryDirectory(t));
-  return trainHere(t, { args: [...args, '--workers', String(workers), '--grid-every', '0', '--checkpoint-every', '0'] });
+  return trainHere(t, {
+    args: [...args, '--workers', String(workers), '--grid-every', '0', '--checkpoint-every', '0'],
+  });
 }
 
 describe('data of other formats', { concurrency: false }, () => {
   test('the example classifies a folder of JPEGs, and two workers give the weights of one', async (t) => {
     const directory = await temporaryDirectory(t);
     await writePictures(directory);
-    const args = ['--recipe', join(root, 'examples/picture-classifier.mjs'), '--data', directory, '--batch-size', '16', '--steps', '30'];
+    const args = [
+      '--recipe',
+      join(root, 'examples/picture-classifier.mjs'),
+      '--data',
+      directory,
+      '--batch-size',
+      '16',
+      '--steps',
+      '30',
+    ];
     const one = await train(t, 1, args);
     assert.match(
       one.output(),
@@ -101,7 +134,9 @@ describe('data of other formats', { concurrency: false }, () => {
 
   test('a run that diverges because of its data names the file and the sample, not the learning rate', async (t) => {
     const directory = await temporaryDirectory(t);
-    await writeFiles(directory, { 'data/x.npy': npy('<f4', [8, 2], new Float32Array(16).fill(NaN, 10, 11)) });
+    await writeFiles(directory, {
+      'data/x.npy': npy('<f4', [8, 2], new Float32Array(16).fill(NaN, 10, 11)),
+    });
     await writeFile(
       join(directory, 'recipe.mjs'),
       `export default {
@@ -111,9 +146,21 @@ describe('data of other formats', { concurrency: false }, () => {
         optimizers: { net: { kind: 'sgd', learningRate: 0.01 } },
       };`,
     );
-    const data = ['--recipe', join(directory, 'recipe.mjs'), '--data', join(directory, 'data'), '--steps', '1'];
-    const run = await startRun(t, { args: [...data, '--workers', '1', '--spawn', '--backend', 'wasm'] });
+    const data = [
+      '--recipe',
+      join(directory, 'recipe.mjs'),
+      '--data',
+      join(directory, 'data'),
+      '--steps',
+      '1',
+    ];
+    const run = await startRun(t, {
+      args: [...data, '--workers', '1', '--spawn', '--backend', 'wasm'],
+    });
     assert.equal((await within(run, 'its end', run.exited)).code, errorTable.diverged.exitCode);
-    assert.match(run.output(), /^coordinator: The loss of step 1, phase fit is NaN\. .*\/x\.npy, field 'x': sample 5 holds NaN\.$/m);
+    assert.match(
+      run.output(),
+      /^coordinator: The loss of step 1, phase fit is NaN\. .*\/x\.npy, field 'x': sample 5 holds NaN\.$/m,
+    );
   });
 });

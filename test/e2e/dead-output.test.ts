@@ -1,6 +1,7 @@
 /**
- * A terminal that closes, a pipe whose reader goes and a full disk cost a run its log lines and nothing else: no result, no exit code.
- * SIGHUP, which a closing terminal sends, ends nothing; the log continues in the run directory.
+ * A terminal that closes, a pipe whose reader goes and a full disk cost a run its log lines and
+ * nothing else: no result, no exit code. SIGHUP, which a closing terminal sends, ends nothing; the
+ * log continues in the run directory.
  */
 import assert from 'node:assert/strict';
 import { mkdir, readFile, symlink } from 'node:fs/promises';
@@ -39,7 +40,12 @@ const trains = [
 ];
 
 /** Runs a shell line in which "$@" is the coordinator with its flags. */
-function inShell(t: TestContext, line: string, directory: string, flags: readonly string[] = trains): Program {
+function inShell(
+  t: TestContext,
+  line: string,
+  directory: string,
+  flags: readonly string[] = trains,
+): Program {
   return launch(t, ['bash', '-c', line, 'bash', ...coordinator, ...flags, '--run-dir', directory]);
 }
 
@@ -47,10 +53,18 @@ async function runDirectory(t: TestContext): Promise<string> {
   return join(await temporaryDirectory(t), 'run');
 }
 
-const logOf = (directory: string): Promise<string> => readFile(join(directory, 'coordinator.log'), 'utf8');
+const logOf = (directory: string): Promise<string> =>
+  readFile(join(directory, 'coordinator.log'), 'utf8');
 
-/** Checks that the run was completed as if nothing had happened, and that its log is whole, from the first line to the last. */
-async function assertUndisturbed(t: TestContext, directory: string, { hasLog = true } = {}): Promise<void> {
+/**
+ * Checks that the run was completed as if nothing had happened, and that its log is whole, from the
+ * first line to the last.
+ */
+async function assertUndisturbed(
+  t: TestContext,
+  directory: string,
+  { hasLog = true } = {},
+): Promise<void> {
   const summary = JSON.parse(await readFile(join(directory, 'summary.json'), 'utf8')) as Summary;
   assert.deepEqual(summary.weightsSha256, (await undisturbed(t)).weightsSha256);
   const losses = (await readFile(join(directory, 'losses.jsonl'), 'utf8')).trimEnd().split('\n');
@@ -79,15 +93,26 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     'both outputs closed': '"$@" >&- 2>&-',
   };
   for (const [name, line] of Object.entries(lines)) {
-    test(`${name}: the run completes with the same bits`, { skip: !name.includes('full disk') && longOnly }, async (t) => {
-      const directory = await runDirectory(t);
-      const program = inShell(t, line, directory);
-      assert.deepEqual(await within(program, 'its end', program.exited), { code: 0, signal: null }, program.output());
-      await assertUndisturbed(t, directory);
-    });
+    test(
+      `${name}: the run completes with the same bits`,
+      { skip: !name.includes('full disk') && longOnly },
+      async (t) => {
+        const directory = await runDirectory(t);
+        const program = inShell(t, line, directory);
+        assert.deepEqual(
+          await within(program, 'its end', program.exited),
+          { code: 0, signal: null },
+          program.output(),
+        );
+        await assertUndisturbed(t, directory);
+      },
+    );
   }
 
-  /** Closes a coordinator's terminal while its progress line is shown, and resolves with its exit code. */
+  /**
+   * Closes a coordinator's terminal while its progress line is shown, and resolves with its exit
+   * code.
+   */
   async function onClosedTerminal(
     t: TestContext,
     directory: string,
@@ -95,15 +120,23 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     then?: () => Promise<void>,
   ): Promise<string> {
     const codeFile = join(await temporaryDirectory(t), 'code');
-    // `script` holds the terminal, which closes when `script` dies. Then the kernel sends SIGHUP to the shell, which passes it on, as
-    // shells do, and stays to report the exit code.
-    const words = [...coordinator, ...flags, '--run-dir', directory].map((word) => `'${word}'`).join(' ');
+    // `script` holds the terminal, which closes when `script` dies. Then the kernel sends SIGHUP to
+    // the shell, which passes it on, as shells do, and stays to report the exit code.
+    const words = [...coordinator, ...flags, '--run-dir', directory]
+      .map((word) => `'${word}'`)
+      .join(' ');
     const line = `trap 'kill -HUP $!' HUP; ${words} < /dev/tty & wait $!; wait $!; echo $? > '${codeFile}'`;
-    const terminal = launch(t, ['script', '--quiet', '--command', line, '/dev/null'], { SHELL: '/bin/bash', TERM: 'xterm' });
+    const terminal = launch(t, ['script', '--quiet', '--command', line, '/dev/null'], {
+      SHELL: '/bin/bash',
+      TERM: 'xterm',
+    });
     await eventually(terminal, 'a progress line', () => /\r.*\d+\/\d+ /.test(terminal.output()));
     terminal.child.kill('SIGKILL');
     await then?.();
-    return await until('an exit code', async () => (await readFile(codeFile, 'utf8').catch(() => '')).trim() || undefined);
+    return await until(
+      'an exit code',
+      async () => (await readFile(codeFile, 'utf8').catch(() => '')).trim() || undefined,
+    );
   }
 
   test('a terminal that closes: the run completes with the same bits', async (t) => {
@@ -116,15 +149,26 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
   test('a terminal that has closed: SIGTERM still checkpoints, and ends with its code', async (t) => {
     const directory = await runDirectory(t);
     const goesOn = trains.with(trains.indexOf(String(steps)), endless[1]!);
-    const events = async (): Promise<string> => readFile(join(directory, 'events.jsonl'), 'utf8').catch(() => '');
+    const events = async (): Promise<string> =>
+      readFile(join(directory, 'events.jsonl'), 'utf8').catch(() => '');
     const code = await onClosedTerminal(t, directory, goesOn, async () => {
-      await until('the loss of the terminal', async () => (await logOf(directory).catch(() => '')).includes('SIGHUP received'));
+      await until('the loss of the terminal', async () =>
+        (await logOf(directory).catch(() => '')).includes('SIGHUP received'),
+      );
       // Before the first step is done there is nothing to resume from.
-      await until('a step', async () => (await readFile(join(directory, 'losses.jsonl'), 'utf8').catch(() => '')).includes('\n'));
-      process.kill(Number(/"coordinator-started".*"pid":(\d+)/.exec(await events())![1]), 'SIGTERM');
+      await until('a step', async () =>
+        (await readFile(join(directory, 'losses.jsonl'), 'utf8').catch(() => '')).includes('\n'),
+      );
+      process.kill(
+        Number(/"coordinator-started".*"pid":(\d+)/.exec(await events())![1]),
+        'SIGTERM',
+      );
     });
     assert.equal(code, '21');
-    assert.match(await logOf(directory), /Stopped after step \d+: stopped by SIGTERM\. Resume with: /);
+    assert.match(
+      await logOf(directory),
+      /Stopped after step \d+: stopped by SIGTERM\. Resume with: /,
+    );
     assert.match(await events(), /"event":"checkpoint"/);
   });
 
@@ -137,7 +181,8 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
         const program = inShell(t, `exec ${before} "$@"`, directory);
         const run = { ...program, directory };
         const losses = async (): Promise<number> =>
-          (await readFile(join(directory, 'losses.jsonl'), 'utf8').catch(() => '')).split('\n').length;
+          (await readFile(join(directory, 'losses.jsonl'), 'utf8').catch(() => '')).split('\n')
+            .length;
         await eventually(run, 'a few steps', async () => (await losses()) > 3);
         const events = (await readFile(join(directory, 'events.jsonl'), 'utf8')).split('\n');
         const pids = events.flatMap((line) => /"worker-joined".*"pid":(\d+)/.exec(line)?.[1] ?? []);
@@ -145,7 +190,10 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
         for (const pid of [run.child.pid!, ...pids.map(Number)]) process.kill(pid, 'SIGHUP');
         assert.deepEqual(await within(run, 'its end', run.exited), { code: 0, signal: null });
         await assertUndisturbed(t, directory);
-        assert.doesNotMatch(await readFile(join(directory, 'events.jsonl'), 'utf8'), /"worker-left"/);
+        assert.doesNotMatch(
+          await readFile(join(directory, 'events.jsonl'), 'utf8'),
+          /"worker-left"/,
+        );
         for (const name of ['local-0', 'local-1']) {
           const log = await readFile(join(directory, 'workers', `${name}.log`), 'utf8');
           assert.match(log, /SIGHUP received/);
@@ -174,17 +222,34 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     await symlink('/dev/full', join(directory, 'coordinator.log'));
     await symlink('/dev/full', join(directory, 'workers', 'local-0.log'));
     const program = inShell(t, '"$@"', directory);
-    assert.deepEqual(await within(program, 'its end', program.exited), { code: 0, signal: null }, program.output());
+    assert.deepEqual(
+      await within(program, 'its end', program.exited),
+      { code: 0, signal: null },
+      program.output(),
+    );
     await assertUndisturbed(t, directory, { hasLog: false });
     assert.match(program.output(), /WARN The log of local-1 is lost: .*EISDIR/);
   });
 
   test('exit code and last sentence are those of the error, although nobody can read it', async (t) => {
     const directory = await runDirectory(t);
-    const flags = [...quick, '--join-timeout', '0.5', '--recipe', tinyRecipe, '--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
+    const flags = [
+      ...quick,
+      '--join-timeout',
+      '0.5',
+      '--recipe',
+      tinyRecipe,
+      '--bind',
+      'tcp://127.0.0.1:0',
+      '--metrics-port',
+      '0',
+    ];
     const alone = inShell(t, '"$@" > /dev/full 2>&1', directory, flags);
     assert.equal((await within(alone, 'its end', alone.exited)).code, 13);
-    assert.match(await logOf(directory), /^coordinator: Waited for 1 of 1 workers .* \(--join-timeout\)\.$/m);
+    assert.match(
+      await logOf(directory),
+      /^coordinator: Waited for 1 of 1 workers .* \(--join-timeout\)\.$/m,
+    );
 
     const worker = [
       process.execPath,
@@ -209,11 +274,23 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     await stepsDone(first, 3);
     first.child.kill('SIGTERM');
     await within(first, 'its end', first.exited);
-    const { code } = await refusal(t, 'coordinator', ['--resume', '--run-dir', directory, '--batch-size', '32', '--metrics-port', '0']);
+    const { code } = await refusal(t, 'coordinator', [
+      '--resume',
+      '--run-dir',
+      directory,
+      '--batch-size',
+      '32',
+      '--metrics-port',
+      '0',
+    ]);
     assert.equal(code, 9);
     const second = await startRun(t, { directory, args: ['--resume', '--spawn'] });
     await second.endpoint();
-    await eventually(second, 'workers', async () => (await workerPid(second, 'local-1')) !== undefined);
+    await eventually(
+      second,
+      'workers',
+      async () => (await workerPid(second, 'local-1')) !== undefined,
+    );
     second.child.kill('SIGTERM');
     await within(second, 'its end', second.exited);
     const log = await logOf(directory);

@@ -1,11 +1,17 @@
-/** Runs without `--recipe`: their size on each kind of device, and the commands that were written when `gan` was the default. */
+/**
+ * Runs without `--recipe`: their size on each kind of device, and the commands that were written
+ * when `gan` was the default.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import type { DeviceKind } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
-import { type Base, resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
+import {
+  type Base,
+  resolveOptions,
+} from '../../packages/coordinator/src/options/resolve-options.ts';
 import { configOf } from '../../packages/coordinator/src/setup/config-file.ts';
 import { prepare, release } from '../../packages/coordinator/src/setup/prepare.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
@@ -17,9 +23,14 @@ async function plan(args: string[], devices: DeviceKind, base?: Base) {
   const options = resolveOptions(await parseCommandLine(args), base);
   const prepared = await prepare(options, undefined, () => {}, { devices });
   await release(prepared);
-  const file = JSON.parse(JSON.stringify(configOf(options, prepared, { runId: 'run', initialSha256: undefined }))) as Base['file'];
+  const file = JSON.parse(
+    JSON.stringify(configOf(options, prepared, { runId: 'run', initialSha256: undefined })),
+  ) as Base['file'];
   const { recipe, batchSize } = prepared.run;
-  return { size: { recipe: recipe.name, batchSize, ...recipe.given!.settings }, config: { path: 'config.json', file } };
+  return {
+    size: { recipe: recipe.name, batchSize, ...recipe.given!.settings },
+    config: { path: 'config.json', file },
+  };
 }
 
 const small = { recipe: 'conv-gan', batchSize: 128, width: 16, depth: 0 };
@@ -35,18 +46,25 @@ test('GPUs get the larger size, as far as no flag says otherwise', async () => {
 test('--config repeats that size anywhere, and a supervisor can resume it with the first command', async () => {
   const { size, config } = await plan(['--set', 'width=8'], 'gpu');
   assert.deepEqual((await plan([], 'cpu', config)).size, size);
-  const resumed = async (setting: string) => resolveOptions(await parseCommandLine(['--resume', '--set', setting]), config).set;
+  const resumed = async (setting: string) =>
+    resolveOptions(await parseCommandLine(['--resume', '--set', setting]), config).set;
   assert.deepEqual(await resumed('width=8'), ['depth=1', 'width=8']);
   await assert.rejects(resumed('width=9'), /--set cannot change/);
 });
 
 const train = (t: TestContext, ...args: string[]): Promise<Finished> =>
-  trainHere(t, { args: [...args, '--steps', '1', '--batch-size', '8', '--shards', '2'], inherits: true });
+  trainHere(t, {
+    args: [...args, '--steps', '1', '--batch-size', '8', '--shards', '2'],
+    inherits: true,
+  });
 
 test('weights of either default go on with their own recipe, from a run or from an exported network', async (t) => {
   for (const recipe of ['gan', 'conv-gan']) {
     const { directory } = await train(t, '--recipe', recipe);
-    for (const source of [directory, `generator=${join(directory, 'model/generator/model.json')}`]) {
+    for (const source of [
+      directory,
+      `generator=${join(directory, 'model/generator/model.json')}`,
+    ]) {
       const next = await train(t, '--init-from', source);
       assert.equal((await next.summary()).recipe, recipe, source);
     }

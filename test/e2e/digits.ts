@@ -1,4 +1,7 @@
-/** Judges the digits of an exported generator: by a small classifier that is trained here on real MNIST, and by their stray pixels. */
+/**
+ * Judges the digits of an exported generator: by a small classifier that is trained here on real
+ * MNIST, and by their stray pixels.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -23,7 +26,10 @@ export async function scoreDigits(directory: string, recipe: Recipe): Promise<Di
   const { tf } = await loadWasm();
   const images = await generate(tf, directory, recipe);
   const counts = await countSure(await trainClassifier(tf), images);
-  return { sureShares: counts.map((count) => count / samples), speckles: countSpeckles(await images.array()) / samples };
+  return {
+    sureShares: counts.map((count) => count / samples),
+    speckles: countSpeckles(await images.array()) / samples,
+  };
 }
 
 /** `images`: rows of pixels in [-1, 1]. */
@@ -44,10 +50,14 @@ async function generate(tf: Tf, directory: string, { inputs, real }: Recipe): Pr
     weightsManifest: { paths: string[]; weights: never[] }[];
   };
   const { modelTopology, weightsManifest } = description;
-  const files = await Promise.all(weightsManifest.flatMap(({ paths }) => paths.map((path) => readFile(join(directory, path)))));
+  const files = await Promise.all(
+    weightsManifest.flatMap(({ paths }) => paths.map((path) => readFile(join(directory, path)))),
+  );
   const weightSpecs = weightsManifest.flatMap(({ weights }) => weights);
   const weightData = new Uint8Array(Buffer.concat(files)).buffer;
-  const generator = await tf.loadLayersModel(tf.io.fromMemory({ modelTopology, weightSpecs, weightData }));
+  const generator = await tf.loadLayersModel(
+    tf.io.fromMemory({ modelTopology, weightSpecs, weightData }),
+  );
   const spec = inputs['z']!;
   const z = inputRows(spec, 640, streams.samples, 0, 0, samples);
   const pictures = generator.predict(tf.tensor2d(z, [samples, spec.shape[0]!])) as Tensor2D;
@@ -59,7 +69,10 @@ async function generate(tf: Tf, directory: string, { inputs, real }: Recipe): Pr
     .sub(1);
 }
 
-/** Trains a classifier of digits, with one hidden layer and one pass over MNIST, and checks on held-out images that it can be trusted. */
+/**
+ * Trains a classifier of digits, with one hidden layer and one pass over MNIST, and checks on
+ * held-out images that it can be trusted.
+ */
 async function trainClassifier(tf: Tf): Promise<Model> {
   const dataset = await openIdx('train');
   const { count } = dataset;
@@ -71,18 +84,30 @@ async function trainClassifier(tf: Tf): Promise<Model> {
   dataset.read('label', all, labels);
   const held = 2000;
   const scaled = Float32Array.from(images, (pixel) => pixel / 127.5 - 1);
-  const rows = (from: number, to: number): Tensor2D => tf.tensor2d(scaled.subarray(from * pixels, to * pixels), [to - from, pixels]);
+  const rows = (from: number, to: number): Tensor2D =>
+    tf.tensor2d(scaled.subarray(from * pixels, to * pixels), [to - from, pixels]);
   const model = tf.sequential({
     layers: [
-      tf.layers.dense({ inputShape: [pixels], units: 64, activation: 'relu', kernelInitializer: tf.initializers.heNormal({ seed: 1 }) }),
-      tf.layers.dense({ units: 10, activation: 'softmax', kernelInitializer: tf.initializers.glorotNormal({ seed: 2 }) }),
+      tf.layers.dense({
+        inputShape: [pixels],
+        units: 64,
+        activation: 'relu',
+        kernelInitializer: tf.initializers.heNormal({ seed: 1 }),
+      }),
+      tf.layers.dense({
+        units: 10,
+        activation: 'softmax',
+        kernelInitializer: tf.initializers.glorotNormal({ seed: 2 }),
+      }),
     ],
   });
   model.compile({ optimizer: tf.train.adam(3e-3), loss: 'sparseCategoricalCrossentropy' });
   const x = rows(0, count - held);
   const y = tf.tensor1d(Float32Array.from(labels.subarray(0, count - held)));
   await model.fit(x, y, { epochs: 1, batchSize: 128, shuffle: false, verbose: 0 });
-  const guesses = [...(await (model.predict(rows(count - held, count)) as Tensor2D).argMax(1).data())];
+  const guesses = [
+    ...(await (model.predict(rows(count - held, count)) as Tensor2D).argMax(1).data()),
+  ];
   const right = guesses.filter((guess, index) => guess === labels[count - held + index]).length;
   assert.ok(right / held > 0.93, `the classifier itself is right on ${right} of ${held}`);
   return model;

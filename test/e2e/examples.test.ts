@@ -1,4 +1,7 @@
-/** The examples on data that they make themselves: a few steps, on wasm, with the same bits for one and for two workers. */
+/**
+ * The examples on data that they make themselves: a few steps, on wasm, with the same bits for one
+ * and for two workers.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -13,7 +16,9 @@ for (const [recipe, data, says] of [
     const example = (name: string): string => join(root, 'examples', name);
     const common = ['--recipe', example(recipe), '--data', example(data)];
     const train = (workers: string): Promise<Finished> =>
-      trainHere(t, { args: [...common, '--workers', workers, '--batch-size', '8', '--steps', '3'] });
+      trainHere(t, {
+        args: [...common, '--workers', workers, '--batch-size', '8', '--steps', '3'],
+      });
     const [one, two] = [await train('1'), await train('2')];
     const [alone, together] = [await one.completed(), await two.completed()];
     assert.match(one.output(), says);

@@ -1,4 +1,7 @@
-/** Exit codes that only a run under way, or a wait for one, can produce. With `bad-input.test.ts` and `faults.test.ts`, every code of the error table. */
+/**
+ * Exit codes that only a run under way, or a wait for one, can produce. With `bad-input.test.ts`
+ * and `faults.test.ts`, every code of the error table.
+ */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
@@ -21,7 +24,9 @@ const cases: Readonly<
 > = {
   'workers-missing': {
     'no worker joined': async (t) => ({
-      program: await startRun(t, { args: [...quick, '--workers', '2', '--join-timeout', '0.5', '--steps', '3'] }),
+      program: await startRun(t, {
+        args: [...quick, '--workers', '2', '--join-timeout', '0.5', '--steps', '3'],
+      }),
       says: /^coordinator: Waited for 2 of 2 workers \(ready: none\) for 1 s \(--join-timeout\)\.$/m,
     }),
   },
@@ -34,16 +39,34 @@ const cases: Readonly<
         says: /^worker: .*generator.*two parameters named 'generator_hidden/m,
       };
     },
-    'which ends the coordinator that spawned them, with their own code and sentence': async (t) => ({
+    'which ends the coordinator that spawned them, with their own code and sentence': async (
+      t,
+    ) => ({
       program: await startRun(t, {
-        args: [...quick, '--workers', '2', '--spawn', '--backend', 'wasm', '--recipe', await twinsRecipe(t)],
+        args: [
+          ...quick,
+          '--workers',
+          '2',
+          '--spawn',
+          '--backend',
+          'wasm',
+          '--recipe',
+          await twinsRecipe(t),
+        ],
       }),
       says: /^coordinator: Recipe 'tiny-gan', network 'generator'.*two parameters named 'generator_hidden/m,
     }),
   },
   'coordinator-unreachable': {
     'no coordinator within --reconnect-timeout': async (t) => ({
-      program: start(t, 'worker', ['--connect', 'ipc:///nowhere/lockstep.sock', '--backend', 'wasm', '--reconnect-timeout', '1']),
+      program: start(t, 'worker', [
+        '--connect',
+        'ipc:///nowhere/lockstep.sock',
+        '--backend',
+        'wasm',
+        '--reconnect-timeout',
+        '1',
+      ]),
       says: /^worker: No coordinator answered at ipc:\/\/\/nowhere\/lockstep\.sock within 1 s \(--reconnect-timeout\)\. Start one, or check --connect\.$/m,
     }),
   },
@@ -68,7 +91,9 @@ const cases: Readonly<
   'numerics-mismatch': {
     'a loss with randomness of its own': async (t) => {
       const loss = 'clip(tf, tf.neg(networks.discriminator(networks.generator(z))))';
-      const recipe = await recipeFile(t, (tiny) => replaced(tiny, `loss: ${loss}`, `loss: tf.mul(tf.randomUniform([]), ${loss})`));
+      const recipe = await recipeFile(t, (tiny) =>
+        replaced(tiny, `loss: ${loss}`, `loss: tf.mul(tf.randomUniform([]), ${loss})`),
+      );
       const run = await startRun(t, { args: [...quick, '--recipe', recipe] });
       return {
         program: await startWorker(t, run, ['--recipe', recipe]),
@@ -78,11 +103,16 @@ const cases: Readonly<
   },
   stopped: {
     'a coordinator that is preempted': async (t) => {
-      const run = await startRun(t, { args: [...quick, '--workers', '1', '--spawn', '--backend', 'wasm', ...endless] });
+      const run = await startRun(t, {
+        args: [...quick, '--workers', '1', '--spawn', '--backend', 'wasm', ...endless],
+      });
       await stepsDone(run, 3);
       run.child.kill('SIGUSR2');
       run.child.kill('SIGTERM');
-      return { program: run, says: /Stopped after step \d+: stopped by SIG(USR2|TERM)\. Resume with: .*--resume/ };
+      return {
+        program: run,
+        says: /Stopped after step \d+: stopped by SIG(USR2|TERM)\. Resume with: .*--resume/,
+      };
     },
     'a worker that is preempted': async (t) => {
       const run = await startRun(t, { args: [...quick, ...endless] });
@@ -97,7 +127,8 @@ const cases: Readonly<
       // What `generate` computes is checked twice before a worker joins.
       const breakdown =
         "if ((calls += 1) > 2) throw Object.assign(new Error('the device is gone'), { name: 'RuntimeError' }); return networks.generator(z);";
-      const change = (tiny: string): string => replaced(tiny, '=> networks.generator(z),\n', `=> { ${breakdown} },\n`);
+      const change = (tiny: string): string =>
+        replaced(tiny, '=> networks.generator(z),\n', `=> { ${breakdown} },\n`);
       const recipe = await recipeFile(t, (tiny) => `let calls = 0;\n${change(tiny)}`);
       const run = await startRun(t, { args: [...quick, '--recipe', recipe, '--grid-every', '1'] });
       return {
@@ -108,7 +139,10 @@ const cases: Readonly<
   },
 };
 
-for (const [code, byName] of Object.entries(cases) as [keyof typeof cases, (typeof cases)[keyof typeof cases]][]) {
+for (const [code, byName] of Object.entries(cases) as [
+  keyof typeof cases,
+  (typeof cases)[keyof typeof cases],
+][]) {
   describe(`${code} (exit code ${errorTable[code].exitCode})`, { concurrency: 2 }, () => {
     for (const [name, begin] of Object.entries(byName)) {
       test(name, async (t) => {
@@ -122,7 +156,10 @@ for (const [code, byName] of Object.entries(cases) as [keyof typeof cases, (type
   });
 }
 
-/** Writes a recipe with two layers of one name, which only a worker can find, since it builds the networks. */
+/**
+ * Writes a recipe with two layers of one name, which only a worker can find, since it builds the
+ * networks.
+ */
 function twinsRecipe(t: TestContext): Promise<string> {
   return recipeFile(t, (tiny) =>
     replaced(
@@ -139,7 +176,8 @@ async function coordinatorOfVersion(t: TestContext, version: number): Promise<st
   t.after(() => router.close());
   await router.bind('tcp://127.0.0.1:*');
   void (async () => {
-    for await (const [peer] of router) await router.send([peer!, new Packr({ useRecords: false }).pack([version, {}])]);
+    for await (const [peer] of router)
+      await router.send([peer!, new Packr({ useRecords: false }).pack([version, {}])]);
   })();
   return router.lastEndpoint!;
 }

@@ -16,11 +16,19 @@ export const lateCodes = [
 ] as const satisfies readonly ErrorCode[];
 
 /**
- * Exit codes of faults that disturb a run; they are tested together with what becomes of that run in `faults.test.ts` and `audit.test.ts`.
+ * Exit codes of faults that disturb a run; they are tested together with what becomes of that run
+ * in `faults.test.ts` and `audit.test.ts`.
  */
-export const faultCodes = ['refused', 'diverged', 'audit-failed'] as const satisfies readonly (typeof lateCodes)[number][];
+export const faultCodes = [
+  'refused',
+  'diverged',
+  'audit-failed',
+] as const satisfies readonly (typeof lateCodes)[number][];
 
-/** A recipe that grows by four orders of magnitude per step: its loss overflows float32 after a few steps. */
+/**
+ * A recipe that grows by four orders of magnitude per step: its loss overflows float32 after a few
+ * steps.
+ */
 export const runaway = `export default {
   name: 'runaway', batchSize: 4, epochs: 1, real: { shape: [784], range: [-1, 1] },
   inputs: { z: { shape: [1], distribution: 'uniform' } },

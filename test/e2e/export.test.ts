@@ -1,4 +1,7 @@
-/** `coordinator export`: what it writes, and what it refuses. The page itself: test/browser/drawing-page.test.ts. */
+/**
+ * `coordinator export`: what it writes, and what it refuses. The page itself:
+ * test/browser/drawing-page.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -11,9 +14,14 @@ import { pythonPrograms } from './python.ts';
 import { recipeFile } from './scenarios.ts';
 import { mountSmallDisk } from './small-disk.ts';
 
-const training = '--steps 4 --batch-size 16 --keep 9 --checkpoint-every 2 --grid-every 0'.split(' ');
+const training = '--steps 4 --batch-size 16 --keep 9 --checkpoint-every 2 --grid-every 0'.split(
+  ' ',
+);
 
-async function exported(t: TestContext, ...args: string[]): Promise<{ code: number | null; output: string }> {
+async function exported(
+  t: TestContext,
+  ...args: string[]
+): Promise<{ code: number | null; output: string }> {
   const program = start(t, 'coordinator', ['export', ...args]);
   const { code } = await program.exited;
   return { code, output: program.output() };
@@ -30,28 +38,52 @@ describe('coordinator export', { concurrency: 1 }, () => {
     assert.doesNotMatch(done.output, /tfjs-node/);
     assert.deepEqual(
       (await readdir(to)).toSorted(),
-      'authoring.js export.json icon.svg index.html model page.css page.js recipe.js tfjs-backend-wasm-simd.wasm'.split(' '),
+      'authoring.js export.json icon.svg index.html model page.css page.js recipe.js tfjs-backend-wasm-simd.wasm'.split(
+        ' ',
+      ),
     );
     for (const name of ['generator', 'discriminator']) {
-      const file = (of: string): Promise<Buffer> => readFile(join(of, 'model', name, 'weights.bin'));
+      const file = (of: string): Promise<Buffer> =>
+        readFile(join(of, 'model', name, 'weights.bin'));
       assert.deepEqual(await file(to), await file(run.directory));
     }
     const earlier = join(place, 'earlier');
-    assert.equal((await exported(t, '--run-dir', run.directory, '--step', '2', '--to', earlier)).code, 0);
-    assert.equal((JSON.parse(await readFile(join(earlier, 'export.json'), 'utf8')) as { step: number }).step, 2);
+    assert.equal(
+      (await exported(t, '--run-dir', run.directory, '--step', '2', '--to', earlier)).code,
+      0,
+    );
+    assert.equal(
+      (JSON.parse(await readFile(join(earlier, 'export.json'), 'utf8')) as { step: number }).step,
+      2,
+    );
 
     for (const [args, code, sentence] of [
       [['--run-dir', run.directory], 2, /needs a directory that is new or empty: add --to DIR\./],
-      [['--run-dir', run.directory, '--to', to], 2, /is not empty \(authoring\.js\): give --to a directory that is new or empty\./],
-      [['--run-dir', run.directory, '--step', '3', '--to', join(place, 'x')], 9, /There is no checkpoint of step 3/],
-      [['--run-dir', join(place, 'nowhere'), '--to', join(place, 'x')], 2, /holds no run: give the directory of one with --run-dir/],
+      [
+        ['--run-dir', run.directory, '--to', to],
+        2,
+        /is not empty \(authoring\.js\): give --to a directory that is new or empty\./,
+      ],
+      [
+        ['--run-dir', run.directory, '--step', '3', '--to', join(place, 'x')],
+        9,
+        /There is no checkpoint of step 3/,
+      ],
+      [
+        ['--run-dir', join(place, 'nowhere'), '--to', join(place, 'x')],
+        2,
+        /holds no run: give the directory of one with --run-dir/,
+      ],
     ] as const) {
       const refused = await exported(t, ...args);
       assert.equal(refused.code, code, refused.output);
       assert.match(refused.output, sentence);
     }
     await writeFile(join(place, 'file'), '');
-    assert.match((await exported(t, '--run-dir', run.directory, '--to', join(place, 'file'))).output, /a file where a directory is needed/);
+    assert.match(
+      (await exported(t, '--run-dir', run.directory, '--to', join(place, 'file'))).output,
+      /a file where a directory is needed/,
+    );
     await rm(join(run.directory, 'checkpoints'), { recursive: true });
     await mkdir(join(run.directory, 'checkpoints'));
     const none = await exported(t, '--run-dir', run.directory, '--to', join(place, 'x'));
@@ -73,14 +105,19 @@ describe('coordinator export', { concurrency: 1 }, () => {
     await rm(filler);
     const done = await exported(t, '--run-dir', run.directory, '--to', to);
     assert.equal(done.code, 0, done.output);
-    assert.ok(done.output.includes(`Model: ${join(to, 'model/generator/model.json')}`), done.output);
+    assert.ok(
+      done.output.includes(`Model: ${join(to, 'model/generator/model.json')}`),
+      done.output,
+    );
   });
 
   test('Python reads the weights by name, with the program of the manual', async (t) => {
     const programs = await pythonPrograms(t, 'numpy');
     if (programs === undefined) return;
     const run = await trainHere(t, { args: training });
-    const program = /```python\n(.*?)```/s.exec(await readFile(join(root, 'docs/guides/using-a-model.md'), 'utf8'))![1]!;
+    const program = /```python\n(.*?)```/s.exec(
+      await readFile(join(root, 'docs/guides/using-a-model.md'), 'utf8'),
+    )![1]!;
     const folder = join(run.directory, 'model/discriminator');
     const { stdout } = await promisify(execFile)(join(programs, 'python'), ['-c', program, folder]);
     const { weightsManifest } = JSON.parse(await readFile(join(folder, 'model.json'), 'utf8')) as {

@@ -1,4 +1,7 @@
-/** `auto` on machines with an NVIDIA driver, which a stand-in for nvidia-smi imitates: what runs, and what is logged. */
+/**
+ * `auto` on machines with an NVIDIA driver, which a stand-in for nvidia-smi imitates: what runs,
+ * and what is logged.
+ */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { gpus, library, machine } from './gpu-machine.ts';
@@ -23,7 +26,10 @@ describe('auto on a machine with an NVIDIA driver', { concurrency: 2 }, () => {
     const run = await spawnAuto(t, await machine(t, gpus(1)));
     await run.completed();
     const [line, ...others] = linesOf(run, 'WARN');
-    assert.match(line ?? '', /Workers run on the CPU: there is 1 GPU for 2 workers \(--workers 1 would use it\)\. Backend cuda: /);
+    assert.match(
+      line ?? '',
+      /Workers run on the CPU: there is 1 GPU for 2 workers \(--workers 1 would use it\)\. Backend cuda: /,
+    );
     assert.deepEqual([others, linesOf(run, 'INFO')], [[], []]);
     const backends = (await eventsNamed(run, 'worker-joined')).map((event) => event['backend']);
     assert.deepEqual(new Set(backends), new Set(['wasm']));
@@ -33,7 +39,10 @@ describe('auto on a machine with an NVIDIA driver', { concurrency: 2 }, () => {
     const run = await spawnAuto(t, await machine(t, gpus(2)));
     await run.completed();
     const [line, ...others] = linesOf(run, 'WARN');
-    assert.match(line ?? '', /Workers run on the CPU: Backend cuda: @tensorflow\/tfjs-node-gpu .*npx --no -- lockstep-native --cuda/);
+    assert.match(
+      line ?? '',
+      /Workers run on the CPU: Backend cuda: @tensorflow\/tfjs-node-gpu .*npx --no -- lockstep-native --cuda/,
+    );
     assert.deepEqual(others, []);
   });
 
@@ -41,19 +50,42 @@ describe('auto on a machine with an NVIDIA driver', { concurrency: 2 }, () => {
     const run = await spawnAuto(t, await machine(t, hangs));
     await run.completed();
     const [line, ...others] = linesOf(run, 'WARN');
-    assert.match(line ?? '', /Workers run on the CPU: nvidia-smi did not answer within 10 seconds\./);
+    assert.match(
+      line ?? '',
+      /Workers run on the CPU: nvidia-smi did not answer within 10 seconds\./,
+    );
     assert.deepEqual([others, linesOf(run, 'INFO')], [[], []]);
   });
 
   test('a worker started by hand warns of it too', async (t) => {
-    const worker = start(t, 'worker', ['--connect', 'ipc:///nowhere/lockstep.sock'], await machine(t, hangs));
-    await eventually(worker, 'its backend', () => / WARN Backend cuda was skipped: nvidia-smi did not answer within/.test(worker.output()));
+    const worker = start(
+      t,
+      'worker',
+      ['--connect', 'ipc:///nowhere/lockstep.sock'],
+      await machine(t, hangs),
+    );
+    await eventually(worker, 'its backend', () =>
+      / WARN Backend cuda was skipped: nvidia-smi did not answer within/.test(worker.output()),
+    );
   });
 });
 
 test('eight GPUs: --spawn alone starts a worker for each, and the batch has work for all of them', async (t) => {
-  const args = ['--spawn', '--batch-size', '1024', '--steps', '2', '--grid-every', '0', '--execution', 'eager'];
-  const run = await startRun(t, { args, environment: { ...(await machine(t, gpus(8))), ...library } });
+  const args = [
+    '--spawn',
+    '--batch-size',
+    '1024',
+    '--steps',
+    '2',
+    '--grid-every',
+    '0',
+    '--execution',
+    'eager',
+  ];
+  const run = await startRun(t, {
+    args,
+    environment: { ...(await machine(t, gpus(8))), ...library },
+  });
   await run.completed();
   const joined = await eventsNamed(run, 'worker-joined');
   assert.deepEqual(new Set(joined.map(({ backend }) => backend)), new Set(['cuda']));
@@ -69,15 +101,29 @@ test('eight GPUs: --spawn alone starts a worker for each, and the batch has work
 });
 
 test('a worker takes all GPUs of its host with --processes 0', async (t) => {
-  const run = await startRun(t, { args: [...quick, '--workers', '1', '--steps', '2', '--execution', 'eager'] });
-  const args = ['--connect', await run.endpoint(), '--backend', 'cuda', '--processes', '0', '--recipe', tinyRecipe];
+  const run = await startRun(t, {
+    args: [...quick, '--workers', '1', '--steps', '2', '--execution', 'eager'],
+  });
+  const args = [
+    '--connect',
+    await run.endpoint(),
+    '--backend',
+    'cuda',
+    '--processes',
+    '0',
+    '--recipe',
+    tinyRecipe,
+  ];
   start(t, 'worker', args, { ...(await machine(t, gpus(3))), ...library });
   await run.completed();
   assert.match(String((await eventsNamed(run, 'worker-joined'))[0]!['device']), /^3 x Fake GPU/);
 });
 
 test('doctor has every backend train, on each of two GPUs, and says that these compute the same bits', async (t) => {
-  const doctor = start(t, 'coordinator', ['doctor', '--json'], { ...(await machine(t, gpus(2))), ...library });
+  const doctor = start(t, 'coordinator', ['doctor', '--json'], {
+    ...(await machine(t, gpus(2))),
+    ...library,
+  });
   // It trains with every backend, one after the other.
   const { code } = await within(doctor, 'its end', doctor.exited, 600_000);
   assert.equal(code, 0, doctor.output());
@@ -99,7 +145,15 @@ test('a coordinator beside a GPU gives a worker on a CPU the defaults of CPUs, a
   const args = ['--recipe', 'gan', '--steps', '1', '--grid-every', '0'];
   const run = await startRun(t, { args, environment: await machine(t, gpus(1)) });
   start(t, 'worker', ['--backend', 'wasm', '--connect', await run.endpoint()]);
-  const elsewhere = await startRun(t, { args: [...args, '--spawn', '--backend', 'wasm', '--workers', '1'] });
-  assert.deepEqual((await run.completed()).weightsSha256, (await elsewhere.completed()).weightsSha256);
-  assert.match(run.output(), /batch 1024 in 4 shards[^]*so the run takes the defaults for CPUs\.\n.*batch 256 in 4 shards/);
+  const elsewhere = await startRun(t, {
+    args: [...args, '--spawn', '--backend', 'wasm', '--workers', '1'],
+  });
+  assert.deepEqual(
+    (await run.completed()).weightsSha256,
+    (await elsewhere.completed()).weightsSha256,
+  );
+  assert.match(
+    run.output(),
+    /batch 1024 in 4 shards[^]*so the run takes the defaults for CPUs\.\n.*batch 256 in 4 shards/,
+  );
 });

@@ -1,7 +1,9 @@
 /**
- * Real coordinators and workers for end-to-end tests: started on free ports in a temporary place, watched, and always cleaned up.
+ * Real coordinators and workers for end-to-end tests: started on free ports in a temporary place,
+ * watched, and always cleaned up.
  *
- * Waits are for conditions, never for times. When a test fails, the commands and the last lines of every process are printed.
+ * Waits are for conditions, never for times. When a test fails, the commands and the last lines of
+ * every process are printed.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -13,18 +15,30 @@ import { fileURLToPath } from 'node:url';
 
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 export const tinyRecipe = join(root, 'test/fixtures/tiny-gan.mjs');
-/** Environment variable with a number of milliseconds by which each loss of the tiny recipe takes longer. */
+/**
+ * Environment variable with a number of milliseconds by which each loss of the tiny recipe takes
+ * longer.
+ */
 export const pauseVariable = 'TEST_LOSS_PAUSE_MS';
-/** Environment variable that makes a process hang in this call of the tiny recipe's losses: its code, not its connection. */
+/**
+ * Environment variable that makes a process hang in this call of the tiny recipe's losses: its
+ * code, not its connection.
+ */
 export const hangVariable = 'TEST_HANG_AT_CALL';
-/** Flags of a run that only has to go on while something else happens. It pauses, to leave the cores to others. */
+/**
+ * Flags of a run that only has to go on while something else happens. It pauses, to leave the cores
+ * to others.
+ */
 export const endless = ['--steps', '100000'];
 /** Paths of the programs that `npx coordinator` and `npx worker` run. */
 export const bins = {
   coordinator: join(root, 'packages/coordinator/bin/coordinator.js'),
   worker: join(root, 'packages/worker/bin/worker.js'),
 };
-/** Why tests that stop or suspend a process are skipped, for their `skip` option; false but on Windows. */
+/**
+ * Why tests that stop or suspend a process are skipped, for their `skip` option; false but on
+ * Windows.
+ */
 export const needsSignals = process.platform === 'win32' && 'needs signals';
 /** Longest time for any wait: generous, since the machine may be busy. */
 const defaultPatienceMs = 90_000;
@@ -68,7 +82,10 @@ export interface Finished extends RunFiles {
   readonly directory: string;
   /** What the coordinator printed so far. */
   output(): string;
-  /** Waits until the run has ended with exit code 0, and returns its summary. Fails with the output at any other code. */
+  /**
+   * Waits until the run has ended with exit code 0, and returns its summary. Fails with the output
+   * at any other code.
+   */
   completed(): Promise<Summary>;
 }
 
@@ -78,7 +95,10 @@ export interface Run extends Program, Finished {
   metricsUrl(): Promise<string>;
 }
 
-/** Starts a coordinator or a worker. It is killed after the test, and its output printed if the test failed. */
+/**
+ * Starts a coordinator or a worker. It is killed after the test, and its output printed if the test
+ * failed.
+ */
 export function start(
   t: TestContext,
   program: keyof typeof bins,
@@ -97,15 +117,23 @@ export function launch(
   cwd: string = root,
 ): Program {
   const command = [basename(file), ...args].join(' ');
-  const child = spawn(file, args, { cwd, env: { ...process.env, ...environment }, stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(file, args, {
+    cwd,
+    env: { ...process.env, ...environment },
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   let output = '';
-  for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (text: string) => (output += text));
-  const exited = new Promise<Exit>((resolve) => child.once('close', (code, signal) => resolve({ code, signal })));
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding('utf8').on('data', (text: string) => (output += text));
+  const exited = new Promise<Exit>((resolve) =>
+    child.once('close', (code, signal) => resolve({ code, signal })),
+  );
   afterwards(t, async () => {
     child.kill('SIGKILL');
     await exited;
     // `passed` is newer than the types of Node 20, not than Node 20.
-    if ((t as { passed?: boolean }).passed === false) console.error(`--- ${command}\n${output.split('\n').slice(-50).join('\n')}`);
+    if ((t as { passed?: boolean }).passed === false)
+      console.error(`--- ${command}\n${output.split('\n').slice(-50).join('\n')}`);
   });
   return { command, child, output: () => output, exited };
 }
@@ -120,8 +148,9 @@ export async function temporaryDirectory(t: TestContext): Promise<string> {
 const cleanUps = new WeakMap<TestContext, (() => Promise<void>)[]>();
 
 /**
- * Registers a function that cleans up after the test. The last one runs first: a program ends before its directory goes. node:test begins
- * with the first, and leaves out the others if one fails: a program that lives on keeps its test file from ending.
+ * Registers a function that cleans up after the test. The last one runs first: a program ends
+ * before its directory goes. node:test begins with the first, and leaves out the others if one
+ * fails: a program that lives on keeps its test file from ending.
  */
 export function afterwards(t: TestContext, cleanUp: () => Promise<void>): void {
   const earlier = cleanUps.get(t);
@@ -146,10 +175,23 @@ export interface RunArguments {
 
 /** Starts a coordinator, with the tiny recipe unless `args` name another. */
 export async function startRun(t: TestContext, options: RunArguments): Promise<Run> {
-  const { args, directory, bind = 'tcp://127.0.0.1:0', patienceMs = defaultPatienceMs, environment, enter = [] } = options;
+  const {
+    args,
+    directory,
+    bind = 'tcp://127.0.0.1:0',
+    patienceMs = defaultPatienceMs,
+    environment,
+    enter = [],
+  } = options;
   const runDirectory = directory ?? join(await temporaryDirectory(t), 'run');
   const places = ['--run-dir', runDirectory, '--bind', bind, '--metrics-port', '0'];
-  const command = [...enter, process.execPath, bins.coordinator, ...withRecipe(args), ...places] as [string, ...string[]];
+  const command = [
+    ...enter,
+    process.execPath,
+    bins.coordinator,
+    ...withRecipe(args),
+    ...places,
+  ] as [string, ...string[]];
   const program = launch(t, command, { ...paceOf(command.join(' ')), ...environment });
   const matched = async (pattern: RegExp): Promise<string> =>
     (await eventually(program, `output like ${pattern}`, () => pattern.exec(program.output())))[1]!;
@@ -161,7 +203,12 @@ export async function startRun(t: TestContext, options: RunArguments): Promise<R
     endpoint: () => matched(/Listening at (\S+)\./),
     metricsUrl: () => matched(/Metrics at (\S+)\/metrics/),
     completed: async () => {
-      const { code, signal } = await within(program, 'the end of the run', program.exited, patienceMs);
+      const { code, signal } = await within(
+        program,
+        'the end of the run',
+        program.exited,
+        patienceMs,
+      );
       assert.equal(code, 0, `exit ${code ?? signal} of: ${program.command}\n${lastLines(program)}`);
       return files.summary();
     },
@@ -174,27 +221,42 @@ function paceOf(command: string): NodeJS.ProcessEnv {
 
 /** Adds the tiny recipe to a coordinator's flags, where nothing else says what to train. */
 export function withRecipe(args: readonly string[]): readonly string[] {
-  return ['--recipe', '--resume', '--config'].some((flag) => args.includes(flag)) ? args : [...args, '--recipe', tinyRecipe];
+  return ['--recipe', '--resume', '--config'].some((flag) => args.includes(flag))
+    ? args
+    : [...args, '--recipe', tinyRecipe];
 }
 
 export function filesOf(runDirectory: string): RunFiles {
-  const lines = async (name: string): Promise<Line[]> => parseLines(await readFile(join(runDirectory, name), 'utf8').catch(() => ''));
+  const lines = async (name: string): Promise<Line[]> =>
+    parseLines(await readFile(join(runDirectory, name), 'utf8').catch(() => ''));
   return {
     events: () => lines('events.jsonl'),
     losses: () => lines('losses.jsonl'),
     evaluations: () => lines('evaluations.jsonl'),
-    summary: async () => JSON.parse(await readFile(join(runDirectory, 'summary.json'), 'utf8')) as Summary,
+    summary: async () =>
+      JSON.parse(await readFile(join(runDirectory, 'summary.json'), 'utf8')) as Summary,
   };
 }
 
 /** Starts a worker for a run with the tiny recipe. `enter` as for `startRun`. */
-export async function startWorker(t: TestContext, run: Run, args: readonly string[] = [], enter: readonly string[] = []): Promise<Program> {
+export async function startWorker(
+  t: TestContext,
+  run: Run,
+  args: readonly string[] = [],
+  enter: readonly string[] = [],
+): Promise<Program> {
   const recipe = args.includes('--recipe') ? [] : ['--recipe', tinyRecipe];
   const all = ['--connect', await run.endpoint(), '--backend', 'wasm', ...recipe, ...args];
-  return launch(t, [...enter, process.execPath, bins.worker, ...all] as [string, ...string[]], paceOf(run.command));
+  return launch(
+    t,
+    [...enter, process.execPath, bins.worker, ...all] as [string, ...string[]],
+    paceOf(run.command),
+  );
 }
 
-/** Starts a program that is expected to refuse to run, and resolves with its exit code and output. */
+/**
+ * Starts a program that is expected to refuse to run, and resolves with its exit code and output.
+ */
 export async function refusal(
   t: TestContext,
   program: keyof typeof bins,
@@ -227,16 +289,33 @@ export async function eventually<T>(
   }
 }
 
-export async function within<T>(program: Program, what: string, promise: Promise<T>, patienceMs = defaultPatienceMs): Promise<T> {
+export async function within<T>(
+  program: Program,
+  what: string,
+  promise: Promise<T>,
+  patienceMs = defaultPatienceMs,
+): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`Timed out waiting for ${what} of: ${program.command}\n${lastLines(program)}`)), patienceMs);
+    timer = setTimeout(
+      () =>
+        reject(
+          new Error(`Timed out waiting for ${what} of: ${program.command}\n${lastLines(program)}`),
+        ),
+      patienceMs,
+    );
   });
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));
 }
 
-/** Asks a program to stop, and checks its exit code. Windows has no signal for that, and kills it. */
-export async function stopWith(program: Program, signal: 'SIGINT' | 'SIGTERM', expectedCode: number): Promise<void> {
+/**
+ * Asks a program to stop, and checks its exit code. Windows has no signal for that, and kills it.
+ */
+export async function stopWith(
+  program: Program,
+  signal: 'SIGINT' | 'SIGTERM',
+  expectedCode: number,
+): Promise<void> {
   program.child.kill(signal);
   const { code } = await within(program, 'its end', program.exited);
   if (!needsSignals) assert.equal(code, expectedCode);

@@ -1,7 +1,8 @@
 /**
- * Whole runs within the test's own process: the coordinator and its workers as their programs have them, over a socket, but nothing is
- * started, which takes ten times as long as the few steps of a test. For what a run writes and computes; whatever ends, stops or starts a
- * process needs a real one (`harness.ts`).
+ * Whole runs within the test's own process: the coordinator and its workers as their programs have
+ * them, over a socket, but nothing is started, which takes ten times as long as the few steps of a
+ * test. For what a run writes and computes; whatever ends, stops or starts a process needs a real
+ * one (`harness.ts`).
  */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
@@ -25,25 +26,43 @@ import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { wasm } from '../numerics/setup.ts';
 import { silentLog } from '../simulation/coordinator.ts';
 import '../typescript-recipes.ts';
-import { filesOf, type Finished, type RunArguments, temporaryDirectory, withRecipe } from './harness.ts';
+import {
+  filesOf,
+  type Finished,
+  type RunArguments,
+  temporaryDirectory,
+  withRecipe,
+} from './harness.ts';
 import { freePort } from './processes.ts';
 
 interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
-  /** Whether a run without `--recipe` is left to find its built-in recipe, and does not get the tiny one. */
+  /**
+   * Whether a run without `--recipe` is left to find its built-in recipe, and does not get the tiny
+   * one.
+   */
   readonly inherits?: boolean;
   /** What each worker computes with. Default: wasm. */
   readonly backendOf?: () => Promise<Backend>;
 }
 
 /**
- * Trains a whole run in this process and resolves once it has completed. The arguments are those of `startRun` with `--spawn --backend
- * wasm`, so that a test can go from one to the other.
+ * Trains a whole run in this process and resolves once it has completed. The arguments are those of
+ * `startRun` with `--spawn --backend wasm`, so that a test can go from one to the other.
  */
-export async function trainHere(t: TestContext, { args, directory, inherits = false, backendOf = wasm }: HereArguments): Promise<Finished> {
+export async function trainHere(
+  t: TestContext,
+  { args, directory, inherits = false, backendOf = wasm }: HereArguments,
+): Promise<Finished> {
   const place = await temporaryDirectory(t);
   const runDirectory = directory ?? join(place, 'run');
-  const endpoint = process.platform === 'win32' ? `tcp://127.0.0.1:${await freePort()}` : `ipc://${join(place, 'socket')}`;
-  const own = args.filter((argument, index) => argument !== '--spawn' && argument !== '--backend' && args[index - 1] !== '--backend');
+  const endpoint =
+    process.platform === 'win32'
+      ? `tcp://127.0.0.1:${await freePort()}`
+      : `ipc://${join(place, 'socket')}`;
+  const own = args.filter(
+    (argument, index) =>
+      argument !== '--spawn' && argument !== '--backend' && args[index - 1] !== '--backend',
+  );
   const places = ['--run-dir', runDirectory, '--bind', endpoint, '--metrics-port', '0'];
   const commandLine = await parseCommandLine([...(inherits ? own : withRecipe(own)), ...places]);
   const origin = await findOrigin(commandLine);
@@ -51,20 +70,37 @@ export async function trainHere(t: TestContext, { args, directory, inherits = fa
   const logFile = createLogFile();
   let output = '';
   const ignore = (): void => {};
-  const stream = { isTTY: false, write: (text: string) => void (output += text), on: ignore, off: ignore };
+  const stream = {
+    isTTY: false,
+    write: (text: string) => void (output += text),
+    on: ignore,
+    off: ignore,
+  };
   const console = createConsole(resolved.logLevel, logFile, stream);
   const never = new Promise<never>(() => {});
   let endWorkers: (stop: Stop) => void = ignore;
   const over = new Promise<Stop>((resolve) => (endWorkers = resolve));
   const names = Array.from({ length: resolved.workers ?? 1 }, (_, index) => `local-${index}`);
   const computing = Promise.all(
-    names.map((name) => work(name, backendOf, endpoint, /[./]/.test(resolved.recipe ?? '') ? resolved.recipe : undefined, over)),
+    names.map((name) =>
+      work(
+        name,
+        backendOf,
+        endpoint,
+        /[./]/.test(resolved.recipe ?? '') ? resolved.recipe : undefined,
+        over,
+      ),
+    ),
   );
   try {
     // A worker that fails ends the test, since the run would wait for another.
-    await Promise.race([coordinate({ commandLine, origin, resolved, logFile, ...console, stop: never }), computing.then(() => never)]);
+    await Promise.race([
+      coordinate({ commandLine, origin, resolved, logFile, ...console, stop: never }),
+      computing.then(() => never),
+    ]);
   } finally {
-    // Those that nobody needed, since nothing was left to train or the run failed, are still looking for a coordinator.
+    // Those that nobody needed, since nothing was left to train or the run failed, are still
+    // looking for a coordinator.
     endWorkers({ reason: 'the run is over' });
   }
   await computing;
@@ -73,7 +109,10 @@ export async function trainHere(t: TestContext, { args, directory, inherits = fa
   return { ...files, directory: runDirectory, output: () => output, completed: files.summary };
 }
 
-/** Sets the directory where this process, and those that the test starts, keep what they know of data. */
+/**
+ * Sets the directory where this process, and those that the test starts, keep what they know of
+ * data.
+ */
 export function cacheIn(t: TestContext, directory: string): void {
   const before = process.env['XDG_CACHE_HOME'];
   process.env['XDG_CACHE_HOME'] = directory;
@@ -84,8 +123,8 @@ export function cacheIn(t: TestContext, directory: string): void {
 }
 
 /**
- * Runs a worker in this process, as `worker --backend wasm` does. The backend is loaded once for all: to start it again ends what others
- * have on it.
+ * Runs a worker in this process, as `worker --backend wasm` does. The backend is loaded once for
+ * all: to start it again ends what others have on it.
  */
 async function work(
   name: string,
@@ -111,7 +150,11 @@ async function work(
     reconnectTimeoutMs: 600_000,
     sharing: createSharing(),
     createCompute: async (run) =>
-      createCompute({ backend: backendFor(run, backend), recipe: await findRecipe(run.recipe, recipeFile), run }),
+      createCompute({
+        backend: backendFor(run, backend),
+        recipe: await findRecipe(run.recipe, recipeFile),
+        run,
+      }),
     openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
     clock: systemClock,
     log: silentLog,

@@ -1,6 +1,7 @@
 /**
- * Hosts of a cluster on this machine, behind one switch: namespaces of their own for network, processes and names, and links of a given speed
- * that the kernel keeps. This machine's own network is left as it is, so only what runs on a host can reach one.
+ * Hosts of a cluster on this machine, behind one switch: namespaces of their own for network,
+ * processes and names, and links of a given speed that the kernel keeps. This machine's own network
+ * is left as it is, so only what runs on a host can reach one.
  *
  * Not responsible for: files, processor and memory, which they share with this machine.
  */
@@ -12,7 +13,10 @@ import { afterwards } from './harness.ts';
 
 export interface Host {
   readonly address: string;
-  /** Words that, put before a command, run it on this host. The command ends with the process that it is put before. */
+  /**
+   * Words that, put before a command, run it on this host. The command ends with the process that
+   * it is put before.
+   */
   readonly enter: readonly [string, ...string[]];
   /** Bytes that have crossed the host's link so far. */
   bytes(): Promise<{ readonly received: number; readonly sent: number }>;
@@ -30,34 +34,53 @@ const attempt = [
   'tc qdisc add dev port root tbf rate 1mbit burst 9kb limit 9kb',
 ].join(' && ');
 
-const canOpen = spawnSync('unshare', ['--net', '--pid', '--uts', '--fork', 'sh', '-c', attempt]).status === 0;
-/** Why tests that need hosts are skipped, for their `skip` option; LOCKSTEP_REQUIRE_HOSTS=1 (CI) makes them fail instead. */
+const canOpen =
+  spawnSync('unshare', ['--net', '--pid', '--uts', '--fork', 'sh', '-c', attempt]).status === 0;
+/**
+ * Why tests that need hosts are skipped, for their `skip` option; LOCKSTEP_REQUIRE_HOSTS=1 (CI)
+ * makes them fail instead.
+ */
 export const needsHosts =
-  canOpen || process.env['LOCKSTEP_REQUIRE_HOSTS'] === '1' ? false : 'needs Linux, iproute2, and the right to make namespaces';
+  canOpen || process.env['LOCKSTEP_REQUIRE_HOSTS'] === '1'
+    ? false
+    : 'needs Linux, iproute2, and the right to make namespaces';
 
 /**
- * Makes the namespaces of one host. They live as long as their first process, and that one until its input ends: with this process at the
- * latest.
+ * Makes the namespaces of one host. They live as long as their first process, and that one until
+ * its input ends: with this process at the latest.
  */
-async function openNamespace(name: string): Promise<{ readonly pid: number; readonly holder: ChildProcess }> {
+async function openNamespace(
+  name: string,
+): Promise<{ readonly pid: number; readonly holder: ChildProcess }> {
   const first = `hostname ${name} && ip link set lo up && echo ready && exec cat`;
-  const holder = spawn('unshare', ['--net', '--pid', '--uts', '--mount-proc', '--fork', 'sh', '-c', first], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  });
+  const holder = spawn(
+    'unshare',
+    ['--net', '--pid', '--uts', '--mount-proc', '--fork', 'sh', '-c', first],
+    {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    },
+  );
   await once(holder.stdout, 'data');
   const pid = Number(await readFile(`/proc/${holder.pid}/task/${holder.pid}/children`, 'utf8'));
   return { pid, holder };
 }
 
 /** Makes hosts with links of this speed, which are gone after the test. */
-export async function startHosts(t: TestContext, count: number, speed: { readonly megabits: number }): Promise<readonly Host[]> {
+export async function startHosts(
+  t: TestContext,
+  count: number,
+  speed: { readonly megabits: number },
+): Promise<readonly Host[]> {
   const { hosts, close } = await openHosts(count, speed);
   afterwards(t, close);
   return hosts;
 }
 
 /** Makes hosts whose links carry `megabits` a second, each way. */
-export async function openHosts(count: number, { megabits }: { readonly megabits: number }): Promise<Hosts> {
+export async function openHosts(
+  count: number,
+  { megabits }: { readonly megabits: number },
+): Promise<Hosts> {
   const names = ['switch', ...Array.from({ length: count }, (_, index) => `host-${index}`)];
   const namespaces = await Promise.all(names.map(openNamespace));
   const close = async (): Promise<void> => {
@@ -83,9 +106,25 @@ export async function openHosts(count: number, { megabits }: { readonly megabits
 function plugIn(pid: number, index: number, center: number, megabits: number): Host {
   const port = `port-${index}`;
   const address = `10.77.${index >> 8}.${(index & 255) + 1}`;
-  // A burst of some packets as the kernel hands them over (64 KB), and a queue that loses nothing of what a few senders have in flight.
+  // A burst of some packets as the kernel hands them over (64 KB), and a queue that loses nothing
+  // of what a few senders have in flight.
   const slow = ['root', 'tbf', 'rate', `${megabits}mbit`, 'burst', '128kb', 'limit', '64mb'];
-  run('ip', 'link', 'add', 'name', port, 'netns', center, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', pid);
+  run(
+    'ip',
+    'link',
+    'add',
+    'name',
+    port,
+    'netns',
+    center,
+    'type',
+    'veth',
+    'peer',
+    'name',
+    'eth0',
+    'netns',
+    pid,
+  );
   at(pid, 'ip', 'address', 'add', `${address}/16`, 'dev', 'eth0');
   at(pid, 'tc', 'qdisc', 'add', 'dev', 'eth0', ...slow);
   at(pid, 'ip', 'link', 'set', 'eth0', 'up');
@@ -95,14 +134,17 @@ function plugIn(pid: number, index: number, center: number, megabits: number): H
     address,
     enter: [...entering(pid), 'setpriv', '--pdeathsig', 'KILL', 'env', `--chdir=${process.cwd()}`],
     async bytes() {
-      const line = (await readFile(`/proc/${pid}/net/dev`, 'utf8')).split('\n').find((each) => each.trim().startsWith('eth0:'))!;
+      const line = (await readFile(`/proc/${pid}/net/dev`, 'utf8'))
+        .split('\n')
+        .find((each) => each.trim().startsWith('eth0:'))!;
       const counters = line.split(':')[1]!.trim().split(/\s+/).map(Number);
       return { received: counters[0]!, sent: counters[8]! };
     },
   };
 }
 
-const entering = (pid: number) => ['nsenter', '--target', String(pid), '--net', '--pid', '--uts', '--mount'] as const;
+const entering = (pid: number) =>
+  ['nsenter', '--target', String(pid), '--net', '--pid', '--uts', '--mount'] as const;
 
 /** Runs a command in the network of a process. */
 function at(pid: number, ...command: readonly (string | number)[]): void {

@@ -1,4 +1,7 @@
-/** Invariant I8, with real processes: whatever ends a run, no process, port, socket or temporary file of it is left. */
+/**
+ * Invariant I8, with real processes: whatever ends a run, no process, port, socket or temporary
+ * file of it is left.
+ */
 import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,7 +24,9 @@ import { quick, spawnTwo, steps, stepsDone, undisturbed } from './scenarios.ts';
 
 const spawned = [...spawnTwo, ...quick];
 
-/** Starts a run with two spawned workers, whose processes have a temporary directory of their own. */
+/**
+ * Starts a run with two spawned workers, whose processes have a temporary directory of their own.
+ */
 async function watchedRun(
   t: TestContext,
   args: readonly string[],
@@ -31,7 +36,12 @@ async function watchedRun(
   const place = directory ?? join(await temporaryDirectory(t), 'run');
   const temporary = join(place, '..', 'private-tmp');
   if (directory === undefined) await privateTemporary(place);
-  const run = await startRun(t, { args, directory: place, environment: { TMPDIR: temporary }, ...(bind === undefined ? {} : { bind }) });
+  const run = await startRun(t, {
+    args,
+    directory: place,
+    environment: { TMPDIR: temporary },
+    ...(bind === undefined ? {} : { bind }),
+  });
   return { run, traces: () => tracesOf(run, temporary) };
 }
 
@@ -56,9 +66,17 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
   });
 
   test('after kill -9 of the coordinator: its workers end too, and the next start sweeps what was unfinished', async (t) => {
-    const { run, traces } = await watchedRun(t, [...spawned, '--steps', String(steps), '--checkpoint-every', '5']);
+    const { run, traces } = await watchedRun(t, [
+      ...spawned,
+      '--steps',
+      String(steps),
+      '--checkpoint-every',
+      '5',
+    ]);
     const found = await traces();
-    await eventually(run, 'a checkpoint', async () => (await run.events()).some((line) => line['event'] === 'checkpoint'));
+    await eventually(run, 'a checkpoint', async () =>
+      (await run.events()).some((line) => line['event'] === 'checkpoint'),
+    );
     run.child.kill('SIGKILL');
     await within(run, 'its end', run.exited);
     assert.ok((await run.losses()).length < steps, 'killed before the end');
@@ -73,9 +91,14 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
     const resumed = await watchedRun(t, ['--resume'], undefined, run.directory);
     const foundAgain = await resumed.traces();
     // The resumed run may be writing files of its own.
-    const planted = (await unfinishedIn(run.directory)).filter((name) => /\.tmp-(unfinished|file)/.test(name));
+    const planted = (await unfinishedIn(run.directory)).filter((name) =>
+      /\.tmp-(unfinished|file)/.test(name),
+    );
     assert.deepEqual(planted, []);
-    assert.deepEqual((await resumed.run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
+    assert.deepEqual(
+      (await resumed.run.completed()).weightsSha256,
+      (await undisturbed(t)).weightsSha256,
+    );
     await assertNothingLeft(foundAgain);
     assert.deepEqual(await unfinishedIn(run.directory), []);
   });
@@ -93,7 +116,9 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
 
   test('after kill -9 of the coordinator while its workers are still starting', async (t) => {
     const { run, traces } = await watchedRun(t, [...spawned, ...endless]);
-    await eventually(run, 'the start of a worker', () => exists(join(run.directory, 'workers', 'local-1.log')));
+    await eventually(run, 'the start of a worker', () =>
+      exists(join(run.directory, 'workers', 'local-1.log')),
+    );
     run.child.kill('SIGKILL');
     const found = await traces();
     await within(run, 'its end', run.exited);
@@ -111,12 +136,18 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
         return current !== before && current;
       });
       process.kill(pid, 'SIGKILL');
-      await eventually(run, 'a restart', () => run.output().includes(`Worker local-1 ended (SIGKILL); starting it again in ${pause} s.`));
+      await eventually(run, 'a restart', () =>
+        run.output().includes(`Worker local-1 ended (SIGKILL); starting it again in ${pause} s.`),
+      );
     }
     // Steps go on without it while it starts, so only its own shards show that it takes part.
     await eventually(run, 'a shard of its third process', async () => {
-      const { workers } = (await (await fetch(`${await run.metricsUrl()}/status`)).json()) as Status;
-      return workers.each.some((worker) => worker.name === 'local-1' && worker.pid !== pid && worker.shardsCommitted > 0);
+      const { workers } = (await (
+        await fetch(`${await run.metricsUrl()}/status`)
+      ).json()) as Status;
+      return workers.each.some(
+        (worker) => worker.name === 'local-1' && worker.pid !== pid && worker.shardsCommitted > 0,
+      );
     });
     run.child.kill('SIGINT');
     assert.equal((await within(run, 'its end', run.exited)).code, 0);

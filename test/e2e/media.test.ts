@@ -1,4 +1,7 @@
-/** Music, sound and video from their folders to their files, with equal bits for 1, 2 and 3 workers, through kill -9 and a resume. */
+/**
+ * Music, sound and video from their folders to their files, with equal bits for 1, 2 and 3 workers,
+ * through kill -9 and a resume.
+ */
 import assert from 'node:assert/strict';
 import { readdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,37 +25,76 @@ for (const { kind, usualRecipe, previewEnding, nouns } of media)
     const { folder, argsFor } = await writeRecipeData(t);
     const [args, directory] = [[...argsFor(usualRecipe), ...shape], join(folder, 'run')];
     const data = args[args.indexOf('--data') + 1]!;
-    const spawned = ['--spawn', '--backend', 'wasm', '--workers', '2', '--checkpoint-every', '1', '--steps', '100000'];
-    const killed = await startRun(t, { directory, args: [...args, '--recipe', usualRecipe, ...spawned] });
-    const checkpoints = (): Promise<string[]> => readdir(join(directory, 'checkpoints')).catch(() => []);
-    await eventually(killed, 'a checkpoint', async () => (await checkpoints()).some((name) => /^step-0*[1-9]\d*$/.test(name)));
+    const spawned = [
+      '--spawn',
+      '--backend',
+      'wasm',
+      '--workers',
+      '2',
+      '--checkpoint-every',
+      '1',
+      '--steps',
+      '100000',
+    ];
+    const killed = await startRun(t, {
+      directory,
+      args: [...args, '--recipe', usualRecipe, ...spawned],
+    });
+    const checkpoints = (): Promise<string[]> =>
+      readdir(join(directory, 'checkpoints')).catch(() => []);
+    await eventually(killed, 'a checkpoint', async () =>
+      (await checkpoints()).some((name) => /^step-0*[1-9]\d*$/.test(name)),
+    );
     killed.child.kill('SIGKILL');
     await within(killed, 'its end', killed.exited);
     const steps = ['--steps', String((await killed.losses()).length + 4)];
-    const resumed = await trainHere(t, { directory, args: ['--resume', '--workers', '3', '--checkpoint-every', '0', ...steps] });
+    const resumed = await trainHere(t, {
+      directory,
+      args: ['--resume', '--workers', '3', '--checkpoint-every', '0', ...steps],
+    });
     const alone = await trainHere(t, { args: [...args, ...steps], inherits: true });
 
-    await t.test('two workers, killed with their coordinator and resumed as three, give the weights of one', async () => {
-      assert.equal((await alone.completed()).recipe, usualRecipe);
-      assert.deepEqual((await resumed.completed()).weightsSha256, (await alone.completed()).weightsSha256);
-      assert.deepEqual(await resumed.losses(), await alone.losses());
-      assert.deepEqual(await resumed.evaluations(), await alone.evaluations());
-    });
+    await t.test(
+      'two workers, killed with their coordinator and resumed as three, give the weights of one',
+      async () => {
+        assert.equal((await alone.completed()).recipe, usualRecipe);
+        assert.deepEqual(
+          (await resumed.completed()).weightsSha256,
+          (await alone.completed()).weightsSha256,
+        );
+        assert.deepEqual(await resumed.losses(), await alone.losses());
+        assert.deepEqual(await resumed.evaluations(), await alone.evaluations());
+      },
+    );
 
     const run = ['--run-dir', alone.directory];
-    await t.test('sample writes files of the same kind, also without the data, and refuses flags of other kinds', async () => {
-      const to = join(folder, 'samples');
-      await rename(data, `${data}-gone`);
-      await command(t, ['sample', ...run, '--count', '1', '--to', to]);
-      await rename(`${data}-gone`, data);
-      const names = await readdir(to);
-      for (const name of ['0.png', 'all.png', `all.${previewEnding}`]) assert.ok(names.includes(name), names.join());
-      assert.equal((await describeData(to, { exclude: '*.png,all.*' })).why, `1 ${nouns.source}`);
-      assert.match(await command(t, ['sample', ...run, '--prompt', 'a tune'], 2), /--prompt is not for the \w+ that the recipe/);
-    });
+    await t.test(
+      'sample writes files of the same kind, also without the data, and refuses flags of other kinds',
+      async () => {
+        const to = join(folder, 'samples');
+        await rename(data, `${data}-gone`);
+        await command(t, ['sample', ...run, '--count', '1', '--to', to]);
+        await rename(`${data}-gone`, data);
+        const names = await readdir(to);
+        for (const name of ['0.png', 'all.png', `all.${previewEnding}`])
+          assert.ok(names.includes(name), names.join());
+        assert.equal((await describeData(to, { exclude: '*.png,all.*' })).why, `1 ${nouns.source}`);
+        assert.match(
+          await command(t, ['sample', ...run, '--prompt', 'a tune'], 2),
+          /--prompt is not for the \w+ that the recipe/,
+        );
+      },
+    );
 
     await t.test('inspect writes what the model gets, to see and to play', async () => {
-      const output = await command(t, ['inspect', ...run, '--count', '2', '--out', join(folder, 'seen.png')]);
+      const output = await command(t, [
+        'inspect',
+        ...run,
+        '--count',
+        '2',
+        '--out',
+        join(folder, 'seen.png'),
+      ]);
       assert.match(output, /\nRead: \d+ [\w ]+ as \d+ samples/);
       assert.ok((await readFile(join(folder, `seen.${previewEnding}`))).length > 0);
     });

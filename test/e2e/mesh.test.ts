@@ -1,4 +1,7 @@
-/** Replicas (`--topology mesh`) with real processes: the bits of a star, whatever the number of workers and whoever dies. */
+/**
+ * Replicas (`--topology mesh`) with real processes: the bits of a star, whatever the number of
+ * workers and whoever dies.
+ */
 import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,23 +24,60 @@ import { assertLent, everyUpdateRun, resultOf } from './replicas.ts';
 import { eventsNamed, stepsDone } from './scenarios.ts';
 
 const steps = 60;
-const short = ['--shards', '6', '--batch-size', '18', '--grid-every', '0', '--checkpoint-every', '0', '--steps', String(steps)];
+const short = [
+  '--shards',
+  '6',
+  '--batch-size',
+  '18',
+  '--grid-every',
+  '0',
+  '--checkpoint-every',
+  '0',
+  '--steps',
+  String(steps),
+];
 const [mesh, star] = [
   ['--topology', 'mesh'],
   ['--topology', 'star'],
 ];
 
 let reference: ReturnType<typeof resultOf> | undefined;
-const undisturbed = (t: TestContext) => (reference ??= trainHere(t, { args: [...short, ...star] }).then(resultOf));
+const undisturbed = (t: TestContext) =>
+  (reference ??= trainHere(t, { args: [...short, ...star] }).then(resultOf));
 
-/** Starts a worker whose losses take their time, so that the run lasts until the test has disturbed it. */
-async function worker(t: TestContext, run: Run, name: string, args: readonly string[] = []): Promise<Program> {
-  const flags = ['--connect', await run.endpoint(), '--backend', 'wasm', '--recipe', tinyRecipe, '--name', name, ...args];
+/**
+ * Starts a worker whose losses take their time, so that the run lasts until the test has disturbed
+ * it.
+ */
+async function worker(
+  t: TestContext,
+  run: Run,
+  name: string,
+  args: readonly string[] = [],
+): Promise<Program> {
+  const flags = [
+    '--connect',
+    await run.endpoint(),
+    '--backend',
+    'wasm',
+    '--recipe',
+    tinyRecipe,
+    '--name',
+    name,
+    ...args,
+  ];
   return start(t, 'worker', flags, { [pauseVariable]: '3' });
 }
 
-async function withWorkers(t: TestContext, names: readonly string[], args: readonly string[] = [], ofWorkers: readonly string[] = []) {
-  const run = await startRun(t, { args: [...short, ...mesh, '--workers', String(names.length), ...args] });
+async function withWorkers(
+  t: TestContext,
+  names: readonly string[],
+  args: readonly string[] = [],
+  ofWorkers: readonly string[] = [],
+) {
+  const run = await startRun(t, {
+    args: [...short, ...mesh, '--workers', String(names.length), ...args],
+  });
   return { run, workers: await Promise.all(names.map((name) => worker(t, run, name, ofWorkers))) };
 }
 
@@ -54,44 +94,71 @@ describe('replicas', { concurrency: false }, () => {
       }
     });
 
-  test('with keys lose a worker to kill -9, take a new one, and go on without a frozen one', { skip: needsSignals }, async (t) => {
-    const keys = join(await temporaryDirectory(t), 'keys');
-    assert.equal((await refusal(t, 'coordinator', ['keys', '--keys', keys])).code, 0);
-    const key = ['--key', join(keys, 'worker.key')];
-    const { run, workers } = await withWorkers(t, ['killed', 'frozen', 'stays'], ['--keys', keys], key);
-    await stepsDone(run, 4);
-    workers[0]!.child.kill('SIGKILL');
-    await stepsDone(run, 8);
-    // Until the new one is there, or the frozen one is given up.
-    workers[1]!.child.kill('SIGSTOP');
-    await worker(t, run, 'late', key);
-    assert.deepEqual(await resultOf(run), await undisturbed(t));
-    assert.equal((await eventsNamed(run, 'worker-left'))[0]!['worker'], 'killed');
-    assert.deepEqual(await eventsNamed(run, 'loan-lost'), []);
-  });
+  test(
+    'with keys lose a worker to kill -9, take a new one, and go on without a frozen one',
+    { skip: needsSignals },
+    async (t) => {
+      const keys = join(await temporaryDirectory(t), 'keys');
+      assert.equal((await refusal(t, 'coordinator', ['keys', '--keys', keys])).code, 0);
+      const key = ['--key', join(keys, 'worker.key')];
+      const { run, workers } = await withWorkers(
+        t,
+        ['killed', 'frozen', 'stays'],
+        ['--keys', keys],
+        key,
+      );
+      await stepsDone(run, 4);
+      workers[0]!.child.kill('SIGKILL');
+      await stepsDone(run, 8);
+      // Until the new one is there, or the frozen one is given up.
+      workers[1]!.child.kill('SIGSTOP');
+      await worker(t, run, 'late', key);
+      assert.deepEqual(await resultOf(run), await undisturbed(t));
+      assert.equal((await eventsNamed(run, 'worker-left'))[0]!['worker'], 'killed');
+      assert.deepEqual(await eventsNamed(run, 'loan-lost'), []);
+    },
+  );
 
   test('that all die cost steps, which are computed again and reported once', async (t) => {
     const { run, workers } = await withWorkers(t, ['a', 'b']);
     await stepsDone(run, 5);
     for (const { child } of workers) child.kill('SIGKILL');
-    const lost = await eventually(run, 'the loss of the loan', async () => (await eventsNamed(run, 'loan-lost'))[0]);
+    const lost = await eventually(
+      run,
+      'the loss of the loan',
+      async () => (await eventsNamed(run, 'loan-lost'))[0],
+    );
     assert.ok(Number(lost['steps']) >= 5);
     await worker(t, run, 'c');
     assert.deepEqual(await resultOf(run), await undisturbed(t));
   });
 
-  test('return the model when all processes are stopped at once, and a star goes on from there', { skip: needsSignals }, async (t) => {
-    const { run, workers } = await withWorkers(t, ['a', 'b']);
-    await stepsDone(run, 5);
-    for (const { child } of [...workers, run]) child.kill('SIGTERM');
-    for (const program of [...workers, run]) await within(program, 'its end', program.exited);
-    const [last] = (await readdir(join(run.directory, 'checkpoints'))).filter((name) => name.startsWith('step-'));
-    assert.equal(Number(/\d+/.exec(last!)![0]), (await run.losses()).length, 'no step is lost');
-    assert.deepEqual(await resultOf(await trainHere(t, { directory: run.directory, args: ['--resume', ...star] })), await undisturbed(t));
-  });
+  test(
+    'return the model when all processes are stopped at once, and a star goes on from there',
+    { skip: needsSignals },
+    async (t) => {
+      const { run, workers } = await withWorkers(t, ['a', 'b']);
+      await stepsDone(run, 5);
+      for (const { child } of [...workers, run]) child.kill('SIGTERM');
+      for (const program of [...workers, run]) await within(program, 'its end', program.exited);
+      const [last] = (await readdir(join(run.directory, 'checkpoints'))).filter((name) =>
+        name.startsWith('step-'),
+      );
+      assert.equal(Number(/\d+/.exec(last!)![0]), (await run.losses()).length, 'no step is lost');
+      assert.deepEqual(
+        await resultOf(
+          await trainHere(t, { directory: run.directory, args: ['--resume', ...star] }),
+        ),
+        await undisturbed(t),
+      );
+    },
+  );
 
   test('go on from a star whose coordinator was killed, and outlive the next one too', async (t) => {
-    const bind = process.platform === 'win32' ? 'tcp://127.0.0.1:15557' : `ipc://${await temporaryDirectory(t)}/socket`;
+    const bind =
+      process.platform === 'win32'
+        ? 'tcp://127.0.0.1:15557'
+        : `ipc://${await temporaryDirectory(t)}/socket`;
     const often = ['--checkpoint-every', '4', '--workers', '2'];
     let run = await startRun(t, { args: [...short, ...often, ...star], bind });
     await Promise.all(['a', 'b'].map((name) => worker(t, run, name)));
@@ -99,7 +166,11 @@ describe('replicas', { concurrency: false }, () => {
       await stepsDone(run, step);
       run.child.kill('SIGKILL');
       await run.exited;
-      run = await startRun(t, { args: ['--resume', ...often, ...mesh], directory: run.directory, bind });
+      run = await startRun(t, {
+        args: ['--resume', ...often, ...mesh],
+        directory: run.directory,
+        bind,
+      });
     }
     assert.deepEqual(await resultOf(run), await undisturbed(t));
   });

@@ -1,4 +1,7 @@
-/** `--on-nonfinite`, with a recipe whose loss is infinite for some noise: which rounds those are is the seed's. */
+/**
+ * `--on-nonfinite`, with a recipe whose loss is infinite for some noise: which rounds those are is
+ * the seed's.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,7 +21,10 @@ const sometimesInfinite = (tiny: string): string =>
 
 async function outcomeOf(run: Finished): Promise<object> {
   const { weightsSha256 } = await run.completed();
-  const skipped = (await eventsNamed(run, 'round-skipped')).map(({ round, reason }) => [round, reason]);
+  const skipped = (await eventsNamed(run, 'round-skipped')).map(({ round, reason }) => [
+    round,
+    reason,
+  ]);
   return { weightsSha256, losses: await run.losses(), skipped };
 }
 
@@ -27,7 +33,16 @@ const trainWith = (t: TestContext, recipe: string, ...args: readonly string[]): 
 
 describe('a recipe whose loss is infinite in some rounds', { concurrency: 2 }, () => {
   test('ends its run with `diverged`, after computing the round once more', async (t) => {
-    const run = await startRun(t, { args: [...quick, '--recipe', await recipeFile(t, sometimesInfinite), ...spawnTwo, '--steps', '40'] });
+    const run = await startRun(t, {
+      args: [
+        ...quick,
+        '--recipe',
+        await recipeFile(t, sometimesInfinite),
+        ...spawnTwo,
+        '--steps',
+        '40',
+      ],
+    });
     const { code } = await within(run, 'its end', run.exited);
     assert.equal(code, errorTable.diverged.exitCode, run.output());
     assert.equal((await eventsNamed(run, 'round-repeated')).length, 1);
@@ -37,19 +52,34 @@ describe('a recipe whose loss is infinite in some rounds', { concurrency: 2 }, (
   test('skips them with `skip`: with any number of workers and through a resume the same rounds, weights and losses', async (t) => {
     const recipe = await recipeFile(t, sometimesInfinite);
     const one = await outcomeOf(await trainWith(t, recipe, ...skip, '--steps', '40'));
-    const { skipped, losses } = one as { skipped: readonly unknown[]; losses: readonly { loss: Record<string, number | null> }[] };
+    const { skipped, losses } = one as {
+      skipped: readonly unknown[];
+      losses: readonly { loss: Record<string, number | null> }[];
+    };
     assert.ok(skipped.length > 1 && skipped.length < 20, `${skipped.length} rounds are left out`);
     assert.equal(losses.filter(({ loss }) => loss['generator'] === null).length, skipped.length);
-    assert.deepEqual(await outcomeOf(await trainWith(t, recipe, ...skip, '--workers', '2', '--steps', '40')), one);
+    assert.deepEqual(
+      await outcomeOf(await trainWith(t, recipe, ...skip, '--workers', '2', '--steps', '40')),
+      one,
+    );
 
     const first = await trainWith(t, recipe, ...skip, '--workers', '2', '--steps', '25');
     const args = ['--resume', '--steps', '40'];
     const resumed = await trainHere(t, { args, directory: first.directory });
     assert.deepEqual(await outcomeOf(resumed), one);
-    const header = await readFile(join(first.directory, 'checkpoints', 'step-000040', 'checkpoint.json'), 'utf8');
+    const header = await readFile(
+      join(first.directory, 'checkpoints', 'step-000040', 'checkpoint.json'),
+      'utf8',
+    );
     assert.equal((JSON.parse(header) as { skippedRounds: number }).skippedRounds, skipped.length);
 
-    const changed = await refusal(t, 'coordinator', [...args, '--on-nonfinite', 'stop', '--run-dir', first.directory]);
+    const changed = await refusal(t, 'coordinator', [
+      ...args,
+      '--on-nonfinite',
+      'stop',
+      '--run-dir',
+      first.directory,
+    ]);
     assert.equal(changed.code, errorTable['resume-invalid'].exitCode);
   });
 });

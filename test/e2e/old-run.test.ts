@@ -1,6 +1,7 @@
 /**
- * Runs that older versions of Lockstep began are opened by this one: continued bit for bit, watched and exported. `test/fixtures/stored-runs/`
- * was written by commits 123d43d (`format-1`, `built-in-1`, `importing`) and b20d9cc (`format-2`, `built-in-2`), both called 0.1.0.
+ * Runs that older versions of Lockstep began are opened by this one: continued bit for bit, watched
+ * and exported. `test/fixtures/stored-runs/` was written by commits 123d43d (`format-1`,
+ * `built-in-1`, `importing`) and b20d9cc (`format-2`, `built-in-2`), both called 0.1.0.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -13,7 +14,10 @@ import { eventually, type Finished, root, start, temporaryDirectory } from './ha
 import { trainHere } from './here.ts';
 
 const stored = join(root, 'test/fixtures/stored-runs');
-const moved = { recipe: ['--recipe', join(stored, 'recipe.mjs')], data: ['--data', join(stored, 'data')] };
+const moved = {
+  recipe: ['--recipe', join(stored, 'recipe.mjs')],
+  data: ['--data', join(stored, 'data')],
+};
 
 async function copyOf(t: TestContext, name: string): Promise<string> {
   const directory = join(await temporaryDirectory(t), 'run');
@@ -52,12 +56,25 @@ for (const [name, starts] of [
     const directory = await copyOf(t, name);
     const to = join(directory, '../exported');
     // The data is nowhere that the run knows of, and not needed.
-    const exporting = start(t, 'coordinator', ['export', '--run-dir', directory, '--to', to, ...moved.recipe]);
+    const exporting = start(t, 'coordinator', [
+      'export',
+      '--run-dir',
+      directory,
+      '--to',
+      to,
+      ...moved.recipe,
+    ]);
     assert.deepEqual(await exporting.exited, { code: 0, signal: null }, exporting.output());
-    assert.deepEqual((await json(to, 'export.json'))['pictures'], { shape: [4, 4], range: [-1, 1] });
+    assert.deepEqual((await json(to, 'export.json'))['pictures'], {
+      shape: [4, 4],
+      range: [-1, 1],
+    });
 
     const { steps, ...expected } = await json(stored, 'expected.json');
-    const run = await trainHere(t, { directory, args: ['--resume', ...moved.recipe, ...moved.data, '--steps', String(steps)] });
+    const run = await trainHere(t, {
+      directory,
+      args: ['--resume', ...moved.recipe, ...moved.data, '--steps', String(steps)],
+    });
     assert.deepEqual(await figuresOf(run), expected);
     const started = (await run.events()).filter((line) => line['event'] === 'coordinator-started');
     assert.deepEqual(
@@ -70,41 +87,72 @@ for (const [name, starts] of [
 test('a run goes on with a recipe whose line ends have become those of Windows', async (t) => {
   const { steps, ...expected } = await json(stored, 'expected.json');
   const recipe = join(await temporaryDirectory(t), 'recipe.mjs');
-  await writeFile(recipe, (await readFile(join(stored, 'recipe.mjs'), 'utf8')).replaceAll('\n', '\r\n'));
+  await writeFile(
+    recipe,
+    (await readFile(join(stored, 'recipe.mjs'), 'utf8')).replaceAll('\n', '\r\n'),
+  );
   const args = ['--resume', '--recipe', recipe, ...moved.data, '--steps', String(steps)];
-  assert.deepEqual(await figuresOf(await trainHere(t, { directory: await copyOf(t, 'format-2'), args })), expected);
+  assert.deepEqual(
+    await figuresOf(await trainHere(t, { directory: await copyOf(t, 'format-2'), args })),
+    expected,
+  );
 });
 
 test('a run whose recipe imports a file goes on, with a warning that its former hash did not cover that file', async (t) => {
   const { steps, ...expected } = await json(stored, 'expected.json');
   const sources = ['--recipe', join(stored, 'importing.mjs'), ...moved.data];
-  const run = await trainHere(t, { directory: await copyOf(t, 'importing'), args: ['--resume', ...sources, '--steps', String(steps)] });
+  const run = await trainHere(t, {
+    directory: await copyOf(t, 'importing'),
+    args: ['--resume', ...sources, '--steps', String(steps)],
+  });
   assert.deepEqual(await figuresOf(run), expected);
-  assert.match(run.output(), /WARN This run began with a Lockstep that did not note the files that a recipe imports/);
+  assert.match(
+    run.output(),
+    /WARN This run began with a Lockstep that did not note the files that a recipe imports/,
+  );
 });
 
 test('a run of a built-in recipe goes on under another version, and its pictures are shown', async (t) => {
   for (const name of ['built-in-1', 'built-in-2']) {
-    const { about } = (await json(stored, name, 'config.json')) as { about: { lockstepVersion: string; recipeHash: string } };
+    const { about } = (await json(stored, name, 'config.json')) as {
+      about: { lockstepVersion: string; recipeHash: string };
+    };
     assert.notEqual(about.lockstepVersion, version);
     assert.equal(about.recipeHash, loadBuiltInRecipe('gan').hash);
   }
   const directory = await copyOf(t, 'built-in-1');
   // As `coordinator sample` leaves it there.
-  await cp(join(directory, 'samples/step-000002.png'), join(directory, 'samples/step-000003-seed-0/all.png'));
+  await cp(
+    join(directory, 'samples/step-000002.png'),
+    join(directory, 'samples/step-000003-seed-0/all.png'),
+  );
   const watching = start(t, 'coordinator', ['watch', '--run-dir', directory]);
-  const url = await eventually(watching, 'its address', () => /Live page at (\S+)\//.exec(watching.output())?.[1]);
+  const url = await eventually(
+    watching,
+    'its address',
+    () => /Live page at (\S+)\//.exec(watching.output())?.[1],
+  );
   const picture = await fetch(`${url}/grids/0/step-000002.png`);
-  assert.equal((await picture.arrayBuffer()).byteLength, (await stat(join(directory, 'samples/step-000002.png'))).size);
+  assert.equal(
+    (await picture.arrayBuffer()).byteLength,
+    (await stat(join(directory, 'samples/step-000002.png'))).size,
+  );
 
   const run = await trainHere(t, { directory, args: ['--resume'] });
-  const { runs } = (await json(root, 'test/fixtures/reference-runs.json')) as { runs: Record<string, object> };
+  const { runs } = (await json(root, 'test/fixtures/reference-runs.json')) as {
+    runs: Record<string, object>;
+  };
   assert.deepEqual(await figuresOf(run), runs['gan']);
 
   // What a run leaves is public (docs/reference/upgrading.md).
-  const { runDirectory } = (await json(root, 'test/fixtures/public-surface.json')) as { runDirectory: Record<string, string[]> };
+  const { runDirectory } = (await json(root, 'test/fixtures/public-surface.json')) as {
+    runDirectory: Record<string, string[]>;
+  };
   for (const file of runDirectory['files']!) await access(join(directory, file));
   const lastLine = (await run.losses()).at(-1)!;
-  for (const [name, value] of Object.entries({ 'summary.json': await run.summary(), 'losses.jsonl': lastLine }))
+  for (const [name, value] of Object.entries({
+    'summary.json': await run.summary(),
+    'losses.jsonl': lastLine,
+  }))
     for (const field of runDirectory[name]!) assert.ok(field in value, `${name}: ${field}`);
 });

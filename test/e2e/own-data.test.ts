@@ -21,14 +21,19 @@ describe('a worker with the data', { concurrency: false }, () => {
     await startWorker(t, run, ['--data', mnist]);
     await startWorker(t, run, ['--data', mnist, '--processes', '2']);
     await startWorker(t, run);
-    assert.deepEqual((await run.completed()).weightsSha256, (await reference.completed()).weightsSha256);
+    assert.deepEqual(
+      (await run.completed()).weightsSha256,
+      (await reference.completed()).weightsSha256,
+    );
     assert.deepEqual(await run.losses(), await reference.losses());
   });
 
   test('takes no samples from the link', async (t) => {
     const bytes: number[] = [];
     for (const data of [[], ['--data', mnist]]) {
-      const run = await startRun(t, { args: [...short, ...endless, '--workers', '1', '--carrier', 'inline', '--topology', 'star'] });
+      const run = await startRun(t, {
+        args: [...short, ...endless, '--workers', '1', '--carrier', 'inline', '--topology', 'star'],
+      });
       await startWorker(t, run, data);
       bytes.push(await bytesPerStep(run));
       run.child.kill('SIGKILL');
@@ -44,8 +49,14 @@ describe('a worker with the data', { concurrency: false }, () => {
     for (const file of ['images-idx3-ubyte', 'labels-idx1-ubyte'])
       await copyFile(join(mnist, `t10k-${file}`), join(other, `train-${file}`));
     const worker = await startWorker(t, run, ['--data', other]);
-    assert.equal((await within(worker, 'its exit', worker.exited)).code, errorTable['data-invalid'].exitCode);
-    assert.match(worker.output(), /Its --data is not the data of the run \(SHA-256 [0-9a-f]{12}, the run has [0-9a-f]{12}\)/);
+    assert.equal(
+      (await within(worker, 'its exit', worker.exited)).code,
+      errorTable['data-invalid'].exitCode,
+    );
+    assert.match(
+      worker.output(),
+      /Its --data is not the data of the run \(SHA-256 [0-9a-f]{12}, the run has [0-9a-f]{12}\)/,
+    );
     assert.equal((await eventsNamed(run, 'worker-refused'))[0]!['code'], 'data-invalid');
   });
 });

@@ -1,7 +1,8 @@
 /**
  * The packages as a user has them: real tarballs, installed into an empty project.
  *
- * Without optional dependencies and install scripts, since nothing of what is tested here needs them; that keeps it to seconds.
+ * Without optional dependencies and install scripts, since nothing of what is tested here needs
+ * them; that keeps it to seconds.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -26,7 +27,10 @@ interface Outcome {
   readonly output: string;
 }
 
-/** Runs a program in the project that has installed the packages, or elsewhere, without the native builds of whoever runs this test. */
+/**
+ * Runs a program in the project that has installed the packages, or elsewhere, without the native
+ * builds of whoever runs this test.
+ */
 function run(command: string, args: readonly string[], cwd = project): Promise<Outcome> {
   const env = { ...process.env, LOCKSTEP_NATIVE_DIR: undefined };
   return new Promise((resolve) => {
@@ -52,9 +56,18 @@ before(async () => {
   project = join(place, 'project');
   await mkdir(project);
   const overrides = lockedVersions();
-  await writeFile(join(project, 'package.json'), JSON.stringify({ name: 'my-project', private: true, type: 'module', overrides }));
+  await writeFile(
+    join(project, 'package.json'),
+    JSON.stringify({ name: 'my-project', private: true, type: 'module', overrides }),
+  );
   await succeeded('npm', ['pack', '--workspaces', '--pack-destination', place], root);
-  const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--omit=optional', '--ignore-scripts'];
+  const flags = [
+    '--prefer-offline',
+    '--no-audit',
+    '--no-fund',
+    '--omit=optional',
+    '--ignore-scripts',
+  ];
   await succeeded('npm', ['install', ...flags, ...names.map(tarball)]);
   await cp(join(root, 'test/fixtures/typed-gan.ts'), join(project, 'my-recipe.ts'));
 });
@@ -70,26 +83,36 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
 
     test(`${name}: holds its licence, its README and what it needs to run, but no tests or leftovers`, async () => {
       const folder = join(project, 'node_modules/@lockstep', name);
-      assert.equal(await readFile(join(folder, 'LICENSE'), 'utf8'), await readFile(join(root, 'LICENSE'), 'utf8'));
+      assert.equal(
+        await readFile(join(folder, 'LICENSE'), 'utf8'),
+        await readFile(join(root, 'LICENSE'), 'utf8'),
+      );
       const files = await readdir(folder, { recursive: true });
       assert.ok(files.includes('README.md'));
       assert.deepEqual(
         files.filter((file) => /\.test\.|testing|tsbuildinfo/.test(file)),
         [],
       );
-      const declarations = files.filter((file) => file.startsWith('dist/') && file.endsWith('.d.ts'));
+      const declarations = files.filter(
+        (file) => file.startsWith('dist/') && file.endsWith('.d.ts'),
+      );
       assert.ok(declarations.length > 20, `only ${declarations.length} declarations`);
       // A compiled file without a source was left by an earlier build.
       assert.deepEqual(
-        declarations.filter((file) => !files.includes(file.replace(/^dist/, 'src').replace(/\.d\.ts$/, '.ts'))),
+        declarations.filter(
+          (file) => !files.includes(file.replace(/^dist/, 'src').replace(/\.d\.ts$/, '.ts')),
+        ),
         [],
       );
       // What Node loads is a few files, whose maps lead to the sources.
       const maps = files.filter((file) => /^dist\/bundle\/.*\.js\.map$/.test(file));
       assert.ok(maps.length > 0);
       for (const map of maps) {
-        const { sources } = JSON.parse(await readFile(join(folder, map), 'utf8')) as { sources: string[] };
-        for (const source of sources) assert.ok(files.includes(join(dirname(map), source)), `${map}: ${source}`);
+        const { sources } = JSON.parse(await readFile(join(folder, map), 'utf8')) as {
+          sources: string[];
+        };
+        for (const source of sources)
+          assert.ok(files.includes(join(dirname(map), source)), `${map}: ${source}`);
       }
     });
   }
@@ -114,7 +137,9 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
       '--run-dir',
       'run',
     ]);
-    const installed = JSON.parse(await readFile(join(project, 'run/summary.json'), 'utf8')) as Summary;
+    const installed = JSON.parse(
+      await readFile(join(project, 'run/summary.json'), 'utf8'),
+    ) as Summary;
     const cloned = await startRun(t, { args: [...workers, ...length] });
     assert.deepEqual(installed.weightsSha256, (await cloned.completed()).weightsSha256);
     weights = installed.weightsSha256;
@@ -124,26 +149,66 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
   test('classifies a folder of JPEGs with the example, decoded and read ahead by a thread', async () => {
     for (const name of ['cats/a.jpg', 'cats/b.jpg', 'dogs/a.jpg']) {
       await mkdir(join(project, 'pets', name, '..'), { recursive: true });
-      await cp(join(root, 'test/fixtures/data', name.startsWith('cats') ? 'colour.jpg' : 'progressive.jpg'), join(project, 'pets', name));
+      await cp(
+        join(
+          root,
+          'test/fixtures/data',
+          name.startsWith('cats') ? 'colour.jpg' : 'progressive.jpg',
+        ),
+        join(project, 'pets', name),
+      );
     }
     await cp(join(root, 'examples/picture-classifier.mjs'), join(project, 'classifier.mjs'));
     const data = ['--data', './pets', '--batch-size', '4', '--run-dir', 'pets-run'];
-    await succeeded('npx', ['--no', '--', 'coordinator', ...workers, ...length, ...anyPorts, '--recipe', './classifier.mjs', ...data]);
+    await succeeded('npx', [
+      '--no',
+      '--',
+      'coordinator',
+      ...workers,
+      ...length,
+      ...anyPorts,
+      '--recipe',
+      './classifier.mjs',
+      ...data,
+    ]);
     assert.ok(existsSync(join(project, 'pets-run/model/classifier/model.json')));
   });
 
   test('docs/guides/own-model.md: its recipe trains on folders of JPEGs, and its program uses what was trained', async () => {
     const page = await documentOf('guides/own-model.md');
-    const block = (language: string): string => new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\``, 'm').exec(page)![1]!;
+    const block = (language: string): string =>
+      new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\``, 'm').exec(page)![1]!;
     const recipe = block('ts');
     assert.ok(recipe.split('\n').length < 60);
     await writeFile(join(project, 'shapes.ts'), recipe);
     await writeFile(join(project, 'classify.mjs'), block('js'));
-    const data = ['--data', './pets', '--picture-size', '48', '--hold-out', '0.3', '--evaluate-every', '25'];
+    const data = [
+      '--data',
+      './pets',
+      '--picture-size',
+      '48',
+      '--hold-out',
+      '0.3',
+      '--evaluate-every',
+      '25',
+    ];
     const own = ['--recipe', './shapes.ts', '--batch-size', '2', '--run-dir', 'shapes-run'];
-    const output = await succeeded('npx', ['--no', '--', 'coordinator', ...workers, ...length, ...anyPorts, ...own, ...data]);
+    const output = await succeeded('npx', [
+      '--no',
+      '--',
+      'coordinator',
+      ...workers,
+      ...length,
+      ...anyPorts,
+      ...own,
+      ...data,
+    ]);
     assert.match(output, /Evaluation test after step 4: accuracy [01]/);
-    const classified = await succeeded(process.execPath, ['classify.mjs', 'shapes-run/model/classifier', 'pets/cats/a.jpg']);
+    const classified = await succeeded(process.execPath, [
+      'classify.mjs',
+      'shapes-run/model/classifier',
+      'pets/cats/a.jpg',
+    ]);
     const printed = /\[\s*\[([^\]]*)\]\s*\]/.exec(classified)![1]!;
     const probabilities = printed.split(',').map(Number);
     assert.equal(probabilities.length, 2);
@@ -183,23 +248,42 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
 
   test('a program may have two runs at once', async () => {
     await writeFile(join(project, 'two.mjs'), twoRunsProgram);
-    assert.deepEqual(JSON.parse(await succeeded(process.execPath, ['two.mjs'])), [weights, weights]);
+    assert.deepEqual(JSON.parse(await succeeded(process.execPath, ['two.mjs'])), [
+      weights,
+      weights,
+    ]);
   });
 
   test('type-checks a recipe and a program: a misspelt network does not compile', async () => {
     const types = { types: ['node'], typeRoots: [join(root, 'node_modules/@types')] };
-    const compilerOptions = { strict: true, module: 'nodenext', target: 'es2023', skipLibCheck: true, noEmit: true, ...types };
+    const compilerOptions = {
+      strict: true,
+      module: 'nodenext',
+      target: 'es2023',
+      skipLibCheck: true,
+      noEmit: true,
+      ...types,
+    };
     await writeFile(join(project, 'program.ts'), await documentedProgram());
     const files = ['my-recipe.ts', 'shapes.ts', 'program.ts', ...(await examplesInTypeScript())];
     await writeFile(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }));
     await succeeded(bin('tsc'), ['-p', '.']);
     const text = await readFile(join(project, 'my-recipe.ts'), 'utf8');
-    await writeFile(join(project, 'misspelt.ts'), text.replace("updates: 'generator'", "updates: 'generater'"));
-    await writeFile(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['misspelt.ts'] }));
+    await writeFile(
+      join(project, 'misspelt.ts'),
+      text.replace("updates: 'generator'", "updates: 'generater'"),
+    );
+    await writeFile(
+      join(project, 'tsconfig.json'),
+      JSON.stringify({ compilerOptions, files: ['misspelt.ts'] }),
+    );
     const { code, output } = await run(bin('tsc'), ['-p', '.']);
     assert.notEqual(code, 0);
     // One line, at the typo itself.
-    assert.match(output, /^misspelt\.ts.*'"generater"' is not assignable to .* Did you mean '"generator"'\?\n$/);
+    assert.match(
+      output,
+      /^misspelt\.ts.*'"generater"' is not assignable to .* Did you mean '"generator"'\?\n$/,
+    );
   });
 
   test('has lockstep-native, which installs into the project', async () => {
@@ -212,7 +296,9 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
   });
 });
 
-/** The recipes of examples/ in TypeScript, with `defineRecipe` instead of their comment on types. */
+/**
+ * The recipes of examples/ in TypeScript, with `defineRecipe` instead of their comment on types.
+ */
 async function examplesInTypeScript(): Promise<string[]> {
   const names = await readdir(join(root, 'examples'));
   const written = names.map(async (name) => {
@@ -223,7 +309,8 @@ async function examplesInTypeScript(): Promise<string[]> {
       // TF.js does not say that a layer gives a symbol for a symbol.
       .replace('.apply(features))', '.apply(features) as SymbolicTensor)');
     const file = name.replace('.mjs', '.ts');
-    const imports = "import { defineRecipe } from '@lockstep/coordinator';\nimport type { SymbolicTensor } from '@tensorflow/tfjs';\n";
+    const imports =
+      "import { defineRecipe } from '@lockstep/coordinator';\nimport type { SymbolicTensor } from '@tensorflow/tfjs';\n";
     await writeFile(join(project, file), imports + typed);
     return [file];
   });
@@ -242,8 +329,8 @@ async function documentedProgram(): Promise<string> {
 }
 
 /**
- * Reads a page of docs/ with its names of packages changed for the packages apart, where the page speaks of the one that holds them all
- * (`one-package.test.ts`).
+ * Reads a page of docs/ with its names of packages changed for the packages apart, where the page
+ * speaks of the one that holds them all (`one-package.test.ts`).
  */
 async function documentOf(page: string): Promise<string> {
   return ofPackagesApart(await readFile(join(root, 'docs', page), 'utf8'));

@@ -1,5 +1,6 @@
 /**
- * What a run uses on this machine, seen from outside: processes, ports and files. For tests that nothing is left behind.
+ * What a run uses on this machine, seen from outside: processes, ports and files. For tests that
+ * nothing is left behind.
  *
  * Not responsible for: starting or ending anything (`harness.ts`).
  */
@@ -10,14 +11,20 @@ import { createServer } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import type { Run } from './harness.ts';
 
-/** Why tests that look for processes in /proc are skipped, for their `skip` option; false on Linux. */
+/**
+ * Why tests that look for processes in /proc are skipped, for their `skip` option; false on Linux.
+ */
 export const needsProc = process.platform === 'linux' ? false : 'needs /proc';
 
 const patienceMs = 60_000;
 const pollMs = 20;
 
 /** Waits for a condition that belongs to no particular program. */
-export async function until<T>(what: string, probe: () => Promise<T | undefined | null | false>, withinMs = patienceMs): Promise<T> {
+export async function until<T>(
+  what: string,
+  probe: () => Promise<T | undefined | null | false>,
+  withinMs = patienceMs,
+): Promise<T> {
   const deadline = performance.now() + withinMs;
   for (;;) {
     const found = await probe();
@@ -29,14 +36,21 @@ export async function until<T>(what: string, probe: () => Promise<T | undefined 
 
 /** Command lines of live processes, except this one, that contain one of the words. */
 export async function processesNaming(words: readonly string[]): Promise<string[]> {
-  const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid);
+  const pids = (await readdir('/proc')).filter(
+    (name) => /^\d+$/.test(name) && Number(name) !== process.pid,
+  );
   const commands = await Promise.all(
-    pids.map(async (pid) => (await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '')).replaceAll('\0', ' ')),
+    pids.map(async (pid) =>
+      (await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '')).replaceAll('\0', ' '),
+    ),
   );
   return commands.filter((command) => words.some((word) => command.includes(word)));
 }
 
-/** State of a process as Linux names it: 'R', 'S', 'T' (stopped), 'Z' ...; undefined once the process is gone. */
+/**
+ * State of a process as Linux names it: 'R', 'S', 'T' (stopped), 'Z' ...; undefined once the
+ * process is gone.
+ */
 export async function processState(pid: number): Promise<string | undefined> {
   const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
   return /\) (\S)/.exec(text)?.[1];
@@ -67,18 +81,22 @@ export function thaw(pid: number): void {
 
 /** Process ID of a worker's newest process. */
 export async function workerPid(run: Run, name: string): Promise<number | undefined> {
-  const joined = (await run.events()).findLast((line) => line['event'] === 'worker-joined' && line['worker'] === name);
+  const joined = (await run.events()).findLast(
+    (line) => line['event'] === 'worker-joined' && line['worker'] === name,
+  );
   return joined?.['pid'] as number | undefined;
 }
 
 /**
- * The next port to try. Test files that run side by side have process IDs close to one another, and must not take the same ports in turn.
+ * The next port to try. Test files that run side by side have process IDs close to one another, and
+ * must not take the same ports in turn.
  */
 let nextPort = 10_000 + ((process.pid * 6_181) % 10_000);
 
 /**
- * Finds a free port for programs that must find each other again after a restart. It is below those that others take meanwhile: runs under
- * Slurm (20000 to 29999), and whoever asks the kernel for any port (from 32768).
+ * Finds a free port for programs that must find each other again after a restart. It is below those
+ * that others take meanwhile: runs under Slurm (20000 to 29999), and whoever asks the kernel for
+ * any port (from 32768).
  */
 export async function freePort(): Promise<number> {
   for (;;) {
@@ -103,7 +121,10 @@ export async function exists(path: string): Promise<boolean> {
   );
 }
 
-/** Makes a temporary directory for a run's own processes beside its run directory, so that whatever they leave in it is theirs. */
+/**
+ * Makes a temporary directory for a run's own processes beside its run directory, so that whatever
+ * they leave in it is theirs.
+ */
 export async function privateTemporary(runDirectory: string): Promise<string> {
   const path = join(dirname(runDirectory), 'private-tmp');
   await mkdir(path);
@@ -117,35 +138,55 @@ export interface Traces {
   readonly temporary: string;
 }
 
-/** The directories and addresses at which a run could leave something; asked for while it listens, for `assertNothingLeft`. */
+/**
+ * The directories and addresses at which a run could leave something; asked for while it listens,
+ * for `assertNothingLeft`.
+ */
 export async function tracesOf(run: Run, temporary: string): Promise<Traces> {
-  return { directory: run.directory, endpoint: await run.endpoint(), metricsUrl: await run.metricsUrl(), temporary };
+  return {
+    directory: run.directory,
+    endpoint: await run.endpoint(),
+    metricsUrl: await run.metricsUrl(),
+    temporary,
+  };
 }
 
 /**
- * Checks that an ended run has left no process, port, socket file, temporary file or shared memory. Processes get time to end by
- * themselves.
+ * Checks that an ended run has left no process, port, socket file, temporary file or shared memory.
+ * Processes get time to end by themselves.
  */
-export async function assertNothingLeft({ directory, endpoint, metricsUrl, temporary }: Traces): Promise<void> {
+export async function assertNothingLeft({
+  directory,
+  endpoint,
+  metricsUrl,
+  temporary,
+}: Traces): Promise<void> {
   let left: string[] = [];
-  await until('the end of every process of the run', async () => (left = await processesNaming([directory, endpoint])).length === 0).catch(
-    () => {
-      assert.deepEqual(left, [], 'processes left');
-    },
-  );
+  await until(
+    'the end of every process of the run',
+    async () => (left = await processesNaming([directory, endpoint])).length === 0,
+  ).catch(() => {
+    assert.deepEqual(left, [], 'processes left');
+  });
   for (const address of [endpoint, metricsUrl].filter((each) => !each.startsWith('ipc:'))) {
     assert.ok(await isPortFree(Number(new URL(address).port)), `${address} is still taken`);
   }
-  if (endpoint.startsWith('ipc://')) assert.equal(await exists(endpoint.slice('ipc://'.length)), false, 'the socket file is left');
+  if (endpoint.startsWith('ipc://'))
+    assert.equal(await exists(endpoint.slice('ipc://'.length)), false, 'the socket file is left');
   assert.deepEqual(await readdir(temporary), [], 'files left in the temporary directory');
   // Shared memory has a name only for a moment, and another test's run may just be in that moment.
   await until(
     'a /dev/shm without files of Lockstep',
-    async () => !(await readdir('/dev/shm').catch(() => [] as string[])).some((name) => name.startsWith('lockstep')),
+    async () =>
+      !(await readdir('/dev/shm').catch(() => [] as string[])).some((name) =>
+        name.startsWith('lockstep'),
+      ),
   );
 }
 
 /** Names of unfinished files in a run directory. */
 export async function unfinishedIn(directory: string): Promise<string[]> {
-  return (await readdir(directory, { recursive: true })).filter((path) => basename(path).startsWith('.tmp-'));
+  return (await readdir(directory, { recursive: true })).filter((path) =>
+    basename(path).startsWith('.tmp-'),
+  );
 }

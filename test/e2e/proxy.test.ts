@@ -6,11 +6,19 @@ import { describe, test, type TestContext } from 'node:test';
 import { type Proxy, startProxy } from './proxy.ts';
 import { until } from './processes.ts';
 
-/** Opens a connection through a proxy and returns both of its ends; what arrives at the far end is collected. */
-async function connection(t: TestContext): Promise<{ proxy: Proxy; near: Socket; far: Socket; arrived: () => string }> {
+/**
+ * Opens a connection through a proxy and returns both of its ends; what arrives at the far end is
+ * collected.
+ */
+async function connection(
+  t: TestContext,
+): Promise<{ proxy: Proxy; near: Socket; far: Socket; arrived: () => string }> {
   const server = createServer((socket) => void socket.on('error', () => {}));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const proxy = await startProxy(t, `tcp://127.0.0.1:${(server.address() as { port: number }).port}`);
+  const proxy = await startProxy(
+    t,
+    `tcp://127.0.0.1:${(server.address() as { port: number }).port}`,
+  );
   const near = connect(Number(new URL(proxy.endpoint).port), '127.0.0.1');
   const [far] = (await once(server, 'connection')) as [Socket];
   let text = '';
@@ -31,7 +39,10 @@ describe('proxy', () => {
     await until('bytes', async () => arrived() === 'to the target');
     far.write('back');
     assert.equal(String((await once(near, 'data'))[0]), 'back');
-    assert.deepEqual([proxy.connections(), proxy.passedBytes('up'), proxy.passedBytes('down')], [1, 13, 4]);
+    assert.deepEqual(
+      [proxy.connections(), proxy.passedBytes('up'), proxy.passedBytes('down')],
+      [1, 13, 4],
+    );
   });
 
   test('holds bytes back while it is frozen, and loses none', async (t) => {
@@ -65,7 +76,9 @@ describe('proxy', () => {
 
   test('changes bytes', async (t) => {
     const { proxy, near, arrived } = await connection(t);
-    proxy.set({ change: (bytes, direction) => (direction === 'up' ? Buffer.concat([bytes, bytes]) : bytes) });
+    proxy.set({
+      change: (bytes, direction) => (direction === 'up' ? Buffer.concat([bytes, bytes]) : bytes),
+    });
     near.write('twice');
     await until('bytes', async () => arrived() === 'twicetwice');
   });

@@ -1,16 +1,19 @@
 /**
  * A TCP link that misbehaves: between real programs, on 127.0.0.1, without special rights.
  *
- * Responsible for: what can happen to bytes on their way: late, slow, held back, swallowed, changed, repeated, or the connection cut.
- * Not responsible for: whole messages (a proxy of bytes knows no frames), or what a kernel does when nobody answers it: this one's always
- * acknowledges.
+ * Responsible for: what can happen to bytes on their way: late, slow, held back, swallowed,
+ * changed, repeated, or the connection cut. Not responsible for: whole messages (a proxy of bytes
+ * knows no frames), or what a kernel does when nobody answers it: this one's always acknowledges.
  */
 import { EventEmitter, once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import type { TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 
-/** Direction of bytes through the proxy. `up`: from the side that connects to it (a worker) to the target (the coordinator). */
+/**
+ * Direction of bytes through the proxy. `up`: from the side that connects to it (a worker) to the
+ * target (the coordinator).
+ */
 export type Direction = 'up' | 'down';
 
 export interface Faults {
@@ -20,7 +23,10 @@ export interface Faults {
   readonly delayMs?: number;
   /** Whether bytes are held back. They arrive once this ends: nothing is lost. */
   readonly frozen?: boolean;
-  /** Whether bytes are read and thrown away, while no connection is closed: a silent cut of everything behind the proxy. */
+  /**
+   * Whether bytes are read and thrown away, while no connection is closed: a silent cut of
+   * everything behind the proxy.
+   */
   readonly swallowing?: boolean;
   /** Returns what arrives instead of these bytes: changed, repeated, shortened. */
   readonly change?: (bytes: Buffer, direction: Direction) => Buffer;
@@ -102,17 +108,20 @@ function createLink() {
   /** Waits until a slow link has passed these bytes, after those before them. */
   const throttled = async (bytes: number, direction: Direction): Promise<void> => {
     if (faults.bytesPerSecond === undefined) return;
-    freeMs[direction] = Math.max(performance.now(), freeMs[direction]) + (bytes / faults.bytesPerSecond) * 1000;
+    freeMs[direction] =
+      Math.max(performance.now(), freeMs[direction]) + (bytes / faults.bytesPerSecond) * 1000;
     await pause(freeMs[direction] - performance.now());
   };
 
   /**
-   * Passes bytes on after the link's delay, in order, since timers of one length fire in order; resolves when the next bytes may be read.
+   * Passes bytes on after the link's delay, in order, since timers of one length fire in order;
+   * resolves when the next bytes may be read.
    */
   const passOn = async (bytes: Buffer, to: Socket, direction: Direction): Promise<void> => {
     passed[direction] += bytes.length;
     if (faults.delayMs !== undefined) return void setTimeout(() => to.write(bytes), faults.delayMs);
-    if (!to.write(bytes)) await new Promise((resolve) => to.once('drain', resolve).once('close', resolve));
+    if (!to.write(bytes))
+      await new Promise((resolve) => to.once('drain', resolve).once('close', resolve));
   };
 
   return {

@@ -1,8 +1,10 @@
 /**
- * Programs from PyPI that tests talk to, each in a virtual environment that is kept in node_modules/.cache.
- * requirements/NAME.txt pins all packages of an environment, as `pip freeze` lists them.
+ * Programs from PyPI that tests talk to, each in a virtual environment that is kept in
+ * node_modules/.cache. requirements/NAME.txt pins all packages of an environment, as `pip freeze`
+ * lists them.
  *
- * Where Python, pip or PyPI is missing the test is skipped by name; LOCKSTEP_REQUIRE_PYPI=1 (CI) makes it fail instead.
+ * Where Python, pip or PyPI is missing the test is skipped by name; LOCKSTEP_REQUIRE_PYPI=1 (CI)
+ * makes it fail instead.
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -15,7 +17,10 @@ import { root } from './harness.ts';
 
 const run = promisify(execFile);
 
-/** Installs packages from PyPI and returns the directory of their programs; undefined where that cannot be done: the test is skipped. */
+/**
+ * Installs packages from PyPI and returns the directory of their programs; undefined where that
+ * cannot be done: the test is skipped.
+ */
 export async function pythonPrograms(t: TestContext, name: string): Promise<string | undefined> {
   const requirements = join(root, 'test/e2e/requirements', `${name}.txt`);
   const hash = createHash('sha256').update(readFileSync(requirements)).digest('hex');
@@ -24,7 +29,11 @@ export async function pythonPrograms(t: TestContext, name: string): Promise<stri
   if (existsSync(join(programs, 'python'))) return programs;
   try {
     await run('python3', ['-m', 'venv', environment]);
-    await run(join(programs, 'python'), ['-m', 'pip', 'install', '--quiet', '--requirement', requirements], { timeout: 300_000 });
+    await run(
+      join(programs, 'python'),
+      ['-m', 'pip', 'install', '--quiet', '--requirement', requirements],
+      { timeout: 300_000 },
+    );
     return programs;
   } catch (error) {
     await rm(environment, { recursive: true, force: true });

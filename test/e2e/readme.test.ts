@@ -1,6 +1,7 @@
 /**
- * Every command in the README, in docs/reference/cli.md and in the comments of examples/, on a clean copy of the project, as a newcomer would type
- * it; training ones are shortened by extra flags.
+ * Every command in the README, in docs/reference/cli.md and in the comments of examples/, on a
+ * clean copy of the project, as a newcomer would type it; training ones are shortened by extra
+ * flags.
  *
  * A command that is there but not in this file's tables fails the test, and the other way round.
  */
@@ -47,18 +48,30 @@ const trainsMedium = (data: string, recipe: string, settings: string, more = '')
     new RegExp(`training the recipe ${recipe}`),
   );
 
-/** How each documented command is tested, in this order: an earlier one makes what a later one needs. */
+/**
+ * How each documented command is tested, in this order: an earlier one makes what a later one
+ * needs.
+ */
 const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> = {
   'npm ci && npm start': async (place) => {
     // The packages of this checkout come from `npm ci` too.
     if (!isLong) await linkPackages(place.directory);
-    const { code, output } = await place.run(`${isLong ? 'npm ci && ' : ''}npm start -- ${short} ${anyPort}`);
+    const { code, output } = await place.run(
+      `${isLong ? 'npm ci && ' : ''}npm start -- ${short} ${anyPort}`,
+    );
     assert.equal(code, 0, output);
     assert.match(output, /Images of step 2: (\S+\.png)/);
-    const weightsIn = (text: string): readonly string[] => text.match(/(?<=Weights \(SHA-256\):.*) \w+ [0-9a-f]{8}/g) ?? [];
+    const weightsIn = (text: string): readonly string[] =>
+      text.match(/(?<=Weights \(SHA-256\):.*) \w+ [0-9a-f]{8}/g) ?? [];
     assert.equal(weightsIn(output).length, 3, output);
-    const [, again] = /^Try next:$[^]*^ {2}(npx .* --workers 1 --spawn)$.*the same weights, bit for bit$/ms.exec(output) ?? [];
-    assert.deepEqual(weightsIn((await place.run(`${again} ${short} ${anyPort}`)).output), weightsIn(output));
+    const [, again] =
+      /^Try next:$[^]*^ {2}(npx .* --workers 1 --spawn)$.*the same weights, bit for bit$/ms.exec(
+        output,
+      ) ?? [];
+    assert.deepEqual(
+      weightsIn((await place.run(`${again} ${short} ${anyPort}`)).output),
+      weightsIn(output),
+    );
   },
   'npm run link': async (place) => {
     const { code, output } = await place.run('npm run link && lockstep-native --help');
@@ -66,14 +79,22 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.match(output, /^ {2}lockstep-native --cuda$/m);
   },
   'coordinator --help': async (place) =>
-    assert.match((await place.run('coordinator --help')).output, /Examples:[\s\S]*coordinator --workers 4 --spawn/),
-  'worker --help': async (place) => assert.match((await place.run('worker --help')).output, /Examples:[\s\S]*worker --gpu 0/),
+    assert.match(
+      (await place.run('coordinator --help')).output,
+      /Examples:[\s\S]*coordinator --workers 4 --spawn/,
+    ),
+  'worker --help': async (place) =>
+    assert.match((await place.run('worker --help')).output, /Examples:[\s\S]*worker --gpu 0/),
   'coordinator recipe gan > my-gan.ts': async (place) => {
-    const { code, output } = await place.run(`coordinator recipe gan > my-gan.ts && coordinator --recipe ./my-gan.ts --spawn ${spawned}`);
+    const { code, output } = await place.run(
+      `coordinator recipe gan > my-gan.ts && coordinator --recipe ./my-gan.ts --spawn ${spawned}`,
+    );
     assert.equal(code, 0, output);
   },
   'coordinator --resume': async (place) => {
-    const { code, output } = await place.run(`coordinator --resume --spawn --workers 2 --steps 6 --metrics-port 0 ${anyPort}`);
+    const { code, output } = await place.run(
+      `coordinator --resume --spawn --workers 2 --steps 6 --metrics-port 0 ${anyPort}`,
+    );
     assert.equal(code, 0, output);
     assert.match(output, /Resuming after step 4/);
   },
@@ -85,28 +106,39 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
   },
   'coordinator --spawn --recipe examples/lsgan.mjs': async (place) => {
-    const { code, output } = await place.run(`coordinator --spawn --recipe examples/lsgan.mjs ${spawned}`);
+    const { code, output } = await place.run(
+      `coordinator --spawn --recipe examples/lsgan.mjs ${spawned}`,
+    );
     assert.equal(code, 0, output);
     const next = await place.run(/Generate with it: (.*)/.exec(output)![1]!);
     assert.equal(next.code, 0, next.output);
   },
   'coordinator export --to runs/page': async (place) => {
-    const { code, output } = await place.run('coordinator export --to runs/page && ls runs/page/index.html');
+    const { code, output } = await place.run(
+      'coordinator export --to runs/page && ls runs/page/index.html',
+    );
     assert.equal(code, 0, output);
   },
-  'coordinator --recipe examples/points.mjs --data examples/points.npy --workers 2 --spawn': async (place) => {
-    const line = 'coordinator --recipe examples/points.mjs --data examples/points.npy --workers 2 --spawn';
+  'coordinator --recipe examples/points.mjs --data examples/points.npy --workers 2 --spawn': async (
+    place,
+  ) => {
+    const line =
+      'coordinator --recipe examples/points.mjs --data examples/points.npy --workers 2 --spawn';
     const { code, output } = await place.run(`${line} ${spawned}`);
     assert.equal(code, 0, output);
     assert.match(output, /Plot of step 2: .*\.csv/);
   },
-  'coordinator --recipe examples/cars.mjs --data examples/cars.csv --hold-out 0.2 --evaluate-every 100 --spawn': async (place) => {
-    const line = 'coordinator --recipe examples/cars.mjs --data examples/cars.csv --hold-out 0.2 --evaluate-every 100 --spawn';
-    const { code, output } = await place.run(`${line} --backend wasm --workers 1 --metrics-port 0 ${anyPort}`);
-    assert.equal(code, 0, output);
-    const error = Number(/Evaluation test after step 600: error (\d+\.\d+)/.exec(output)?.[1]);
-    assert.ok(error < 2, output);
-  },
+  'coordinator --recipe examples/cars.mjs --data examples/cars.csv --hold-out 0.2 --evaluate-every 100 --spawn':
+    async (place) => {
+      const line =
+        'coordinator --recipe examples/cars.mjs --data examples/cars.csv --hold-out 0.2 --evaluate-every 100 --spawn';
+      const { code, output } = await place.run(
+        `${line} --backend wasm --workers 1 --metrics-port 0 ${anyPort}`,
+      );
+      assert.equal(code, 0, output);
+      const error = Number(/Evaluation test after step 600: error (\d+\.\d+)/.exec(output)?.[1]);
+      assert.ok(error < 2, output);
+    },
   'coordinator --workers 4 --spawn --recipe ./my-recipe.mjs': async (place) => {
     const line = `coordinator --workers 4 --spawn --recipe ./my-recipe.mjs ${spawned}`;
     const { code, output } = await place.run(`cp examples/lsgan.mjs my-recipe.mjs && ${line}`);
@@ -118,12 +150,16 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.match(output, /This machine can train with .*wasm/);
   },
   'node examples/data.mjs': async (place) => {
-    const { code, output } = await place.run('node examples/data.mjs && node examples/data.mjs book');
+    const { code, output } = await place.run(
+      'node examples/data.mjs && node examples/data.mjs book',
+    );
     assert.equal(code, 0, output);
     assert.match(output, /book\.txt is there already/);
   },
   'coordinator --spawn --data data/emoji --steps 3000': async (place) => {
-    const { code, output } = await place.run(`coordinator --spawn --data data/emoji ${smallDiffusion}`);
+    const { code, output } = await place.run(
+      `coordinator --spawn --data data/emoji ${smallDiffusion}`,
+    );
     assert.equal(code, 0, output);
     assert.match(output, /images in 9 folders: training the recipe pictures/);
   },
@@ -133,17 +169,23 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.match(output, /16 images/);
   },
   'coordinator --spawn --data data/captioned --steps 3000': async (place) => {
-    const { code, output } = await place.run(`coordinator --spawn --data data/captioned ${smallDiffusion}`);
+    const { code, output } = await place.run(
+      `coordinator --spawn --data data/captioned ${smallDiffusion}`,
+    );
     assert.equal(code, 0, output);
     assert.match(output, /Captions: [\d,]+, from the column 'text'/);
   },
   'coordinator sample --prompt "blue square button" --count 16': async (place) => {
-    const { code, output } = await place.run('coordinator sample --prompt "blue square button" --count 16');
+    const { code, output } = await place.run(
+      'coordinator sample --prompt "blue square button" --count 16',
+    );
     assert.equal(code, 0, output);
     assert.doesNotMatch(output, /has not learned/);
   },
   'coordinator --spawn --data data/book.txt': async (place) => {
-    const { code, output } = await place.run(`coordinator --spawn --data data/book.txt --workers 2 ${spawned}`);
+    const { code, output } = await place.run(
+      `coordinator --spawn --data data/book.txt --workers 2 ${spawned}`,
+    );
     assert.equal(code, 0, output);
     assert.match(output, /training the recipe gpt/);
   },
@@ -152,14 +194,29 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
     assert.match(output, /The whale/);
   },
-  'coordinator --spawn --data data/chorales': trainsMedium('chorales', 'music', 'width=32 layers=1 context=32'),
+  'coordinator --spawn --data data/chorales': trainsMedium(
+    'chorales',
+    'music',
+    'width=32 layers=1 context=32',
+  ),
   'coordinator sample --length 500': prints('coordinator sample --length 40 --count 2', /2 pieces/),
-  'coordinator --spawn --data data/drums': trainsMedium('drums', 'sound', 'width=8 samplingSteps=2'),
+  'coordinator --spawn --data data/drums': trainsMedium(
+    'drums',
+    'sound',
+    'width=8 samplingSteps=2',
+  ),
   'coordinator sample --class snare': prints('coordinator sample --class snare', /8 sounds/),
-  'coordinator --spawn --data data/moving': trainsMedium('moving', 'video', 'width=16 code=4 drawingSteps=2', "--include '*00.gif'"),
+  'coordinator --spawn --data data/moving': trainsMedium(
+    'moving',
+    'video',
+    'width=16 code=4 drawingSteps=2',
+    "--include '*00.gif'",
+  ),
   'coordinator sample --count 8': prints('coordinator sample --count 8', /8 clips/),
   'coordinator --spawn --data examples/cars.csv': async (place) => {
-    const { code, output } = await place.run(`coordinator --spawn --data examples/cars.csv --workers 1 ${spawned}`);
+    const { code, output } = await place.run(
+      `coordinator --spawn --data examples/cars.csv --workers 1 ${spawned}`,
+    );
     assert.equal(code, 0, output);
     assert.match(output, /training the recipe numbers/);
   },
@@ -168,7 +225,9 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
   },
   'coordinator export --format onnx --to runs/onnx': async (place) => {
-    const { code, output } = await place.run('coordinator export --format onnx --to runs/onnx && ls runs/onnx/*.onnx');
+    const { code, output } = await place.run(
+      'coordinator export --format onnx --to runs/onnx && ls runs/onnx/*.onnx',
+    );
     assert.equal(code, 0, output);
   },
   'coordinator --spawn --recipe table --data data/patients.csv --epsilon 3': async (place) => {
@@ -178,7 +237,9 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.equal(code, 0, output);
   },
   'coordinator sample --count 1000': async (place) => {
-    const { code, output } = await place.run('coordinator sample --count 1000 --to rows && cat rows/samples.csv');
+    const { code, output } = await place.run(
+      'coordinator sample --count 1000 --to rows && cat rows/samples.csv',
+    );
     assert.equal(code, 0, output);
     assert.match(output, /^age,sex,smoker,blood_pressure,ward$/m);
   },
@@ -186,7 +247,9 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
   'coordinator --spawn --recipe stylegan --data data/emoji/smileys': async (place) => {
     await writeTinyResNet(join(place.directory, 'resnet'));
     const flags = `--init-from resnet --set width=4 --backend wasm --workers 1 --steps 1 --grid-every 0 --batch-size 4 --metrics-port 0 ${anyPort}`;
-    const { code, output } = await place.run(`coordinator --spawn --recipe stylegan --data data/emoji/smileys ${flags}`);
+    const { code, output } = await place.run(
+      `coordinator --spawn --recipe stylegan --data data/emoji/smileys ${flags}`,
+    );
     assert.equal(code, 0, output);
   },
   'coordinator sample --count 16': async (place) => {
@@ -195,22 +258,31 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.match(output, /Sampling stylegan/);
   },
   // A tiny model stands for the published one.
-  'coordinator --spawn --init-from hf:HuggingFaceTB/SmolLM2-135M-Instruct --data examples/chats.jsonl': async (place) => {
-    await writeTinyLlama(join(place.directory, 'tiny'));
-    const flags = `--backend wasm --workers 1 --steps 1 --metrics-port 0 ${anyPort}`;
-    const { code, output } = await place.run(`coordinator --spawn --init-from tiny --data examples/chats.jsonl ${flags}`);
-    assert.equal(code, 0, output);
-  },
+  'coordinator --spawn --init-from hf:HuggingFaceTB/SmolLM2-135M-Instruct --data examples/chats.jsonl':
+    async (place) => {
+      await writeTinyLlama(join(place.directory, 'tiny'));
+      const flags = `--backend wasm --workers 1 --steps 1 --metrics-port 0 ${anyPort}`;
+      const { code, output } = await place.run(
+        `coordinator --spawn --init-from tiny --data examples/chats.jsonl ${flags}`,
+      );
+      assert.equal(code, 0, output);
+    },
   'coordinator sample --prompt "Where is my parcel?"': async (place) => {
-    const { code, output } = await place.run('coordinator sample --prompt "Where is my parcel?" --length 4');
+    const { code, output } = await place.run(
+      'coordinator sample --prompt "Where is my parcel?" --length 4',
+    );
     assert.equal(code, 0, output);
   },
   'coordinator export --format gguf --to support-bot': async (place) => {
-    const { code, output } = await place.run('coordinator export --format gguf --to support-bot && ls support-bot/model.gguf');
+    const { code, output } = await place.run(
+      'coordinator export --format gguf --to support-bot && ls support-bot/model.gguf',
+    );
     assert.equal(code, 0, output);
   },
   'coordinator --spawn': async (place) => {
-    const { code, output } = await place.run(`coordinator --spawn --steps 1 --grid-every 0 --metrics-port 0 ${anyPort}`);
+    const { code, output } = await place.run(
+      `coordinator --spawn --steps 1 --grid-every 0 --metrics-port 0 ${anyPort}`,
+    );
     assert.equal(code, 0, output);
     assert.match(output, /Recipe conv-gan: 1 steps? of batch 128 in 4 shards/);
   },
@@ -238,34 +310,59 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
   },
 };
 
-const onFourGpus = { file: 'test/gpu/stand-in/machines.test.ts', name: 'four workers train the GAN on four GPUs' };
-/** These commands download gigabytes, need a GPU or run the tests. Each names the test or the line of the gate that covers it. */
+const onFourGpus = {
+  file: 'test/gpu/stand-in/machines.test.ts',
+  name: 'four workers train the GAN on four GPUs',
+};
+/**
+ * These commands download gigabytes, need a GPU or run the tests. Each names the test or the line
+ * of the gate that covers it.
+ */
 const coveredElsewhere: Record<string, TestReference> = {
   'lockstep-native': { file: '.ci/run', name: 'bin/lockstep-native.js;' },
   'lockstep-native --cuda': { file: '.ci/run', name: 'bin/lockstep-native.js --cuda' },
   'coordinator --workers 4': onFourGpus,
   'worker --gpu 0': onFourGpus,
   'npm run docs': { file: '.ci/run', name: 'npm run build --prefix site' },
-  'npm run test:gpu': { file: 'test/gpu/gpu.test.ts', name: 'a report begins with what doctor found' },
+  'npm run test:gpu': {
+    file: 'test/gpu/gpu.test.ts',
+    name: 'a report begins with what doctor found',
+  },
   'npm ci && npm test': { file: '.ci/run', name: 'npm test |' },
 };
 const knownCommands = [...Object.keys(commands), ...Object.keys(coveredElsewhere)];
 
 test('every command of the README and the examples is run here, or by a test that exists', async () => {
   const examples = (await readdir(join(root, 'examples'))).map((name) => join('examples', name));
-  const texts = await Promise.all(['README.md', 'docs/reference/cli.md', ...examples].map((name) => readFile(join(root, name), 'utf8')));
+  const texts = await Promise.all(
+    ['README.md', 'docs/reference/cli.md', ...examples].map((name) =>
+      readFile(join(root, name), 'utf8'),
+    ),
+  );
   const named = new Set(texts.flatMap(commandsIn));
-  assert.deepEqual([...named].toSorted(), knownCommands.toSorted(), 'the documents and this test name the same commands');
+  assert.deepEqual(
+    [...named].toSorted(),
+    knownCommands.toSorted(),
+    'the documents and this test name the same commands',
+  );
   for (const [command, { file, name }] of Object.entries(coveredElsewhere))
-    assert.ok((await readFile(join(root, file), 'utf8')).includes(name), `${command}: ${file} has no '${name}'`);
+    assert.ok(
+      (await readFile(join(root, file), 'utf8')).includes(name),
+      `${command}: ${file} has no '${name}'`,
+    );
 });
 
 test('the commands work on a clean copy', async (t) => {
   const directory = join(await temporaryDirectory(t), 'lockstep');
   await copyProject(directory);
   const environment = newcomerEnvironment(join(directory, '../global'));
-  const place: Place = { directory, environment, run: (line) => shell(line, directory, environment) };
-  for (const [command, check] of Object.entries(commands)) await t.test(command, (inner) => check(place, inner));
+  const place: Place = {
+    directory,
+    environment,
+    run: (line) => shell(line, directory, environment),
+  };
+  for (const [command, check] of Object.entries(commands))
+    await t.test(command, (inner) => check(place, inner));
 });
 
 // Without '--' npm takes the flags as its own: the command prints nothing and exits with 1.
@@ -279,27 +376,49 @@ test('no text shows npx without --', async () => {
   assert.deepEqual(wrong, []);
 });
 
-/** Finds the commands in a text: indented lines (in a comment too), and commands in backticks, unless they only name a program or have an N. */
+/**
+ * Finds the commands in a text: indented lines (in a comment too), and commands in backticks,
+ * unless they only name a program or have an N.
+ */
 function commandsIn(text: string): string[] {
-  const lines = [...text.matchAll(/^(?: \*)? {4,5}((?:npm|node examples|coordinator|worker|lockstep-native)\b.*)$/gm)].map((match) =>
-    match[1]!.trim(),
+  const lines = [
+    ...text.matchAll(
+      /^(?: \*)? {4,5}((?:npm|node examples|coordinator|worker|lockstep-native)\b.*)$/gm,
+    ),
+  ].map((match) => match[1]!.trim());
+  const inline = [...text.matchAll(/`((?:npm|coordinator|worker|lockstep-native)\b[^`]*)`/g)].map(
+    (match) => match[1]!,
   );
-  const inline = [...text.matchAll(/`((?:npm|coordinator|worker|lockstep-native)\b[^`]*)`/g)].map((match) => match[1]!);
-  return [...lines, ...inline.filter((each) => knownCommands.includes(each) || !/^\S+( [a-z]+)?$| N$/.test(each))];
+  return [
+    ...lines,
+    ...inline.filter((each) => knownCommands.includes(each) || !/^\S+( [a-z]+)?$| N$/.test(each)),
+  ];
 }
 
-/** A shell that npm has not started, with a folder of its own for global packages, and without a GPU in software. */
+/**
+ * A shell that npm has not started, with a folder of its own for global packages, and without a GPU
+ * in software.
+ */
 function newcomerEnvironment(prefix: string): NodeJS.ProcessEnv {
-  const folders = process.env['PATH']!.split(delimiter).filter((folder) => !folder.includes('node_modules'));
-  const PATH = [process.platform === 'win32' ? prefix : join(prefix, 'bin'), ...folders].join(delimiter);
-  const inherited = Object.entries(process.env).filter(([name]) => !/^(npm_.*|path|LOCKSTEP_WEBGPU_SOFTWARE)$/i.test(name));
+  const folders = process.env['PATH']!.split(delimiter).filter(
+    (folder) => !folder.includes('node_modules'),
+  );
+  const PATH = [process.platform === 'win32' ? prefix : join(prefix, 'bin'), ...folders].join(
+    delimiter,
+  );
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => !/^(npm_.*|path|LOCKSTEP_WEBGPU_SOFTWARE)$/i.test(name),
+  );
   return { ...Object.fromEntries(inherited), PATH, npm_config_prefix: prefix };
 }
 
 async function shell(line: string, cwd: string, env: NodeJS.ProcessEnv): Promise<Outcome> {
   const child = spawn('bash', ['-c', line], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (output += text.toString()));
-  const code = await new Promise<number>((resolve) => child.once('close', (status) => resolve(status ?? -1)));
+  for (const stream of [child.stdout, child.stderr])
+    stream.on('data', (text: Buffer) => (output += text.toString()));
+  const code = await new Promise<number>((resolve) =>
+    child.once('close', (status) => resolve(status ?? -1)),
+  );
   return { code, output };
 }

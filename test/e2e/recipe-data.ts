@@ -16,7 +16,8 @@ import { video } from '../../packages/data/src/media/video/video.ts';
 import { format as clip, scene, times } from '../../packages/data/src/media/video/testing.ts';
 import { cacheIn } from './here.ts';
 
-const pixels = (length: number): Uint8Array => Uint8Array.from({ length }, (_, index) => (index * 37) % 251);
+const pixels = (length: number): Uint8Array =>
+  Uint8Array.from({ length }, (_, index) => (index * 37) % 251);
 
 export function png(side: number): Buffer {
   const image = new PNG({ width: side, height: side });
@@ -24,18 +25,31 @@ export function png(side: number): Buffer {
   return PNG.sync.write(image);
 }
 
-const oneHot = Float32Array.from({ length: 8 * 3 }, (_, index) => Number(Math.floor(index / 3) % 3 === index % 3));
+const oneHot = Float32Array.from({ length: 8 * 3 }, (_, index) =>
+  Number(Math.floor(index / 3) % 3 === index % 3),
+);
 const files = {
-  'one-hot.npz': zipSync({ 'image.npy': npy('|u1', [8, 28, 28], pixels(8 * 784)), 'label.npy': npy('<f4', [8, 3], oneHot) }),
+  'one-hot.npz': zipSync({
+    'image.npy': npy('|u1', [8, 28, 28], pixels(8 * 784)),
+    'label.npy': npy('<f4', [8, 3], oneHot),
+  }),
   'points.npy': npy('<f4', [8, 2], Float32Array.from(pixels(16))),
-  'homes.csv': ['town,price,area', ...Array.from({ length: 40 }, (_, row) => `${'ABC'[row % 3]},${row * 7.5},${row * 2.5}`)].join('\n'),
+  'homes.csv': [
+    'town,price,area',
+    ...Array.from({ length: 40 }, (_, row) => `${'ABC'[row % 3]},${row * 7.5},${row * 2.5}`),
+  ].join('\n'),
   'clips/right.gif': (await video.encode(scene(times(8)), clip)).bytes,
   'clips/left.gif': (await video.encode(scene(times(8, 10, -1)), clip)).bytes,
   'book.txt': 'Once upon a time. '.repeat(400),
   ...Object.fromEntries([1, 2, 3, 4].map((seed) => [`tunes/${seed}.mid`, melodyFile(seed)])),
   'chats.jsonl': tinyChats(16),
   'pairs.jsonl': '{"prompt": "sky?", "chosen": "blue", "rejected": "red"}\n'.repeat(64),
-  ...Object.fromEntries([40, 41, 42, 43].map((side) => [`photos/${side % 2 === 0 ? 'cat' : 'dog'}/${side}.png`, png(side)])),
+  ...Object.fromEntries(
+    [40, 41, 42, 43].map((side) => [
+      `photos/${side % 2 === 0 ? 'cat' : 'dog'}/${side}.png`,
+      png(side),
+    ]),
+  ),
   ...Object.fromEntries(
     [200, 300, 400, 2000, 2500, 3000].map((hertz) => [
       `tones/${hertz < 1000 ? 'low' : 'high'}/${hertz}.wav`,
@@ -62,22 +76,39 @@ const flagsOf: Readonly<Record<string, string>> = {
   dpo: '--data pairs.jsonl --init-from llama --set context=32',
 };
 
-/** The recipes whose training overflows the memory of wasm in a test's own process, and the flags with which a worker trains them. */
+/**
+ * The recipes whose training overflows the memory of wasm in a test's own process, and the flags
+ * with which a worker trains them.
+ */
 export const gpt2s = ['distilgpt2', 'gpt2'];
-export const forGpt2 = '--tokenizer hf:openai-community/gpt2 --spawn --workers 1 --backend tensorflow'.split(' ');
+export const forGpt2 =
+  '--tokenizer hf:openai-community/gpt2 --spawn --workers 1 --backend tensorflow'.split(' ');
 
-/** `argsOf` puts the folder before the paths among some flags. `argsFor` gives the flags of a built-in recipe. */
+/**
+ * `argsOf` puts the folder before the paths among some flags. `argsFor` gives the flags of a
+ * built-in recipe.
+ */
 export async function writeRecipeData(t: TestContext) {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
   await writeFiles(folder, files);
-  await Promise.all([writeTinyLlama(join(folder, 'llama')), writeTinyResNet(join(folder, 'resnet'))]);
+  await Promise.all([
+    writeTinyLlama(join(folder, 'llama')),
+    writeTinyResNet(join(folder, 'resnet')),
+  ]);
   await writeFile(join(folder, 'resnet/config.json'), '{ "num_features": 64 }');
   const argsOf = (flags: string): string[] =>
-    flags.split(' ').map((word, index, all) => (['--data', '--init-from'].includes(all[index - 1]!) ? join(folder, word) : word));
+    flags
+      .split(' ')
+      .map((word, index, all) =>
+        ['--data', '--init-from'].includes(all[index - 1]!) ? join(folder, word) : word,
+      );
   const argsFor = (name: string): string[] =>
     argsOf(
-      flagsOf[name] ?? (copyOf(name).includes('adaptLlama') ? '--data chats.jsonl --init-from llama' : '--data photos --picture-size 28'),
+      flagsOf[name] ??
+        (copyOf(name).includes('adaptLlama')
+          ? '--data chats.jsonl --init-from llama'
+          : '--data photos --picture-size 28'),
     );
   return { folder, argsOf, argsFor };
 }

@@ -1,4 +1,7 @@
-/** Runs whose recipe is a function of the data: coordinator, workers, resumed runs and commands give it the same. */
+/**
+ * Runs whose recipe is a function of the data: coordinator, workers, resumed runs and commands give
+ * it the same.
+ */
 import assert from 'node:assert/strict';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -31,7 +34,10 @@ test('any number of workers gives the same bits, and so does a resumed run whose
 });
 
 /** Flags for a diffusion model that is small enough for many steps on a processor. */
-const small = '--recipe pictures --picture-size 16 --set width=8 --set drawingSteps=2 --batch-size 4 --schedule-steps 100'.split(' ');
+const small =
+  '--recipe pictures --picture-size 16 --set width=8 --set drawingSteps=2 --batch-size 4 --schedule-steps 100'.split(
+    ' ',
+  );
 
 for (const [what, write, own, ofWorkers] of [
   ['whose pictures are changed at random', writePictures, recipe, recipe],
@@ -42,7 +48,9 @@ for (const [what, write, own, ofWorkers] of [
     await write(data);
     const args = [...own, '--data', data, '--shards', '4'];
     const run = await startRun(t, { args: [...args, '--workers', '2', ...endless] });
-    const [, killed] = await Promise.all(['a', 'b'].map((name) => startWorker(t, run, [...ofWorkers, '--name', name])));
+    const [, killed] = await Promise.all(
+      ['a', 'b'].map((name) => startWorker(t, run, [...ofWorkers, '--name', name])),
+    );
     await stepsDone(run, 3);
     killed!.child.kill('SIGKILL');
     await within(killed!, 'its end', killed!.exited);
@@ -67,7 +75,8 @@ test('a table trains, resumed or not, and its model knows how numbers were stand
   const place = await temporaryDirectory(t);
   const rows = Array.from(
     { length: 64 },
-    (_, row) => `${row % 7 === 0 ? '' : row / 4};${row % 3 === 0 ? '?' : row % 2 === 0 ? 'even' : 'odd'};2020-01-02;${row * 3}`,
+    (_, row) =>
+      `${row % 7 === 0 ? '' : row / 4};${row % 3 === 0 ? '?' : row % 2 === 0 ? 'even' : 'odd'};2020-01-02;${row * 3}`,
   );
   const data = join(place, 'rows.csv');
   await writeFile(data, `size (cm);kind;sold;price\n${rows.join('\n').replaceAll('.', ',')}\n`);
@@ -75,12 +84,24 @@ test('a table trains, resumed or not, and its model knows how numbers were stand
   const half = join(place, 'half');
   await trainHere(t, { args: [...args, '--steps', '4'], directory: half });
   const resumed = await trainHere(t, { args: ['--resume', '--steps', '8'], directory: half });
-  const whole = await trainHere(t, { args: [...args, '--steps', '8', '--workers', '2'], directory: join(place, 'whole') });
-  assert.deepEqual((await resumed.completed()).weightsSha256, (await whole.completed()).weightsSha256);
-  const model = JSON.parse(await readFile(join(place, 'whole/model/predictor/model.json'), 'utf8')) as {
+  const whole = await trainHere(t, {
+    args: [...args, '--steps', '8', '--workers', '2'],
+    directory: join(place, 'whole'),
+  });
+  assert.deepEqual(
+    (await resumed.completed()).weightsSha256,
+    (await whole.completed()).weightsSha256,
+  );
+  const model = JSON.parse(
+    await readFile(join(place, 'whole/model/predictor/model.json'), 'utf8'),
+  ) as {
     userDefinedMetadata: { data: object };
   };
-  const { size_cm: size, kind, price } = model.userDefinedMetadata.data as Record<string, Record<string, unknown>>;
+  const {
+    size_cm: size,
+    kind,
+    price,
+  } = model.userDefinedMetadata.data as Record<string, Record<string, unknown>>;
   assert.deepEqual([kind, price!['mean']], [{ names: ['even', 'odd'] }, 94.5]);
   assert.ok(Number(size!['deviation']) > 4);
   await assert.rejects(
@@ -91,6 +112,8 @@ test('a table trains, resumed or not, and its model knows how numbers were stand
     trainHere(t, { args: [...args, '--set', 'predict=sold'] }),
     /the column 'sold' cannot be predicted: it holds dates \('2020-01-02'\)/,
   );
-  const ofSize = await trainHere(t, { args: [...args, '--steps', '1', '--set', 'predict=size (cm)'] });
+  const ofSize = await trainHere(t, {
+    args: [...args, '--steps', '1', '--set', 'predict=size (cm)'],
+  });
   assert.match(ofSize.output(), /the target is missing in 10 rows, first in line 2/);
 });

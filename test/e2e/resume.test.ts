@@ -1,5 +1,6 @@
 /**
- * `--resume` wherever a run may have been interrupted: before it began, between two writes, after the last step; moved, or with lost files.
+ * `--resume` wherever a run may have been interrupted: before it began, between two writes, after
+ * the last step; moved, or with lost files.
  */
 import assert from 'node:assert/strict';
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -39,14 +40,19 @@ describe('a run whose steps are all done', { concurrency: 2 }, () => {
 
     const port = await takenPort(t);
     const taken = ['--bind', `tcp://127.0.0.1:${port}`, '--metrics-port', String(port)];
-    const resume = (): Program => start(t, 'coordinator', ['--resume', '--run-dir', run.directory, ...taken]);
+    const resume = (): Program =>
+      start(t, 'coordinator', ['--resume', '--run-dir', run.directory, ...taken]);
     const second = resume();
     assert.equal(await exitOf(second), 0, second.output());
     const expected = await undisturbed(t);
     const summary = await run.summary();
     assert.deepEqual(summary.weightsSha256, expected.weightsSha256);
     assert.deepEqual([summary.steps, summary.images], [steps, steps * 16]);
-    assert.deepEqual([summary.seconds, summary.imagesPerSecond, summary.workers], [null, null, null], 'what is no longer known');
+    assert.deepEqual(
+      [summary.seconds, summary.imagesPerSecond, summary.workers],
+      [null, null, null],
+      'what is no longer known',
+    );
     for (const name of ['generator', 'discriminator'])
       assert.deepEqual(await readdir(join(model, name)), ['model.json', 'weights.bin'], name);
     assert.deepEqual(
@@ -57,7 +63,10 @@ describe('a run whose steps are all done', { concurrency: 2 }, () => {
     const before = await contents(run.directory);
     const third = resume();
     assert.equal(await exitOf(third), 0, third.output());
-    assert.match(third.output(), new RegExp(`All ${steps} steps are done, and nothing is missing\\.`));
+    assert.match(
+      third.output(),
+      new RegExp(`All ${steps} steps are done, and nothing is missing\\.`),
+    );
     assert.deepEqual(await contents(run.directory), before);
   });
 
@@ -82,16 +91,45 @@ describe('--resume --step', () => {
     await run.completed();
     const checkpoints = (): Promise<string[]> => readdir(join(run.directory, 'checkpoints'));
     assert.deepEqual(await checkpoints(), ['step-000020', 'step-000040', 'step-000060']);
-    const missing = start(t, 'coordinator', ['--resume', '--step', '30', '--run-dir', run.directory, ...alone]);
+    const missing = start(t, 'coordinator', [
+      '--resume',
+      '--step',
+      '30',
+      '--run-dir',
+      run.directory,
+      ...alone,
+    ]);
     assert.equal(await exitOf(missing), 9, missing.output());
-    assert.match(missing.output(), /no checkpoint of step 30: .* step-000020, step-000040, step-000060/);
+    assert.match(
+      missing.output(),
+      /no checkpoint of step 30: .* step-000020, step-000040, step-000060/,
+    );
 
     const losses = await run.losses();
-    const noWorkers = ['--no-spawn', '--join-timeout', '1', '--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
-    const failed = start(t, 'coordinator', ['--resume', '--step', '20', '--run-dir', run.directory, ...noWorkers]);
+    const noWorkers = [
+      '--no-spawn',
+      '--join-timeout',
+      '1',
+      '--bind',
+      'tcp://127.0.0.1:0',
+      '--metrics-port',
+      '0',
+    ];
+    const failed = start(t, 'coordinator', [
+      '--resume',
+      '--step',
+      '20',
+      '--run-dir',
+      run.directory,
+      ...noWorkers,
+    ]);
     assert.notEqual(await exitOf(failed), 0, failed.output());
     assert.match(failed.output(), /--join-timeout/);
-    assert.deepEqual(await checkpoints(), ['step-000020', 'step-000040', 'step-000060'], 'a run that cannot start removes nothing');
+    assert.deepEqual(
+      await checkpoints(),
+      ['step-000020', 'step-000040', 'step-000060'],
+      'a run that cannot start removes nothing',
+    );
     assert.deepEqual(await run.losses(), losses);
 
     const back = start(t, 'coordinator', [
@@ -109,7 +147,12 @@ describe('--resume --step', () => {
     ]);
     assert.equal(await exitOf(back), 0, back.output());
     assert.match(back.output(), /Went back to step 20: checkpoint step-000060 is removed/);
-    assert.deepEqual(await checkpoints(), ['step-000020', 'step-000025', 'step-000050', 'step-000060']);
+    assert.deepEqual(await checkpoints(), [
+      'step-000020',
+      'step-000025',
+      'step-000050',
+      'step-000060',
+    ]);
     const expected = await undisturbed(t);
     assert.deepEqual((await run.summary()).weightsSha256, expected.weightsSha256);
     assert.deepEqual(await run.losses(), expected.losses);
@@ -117,19 +160,29 @@ describe('--resume --step', () => {
 });
 
 describe('--resume where no run has begun', { concurrency: 2 }, () => {
-  test('starts the run, with any options, in the directory that it names', { skip: longOnly }, async (t) => {
-    const directory = join(await temporaryDirectory(t), 'mine');
-    const run = await startRun(t, { directory, args: ['--resume', ...quick, ...length, ...spawnOne, '--recipe', tinyRecipe] });
-    assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
-    assert.match(run.output(), /WARN .*mine holds no run yet: starting a new one, which trains/);
-  });
+  test(
+    'starts the run, with any options, in the directory that it names',
+    { skip: longOnly },
+    async (t) => {
+      const directory = join(await temporaryDirectory(t), 'mine');
+      const run = await startRun(t, {
+        directory,
+        args: ['--resume', ...quick, ...length, ...spawnOne, '--recipe', tinyRecipe],
+      });
+      assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
+      assert.match(run.output(), /WARN .*mine holds no run yet: starting a new one, which trains/);
+    },
+  );
 
   test('starts one in runs/ if there is no runs/, and continues it the next time', async (t) => {
     const place = await temporaryDirectory(t);
     const args = ['--resume', ...quick, ...length, ...spawnOne, ...alone, '--recipe', tinyRecipe];
     const first = start(t, 'coordinator', args, {}, place);
     assert.equal(await exitOf(first), 0, first.output());
-    assert.match(first.output(), /WARN .*runs\/ holds no run yet: starting a new one, which trains/);
+    assert.match(
+      first.output(),
+      /WARN .*runs\/ holds no run yet: starting a new one, which trains/,
+    );
     const second = start(t, 'coordinator', args, {}, place);
     assert.equal(await exitOf(second), 0, second.output());
     assert.match(second.output(), /nothing is missing/);
@@ -143,21 +196,31 @@ describe('--resume where no run has begun', { concurrency: 2 }, () => {
     ['config.json was written', ['grids', 'checkpoints', 'model', 'config.json']],
     ['losses.jsonl was made', ['grids', 'checkpoints', 'model', 'config.json', 'losses.jsonl']],
   ] as const) {
-    test(`starts the run when it was killed after ${name}`, { skip: !name.startsWith('half') && longOnly }, async (t) => {
-      const begun = await startRun(t, { args: [...quick, ...length] });
-      await begun.endpoint();
-      begun.child.kill('SIGKILL');
-      await exitOf(begun);
-      const directory = join(await temporaryDirectory(t), 'run');
-      await mkdir(directory);
-      for (const each of kept) {
-        const from = each === '.tmp-config.json' ? 'config.json' : each;
-        await cp(join(begun.directory, from), join(directory, each), { recursive: true });
-      }
-      const run = await trainHere(t, { directory, args: ['--resume', ...quick, ...length, '--recipe', tinyRecipe] });
-      assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
-      assert.deepEqual(await run.losses(), (await undisturbed(t)).losses);
-    });
+    test(
+      `starts the run when it was killed after ${name}`,
+      { skip: !name.startsWith('half') && longOnly },
+      async (t) => {
+        const begun = await startRun(t, { args: [...quick, ...length] });
+        await begun.endpoint();
+        begun.child.kill('SIGKILL');
+        await exitOf(begun);
+        const directory = join(await temporaryDirectory(t), 'run');
+        await mkdir(directory);
+        for (const each of kept) {
+          const from = each === '.tmp-config.json' ? 'config.json' : each;
+          await cp(join(begun.directory, from), join(directory, each), { recursive: true });
+        }
+        const run = await trainHere(t, {
+          directory,
+          args: ['--resume', ...quick, ...length, '--recipe', tinyRecipe],
+        });
+        assert.deepEqual(
+          (await run.completed()).weightsSha256,
+          (await undisturbed(t)).weightsSha256,
+        );
+        assert.deepEqual(await run.losses(), (await undisturbed(t)).losses);
+      },
+    );
   }
 });
 
@@ -165,10 +228,21 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
   test('says how to resume it, also with a space in its path, and keeps its options if that is refused', async (t) => {
     const directory = join(await temporaryDirectory(t), 'my run');
     const run = await stopped(t, directory);
-    assert.ok(run.output().includes(`coordinator --resume --run-dir '${directory}'\n`), run.output());
+    assert.ok(
+      run.output().includes(`coordinator --resume --run-dir '${directory}'\n`),
+      run.output(),
+    );
     const before = await contents(directory);
     const port = String(await takenPort(t));
-    const refused = start(t, 'coordinator', ['--resume', '--run-dir', directory, '--metrics-port', port, '--steps', '9999']);
+    const refused = start(t, 'coordinator', [
+      '--resume',
+      '--run-dir',
+      directory,
+      '--metrics-port',
+      port,
+      '--steps',
+      '9999',
+    ]);
     assert.equal(await exitOf(refused), 6, refused.output());
     const config = join(directory, 'config.json');
     assert.equal((await contents(directory))[config], before[config]);
@@ -180,8 +254,13 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
     await cp(tinyRecipe, join(place, 'moved.mjs'));
     const args = ['--resume', ...spawnTwo, '--recipe', relative(root, join(place, 'moved.mjs'))];
     const resumed = await trainHere(t, { directory: run.directory, args });
-    assert.deepEqual((await resumed.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
-    const config = JSON.parse(await readFile(join(run.directory, 'config.json'), 'utf8')) as { recipe: string };
+    assert.deepEqual(
+      (await resumed.completed()).weightsSha256,
+      (await undisturbed(t)).weightsSha256,
+    );
+    const config = JSON.parse(await readFile(join(run.directory, 'config.json'), 'utf8')) as {
+      recipe: string;
+    };
     assert.equal(config.recipe, join(place, 'moved.mjs'));
   });
 
@@ -197,9 +276,16 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
       (await readFile(path, 'utf8').catch(() => '')).startsWith(`{"step":${at + 1},`),
     );
     await stop(again);
-    const aside = join(run.directory, `losses.before-step-${String(at + 1).padStart(6, '0')}.jsonl`);
+    const aside = join(
+      run.directory,
+      `losses.before-step-${String(at + 1).padStart(6, '0')}.jsonl`,
+    );
     assert.equal(
-      again.output().match(/WARN .*losses\.jsonl is damaged in line 2, but the checkpoint is of step \d+\. It begins again/g)?.length,
+      again
+        .output()
+        .match(
+          /WARN .*losses\.jsonl is damaged in line 2, but the checkpoint is of step \d+\. It begins again/g,
+        )?.length,
       1,
     );
     assert.ok(again.output().includes(aside), again.output());
@@ -215,7 +301,10 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
 
 /** Starts a run and stops it before its end, at a checkpoint. */
 async function stopped(t: TestContext, directory?: string): Promise<Run> {
-  const run = await startRun(t, { args: [...quick, ...length, ...spawnTwo], ...(directory === undefined ? {} : { directory }) });
+  const run = await startRun(t, {
+    args: [...quick, ...length, ...spawnTwo],
+    ...(directory === undefined ? {} : { directory }),
+  });
   await stepsDone(run, 3);
   await stop(run);
   return run;
@@ -237,7 +326,9 @@ async function contents(directory: string): Promise<Record<string, string>> {
   const files = entries
     .filter((entry) => entry.isFile() && !entry.name.endsWith('.log'))
     .map((entry) => join(entry.parentPath, entry.name));
-  return Object.fromEntries(await Promise.all(files.map(async (path) => [path, await readFile(path, 'hex')])));
+  return Object.fromEntries(
+    await Promise.all(files.map(async (path) => [path, await readFile(path, 'hex')])),
+  );
 }
 
 async function takenPort(t: TestContext): Promise<number> {

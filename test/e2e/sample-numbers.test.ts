@@ -19,9 +19,18 @@ test('a recipe that draws numbers leaves tables, in its run and afterwards: the 
   assert.equal(rows.length, 512);
   assert.ok(rows.every((row) => row.split(',').map(Number).filter(Number.isFinite).length === 2));
 
-  const sampling = start(t, 'coordinator', ['sample', '--run-dir', run.directory, '--count', '600']);
+  const sampling = start(t, 'coordinator', [
+    'sample',
+    '--run-dir',
+    run.directory,
+    '--count',
+    '600',
+  ]);
   assert.deepEqual(await sampling.exited, { code: 0, signal: null }, sampling.output());
-  const drawn = await readFile(join(run.directory, 'samples/step-000002-seed-0/samples.csv'), 'utf8');
+  const drawn = await readFile(
+    join(run.directory, 'samples/step-000002-seed-0/samples.csv'),
+    'utf8',
+  );
   assert.ok(drawn.startsWith(shown));
   assert.equal(drawn.trimEnd().split('\n').length, 601);
 });

@@ -6,12 +6,20 @@ import { root, start } from './harness.ts';
 import { trainHere } from './here.ts';
 
 const training = '--steps 30 --grid-every 15'.split(' ');
-const recipe = ['--recipe', join(root, 'test/fixtures/tiny-text.mjs'), '--data', join(root, 'test/fixtures/tiny-text-data.mjs')];
+const recipe = [
+  '--recipe',
+  join(root, 'test/fixtures/tiny-text.mjs'),
+  '--data',
+  join(root, 'test/fixtures/tiny-text-data.mjs'),
+];
 
 test('a model of text writes as it trains, and afterwards: the same seed the same text, alone on standard output', async (t) => {
   const run = await trainHere(t, { args: [...training, ...recipe] });
   await run.completed();
-  assert.deepEqual(await readdir(join(run.directory, 'texts')), ['step-000015.txt', 'step-000030.txt']);
+  assert.deepEqual(await readdir(join(run.directory, 'texts')), [
+    'step-000015.txt',
+    'step-000030.txt',
+  ]);
   const shown = await readFile(join(run.directory, 'texts/step-000030.txt'), 'utf8');
 
   const written = async (...args: string[]): Promise<{ text: string; log: string }> => {
@@ -26,9 +34,23 @@ test('a model of text writes as it trains, and afterwards: the same seed the sam
   assert.doesNotMatch(first.text, /tiny-text/);
   // Seed 0 is what the run has shown.
   assert.ok(shown.startsWith(first.text));
-  assert.equal(await readFile(join(run.directory, 'samples/step-000030-seed-0/0.txt'), 'utf8'), first.text);
+  assert.equal(
+    await readFile(join(run.directory, 'samples/step-000030-seed-0/0.txt'), 'utf8'),
+    first.text,
+  );
 
-  const asked = ['--prompt', 'Row your', '--length', '30', '--temperature', '2', '--top-k', '200', '--seed', '7'];
+  const asked = [
+    '--prompt',
+    'Row your',
+    '--length',
+    '30',
+    '--temperature',
+    '2',
+    '--top-k',
+    '200',
+    '--seed',
+    '7',
+  ];
   const several = await written(...asked, '--count', '6');
   const texts = several.text.split('\n----------\n\n');
   assert.equal(texts.length, 6);
@@ -46,5 +68,8 @@ test('what is for text is refused for pictures', async (t) => {
   await run.completed();
   const refused = start(t, 'coordinator', ['sample', '--run-dir', run.directory, '--top-k', '3']);
   assert.deepEqual(await refused.exited, { code: 2, signal: null });
-  assert.match(refused.output(), /--top-k is for texts and answers, and the recipe 'tiny-gan' makes images\. Drop it\./);
+  assert.match(
+    refused.output(),
+    /--top-k is for texts and answers, and the recipe 'tiny-gan' makes images\. Drop it\./,
+  );
 });

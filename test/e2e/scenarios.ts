@@ -1,5 +1,6 @@
 /**
- * What the tests of lifecycles and faults share: short runs, their undisturbed result, recipes made on the spot, and holding a run still.
+ * What the tests of lifecycles and faults share: short runs, their undisturbed result, recipes made
+ * on the spot, and holding a run still.
  */
 import assert from 'node:assert/strict';
 import { readFile, rename, writeFile } from 'node:fs/promises';
@@ -21,12 +22,18 @@ import {
 } from './harness.ts';
 import { freeze } from './processes.ts';
 
-/** Number of steps of a run that tests disturb: enough to interrupt it in the middle, and few, since many such runs are trained. */
+/**
+ * Number of steps of a run that tests disturb: enough to interrupt it in the middle, and few, since
+ * many such runs are trained.
+ */
 export const steps = 60;
 export const quick = ['--shards', '2', '--batch-size', '16', '--grid-every', '0'];
 export const spawnTwo = ['--workers', '2', '--spawn', '--backend', 'wasm'];
 
-/** Flags with which the run waits for a late worker: nobody else can compute its shards where bits may differ. */
+/**
+ * Flags with which the run waits for a late worker: nobody else can compute its shards where bits
+ * may differ.
+ */
 export const waitForLate = ['--allow-mixed-numerics'];
 
 export interface Outcome {
@@ -34,13 +41,21 @@ export interface Outcome {
   readonly losses: readonly Line[];
 }
 
-/** Weights and losses of `steps` quick steps that nothing disturbed; computed once per command, and kept where its test files find it. */
+/**
+ * Weights and losses of `steps` quick steps that nothing disturbed; computed once per command, and
+ * kept where its test files find it.
+ */
 export function undisturbed(t: TestContext): Promise<Outcome> {
   reference ??= (async () => {
-    const file = join(process.env['LOCKSTEP_TESTS'] ?? (await temporaryDirectory(t)), 'undisturbed.json');
+    const file = join(
+      process.env['LOCKSTEP_TESTS'] ?? (await temporaryDirectory(t)),
+      'undisturbed.json',
+    );
     const known = await readFile(file, 'utf8').catch(() => undefined);
     if (known !== undefined) return JSON.parse(known) as Outcome;
-    const run = await startRun(t, { args: [...quick, '--workers', '1', '--spawn', '--backend', 'wasm', '--steps', String(steps)] });
+    const run = await startRun(t, {
+      args: [...quick, '--workers', '1', '--spawn', '--backend', 'wasm', '--steps', String(steps)],
+    });
     const { weightsSha256 } = await run.completed();
     const outcome = { weightsSha256, losses: await run.losses() };
     // Renamed, so that no other test file reads a part of it.
@@ -52,7 +67,10 @@ export function undisturbed(t: TestContext): Promise<Outcome> {
 }
 let reference: Promise<Outcome> | undefined;
 
-/** Checks that a run which went on for longer had the losses of `undisturbed` until then, and so the weights. */
+/**
+ * Checks that a run which went on for longer had the losses of `undisturbed` until then, and so the
+ * weights.
+ */
 export async function assertUndisturbedSteps(t: TestContext, run: Run): Promise<void> {
   assert.deepEqual((await run.losses()).slice(0, steps), (await undisturbed(t)).losses);
 }
@@ -60,12 +78,20 @@ export async function assertUndisturbedSteps(t: TestContext, run: Run): Promise<
 /** Makes a directory of keys for a run, with those of the named workers. */
 export async function makeKeys(t: TestContext, ...workers: string[]): Promise<string> {
   const directory = join(await temporaryDirectory(t), 'keys');
-  const { code, output } = await refusal(t, 'coordinator', ['keys', '--keys', directory, '--worker', ...workers]);
+  const { code, output } = await refusal(t, 'coordinator', [
+    'keys',
+    '--keys',
+    directory,
+    '--worker',
+    ...workers,
+  ]);
   assert.equal(code, 0, output);
   return directory;
 }
 
-export async function status(run: Run): Promise<{ state: string; reason: string; ready: boolean; step: number }> {
+export async function status(
+  run: Run,
+): Promise<{ state: string; reason: string; ready: boolean; step: number }> {
   const response = await fetch(`${await run.metricsUrl()}/status`);
   return (await response.json()) as Awaited<ReturnType<typeof status>>;
 }
@@ -76,7 +102,10 @@ export async function bytesPerStep(run: Run): Promise<number> {
     eventually(run, `step ${step}`, async () => {
       const text = await (await fetch(`${await run.metricsUrl()}/metrics`)).text();
       const sum = (name: string): number =>
-        [...text.matchAll(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, 'gm'))].reduce((total, [, value]) => total + Number(value), 0);
+        [...text.matchAll(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, 'gm'))].reduce(
+          (total, [, value]) => total + Number(value),
+          0,
+        );
       const now = sum('lockstep_run_step');
       return now >= step && { bytes: sum('lockstep_transferred_bytes_total'), step: now };
     });
@@ -94,40 +123,62 @@ export async function eventsNamed(run: RunFiles, event: string): Promise<Line[]>
 }
 
 /**
- * Stops a worker so that the run waits for it in a round of `phase` (of any phase, if undefined), and stays there.
+ * Stops a worker so that the run waits for it in a round of `phase` (of any phase, if undefined),
+ * and stays there.
  * The worker's name is needed because the coordinator's status names the workers it waits for.
  */
-export async function hold(run: Run, worker: { readonly pid: number; readonly name: string }, phase?: string): Promise<void> {
+export async function hold(
+  run: Run,
+  worker: { readonly pid: number; readonly name: string },
+  phase?: string,
+): Promise<void> {
   for (;;) {
     await freeze(worker.pid);
     let previous = { reason: '', times: 0 };
-    // Its last answer may still be on its way, and others may compute: only a sentence that stays the same counts.
+    // Its last answer may still be on its way, and others may compute: only a sentence that stays
+    // the same counts.
     const reason = await eventually(run, 'a round that stands still', async () => {
       const { reason: now } = await status(run);
       previous = { reason: now, times: now === previous.reason ? previous.times + 1 : 0 };
       return previous.times >= 5 && now;
     });
     // In a mesh others may wait for it as well: then it is tried again at another moment.
-    if (reason.endsWith(` from ${worker.name}.`) && (phase === undefined || reason.includes(`phase ${phase} `))) return;
+    if (
+      reason.endsWith(` from ${worker.name}.`) &&
+      (phase === undefined || reason.includes(`phase ${phase} `))
+    )
+      return;
     process.kill(worker.pid, 'SIGCONT');
   }
 }
 
-/** Writes a recipe file for one test. `change` gets the text of the tiny recipe and returns the new one. */
-export async function recipeFile(t: TestContext, change: (tiny: string) => string): Promise<string> {
+/**
+ * Writes a recipe file for one test. `change` gets the text of the tiny recipe and returns the new
+ * one.
+ */
+export async function recipeFile(
+  t: TestContext,
+  change: (tiny: string) => string,
+): Promise<string> {
   const path = join(await temporaryDirectory(t), 'recipe.mjs');
   await writeFile(path, change(await readFile(tinyRecipe, 'utf8')));
   return path;
 }
 
 export async function lookingForCoordinator(worker: Program): Promise<void> {
-  await eventually(worker, 'a worker that looks for a coordinator', () => worker.output().includes('Looking for a coordinator'));
+  await eventually(worker, 'a worker that looks for a coordinator', () =>
+    worker.output().includes('Looking for a coordinator'),
+  );
 }
 
 /** Writes eight pictures of two classes, in several sizes. */
 export async function writePictures(path: string): Promise<void> {
-  const drawn = (index: number) => PNG.sync.write(new PNG({ width: 20 + index, height: 20, fill: true }));
-  const names = Array.from({ length: 8 }, (_, index) => `${index % 2 === 0 ? 'cat' : 'dog'}/${index}.png`);
+  const drawn = (index: number) =>
+    PNG.sync.write(new PNG({ width: 20 + index, height: 20, fill: true }));
+  const names = Array.from(
+    { length: 8 },
+    (_, index) => `${index % 2 === 0 ? 'cat' : 'dog'}/${index}.png`,
+  );
   await writeFiles(path, Object.fromEntries(names.map((name, index) => [name, drawn(index)])));
 }
 

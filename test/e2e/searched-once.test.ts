@@ -1,4 +1,7 @@
-/** Before the first step, each folder of the data is listed once, and the plan that this gives is all that a reader needs. */
+/**
+ * Before the first step, each folder of the data is listed once, and the plan that this gives is
+ * all that a reader needs.
+ */
 import assert from 'node:assert/strict';
 import fs from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
@@ -32,10 +35,18 @@ function watchListings(t: TestContext, root: string): string[] {
 
 const png = PNG.sync.write(new PNG({ width: 16, height: 16 }));
 const images = Object.fromEntries(
-  ['train/cat/1', 'train/cat/2', 'train/dog/1', 'test/cat/1', 'test/dog/1'].map((name) => [`${name}.png`, png]),
+  ['train/cat/1', 'train/cat/2', 'train/dog/1', 'test/cat/1', 'test/dog/1'].map((name) => [
+    `${name}.png`,
+    png,
+  ]),
 );
-const captions = Object.fromEntries(Object.keys(images).map((name) => [name.replace('.png', '.txt'), 'a small animal']));
-const table = ['area,price', ...Array.from({ length: 20 }, (_, row) => `${row * 2.5},${row * 7.5}`)].join('\n');
+const captions = Object.fromEntries(
+  Object.keys(images).map((name) => [name.replace('.png', '.txt'), 'a small animal']),
+);
+const table = [
+  'area,price',
+  ...Array.from({ length: 20 }, (_, row) => `${row * 2.5},${row * 7.5}`),
+].join('\n');
 const points = npy(
   '<f4',
   [8, 2],
@@ -43,7 +54,9 @@ const points = npy(
 );
 const story = 'Once upon a time. '.repeat(100);
 
-const kinds: Readonly<Record<string, readonly [files: Parameters<typeof writeFiles>[1], ...flags: string[]]>> = {
+const kinds: Readonly<
+  Record<string, readonly [files: Parameters<typeof writeFiles>[1], ...flags: string[]]>
+> = {
   images: [images],
   'images for a classifier': [images, '--recipe', 'small-classifier', '--evaluate-every', '1'],
   'images with captions': [{ ...images, ...captions }],
@@ -61,7 +74,17 @@ for (const [kind, [files, ...flags]] of Object.entries(kinds))
     await writeFiles(data, files);
     const listed = watchListings(t, data);
     const options = resolveOptions(
-      await parseCommandLine(['--data', data, '--batch-size', '2', '--shards', '1', '--steps', '1', ...flags]),
+      await parseCommandLine([
+        '--data',
+        data,
+        '--batch-size',
+        '2',
+        '--shards',
+        '1',
+        '--steps',
+        '1',
+        ...flags,
+      ]),
       undefined,
     );
     const prepared = await prepare(options, undefined, () => {});
@@ -71,7 +94,13 @@ for (const [kind, [files, ...flags]] of Object.entries(kinds))
 
     listed.length = 0;
     const plan = JSON.parse(JSON.stringify(prepared.request)) as DataPlan;
-    const [training, heldOut] = [await openDataset(plan), await openDataset({ ...plan, split: 'test' })];
-    assert.deepEqual([training.computeSha256(), heldOut.count > 0, listed], [prepared.dataset.sha256, true, []]);
+    const [training, heldOut] = [
+      await openDataset(plan),
+      await openDataset({ ...plan, split: 'test' }),
+    ];
+    assert.deepEqual(
+      [training.computeSha256(), heldOut.count > 0, listed],
+      [prepared.dataset.sha256, true, []],
+    );
     for (const dataset of [training, heldOut]) dataset.close();
   });

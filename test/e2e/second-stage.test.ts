@@ -1,6 +1,6 @@
 /**
- * `--init-from RUN` goes on where that run ended. Second stages here have a learning rate of nearly zero, so they must answer as the first
- * one does, whatever has changed in their data.
+ * `--init-from RUN` goes on where that run ended. Second stages here have a learning rate of nearly
+ * zero, so they must answer as the first one does, whatever has changed in their data.
  */
 import assert from 'node:assert/strict';
 import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -9,7 +9,10 @@ import { test, type TestContext } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
 import { copyOf } from '@lockstep/models';
-import { loadPredictor, type Prediction } from '../../packages/coordinator/src/commands/predicting/predictor.ts';
+import {
+  loadPredictor,
+  type Prediction,
+} from '../../packages/coordinator/src/commands/predicting/predictor.ts';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
 import { npy, tokenizerJson, writeFiles } from '../../packages/data/src/testing.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
@@ -40,7 +43,10 @@ async function setUp(t: TestContext) {
   return { folder, write, train, goOn };
 }
 
-async function answers({ directory }: Finished, samples: readonly (Readonly<Record<string, unknown>> | string)[]): Promise<Prediction[]> {
+async function answers(
+  { directory }: Finished,
+  samples: readonly (Readonly<Record<string, unknown>> | string)[],
+): Promise<Prediction[]> {
   const predictor = await loadPredictor((await wasm()).tf, directory);
   return predictor.predict(samples).finally(() => predictor.dispose());
 }
@@ -57,11 +63,19 @@ const oddsOf = (found: readonly Prediction[], one: string, other: string): numbe
   found.map(({ probabilities }) => Math.log(probabilities![one]! / probabilities![other]!));
 
 const givenOf = async ({ directory }: Finished) =>
-  (await readTrainedRun({ runDir: directory, step: undefined, recipe: undefined, ignoresData: true }, () => {})).prepared.run.recipe.given!;
+  (
+    await readTrainedRun(
+      { runDir: directory, step: undefined, recipe: undefined, ignoresData: true },
+      () => {},
+    )
+  ).prepared.run.recipe.given!;
 
 type Cells = Readonly<Record<string, (row: number) => string | number>>;
 const csv = (columns: Cells, rows = 60): string =>
-  [Object.keys(columns), ...Array.from({ length: rows }, (_, row) => Object.values(columns).map((cell) => cell(row)))].join('\n');
+  [
+    Object.keys(columns),
+    ...Array.from({ length: rows }, (_, row) => Object.values(columns).map((cell) => cell(row))),
+  ].join('\n');
 const among = (...names: string[]) => (row: number): string => names[row % names.length]!; // prettier-ignore
 const homes = {
   town: among('Aurich', 'Borkum', 'Celle'),
@@ -71,9 +85,17 @@ const homes = {
 
 test('a model of a table predicts as before, whatever has become of its categories and columns', async (t) => {
   const { write, train, goOn } = await setUp(t);
-  const first = await train('--data', await write('.csv', csv(homes)), '--set', 'width=4', '--steps', '20');
+  const first = await train(
+    '--data',
+    await write('.csv', csv(homes)),
+    '--set',
+    'width=4',
+    '--steps',
+    '20',
+  );
   const rows = ['Borkum', 'Celle'].map((town) => ({ town, area: 90, rooms: 3 }));
-  const prices = async (run: Finished) => (await answers(run, rows)).map(({ prediction }) => Number(prediction));
+  const prices = async (run: Finished) =>
+    (await answers(run, rows)).map(({ prediction }) => Number(prediction));
   const expected = await prices(first);
   const { town, area, price } = homes;
   const changes: Readonly<Record<string, readonly [Cells, RegExp]>> = {
@@ -81,14 +103,20 @@ test('a model of a table predicts as before, whatever has become of its categori
       { ...homes, town: among('Borkum', 'Celle', 'Dorum') },
       /WARN New in town, .*: Dorum\. .* no longer has: Aurich/,
     ],
-    'a town that comes first': [{ ...homes, town: among('Aachen', 'Aurich', 'Borkum', 'Celle') }, /WARN New in town, .*: Aachen/],
+    'a town that comes first': [
+      { ...homes, town: among('Aachen', 'Aurich', 'Borkum', 'Celle') },
+      /WARN New in town, .*: Aachen/,
+    ],
     'other means': [
       { town, area: (row) => 3 * area(row), price: (row) => 9 * price(row) },
       /--set width=4; the scaling of area, price; the classes of town/,
     ],
     'another order of columns': [{ area, price, town }, /takes all 6/],
     'a new column': [{ rooms: (row) => 1.5 + (row % 7), ...homes }, /WARN New columns, .*: rooms/],
-    'a new column that looks like the target': [{ ...homes, target: (row) => 1.5 + (row % 7) }, /--target price/],
+    'a new column that looks like the target': [
+      { ...homes, target: (row) => 1.5 + (row % 7) },
+      /--target price/,
+    ],
   };
   for (const [what, [columns, says]] of Object.entries(changes)) {
     const second = await goOn(first.directory, '--data', await write('.csv', csv(columns)));
@@ -106,22 +134,52 @@ test('a model of a table predicts as before, whatever has become of its categori
   }
   const narrower = await goOn(first.directory, '--data', await write('.csv', csv({ town, price })));
   assert.match(narrower.output(), /WARN Columns of the earlier run that are not read now: area/);
-  const second = await goOn(first.directory, '--data', await write('.csv', csv(changes['one town for another']![0])));
-  assertNear(await prices(await goOn(second.directory)), expected, 'a third stage, on the data of the second');
+  const second = await goOn(
+    first.directory,
+    '--data',
+    await write('.csv', csv(changes['one town for another']![0])),
+  );
+  assertNear(
+    await prices(await goOn(second.directory)),
+    expected,
+    'a third stage, on the data of the second',
+  );
 });
 
 test('the rows of a second stage have the numbers that their names had, also after a resume', async (t) => {
   const { write, train, goOn } = await setUp(t);
   const table = (zips: readonly string[], kinds: readonly string[]) =>
     write('.csv', csv({ zip: among(...zips), area: homes.area, kind: among(...kinds) }));
-  const first = await train('--data', await table(['10115', '80331'], ['flat', 'house']), '--columns', 'zip=category', '--steps', '20');
+  const first = await train(
+    '--data',
+    await table(['10115', '80331'], ['flat', 'house']),
+    '--columns',
+    'zip=category',
+    '--steps',
+    '20',
+  );
   const data = await table(['80331', '10115', '50667'], ['house', 'flat', 'barn']);
   const rows = [10115, 80331].map((zip) => ({ zip, area: 90 }));
   const second = await goOn(first.directory, '--data', data);
-  assertNear(oddsOf(await answers(second, rows), 'flat', 'house'), oddsOf(await answers(first, rows), 'flat', 'house'), 'a new class');
+  assertNear(
+    oddsOf(await answers(second, rows), 'flat', 'house'),
+    oddsOf(await answers(first, rows), 'flat', 'house'),
+    'a new class',
+  );
   assert.deepEqual((await givenOf(second)).target?.classCounts, [20, 20, 20]);
 
-  const args = ['--init-from', first.directory, '--data', data, '--steps', '60', '--checkpoint-every', '30', '--keep', '9'];
+  const args = [
+    '--init-from',
+    first.directory,
+    '--data',
+    data,
+    '--steps',
+    '60',
+    '--checkpoint-every',
+    '30',
+    '--keep',
+    '9',
+  ];
   const trained = await train(...args);
   const learned = await answers(
     trained,
@@ -132,20 +190,45 @@ test('the rows of a second stage have the numbers that their names had, also aft
     ['flat', 'house', 'barn'],
   );
   const { weightsSha256 } = await trained.completed();
-  const resumed = await trainHere(t, { args: ['--resume', '--step', '30'], directory: trained.directory });
+  const resumed = await trainHere(t, {
+    args: ['--resume', '--step', '30'],
+    directory: trained.directory,
+  });
   assert.deepEqual((await resumed.completed()).weightsSha256, weightsSha256);
 });
 
 test('a private generator of tables goes on from a public one', async (t) => {
   const { write, train, goOn } = await setUp(t);
-  const first = await train('--recipe', 'table', '--data', await write('.csv', csv(homes)), '--steps', '1');
-  const second = await goOn(first.directory, '--data', await write('.csv', csv(homes, 3000)), '--epsilon', '8');
+  const first = await train(
+    '--recipe',
+    'table',
+    '--data',
+    await write('.csv', csv(homes)),
+    '--steps',
+    '1',
+  );
+  const second = await goOn(
+    first.directory,
+    '--data',
+    await write('.csv', csv(homes, 3000)),
+    '--epsilon',
+    '8',
+  );
   assert.match(second.output(), /predictor takes/);
 });
 
 test('a generator of tables keeps what it has learned, and gets cells for new values and categories', async (t) => {
   const { write, train, goOn } = await setUp(t);
-  const first = await train('--recipe', 'table', '--data', await write('.csv', csv(homes)), '--set', 'width=4', '--steps', '40');
+  const first = await train(
+    '--recipe',
+    'table',
+    '--data',
+    await write('.csv', csv(homes)),
+    '--set',
+    'width=4',
+    '--steps',
+    '40',
+  );
   const same = await goOn(
     first.directory,
     '--data',
@@ -154,11 +237,23 @@ test('a generator of tables keeps what it has learned, and gets cells for new va
     '60',
   );
   const more = `${csv(homes)}\nAachen,1000.5,1000.5`;
-  const grown = await goOn(first.directory, '--data', await write('.csv', more), '--batch-size', '61');
+  const grown = await goOn(
+    first.directory,
+    '--data',
+    await write('.csv', more),
+    '--batch-size',
+    '61',
+  );
   const { columns, data } = await givenOf(grown);
-  const [price, town] = ['price', 'town'].map((name) => columns!.find((column) => column.name === name)!);
+  const [price, town] = ['price', 'town'].map((name) =>
+    columns!.find((column) => column.name === name)!,
+  );
   assert.deepEqual(
-    [price!.ranges!.highs.includes(1000.5), (data['town'] as { names: readonly string[] }).names.at(-1), town!.counts!.at(-1)],
+    [
+      price!.ranges!.highs.includes(1000.5),
+      (data['town'] as { names: readonly string[] }).names.at(-1),
+      town!.counts!.at(-1),
+    ],
     [true, 'Aachen', 1],
   );
   const [before, after] = [await firstLoss(same), await firstLoss(grown)];
@@ -175,19 +270,38 @@ const colours: Readonly<Record<string, readonly number[]>> = {
 function photos(names: readonly string[], side = 16, colorType: 0 | 2 = 2): Files {
   const png = (name: string, shift: number): Buffer => {
     const image = new PNG({ width: side, height: side });
-    image.data.forEach((_, at) => (image.data[at] = at % 4 === 3 ? 255 : colours[name]![at % 4]! + shift));
+    image.data.forEach(
+      (_, at) => (image.data[at] = at % 4 === 3 ? 255 : colours[name]![at % 4]! + shift),
+    );
     return PNG.sync.write(image, { colorType });
   };
-  return Object.fromEntries(names.flatMap((name) => [0, 1, 2, 3].map((index) => [`${name}/${index}.png`, png(name, index)])));
+  return Object.fromEntries(
+    names.flatMap((name) =>
+      [0, 1, 2, 3].map((index) => [`${name}/${index}.png`, png(name, index)]),
+    ),
+  );
 }
 
 test('a classifier of images answers as before, with other classes, sizes and colours', async (t) => {
   const { write, train, goOn } = await setUp(t);
   const data = await write('', photos(['blue', 'green', 'red']));
-  const first = await train('--recipe', 'small-classifier', '--data', data, '--batch-size', '4', '--steps', '4');
+  const first = await train(
+    '--recipe',
+    'small-classifier',
+    '--data',
+    data,
+    '--batch-size',
+    '4',
+    '--steps',
+    '4',
+  );
   const images = ['green/0.png', 'red/0.png'].map((name) => join(data, name));
   // The average of the weights is not inherited, and predictions are made with it.
-  const expected = oddsOf(await answers(await goOn(first.directory, '--batch-size', '4'), images), 'green', 'red');
+  const expected = oddsOf(
+    await answers(await goOn(first.directory, '--batch-size', '4'), images),
+    'green',
+    'red',
+  );
   assert.notEqual(expected[0], expected[1]);
   const changes = {
     'a class that comes first': photos(['amber', 'blue', 'green', 'red']),
@@ -197,17 +311,34 @@ test('a classifier of images answers as before, with other classes, sizes and co
     'grey images': photos(['blue', 'green', 'red'], 16, 0),
   };
   for (const [what, files] of Object.entries(changes)) {
-    const second = await goOn(first.directory, '--data', await write('', files), '--batch-size', '4');
+    const second = await goOn(
+      first.directory,
+      '--data',
+      await write('', files),
+      '--batch-size',
+      '4',
+    );
     assertNear(oddsOf(await answers(second, images), 'green', 'red'), expected, what);
   }
 
   const grown = await write('', changes['a class that comes first']);
   const second = await goOn(first.directory, '--data', grown, '--batch-size', '4');
-  const own = await openOwnData({ ...(await requestOfRun(join(second.directory, 'config.json'))), path: grown }, silentLog);
+  const own = await openOwnData(
+    { ...(await requestOfRun(join(second.directory, 'config.json'))), path: grown },
+    silentLog,
+  );
   const labels = new Int32Array(2);
   own.dataset.read('label', Uint32Array.of(0, 4), new Uint8Array(labels.buffer));
-  assert.deepEqual([...labels], [3, 0], 'a worker with --data numbers amber and blue as the run does');
-  assert.notEqual(own.sha256, (await openOwnData({ path: grown }, silentLog)).sha256, 'and is noticed if it does not');
+  assert.deepEqual(
+    [...labels],
+    [3, 0],
+    'a worker with --data numbers amber and blue as the run does',
+  );
+  assert.notEqual(
+    own.sha256,
+    (await openOwnData({ path: grown }, silentLog)).sha256,
+    'and is noticed if it does not',
+  );
 
   const two = await train(
     '--recipe',
@@ -219,8 +350,17 @@ test('a classifier of images answers as before, with other classes, sizes and co
     '--steps',
     '1',
   );
-  const other = await goOn(two.directory, '--data', await write('', photos(['amber', 'red'])), '--batch-size', '4');
-  assert.match(other.output(), /WARN All classes of label are new: they replace those of the earlier run, blue, green/);
+  const other = await goOn(
+    two.directory,
+    '--data',
+    await write('', photos(['amber', 'red'])),
+    '--batch-size',
+    '4',
+  );
+  assert.match(
+    other.output(),
+    /WARN All classes of label are new: they replace those of the earlier run, blue, green/,
+  );
   assert.deepEqual((await givenOf(other)).data.label.names, ['amber', 'red']);
 });
 
@@ -236,7 +376,13 @@ test('a generator keeps the numbers of its classes, and gets rows for new ones',
     '--steps',
     '1',
   );
-  const second = await goOn(first.directory, '--data', await write('', photos(['amber', 'red'])), '--batch-size', '2');
+  const second = await goOn(
+    first.directory,
+    '--data',
+    await write('', photos(['amber', 'red'])),
+    '--batch-size',
+    '2',
+  );
   assert.deepEqual((await givenOf(second)).data.label.names, ['blue', 'red', 'amber']);
   assert.match(second.output(), /takes all \d+; \w+ takes all \d+\. It has yet to learn amber/);
 });
@@ -265,7 +411,13 @@ test('arrays keep their scaling, and numbered classes their weights', async (t) 
     return [...new Float32Array(new Uint8Array(bytes).buffer).slice(-classes).subarray(0, 2)];
   };
   for (const classes of [2, 4]) {
-    const second = await goOn(first.directory, '--data', await arrays(classes, 5), '--batch-size', '4');
+    const second = await goOn(
+      first.directory,
+      '--data',
+      await arrays(classes, 5),
+      '--batch-size',
+      '4',
+    );
     assert.deepEqual((await givenOf(second)).data['x'], (await givenOf(first)).data['x']);
     assertNear(await logitsOf(second), await logitsOf(first), `${classes} classes`);
   }
@@ -273,23 +425,56 @@ test('arrays keep their scaling, and numbered classes their weights', async (t) 
 
 test('arrays keep their scaling in any file, order and type, and a field of another shape is named', async (t) => {
   const { write, train, goOn } = await setUp(t);
-  const numbers = (width: number, scale: number): number[] => Array.from({ length: 12 * width }, (_, index) => scale * (index % 7));
-  const floats = (width: number, scale = 1) => npy('<f4', [12, width], Float32Array.from(numbers(width, scale)));
+  const numbers = (width: number, scale: number): number[] =>
+    Array.from({ length: 12 * width }, (_, index) => scale * (index % 7));
+  const floats = (width: number, scale = 1) =>
+    npy('<f4', [12, width], Float32Array.from(numbers(width, scale)));
   const y = npy('<f4', [12], Float32Array.from(numbers(1, 3)));
-  const first = await train('--data', await write('', { 'x.npy': floats(2), 'y.npy': y }), '--batch-size', '4', '--steps', '1');
+  const first = await train(
+    '--data',
+    await write('', { 'x.npy': floats(2), 'y.npy': y }),
+    '--batch-size',
+    '4',
+    '--steps',
+    '1',
+  );
   const { x: expected } = (await givenOf(first)).data;
   const changes: Readonly<Record<string, readonly [Files, RegExp]>> = {
-    'an archive in another order': [{ 'all.npz': zipSync({ 'y.npy': y, 'x.npy': floats(2, 9) }) }, /takes all 6/],
-    float64: [{ 'x.npy': npy('<f8', [12, 2], Float64Array.from(numbers(2, 9))), 'y.npy': y }, /takes all 6/],
-    'a field that comes first': [{ 'a.npy': floats(3), 'x.npy': floats(2, 9), 'y.npy': y }, /the scaling of x, y/],
-    'folders for splits': [{ 'train/x.npy': floats(2, 9), 'train/y.npy': y, 'test/x.npy': floats(2), 'test/y.npy': y }, /takes all 6/],
+    'an archive in another order': [
+      { 'all.npz': zipSync({ 'y.npy': y, 'x.npy': floats(2, 9) }) },
+      /takes all 6/,
+    ],
+    float64: [
+      { 'x.npy': npy('<f8', [12, 2], Float64Array.from(numbers(2, 9))), 'y.npy': y },
+      /takes all 6/,
+    ],
+    'a field that comes first': [
+      { 'a.npy': floats(3), 'x.npy': floats(2, 9), 'y.npy': y },
+      /the scaling of x, y/,
+    ],
+    'folders for splits': [
+      { 'train/x.npy': floats(2, 9), 'train/y.npy': y, 'test/x.npy': floats(2), 'test/y.npy': y },
+      /takes all 6/,
+    ],
   };
   for (const [what, [files, says]] of Object.entries(changes)) {
-    const second = await goOn(first.directory, '--data', await write('', files), '--batch-size', '4');
+    const second = await goOn(
+      first.directory,
+      '--data',
+      await write('', files),
+      '--batch-size',
+      '4',
+    );
     assert.match(second.output(), says, what);
     assert.deepEqual((await givenOf(second)).data['x'], expected, what);
   }
-  const wider = await goOn(first.directory, '--data', await write('', { 'x.npy': floats(3), 'y.npy': y }), '--batch-size', '4');
+  const wider = await goOn(
+    first.directory,
+    '--data',
+    await write('', { 'x.npy': floats(3), 'y.npy': y }),
+    '--batch-size',
+    '4',
+  );
   assert.match(wider.output(), /WARN x has another type or shape than in the earlier run/);
 });
 
@@ -314,12 +499,26 @@ test('a language model keeps its tokenizer and what it has learned, in whatever 
   const changes = {
     'more text': await write('.txt', story.repeat(3)),
     'a folder': await write('', { 'one.txt': story, 'two.md': story }),
-    'lines of JSON': await write('.jsonl', lines.map((text) => JSON.stringify({ text })).join('\n')),
-    'a table': await write('.csv', ['id,text', ...lines.map((text, id) => `${id},${text}`)].join('\n')),
+    'lines of JSON': await write(
+      '.jsonl',
+      lines.map((text) => JSON.stringify({ text })).join('\n'),
+    ),
+    'a table': await write(
+      '.csv',
+      ['id,text', ...lines.map((text, id) => `${id},${text}`)].join('\n'),
+    ),
     'new letters': await write('.txt', `Größe. ${story}`),
   };
   for (const [what, data] of Object.entries(changes)) {
-    const second = await goOn(first.directory, '--recipe', recipe, '--data', data, '--batch-size', '4');
+    const second = await goOn(
+      first.directory,
+      '--recipe',
+      recipe,
+      '--data',
+      data,
+      '--batch-size',
+      '4',
+    );
     assert.match(second.output(), /Text becomes tokens by .*tokenizer\.json[^]*takes all/, what);
     assert.ok((await firstLoss(second)) < 0.7 * (await firstLoss(first)), what);
   }
@@ -327,15 +526,31 @@ test('a language model keeps its tokenizer and what it has learned, in whatever 
 
 test('a private stage goes on from a public one, and a stage after it is told that it is not private', async (t) => {
   const { write, train, goOn } = await setUp(t);
-  const first = await train('--data', await write('.csv', csv(homes)), '--set', 'width=4', '--steps', '20');
-  const data = await write('.csv', csv({ ...homes, town: among('Borkum', 'Celle', 'Dorum') }, 3000));
+  const first = await train(
+    '--data',
+    await write('.csv', csv(homes)),
+    '--set',
+    'width=4',
+    '--steps',
+    '20',
+  );
+  const data = await write(
+    '.csv',
+    csv({ ...homes, town: among('Borkum', 'Celle', 'Dorum') }, 3000),
+  );
   const second = await goOn(first.directory, '--data', data, '--epsilon', '8');
   const rows = ['Aurich', 'Celle'].map((town) => ({ town, area: 90 }));
-  const prices = async (run: Finished) => (await answers(run, rows)).map(({ prediction }) => Number(prediction));
-  // A private run lowers the floor of its predictions to 0, which bends them a little less: so prices are compared to a tenth.
-  const inHundreds = async (run: Finished): Promise<number[]> => (await prices(run)).map((price) => price / 100);
+  const prices = async (run: Finished) =>
+    (await answers(run, rows)).map(({ prediction }) => Number(prediction));
+  // A private run lowers the floor of its predictions to 0, which bends them a little less: so
+  // prices are compared to a tenth.
+  const inHundreds = async (run: Finished): Promise<number[]> =>
+    (await prices(run)).map((price) => price / 100);
   assertNear(await inHundreds(second), await inHundreds(first), 'with privacy');
-  assert.match((await goOn(second.directory)).output(), /WARN The run .* was private, and this one is not/);
+  assert.match(
+    (await goOn(second.directory)).output(),
+    /WARN The run .* was private, and this one is not/,
+  );
 });
 
 async function firstLoss(run: Finished): Promise<number> {
@@ -344,7 +559,10 @@ async function firstLoss(run: Finished): Promise<number> {
 
 test('LoRA goes on with its settings: from a run, from its best step, in a copy of the recipe, and from an adapter of PEFT', async (t) => {
   const { folder, write, train, goOn } = await setUp(t);
-  const [model, data] = [await writeTinyLlama(join(folder, 'model')), await write('.jsonl', tinyChats(24))];
+  const [model, data] = [
+    await writeTinyLlama(join(folder, 'model')),
+    await write('.jsonl', tinyChats(24)),
+  ];
   const settings = ['context=48', 'rank=4', 'alpha=64', 'modules=q_proj,v_proj', 'tokens=2,1'];
   const first = await train(
     '--init-from',
@@ -362,23 +580,41 @@ test('LoRA goes on with its settings: from a run, from its best step, in a copy 
     '--keep-best',
     'loss:max',
   );
-  const lossFrom = async (from: string, ...args: string[]) => firstLoss(await goOn(from, '--data', data, ...args));
+  const lossFrom = async (from: string, ...args: string[]) =>
+    firstLoss(await goOn(from, '--data', data, ...args));
   const expected = await lossFrom(first.directory, '--set', ...settings);
-  assert.notEqual(await lossFrom(first.directory, '--set', 'alpha=16'), expected, 'a flag says otherwise');
+  assert.notEqual(
+    await lossFrom(first.directory, '--set', 'alpha=16'),
+    expected,
+    'a flag says otherwise',
+  );
   const second = await goOn(first.directory, '--data', data);
   assert.equal(await firstLoss(second), expected);
   const copy = await write('.ts', copyOf('llama'));
-  assertNear([await lossFrom(second.directory, '--recipe', copy)], [expected], 'a third stage, in a copy');
+  assertNear(
+    [await lossFrom(second.directory, '--recipe', copy)],
+    [expected],
+    'a third stage, in a copy',
+  );
 
-  const best = /WARN Taking step 6, the newest\. Step [24] is the best .* --init-from '?([^' ]+)'? takes that one/.exec(
-    second.output(),
-  )![1]!;
+  const best =
+    /WARN Taking step 6, the newest\. Step [24] is the best .* --init-from '?([^' ]+)'? takes that one/.exec(
+      second.output(),
+    )![1]!;
   const fromBest = await goOn(best, '--data', data);
   assert.match(fromBest.output(), /--set .*alpha=64[^]*\(step [24]\): adapter takes all/);
   assert.doesNotMatch(fromBest.output(), /is the best/);
 
   const adapter = join(folder, 'adapter');
-  const exporting = start(t, 'coordinator', ['export', '--run-dir', first.directory, '--format', 'peft', '--to', adapter]);
+  const exporting = start(t, 'coordinator', [
+    'export',
+    '--run-dir',
+    first.directory,
+    '--format',
+    'peft',
+    '--to',
+    adapter,
+  ]);
   assert.equal((await within(exporting, 'its exit', exporting.exited)).code, 0, exporting.output());
   assert.match(exporting.output(), /Taking step 6, the newest\. .* --step [24] takes that one/);
   const path = join(adapter, 'adapter_config.json');
@@ -389,21 +625,43 @@ test('LoRA goes on with its settings: from a run, from its best step, in a copy 
   };
   const fromPeft = await fromAdapter({});
   assertNear([fromPeft], [expected], 'an adapter');
-  const files = await Promise.all((await readdir(adapter)).map(async (name) => [name, await readFile(join(adapter, name))] as const));
+  const files = await Promise.all(
+    (await readdir(adapter)).map(
+      async (name) => [name, await readFile(join(adapter, name))] as const,
+    ),
+  );
   (await useMockHub(t)).publish('someone/adapter', Object.fromEntries(files));
   assert.equal(await lossFrom('hf:someone/adapter', '--set', 'context=48'), fromPeft);
   await rm(join(adapter, 'tokenizer.json'));
   assert.equal(
-    await fromAdapter({ use_rslora: true, lora_alpha: 32, target_modules: '.*', base_model_name_or_path: '../model' }),
+    await fromAdapter({
+      use_rslora: true,
+      lora_alpha: 32,
+      target_modules: '.*',
+      base_model_name_or_path: '../model',
+    }),
     fromPeft,
   );
-  await assert.rejects(fromAdapter({ use_dora: true }), /adapter of the kind DoRA.*merge_and_unload/);
-  await assert.rejects(fromAdapter({ base_model_name_or_path: '/gone/model' }), /LoRA adapter whose base model is not at \/gone\/model/);
+  await assert.rejects(
+    fromAdapter({ use_dora: true }),
+    /adapter of the kind DoRA.*merge_and_unload/,
+  );
+  await assert.rejects(
+    fromAdapter({ base_model_name_or_path: '/gone/model' }),
+    /LoRA adapter whose base model is not at \/gone\/model/,
+  );
 
   await rm(join(second.directory, 'checkpoints'), { recursive: true });
-  await Promise.all(['losses.jsonl', 'events.jsonl', 'summary.json'].map((name) => rm(join(second.directory, name))));
+  await Promise.all(
+    ['losses.jsonl', 'events.jsonl', 'summary.json'].map((name) =>
+      rm(join(second.directory, name)),
+    ),
+  );
   await rename(first.directory, `${first.directory}-moved`);
-  await assert.rejects(trainHere(t, { args: ['--resume'], directory: second.directory }), /began with other weights/);
+  await assert.rejects(
+    trainHere(t, { args: ['--resume'], directory: second.directory }),
+    /began with other weights/,
+  );
 });
 
 test('a default in a recipe file is its author’s choice, and named if the weights had another; the tokenizer is inherited', async (t) => {
@@ -415,7 +673,10 @@ test('a default in a recipe file is its author’s choice, and named if the weig
       phases: [{ name: 'learn', updates: 'net', inputs: ['tokens'], loss: ({ tf, networks, tokens }) => ({ loss: tf.mul(tf.mean(networks.net(tokens)), settings.scale) }) }],
       optimizers: { net: { kind: 'sgd', learningRate: 0.1 } },
     }), { settings: { width: 8, scale: ${scale} } });`;
-  const [file, data] = [await write('.mjs', recipe(1)), await write('.txt', 'the sky is blue. '.repeat(40))];
+  const [file, data] = [
+    await write('.mjs', recipe(1)),
+    await write('.txt', 'the sky is blue. '.repeat(40)),
+  ];
   const first = await train(
     '--recipe',
     file,
@@ -431,7 +692,13 @@ test('a default in a recipe file is its author’s choice, and named if the weig
   await writeFile(file, recipe(3));
   const second = await goOn(first.directory, '--recipe', file, '--data', data);
   assert.deepEqual((await givenOf(second)).settings, { width: 2, scale: 3 });
-  assert.match(second.output(), /Text becomes tokens by .*tokenizer\.json[^]*WARN .* scale=3\. To go on as they were: --set scale=1\./);
+  assert.match(
+    second.output(),
+    /Text becomes tokens by .*tokenizer\.json[^]*WARN .* scale=3\. To go on as they were: --set scale=1\./,
+  );
   await rm(file);
-  await assert.rejects(goOn(first.directory, '--data', data), /has --recipe .*, which no longer exists/);
+  await assert.rejects(
+    goOn(first.directory, '--data', data),
+    /has --recipe .*, which no longer exists/,
+  );
 });

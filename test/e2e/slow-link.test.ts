@@ -1,4 +1,6 @@
-/** A slow link is not a dead one, and neither is a worker that computes or is stopped for a moment. */
+/**
+ * A slow link is not a dead one, and neither is a worker that computes or is stopped for a moment.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -15,7 +17,8 @@ async function server(t: TestContext): Promise<{ transport: ServerTransport; hea
   const heard: string[] = [];
   const transport = await listen('tcp://127.0.0.1:0');
   transport.serve({
-    message: (peer, pieces) => heard.push(`${peer} sent ${pieces.reduce((sum, { length }) => sum + length, 0)}`),
+    message: (peer, pieces) =>
+      heard.push(`${peer} sent ${pieces.reduce((sum, { length }) => sum + length, 0)}`),
     down: (peer) => heard.push(`${peer} is down`),
   });
   t.after(() => transport.close(0));
@@ -23,15 +26,23 @@ async function server(t: TestContext): Promise<{ transport: ServerTransport; hea
 }
 
 /**
- * Starts a process that connects to a server and runs `program` once it is connected; `transport` is its connection. Returns its process
- * ID.
+ * Starts a process that connects to a server and runs `program` once it is connected; `transport`
+ * is its connection. Returns its process ID.
  */
 function otherProcess(t: TestContext, endpoint: string, program: string): number {
   const whole = `
     import { connect } from '@lockstep/shared';
     const transport = connect(process.argv[1], 'other', { down() {}, message() {}, up() { ${program} } });
     setInterval(() => transport, 1000);`;
-  const args = ['--conditions=source', '--import', 'tsx', '--input-type=module', '-e', whole, endpoint];
+  const args = [
+    '--conditions=source',
+    '--import',
+    'tsx',
+    '--input-type=module',
+    '-e',
+    whole,
+    endpoint,
+  ];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit'] });
   t.after(() => child.kill('SIGKILL'));
   return child.pid!;
@@ -58,7 +69,10 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
       message: (pieces) => told.push(String(Buffer.concat(pieces).equals(large))),
     });
     t.after(() => worker.close(0));
-    await until('the first message', async () => heard.length === 1 && proxy.passedBytes('up') > 10_000);
+    await until(
+      'the first message',
+      async () => heard.length === 1 && proxy.passedBytes('up') > 10_000,
+    );
     transport.send('w', [large]);
     await until('both messages', async () => told.length >= 2 && heard.length >= 2);
     assert.deepEqual(
@@ -75,13 +89,31 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
     { skip: longOnly },
     async (t) => {
       const wide = await recipeFile(t, (tiny) => tiny.replaceAll('units: 24', 'units: 250'));
-      const args = ['--recipe', wide, '--carrier', 'inline', '--workers', '1', '--shards', '2', '--batch-size', '16', '--grid-every', '0'];
-      const [slow, fast] = await Promise.all([0, 1].map(() => startRun(t, { args: [...args, '--steps', '1'] })));
+      const args = [
+        '--recipe',
+        wide,
+        '--carrier',
+        'inline',
+        '--workers',
+        '1',
+        '--shards',
+        '2',
+        '--batch-size',
+        '16',
+        '--grid-every',
+        '0',
+      ];
+      const [slow, fast] = await Promise.all(
+        [0, 1].map(() => startRun(t, { args: [...args, '--steps', '1'] })),
+      );
       const proxy = await startProxy(t, await slow!.endpoint());
       proxy.set({ bytesPerSecond: 150_000 });
       await startWorker(t, { ...slow!, endpoint: async () => proxy.endpoint }, ['--recipe', wide]);
       await startWorker(t, fast!, ['--recipe', wide]);
-      assert.deepEqual((await slow!.completed()).weightsSha256, (await fast!.completed()).weightsSha256);
+      assert.deepEqual(
+        (await slow!.completed()).weightsSha256,
+        (await fast!.completed()).weightsSha256,
+      );
       assert.equal((await eventsNamed(slow!, 'worker-joined')).length, 1);
     },
   );
@@ -101,7 +133,10 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
     t.after(() => worker.close(0));
     await until('a message', async () => heard.length === 1);
     proxy.set({ swallowing: true });
-    await until('a loss on both sides', async () => told.includes('down') && heard.includes('w is down'));
+    await until(
+      'a loss on both sides',
+      async () => told.includes('down') && heard.includes('w is down'),
+    );
     proxy.set({});
     await until('another message', async () => heard.at(-1) === 'w sent 1');
     assert.deepEqual(heard, ['w sent 1', 'w is down', 'w sent 1']);
@@ -120,7 +155,11 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
 
   test('a worker that is stopped for three seconds stays connected', async (t) => {
     const { transport, heard } = await server(t);
-    const pid = otherProcess(t, transport.endpoint, `setInterval(() => transport.send([Buffer.from('alive')]), 100)`);
+    const pid = otherProcess(
+      t,
+      transport.endpoint,
+      `setInterval(() => transport.send([Buffer.from('alive')]), 100)`,
+    );
     await until('a message', async () => heard.length >= 1);
     await freeze(pid);
     await pause(3000);

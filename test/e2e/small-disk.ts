@@ -7,11 +7,24 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
 
-/** Mounts a file system of few megabytes until the test ends, and returns its path. Undefined where this user may not mount one. */
-export async function mountSmallDisk(t: TestContext, megabytes: number): Promise<string | undefined> {
+/**
+ * Mounts a file system of few megabytes until the test ends, and returns its path. Undefined where
+ * this user may not mount one.
+ */
+export async function mountSmallDisk(
+  t: TestContext,
+  megabytes: number,
+): Promise<string | undefined> {
   const path = await mkdtemp(join(tmpdir(), 'lockstep-disk-'));
   const run = promisify(execFile);
-  const isMounted = await run('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', path]).then(
+  const isMounted = await run('mount', [
+    '-t',
+    'tmpfs',
+    '-o',
+    `size=${megabytes}m`,
+    'tmpfs',
+    path,
+  ]).then(
     () => true,
     () => false,
   );

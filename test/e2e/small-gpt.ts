@@ -1,4 +1,7 @@
-/** The recipe `gpt`, small enough for many runs of real processes: a copy of it, as people make them, with other settings. */
+/**
+ * The recipe `gpt`, small enough for many runs of real processes: a copy of it, as people make
+ * them, with other settings.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,8 +20,14 @@ export function smallGpt(): string {
   ]);
 }
 
-/** Writes a copy of a built-in recipe in which each text that is found is replaced. Returns the file's path. */
-export function changedCopy(name: string, changes: readonly (readonly [find: RegExp, replace: string])[]): string {
+/**
+ * Writes a copy of a built-in recipe in which each text that is found is replaced. Returns the
+ * file's path.
+ */
+export function changedCopy(
+  name: string,
+  changes: readonly (readonly [find: RegExp, replace: string])[],
+): string {
   const directory = mkdtempSync(join(tmpdir(), `lockstep-${name}-`));
   after(() => rmSync(directory, { recursive: true, force: true }));
   const path = join(directory, `${name}.ts`);

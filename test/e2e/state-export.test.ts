@@ -1,4 +1,7 @@
-/** What a run with state and with an average leaves: hashes, exports, and exports again where they are missing. */
+/**
+ * What a run with state and with an average leaves: hashes, exports, and exports again where they
+ * are missing.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
@@ -21,10 +24,15 @@ test('state and the average of the weights are exported, and again if they are m
   assert.notEqual(await hashOf('generator-average'), await hashOf('generator'));
   const { generator, discriminator } = stateSha256 as Record<string, string>;
   assert.equal(generator, await hashOf('generator', 'state.bin'));
-  // Exports hold kernels as the network uses them: divided by their largest singular value, without the vectors.
+  // Exports hold kernels as the network uses them: divided by their largest singular value, without
+  // the vectors.
   assert.notEqual(discriminator, await hashOf('discriminator', 'state.bin'));
   assert.notEqual(weightsSha256['discriminator'], await hashOf('discriminator'));
-  assert.deepEqual((await readdir(join(run.directory, 'model'))).toSorted(), ['discriminator', 'generator', 'generator-average']);
+  assert.deepEqual((await readdir(join(run.directory, 'model'))).toSorted(), [
+    'discriminator',
+    'generator',
+    'generator-average',
+  ]);
   await rm(join(run.directory, 'model', 'generator-average'), { recursive: true });
   await trainHere(t, { directory: run.directory, args: ['--resume'] });
   assert.deepEqual(averageSha256, { generator: await hashOf('generator-average') });

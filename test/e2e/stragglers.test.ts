@@ -1,8 +1,19 @@
-/** Who is late again and again, and why, in a run of real processes: one computes longer, another has a slow link. */
+/**
+ * Who is late again and again, and why, in a run of real processes: one computes longer, another
+ * has a slow link.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { errorTable } from '@lockstep/shared';
-import { endless, eventually, pauseVariable, start, startRun, tinyRecipe, within } from './harness.ts';
+import {
+  endless,
+  eventually,
+  pauseVariable,
+  start,
+  startRun,
+  tinyRecipe,
+  within,
+} from './harness.ts';
 import { startProxy } from './proxy.ts';
 import { stepsDone } from './scenarios.ts';
 
@@ -12,7 +23,12 @@ const delayMs = 500;
 interface Told {
   readonly step: number;
   readonly workers: {
-    readonly each: readonly { name: string; lateSeconds: number | null; lateBecause: string | null; quarantined: boolean }[];
+    readonly each: readonly {
+      name: string;
+      lateSeconds: number | null;
+      lateBecause: string | null;
+      quarantined: boolean;
+    }[];
   };
 }
 
@@ -23,7 +39,12 @@ test('a worker that computes longer and one with a slow link are named within te
   const slow = await startProxy(t, endpoint);
   slow.set({ delayMs: delayMs / 2 });
   const join = (name: string, to: string, environment = {}) =>
-    start(t, 'worker', ['--connect', to, '--name', name, '--backend', 'wasm', '--recipe', tinyRecipe], environment);
+    start(
+      t,
+      'worker',
+      ['--connect', to, '--name', name, '--backend', 'wasm', '--recipe', tinyRecipe],
+      environment,
+    );
   join('a', endpoint);
   // A loss of the discriminator calls it twice, one of the generator once.
   join('computes-long', endpoint, { [pauseVariable]: String(delayMs) });
@@ -35,25 +56,38 @@ test('a worker that computes longer and one with a slow link are named within te
   const statusOf = async (): Promise<Told> => (await (await fetch(`${url}/status`)).json()) as Told;
   const named = await eventually(run, 'the right causes', async () => {
     const status = await statusOf();
-    const causes = Object.fromEntries(status.workers.each.map(({ name, lateBecause }) => [name, lateBecause]));
+    const causes = Object.fromEntries(
+      status.workers.each.map(({ name, lateBecause }) => [name, lateBecause]),
+    );
     const isRight = Object.entries(expected).every(([name, cause]) => causes[name] === cause);
-    assert.ok(isRight || status.step < 10, `after ${status.step} steps: ${JSON.stringify(status.workers.each)}`);
+    assert.ok(
+      isRight || status.step < 10,
+      `after ${status.step} steps: ${JSON.stringify(status.workers.each)}`,
+    );
     return isRight && status;
   });
   const late = named.workers.each.find(({ name }) => name === 'far-away')!.lateSeconds!;
   assert.ok(late > 0.00075 * delayMs && late < 0.005 * delayMs, `${late} s late`);
 
-  // It stays so, in quarantine too, where whoever is slowest comes first: on a busy machine the other one may never be beaten.
+  // It stays so, in quarantine too, where whoever is slowest comes first: on a busy machine the
+  // other one may never be beaten.
   await stepsDone(run, named.step + 5);
   const quarantined = await eventually(run, 'quarantine', async () => {
-    const names = (await statusOf()).workers.each.filter((worker) => worker.quarantined).map(({ name }) => name);
+    const names = (await statusOf()).workers.each
+      .filter((worker) => worker.quarantined)
+      .map(({ name }) => name);
     return names.length > 0 && names;
   });
-  for (const name of quarantined) assert.notEqual(expected[name as keyof typeof expected], null, `${name} is in quarantine`);
+  for (const name of quarantined)
+    assert.notEqual(expected[name as keyof typeof expected], null, `${name} is in quarantine`);
   await within(
     run,
     'the live page to say so',
-    noted(url, [/"In quarantine\. \d+ ms late: /, /ms late: it computes longer"/, /ms late: its messages take longer"/]),
+    noted(url, [
+      /"In quarantine\. \d+ ms late: /,
+      /ms late: it computes longer"/,
+      /ms late: its messages take longer"/,
+    ]),
   );
   const text = await (await fetch(`${url}/metrics`)).text();
   const value = (series: string): number =>
@@ -65,20 +99,31 @@ test('a worker that computes longer and one with a slow link are named within te
     );
   for (const [worker, because] of Object.entries(expected)) {
     for (const cause of ['compute', 'link'])
-      assert.equal(value(`lockstep_worker_straggler{worker="${worker}",cause="${cause}"}`), because === cause ? 1 : 0, worker);
+      assert.equal(
+        value(`lockstep_worker_straggler{worker="${worker}",cause="${cause}"}`),
+        because === cause ? 1 : 0,
+        worker,
+      );
   }
-  const share = (worker: string, part: string): number => value(`lockstep_worker_time_seconds_total{worker="${worker}",part="${part}"}`);
+  const share = (worker: string, part: string): number =>
+    value(`lockstep_worker_time_seconds_total{worker="${worker}",part="${part}"}`);
   assert.ok(share('far-away', 'link') > share('far-away', 'compute'));
   assert.ok(share('computes-long', 'compute') > share('computes-long', 'link'));
 
-  // On a machine that is busy with other things a worker may be told of more than once, but nobody else, and with no other cause.
-  const told = /Worker (?:computes-long is late .* because it computes longer|far-away is late .* because its messages take longer)/;
+  // On a machine that is busy with other things a worker may be told of more than once, but nobody
+  // else, and with no other cause.
+  const told =
+    /Worker (?:computes-long is late .* because it computes longer|far-away is late .* because its messages take longer)/;
   const lines = await eventually(run, 'a line about each', () => {
     const all = run
       .output()
       .split('\n')
       .filter((line) => line.includes('is late again and again: its answers'));
-    return ['computes-long', 'far-away'].every((name) => all.some((line) => line.includes(`Worker ${name} `))) && all;
+    return (
+      ['computes-long', 'far-away'].every((name) =>
+        all.some((line) => line.includes(`Worker ${name} `)),
+      ) && all
+    );
   });
   for (const line of lines) assert.match(line, told);
   run.child.kill('SIGTERM');

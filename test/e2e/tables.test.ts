@@ -1,4 +1,7 @@
-/** From a table or pictures to answers for new ones: what evaluations report, `coordinator predict`, and `loadPredictor`. */
+/**
+ * From a table or pictures to answers for new ones: what evaluations report, `coordinator predict`,
+ * and `loadPredictor`.
+ */
 import assert from 'node:assert/strict';
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,13 +16,19 @@ import { trainHere } from './here.ts';
 tf.enableProdMode();
 
 const close = (found: unknown, wanted: number): void =>
-  assert.ok(Math.abs(Number(found) - wanted) <= 1e-4 * Math.abs(wanted), `${String(found)} is not ${wanted}`);
+  assert.ok(
+    Math.abs(Number(found) - wanted) <= 1e-4 * Math.abs(wanted),
+    `${String(found)} is not ${wanted}`,
+  );
 const mean = (values: readonly (number | boolean)[]): number =>
   values.reduce<number>((sum, value) => sum + Number(value), 0) / values.length;
 const csvOf = (rows: readonly object[]): string =>
   [Object.keys(rows[0]!), ...rows.map(Object.values)].map((row) => `${row.join()}\n`).join('');
 
-/** Trees with a rare class. A column has a reserved name, one has a single word, and some values are missing. */
+/**
+ * Trees with a rare class. A column has a reserved name, one has a single word, and some values are
+ * missing.
+ */
 const trees = (first: number, count: number) =>
   Array.from({ length: count }, (_, index) => {
     const row = first + index;
@@ -42,7 +51,16 @@ for (const target of ['kind', 'height'] as const)
     // A class that the model has never seen is a wrong answer.
     heldOut[0]!.kind = 9;
     await writeFiles(place, { 'data/train.csv': csvOf(training), 'data/test.csv': csvOf(heldOut) });
-    const args = ['--recipe', 'numbers', '--data', join(place, 'data'), '--target', target, '--shards', '2'];
+    const args = [
+      '--recipe',
+      'numbers',
+      '--data',
+      join(place, 'data'),
+      '--target',
+      target,
+      '--shards',
+      '2',
+    ];
     const run = await trainHere(t, { args: [...args, '--steps', '12', '--evaluate-every', '0'] });
     const metrics = (await run.evaluations())[0]!['metrics'] as Record<string, number>;
     await rm(join(place, 'data'), { recursive: true });
@@ -51,38 +69,94 @@ for (const target of ['kind', 'height'] as const)
     const tensors = tf.memory().numTensors;
     const answers = await predictor.predict(heldOut);
     assert.equal(tf.memory().numTensors, tensors);
-    await assert.rejects(predictor.predict([{ step: 1 }]), /index 0 lacks columns that the model reads: 'planted', 'soil'/);
+    await assert.rejects(
+      predictor.predict([{ step: 1 }]),
+      /index 0 lacks columns that the model reads: 'planted', 'soil'/,
+    );
     predictor.dispose();
     if (target === 'height') {
       const usual = mean(training.map(({ height }) => height));
-      close(metrics['error'], mean(heldOut.map(({ height }, row) => Math.abs(height - Number(answers[row]!.prediction)))));
-      return close(metrics['baseline_error'], mean(heldOut.map(({ height }) => Math.abs(height - usual))));
+      close(
+        metrics['error'],
+        mean(heldOut.map(({ height }, row) => Math.abs(height - Number(answers[row]!.prediction)))),
+      );
+      return close(
+        metrics['baseline_error'],
+        mean(heldOut.map(({ height }) => Math.abs(height - usual))),
+      );
     }
     const areRight = heldOut.map(({ kind }, row) => String(kind) === answers[row]!.prediction);
     close(metrics['accuracy'], mean(areRight));
     close(metrics['baseline_accuracy'], mean(heldOut.map(({ kind }) => kind === 3)));
-    close(metrics['balanced_accuracy'], mean([3, 5, 7].map((kind) => mean(areRight.filter((_, row) => heldOut[row]!.kind === kind)))));
+    close(
+      metrics['balanced_accuracy'],
+      mean([3, 5, 7].map((kind) => mean(areRight.filter((_, row) => heldOut[row]!.kind === kind)))),
+    );
     close(metrics['baseline_balanced_accuracy'], 1 / 3);
 
     // Columns in another order and letter case, as a spreadsheet saves them in Germany.
     const [rows, to] = [join(place, 'new.csv'), join(place, 'answers.csv')];
     await writeFile(rows, 'note;Height;SOIL;planted;step\n=1+1;104,5;sand;;1,5\n');
-    const predicting = start(t, 'coordinator', ['predict', '--run-dir', run.directory, '--data', rows, '--to', to, '--backend', 'wasm']);
+    const predicting = start(t, 'coordinator', [
+      'predict',
+      '--run-dir',
+      run.directory,
+      '--data',
+      rows,
+      '--to',
+      to,
+      '--backend',
+      'wasm',
+    ]);
     assert.equal((await predicting.exited).code, 0, predicting.output());
-    assert.match(predicting.output(), /'soil' holds what the model does not know in 1 of 1 rows, first 'sand' in line 2/);
-    const [names, answer] = (await readFile(to, 'utf8')).split('\n').map((line) => line.replaceAll('"', '').split(';'));
-    assert.deepEqual(names, ['note', 'Height', 'SOIL', 'planted', 'step', 'predicted_kind', 'probability']);
-    const [same] = await (await loadPredictor(tf, run.directory)).predict([{ step: 1.5, height: 104.5, soil: null, planted: null }]);
+    assert.match(
+      predicting.output(),
+      /'soil' holds what the model does not know in 1 of 1 rows, first 'sand' in line 2/,
+    );
+    const [names, answer] = (await readFile(to, 'utf8'))
+      .split('\n')
+      .map((line) => line.replaceAll('"', '').split(';'));
+    assert.deepEqual(names, [
+      'note',
+      'Height',
+      'SOIL',
+      'planted',
+      'step',
+      'predicted_kind',
+      'probability',
+    ]);
+    const [same] = await (
+      await loadPredictor(tf, run.directory)
+    ).predict([{ step: 1.5, height: 104.5, soil: null, planted: null }]);
     assert.deepEqual(answer!.slice(0, -1), ["'=1+1", '104,5', 'sand', '', '1,5', same!.prediction]);
     close(answer!.at(-1)!.replace(',', '.'), same!.probability!);
-    const overwriting = await refusal(t, 'coordinator', ['predict', '--run-dir', run.directory, '--data', rows, '--to', rows]);
+    const overwriting = await refusal(t, 'coordinator', [
+      'predict',
+      '--run-dir',
+      run.directory,
+      '--data',
+      rows,
+      '--to',
+      rows,
+    ]);
     assert.match(overwriting.output, /would overwrite the data/);
   });
 
 test('a worker that reads the table itself learns from the run which column is predicted', async (t) => {
   const data = join(await temporaryDirectory(t), 'trees.csv');
   await writeFile(data, csvOf(trees(1, 40)));
-  const args = ['--recipe', 'numbers', '--data', data, '--target', 'kind', '--shards', '1', '--steps', '3'];
+  const args = [
+    '--recipe',
+    'numbers',
+    '--data',
+    data,
+    '--target',
+    'kind',
+    '--shards',
+    '1',
+    '--steps',
+    '3',
+  ];
   const run = await startRun(t, { args });
   start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'wasm', '--data', data]);
   const usual = await trainHere(t, { args });
@@ -104,11 +178,33 @@ test('a classifier answers for a folder of pictures of any size, and says which 
     'new/more/b.png': picture(1, 7),
   });
   const run = await trainHere(t, {
-    args: ['--recipe', 'classifier', '--data', join(place, 'known'), '--batch-size', '8', '--shards', '1', '--steps', '20'],
+    args: [
+      '--recipe',
+      'classifier',
+      '--data',
+      join(place, 'known'),
+      '--batch-size',
+      '8',
+      '--shards',
+      '1',
+      '--steps',
+      '20',
+    ],
   });
-  const predicting = start(t, 'coordinator', ['predict', '--run-dir', run.directory, '--data', join(place, 'new'), '--backend', 'wasm']);
+  const predicting = start(t, 'coordinator', [
+    'predict',
+    '--run-dir',
+    run.directory,
+    '--data',
+    join(place, 'new'),
+    '--backend',
+    'wasm',
+  ]);
   assert.equal((await predicting.exited).code, 0, predicting.output());
-  assert.match(predicting.output(), /^file,predicted_label,probability\n'=a\.png,light,[\d.]+\nbroken\.png,,\nmore\/b\.png,dark,[\d.]+$/m);
+  assert.match(
+    predicting.output(),
+    /^file,predicted_label,probability\n'=a\.png,light,[\d.]+\nbroken\.png,,\nmore\/b\.png,dark,[\d.]+$/m,
+  );
   assert.match(predicting.output(), /WARN .*broken\.png/);
 });
 
@@ -116,11 +212,16 @@ test('a run of 0.6.2 on a table that is now read better ends with the weights of
   const stored = join(root, 'test/fixtures/stored-runs');
   const directory = join(await temporaryDirectory(t), 'run');
   await cp(join(stored, 'table'), directory, { recursive: true });
-  const run = await trainHere(t, { directory, args: ['--resume', '--data', join(stored, 'table.csv'), '--steps', '8'] });
+  const run = await trainHere(t, {
+    directory,
+    args: ['--resume', '--data', join(stored, 'table.csv'), '--steps', '8'],
+  });
   assert.deepEqual((await run.completed()).weightsSha256, {
     predictor: 'a7a162d4ce006862161aaaee588feda5185b84c9a6ce95c419e89a50c7491b9a',
   });
-  const [answer] = await (await loadPredictor(tf, directory)).predict([{ Id: 3, month: 'May 2020', weight: '60 kg', Länge: 2, note: 'b' }]);
+  const [answer] = await (
+    await loadPredictor(tf, directory)
+  ).predict([{ Id: 3, month: 'May 2020', weight: '60 kg', Länge: 2, note: 'b' }]);
   assert.deepEqual([typeof answer!.prediction, answer!.unread], ['number', []]);
 });
 
@@ -132,7 +233,18 @@ test('a run without evaluations advises its own test split, and --hold-out only 
     'one.csv': csvOf(trees(1, 150)),
   });
   const train = (data: string) =>
-    trainHere(t, { args: ['--recipe', 'numbers', '--data', join(place, data), '--target', 'kind', '--steps', '2'] });
+    trainHere(t, {
+      args: [
+        '--recipe',
+        'numbers',
+        '--data',
+        join(place, data),
+        '--target',
+        'kind',
+        '--steps',
+        '2',
+      ],
+    });
   assert.match((await train('one.csv')).output(), /train it with --hold-out 0\.1/);
   const run = await train('data');
   const [, advised] = /held-out data: npx --no -- coordinator (.*) --run-dir/.exec(run.output())!;

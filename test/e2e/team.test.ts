@@ -1,13 +1,33 @@
-/** `worker --processes`: several processes that compute as one worker, with the bits of any other, and one copy of everything on its link. */
+/**
+ * `worker --processes`: several processes that compute as one worker, with the bits of any other,
+ * and one copy of everything on its link.
+ */
 import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { describe, test, type TestContext } from 'node:test';
-import { endless, eventually, type Program, refusal, type Run, startRun, startWorker } from './harness.ts';
+import {
+  endless,
+  eventually,
+  type Program,
+  refusal,
+  type Run,
+  startRun,
+  startWorker,
+} from './harness.ts';
 import { freeze, needsProc, processState, until } from './processes.ts';
 import { bytesPerStep, eventsNamed, type Outcome, stepsDone } from './scenarios.ts';
 
 const steps = 24;
-const short = ['--shards', '8', '--grid-every', '20', '--checkpoint-every', '0', '--steps', String(steps)];
+const short = [
+  '--shards',
+  '8',
+  '--grid-every',
+  '20',
+  '--checkpoint-every',
+  '0',
+  '--steps',
+  String(steps),
+];
 
 async function outcomeOf(run: Run): Promise<Outcome> {
   const { weightsSha256 } = await run.completed();
@@ -17,8 +37,12 @@ async function outcomeOf(run: Run): Promise<Outcome> {
 /** Process IDs of a process's children. */
 async function childrenOf(pid: number): Promise<number[]> {
   const all = (await readdir('/proc')).filter((name) => /^\d+$/.test(name));
-  const parents = await Promise.all(all.map((each) => readFile(`/proc/${each}/stat`, 'utf8').catch(() => '')));
-  return all.filter((_, index) => Number(/\) \S (\d+)/.exec(parents[index]!)?.[1]) === pid).map(Number);
+  const parents = await Promise.all(
+    all.map((each) => readFile(`/proc/${each}/stat`, 'utf8').catch(() => '')),
+  );
+  return all
+    .filter((_, index) => Number(/\) \S (\d+)/.exec(parents[index]!)?.[1]) === pid)
+    .map(Number);
 }
 
 const team = (t: TestContext, run: Run, processes: number, name = 'team'): Promise<Program> =>
@@ -27,14 +51,18 @@ const team = (t: TestContext, run: Run, processes: number, name = 'team'): Promi
 describe('a worker of several processes', { concurrency: false, skip: needsProc }, () => {
   let reference: Promise<Outcome>;
   const undisturbed = (t: TestContext): Promise<Outcome> =>
-    (reference ??= startRun(t, { args: [...short, '--workers', '1', '--spawn', '--backend', 'wasm'] }).then(outcomeOf));
+    (reference ??= startRun(t, {
+      args: [...short, '--workers', '1', '--spawn', '--backend', 'wasm'],
+    }).then(outcomeOf));
 
   // In messages and in a mesh: test/clusters/hosts.test.ts.
   test('beside an ordinary one, gives the same weights and losses', async (t) => {
     const run = await startRun(t, { args: [...short, '--workers', '2'] });
     await Promise.all([team(t, run, 3), startWorker(t, run, ['--name', 'alone'])]);
     assert.deepEqual(await outcomeOf(run), await undisturbed(t));
-    const { shardsCommitted } = (await eventsNamed(run, 'coordinator-ended'))[0] as unknown as { shardsCommitted: Record<string, number> };
+    const { shardsCommitted } = (await eventsNamed(run, 'coordinator-ended'))[0] as unknown as {
+      shardsCommitted: Record<string, number>;
+    };
     assert.deepEqual(Object.keys(shardsCommitted).toSorted(), ['alone', 'team']);
   });
 
@@ -46,9 +74,16 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     process.kill(first!, 'SIGKILL');
     await stepsDone(run, 10);
     process.kill(second!, 'SIGKILL');
-    await eventually(worker, 'three processes again', async () => (await childrenOf(worker.child.pid!)).length === 3);
+    await eventually(
+      worker,
+      'three processes again',
+      async () => (await childrenOf(worker.child.pid!)).length === 3,
+    );
     assert.deepEqual(await outcomeOf(run), await undisturbed(t));
-    assert.equal(worker.output().match(/has ended \(SIGKILL\)\. The others compute its shards\./g)?.length, 2);
+    assert.equal(
+      worker.output().match(/has ended \(SIGKILL\)\. The others compute its shards\./g)?.length,
+      2,
+    );
     assert.deepEqual(await eventsNamed(run, 'worker-left'), []);
   });
 
@@ -61,7 +96,10 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     assert.equal(processes.length, 2);
     await freeze(processes[0]!);
     worker.child.kill('SIGKILL');
-    for (const pid of processes) await until('the end of its processes', async () => [undefined, 'Z'].includes(await processState(pid)));
+    for (const pid of processes)
+      await until('the end of its processes', async () =>
+        [undefined, 'Z'].includes(await processState(pid)),
+      );
     assert.deepEqual(await outcomeOf(run), await undisturbed(t));
   });
 
@@ -69,7 +107,18 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     const bytes: number[] = [];
     for (const processes of [1, 4]) {
       const run = await startRun(t, {
-        args: [...short, ...endless, '--grid-every', '0', '--workers', '1', '--carrier', 'inline', '--topology', 'star'],
+        args: [
+          ...short,
+          ...endless,
+          '--grid-every',
+          '0',
+          '--workers',
+          '1',
+          '--carrier',
+          'inline',
+          '--topology',
+          'star',
+        ],
       });
       await team(t, run, processes);
       bytes.push(await bytesPerStep(run));
@@ -82,7 +131,9 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
   test('says which processes have nothing to do, and ends when none can compute', async (t) => {
     const run = await startRun(t, { args: [...short, '--workers', '1', '--shards', '2'] });
     const worker = await team(t, run, 3);
-    await eventually(worker, 'the warning', () => /Of 3 processes 2 have work: the run needs more shards/.exec(worker.output()));
+    await eventually(worker, 'the warning', () =>
+      /Of 3 processes 2 have work: the run needs more shards/.exec(worker.output()),
+    );
     const { code, output } = await refusal(t, 'worker', ['--processes', '2', '--gpu', '0']);
     assert.equal(code, 2);
     assert.match(output, /--gpu 0 is one GPU, and --processes 2 takes one for each\./);

@@ -7,7 +7,10 @@ import { pythonPrograms } from './python.ts';
 
 const run = promisify(execFile);
 
-/** What TensorBoard reads from a directory: of scalars [step, value], of pictures [step, width, height, base64]. */
+/**
+ * What TensorBoard reads from a directory: of scalars [step, value], of pictures [step, width,
+ * height, base64].
+ */
 export interface Read {
   readonly scalars: Readonly<Record<string, readonly (readonly [number, number])[]>>;
   readonly images: Readonly<Record<string, readonly (readonly [number, number, number, string])[]>>;
@@ -25,12 +28,19 @@ print(json.dumps({
 }))
 `;
 
-/** Installs TensorBoard and returns a function that reads a directory with it. Undefined where that cannot be done: the test is skipped. */
-export async function tensorBoard(t: TestContext): Promise<((directory: string) => Promise<Read>) | undefined> {
+/**
+ * Installs TensorBoard and returns a function that reads a directory with it. Undefined where that
+ * cannot be done: the test is skipped.
+ */
+export async function tensorBoard(
+  t: TestContext,
+): Promise<((directory: string) => Promise<Read>) | undefined> {
   const programs = await pythonPrograms(t, 'tensorboard');
   if (programs === undefined) return undefined;
   return async (directory) => {
-    const { stdout } = await run(join(programs, 'python'), ['-c', script, directory], { maxBuffer: 64 * 1024 * 1024 });
+    const { stdout } = await run(join(programs, 'python'), ['-c', script, directory], {
+      maxBuffer: 64 * 1024 * 1024,
+    });
     return JSON.parse(stdout) as Read;
   };
 }

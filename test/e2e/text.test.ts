@@ -1,4 +1,7 @@
-/** Training on a text gives the same weights whoever reads it, and goes on whatever becomes of the file with its tokenizer. */
+/**
+ * Training on a text gives the same weights whoever reads it, and goes on whatever becomes of the
+ * file with its tokenizer.
+ */
 import assert from 'node:assert/strict';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -37,7 +40,14 @@ test('a text trains the same by any workers, also by those that read it, and goe
   });
   cacheIn(t, join(directory, 'cache'));
   const tokenizer = join(directory, 'gpt');
-  const text = ['--recipe', join(directory, 'pairs.mjs'), '--data', join(directory, 'book.txt'), '--tokenizer', tokenizer];
+  const text = [
+    '--recipe',
+    join(directory, 'pairs.mjs'),
+    '--data',
+    join(directory, 'book.txt'),
+    '--tokenizer',
+    tokenizer,
+  ];
   const short = [...text, '--checkpoint-every', '4', '--evaluate-every', '8'];
 
   const whole = await trainHere(t, { args: [...short, '--steps', '8'] });
@@ -50,7 +60,14 @@ test('a text trains the same by any workers, also by those that read it, and goe
   const args = [...short, '--steps', '8', '--workers', '2', '--resume'];
   const resumed = await startRun(t, { args, directory: half.directory });
   // A copy that was saved by another system has the same tokens.
-  const own = ['--recipe', join(directory, 'pairs.mjs'), '--data', join(directory, 'copy/book.txt'), '--tokenizer', half.directory];
+  const own = [
+    '--recipe',
+    join(directory, 'pairs.mjs'),
+    '--data',
+    join(directory, 'copy/book.txt'),
+    '--tokenizer',
+    half.directory,
+  ];
   await startWorker(t, resumed, own);
   await startWorker(t, resumed, own.slice(0, 2));
   assert.deepEqual((await resumed.completed()).weightsSha256, reference.weightsSha256);

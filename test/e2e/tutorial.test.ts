@@ -1,4 +1,7 @@
-/** The commands of the tutorial, taken from its page. They get a small batch, another length and ports of their own. */
+/**
+ * The commands of the tutorial, taken from its page. They get a small batch, another length and
+ * ports of their own.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,54 +20,87 @@ import {
   within,
 } from './harness.ts';
 
-const programs: Readonly<Record<string, readonly string[]>> = { node: [], coordinator: [bins.coordinator], worker: [bins.worker] };
+const programs: Readonly<Record<string, readonly string[]>> = {
+  node: [],
+  coordinator: [bins.coordinator],
+  worker: [bins.worker],
+};
 const ports = '--bind tcp://127.0.0.1:0 --metrics-port 0';
-const weightsOf = (program: Program): string | undefined => /Weights \(SHA-256\): .*/.exec(program.output())?.[0];
+const weightsOf = (program: Program): string | undefined =>
+  /Weights \(SHA-256\): .*/.exec(program.output())?.[0];
 
-test('the tutorial ends with the same weights twice, and its model is used', { skip: needsSignals }, async (t) => {
-  const page = await readFile(join(root, 'docs/start/tutorial.md'), 'utf8');
-  const commands = [...page.matchAll(/^ {4}((?:node|coordinator|worker)\b.*)$/gm)].map((match) => match[1]!);
-  const [data = '', inspect = '', calm = '', rough = '', worker = '', resume = '', predict = '', publish = '', ...others] = commands;
-  assert.deepEqual(others, []);
-  const directory = await temporaryDirectory(t);
-  const start = (line: string): Program => {
-    const [name, ...args] = line.split(' ').map((word) => (word.startsWith('examples/') ? join(root, word) : word));
-    return launch(t, [process.execPath, ...programs[name!]!, ...args], {}, directory);
-  };
-  const run = async (line: string): Promise<Program> => {
-    const program = start(line);
-    assert.equal((await within(program, 'its end', program.exited)).code, 0, program.output());
-    return program;
-  };
-  const lasting = (line: string, steps: string): string => `${line.replace(/--steps \d+/, steps)} --batch-size 16 ${ports}`;
+test(
+  'the tutorial ends with the same weights twice, and its model is used',
+  { skip: needsSignals },
+  async (t) => {
+    const page = await readFile(join(root, 'docs/start/tutorial.md'), 'utf8');
+    const commands = [...page.matchAll(/^ {4}((?:node|coordinator|worker)\b.*)$/gm)].map(
+      (match) => match[1]!,
+    );
+    const [
+      data = '',
+      inspect = '',
+      calm = '',
+      rough = '',
+      worker = '',
+      resume = '',
+      predict = '',
+      publish = '',
+      ...others
+    ] = commands;
+    assert.deepEqual(others, []);
+    const directory = await temporaryDirectory(t);
+    const start = (line: string): Program => {
+      const [name, ...args] = line
+        .split(' ')
+        .map((word) => (word.startsWith('examples/') ? join(root, word) : word));
+      return launch(t, [process.execPath, ...programs[name!]!, ...args], {}, directory);
+    };
+    const run = async (line: string): Promise<Program> => {
+      const program = start(line);
+      assert.equal((await within(program, 'its end', program.exited)).code, 0, program.output());
+      return program;
+    };
+    const lasting = (line: string, steps: string): string =>
+      `${line.replace(/--steps \d+/, steps)} --batch-size 16 ${ports}`;
 
-  await run(data);
-  assert.match((await run(inspect)).output(), /Classes: 3, from the folders: circle, square, triangle/);
+    await run(data);
+    assert.match(
+      (await run(inspect)).output(),
+      /Classes: 3, from the folders: circle, square, triangle/,
+    );
 
-  // The rough run comes first: where it is stopped decides how long both runs are.
-  const coordinator = start(lasting(rough, endless.join(' ')));
-  const endpoint = await eventually(coordinator, 'its address', async () => /Listening at (\S+)\. /.exec(coordinator.output())?.[1]);
-  const workers = [0, 1].map(() => start(`${worker} --connect ${endpoint}`));
-  const stepsDone = async (): Promise<number> =>
-    (
-      await filesOf(join(directory, 'runs/rough'))
-        .losses()
-        .catch(() => [])
-    ).length;
-  await eventually(coordinator, 'a step', async () => (await stepsDone()) > 0);
-  workers[0]!.child.kill('SIGKILL');
-  await eventually(coordinator, 'the loss of a worker', async () => / WARN Worker /.test(coordinator.output()));
-  const before = await stepsDone();
-  await eventually(coordinator, 'steps without it', async () => (await stepsDone()) > before);
-  await stopWith(coordinator, 'SIGINT', 0);
-  assert.equal((await within(workers[1]!, 'its end', workers[1]!.exited)).code, 0);
+    // The rough run comes first: where it is stopped decides how long both runs are.
+    const coordinator = start(lasting(rough, endless.join(' ')));
+    const endpoint = await eventually(
+      coordinator,
+      'its address',
+      async () => /Listening at (\S+)\. /.exec(coordinator.output())?.[1],
+    );
+    const workers = [0, 1].map(() => start(`${worker} --connect ${endpoint}`));
+    const stepsDone = async (): Promise<number> =>
+      (
+        await filesOf(join(directory, 'runs/rough'))
+          .losses()
+          .catch(() => [])
+      ).length;
+    await eventually(coordinator, 'a step', async () => (await stepsDone()) > 0);
+    workers[0]!.child.kill('SIGKILL');
+    await eventually(coordinator, 'the loss of a worker', async () =>
+      / WARN Worker /.test(coordinator.output()),
+    );
+    const before = await stepsDone();
+    await eventually(coordinator, 'steps without it', async () => (await stepsDone()) > before);
+    await stopWith(coordinator, 'SIGINT', 0);
+    assert.equal((await within(workers[1]!, 'its end', workers[1]!.exited)).code, 0);
 
-  const steps = `--steps ${(await stepsDone()) + 5}`;
-  const resumed = await run(`${resume} ${steps} ${ports}`);
-  assert.notEqual(weightsOf(resumed), undefined);
-  assert.equal(weightsOf(resumed), weightsOf(await run(`${lasting(calm, steps)} --workers 2`)));
+    const steps = `--steps ${(await stepsDone()) + 5}`;
+    const resumed = await run(`${resume} ${steps} ${ports}`);
+    assert.notEqual(weightsOf(resumed), undefined);
+    assert.equal(weightsOf(resumed), weightsOf(await run(`${lasting(calm, steps)} --workers 2`)));
 
-  assert.match((await run(predict)).output(), /0\.png,(circle|square|triangle),[01]/);
-  await run(publish);
-  assert.match(await readFile(join(directory, 'runs/page/index.html'), 'utf8'), /<title>/);
-});
+    assert.match((await run(predict)).output(), /0\.png,(circle|square|triangle),[01]/);
+    await run(publish);
+    assert.match(await readFile(join(directory, 'runs/page/index.html'), 'utf8'), /<title>/);
+  },
+);

@@ -1,4 +1,7 @@
-/** What is understood of data, from `coordinator inspect` to a resume and to workers that read the data themselves. */
+/**
+ * What is understood of data, from `coordinator inspect` to a resume and to workers that read the
+ * data themselves.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,7 +13,11 @@ import { start, startRun, startWorker, temporaryDirectory } from './harness.ts';
 import { cacheIn, trainHere } from './here.ts';
 
 const picture = (level: number): Buffer =>
-  PNG.sync.write(Object.assign(new PNG({ width: 4, height: 4 }), { data: Buffer.alloc(64, Buffer.of(level, 0, 0, 255)) }));
+  PNG.sync.write(
+    Object.assign(new PNG({ width: 4, height: 4 }), {
+      data: Buffer.alloc(64, Buffer.of(level, 0, 0, 255)),
+    }),
+  );
 const ids = [0, 1, 2, 3];
 
 /** Four images with a class and two captions each, in columns that only options can tell apart. */
@@ -22,7 +29,10 @@ const files = {
 };
 const choices = ['--labels', 'shade', '--captions', 'about.csv:title'];
 
-/** A line that predicts the first word of the caption from the pixels: its weights depend on which captions were chosen. */
+/**
+ * A line that predicts the first word of the caption from the pixels: its weights depend on which
+ * captions were chosen.
+ */
 const recipe = `export default {
   name: 'words', batchSize: 4, epochs: 1, inputs: {},
   data: { image: { shape: [4, 4, 3], range: [0, 1] }, caption: { shape: [1], dtype: 'int32' } },
@@ -37,13 +47,31 @@ test('inspect shows decisions and samples, and says what it did not use', async 
   cacheIn(t, join(place, 'cache'));
   await writeFiles(place, { 'data.zip': zipSync(files) });
   const inspect = async (code: number, ...args: string[]): Promise<string> => {
-    const program = start(t, 'coordinator', ['inspect', '--data', join(place, 'data.zip'), ...args]);
+    const program = start(t, 'coordinator', [
+      'inspect',
+      '--data',
+      join(place, 'data.zip'),
+      ...args,
+    ]);
     assert.equal((await program.exited).code, code, program.output());
     return program.output();
   };
-  assert.match(await inspect(0), /Warning: Not used, although it names samples: about\.csv \(shade, title\)/);
-  const output = await inspect(0, ...choices, '--recipe', 'classifier', '--out', join(place, 'samples.png'));
-  assert.match(output, /Classes: 2, from the column 'shade' of about\.csv: bright, dim \(--labels\)\.\n +0 bright: 2 samples\n/);
+  assert.match(
+    await inspect(0),
+    /Warning: Not used, although it names samples: about\.csv \(shade, title\)/,
+  );
+  const output = await inspect(
+    0,
+    ...choices,
+    '--recipe',
+    'classifier',
+    '--out',
+    join(place, 'samples.png'),
+  );
+  assert.match(
+    output,
+    /Classes: 2, from the column 'shade' of about\.csv: bright, dim \(--labels\)\.\n +0 bright: 2 samples\n/,
+  );
   assert.match(output, /images\/3\.png: image 4 x 4 x 3, mean level 60; label 0 \(bright\)/);
   assert.ok(PNG.sync.read(await readFile(join(place, 'samples.png'))).width > 4 * 4);
   await assert.rejects(
@@ -58,8 +86,20 @@ test('the captions that are chosen depend neither on a resume nor on who reads t
   const data = join(place, 'data');
   await writeFiles(data, files);
   await writeFiles(place, { 'words.mjs': recipe });
-  const args = ['--recipe', join(place, 'words.mjs'), '--data', data, ...choices, '--shards', '2', '--picture-size', '4'];
-  const { weightsSha256 } = await (await trainHere(t, { args: [...args, '--steps', '6'] })).completed();
+  const args = [
+    '--recipe',
+    join(place, 'words.mjs'),
+    '--data',
+    data,
+    ...choices,
+    '--shards',
+    '2',
+    '--picture-size',
+    '4',
+  ];
+  const { weightsSha256 } = await (
+    await trainHere(t, { args: [...args, '--steps', '6'] })
+  ).completed();
 
   const { directory } = await trainHere(t, { args: [...args, '--steps', '3'] });
   // A new run would take its captions from this table.
@@ -68,7 +108,14 @@ test('the captions that are chosen depend neither on a resume nor on who reads t
   assert.deepEqual((await resumed.completed()).weightsSha256, weightsSha256);
 
   const run = await startRun(t, { args: [...args, '--steps', '6', '--workers', '2'] });
-  await startWorker(t, run, ['--data', data, '--run-config', join(directory, 'config.json'), '--recipe', join(place, 'words.mjs')]);
+  await startWorker(t, run, [
+    '--data',
+    data,
+    '--run-config',
+    join(directory, 'config.json'),
+    '--recipe',
+    join(place, 'words.mjs'),
+  ]);
   await startWorker(t, run, ['--recipe', join(place, 'words.mjs')]);
   assert.deepEqual((await run.completed()).weightsSha256, weightsSha256);
 });

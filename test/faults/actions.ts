@@ -27,21 +27,26 @@ export const actions = {
   stop: (cluster, { to }) => freeze(programOf(cluster, to).child.pid!),
   continue: (cluster, { to }) => thaw(programOf(cluster, to).child.pid!),
   /** Starts a worker or the coordinator again after it has ended. */
-  start: async (cluster, { to }) => (to === coordinator ? cluster.resume() : placeOf(cluster, to).start()),
+  start: async (cluster, { to }) =>
+    to === coordinator ? cluster.resume() : placeOf(cluster, to).start(),
   delay: (cluster, { to, value }) => setLink(cluster, to, { delayMs: value! }),
   throttle: (cluster, { to, value }) => setLink(cluster, to, { bytesPerSecond: value! }),
   /**
-   * Holds back everything on a worker's link, and closes no connection. What was sent arrives when this ends, as after a partition that
-   * heals.
+   * Holds back everything on a worker's link, and closes no connection. What was sent arrives when
+   * this ends, as after a partition that heals.
    */
   silence: (cluster, { to }) => setLink(cluster, to, { frozen: true }),
   /** Loses everything that a worker sends: it hears the coordinator, and is not heard. */
-  mute: (cluster, { to }) => setLink(cluster, to, { change: (bytes, direction) => (direction === 'up' ? Buffer.alloc(0) : bytes) }),
+  mute: (cluster, { to }) =>
+    setLink(cluster, to, {
+      change: (bytes, direction) => (direction === 'up' ? Buffer.alloc(0) : bytes),
+    }),
   heal: (cluster, { to }) => setLink(cluster, to, {}),
   /** Resets every connection of a worker; new ones may follow at once. */
   reset: (cluster, { to }) => placeOf(cluster, to).bytes.cut(),
   /** Shifts the wall clocks of all processes from the true time, by milliseconds. */
-  'shift clocks': (cluster, { value }) => writeFile(clockFileOf(cluster.directory), `${value! < 0 ? '' : '+'}${value! / 1000}`),
+  'shift clocks': (cluster, { value }) =>
+    writeFile(clockFileOf(cluster.directory), `${value! < 0 ? '' : '+'}${value! / 1000}`),
   /** Does nothing, for a moment that is only waited for. */
   nothing: () => {},
   'fill disk': (cluster) => fill(fillerOf(cluster)),
@@ -65,7 +70,10 @@ export function placeOf(cluster: Cluster, name: string): Place {
   return found;
 }
 
-/** Sends a signal that ends a program, and waits until it has ended. A process that is stopped hears only SIGKILL. */
+/**
+ * Sends a signal that ends a program, and waits until it has ended. A process that is stopped hears
+ * only SIGKILL.
+ */
 async function signal(cluster: Cluster, to: Target, name: NodeJS.Signals): Promise<void> {
   const program = programOf(cluster, to);
   program.child.kill(name);
@@ -102,7 +110,10 @@ export const mangles = {
 } as const satisfies Readonly<Record<string, Mangle>>;
 export type MangleName = keyof typeof mangles;
 
-/** Makes a rule for a link that does something to messages of a type, from the `nth` on, and to `times` of them. */
+/**
+ * Makes a rule for a link that does something to messages of a type, from the `nth` on, and to
+ * `times` of them.
+ */
 export function ruleOf(type: MessageType, name: MangleName, nth: number, times = 1): FrameRule {
   return { type, nth, times, mangle: mangles[name], done: 0 };
 }

@@ -1,6 +1,6 @@
 /**
- * Checkpoints, with a process that does nothing but write them: killed, on a disk that fails, damaged afterwards. Whatever happens, a run
- * resumes from a whole one.
+ * Checkpoints, with a process that does nothing but write them: killed, on a disk that fails,
+ * damaged afterwards. Whatever happens, a run resumes from a whole one.
  *
  * `npm run test:all` runs a few of each, `npm run test:faults` 500 kills.
  */
@@ -12,7 +12,11 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
-import { checkpointNames, latestCheckpoint, readCheckpoint } from '../../packages/coordinator/src/storage/checkpoint/read.ts';
+import {
+  checkpointNames,
+  latestCheckpoint,
+  readCheckpoint,
+} from '../../packages/coordinator/src/storage/checkpoint/read.ts';
 import { openCheckpointStore } from '../../packages/coordinator/src/storage/checkpoint/store.ts';
 import { exampleCheckpoint } from '../../packages/coordinator/src/storage/checkpoint/testing.ts';
 import { root, temporaryDirectory } from '../e2e/harness.ts';
@@ -23,7 +27,10 @@ import { failing, needsFiu } from './tools.ts';
 import { isLong } from '../form.ts';
 
 const length = 5000;
-/** Number of directories into which one process writes checkpoints at once: each kill hits as many under way. */
+/**
+ * Number of directories into which one process writes checkpoints at once: each kill hits as many
+ * under way.
+ */
 const stores = 5;
 const kills = isLong ? 100 : 4;
 const cuts = isLong ? 100 : 10;
@@ -31,8 +38,8 @@ const writes = isLong ? 200 : 40;
 const EIO = 5;
 
 /**
- * A program that writes checkpoints in each directory, whatever fails, until it is killed. Prints a dot for each, and an x for each that
- * failed.
+ * A program that writes checkpoints in each directory, whatever fails, until it is killed. Prints a
+ * dot for each, and an x for each that failed.
  */
 const source = `
   import { latestCheckpoint } from './read.ts';
@@ -48,23 +55,44 @@ const source = `
     }
   }));
 `;
-const stdin = { contents: source, resolveDir: join(root, 'packages/coordinator/src/storage/checkpoint') };
-const { outputFiles } = buildSync({ stdin, bundle: true, format: 'esm', platform: 'node', packages: 'external', write: false });
+const stdin = {
+  contents: source,
+  resolveDir: join(root, 'packages/coordinator/src/storage/checkpoint'),
+};
+const { outputFiles } = buildSync({
+  stdin,
+  bundle: true,
+  format: 'esm',
+  platform: 'node',
+  packages: 'external',
+  write: false,
+});
 const program = outputFiles[0]!.text;
 
-function startWriter(t: TestContext, directories: readonly string[], environment: NodeJS.ProcessEnv = {}): ChildProcess {
-  const writer = spawn(process.execPath, ['--input-type=module', '--eval', program, ...directories], {
-    cwd: root,
-    env: { ...process.env, ...environment },
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
+function startWriter(
+  t: TestContext,
+  directories: readonly string[],
+  environment: NodeJS.ProcessEnv = {},
+): ChildProcess {
+  const writer = spawn(
+    process.execPath,
+    ['--input-type=module', '--eval', program, ...directories],
+    {
+      cwd: root,
+      env: { ...process.env, ...environment },
+      stdio: ['ignore', 'pipe', 'inherit'],
+    },
+  );
   t.after(() => writer.kill('SIGKILL'));
   // Or it would wait for a reader once the pipe is full.
   writer.stdout.resume();
   return writer;
 }
 
-/** Step of the newest checkpoint, after checking that every one in the directory is whole; 0 if there is none. */
+/**
+ * Step of the newest checkpoint, after checking that every one in the directory is whole; 0 if
+ * there is none.
+ */
 async function newestOf(directory: string): Promise<number> {
   for (const name of await checkpointNames(directory)) {
     const { cursor, ...rest } = await readCheckpoint(join(directory, name));
@@ -86,7 +114,8 @@ describe('checkpoints', { concurrency: 1 }, () => {
       const exited = once(writer, 'exit');
       const hasWritten = async (): Promise<boolean> =>
         (await checkpointNames(directories[0]!)).length > 0 && (await newestName()) > before[0]!;
-      const newestName = async (): Promise<number> => Number(/\d+/.exec((await checkpointNames(directories[0]!))[0] ?? '0')![0]);
+      const newestName = async (): Promise<number> =>
+        Number(/\d+/.exec((await checkpointNames(directories[0]!))[0] ?? '0')![0]);
       while (writer.exitCode === null && !(await hasWritten())) await pause(2);
       await pause(random.below(100));
       writer.kill('SIGKILL');
@@ -97,7 +126,9 @@ describe('checkpoints', { concurrency: 1 }, () => {
         `from ${String(before)} to ${String(after)}`,
       );
     }
-    t.diagnostic(`newest steps: ${String(await Promise.all(directories.map((directory) => newestOf(directory))))}`);
+    t.diagnostic(
+      `newest steps: ${String(await Promise.all(directories.map((directory) => newestOf(directory))))}`,
+    );
   });
 
   test('truncated anywhere, or with a flipped bit: the one before it is taken', async (t) => {
@@ -109,12 +140,16 @@ describe('checkpoints', { concurrency: 1 }, () => {
     const { networks } = exampleCheckpoint(2);
     const files = [
       'checkpoint.json',
-      ...networks.flatMap(({ name }) => ['weights', 'adam-m', 'adam-v'].map((part) => `${name}.${part}.bin`)),
+      ...networks.flatMap(({ name }) =>
+        ['weights', 'adam-m', 'adam-v'].map((part) => `${name}.${part}.bin`),
+      ),
     ];
     for (const name of files) {
       const file = join(path, name);
       const whole = await readFile(file);
-      const damaged = Array.from({ length: cuts }, (_, cut) => whole.subarray(0, Math.floor((whole.length * cut) / cuts)));
+      const damaged = Array.from({ length: cuts }, (_, cut) =>
+        whole.subarray(0, Math.floor((whole.length * cut) / cuts)),
+      );
       for (let flip = 0; flip < cuts / 5; flip += 1) {
         const bytes = Buffer.from(whole);
         bytes[random.below(bytes.length)]! ^= 1 << random.below(8);

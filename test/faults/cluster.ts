@@ -1,13 +1,21 @@
 /**
- * A run of real processes that faults can act on: a coordinator that can be killed and resumed at the same address, and workers started by
- * hand, each behind a link of its own.
+ * A run of real processes that faults can act on: a coordinator that can be killed and resumed at
+ * the same address, and workers started by hand, each behind a link of its own.
  *
- * Not responsible for: which faults (`plan.ts`), or for starting anything again by itself (`nemesis.ts`).
+ * Not responsible for: which faults (`plan.ts`), or for starting anything again by itself
+ * (`nemesis.ts`).
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { type Program, type Run, start, startRun, temporaryDirectory, tinyRecipe } from '../e2e/harness.ts';
+import {
+  type Program,
+  type Run,
+  start,
+  startRun,
+  temporaryDirectory,
+  tinyRecipe,
+} from '../e2e/harness.ts';
 import { freePort, privateTemporary } from '../e2e/processes.ts';
 import { type Proxy, startProxy } from '../e2e/proxy.ts';
 import { type FrameLink, openFrameLink } from './frame-link.ts';
@@ -16,7 +24,10 @@ import { shiftedBy } from './tools.ts';
 
 export const shape = ['--shards', '4', '--batch-size', '16', '--grid-every', '0'];
 
-/** How tensors reach the workers. `mixed`: every second worker is as if on another host, and gets its tensors in messages. */
+/**
+ * How tensors reach the workers. `mixed`: every second worker is as if on another host, and gets
+ * its tensors in messages.
+ */
 export type CarrierMix = 'shm' | 'inline' | 'mixed';
 
 export interface ClusterOptions {
@@ -63,13 +74,29 @@ export async function startCluster(t: TestContext, options: ClusterOptions): Pro
   const directory = join(options.place ?? (await temporaryDirectory(t)), 'run');
   const temporary = await privateTemporary(directory);
   const bind = `tcp://127.0.0.1:${await freePort()}`;
-  const ofAll = { TMPDIR: temporary, ...(clock === undefined ? {} : shiftedBy(clockFileOf(directory))) };
+  const ofAll = {
+    TMPDIR: temporary,
+    ...(clock === undefined ? {} : shiftedBy(clockFileOf(directory))),
+  };
   if (clock !== undefined) await writeFile(clockFileOf(directory), '+0');
-  const common = { bind, directory, environment: { ...ofAll, ...options.ofCoordinator }, patienceMs: 240_000 };
+  const common = {
+    bind,
+    directory,
+    environment: { ...ofAll, ...options.ofCoordinator },
+    patienceMs: 240_000,
+  };
   const length = ['--steps', String(steps), '--workers', String(workers.length)];
   const run = await startRun(t, {
     ...common,
-    args: [...shape, ...length, '--recipe', tinyRecipe, ...carrierArgs(carrier), ...network.args, ...args],
+    args: [
+      ...shape,
+      ...length,
+      '--recipe',
+      tinyRecipe,
+      ...carrierArgs(carrier),
+      ...network.args,
+      ...args,
+    ],
   });
   const places: Place[] = [];
   const cluster: Cluster = {
@@ -85,7 +112,15 @@ export async function startCluster(t: TestContext, options: ClusterOptions): Pro
   };
   for (const [index, name] of workers.entries()) {
     const hidesMemory = carrier === 'mixed' && index % 2 === 1;
-    places.push(await makePlace(t, { name, bind, environment: { ...ofAll, ...options.environment }, hidesMemory, network }));
+    places.push(
+      await makePlace(t, {
+        name,
+        bind,
+        environment: { ...ofAll, ...options.environment },
+        hidesMemory,
+        network,
+      }),
+    );
   }
   return cluster;
 }
@@ -107,7 +142,10 @@ interface PlaceOptions {
   readonly network: Network;
 }
 
-async function makePlace(t: TestContext, { name, bind, environment, hidesMemory, network }: PlaceOptions): Promise<Place> {
+async function makePlace(
+  t: TestContext,
+  { name, bind, environment, hidesMemory, network }: PlaceOptions,
+): Promise<Place> {
   const { keys, link } = network;
   const frames = await openFrameLink(bind, { hidesMemory, keys });
   t.after(() => frames.close());
@@ -122,7 +160,17 @@ async function makePlace(t: TestContext, { name, bind, environment, hidesMemory,
     worker: undefined,
     start() {
       const key = keys === undefined ? [] : ['--key', keys.file];
-      const args = ['--connect', bytes.endpoint, '--name', name, '--backend', 'wasm', '--recipe', tinyRecipe, ...key];
+      const args = [
+        '--connect',
+        bytes.endpoint,
+        '--name',
+        name,
+        '--backend',
+        'wasm',
+        '--recipe',
+        tinyRecipe,
+        ...key,
+      ];
       place.worker = start(t, 'worker', args, place.environment);
     },
   };

@@ -1,10 +1,12 @@
 /**
- * test/faults/README.md, made from the table of faults and from what its tests came to. Responsible for the text, and for reading outcomes out of it
- * again; not for the file.
+ * test/faults/README.md, made from the table of faults and from what its tests came to. Responsible
+ * for the text, and for reading outcomes out of it again; not for the file.
  */
 import { type Fault, notSurvived } from './table.ts';
 
-/** What the tests of each fault came to, by its number: `survived`, or what was skipped or failed. */
+/**
+ * What the tests of each fault came to, by its number: `survived`, or what was skipped or failed.
+ */
 export type Outcomes = ReadonlyMap<number, string>;
 
 const introduction = `# Fault tolerance
@@ -35,22 +37,45 @@ The table names files below \`test/\` or \`packages/\`, without \`.test.ts\`; [t
 /** Writes the whole of test/faults/README.md. */
 export function documentFaults(faults: readonly Fault[], outcomes: Outcomes): string {
   const rows = faults.map((each) => {
-    const cells = [each.id, each.fault, each.expected, shownBy(each), outcomes.get(each.id) ?? 'not run'];
+    const cells = [
+      each.id,
+      each.fault,
+      each.expected,
+      shownBy(each),
+      outcomes.get(each.id) ?? 'not run',
+    ];
     return `| ${cells.map((cell) => String(cell).replaceAll('|', '\\|')).join(' | ')} |`;
   });
-  const table = ['| | fault | what happens | tests | outcome |', '|---:|---|---|---|---|', ...rows].join('\n');
+  const table = [
+    '| | fault | what happens | tests | outcome |',
+    '|---:|---|---|---|---|',
+    ...rows,
+  ].join('\n');
   const limits = `\n\n## What a run does not survive\n\n${notSurvived.map((sentence) => `- ${sentence}\n`).join('')}\n${commands}`;
   return `${introduction}${table}${limits}`;
 }
 
-/** Files of the tests that show a fault, below `test/` or `packages/`; `table.ts` has the names of the tests in them. */
+/**
+ * Files of the tests that show a fault, below `test/` or `packages/`; `table.ts` has the names of
+ * the tests in them.
+ */
 function shownBy({ scenarios = {}, tests = [], untested }: Fault): string {
   const played = Object.keys(scenarios).length === 0 ? [] : ['faults/faults'];
-  const files = new Set([...played, ...tests.map(({ file }) => file.replace(/^(test|packages)\//, '').replace(/\.test\.ts$/, ''))]);
-  return [[...files].join(', '), ...(untested === undefined ? [] : [`Not tested: ${untested}`])].filter((part) => part !== '').join('<br>');
+  const files = new Set([
+    ...played,
+    ...tests.map(({ file }) => file.replace(/^(test|packages)\//, '').replace(/\.test\.ts$/, '')),
+  ]);
+  return [[...files].join(', '), ...(untested === undefined ? [] : [`Not tested: ${untested}`])]
+    .filter((part) => part !== '')
+    .join('<br>');
 }
 
 /** Reads the outcomes from a text that `documentFaults` wrote. */
 export function outcomesIn(text: string): Outcomes {
-  return new Map([...text.matchAll(/^\| (\d+) \|.* \| ([^|]+) \|$/gm)].map(([, id, outcome]) => [Number(id), outcome!]));
+  return new Map(
+    [...text.matchAll(/^\| (\d+) \|.* \| ([^|]+) \|$/gm)].map(([, id, outcome]) => [
+      Number(id),
+      outcome!,
+    ]),
+  );
 }

@@ -5,8 +5,8 @@ import { play } from './play.ts';
 import { isLong } from '../form.ts';
 
 /**
- * Whether all scenarios are played, as in `npm run test:faults`. `npm run test:all` plays those that no test elsewhere shows, since each
- * takes half a minute.
+ * Whether all scenarios are played, as in `npm run test:faults`. `npm run test:all` plays those
+ * that no test elsewhere shows, since each takes half a minute.
  */
 const playsAll = isLong || process.env['LOCKSTEP_ALL_FAULTS'] === '1';
 

@@ -9,7 +9,9 @@ import { quick, spawnTwo, steps, stepsDone, undisturbed } from '../e2e/scenarios
 const strangers = 400;
 
 test('hundreds of connections that say nothing, or nonsense: the run completes with the same bits', async (t) => {
-  const run = await startRun(t, { args: [...quick, ...spawnTwo, '--carrier', 'inline', '--steps', String(steps)] });
+  const run = await startRun(t, {
+    args: [...quick, ...spawnTwo, '--carrier', 'inline', '--steps', String(steps)],
+  });
   const { port } = new URL(await run.endpoint());
   const sockets: Socket[] = [];
   t.after(() => sockets.forEach((socket) => socket.destroy()));
@@ -31,7 +33,9 @@ test('hundreds of connections that say nothing, or nonsense: the run completes w
 });
 
 test('frames longer than the protocol allows: their connection is ended, and the run completes with the same bits', async (t) => {
-  const run = await startRun(t, { args: [...quick, ...spawnTwo, '--carrier', 'inline', '--steps', String(steps)] });
+  const run = await startRun(t, {
+    args: [...quick, ...spawnTwo, '--carrier', 'inline', '--steps', String(steps)],
+  });
   const stranger = new Dealer({ routingId: 'stranger', linger: 0 });
   t.after(() => stranger.close());
   stranger.connect(await run.endpoint());

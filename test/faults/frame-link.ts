@@ -1,8 +1,10 @@
 /**
- * A ZeroMQ connection in the middle of which faults can be made to whole messages: lost, repeated, late, out of order, damaged.
+ * A ZeroMQ connection in the middle of which faults can be made to whole messages: lost, repeated,
+ * late, out of order, damaged.
  *
- * It is a server to one worker and a client of the coordinator, under the worker's own peer id. When one of its two connections is lost, the
- * other one is ended, too, once, so that each side learns of the other as if they were connected directly.
+ * It is a server to one worker and a client of the coordinator, under the worker's own peer id.
+ * When one of its two connections is lost, the other one is ended, too, once, so that each side
+ * learns of the other as if they were connected directly.
  */
 import {
   type ClientTransport,
@@ -20,12 +22,17 @@ import type { LinkKeys } from './network.ts';
 
 export type MessageType = Message['type'];
 
-/** A fault of one message. `send` passes a message on; the message itself is lost unless it is sent. */
+/**
+ * A fault of one message. `send` passes a message on; the message itself is lost unless it is sent.
+ */
 export type Mangle = (frames: Frames, send: (frames: Frames) => void) => void;
 
 export interface FrameRule {
   readonly type: MessageType;
-  /** The first message of this type that the rule changes, counted from 1; `times` is how many it changes. */
+  /**
+   * The first message of this type that the rule changes, counted from 1; `times` is how many it
+   * changes.
+   */
   readonly nth: number;
   readonly times: number;
   readonly mangle: Mangle;
@@ -45,15 +52,23 @@ const lingerMs = 300;
 const schemas = { up: toCoordinator, down: toWorker } as const;
 
 export interface FrameLinkOptions {
-  /** Whether to hide from each side that the other has shared memory, as if they were on two hosts. */
+  /**
+   * Whether to hide from each side that the other has shared memory, as if they were on two hosts.
+   */
   readonly hidesMemory: boolean;
   readonly keys: LinkKeys | undefined;
 }
 
-export async function openFrameLink(coordinator: string, { hidesMemory, keys }: FrameLinkOptions): Promise<FrameLink> {
+export async function openFrameLink(
+  coordinator: string,
+  { hidesMemory, keys }: FrameLinkOptions,
+): Promise<FrameLink> {
   const server = await listen('tcp://127.0.0.1:0', { keys: keys?.server });
   let client: ClientTransport | undefined;
-  /** Timer set while the worker does not know yet that the coordinator is lost: what it sends reaches nobody. */
+  /**
+   * Timer set while the worker does not know yet that the coordinator is lost: what it sends
+   * reaches nobody.
+   */
   let hangingUp: NodeJS.Timeout | undefined;
   let isClosed = false;
   const link: FrameLink = {
@@ -84,7 +99,8 @@ export async function openFrameLink(coordinator: string, { hidesMemory, keys }: 
       if (isClosed || hangingUp !== undefined) return;
       const events = {
         up() {},
-        message: (answer: Frames) => mangle('down', answer, (mangled) => server.send(peer, mangled)),
+        message: (answer: Frames) =>
+          mangle('down', answer, (mangled) => server.send(peer, mangled)),
         down: lostCoordinator,
       };
       client ??= connect(coordinator, peer, events, keys?.client);
@@ -111,7 +127,9 @@ function createMangler(rules: readonly FrameRule[], hidesMemory: boolean) {
     const { type } = message;
     const number = (seen.get(type) ?? 0) + 1;
     seen.set(type, number);
-    const rule = rules.find((each) => each.type === type && number >= each.nth && each.done < each.times);
+    const rule = rules.find(
+      (each) => each.type === type && number >= each.nth && each.done < each.times,
+    );
     if (rule === undefined) return send(frames);
     rule.done += 1;
     rule.mangle(frames, send);

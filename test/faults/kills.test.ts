@@ -1,6 +1,8 @@
 /**
- * kill -9 at random times, again and again: `npm run test:faults` has 20 repeats and 100 kills of the coordinator; so does
- * `node scripts/test.mjs --long test/faults/kills.test.ts`, and nothing else. `npm run test:all` leaves them to the nemesis, which kills too.
+ * kill -9 at random times, again and again: `npm run test:faults` has 20 repeats and 100 kills of
+ * the coordinator; so does `node scripts/test.mjs --long
+ * test/faults/kills.test.ts`, and nothing else. `npm run test:all` leaves them to the nemesis,
+ * which kills too.
  */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
@@ -18,10 +20,15 @@ import { longOnly } from '../form.ts';
 
 const repeats = 20;
 const [runs, killsOfEach] = [20, 5];
-/** Number of steps of a run that is killed very often: more than can be done between so many kills. */
+/**
+ * Number of steps of a run that is killed very often: more than can be done between so many kills.
+ */
 const longSteps = 300;
 
-/** Draws some kills of workers and the coordinator, each at a random step; whoever was killed is started again. */
+/**
+ * Draws some kills of workers and the coordinator, each at a random step; whoever was killed is
+ * started again.
+ */
 function drawKills(random: Random): Entry[] {
   let step = 0;
   return Array.from({ length: 4 }, () => {
@@ -34,21 +41,39 @@ function drawKills(random: Random): Entry[] {
   }).flat();
 }
 
-/** Resumes a killed run, and measures the milliseconds from the start of the coordinator's process to its first commit. */
+/**
+ * Resumes a killed run, and measures the milliseconds from the start of the coordinator's process
+ * to its first commit.
+ */
 async function resumeAndMeasure(cluster: Cluster): Promise<number> {
   const startMs = performance.now();
   await cluster.resume();
   const { run } = cluster;
-  const [, from] = await eventually(run, 'resume', () => /Resuming after step (\d+)|starting from the beginning/.exec(run.output()));
+  const [, from] = await eventually(run, 'resume', () =>
+    /Resuming after step (\d+)|starting from the beginning/.exec(run.output()),
+  );
   await eventually(run, 'commit', async () => (await run.losses()).length > Number(from ?? 0));
   return performance.now() - startMs;
 }
 
-async function killAgainAndAgain(t: TestContext, random: Random, expected: Outcome): Promise<number[]> {
-  const cluster = await startCluster(t, { steps: longSteps, workers: ['a', 'b'], carrier: 'shm', args: ['--checkpoint-every', '5'] });
+async function killAgainAndAgain(
+  t: TestContext,
+  random: Random,
+  expected: Outcome,
+): Promise<number[]> {
+  const cluster = await startCluster(t, {
+    steps: longSteps,
+    workers: ['a', 'b'],
+    carrier: 'shm',
+    args: ['--checkpoint-every', '5'],
+  });
   const traces = await tracesOf(cluster.run, cluster.temporary);
   for (const place of cluster.places) place.start();
-  await eventually(cluster.run, 'a checkpoint', async () => (await cluster.run.losses()).length > 5);
+  await eventually(
+    cluster.run,
+    'a checkpoint',
+    async () => (await cluster.run.losses()).length > 5,
+  );
   const times: number[] = [];
   for (let kill = 0; kill < killsOfEach; kill += 1) {
     // A step takes some ten milliseconds, and a restart goes back by at most five.
@@ -71,12 +96,19 @@ describe('kill -9', { concurrency: 1, skip: needsProc }, () => {
     });
   }
 
-  test(`kills of the coordinator at random times, ${runs * killsOfEach} in ${runs} runs`, { skip: longOnly }, async (t) => {
-    const random = createRandom(1);
-    const times: number[] = [];
-    const expected = await undisturbed(t, longSteps);
-    for (let run = 0; run < runs; run += 1) times.push(...(await killAgainAndAgain(t, random, expected)));
-    const [middle, most] = [median(times), Math.max(...times)].map((each) => (each / 1000).toFixed(2));
-    t.diagnostic(`from restart to the next commit: median ${middle} s, at most ${most} s`);
-  });
+  test(
+    `kills of the coordinator at random times, ${runs * killsOfEach} in ${runs} runs`,
+    { skip: longOnly },
+    async (t) => {
+      const random = createRandom(1);
+      const times: number[] = [];
+      const expected = await undisturbed(t, longSteps);
+      for (let run = 0; run < runs; run += 1)
+        times.push(...(await killAgainAndAgain(t, random, expected)));
+      const [middle, most] = [median(times), Math.max(...times)].map((each) =>
+        (each / 1000).toFixed(2),
+      );
+      t.diagnostic(`from restart to the next commit: median ${middle} s, at most ${most} s`);
+    },
+  );
 });

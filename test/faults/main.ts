@@ -1,7 +1,9 @@
 /**
- * `npm run test:faults`: the fault suite in full. `-- --write`: every test that the table names, and test/faults/README.md (`--only 3,7`: of
- * these faults). `-- --nemesis 30m --carrier shm --seed 7`: a long nemesis, and nothing else. `-- --network mesh,keys`: on such a network.
- * `-- --planted`: does the suite find every bug of `planted-bugs.ts`?
+ * `npm run test:faults`: the fault suite in full. `-- --write`: every test that the table names,
+ * and test/faults/README.md (`--only 3,7`: of these faults).
+ * `-- --nemesis 30m --carrier shm --seed 7`: a long nemesis, and nothing else.
+ * `-- --network mesh,keys`: on such a network. `-- --planted`: does the suite find every bug of
+ * `planted-bugs.ts`?
  */
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -23,11 +25,16 @@ const { values } = parseArgs({
     /** How tensors travel: shm, inline, mixed, or several with commas. */
     carrier: { type: 'string', default: 'shm,inline,mixed' },
     seed: { type: 'string' },
-    /** Properties of the network under the run: mesh, keys, slow, or several with commas (`network.ts`). */
+    /**
+     * Properties of the network under the run: mesh, keys, slow, or several with commas
+     * (`network.ts`).
+     */
     network: { type: 'string' },
     write: { type: 'boolean', default: false },
     planted: { type: 'boolean', default: false },
-    /** With --write: numbers of the faults to run, 3,7,12. The others keep what the document says. */
+    /**
+     * With --write: numbers of the faults to run, 3,7,12. The others keep what the document says.
+     */
     only: { type: 'string' },
   },
 });
@@ -38,8 +45,14 @@ function nemesisVariables(duration: string): NodeJS.ProcessEnv {
   const [, number, unit] = /^(\d+)([smh])$/.exec(duration) ?? [];
   const carriers = values.carrier.split(',');
   const seed = values.seed ?? String(randomInt(2 ** 31));
-  if (number === undefined || !carriers.every((each) => ['shm', 'inline', 'mixed'].includes(each)) || !/^\d{1,9}$/.test(seed)) {
-    console.error('npm run test:faults -- --nemesis 90s|30m|8h [--carrier shm,inline,mixed] [--seed NUMBER]');
+  if (
+    number === undefined ||
+    !carriers.every((each) => ['shm', 'inline', 'mixed'].includes(each)) ||
+    !/^\d{1,9}$/.test(seed)
+  ) {
+    console.error(
+      'npm run test:faults -- --nemesis 90s|30m|8h [--carrier shm,inline,mixed] [--seed NUMBER]',
+    );
     process.exit(2);
   }
   return {
@@ -49,7 +62,11 @@ function nemesisVariables(duration: string): NodeJS.ProcessEnv {
   };
 }
 
-if (values.network?.split(',').every((trait) => (networkTraits as readonly string[]).includes(trait)) === false) {
+if (
+  values.network
+    ?.split(',')
+    .every((trait) => (networkTraits as readonly string[]).includes(trait)) === false
+) {
   console.error(`npm run test:faults -- --network ${networkTraits.join(',')}, or some of them`);
   process.exit(2);
 }
@@ -73,13 +90,22 @@ async function write(): Promise<void> {
 
 async function hunt(): Promise<void> {
   const missed = await missedBugs(plantedBugs, (line) => console.log(line));
-  console.log(`${plantedBugs.length - missed.length} of ${plantedBugs.length} planted bugs are found.`);
+  console.log(
+    `${plantedBugs.length - missed.length} of ${plantedBugs.length} planted bugs are found.`,
+  );
   process.exitCode = missed.length === 0 ? 0 : 1;
 }
 
 function test(): void {
   const files = values.nemesis === undefined ? 'test/faults' : 'test/faults/nemesis.test.ts';
-  const env = { ...process.env, ...(values.nemesis === undefined ? {} : nemesisVariables(values.nemesis)) };
-  const { status } = spawnSync(process.execPath, ['scripts/test.mjs', '--long', files], { cwd: root, stdio: 'inherit', env });
+  const env = {
+    ...process.env,
+    ...(values.nemesis === undefined ? {} : nemesisVariables(values.nemesis)),
+  };
+  const { status } = spawnSync(process.execPath, ['scripts/test.mjs', '--long', files], {
+    cwd: root,
+    stdio: 'inherit',
+    env,
+  });
   process.exitCode = status ?? 1;
 }

@@ -1,4 +1,5 @@
-// Loaded into a process before its program (`--import`): writes what it holds after a forced garbage collection into a file, again and again.
+// Loaded into a process before its program (`--import`): writes what it holds after a forced
+// garbage collection into a file, again and again.
 import { appendFileSync, readdirSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -14,6 +15,9 @@ setInterval(() => {
     collect();
     const { heapUsed, external, rss } = process.memoryUsage();
     const descriptors = readdirSync('/proc/self/fd').length;
-    appendFileSync(process.env.TEST_MEMORY_LOG, `${JSON.stringify({ held: heapUsed + external, rss, descriptors })}\n`);
+    appendFileSync(
+      process.env.TEST_MEMORY_LOG,
+      `${JSON.stringify({ held: heapUsed + external, rss, descriptors })}\n`,
+    );
   });
 }, everyMs).unref();

@@ -1,7 +1,9 @@
 /**
- * The nemesis: minutes of faults by chance, after which weights and losses are those of a run that nothing disturbed, and nothing is left.
+ * The nemesis: minutes of faults by chance, after which weights and losses are those of a run that
+ * nothing disturbed, and nothing is left.
  *
- * `npm run test:all` runs a short one with both carriers mixed, `npm run test:faults -- --nemesis 30m --carrier shm --seed 7` a long one.
+ * `npm run test:all` runs a short one with both carriers mixed, `npm run test:faults -- --nemesis
+ * 30m --carrier shm --seed 7` a long one.
  */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
@@ -18,16 +20,19 @@ import { isLong } from '../form.ts';
 
 const seconds = Number(process.env['LOCKSTEP_NEMESIS_SECONDS'] ?? (isLong ? 20 : 10));
 /**
- * Seed of the faults that are drawn. The default is 2: seed 1 has a fault that lasts longer than the short form's ten seconds, and so none.
+ * Seed of the faults that are drawn. The default is 2: seed 1 has a fault that lasts longer than
+ * the short form's ten seconds, and so none.
  */
 const seed = Number(process.env['LOCKSTEP_NEMESIS_SEED'] ?? 2);
-const carriers = (process.env['LOCKSTEP_NEMESIS_CARRIER'] ?? (isLong ? 'shm,inline,mixed' : 'mixed')).split(',') as CarrierMix[];
+const carriers = (
+  process.env['LOCKSTEP_NEMESIS_CARRIER'] ?? (isLong ? 'shm,inline,mixed' : 'mixed')
+).split(',') as CarrierMix[];
 const workers = ['a', 'b', 'c'];
 const endless = 2 ** 31;
 
 /**
- * Trains a run through random faults, and checks it. Its number of steps is known only afterwards: as many as were done, and a few more, so
- * that it ends undisturbed.
+ * Trains a run through random faults, and checks it. Its number of steps is known only afterwards:
+ * as many as were done, and a few more, so that it ends undisturbed.
  */
 async function survive(t: TestContext, carrier: CarrierMix): Promise<void> {
   const disk = await mountSmallDisk(t, 64);
@@ -36,7 +41,9 @@ async function survive(t: TestContext, carrier: CarrierMix): Promise<void> {
   assert.ok(plan.length > 0, `seed ${seed} has no fault within ${seconds} s`);
   const network = traitsAsked.length === 0 ? '' : ` --network ${traitsAsked.join()}`;
   const replay = `npm run test:faults -- --nemesis ${seconds}s --carrier ${carrier} --seed ${seed}${network}`;
-  t.diagnostic(`${plan.length} faults; again with: ${replay}${hasDisk ? '' : '; no full disk, which needs to mount a tmpfs (root)'}`);
+  t.diagnostic(
+    `${plan.length} faults; again with: ${replay}${hasDisk ? '' : '; no full disk, which needs to mount a tmpfs (root)'}`,
+  );
   const cluster = await startCluster(t, {
     steps: endless,
     workers,
@@ -54,12 +61,25 @@ async function survive(t: TestContext, carrier: CarrierMix): Promise<void> {
   const { counts } = await rage(cluster, plan, (line) => void (seconds > 60 && console.log(line)));
   const after = await stepsDone();
 
-  // On a busy machine a short plan may leave no step time to end: the one it disturbed has to be among those compared.
-  await eventually(cluster.run, 'the step that was disturbed last', async () => (await stepsDone()) > after);
+  // On a busy machine a short plan may leave no step time to end: the one it disturbed has to be
+  // among those compared.
+  await eventually(
+    cluster.run,
+    'the step that was disturbed last',
+    async () => (await stepsDone()) > after,
+  );
   // All workers have to be there: one that just starts hears no signal yet, and learns of no end.
-  await eventually(cluster.run, 'all workers', async () => (await told(cluster.run)).workers.live === workers.length);
+  await eventually(
+    cluster.run,
+    'all workers',
+    async () => (await told(cluster.run)).workers.live === workers.length,
+  );
   cluster.run.child.kill('SIGTERM');
-  assert.equal((await within(cluster.run, 'its end', cluster.run.exited)).code, errorTable.stopped.exitCode, cluster.run.output());
+  assert.equal(
+    (await within(cluster.run, 'its end', cluster.run.exited)).code,
+    errorTable.stopped.exitCode,
+    cluster.run.output(),
+  );
   // A worker whose link broke just then has not heard of the end.
   for (const { name } of cluster.places) await actions.terminate(cluster, { to: name });
   const steps = (await stepsDone()) + 10;
@@ -67,18 +87,25 @@ async function survive(t: TestContext, carrier: CarrierMix): Promise<void> {
   for (const each of cluster.places) each.start();
   const { weightsSha256 } = await cluster.run.completed();
   const expected = await undisturbed(t, steps);
-  t.diagnostic(`${steps} steps, ${after - before} of them during the faults: ${JSON.stringify(counts)}`);
-  t.diagnostic(`weights ${JSON.stringify(weightsSha256)}, undisturbed ${JSON.stringify(expected.weightsSha256)}`);
+  t.diagnostic(
+    `${steps} steps, ${after - before} of them during the faults: ${JSON.stringify(counts)}`,
+  );
+  t.diagnostic(
+    `weights ${JSON.stringify(weightsSha256)}, undisturbed ${JSON.stringify(expected.weightsSha256)}`,
+  );
   assert.deepEqual(weightsSha256, expected.weightsSha256, replay);
   assert.deepEqual(await cluster.run.losses(), expected.losses, replay);
   await assertNothingLeft(traces);
 }
 
 async function told(run: Run): Promise<{ workers: { live: number } }> {
-  return (await (await fetch(`${await run.metricsUrl()}/status`)).json()) as Awaited<ReturnType<typeof told>>;
+  return (await (await fetch(`${await run.metricsUrl()}/status`)).json()) as Awaited<
+    ReturnType<typeof told>
+  >;
 }
 
 describe('a nemesis', { concurrency: 1, skip: needsProc }, () => {
   for (const carrier of carriers)
-    test(`over ${carrier}, ${seconds} s, seed ${seed}: same weights, same losses, nothing left`, (t) => survive(t, carrier));
+    test(`over ${carrier}, ${seconds} s, seed ${seed}: same weights, same losses, nothing left`, (t) =>
+      survive(t, carrier));
 });

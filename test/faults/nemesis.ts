@@ -1,6 +1,7 @@
 /**
- * Faults drawn by chance, one after the other and several at a time, against a run of real processes, for as long as is asked. A seed draws
- * the same plan again; what the processes make of it depends on their timing too.
+ * Faults drawn by chance, one after the other and several at a time, against a run of real
+ * processes, for as long as is asked. A seed draws the same plan again; what the processes make of
+ * it depends on their timing too.
  *
  * Every fault that lasts ends by itself. Nothing else starts a process again, or mends a link.
  */
@@ -10,7 +11,16 @@ import { errorTable } from '@lockstep/shared';
 import type { Program } from '../e2e/harness.ts';
 import { createRandom } from '../simulation/random.ts';
 import type { Cluster } from './cluster.ts';
-import { coordinator, type ActionName, actions, type MangleName, placeOf, programOf, ruleOf, type Target } from './actions.ts';
+import {
+  coordinator,
+  type ActionName,
+  actions,
+  type MangleName,
+  placeOf,
+  programOf,
+  ruleOf,
+  type Target,
+} from './actions.ts';
 
 export interface Fault {
   /** Milliseconds since the fault before began. */
@@ -64,10 +74,22 @@ export interface PlanOptions {
   readonly sparesCoordinator?: true;
 }
 
-export function drawPlan({ seed, durationMs, workers, hasDisk, sparesCoordinator }: PlanOptions): Fault[] {
+export function drawPlan({
+  seed,
+  durationMs,
+  workers,
+  hasDisk,
+  sparesCoordinator,
+}: PlanOptions): Fault[] {
   const random = createRandom(seed);
   const plan: Fault[] = [];
-  const places = ['worker', 'worker', 'worker', ...(sparesCoordinator === true ? [] : ['coordinator']), ...(hasDisk ? ['disk'] : [])];
+  const places = [
+    'worker',
+    'worker',
+    'worker',
+    ...(sparesCoordinator === true ? [] : ['coordinator']),
+    ...(hasDisk ? ['disk'] : []),
+  ];
   for (let beginMs = 0; ;) {
     const afterMs = random.below(random.pick([300, 1500, 5000]));
     // Short faults end before anybody notices, long ones after every heartbeat.
@@ -76,12 +98,17 @@ export function drawPlan({ seed, durationMs, workers, hasDisk, sparesCoordinator
     if (beginMs + forMs > durationMs) return plan;
     const on = random.pick(places);
     if (on === 'disk') plan.push({ afterMs, do: 'fill disk', to: coordinator, forMs });
-    else if (on === 'coordinator') plan.push({ afterMs, do: random.pick(ofCoordinator), to: coordinator, forMs });
+    else if (on === 'coordinator')
+      plan.push({ afterMs, do: random.pick(ofCoordinator), to: coordinator, forMs });
     else {
       const drawn = random.pick(ofWorkers);
-      const value = { delay: random.pick([20, 300, 1500]), throttle: random.pick([2_000, 50_000, 1_000_000]) };
+      const value = {
+        delay: random.pick([20, 300, 1500]),
+        throttle: random.pick([2_000, 50_000, 1_000_000]),
+      };
       const to = random.pick(workers);
-      if (drawn === 'delay' || drawn === 'throttle') plan.push({ afterMs, do: drawn, to, value: value[drawn], forMs });
+      if (drawn === 'delay' || drawn === 'throttle')
+        plan.push({ afterMs, do: drawn, to, value: value[drawn], forMs });
       else plan.push({ afterMs, do: drawn, to, forMs });
     }
   }
@@ -93,10 +120,14 @@ export interface Raged {
 }
 
 /**
- * Does to a run what a plan of faults says. A fault is left out if its target still suffers from another one of the same kind: process,
- * link or disk.
+ * Does to a run what a plan of faults says. A fault is left out if its target still suffers from
+ * another one of the same kind: process, link or disk.
  */
-export async function rage(cluster: Cluster, plan: readonly Fault[], say: (line: string) => void): Promise<Raged> {
+export async function rage(
+  cluster: Cluster,
+  plan: readonly Fault[],
+  say: (line: string) => void,
+): Promise<Raged> {
   const suffering = new Set<string>();
   const counts: Record<string, number> = {};
   const underWay: Promise<void>[] = [];
@@ -132,7 +163,8 @@ async function last(cluster: Cluster, { do: name, to, value, forMs }: Fault): Pr
     try {
       await actions[name as ActionName](cluster, done);
     } catch (error) {
-      // A process may end just when it is to be stopped, as a coordinator does whose disk is full: `checkAlive` judges that.
+      // A process may end just when it is to be stopped, as a coordinator does whose disk is full:
+      // `checkAlive` judges that.
       if (isRunning(programOf(cluster, to))) throw error;
     }
   } else
@@ -142,7 +174,10 @@ async function last(cluster: Cluster, { do: name, to, value, forMs }: Fault): Pr
   for (const ending of endings[name] ?? []) await actions[ending](cluster, done);
 }
 
-/** Checks that no process has ended by itself, but for a coordinator whose disk is full: it is started again, as a supervisor would. */
+/**
+ * Checks that no process has ended by itself, but for a coordinator whose disk is full: it is
+ * started again, as a supervisor would.
+ */
 async function checkAlive(cluster: Cluster, suffering: ReadonlySet<string>): Promise<void> {
   for (const to of [coordinator, ...cluster.places.map(({ name }) => name)]) {
     if (suffering.has(`process ${to}`)) continue;
@@ -150,7 +185,8 @@ async function checkAlive(cluster: Cluster, suffering: ReadonlySet<string>): Pro
     if (isRunning(program)) continue;
     const { code, signal } = await program.exited;
     if (to === coordinator && code === errorTable.disk.exitCode) await cluster.resume();
-    else assert.fail(`${to} ended by itself (${code ?? signal}):\n${program.output().slice(-4000)}`);
+    else
+      assert.fail(`${to} ended by itself (${code ?? signal}):\n${program.output().slice(-4000)}`);
   }
 }
 

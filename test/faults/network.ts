@@ -1,17 +1,23 @@
 /**
- * What lies between the processes of a run that faults happen to. What it survives on one host, it has to survive on any network.
+ * What lies between the processes of a run that faults happen to. What it survives on one host, it
+ * has to survive on any network.
  *
  * Not responsible for: the faults of a link (`actions.ts`).
  */
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { type ClientKeys, readCoordinatorKey, readWorkerKey, type ServerKeys } from '@lockstep/shared';
+import {
+  type ClientKeys,
+  readCoordinatorKey,
+  readWorkerKey,
+  type ServerKeys,
+} from '@lockstep/shared';
 import type { Faults } from '../e2e/proxy.ts';
 import { makeKeys } from '../e2e/scenarios.ts';
 
 /**
- * Properties of the network under a run, which can be combined. `mesh`: workers exchange tensors among themselves. `slow`: 1 Gbit/s to the
- * coordinator, and 20 ms there and back.
+ * Properties of the network under a run, which can be combined. `mesh`: workers exchange tensors
+ * among themselves. `slow`: 1 Gbit/s to the coordinator, and 20 ms there and back.
  */
 export const networkTraits = ['mesh', 'keys', 'slow'] as const;
 type NetworkTrait = (typeof networkTraits)[number];
@@ -28,7 +34,10 @@ export interface Network {
   readonly keys: LinkKeys | undefined;
 }
 
-/** Keys of a link that reads messages: it is a coordinator to the worker, and a worker to the coordinator. */
+/**
+ * Keys of a link that reads messages: it is a coordinator to the worker, and a worker to the
+ * coordinator.
+ */
 export interface LinkKeys {
   readonly server: ServerKeys;
   readonly client: ClientKeys;
@@ -39,7 +48,10 @@ export interface LinkKeys {
 export async function makeNetwork(t: TestContext): Promise<Network> {
   const directory = traitsAsked.includes('keys') ? await makeKeys(t, 'worker') : undefined;
   return {
-    args: [...(traitsAsked.includes('mesh') ? ['--topology', 'mesh'] : []), ...(directory === undefined ? [] : ['--keys', directory])],
+    args: [
+      ...(traitsAsked.includes('mesh') ? ['--topology', 'mesh'] : []),
+      ...(directory === undefined ? [] : ['--keys', directory]),
+    ],
     link: traitsAsked.includes('slow') ? { bytesPerSecond: 125_000_000, delayMs: 10 } : {},
     keys: directory === undefined ? undefined : await keysIn(directory),
   };

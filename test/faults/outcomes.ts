@@ -14,7 +14,10 @@ interface Ran {
 
 const scenariosFile = 'test/faults/faults.test.ts';
 
-export async function findOutcomes(faults: readonly Fault[], say: (line: string) => void): Promise<Outcomes> {
+export async function findOutcomes(
+  faults: readonly Fault[],
+  say: (line: string) => void,
+): Promise<Outcomes> {
   const wanted = new Map(faults.map((fault) => [fault.id, referencesOf(fault)]));
   const references = [...wanted.values()].flat();
   const ran: Ran[] = [];
@@ -24,7 +27,8 @@ export async function findOutcomes(faults: readonly Fault[], say: (line: string)
     if (type === 'test:stderr' || (type !== 'test:pass' && type !== 'test:fail')) continue;
     const { name, file = '', skip, details } = data;
     const isSkipped = skip !== undefined && skip !== false;
-    const fault = type === 'test:fail' ? 'failed' : isSkipped ? `skipped: ${String(skip)}` : undefined;
+    const fault =
+      type === 'test:fail' ? 'failed' : isSkipped ? `skipped: ${String(skip)}` : undefined;
     if (details.type === 'suite' || skip === 'test name does not match pattern') continue;
     ran.push({ file: relative(root, file), name, fault });
     say(`${fault ?? 'passed'}: ${name}`);
@@ -33,12 +37,23 @@ export async function findOutcomes(faults: readonly Fault[], say: (line: string)
 }
 
 function referencesOf({ id, fault, scenarios = {}, tests = [] }: Fault): TestReference[] {
-  return [...Object.keys(scenarios).map((name) => ({ file: scenariosFile, name: `${id}. ${fault}: ${name}` })), ...tests];
+  return [
+    ...Object.keys(scenarios).map((name) => ({
+      file: scenariosFile,
+      name: `${id}. ${fault}: ${name}`,
+    })),
+    ...tests,
+  ];
 }
 
-/** Matches the names under which a test of the table runs, whose name in the source may have `${...}` in it. */
+/**
+ * Matches the names under which a test of the table runs, whose name in the source may have
+ * `${...}` in it.
+ */
 export function patternOf({ name }: TestReference): RegExp {
-  const parts = name.split(/\$\{.*?\}/).map((part) => part.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&'));
+  const parts = name
+    .split(/\$\{.*?\}/)
+    .map((part) => part.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&'));
   return new RegExp(parts.join('.*'));
 }
 
@@ -47,7 +62,9 @@ function outcomeOf(tests: readonly TestReference[], ran: readonly Ran[]): string
   if (tests.length === 0) return 'not tested';
   const each = tests.map((test) => {
     const found = ran.filter(({ file, name }) => file === test.file && patternOf(test).test(name));
-    return found.length === 0 ? `failed: '${test.name}' did not run` : found.find(({ fault }) => fault !== undefined)?.fault;
+    return found.length === 0
+      ? `failed: '${test.name}' did not run`
+      : found.find(({ fault }) => fault !== undefined)?.fault;
   });
   const faults = each.filter((fault) => fault !== undefined);
   return faults.find((fault) => fault.startsWith('failed')) ?? faults[0] ?? 'survived';

@@ -1,6 +1,6 @@
 /**
- * A fault plan: what happens to a run of real processes, and when. It is data, so that a table of faults can be read, and a plan that was
- * drawn by chance can be printed and repeated.
+ * A fault plan: what happens to a run of real processes, and when. It is data, so that a table of
+ * faults can be read, and a plan that was drawn by chance can be printed and repeated.
  */
 import type { CarrierMix } from './cluster.ts';
 import type { ActionName, MangleName, Target } from './actions.ts';
@@ -9,7 +9,10 @@ import type { MessageType } from './frame-link.ts';
 export type Moment =
   /** The moment when the run has done so many steps. */
   | { readonly step: number }
-  /** A moment when the worker owes an answer of a round of this phase: it is stopped there, and continues unless what is done ends it. */
+  /**
+   * A moment when the worker owes an answer of a round of this phase: it is stopped there, and
+   * continues unless what is done ends it.
+   */
   | { readonly phase: string; readonly of: Target }
   /** The moment when the nth message of this type passes on the worker's link. */
   | { readonly message: MessageType; readonly nth: number; readonly of: Target }
@@ -36,7 +39,10 @@ export interface MessageFault {
   readonly do: MangleName;
 }
 
-/** An event or a printed sentence that must be found in the end, so that a fault that did nothing is no success. */
+/**
+ * An event or a printed sentence that must be found in the end, so that a fault that did nothing is
+ * no success.
+ */
 export type Evidence =
   | { readonly event: string; readonly with?: Readonly<Record<string, unknown>> }
   | { readonly says: RegExp; readonly by: Target };
@@ -58,6 +64,9 @@ export interface Scenario {
   readonly messages?: readonly MessageFault[];
   readonly entries?: readonly Entry[];
   readonly shows?: readonly Evidence[];
-  /** Entries and evidence for a mesh, where workers wait for each other's tensors, in place of the scenario's own. */
+  /**
+   * Entries and evidence for a mesh, where workers wait for each other's tensors, in place of the
+   * scenario's own.
+   */
   readonly inMesh?: Pick<Scenario, 'entries' | 'shows'>;
 }

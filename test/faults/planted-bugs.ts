@@ -1,6 +1,7 @@
 /**
- * Mistakes in what only real processes reach: signals, sockets, files, memory that is shared, what is installed. `npm run test:faults --
- * --planted` makes them one at a time in a copy of the project, and the test that is named must fail. Those of the programs' logic are in
+ * Mistakes in what only real processes reach: signals, sockets, files, memory that is shared, what
+ * is installed. `npm run test:faults -- --planted` makes them one at a time in a copy of the
+ * project, and the test that is named must fail. Those of the programs' logic are in
  * test/simulation/planted-bugs.ts.
  */
 import type { PlantedBug } from '../simulation/planted-bugs.ts';
@@ -10,7 +11,10 @@ export interface PlantedProcessBug extends PlantedBug {
   readonly shownBy: TestReference;
 }
 
-const e2e = (file: string, name: string): TestReference => ({ file: `test/e2e/${file}.test.ts`, name });
+const e2e = (file: string, name: string): TestReference => ({
+  file: `test/e2e/${file}.test.ts`,
+  name,
+});
 
 export const plantedBugs: readonly PlantedProcessBug[] = [
   {
@@ -18,13 +22,16 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/coordinator/src/session/local-workers/plan-local-workers.ts',
     find: 'recipe: recipeFile,',
     replace: 'recipe: undefined,',
-    shownBy: e2e('same-bits', 'with ${workers} workers ${title}, as with 1; each had shards committed'),
+    shownBy: e2e(
+      'same-bits',
+      'with ${workers} workers ${title}, as with 1; each had shards committed',
+    ),
   },
   {
     name: 'a worker that is stopped outlives its coordinator',
     file: 'packages/coordinator/src/session/local-workers/worker-process.ts',
-    find: '[...launcher, ...bound,',
-    replace: '[...launcher.slice(0, 0), ...bound,',
+    find: '    ...launcher,\n',
+    replace: '    ...launcher.slice(0, 0),\n',
     shownBy: e2e('leftovers', 'after kill -9 of the coordinator while a worker of it is stopped'),
   },
   {
@@ -39,7 +46,10 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/coordinator/src/session/local-workers/processes.ts',
     find: '      process?.kill();\n    });\n  }',
     replace: '    });\n  }',
-    shownBy: e2e('faults', 'a spawned worker that freezes is killed and started again, with the same bits'),
+    shownBy: e2e(
+      'faults',
+      'a spawned worker that freezes is killed and started again, with the same bits',
+    ),
   },
   {
     name: 'a preempted program ends as one that is done',
@@ -65,9 +75,12 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   {
     name: 'two coordinators take one run directory',
     file: 'packages/coordinator/src/storage/disk/lock.ts',
-    find: "throw new LockstepError('address-in-use', `The ${what}",
-    replace: "return { release: async () => {} }; throw new LockstepError('address-in-use', `The ${what}",
-    shownBy: e2e('lifecycle', 'a second coordinator on the same run directory or endpoint is refused'),
+    find: "'another process';\n",
+    replace: "'another process';\n  return { release: async () => {} };\n",
+    shownBy: e2e(
+      'lifecycle',
+      'a second coordinator on the same run directory or endpoint is refused',
+    ),
   },
   {
     name: 'a worker that is stopped for a moment has lost its connection',
@@ -102,7 +115,10 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'scripts/build.mjs',
     find: ", thread: 'numbers/threads/thread'",
     replace: '',
-    shownBy: e2e('same-bits', 'when a worker is killed with -9 in the middle, and its shards are reassigned'),
+    shownBy: e2e(
+      'same-bits',
+      'when a worker is killed with -9 in the middle, and its shards are reassigned',
+    ),
   },
   {
     name: 'the manual is not packed',
@@ -124,21 +140,30 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     find: 'while (messages.peers().length > 0 && performance.now() < deadlineMs) await sleep(5);\n      if (router.closed) return;\n      await shut();',
     replace:
       'if (router.closed || deadlineMs === 0) return;\n      router.linger = lingerMs;\n      router.close();\n      await messages.received();',
-    shownBy: { file: 'test/conformance/broken-connections.test.ts', name: 'a server that closes while a client still sends' },
+    shownBy: {
+      file: 'test/conformance/broken-connections.test.ts',
+      name: 'a server that closes while a client still sends',
+    },
   },
   {
     name: 'output that cannot be written ends the program',
     file: 'packages/shared/src/program/output.ts',
     find: "for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});",
     replace: '',
-    shownBy: e2e('dead-output', 'exit code and last sentence are those of the error, although nobody can read it'),
+    shownBy: e2e(
+      'dead-output',
+      'exit code and last sentence are those of the error, although nobody can read it',
+    ),
   },
   {
     name: 'what a killed coordinator left half-written stays',
     file: 'packages/coordinator/src/storage/checkpoint/store.ts',
     find: 'await sweepTemporaries(directory);',
     replace: 'if (keep === 0) await sweepTemporaries(directory);',
-    shownBy: e2e('leftovers', 'after kill -9 of the coordinator: its workers end too, and the next start sweeps'),
+    shownBy: e2e(
+      'leftovers',
+      'after kill -9 of the coordinator: its workers end too, and the next start sweeps',
+    ),
   },
   {
     name: 'a resumed run begins its log anew',

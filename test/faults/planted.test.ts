@@ -10,9 +10,16 @@ import { missedBugs } from './planted.ts';
 
 test('every bug that is planted in a copy of the project still has its place, and its test', () => {
   for (const { name, file, find, replace, shownBy } of plantedBugs) {
-    assert.equal(readFileSync(join(root, file), 'utf8').split(find).length, 2, `${name}: ${file} must have exactly once: ${find}`);
+    assert.equal(
+      readFileSync(join(root, file), 'utf8').split(find).length,
+      2,
+      `${name}: ${file} must have exactly once: ${find}`,
+    );
     assert.notEqual(find, replace);
-    assert.ok(readFileSync(join(root, shownBy.file), 'utf8').includes(shownBy.name), `${name}: ${shownBy.file} has no '${shownBy.name}'`);
+    assert.ok(
+      readFileSync(join(root, shownBy.file), 'utf8').includes(shownBy.name),
+      `${name}: ${shownBy.file} has no '${shownBy.name}'`,
+    );
   }
 });
 

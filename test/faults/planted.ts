@@ -1,4 +1,7 @@
-/** Plants one bug after the other in a copy of the project, builds it, and looks whether the test that is named for it fails. */
+/**
+ * Plants one bug after the other in a copy of the project, builds it, and looks whether the test
+ * that is named for it fails.
+ */
 import { spawnSync } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -12,7 +15,10 @@ import type { TestReference } from './table.ts';
 const limitMs = 600_000;
 
 /** Plants each bug, runs its test, and returns the names of the bugs that no test found. */
-export async function missedBugs(bugs: readonly PlantedProcessBug[], say: (line: string) => void): Promise<string[]> {
+export async function missedBugs(
+  bugs: readonly PlantedProcessBug[],
+  say: (line: string) => void,
+): Promise<string[]> {
   const copy = await mkdtemp(join(tmpdir(), 'lockstep-planted-'));
   try {
     await copyProject(copy);
@@ -20,7 +26,8 @@ export async function missedBugs(bugs: readonly PlantedProcessBug[], say: (line:
     build(copy);
     for (const { shownBy } of bugs) {
       const why = whyItFails(copy, shownBy);
-      if (why !== undefined) throw new Error(`'${shownBy.name}' fails where no bug is planted: ${why}`);
+      if (why !== undefined)
+        throw new Error(`'${shownBy.name}' fails where no bug is planted: ${why}`);
     }
     const missed: string[] = [];
     for (const bug of bugs) {
@@ -36,7 +43,10 @@ export async function missedBugs(bugs: readonly PlantedProcessBug[], say: (line:
   }
 }
 
-async function whatFails(copy: string, { file, find, replace, shownBy }: PlantedProcessBug): Promise<string | undefined> {
+async function whatFails(
+  copy: string,
+  { file, find, replace, shownBy }: PlantedProcessBug,
+): Promise<string | undefined> {
   const path = join(copy, file);
   const source = await readFile(path, 'utf8');
   await writeFile(
@@ -52,7 +62,10 @@ async function whatFails(copy: string, { file, find, replace, shownBy }: Planted
 }
 
 function build(copy: string): void {
-  const { status, stderr } = spawnSync(process.execPath, ['scripts/build.mjs'], { cwd: copy, encoding: 'utf8' });
+  const { status, stderr } = spawnSync(process.execPath, ['scripts/build.mjs'], {
+    cwd: copy,
+    encoding: 'utf8',
+  });
   if (status !== 0) throw new Error(`It cannot be built with this bug:\n${stderr}`);
 }
 
@@ -63,6 +76,7 @@ function whyItFails(copy: string, test: TestReference): string | undefined {
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
   const options = { cwd: copy, encoding: 'utf8', timeout: limitMs, env } as const;
   const { status, stdout } = spawnSync(process.execPath, [...imports, ...only, test.file], options);
-  if (!/^ℹ pass [1-9]/m.test(stdout) && status === 0) throw new Error(`no test in ${test.file} is called '${test.name}'`);
+  if (!/^ℹ pass [1-9]/m.test(stdout) && status === 0)
+    throw new Error(`no test in ${test.file} is called '${test.name}'`);
   return status === 0 ? undefined : (/✖ .*/.exec(stdout)?.[0] ?? 'It does not end.');
 }

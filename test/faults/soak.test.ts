@@ -1,6 +1,7 @@
 /**
- * Does a coordinator last? Minutes of faults of its workers and their links, after which it holds no more memory and no more sockets and files
- * than before. Only `npm run test:faults` has the ten minutes for it.
+ * Does a coordinator last? Minutes of faults of its workers and their links, after which it holds
+ * no more memory and no more sockets and files than before. Only `npm run test:faults` has the ten
+ * minutes for it.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -38,29 +39,50 @@ test(
       place,
       args: ['--checkpoint-every', '50', '--worker-timeout', '10'],
       environment: { [pauseVariable]: '5' },
-      ofCoordinator: { NODE_OPTIONS: `--import ${join(root, 'test/faults/memory-probe.mjs')}`, TEST_MEMORY_LOG: memoryLog },
+      ofCoordinator: {
+        NODE_OPTIONS: `--import ${join(root, 'test/faults/memory-probe.mjs')}`,
+        TEST_MEMORY_LOG: memoryLog,
+      },
     });
     const traces = await tracesOf(cluster.run, cluster.temporary);
     for (const each of cluster.places) each.start();
     await eventually(cluster.run, 'a step', async () => (await cluster.run.losses()).length > 0);
-    const plan = drawPlan({ seed: 1, durationMs: seconds * 1000, workers, hasDisk: false, sparesCoordinator: true });
+    const plan = drawPlan({
+      seed: 1,
+      durationMs: seconds * 1000,
+      workers,
+      hasDisk: false,
+      sparesCoordinator: true,
+    });
     const { counts } = await rage(cluster, plan, () => {});
     cluster.run.child.kill('SIGTERM');
-    assert.equal((await within(cluster.run, 'its end', cluster.run.exited)).code, errorTable.stopped.exitCode, cluster.run.output());
+    assert.equal(
+      (await within(cluster.run, 'its end', cluster.run.exited)).code,
+      errorTable.stopped.exitCode,
+      cluster.run.output(),
+    );
     const samples = (await readFile(memoryLog, 'utf8'))
       .trim()
       .split('\n')
       .map((line) => JSON.parse(line) as Sample);
-    const third = (index: number): Sample[] => samples.slice((index * samples.length) / 3, ((index + 1) * samples.length) / 3);
-    const least = (field: keyof Sample, index: number): number => Math.min(...third(index).map((sample) => sample[field]));
+    const third = (index: number): Sample[] =>
+      samples.slice((index * samples.length) / 3, ((index + 1) * samples.length) / 3);
+    const least = (field: keyof Sample, index: number): number =>
+      Math.min(...third(index).map((sample) => sample[field]));
     const peak = (index: number): number => Math.max(...third(index).map(({ rss }) => rss));
     const held = [0, 1, 2].map((index) => (least('held', index) / megabyte).toFixed(2));
     const peaks = [0, 1, 2].map((index) => (peak(index) / megabyte).toFixed(1));
     t.diagnostic(
       `${(await cluster.run.losses()).length} steps, ${JSON.stringify(counts)}; by thirds: held ${held.join(', ')} MB, peaks ${peaks.join(', ')} MB`,
     );
-    assert.ok(least('held', 2) - least('held', 1) < maxHeldGrowth, `heap and external: ${held.join(', ')} MB`);
-    assert.ok(peak(2) - peak(1) <= maxResidentGrowth, `peaks of resident memory: ${peaks.join(', ')} MB`);
+    assert.ok(
+      least('held', 2) - least('held', 1) < maxHeldGrowth,
+      `heap and external: ${held.join(', ')} MB`,
+    );
+    assert.ok(
+      peak(2) - peak(1) <= maxResidentGrowth,
+      `peaks of resident memory: ${peaks.join(', ')} MB`,
+    );
     assert.ok(least('descriptors', 2) <= least('descriptors', 1) + workers.length, 'descriptors');
     await assertNothingLeft(traces);
   },

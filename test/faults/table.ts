@@ -1,6 +1,7 @@
 /**
- * The faults that a run has to survive, or to end from with a sentence: what is expected, and what shows it. `test/faults/README.md` is made from
- * this table. A scenario is played by `faults.test.ts`; a test elsewhere is named.
+ * The faults that a run has to survive, or to end from with a sentence: what is expected, and what
+ * shows it. `test/faults/README.md` is made from this table. A scenario is played by
+ * `faults.test.ts`; a test elsewhere is named.
  */
 import { waitForLate } from '../e2e/scenarios.ts';
 import { coordinator } from './actions.ts';
@@ -17,11 +18,14 @@ export interface Fault {
   readonly id: number;
   readonly fault: string;
   readonly expected: string;
-  /** Fault plans that are played with real processes. Each run ends with the weights and losses of one that nothing disturbed. */
+  /**
+   * Fault plans that are played with real processes. Each run ends with the weights and losses of
+   * one that nothing disturbed.
+   */
   readonly scenarios?: Readonly<Record<string, Scenario>>;
   /**
-   * Whether the simulated runs of test/simulation have this fault too, each at other moments: `npm run test:all` leaves the scenarios to
-   * them.
+   * Whether the simulated runs of test/simulation have this fault too, each at other moments:
+   * `npm run test:all` leaves the scenarios to them.
    */
   readonly simulated?: true;
   readonly tests?: readonly TestReference[];
@@ -29,16 +33,27 @@ export interface Fault {
   readonly untested?: string;
 }
 
-const lost = (worker: string, cause = 'disconnected') => ({ event: 'worker-left', with: { worker, cause } }) as const;
-const e2e = (file: string, name: string): TestReference => ({ file: `test/e2e/${file}.test.ts`, name });
-const own = (file: string, name: string): TestReference => ({ file: `test/faults/${file}.test.ts`, name });
-const beside = (file: string, name: string): TestReference => ({ file: `packages/${file}.test.ts`, name });
+const lost = (worker: string, cause = 'disconnected') =>
+  ({ event: 'worker-left', with: { worker, cause } }) as const;
+const e2e = (file: string, name: string): TestReference => ({
+  file: `test/e2e/${file}.test.ts`,
+  name,
+});
+const own = (file: string, name: string): TestReference => ({
+  file: `test/faults/${file}.test.ts`,
+  name,
+});
+const beside = (file: string, name: string): TestReference => ({
+  file: `packages/${file}.test.ts`,
+  name,
+});
 
 export const faults: readonly Fault[] = [
   {
     id: 1,
     fault: 'kill -9 of a worker that says HELLO, is ready, or is given work',
-    expected: 'Noticed at once by its lost connection; its shards go to others in the same round. It may come back at any time.',
+    expected:
+      'Noticed at once by its lost connection; its shards go to others in the same round. It may come back at any time.',
     scenarios: {
       'after HELLO': {
         entries: [
@@ -80,7 +95,12 @@ export const faults: readonly Fault[] = [
         inMesh: { shows: [lost('b'), lost('a')] },
       },
     },
-    tests: [e2e('same-bits', 'when a worker is killed with -9 in the middle, and its shards are reassigned')],
+    tests: [
+      e2e(
+        'same-bits',
+        'when a worker is killed with -9 in the middle, and its shards are reassigned',
+      ),
+    ],
   },
   {
     id: 3,
@@ -100,7 +120,8 @@ export const faults: readonly Fault[] = [
   {
     id: 4,
     fault: 'kill -9 of a worker that has just got new weights',
-    expected: 'The commit stands; a worker that comes back gets the weights of the round under way.',
+    expected:
+      'The commit stands; a worker that comes back gets the weights of the round under way.',
     scenarios: {
       'through shared memory': {
         carrier: 'shm',
@@ -141,7 +162,8 @@ export const faults: readonly Fault[] = [
   {
     id: 6,
     fault: 'All workers die at once',
-    expected: 'The run waits for --min-workers, until --join-timeout; then it ends with a checkpoint and a code of its own.',
+    expected:
+      'The run waits for --min-workers, until --join-timeout; then it ends with a checkpoint and a code of its own.',
     scenarios: {
       'and come back': {
         entries: [
@@ -158,16 +180,24 @@ export const faults: readonly Fault[] = [
   {
     id: 7,
     fault: 'A worker that crashes again and again',
-    expected: 'It is started again later and later, and given up if its work never counts; the run goes on without it.',
+    expected:
+      'It is started again later and later, and given up if its work never counts; the run goes on without it.',
     tests: [
-      e2e('leftovers', 'after kill -9 of a spawned worker: it is started again, each time a little later'),
-      beside('coordinator/src/session/local-workers/processes', 'a worker whose work never counts is given up after six restarts'),
+      e2e(
+        'leftovers',
+        'after kill -9 of a spawned worker: it is started again, each time a little later',
+      ),
+      beside(
+        'coordinator/src/session/local-workers/processes',
+        'a worker whose work never counts is given up after six restarts',
+      ),
     ],
   },
   {
     id: 8,
     fault: 'A worker is stopped (SIGSTOP), and continues',
-    expected: 'Others compute its shards meanwhile; what it answers late is dropped and counted; it takes part again.',
+    expected:
+      'Others compute its shards meanwhile; what it answers late is dropped and counted; it takes part again.',
     scenarios: Object.fromEntries(
       (['inline', 'shm'] as const).map((carrier) => [
         `over ${carrier}`,
@@ -202,10 +232,17 @@ export const faults: readonly Fault[] = [
   {
     id: 10,
     fault: 'A worker that is slow, by its computation or its link',
-    expected: 'It gets fewer shards, its late shards are copied to others, and the log names it with the cause.',
+    expected:
+      'It gets fewer shards, its late shards are copied to others, and the log names it with the cause.',
     tests: [
-      e2e('stragglers', 'a worker that computes longer and one with a slow link are named within ten steps'),
-      beside('coordinator/src/training/core/late-shards', 'a late WORK is copied whole to an idle worker'),
+      e2e(
+        'stragglers',
+        'a worker that computes longer and one with a slow link are named within ten steps',
+      ),
+      beside(
+        'coordinator/src/training/core/late-shards',
+        'a late WORK is copied whole to an idle worker',
+      ),
     ],
   },
   {
@@ -277,7 +314,9 @@ export const faults: readonly Fault[] = [
     simulated: true,
     scenarios: {
       'six times': {
-        entries: [20, 30, 40, 50, 60, 70].map((step) => ({ at: { step }, do: 'reset', to: step % 20 === 10 ? 'b' : 'a' }) as const),
+        entries: [20, 30, 40, 50, 60, 70].map(
+          (step) => ({ at: { step }, do: 'reset', to: step % 20 === 10 ? 'b' : 'a' }) as const,
+        ),
         shows: [lost('b')],
       },
     },
@@ -286,7 +325,11 @@ export const faults: readonly Fault[] = [
     id: 16,
     fault: 'A gradient arrives twice',
     expected: 'It counts once.',
-    scenarios: { 'ten times': { messages: [{ of: 'a', message: 'result', nth: 5, times: 10, do: 'duplicate' }] } },
+    scenarios: {
+      'ten times': {
+        messages: [{ of: 'a', message: 'result', nth: 5, times: 10, do: 'duplicate' }],
+      },
+    },
     tests: [beside('coordinator/src/training/core/answers', 'drops a duplicate result')],
   },
   {
@@ -294,12 +337,20 @@ export const faults: readonly Fault[] = [
     fault: 'A gradient of an earlier round arrives late',
     expected: 'It is dropped and counted.',
     scenarios: {
-      'in messages': { messages: [{ of: 'a', message: 'result', nth: 5, times: 10, do: 'replay' }] },
-      'through shared memory': { carrier: 'shm', messages: [{ of: 'a', message: 'result', nth: 5, times: 10, do: 'replay' }] },
+      'in messages': {
+        messages: [{ of: 'a', message: 'result', nth: 5, times: 10, do: 'replay' }],
+      },
+      'through shared memory': {
+        carrier: 'shm',
+        messages: [{ of: 'a', message: 'result', nth: 5, times: 10, do: 'replay' }],
+      },
     },
     tests: [
       beside('coordinator/src/training/core/answers', 'drops and counts a result of ${what}'),
-      beside('coordinator/src/training/wire/inbound', 'an answer that does not count is dropped, not refused'),
+      beside(
+        'coordinator/src/training/wire/inbound',
+        'an answer that does not count is dropped, not refused',
+      ),
     ],
   },
   {
@@ -345,7 +396,8 @@ export const faults: readonly Fault[] = [
     id: 21,
     fault: 'Tensors of a wrong shape or length, or missing',
     expected: 'Refused: the worker is sent away, and others compute its shards.',
-    // Every answer from the tenth on is spoiled, since one may be dropped unread: another worker has computed its shards meanwhile.
+    // Every answer from the tenth on is spoiled, since one may be dropped unread: another worker
+    // has computed its shards meanwhile.
     scenarios: {
       'a shorter gradient': {
         messages: [{ of: 'b', message: 'result', nth: 10, times: Infinity, do: 'shorten' }],
@@ -374,7 +426,8 @@ export const faults: readonly Fault[] = [
   {
     id: 23,
     fault: 'kill -9 of the coordinator in any state',
-    expected: 'The next one resumes from the last checkpoint; workers started by hand wait for it and join again.',
+    expected:
+      'The next one resumes from the last checkpoint; workers started by hand wait for it and join again.',
     scenarios: {
       'in the middle of a run, with two carriers': {
         carrier: 'mixed',
@@ -426,8 +479,14 @@ export const faults: readonly Fault[] = [
       'The second is refused with the process of the first, on another host that shares its disk too. One whose process or disk stands still for 15 s loses the run to the second, and ends when it finds out.',
     tests: [
       e2e('lifecycle', 'a second coordinator on the same run directory or endpoint is refused'),
-      e2e('other-host', 'a coordinator on another host is refused while the first lives, and takes over from one that stands still'),
-      beside('coordinator/src/storage/disk/lease', 'has one holder, of many processes that see another expire'),
+      e2e(
+        'other-host',
+        'a coordinator on another host is refused while the first lives, and takes over from one that stands still',
+      ),
+      beside(
+        'coordinator/src/storage/disk/lease',
+        'has one holder, of many processes that see another expire',
+      ),
     ],
   },
   {
@@ -439,7 +498,11 @@ export const faults: readonly Fault[] = [
         diskMegabytes: 16,
         entries: [
           { at: { event: 'checkpoint' }, do: 'fill disk', to: coordinator },
-          { at: { says: /A checkpoint could not be written; training continues/, by: coordinator }, do: 'empty disk', to: coordinator },
+          {
+            at: { says: /A checkpoint could not be written; training continues/, by: coordinator },
+            do: 'empty disk',
+            to: coordinator,
+          },
         ],
       },
     },
@@ -455,7 +518,10 @@ export const faults: readonly Fault[] = [
     expected: 'As a full disk. No failed write counts as done, and no partial file is left.',
     tests: [
       beside('shared/src/disk/files', 'in ${kind} leaves the old file and nothing else'),
-      beside('coordinator/src/storage/checkpoint/store', 'full or read-only: older checkpoints stay'),
+      beside(
+        'coordinator/src/storage/checkpoint/store',
+        'full or read-only: older checkpoints stay',
+      ),
       own('checkpoints', 'a disk that fails at random, ${what}'),
     ],
   },
@@ -471,7 +537,10 @@ export const faults: readonly Fault[] = [
     expected: 'The one before it is used, and the log says so.',
     tests: [
       own('checkpoints', 'truncated anywhere, or with a flipped bit'),
-      beside('coordinator/src/storage/checkpoint/store', 'is passed over for a flipped bit in any file'),
+      beside(
+        'coordinator/src/storage/checkpoint/store',
+        'is passed over for a flipped bit in any file',
+      ),
     ],
   },
   {
@@ -488,10 +557,17 @@ export const faults: readonly Fault[] = [
   {
     id: 30,
     fault: 'Data that is missing, truncated or damaged',
-    expected: 'Refused before anything starts, with file and offset. It is read once: what happens to the file later does not matter.',
+    expected:
+      'Refused before anything starts, with file and offset. It is read once: what happens to the file later does not matter.',
     tests: [
-      beside('data/src/arrays/idx', 'any bytes are either one whole array or refused with a sentence'),
-      beside('data/src/arrays/idx', 'gzip that is truncated, damaged, or followed by other bytes is refused'),
+      beside(
+        'data/src/arrays/idx',
+        'any bytes are either one whole array or refused with a sentence',
+      ),
+      beside(
+        'data/src/arrays/idx',
+        'gzip that is truncated, damaged, or followed by other bytes is refused',
+      ),
       e2e('bad-input', 'counts that disagree'),
     ],
   },
@@ -499,7 +575,12 @@ export const faults: readonly Fault[] = [
     id: 31,
     fault: 'A worker of another version or recipe',
     expected: 'Refused, with both versions in the sentence.',
-    tests: [e2e('faults', 'a worker with another recipe, one with another protocol, one with a name in use, and strangers are refused')],
+    tests: [
+      e2e(
+        'faults',
+        'a worker with another recipe, one with another protocol, one with a name in use, and strangers are refused',
+      ),
+    ],
   },
   {
     id: 32,
@@ -513,22 +594,34 @@ export const faults: readonly Fault[] = [
     },
     tests: [
       beside('shared/src/protocol/codec', 'never throws, whatever bytes arrive'),
-      e2e('faults', 'a worker with another recipe, one with another protocol, one with a name in use, and strangers are refused'),
+      e2e(
+        'faults',
+        'a worker with another recipe, one with another protocol, one with a name in use, and strangers are refused',
+      ),
     ],
   },
   {
     id: 33,
     fault: 'Headers made to cost memory or time',
     expected: 'Refused by size before they are decoded.',
-    tests: [beside('shared/src/protocol/codec', 'refuses no frames, an oversized header and a header that is not msgpack')],
+    tests: [
+      beside(
+        'shared/src/protocol/codec',
+        'refuses no frames, an oversized header and a header that is not msgpack',
+      ),
+    ],
   },
   {
     id: 34,
     fault: 'A frame larger than any tensor may be',
-    expected: 'In one piece, ZeroMQ ends its connection; in pieces, it is refused before it is joined. Training goes on.',
+    expected:
+      'In one piece, ZeroMQ ends its connection; in pieces, it is refused before it is joined. Training goes on.',
     tests: [
       own('flood', 'frames longer than the protocol allows'),
-      beside('shared/src/protocol/transport/pieces', 'of a frame longer than any tensor may be are refused before anything is joined'),
+      beside(
+        'shared/src/protocol/transport/pieces',
+        'of a frame longer than any tensor may be are refused before anything is joined',
+      ),
     ],
   },
   {
@@ -565,14 +658,24 @@ export const faults: readonly Fault[] = [
     id: 38,
     fault: 'The kernel kills a worker that takes too much memory',
     expected: 'The same as kill -9.',
-    tests: [e2e('leftovers', 'after kill -9 of a spawned worker: it is started again, each time a little later')],
+    tests: [
+      e2e(
+        'leftovers',
+        'after kill -9 of a spawned worker: it is started again, each time a little later',
+      ),
+    ],
     untested: 'The cause is not told apart from any other kill -9.',
   },
   {
     id: 39,
     fault: 'A GPU that has no memory left',
     expected: 'The worker ends with a code and a sentence, and is started again.',
-    tests: [beside('worker/src/compute/refusals', 'a backend that fails while training says in which phase')],
+    tests: [
+      beside(
+        'worker/src/compute/refusals',
+        'a backend that fails while training says in which phase',
+      ),
+    ],
     untested: 'On a GPU itself.',
   },
   {
@@ -599,7 +702,8 @@ export const faults: readonly Fault[] = [
   {
     id: 42,
     fault: 'SIGTERM or preemption of the coordinator',
-    expected: 'A checkpoint of the round under way, and its own code; workers wait for the next. A second signal ends it at once.',
+    expected:
+      'A checkpoint of the round under way, and its own code; workers wait for the next. A second signal ends it at once.',
     scenarios: {
       'and its return': {
         entries: [
@@ -610,7 +714,10 @@ export const faults: readonly Fault[] = [
     },
     tests: [
       e2e('exit-codes', 'a coordinator that is preempted'),
-      e2e('lifecycle', 'a second signal ends the process at once, with 128 plus its number, and no worker is left'),
+      e2e(
+        'lifecycle',
+        'a second signal ends the process at once, with 128 plus its number, and no worker is left',
+      ),
     ],
   },
   {
@@ -647,37 +754,52 @@ export const faults: readonly Fault[] = [
     expected: 'Training goes on; only lines of the log are lost.',
     tests: [
       e2e('dead-output', ': the run completes with the same bits'),
-      e2e('dead-output', 'logs of the run directory on a full disk, or in a file that cannot be opened, are lost'),
+      e2e(
+        'dead-output',
+        'logs of the run directory on a full disk, or in a file that cannot be opened, are lost',
+      ),
     ],
   },
   {
     id: 46,
     fault: 'A worker with a replica dies or freezes, or another one joins',
-    expected: 'The loan ends, the furthest replica returns the model, and a new loan begins. No step is lost.',
+    expected:
+      'The loan ends, the furthest replica returns the model, and a new loan begins. No step is lost.',
     simulated: true,
-    tests: [e2e('mesh', 'with keys lose a worker to kill -9, take a new one, and go on without a frozen one')],
+    tests: [
+      e2e(
+        'mesh',
+        'with keys lose a worker to kill -9, take a new one, and go on without a frozen one',
+      ),
+    ],
   },
   {
     id: 47,
     fault: 'All replicas die at once',
-    expected: 'The steps of the loan, about a minute at most, are computed again, and reported once.',
+    expected:
+      'The steps of the loan, about a minute at most, are computed again, and reported once.',
     simulated: true,
     tests: [e2e('mesh', 'that all die cost steps, which are computed again and reported once')],
   },
   {
     id: 48,
     fault: 'SIGTERM to all processes, or kill -9 of the coordinator, while the model is lent',
-    expected: 'After SIGTERM the model is returned for a checkpoint. Either topology resumes the run.',
+    expected:
+      'After SIGTERM the model is returned for a checkpoint. Either topology resumes the run.',
     simulated: true,
     tests: [
-      e2e('mesh', 'return the model when all processes are stopped at once, and a star goes on from there'),
+      e2e(
+        'mesh',
+        'return the model when all processes are stopped at once, and a star goes on from there',
+      ),
       e2e('mesh', 'go on from a star whose coordinator was killed, and outlive the next one too'),
     ],
   },
   {
     id: 49,
     fault: 'Workers cannot reach each other (firewall)',
-    expected: 'The log names them. The run goes on in a star, and tries replicas again later and later.',
+    expected:
+      'The log names them. The run goes on in a star, and tries replicas again later and later.',
     simulated: true,
     tests: [
       beside(

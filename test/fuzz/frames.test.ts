@@ -1,9 +1,10 @@
 /**
- * Hostile frames against what a coordinator and a worker do with frames, in this process: decoding, checking and deciding. `--long` sends
- * ten times as many. LOCKSTEP_FUZZ_SEED replays a run.
+ * Hostile frames against what a coordinator and a worker do with frames, in this process: decoding,
+ * checking and deciding. `--long` sends ten times as many. LOCKSTEP_FUZZ_SEED replays a run.
  *
- * For each: nothing is thrown, one refusal or drop is counted for what cannot be used, and nothing that is said in return is longer than
- * the protocol allows. For all of them together: memory does not grow, and honest workers can still train.
+ * For each: nothing is thrown, one refusal or drop is counted for what cannot be used, and nothing
+ * that is said in return is longer than the protocol allows. For all of them together: memory does
+ * not grow, and honest workers can still train.
  */
 import assert from 'node:assert/strict';
 import { setFlagsFromString } from 'node:v8';
@@ -39,7 +40,16 @@ import { createAnswers } from '../../packages/worker/src/wire/answers.ts';
 import { receive } from '../../packages/worker/src/wire/inbound.ts';
 import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { chance, type Chance, hostile } from './hostile-frames.ts';
-import { helloOf, parameters, readyOf, resultOf, runId, slicesOf, toCoordinator, toWorker } from './messages.ts';
+import {
+  helloOf,
+  parameters,
+  readyOf,
+  resultOf,
+  runId,
+  slicesOf,
+  toCoordinator,
+  toWorker,
+} from './messages.ts';
 import { isLong } from '../form.ts';
 import { seed } from '../seed.ts';
 
@@ -63,12 +73,24 @@ function createCoordinator() {
   let state: State;
   let commits = 0;
   const renew = (): void => {
-    state = create({ workersWanted: 1, totalSteps: 1e9, checkpointEverySteps: 0, joinTimeoutMs: 1e12, workerTimeoutMs: 1e12 });
+    state = create({
+      workersWanted: 1,
+      totalSteps: 1e9,
+      checkpointEverySteps: 0,
+      joinTimeoutMs: 1e12,
+      workerTimeoutMs: 1e12,
+    });
   };
   renew();
 
-  /** Handles one message from a worker: returns the event that it became, and what that makes the coordinator do. */
-  function receive(peer: string, pieces: Frames): { event: Event | undefined; effects: Effect[]; reason: ReturnType<typeof dropReasonOf> } {
+  /**
+   * Handles one message from a worker: returns the event that it became, and what that makes the
+   * coordinator do.
+   */
+  function receive(
+    peer: string,
+    pieces: Frames,
+  ): { event: Event | undefined; effects: Effect[]; reason: ReturnType<typeof dropReasonOf> } {
     const expected = {
       state,
       carriers,
@@ -103,33 +125,47 @@ function createCoordinator() {
       handle({ type: 'committed' });
     } else if (effect.do === 'checkpoint') handle({ type: 'checkpoint-settled' });
     else if (effect.do === 'settle') carriers.settle(effect.peer, effect.carrier);
-    else if (effect.do === 'welcome') say({ ...effect.message, region: carriers.greet(effect.message.peer, effect.region) });
+    else if (effect.do === 'welcome')
+      say({ ...effect.message, region: carriers.greet(effect.message.peer, effect.region) });
     else if (effect.do === 'send') say(effect.message);
   }
 
   function say(message: Draft<ToWorker>): void {
     const [header] = encode(message);
-    assert.ok(header!.byteLength < 5 * maximumSentence, `a ${message.type} of ${header!.byteLength} bytes`);
+    assert.ok(
+      header!.byteLength < 5 * maximumSentence,
+      `a ${message.type} of ${header!.byteLength} bytes`,
+    );
   }
 
   const fenceOf = (peer: string): Fence => ({ runId, term: 1, peer, round: state.cursor.round });
   const join = (peer: string): void => {
-    for (const { message, frames } of [helloOf(peer), readyOf(fenceOf(peer))]) receive(peer, encode(message, frames));
+    for (const { message, frames } of [helloOf(peer), readyOf(fenceOf(peer))])
+      receive(peer, encode(message, frames));
   };
   return {
     receive,
     join,
     fenceOf,
     renew,
-    workOf: (peer: string) => ({ id: state.workers.get(peer)?.work?.id ?? 0, shards: state.workers.get(peer)?.work?.shards ?? [] }),
+    workOf: (peer: string) => ({
+      id: state.workers.get(peer)?.work?.id ?? 0,
+      shards: state.workers.get(peer)?.work?.shards ?? [],
+    }),
     workers: () => state.workers.size,
     commits: () => commits,
     close: carriers.close,
   };
 }
 
-/** Checks what must hold after every message: a refusal or a drop is counted for each that cannot be used. */
-function check({ event, effects, reason }: ReturnType<ReturnType<typeof createCoordinator>['receive']>, peer: string): void {
+/**
+ * Checks what must hold after every message: a refusal or a drop is counted for each that cannot be
+ * used.
+ */
+function check(
+  { event, effects, reason }: ReturnType<ReturnType<typeof createCoordinator>['receive']>,
+  peer: string,
+): void {
   const refused = refusals(effects).filter((refusal) => refusal.peer === peer).length;
   const drops = effects.filter((effect) => effect.do === 'count-dropped').length;
   if (event?.type === 'malformed') assert.deepEqual([refused, drops], [1, 0], event.reason);
@@ -137,13 +173,17 @@ function check({ event, effects, reason }: ReturnType<ReturnType<typeof createCo
   else assert.ok(refused + drops <= 1);
   for (const effect of effects) {
     if (effect.do === 'record')
-      assert.ok(JSON.stringify(effect.entry).length < 10 * maximumSentence, `a record of ${effect.entry.event} that is long`);
+      assert.ok(
+        JSON.stringify(effect.entry).length < 10 * maximumSentence,
+        `a record of ${effect.entry.event} that is long`,
+      );
   }
 }
 
 async function forEach(what: (by: Chance, index: number) => void): Promise<void> {
   for (let index = 0; index < count; index += 1) {
-    // Whatever weak references point to stays until the event loop has turned, as it does between a real process's messages.
+    // Whatever weak references point to stays until the event loop has turned, as it does between a
+    // real process's messages.
     if (index % 1000 === 0) await setImmediate();
     // Each has a seed of its own, so that one alone can be replayed.
     try {
@@ -163,7 +203,11 @@ describe('hostile frames', () => {
       if (index === count / 10) before = memory();
       const peer = by.of(peers);
       if (coordinator.workOf(peer).id === 0) coordinator.join(peer);
-      const { message, frames } = toCoordinator(coordinator.fenceOf(peer), coordinator.workOf(peer), by);
+      const { message, frames } = toCoordinator(
+        coordinator.fenceOf(peer),
+        coordinator.workOf(peer),
+        by,
+      );
       const received = coordinator.receive(peer, hostile(message, frames, by));
       check(received, peer);
       if (received.event?.type === 'malformed') refused += 1;
@@ -187,7 +231,13 @@ describe('hostile frames', () => {
 
   test('a worker ignores each, answers it or ends with a sentence, and keeps its memory', async () => {
     const sharing = createSharing();
-    const answers = createAnswers({ sharing, send: () => {}, longAnswerBytes: 1, clock: systemClock, observer: noObserver });
+    const answers = createAnswers({
+      sharing,
+      send: () => {},
+      longAnswerBytes: 1,
+      clock: systemClock,
+      observer: noObserver,
+    });
     const peer = 'w';
     const fence: Fence = { runId, term: 1, peer, round: 0 };
     const fresh = () => createWorkerState({ endpoint: 'tcp://x:1', reconnectTimeoutMs: 1e12 }, 0);
@@ -209,12 +259,29 @@ describe('hostile frames', () => {
       const event = atOnce(receive(hostile(message, frames, by), receiver));
       if (event === undefined) return;
       for (const effect of workerStep(state, event, 0)) {
-        if (effect.do === 'prepare') workerStep(state, { type: 'prepared', run: effect.run, built: { manifests: {}, fingerprint: '' } }, 0);
+        if (effect.do === 'prepare')
+          workerStep(
+            state,
+            { type: 'prepared', run: effect.run, built: { manifests: {}, fingerprint: '' } },
+            0,
+          );
         else if (effect.do === 'compute') {
           const { type: _, runId, term, round, workId, task } = effect.order;
-          const result = { type: 'result', runId, term, peer, round, workId, task, nodes: [], outcomes: [], computeSeconds: 0 } as const;
+          const result = {
+            type: 'result',
+            runId,
+            term,
+            peer,
+            round,
+            workId,
+            task,
+            nodes: [],
+            outcomes: [],
+            computeSeconds: 0,
+          } as const;
           const answer = { ...result, flats: [new Float32Array(2)], rounded: notRounded, room: 2 };
-          for (const answered of workerStep(state, answer, 0)) if (answered.do === 'answer') atOnce(answers.send(answer, answered.isLast));
+          for (const answered of workerStep(state, answer, 0))
+            if (answered.do === 'answer') atOnce(answers.send(answer, answered.isLast));
         } else if (effect.do === 'exit') assert.ok(effect.reason.length < 2 * maximumSentence);
       }
     });
@@ -244,7 +311,9 @@ describe('hostile frames', () => {
     };
     say('early');
     inbox.begin({ runId, term: 1, loan: count });
-    const expected = members.map((peer) => inbox.expect({ peer, round: 0, stage: 'scatter', segment: 0 }));
+    const expected = members.map((peer) =>
+      inbox.expect({ peer, round: 0, stage: 'scatter', segment: 0 }),
+    );
     assert.deepEqual(inbox.absent(), ['honest']);
     say('honest');
     assert.deepEqual(

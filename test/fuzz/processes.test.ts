@@ -1,4 +1,7 @@
-/** Hostile frames against real processes: a run that trains on, and workers that are told nonsense. Every frame of one process is tested in `frames.test.ts`. */
+/**
+ * Hostile frames against real processes: a run that trains on, and workers that are told nonsense.
+ * Every frame of one process is tested in `frames.test.ts`.
+ */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -21,8 +24,8 @@ import { isLong } from '../form.ts';
 
 const strangers = 4;
 /**
- * Number of hostile messages that each peer sends. On a busy machine most of them wait unread, at 8 KB each: with 20,000 that was more
- * memory than the test allows.
+ * Number of hostile messages that each peer sends. On a busy machine most of them wait unread, at 8
+ * KB each: with 20,000 that was more memory than the test allows.
  */
 const framesEach = isLong ? 4000 : 500;
 /** Number of messages sent at once. More would fill the queue of a socket, which drops them. */
@@ -31,7 +34,10 @@ const steps = 200;
 /** Number of hostile messages that one worker gets. */
 const toldEach = 200;
 
-/** Plays a worker that says HELLO, and from then on nonsense with the fence of the run. Resolves when all is said. */
+/**
+ * Plays a worker that says HELLO, and from then on nonsense with the fence of the run. Resolves
+ * when all is said.
+ */
 async function attack(t: TestContext, endpoint: string, peer: string, seed: number): Promise<void> {
   const by = chance(seed);
   let fence: Fence | undefined;
@@ -53,7 +59,11 @@ async function attack(t: TestContext, endpoint: string, peer: string, seed: numb
   for (let sent = 0; sent < framesEach; sent += 1) {
     if (sent % burst === 0) await sleep(1);
     if (sent % 50 === 0) hello();
-    const { message, frames } = toCoordinator(fence ?? { runId: 'r', term: 1, peer, round: 0 }, { id: by.below(100), shards: [0] }, by);
+    const { message, frames } = toCoordinator(
+      fence ?? { runId: 'r', term: 1, peer, round: 0 },
+      { id: by.below(100), shards: [0] },
+      by,
+    );
     transport.send(hostile(message, frames, by));
   }
 }
@@ -70,7 +80,11 @@ describe('hostile frames and real processes', { concurrency: false }, () => {
     await stepsDone(run, 2);
     const before = await residentBytes(run);
     const endpoint = await run.endpoint();
-    await Promise.all(Array.from({ length: strangers }, (_, index) => attack(t, endpoint, `stranger-${index}`, index + 1)));
+    await Promise.all(
+      Array.from({ length: strangers }, (_, index) =>
+        attack(t, endpoint, `stranger-${index}`, index + 1),
+      ),
+    );
     const done = (await run.losses()).length;
     await stepsDone(run, Math.max(done + 5, steps));
     assert.ok((await residentBytes(run)) - before < 256 * 2 ** 20);
@@ -81,10 +95,22 @@ describe('hostile frames and real processes', { concurrency: false }, () => {
   });
 
   test('a worker that is told nonsense goes on, or ends with a sentence and an exit code of the table', async (t) => {
-    const codes: ReadonlySet<number | null> = new Set([0, ...Object.values(errorTable).map(({ exitCode }) => exitCode)]);
+    const codes: ReadonlySet<number | null> = new Set([
+      0,
+      ...Object.values(errorTable).map(({ exitCode }) => exitCode),
+    ]);
     for (let seed = 1; seed <= (isLong ? 40 : 5); seed += 1) {
       const transport = await rogueCoordinator(t, seed);
-      const worker = start(t, 'worker', ['--connect', transport, '--backend', 'wasm', '--recipe', tinyRecipe, '--reconnect-timeout', '5']);
+      const worker = start(t, 'worker', [
+        '--connect',
+        transport,
+        '--backend',
+        'wasm',
+        '--recipe',
+        tinyRecipe,
+        '--reconnect-timeout',
+        '5',
+      ]);
       const { code, signal } = await within(worker, 'its end', worker.exited);
       assert.ok(codes.has(code), `exit ${code ?? signal} after seed ${seed}: ${worker.output()}`);
       assert.doesNotMatch(worker.output(), /bug in Lockstep/);
@@ -92,11 +118,20 @@ describe('hostile frames and real processes', { concurrency: false }, () => {
   });
 });
 
-/** Starts a false coordinator: it welcomes a worker to a run of the tiny recipe, sends it nonsense once it is ready, and falls silent. */
+/**
+ * Starts a false coordinator: it welcomes a worker to a run of the tiny recipe, sends it nonsense
+ * once it is ready, and falls silent.
+ */
 async function rogueCoordinator(t: TestContext, seed: number): Promise<string> {
   const by = chance(seed);
   const { recipe, hash } = await loadRecipe(tinyRecipe);
-  const run = { recipe: { name: recipe.name, hash }, seed: 1, batchSize: 8, shardCount: 4, execution: 'graph' } as const;
+  const run = {
+    recipe: { name: recipe.name, hash },
+    seed: 1,
+    batchSize: 8,
+    shardCount: 4,
+    execution: 'graph',
+  } as const;
   const transport = await listen('tcp://127.0.0.1:0');
   t.after(() => transport.close(0));
   transport.serve({
@@ -104,13 +139,15 @@ async function rogueCoordinator(t: TestContext, seed: number): Promise<string> {
       const decoded = decode(schema, pieces);
       const fence = { runId: 'r', term: 1, peer, round: 0 };
       if (!decoded.ok) return;
-      if (decoded.message.type === 'hello') transport.send(peer, encode({ type: 'welcome', ...fence, run }));
+      if (decoded.message.type === 'hello')
+        transport.send(peer, encode({ type: 'welcome', ...fence, run }));
       if (decoded.message.type !== 'ready') return;
       for (let sent = 1; sent <= toldEach; sent += 1) {
         const { message, frames } = toWorker(fence, sent, by);
         transport.send(peer, hostile(message, frames, by));
       }
-      // Reads on for a second: libzmq ends the process if a connection breaks whose socket is closed and lingers (libzmq#4364).
+      // Reads on for a second: libzmq ends the process if a connection breaks whose socket is
+      // closed and lingers (libzmq#4364).
       void sleep(1000).then(() => transport.close(0));
     },
     down: () => {},

@@ -3,7 +3,12 @@ import { test } from 'node:test';
 import { selectSuites, suiteOf } from './select.ts';
 import type { Suite } from './suites.ts';
 
-const suite = (name: string, seconds: number, covers: Suite['covers'], tests = [`test/${name}/`]): Suite => ({
+const suite = (
+  name: string,
+  seconds: number,
+  covers: Suite['covers'],
+  tests = [`test/${name}/`],
+): Suite => ({
   name,
   seconds,
   tests,
@@ -17,7 +22,14 @@ const table = [
   suite('docs', 20, ['README.md']),
   suite('small', 5, ['deploy/']),
 ];
-const projectFiles = ['README.md', 'src/a.ts', 'src/disk/b.ts', 'src/disk/b.test.ts', 'test/docs/c.test.ts', 'test/docs/helper.ts'];
+const projectFiles = [
+  'README.md',
+  'src/a.ts',
+  'src/disk/b.ts',
+  'src/disk/b.test.ts',
+  'test/docs/c.test.ts',
+  'test/docs/helper.ts',
+];
 const commits = ['00000000', '00000001', '00000002', '00000003'];
 
 function running(changedFiles: string[], budgetSeconds: number, commit = commits[0]!): string[] {
@@ -29,7 +41,10 @@ function running(changedFiles: string[], budgetSeconds: number, commit = commits
 test('a test file belongs to the suite with the longest path, and one without a suite is an error', () => {
   assert.equal(suiteOf('test/wide/slow.test.ts', table).name, 'wide');
   assert.equal(suiteOf('test/wide/quick.test.ts', table).name, 'unit');
-  assert.throws(() => suiteOf('test/wider/new.test.ts', table), /test\/wider\/new\.test\.ts is in no suite/);
+  assert.throws(
+    () => suiteOf('test/wider/new.test.ts', table),
+    /test\/wider\/new\.test\.ts is in no suite/,
+  );
 });
 
 test('fixed suites run without a budget, and all suites run without a limit', () => {
@@ -38,15 +53,25 @@ test('fixed suites run without a budget, and all suites run without a limit', ()
 });
 
 test('a changed suite runs before unchanged ones, whatever the commit', () => {
-  for (const commit of commits) assert.deepEqual(running(['README.md'], 30, commit), ['unit', 'docs']);
+  for (const commit of commits)
+    assert.deepEqual(running(['README.md'], 30, commit), ['unit', 'docs']);
 });
 
 test('the budget holds when everything changed, and the narrowest paths win', () => {
-  for (const commit of commits) assert.deepEqual(running(['src/disk/b.ts', 'README.md'], 50, commit), ['unit', 'docs', 'narrow']);
+  for (const commit of commits)
+    assert.deepEqual(running(['src/disk/b.ts', 'README.md'], 50, commit), [
+      'unit',
+      'docs',
+      'narrow',
+    ]);
 });
 
 test('a suite that is left out keeps the path that asked for it, and a smaller one fills the budget', () => {
-  const choices = selectSuites(table, { commit: commits[0]!, changedFiles: ['src/disk/b.ts'], projectFiles }, 35);
+  const choices = selectSuites(
+    table,
+    { commit: commits[0]!, changedFiles: ['src/disk/b.ts'], projectFiles },
+    35,
+  );
   assert.deepEqual(
     choices.map(({ suite, runs, changed }) => [suite.name, runs, changed]),
     [
@@ -60,8 +85,10 @@ test('a suite that is left out keeps the path that asked for it, and a smaller o
 });
 
 test('a changed test or helper selects its own suite, and neither a unit test nor a deleted test selects any', () => {
-  for (const file of ['test/docs/c.test.ts', 'test/docs/helper.ts']) assert.deepEqual(running([file], 30), ['unit', 'docs']);
-  for (const file of ['src/disk/b.test.ts', 'test/gone/d.test.ts']) assert.deepEqual(running([file], 30), running([], 30));
+  for (const file of ['test/docs/c.test.ts', 'test/docs/helper.ts'])
+    assert.deepEqual(running([file], 30), ['unit', 'docs']);
+  for (const file of ['src/disk/b.test.ts', 'test/gone/d.test.ts'])
+    assert.deepEqual(running([file], 30), running([], 30));
 });
 
 test('unchanged suites take turns by the commit', () => {

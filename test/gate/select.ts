@@ -1,4 +1,7 @@
-/** Decides which suite a test file belongs to, and which suites run for a change. The functions are pure. */
+/**
+ * Decides which suite a test file belongs to, and which suites run for a change. The functions are
+ * pure.
+ */
 import type { Suite } from './suites.ts';
 
 export interface Change {
@@ -26,23 +29,34 @@ export function contains(path: string, file: string): boolean {
 /** Returns the suite that names a test file with the longest path, and throws if none names it. */
 export function suiteOf(file: string, suites: readonly Suite[]): Suite {
   const [owner] = suites
-    .flatMap((suite) => suite.tests.filter((path) => contains(path, file)).map((path) => ({ suite, path })))
+    .flatMap((suite) =>
+      suite.tests.filter((path) => contains(path, file)).map((path) => ({ suite, path })),
+    )
     .toSorted((a, b) => b.path.length - a.path.length);
-  if (owner === undefined) throw new Error(`${file} is in no suite: add it or its folder to test/gate/suites.ts.`);
+  if (owner === undefined)
+    throw new Error(`${file} is in no suite: add it or its folder to test/gate/suites.ts.`);
   return owner.suite;
 }
 
 /**
- * Returns a choice for each suite. After the suites that always run, each one runs if it still fits into the budget: first those whose paths
- * changed, the one with the narrowest such path first, then the others. The commit rotates the table, and so decides between equals.
+ * Returns a choice for each suite. After the suites that always run, each one runs if it still fits
+ * into the budget: first those whose paths changed, the one with the narrowest such path first,
+ * then the others. The commit rotates the table, and so decides between equals.
  */
-export function selectSuites(suites: readonly Suite[], change: Change, budgetSeconds: number): Choice[] {
+export function selectSuites(
+  suites: readonly Suite[],
+  change: Change,
+  budgetSeconds: number,
+): Choice[] {
   const always = suites.filter(({ covers }) => covers === 'always');
   const others = suites.filter(({ covers }) => covers !== 'always');
   const start = Number.parseInt(change.commit.slice(0, 8), 16) % others.length;
   const ranked = [...others.slice(start), ...others.slice(0, start)]
     .map((suite) => ({ suite, narrowest: narrowestChange(suite, suites, change) }))
-    .toSorted((a, b) => (a.narrowest?.fileCount ?? Number.MAX_VALUE) - (b.narrowest?.fileCount ?? Number.MAX_VALUE));
+    .toSorted(
+      (a, b) =>
+        (a.narrowest?.fileCount ?? Number.MAX_VALUE) - (b.narrowest?.fileCount ?? Number.MAX_VALUE),
+    );
 
   const choices: Choice[] = always.map((suite) => ({ suite, runs: true, changed: undefined }));
   let leftSeconds = budgetSeconds - totalSeconds(always);
@@ -58,15 +72,27 @@ export function totalSeconds(suites: readonly Suite[]): number {
   return suites.reduce((sum, { seconds }) => sum + seconds, 0);
 }
 
-/** Returns the changed path of a suite that holds the fewest files. A changed test file selects only the suite that runs it. */
-function narrowestChange(suite: Suite, suites: readonly Suite[], change: Change): { path: string; fileCount: number } | undefined {
+/**
+ * Returns the changed path of a suite that holds the fewest files. A changed test file selects only
+ * the suite that runs it.
+ */
+function narrowestChange(
+  suite: Suite,
+  suites: readonly Suite[],
+  change: Change,
+): { path: string; fileCount: number } | undefined {
   const { changedFiles, projectFiles } = change;
   const sources = changedFiles.filter((file) => !isTestFile(file));
   // A deleted test file may have lain in a folder that the table no longer names.
-  const ownTests = changedFiles.filter((file) => isTestFile(file) && projectFiles.includes(file) && suiteOf(file, suites) === suite);
+  const ownTests = changedFiles.filter(
+    (file) => isTestFile(file) && projectFiles.includes(file) && suiteOf(file, suites) === suite,
+  );
   const paths = suite.covers === 'always' ? [] : [...suite.covers, ...suite.tests];
   const covered = paths.filter((path) => sources.some((file) => contains(path, file)));
   return [...covered, ...ownTests]
-    .map((path) => ({ path, fileCount: projectFiles.filter((file) => contains(path, file)).length }))
+    .map((path) => ({
+      path,
+      fileCount: projectFiles.filter((file) => contains(path, file)).length,
+    }))
     .toSorted((a, b) => a.fileCount - b.fileCount)[0];
 }

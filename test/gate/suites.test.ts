@@ -35,13 +35,16 @@ test('every path of the table exists, and no two suites share a name or a path o
 
 test('a change of any source selects a suite', () => {
   assert.deepEqual(
-    files.filter((file) => file.startsWith('packages/') && !covered.some((path) => contains(path, file))),
+    files.filter(
+      (file) => file.startsWith('packages/') && !covered.some((path) => contains(path, file)),
+    ),
     [],
   );
 });
 
 test('every suite fits into the budget beside those that always run', () => {
-  const leftSeconds = testSeconds - totalSeconds(suites.filter(({ covers }) => covers === 'always'));
+  const leftSeconds =
+    testSeconds - totalSeconds(suites.filter(({ covers }) => covers === 'always'));
   assert.deepEqual(
     suites.filter(({ covers, seconds }) => covers !== 'always' && seconds > leftSeconds),
     [],
@@ -52,13 +55,22 @@ test('a change that plants a known bug runs the test that finds it, wherever the
   for (const { name, file, shownBy } of plantedBugs) {
     const suite = suiteOf(shownBy.file, suites);
     for (const start of suites.keys()) {
-      const choices = selectSuites(suites, { commit: start.toString(16), changedFiles: [file], projectFiles: files }, testSeconds);
-      assert.ok(choices.find((choice) => choice.suite === suite)?.runs, `${name}: a change of ${file} leaves out ${suite.name}`);
+      const choices = selectSuites(
+        suites,
+        { commit: start.toString(16), changedFiles: [file], projectFiles: files },
+        testSeconds,
+      );
+      assert.ok(
+        choices.find((choice) => choice.suite === suite)?.runs,
+        `${name}: a change of ${file} leaves out ${suite.name}`,
+      );
     }
   }
 });
 
 test('.ci/run can install exactly what the suites need', () => {
-  const installers = readFileSync(join(root, '.ci/run'), 'utf8').match(/(?<=^install_)\w+(?=\(\))/gm);
+  const installers = readFileSync(join(root, '.ci/run'), 'utf8').match(
+    /(?<=^install_)\w+(?=\(\))/gm,
+  );
   assert.deepEqual(new Set(installers), new Set(suites.flatMap(({ needs }) => needs)));
 });

@@ -1,8 +1,8 @@
 /**
  * The table of test suites, which `.ci/run` and scripts/test.mjs read.
  *
- * A path is a file, or a folder if it ends in a slash. Seconds are those of two cores of an AMD EPYC; scripts/test.mjs prints them after
- * each run.
+ * A path is a file, or a folder if it ends in a slash. Seconds are those of two cores of an AMD
+ * EPYC; scripts/test.mjs prints them after each run.
  */
 
 /** An optional installation. `.ci/run` has a function `install_NAME` for each. */
@@ -33,14 +33,21 @@ export interface Suite {
   readonly needs: readonly Need[];
 }
 
-/** `.ci/run` may take this long, so that a machine that is 1.5 times slower stays within half an hour. */
+/**
+ * `.ci/run` may take this long, so that a machine that is 1.5 times slower stays within half an
+ * hour.
+ */
 export const budgetSeconds = 1200;
-/** Installation, checks and the site take this long. They wait for CUDA, and optional installations run meanwhile. */
+/**
+ * Installation, checks and the site take this long. They wait for CUDA, and optional installations
+ * run meanwhile.
+ */
 export const setupSeconds = 235;
 
 const e2e = (names: string): string[] => names.split(' ').map((name) => `test/e2e/${name}.test.ts`);
 /** Returns the folders with these names in a package's sources. */
-const sources = (name: string, folders: string): string[] => folders.split(' ').map((folder) => `packages/${name}/src/${folder}/`);
+const sources = (name: string, folders: string): string[] =>
+  folders.split(' ').map((folder) => `packages/${name}/src/${folder}/`);
 
 export const npmTest: Suite = {
   name: 'npm-test',
@@ -70,15 +77,27 @@ export const suites: readonly Suite[] = [
   {
     name: 'main-job',
     seconds: 195,
-    tests: ['test/gpu/stand-in/machines.test.ts', 'test/monitoring/real.test.ts', 'test/native/main-job.test.ts'],
+    tests: [
+      'test/gpu/stand-in/machines.test.ts',
+      'test/monitoring/real.test.ts',
+      'test/native/main-job.test.ts',
+    ],
     covers: 'always',
     needs: ['cuda', 'grafana', 'native', 'prometheus'],
   },
-  { name: 'readme', seconds: 135, tests: e2e('readme'), covers: ['README.md', 'docs/reference/cli.md', 'examples/'], needs: [] },
+  {
+    name: 'readme',
+    seconds: 135,
+    tests: e2e('readme'),
+    covers: ['README.md', 'docs/reference/cli.md', 'examples/'],
+    needs: [],
+  },
   {
     name: 'lifecycle',
     seconds: 215,
-    tests: e2e('audit chaos dead-output exit-codes faults gpus leftovers lifecycle mirror resume stragglers'),
+    tests: e2e(
+      'audit chaos dead-output exit-codes faults gpus leftovers lifecycle mirror resume stragglers',
+    ),
     covers: [
       ...sources('coordinator', 'session storage commands/chaos'),
       ...sources('shared', 'disk program protocol/transport'),
@@ -91,7 +110,9 @@ export const suites: readonly Suite[] = [
     name: 'data',
     seconds: 95,
     tests: [
-      ...e2e('colour data-advice data-fields data-formats large-inputs media own-data tables tables-as-they-are text understood-data'),
+      ...e2e(
+        'colour data-advice data-fields data-formats large-inputs media own-data tables tables-as-they-are text understood-data',
+      ),
       'packages/coordinator/src/training/data/open-data.test.ts',
     ],
     covers: ['packages/data/', ...sources('coordinator', 'training/data commands/predicting')],
@@ -101,7 +122,10 @@ export const suites: readonly Suite[] = [
     name: 'native',
     seconds: 190,
     tests: ['test/native/'],
-    covers: [...sources('tensorflow', 'backends binding installer store'), ...sources('worker', 'compute')],
+    covers: [
+      ...sources('tensorflow', 'backends binding installer store'),
+      ...sources('worker', 'compute'),
+    ],
     needs: ['native'],
   },
   {
@@ -118,7 +142,9 @@ export const suites: readonly Suite[] = [
   {
     name: 'commands',
     seconds: 75,
-    tests: e2e('chosen-run export sample sample-numbers sample-text state-export tensorboard trace'),
+    tests: e2e(
+      'chosen-run export sample sample-numbers sample-text state-export tensorboard trace',
+    ),
     covers: sources('coordinator', 'commands reporting'),
     needs: [],
   },
@@ -150,7 +176,9 @@ export const suites: readonly Suite[] = [
   {
     name: 'language-models',
     seconds: 80,
-    tests: e2e('chats export-language-model fine-tuning gguf-base preferences published-weights second-stage'),
+    tests: e2e(
+      'chats export-language-model fine-tuning gguf-base preferences published-weights second-stage',
+    ),
     covers: [
       ...sources('models', 'bases export families/llama formats hub'),
       ...sources('data', 'chats text'),
@@ -162,7 +190,11 @@ export const suites: readonly Suite[] = [
     name: 'options',
     seconds: 50,
     tests: e2e('bad-input config recipe-errors searched-once'),
-    covers: [...sources('coordinator', 'options setup'), ...sources('worker', 'options'), ...sources('shared', 'program')],
+    covers: [
+      ...sources('coordinator', 'options setup'),
+      ...sources('worker', 'options'),
+      ...sources('shared', 'program'),
+    ],
     needs: [],
   },
   {
@@ -211,7 +243,9 @@ export const suites: readonly Suite[] = [
       'scripts/build.mjs',
       'scripts/prepare.mjs',
       'docs/start/',
-      ...['coordinator', 'data', 'models', 'shared', 'tensorflow', 'worker'].map((name) => `packages/${name}/package.json`),
+      ...['coordinator', 'data', 'models', 'shared', 'tensorflow', 'worker'].map(
+        (name) => `packages/${name}/package.json`,
+      ),
     ],
     needs: [],
   },
@@ -263,7 +297,12 @@ export const suites: readonly Suite[] = [
     name: 'systems',
     seconds: 100,
     tests: ['test/systems/'],
-    covers: ['packages/shared/src/program/system.ts', 'scripts/systems.sh', ...sources('shared', 'disk'), ...sources('data', 'media')],
+    covers: [
+      'packages/shared/src/program/system.ts',
+      'scripts/systems.sh',
+      ...sources('shared', 'disk'),
+      ...sources('data', 'media'),
+    ],
     needs: ['native', 'systems'],
   },
   {
@@ -276,8 +315,8 @@ export const suites: readonly Suite[] = [
 ];
 
 /**
- * The duration of the slowest files, in seconds, while four run at a time. They start first, and a test in them counts as hung after four
- * times that duration instead of five minutes.
+ * The duration of the slowest files, in seconds, while four run at a time. They start first, and a
+ * test in them counts as hung after four times that duration instead of five minutes.
  */
 export const slowFiles: Readonly<Record<string, number>> = {
   'test/native/main-job.test.ts': 450,

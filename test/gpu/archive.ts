@@ -1,6 +1,6 @@
 /**
- * `npm run test:gpu -- --archive FILE`: all that this test needs, in one file, for machines without internet and npm. It runs there as it does
- * here, from the same folders, with this Node.
+ * `npm run test:gpu -- --archive FILE`: all that this test needs, in one file, for machines without
+ * internet and npm. It runs there as it does here, from the same folders, with this Node.
  *
  * Responsible for: what goes into it, and the script that starts it.
  */
@@ -9,13 +9,26 @@ import { cp, readFile, realpath, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, isAbsolute, join, relative, resolve } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
 import { storeDirectory } from '../../packages/tensorflow/src/store/store-directory.ts';
-import { nativeCommand, type NativeKind } from '../../packages/tensorflow/src/store/installation.ts';
+import {
+  nativeCommand,
+  type NativeKind,
+} from '../../packages/tensorflow/src/store/installation.ts';
 import { root, run } from '../bench/processes.ts';
 
 const folder = 'lockstep-gpu';
 const builds: readonly NativeKind[] = ['cuda', 'tensorflow'];
-/** The project's own files in the archive: Lockstep itself, this test, and what it shares with others. */
-const own = ['package.json', 'tsconfig.json', 'packages', 'test/gpu', 'test/bench', 'test/numerics'];
+/**
+ * The project's own files in the archive: Lockstep itself, this test, and what it shares with
+ * others.
+ */
+const own = [
+  'package.json',
+  'tsconfig.json',
+  'packages',
+  'test/gpu',
+  'test/bench',
+  'test/numerics',
+];
 /** Packages in the archive that run TypeScript. */
 const tools = ['tsx', 'esbuild', '@esbuild'].map((name) => join('node_modules', name));
 
@@ -25,10 +38,13 @@ cd "$(dirname "$0")" && exec ./node --conditions=source --import tsx test/gpu/ma
 `;
 
 /**
- * Writes the archive, with TensorFlow if `backends` names it or, without names, if it was built here. Resolves to a sentence that says how
- * the archive is used.
+ * Writes the archive, with TensorFlow if `backends` names it or, without names, if it was built
+ * here. Resolves to a sentence that says how the archive is used.
  */
-export async function writeArchive(file: string, backends: readonly string[] | undefined): Promise<string> {
+export async function writeArchive(
+  file: string,
+  backends: readonly string[] | undefined,
+): Promise<string> {
   const kinds = builds.filter((kind) => backends?.includes(kind) ?? isBuilt(kind));
   const missing = kinds.find((kind) => !isBuilt(kind));
   if (missing !== undefined)
@@ -37,7 +53,10 @@ export async function writeArchive(file: string, backends: readonly string[] | u
       `--archive: there is no TensorFlow for ${missing} here. Run '${nativeCommand(missing)}' before.`,
     );
   if ((process.config.variables as { node_shared?: boolean }).node_shared === true)
-    throw new LockstepError('usage', '--archive: this Node is in several files, which other machines lack. Use one from nodejs.org.');
+    throw new LockstepError(
+      'usage',
+      '--archive: this Node is in several files, which other machines lack. Use one from nodejs.org.',
+    );
   const archive = resolve(file);
   // The archive is put together on the disk that has to have room for it anyway.
   const parts = `${archive}.parts`;
@@ -46,7 +65,8 @@ export async function writeArchive(file: string, backends: readonly string[] | u
   try {
     for (const path of [...own, ...tools, ...(await installedPackages())])
       await cp(join(root, path), join(place, path), { ...whole, filter: isNeeded });
-    for (const kind of kinds) await cp(await buildDirectory(kind), join(place, '.native', kind), whole);
+    for (const kind of kinds)
+      await cp(await buildDirectory(kind), join(place, '.native', kind), whole);
     await cp(process.execPath, join(place, 'node'));
     await writeFile(join(place, 'test-gpu'), script, { mode: 0o755 });
     await run('tar', ['-czf', archive, '-C', parts, folder]);
@@ -62,7 +82,10 @@ function isBuilt(kind: NativeKind): boolean {
   return existsSync(join(storeDirectory(), kind, 'build.json'));
 }
 
-/** Directory of a built TensorFlow. Throws `backend-unavailable` if it uses a TensorFlow that lies elsewhere. */
+/**
+ * Directory of a built TensorFlow. Throws `backend-unavailable` if it uses a TensorFlow that lies
+ * elsewhere.
+ */
 async function buildDirectory(kind: NativeKind): Promise<string> {
   const directory = await realpath(join(storeDirectory(), kind));
   const { files } = JSON.parse(await readFile(join(directory, 'build.json'), 'utf8')) as {
@@ -71,7 +94,10 @@ async function buildDirectory(kind: NativeKind): Promise<string> {
   const outside = files.find(({ path }) => isAbsolute(path));
   if (outside === undefined) return directory;
   const problem = `the build for ${kind} uses ${outside.path}, which other machines lack`;
-  throw new LockstepError('backend-unavailable', `--archive: ${problem}. Run '${nativeCommand(kind)}' without --libtensorflow before.`);
+  throw new LockstepError(
+    'backend-unavailable',
+    `--archive: ${problem}. Run '${nativeCommand(kind)}' without --libtensorflow before.`,
+  );
 }
 
 /** Folders of the packages that npm installs for users, without those inside others. */
@@ -85,7 +111,10 @@ async function installedPackages(): Promise<readonly string[]> {
   return paths.filter((path) => !paths.some((other) => path.startsWith(`${other}/`)));
 }
 
-/** Whether a file of a package goes into the archive: neither source maps nor what packages bring for other systems. */
+/**
+ * Whether a file of a package goes into the archive: neither source maps nor what packages bring
+ * for other systems.
+ */
 function isNeeded(path: string): boolean {
   const system = /^(darwin|linux|win32)(-\w+)?$/.exec(basename(path))?.[1];
   return !path.endsWith('.map') && (system === undefined || system === process.platform);

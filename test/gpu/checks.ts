@@ -1,7 +1,8 @@
 /**
  * What `npm run test:gpu` tries on one backend, each with real processes and a bound on its time.
  *
- * Responsible for: the checks and their results. A check that throws has failed; `main.ts` says so and goes on with the next.
+ * Responsible for: the checks and their results. A check that throws has failed; `main.ts` says so
+ * and goes on with the next.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -35,38 +36,58 @@ export type Found = Omit<Result, 'backend'>;
 export type Check = (subject: Subject, timeoutMs: number) => Promise<Found[]>;
 
 /**
- * Largest norm of the difference between two gradients, relative to the norm of one. Float32 in another order differs by 1e-6, a wrong
- * kernel by a tenth and more.
+ * Largest norm of the difference between two gradients, relative to the norm of one. Float32 in
+ * another order differs by 1e-6, a wrong kernel by a tenth and more.
  */
 const tolerance = 1e-3;
 /** A folder of text, for recipes that read any. The build puts it there. */
 const manual = join(root, 'packages/shared/docs');
 
-/** How long the next of several programs may take: half of what is left, so that one that hangs leaves time for the others. */
+/**
+ * How long the next of several programs may take: half of what is left, so that one that hangs
+ * leaves time for the others.
+ */
 export function sharing(timeoutMs: number): () => number {
   const endMs = performance.now() + timeoutMs;
   return () => Math.max(0, endMs - performance.now()) / 2;
 }
 
-/** Checks a backend's gradients: their bits repeat, and their values agree with another backend's. */
+/**
+ * Checks a backend's gradients: their bits repeat, and their values agree with another backend's.
+ */
 export const checkGradients: Check = async ({ backend, reference, recipes, sizes }, timeoutMs) => {
   const nextMs = sharing(timeoutMs);
   const [own, other] = [await temporaryDirectory(), await temporaryDirectory()];
   const program = fileURLToPath(new URL('gradients.ts', import.meta.url));
   const compute = async (name: string, directory: string): Promise<string | undefined> => {
-    const args = [...process.execArgv, program, name, directory, String(sizes.batchSize), ...recipes];
+    const args = [
+      ...process.execArgv,
+      program,
+      name,
+      directory,
+      String(sizes.batchSize),
+      ...recipes,
+    ];
     return run(process.execPath, args, { timeoutMs: nextMs() }).then(() => undefined, reasonOf);
   };
-  const missing = { [backend]: await compute(backend, own.path), [reference]: await compute(reference, other.path) };
+  const missing = {
+    [backend]: await compute(backend, own.path),
+    [reference]: await compute(reference, other.path),
+  };
   const read = async (name: string, directory: string, file: string): Promise<Buffer> =>
     readFile(join(directory, `${file}.first`)).catch(async () => {
-      const sentence = await readFile(join(directory, `${file}.error`), 'utf8').catch(() => missing[name]);
+      const sentence = await readFile(join(directory, `${file}.error`), 'utf8').catch(
+        () => missing[name],
+      );
       throw new Error(`${name} computed no gradients: ${sentence}`);
     });
   const compare = async (recipe: string): Promise<Found> => {
     const subject = `gradients of ${recipe}`;
     try {
-      const [first, wanted] = [await read(backend, own.path, recipe), await read(reference, other.path, recipe)];
+      const [first, wanted] = [
+        await read(backend, own.path, recipe),
+        await read(reference, other.path, recipe),
+      ];
       const repeats = first.equals(await readFile(join(own.path, `${recipe}.second`)));
       const distance = relativeDistance(floatsOf(first), floatsOf(wanted));
       const bits = repeats ? 'Bits repeat' : 'Bits do NOT repeat';
@@ -81,7 +102,10 @@ export const checkGradients: Check = async ({ backend, reference, recipes, sizes
   return results;
 };
 
-/** Checks that any number of workers gives the same weights, in a star and as replicas. They have a GPU each, or share those that there are. */
+/**
+ * Checks that any number of workers gives the same weights, in a star and as replicas. They have a
+ * GPU each, or share those that there are.
+ */
 export const checkWorkers: Check = async ({ backend, recipes, sizes }, timeoutMs) => {
   // A recipe with convolutions, if there is a choice.
   const recipe = recipes.find((name) => name === 'dcgan') ?? recipes[0]!;
@@ -94,7 +118,14 @@ export const checkWorkers: Check = async ({ backend, recipes, sizes }, timeoutMs
   ] as const) {
     const runs: Trained[] = [];
     for (const workers of workerCounts) {
-      const flags = flagsOf({ recipe, workers, topology, shards: 4, 'batch-size': 4 * sizes.batchSize, steps: sizes.steps });
+      const flags = flagsOf({
+        recipe,
+        workers,
+        topology,
+        shards: 4,
+        'batch-size': 4 * sizes.batchSize,
+        steps: sizes.steps,
+      });
       runs.push(await trainSharing(workers, backend, flags, nextMs()));
     }
     first ??= runs[0]!.weightsSha256;
@@ -112,14 +143,29 @@ export const checkWorkers: Check = async ({ backend, recipes, sizes }, timeoutMs
   return results;
 };
 
-/** Trains with workers that share GPUs. They are started here, since `--spawn` gives no GPU to two workers. */
-async function trainSharing(workers: number, backend: string, flags: readonly string[], timeoutMs: number): Promise<Trained> {
+/**
+ * Trains with workers that share GPUs. They are started here, since `--spawn` gives no GPU to two
+ * workers.
+ */
+async function trainSharing(
+  workers: number,
+  backend: string,
+  flags: readonly string[],
+  timeoutMs: number,
+): Promise<Trained> {
   const directory = await temporaryDirectory();
   const endpoint = `ipc://${join(directory.path, 'coordinator')}`;
   const gpus = backend === 'cuda' ? (await visibleGpus(process.env)).length : 0;
   const programs = Array.from({ length: workers }, (_, index) => {
     const device = gpus === 0 ? [] : ['--gpu', String(index % gpus)];
-    return start(process.execPath, [bins.worker, '--backend', backend, ...device, '--connect', endpoint]);
+    return start(process.execPath, [
+      bins.worker,
+      '--backend',
+      backend,
+      ...device,
+      '--connect',
+      endpoint,
+    ]);
   });
   // A worker that cannot begin is the reason why the coordinator waits in vain.
   const broken = Promise.race(
@@ -142,7 +188,13 @@ export const checkRecipes: Check = async ({ backend, recipes, sizes }, timeoutMs
   const results: Found[] = [];
   for (const recipe of recipes) {
     const data = textGenerator(builtInRecipe(recipe)) === undefined ? {} : { data: manual };
-    const flags = flagsOf({ recipe, workers: 1, 'batch-size': sizes.batchSize, steps: sizes.steps, ...data });
+    const flags = flagsOf({
+      recipe,
+      workers: 1,
+      'batch-size': sizes.batchSize,
+      steps: sizes.steps,
+      ...data,
+    });
     const subject = `training ${recipe}`;
     const trained = train(['--spawn', '--backend', backend, ...flags], nextMs());
     results.push(
@@ -159,7 +211,10 @@ function floatsOf(bytes: Buffer): Float32Array {
   return new Float32Array(new Uint8Array(bytes).buffer);
 }
 
-/** The reason why a program failed, from its last lines; those before them are the program's ordinary ones. */
+/**
+ * The reason why a program failed, from its last lines; those before them are the program's
+ * ordinary ones.
+ */
 export function reasonOf(error: unknown): string {
   const lines = (error as Error).message.trim().split('\n');
   return lines.length <= 4 ? lines.join('\n') : [lines[1], ...lines.slice(-3)].join('\n');

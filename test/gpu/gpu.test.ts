@@ -1,4 +1,7 @@
-/** `npm run test:gpu` itself, on its shortest work: on the CPU, beside a backend that cannot work; in the long form on WebGPU. */
+/**
+ * `npm run test:gpu` itself, on its shortest work: on the CPU, beside a backend that cannot work;
+ * in the long form on WebGPU.
+ */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +17,11 @@ import { writeArchive } from './archive.ts';
 
 const program = fileURLToPath(new URL('main.ts', import.meta.url));
 
-async function testGpu(t: TestContext, args: readonly string[], environment = {}): Promise<{ code: number; report: string }> {
+async function testGpu(
+  t: TestContext,
+  args: readonly string[],
+  environment = {},
+): Promise<{ code: number; report: string }> {
   const file = join(await temporaryDirectory(t), 'report.md');
   const all = [
     '--conditions=source',
@@ -31,36 +38,70 @@ async function testGpu(t: TestContext, args: readonly string[], environment = {}
     file,
     ...args,
   ];
-  const child = spawn(process.execPath, all, { stdio: ['ignore', 'ignore', 'inherit'], env: { ...process.env, ...environment } });
+  const child = spawn(process.execPath, all, {
+    stdio: ['ignore', 'ignore', 'inherit'],
+    env: { ...process.env, ...environment },
+  });
   const [code] = (await once(child, 'close')) as [number];
   return { code, report: await readFile(file, 'utf8') };
 }
 
 test('a report begins with what doctor found, and a backend that fails does not stop the others', async (t) => {
-  const none = { CUDA_VISIBLE_DEVICES: '-1', VK_DRIVER_FILES: '/none.json', VK_ICD_FILENAMES: '/none.json' };
-  const { code, report } = await testGpu(t, ['--backends', 'cuda,wasm', '--checks', 'gradients,recipes'], none);
+  const none = {
+    CUDA_VISIBLE_DEVICES: '-1',
+    VK_DRIVER_FILES: '/none.json',
+    VK_ICD_FILENAMES: '/none.json',
+  };
+  const { code, report } = await testGpu(
+    t,
+    ['--backends', 'cuda,wasm', '--checks', 'gradients,recipes'],
+    none,
+  );
   assert.equal(code, 1, report);
   assert.match(report, /^```text\nfine +versions +Lockstep /);
-  assert.match(report, /^\| cuda \| gradients of gan \| FAILS \| cuda computed no gradients: .+ \|$/m);
-  assert.match(report, /^\| wasm \| gradients of gan \| holds \| Bits repeat; \S+ from \w+ \(0\.001 is allowed\)\. \|$/m);
+  assert.match(
+    report,
+    /^\| cuda \| gradients of gan \| FAILS \| cuda computed no gradients: .+ \|$/m,
+  );
+  assert.match(
+    report,
+    /^\| wasm \| gradients of gan \| holds \| Bits repeat; \S+ from \w+ \(0\.001 is allowed\)\. \|$/m,
+  );
   assert.match(report, /^\| wasm \| gradients of dcgan \| holds \| /m);
   assert.match(report, /^\| cuda \| training gan \| FAILS \| .+ \|$/m);
   assert.match(report, /^\| wasm \| training gan \| holds \| Trained 2 steps\. \|$/m);
 });
 
-test('an archive trains where there is neither this checkout nor npm', { skip: longOnly }, async (t) => {
-  const directory = await temporaryDirectory(t);
-  const archive = join(directory, 'gpu.tar.gz');
-  await writeArchive(archive, ['webgpu']);
-  await promisify(execFile)('tar', ['-xzf', archive, '-C', directory]);
-  const args = ['--quick', '--minutes', '100', '--backends', 'wasm', '--recipes', 'gan,gpt', '--checks', 'gradients,recipes'];
-  // A shell, and none of this process's variables.
-  const environment = { PATH: '/usr/bin:/bin', HOME: directory, TMPDIR: directory };
-  const { stdout } = await promisify(execFile)(join(directory, 'lockstep-gpu/test-gpu'), args, { cwd: '/', env: environment });
-  assert.match(stdout, /^holds +wasm, gradients of gpt: /m);
-  // `gpt` reads text, which lies in the archive.
-  assert.match(stdout, /^holds +wasm, training gpt: /m);
-});
+test(
+  'an archive trains where there is neither this checkout nor npm',
+  { skip: longOnly },
+  async (t) => {
+    const directory = await temporaryDirectory(t);
+    const archive = join(directory, 'gpu.tar.gz');
+    await writeArchive(archive, ['webgpu']);
+    await promisify(execFile)('tar', ['-xzf', archive, '-C', directory]);
+    const args = [
+      '--quick',
+      '--minutes',
+      '100',
+      '--backends',
+      'wasm',
+      '--recipes',
+      'gan,gpt',
+      '--checks',
+      'gradients,recipes',
+    ];
+    // A shell, and none of this process's variables.
+    const environment = { PATH: '/usr/bin:/bin', HOME: directory, TMPDIR: directory };
+    const { stdout } = await promisify(execFile)(join(directory, 'lockstep-gpu/test-gpu'), args, {
+      cwd: '/',
+      env: environment,
+    });
+    assert.match(stdout, /^holds +wasm, gradients of gpt: /m);
+    // `gpt` reads text, which lies in the archive.
+    assert.match(stdout, /^holds +wasm, training gpt: /m);
+  },
+);
 
 test('gradients on WebGPU repeat and agree with the CPU', { skip: longOnly }, async (t) => {
   if ((await webgpu(t)) === undefined) return;

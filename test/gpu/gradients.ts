@@ -1,7 +1,9 @@
 /**
- * A process of its own that computes the gradients of recipes on one backend, twice, and writes them to files.
+ * A process of its own that computes the gradients of recipes on one backend, twice, and writes
+ * them to files.
  *
- * Arguments: BACKEND DIRECTORY BATCH-SIZE RECIPE... For each recipe it writes RECIPE.first and RECIPE.second, or RECIPE.error with a sentence.
+ * Arguments: BACKEND DIRECTORY BATCH-SIZE RECIPE... For each recipe it writes RECIPE.first and
+ * RECIPE.second, or RECIPE.error with a sentence.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -23,12 +25,21 @@ import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { fixedSamples } from '../../packages/worker/src/compute/fixed-rows.ts';
 import { busyWeights, seed } from '../numerics/setup.ts';
 
-const [name, directory, batchText, ...recipes] = process.argv.slice(2) as [BackendName, string, string, ...string[]];
+const [name, directory, batchText, ...recipes] = process.argv.slice(2) as [
+  BackendName,
+  string,
+  string,
+  ...string[],
+];
 const batchSize = Number(batchText);
 
 /** Gradients of all phases of a recipe, one after the other, computed as often as asked. */
 async function gradientsOf(recipe: Recipe, backend: Backend, times: number): Promise<Buffer[]> {
-  const compute = await createCompute({ backend, recipe, run: { seed, batchSize, shardCount: 1, arithmetic: newestArithmetic } });
+  const compute = await createCompute({
+    backend,
+    recipe,
+    run: { seed, batchSize, shardCount: 1, arithmetic: newestArithmetic },
+  });
   for (const [index, [network, manifest]] of Object.entries(compute.manifests).entries()) {
     const state = manifest.state && initialFlat(manifest.state, seed, streams.initialState);
     compute.setWeights(network, 0, busyWeights(manifest, index), state);

@@ -1,13 +1,18 @@
 /**
- * `npm run test:gpu`: whether Lockstep keeps its promises on this machine's GPUs, in at most 20 minutes and one report.
+ * `npm run test:gpu`: whether Lockstep keeps its promises on this machine's GPUs, in at most 20
+ * minutes and one report.
  *
- * Responsible for: what is tried in which order, the time for it, and the exit code: 0 if all of it held. Not responsible for: the checks.
+ * Responsible for: what is tried in which order, the time for it, and the exit code: 0 if all of it
+ * held. Not responsible for: the checks.
  */
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
 import { backendNames, LockstepError, runProgram } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models';
-import { describeFinding, type Finding } from '../../packages/coordinator/src/commands/doctor/finding.ts';
+import {
+  describeFinding,
+  type Finding,
+} from '../../packages/coordinator/src/commands/doctor/finding.ts';
 import { bins } from '../bench/coordinator.ts';
 import { describeMachine, machineLine } from '../bench/machine.ts';
 import { run } from '../bench/processes.ts';
@@ -23,15 +28,20 @@ const usable = 0.9;
 const doctorShare = 0.3;
 const pyTorchShare = 0.15;
 /**
- * The checks in their order: promises first, since what comes last is what a slow machine has no time for. `share`: of the time, at most.
+ * The checks in their order: promises first, since what comes last is what a slow machine has no
+ * time for. `share`: of the time, at most.
  */
-const checks: readonly { readonly name: string; readonly check: Check; readonly share: number }[] = [
-  { name: 'gradients', check: checkGradients, share: 0.3 },
-  { name: 'workers', check: checkWorkers, share: 0.15 },
-  { name: 'recipes', check: checkRecipes, share: 0.2 },
-  { name: 'speed', check: measureSpeed, share: 0.5 },
-];
-const allSizes = { full: { batchSize: 32, steps: 5, measuredSteps: 110 }, quick: { batchSize: 2, steps: 2, measuredSteps: 12 } };
+const checks: readonly { readonly name: string; readonly check: Check; readonly share: number }[] =
+  [
+    { name: 'gradients', check: checkGradients, share: 0.3 },
+    { name: 'workers', check: checkWorkers, share: 0.15 },
+    { name: 'recipes', check: checkRecipes, share: 0.2 },
+    { name: 'speed', check: measureSpeed, share: 0.5 },
+  ];
+const allSizes = {
+  full: { batchSize: 32, steps: 5, measuredSteps: 110 },
+  quick: { batchSize: 2, steps: 2, measuredSteps: 12 },
+};
 
 const help = `npm run test:gpu -- [options]
 
@@ -68,7 +78,10 @@ function parse(args: string[]) {
     return {
       ...values,
       totalMs,
-      backends: values.backends === undefined ? undefined : namesIn('--backends', values.backends, backendNames),
+      backends:
+        values.backends === undefined
+          ? undefined
+          : namesIn('--backends', values.backends, backendNames),
       recipes: namesIn('--recipes', values.recipes, recipeNames),
       checks: namesIn(
         '--checks',
@@ -77,7 +90,9 @@ function parse(args: string[]) {
       ),
     };
   } catch (error) {
-    throw error instanceof LockstepError ? error : new LockstepError('usage', (error as Error).message);
+    throw error instanceof LockstepError
+      ? error
+      : new LockstepError('usage', (error as Error).message);
   }
 }
 
@@ -85,20 +100,33 @@ function namesIn(flag: string, text: string, known: readonly string[]): string[]
   const names = text.split(',');
   const unknown = names.find((name) => !known.includes(name));
   if (unknown === undefined) return names;
-  throw new LockstepError('usage', `${flag} takes ${known.join(', ')}, or several with commas, not '${unknown}'.`);
+  throw new LockstepError(
+    'usage',
+    `${flag} takes ${known.join(', ')}, or several with commas, not '${unknown}'.`,
+  );
 }
 
 /**
- * Runs `coordinator doctor`: its findings, and the backends that work. If it fails, both that run on GPUs are tried, and say for themselves
- * what is wrong.
+ * Runs `coordinator doctor`: its findings, and the backends that work. If it fails, both that run
+ * on GPUs are tried, and say for themselves what is wrong.
  */
-async function askDoctor(timeoutMs: number): Promise<{ lines: string; working: readonly string[] }> {
+async function askDoctor(
+  timeoutMs: number,
+): Promise<{ lines: string; working: readonly string[] }> {
   try {
-    const answer = await run(process.execPath, [bins.coordinator, 'doctor', '--json'], { timeoutMs });
-    const { findings, backends } = JSON.parse(answer) as { findings: Finding[]; backends: string[] };
+    const answer = await run(process.execPath, [bins.coordinator, 'doctor', '--json'], {
+      timeoutMs,
+    });
+    const { findings, backends } = JSON.parse(answer) as {
+      findings: Finding[];
+      backends: string[];
+    };
     return { lines: findings.map(describeFinding).join('\n'), working: backends };
   } catch (error) {
-    return { lines: `coordinator doctor failed: ${reasonOf(error)}`, working: ['cuda', 'webgpu', 'wasm'] };
+    return {
+      lines: `coordinator doctor failed: ${reasonOf(error)}`,
+      working: ['cuda', 'webgpu', 'wasm'],
+    };
   }
 }
 
@@ -120,32 +148,67 @@ async function main(): Promise<number> {
   const results: Result[] = [];
   const tell = async (found: readonly Result[]): Promise<void> => {
     results.push(...found);
-    for (const each of found) process.stdout.write(`${each.state.padEnd(9)} ${each.backend}, ${each.subject}: ${each.found}\n`);
+    for (const each of found)
+      process.stdout.write(
+        `${each.state.padEnd(9)} ${each.backend}, ${each.subject}: ${each.found}\n`,
+      );
     const seconds = Math.round((performance.now() - startMs) / 1000);
     // After each check, so that a machine that hangs leaves what was found until then.
-    await writeFile(options.report, markdownOf({ machine, command: ['npm run test:gpu --', ...args].join(' '), doctor, results, seconds }));
+    await writeFile(
+      options.report,
+      markdownOf({
+        machine,
+        command: ['npm run test:gpu --', ...args].join(' '),
+        doctor,
+        results,
+        seconds,
+      }),
+    );
   };
   const backends = options.backends ?? ['cuda', 'webgpu'].filter((name) => working.includes(name));
   if (backends.length === 0)
-    await tell([{ backend: '-', subject: 'GPUs', state: 'FAILS', found: 'No backend for GPUs works here: the lines above say why.' }]);
+    await tell([
+      {
+        backend: '-',
+        subject: 'GPUs',
+        state: 'FAILS',
+        found: 'No backend for GPUs works here: the lines above say why.',
+      },
+    ]);
   const sizes = options.quick ? allSizes.quick : allSizes.full;
-  const timeFor = (share: number): number => Math.min(share * options.totalMs, startMs + usable * options.totalMs - performance.now());
-  for (const { name, check, share } of checks.filter((each) => options.checks.includes(each.name))) {
+  const timeFor = (share: number): number =>
+    Math.min(share * options.totalMs, startMs + usable * options.totalMs - performance.now());
+  for (const { name, check, share } of checks.filter((each) =>
+    options.checks.includes(each.name),
+  )) {
     for (const backend of backends) {
       const timeoutMs = timeFor(share);
-      const reference = working.includes('tensorflow') && backend !== 'tensorflow' ? 'tensorflow' : 'wasm';
+      const reference =
+        working.includes('tensorflow') && backend !== 'tensorflow' ? 'tensorflow' : 'wasm';
       const subject = { backend, reference, recipes: options.recipes, sizes };
-      const found = timeoutMs < 1000 ? Promise.reject(new Error('There was no time left for it.')) : check(subject, timeoutMs);
+      const found =
+        timeoutMs < 1000
+          ? Promise.reject(new Error('There was no time left for it.'))
+          : check(subject, timeoutMs);
       await tell(
         await found.then(
           (all) => all.map((each) => ({ backend, ...each })),
-          (error: unknown): Result[] => [{ backend, subject: name, state: 'FAILS', found: reasonOf(error) }],
+          (error: unknown): Result[] => [
+            { backend, subject: name, state: 'FAILS', found: reasonOf(error) },
+          ],
         ),
       );
     }
   }
   if (options.checks.includes('speed'))
-    await tell(await measurePyTorch(options.python, options.recipes, sizes, Math.max(0, timeFor(pyTorchShare))));
+    await tell(
+      await measurePyTorch(
+        options.python,
+        options.recipes,
+        sizes,
+        Math.max(0, timeFor(pyTorchShare)),
+      ),
+    );
   process.stdout.write(`\nThe report is in ${options.report}.\n`);
   return results.some(({ state }) => state === 'FAILS') ? 1 : 0;
 }

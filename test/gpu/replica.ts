@@ -9,7 +9,13 @@ export async function replicaOf(compute: Compute, recipe: Recipe): Promise<Repli
     const manifest = compute.manifests[name]!;
     const weights = initialFlat(manifest, 1, 0);
     const { slots } = atOnce(createOptimizer(optimizer, weights)).state();
-    return { name, optimizer, weights, slots, state: manifest.state && initialFlat(manifest.state, 1, streams.initialState) };
+    return {
+      name,
+      optimizer,
+      weights,
+      slots,
+      state: manifest.state && initialFlat(manifest.state, 1, streams.initialState),
+    };
   });
   assert.deepEqual(await compute.checkReplica!(assert.fail), { hasDeviceReplica: true });
   return (await compute.createReplica!(networks, { isNormInBlocks: true, warn: assert.fail }))!;

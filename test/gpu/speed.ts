@@ -1,6 +1,6 @@
 /**
- * How fast `npm run test:gpu` finds this machine: images per second of Lockstep, on one GPU and on all of them, as replicas and in a star, and of PyTorch with the same
- * networks and batches.
+ * How fast `npm run test:gpu` finds this machine: images per second of Lockstep, on one GPU and on
+ * all of them, as replicas and in a star, and of PyTorch with the same networks and batches.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,7 +16,9 @@ import { shapes, writeEmptyLlama, writeLongChats } from './stand-in/language-mod
 
 const memoryEveryMs = 500;
 const usualPrecision = 'tf32';
-/** Number of first steps that do not count: Lockstep leaves out ten, and so does PyTorch's script. */
+/**
+ * Number of first steps that do not count: Lockstep leaves out ten, and so does PyTorch's script.
+ */
 const burnIn = 10;
 const large = largeRecipe(100e6);
 
@@ -27,15 +29,22 @@ interface Network {
   readonly workers: number;
 }
 
-/** Networks to measure; the large one, and one with convolutions, are measured on all GPUs too, if there are several. */
+/**
+ * Networks to measure; the large one, and one with convolutions, are measured on all GPUs too, if
+ * there are several.
+ */
 function networksOn(gpus: number, recipes: readonly string[]): readonly Network[] {
   const small = (['conv-gan', 'gan', 'dcgan'] as const).filter((name) => recipes.includes(name));
   const title = `${(large.parameters / 1e6).toFixed(0)} million parameters`;
   return [
     ...small.map((name) => ({ name, title: name, workers: 1 })),
     { name: 'large', title, workers: 1 },
-    ...(gpus > 1 ? [{ name: 'large' as const, title: `${title} on ${gpus} GPUs`, workers: gpus }] : []),
-    ...(gpus > 1 && small.includes('dcgan') ? [{ name: 'dcgan' as const, title: `dcgan on ${gpus} GPUs`, workers: gpus }] : []),
+    ...(gpus > 1
+      ? [{ name: 'large' as const, title: `${title} on ${gpus} GPUs`, workers: gpus }]
+      : []),
+    ...(gpus > 1 && small.includes('dcgan')
+      ? [{ name: 'dcgan' as const, title: `dcgan on ${gpus} GPUs`, workers: gpus }]
+      : []),
   ];
 }
 
@@ -53,9 +62,18 @@ interface Training {
 
 /** LoRA on four blocks of a Llama 1B: with the defaults, with XLA, and on a base in 4 bits. */
 async function languageModels(directory: string, sizes: Sizes): Promise<Training[]> {
-  const model = await writeEmptyLlama(join(directory, 'model'), { ...shapes['1b'], num_hidden_layers: 4 });
+  const model = await writeEmptyLlama(join(directory, 'model'), {
+    ...shapes['1b'],
+    num_hidden_layers: 4,
+  });
   const data = await writeLongChats(join(directory, 'chats.jsonl'), 600);
-  const common = { 'init-from': model, data, workers: 1, steps: Math.min(30, sizes.measuredSteps), 'evaluate-every': 0 };
+  const common = {
+    'init-from': model,
+    data,
+    workers: 1,
+    steps: Math.min(30, sizes.measuredSteps),
+    'evaluate-every': 0,
+  };
   return [{}, { execution: 'xla' }, { set: 'bits=4' }].map((flags) => ({
     title: ['four blocks of a Llama 1B', ...flagsOf(flags)].join(' '),
     flags: { ...common, ...flags },
@@ -70,11 +88,17 @@ export const measureSpeed: Check = async ({ backend, recipes, sizes }, timeoutMs
   await writeFile(file, large.text);
   const gpus = backend === 'cuda' ? await visibleGpus(process.env).catch(() => []) : [];
   const networks = networksOn(gpus.length, recipes);
-  const choices = backendTable[backend as BackendName].hasBfloat16 ? precisions.filter((each) => each !== usualPrecision) : [];
+  const choices = backendTable[backend as BackendName].hasBfloat16
+    ? precisions.filter((each) => each !== usualPrecision)
+    : [];
   const inOthers = choices.flatMap((precision) =>
     networks
       .filter(({ name, workers }) => name === 'large' && workers === 1)
-      .map((each) => ({ ...each, title: `${each.title}, --precision ${precision}`, flags: { precision } })),
+      .map((each) => ({
+        ...each,
+        title: `${each.title}, --precision ${precision}`,
+        flags: { precision },
+      })),
   );
   const nextMs = sharing(timeoutMs);
   const results: Found[] = [];
@@ -82,17 +106,29 @@ export const measureSpeed: Check = async ({ backend, recipes, sizes }, timeoutMs
     { ...each, title: `${each.title}, replicas`, flags: { topology: 'mesh' } },
     { ...each, title: `${each.title}, star`, flags: { topology: 'star' } },
   ]);
-  const withXla = backendTable[backend as BackendName].hasXla ? networks.filter(({ workers }) => workers === 1) : [];
-  const inXla = withXla.map((each) => ({ ...each, title: `${each.title}, --execution xla`, flags: { execution: 'xla' } }));
-  const trainings = [...inBothWays, ...inOthers, ...inXla].map(({ name, title, workers, flags }): Training => {
-    // Each computes its batch in one piece, as PyTorch does.
-    const batch = { shards: workers, 'batch-size': workers * batchOf(sizes), steps: sizes.measuredSteps };
-    return {
-      title,
-      flags: { recipe: name === 'large' ? file : name, workers, ...batch, ...flags },
-      describe: (rate) => rateOf(rate, sizes),
-    };
-  });
+  const withXla = backendTable[backend as BackendName].hasXla
+    ? networks.filter(({ workers }) => workers === 1)
+    : [];
+  const inXla = withXla.map((each) => ({
+    ...each,
+    title: `${each.title}, --execution xla`,
+    flags: { execution: 'xla' },
+  }));
+  const trainings = [...inBothWays, ...inOthers, ...inXla].map(
+    ({ name, title, workers, flags }): Training => {
+      // Each computes its batch in one piece, as PyTorch does.
+      const batch = {
+        shards: workers,
+        'batch-size': workers * batchOf(sizes),
+        steps: sizes.measuredSteps,
+      };
+      return {
+        title,
+        flags: { recipe: name === 'large' ? file : name, workers, ...batch, ...flags },
+        describe: (rate) => rateOf(rate, sizes),
+      };
+    },
+  );
   if (gpus.length > 0) trainings.push(...(await languageModels(directory.path, sizes)));
   for (const { title, flags, describe } of trainings) {
     const memory = watchMemory();
@@ -102,19 +138,29 @@ export const measureSpeed: Check = async ({ backend, recipes, sizes }, timeoutMs
     );
     const used = await memory.stop();
     const failed = rate instanceof Error;
-    results.push({ subject: `speed of ${title}`, state: failed ? 'FAILS' : 'measured', found: failed ? rate.message : `${rate} ${used}` });
+    results.push({
+      subject: `speed of ${title}`,
+      state: failed ? 'FAILS' : 'measured',
+      found: failed ? rate.message : `${rate} ${used}`,
+    });
   }
   await directory.remove();
   return results;
 };
 
 /**
- * Measures PyTorch's images per second, with NCCL if it finds GPUs, otherwise with Gloo on the CPU. One row says why there are none, if
- * `python` has no PyTorch.
+ * Measures PyTorch's images per second, with NCCL if it finds GPUs, otherwise with Gloo on the CPU.
+ * One row says why there are none, if `python` has no PyTorch.
  */
-export async function measurePyTorch(python: string, recipes: readonly string[], sizes: Sizes, timeoutMs: number): Promise<Result[]> {
+export async function measurePyTorch(
+  python: string,
+  recipes: readonly string[],
+  sizes: Sizes,
+  timeoutMs: number,
+): Promise<Result[]> {
   const found = await findPyTorch(python);
-  if (typeof found === 'string') return [{ backend: 'PyTorch', subject: 'speed', state: 'absent', found }];
+  if (typeof found === 'string')
+    return [{ backend: 'PyTorch', subject: 'speed', state: 'absent', found }];
   const { version, gpus } = found;
   const nextMs = sharing(timeoutMs);
   const results: Result[] = [];
@@ -124,19 +170,37 @@ export async function measurePyTorch(python: string, recipes: readonly string[],
       device: gpus > 0 ? 'cuda' : 'cpu',
       ...(recipe === 'large' ? { width: large.width } : {}),
     };
-    const run = { python, recipe, workers, batchPerWorker: batchOf(sizes), steps, compile: false, timeoutMs: nextMs(), ...shape };
+    const run = {
+      python,
+      recipe,
+      workers,
+      batchPerWorker: batchOf(sizes),
+      steps,
+      compile: false,
+      timeoutMs: nextMs(),
+      ...shape,
+    };
     const [state, text] = await trainWithDdp(run).then(
       (rate) => ['measured', rateOf(rate, sizes)] as const,
       (error: unknown) => ['FAILS', reasonOf(error)] as const,
     );
-    results.push({ backend: `PyTorch ${version}, ${gpus > 0 ? 'NCCL' : 'Gloo'}`, subject: `speed of ${title}`, state, found: text });
+    results.push({
+      backend: `PyTorch ${version}, ${gpus > 0 ? 'NCCL' : 'Gloo'}`,
+      subject: `speed of ${title}`,
+      state,
+      found: text,
+    });
   }
   return results;
 }
 
-/** Watches how much memory of all GPUs is in use, by whatever else uses them too, and tells the most. */
+/**
+ * Watches how much memory of all GPUs is in use, by whatever else uses them too, and tells the
+ * most.
+ */
 function watchMemory(): { stop(): Promise<string> } {
-  const used = (readings: readonly GpuReading[]): number => readings.reduce((sum, each) => sum + (each.memoryUsedBytes ?? 0), 0);
+  const used = (readings: readonly GpuReading[]): number =>
+    readings.reduce((sum, each) => sum + (each.memoryUsedBytes ?? 0), 0);
   let most = 0;
   let reason: string | undefined;
   let reading = Promise.resolve();

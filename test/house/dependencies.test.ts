@@ -1,4 +1,7 @@
-/** What Lockstep depends on. The root is a package too, which holds the others (scripts/prepare.mjs). */
+/**
+ * What Lockstep depends on. The root is a package too, which holds the others
+ * (scripts/prepare.mjs).
+ */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,28 +10,49 @@ import { root, start, startRun, temporaryDirectory, tinyRecipe } from '../e2e/ha
 import { standIn, withoutCuda } from '../gpu/stand-in/stand-in.ts';
 
 type Manifest = Readonly<Record<string, Readonly<Record<string, unknown>> | string | undefined>>;
-const read = (folder: string): Manifest => JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8')) as Manifest;
+const read = (folder: string): Manifest =>
+  JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8')) as Manifest;
 
 test('the package of all needs what its parts need, and has their version', () => {
   const whole = read('.');
-  const parts = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'].map((name) => read(`packages/${name}`));
-  for (const kind of ['dependencies', 'optionalDependencies', 'peerDependencies', 'peerDependenciesMeta']) {
+  const parts = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'].map((name) =>
+    read(`packages/${name}`),
+  );
+  for (const kind of [
+    'dependencies',
+    'optionalDependencies',
+    'peerDependencies',
+    'peerDependenciesMeta',
+  ]) {
     const needed = parts.flatMap((part) => Object.entries(part[kind] ?? {}));
-    assert.deepEqual(whole[kind], Object.fromEntries(needed.filter(([name]) => !name.startsWith('@lockstep/'))), kind);
-    for (const [name, version] of needed) if (name.startsWith('@lockstep/')) assert.equal(version, whole['version'], name);
+    assert.deepEqual(
+      whole[kind],
+      Object.fromEntries(needed.filter(([name]) => !name.startsWith('@lockstep/'))),
+      kind,
+    );
+    for (const [name, version] of needed)
+      if (name.startsWith('@lockstep/')) assert.equal(version, whole['version'], name);
   }
   for (const part of parts) assert.equal(part['version'], whole['version']);
 });
 
 interface ScriptCoverage {
   readonly url: string;
-  readonly functions: readonly { readonly functionName: string; readonly ranges: readonly { readonly count: number }[] }[];
+  readonly functions: readonly {
+    readonly functionName: string;
+    readonly ranges: readonly { readonly count: number }[];
+  }[];
 }
 
-/** Reads what NODE_V8_COVERAGE wrote, and returns a function that counts the calls of a function in a package's files. */
+/**
+ * Reads what NODE_V8_COVERAGE wrote, and returns a function that counts the calls of a function in
+ * a package's files.
+ */
 function readCalls(directory: string): (place: string, name: string) => number {
   const scripts = readdirSync(directory).flatMap(
-    (file) => (JSON.parse(readFileSync(join(directory, file), 'utf8')) as { result: ScriptCoverage[] }).result,
+    (file) =>
+      (JSON.parse(readFileSync(join(directory, file), 'utf8')) as { result: ScriptCoverage[] })
+        .result,
   );
   return (place, name) =>
     scripts
@@ -54,17 +78,22 @@ test('an ordinary run calls the five packages that Lockstep was made for', async
   assert.equal((await worker.exited).code, 0);
   const calls = { coordinator: readCalls(ofCoordinator), worker: readCalls(ofWorker) };
   const check = (program: keyof typeof calls, place: string, name: string, least: number): void =>
-    assert.ok(calls[program](place, name) >= least, `the ${program} calls ${name} of ${place} ${calls[program](place, name)} times`);
+    assert.ok(
+      calls[program](place, name) >= least,
+      `the ${program} calls ${name} of ${place} ${calls[program](place, name)} times`,
+    );
 
   await t.test('yargs reads both command lines', () => {
-    for (const program of ['coordinator', 'worker'] as const) check(program, 'yargs/', 'unknownArguments', 1);
+    for (const program of ['coordinator', 'worker'] as const)
+      check(program, 'yargs/', 'unknownArguments', 1);
   });
   await t.test('zeromq connects the programs', () => {
     check('coordinator', 'zeromq/', 'Router', 1);
     check('worker', 'zeromq/', 'Dealer', 1);
   });
   await t.test('msgpackr decodes the messages of each step', () => {
-    for (const program of ['coordinator', 'worker'] as const) check(program, 'msgpackr/', 'unpack', steps);
+    for (const program of ['coordinator', 'worker'] as const)
+      check(program, 'msgpackr/', 'unpack', steps);
   });
   await t.test("prom-client's counters, gauges and histograms measure each step", () => {
     check('coordinator', 'prom-client/lib/counter.js', 'incWithoutExemplar', steps);

@@ -1,4 +1,7 @@
-/** That every documented command has work for all the workers that it starts or waits for, and for all of their GPUs. */
+/**
+ * That every documented command has work for all the workers that it starts or waits for, and for
+ * all of their GPUs.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +10,14 @@ import { builtInRecipe, recipeNames } from '@lockstep/models';
 import { usualShardCount } from '@lockstep/shared';
 import { root } from '../e2e/harness.ts';
 
-const places = ['README.md', 'docs', 'deploy', 'examples', 'packages/coordinator/README.md', 'package.json'];
+const places = [
+  'README.md',
+  'docs',
+  'deploy',
+  'examples',
+  'packages/coordinator/README.md',
+  'package.json',
+];
 const files = places.flatMap((place) =>
   place.includes('.')
     ? [place]
@@ -17,15 +27,25 @@ const files = places.flatMap((place) =>
 );
 
 function workersOf(command: string): number {
-  const [, nodes, tasks, gpus = 1] = /--nodes=(\d+) --ntasks-per-node=(\d+)(?: --gpus-per-node=(\d+))?/.exec(command) ?? [];
-  return nodes === undefined ? Number(/--workers[ ,'"]+(\d+)/.exec(command)?.[1] ?? 1) : Number(nodes) * Number(tasks) * Number(gpus);
+  const [, nodes, tasks, gpus = 1] =
+    /--nodes=(\d+) --ntasks-per-node=(\d+)(?: --gpus-per-node=(\d+))?/.exec(command) ?? [];
+  return nodes === undefined
+    ? Number(/--workers[ ,'"]+(\d+)/.exec(command)?.[1] ?? 1)
+    : Number(nodes) * Number(tasks) * Number(gpus);
 }
 
-/** Number of shards that a documented command trains with. A recipe of somebody's own is taken for the default one. */
+/**
+ * Number of shards that a documented command trains with. A recipe of somebody's own is taken for
+ * the default one.
+ */
 function shardsOf(command: string): number {
-  const given = (flag: string): string | undefined => new RegExp(`--${flag} ([\\w-]+)`).exec(command)?.[1];
+  const given = (flag: string): string | undefined =>
+    new RegExp(`--${flag} ([\\w-]+)`).exec(command)?.[1];
   const recipe = recipeNames.find((name) => name === given('recipe')) ?? 'gan';
-  return Number(given('shards') ?? usualShardCount(Number(given('batch-size') ?? builtInRecipe(recipe).batchSize)));
+  return Number(
+    given('shards') ??
+      usualShardCount(Number(given('batch-size') ?? builtInRecipe(recipe).batchSize)),
+  );
 }
 
 test('every documented command has work for all of its workers', () => {

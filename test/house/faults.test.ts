@@ -1,4 +1,7 @@
-/** test/faults/README.md says what the table of faults says, and every test that the table names exists. */
+/**
+ * test/faults/README.md says what the table of faults says, and every test that the table names
+ * exists.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +18,10 @@ test('the table has every fault once, each with a test or a reason', () => {
     Array.from({ length: 49 }, (_, index) => index + 1),
   );
   for (const { id, scenarios = {}, tests = [], untested } of faults)
-    assert.ok(Object.keys(scenarios).length + tests.length > 0 || untested !== undefined, `fault ${id} has no test`);
+    assert.ok(
+      Object.keys(scenarios).length + tests.length > 0 || untested !== undefined,
+      `fault ${id} has no test`,
+    );
 });
 
 test('every test that is named exists', () => {
@@ -32,5 +38,6 @@ test('test/faults/README.md is what the table says (npm run test:faults -- --wri
   const text = readFileSync(file, 'utf8');
   const outcomes = outcomesIn(text);
   assert.equal(text, documentFaults(faults, outcomes));
-  for (const { id } of faults) assert.match(outcomes.get(id)!, /^(survived|skipped: .+|not tested|not run)$/, `fault ${id}`);
+  for (const { id } of faults)
+    assert.match(outcomes.get(id)!, /^(survived|skipped: .+|not tested|not run)$/, `fault ${id}`);
 });

@@ -1,4 +1,7 @@
-/** Everything that a document refers to exists: the targets of links, and the project's paths in backticks. */
+/**
+ * Everything that a document refers to exists: the targets of links, and the project's paths in
+ * backticks.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -9,7 +12,10 @@ import { portablePath } from '@lockstep/shared';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 /** Paths of the project's Markdown files, tracked and new ones, as a clone would have them. */
-const listed = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z', '*.md'], { cwd: root, encoding: 'utf8' });
+const listed = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z', '*.md'], {
+  cwd: root,
+  encoding: 'utf8',
+});
 const documents = listed.split('\0').filter((path) => path !== '' && existsSync(join(root, path)));
 
 test('links of documents lead to files, and anchors to headings', () => {
@@ -31,11 +37,20 @@ test('paths of the project in backticks exist', () => {
 });
 
 test('files that comments of the sources name exist', () => {
-  const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z'], { cwd: root, encoding: 'utf8' }).split('\0');
-  const sources = files.filter((file) => /^(packages|test|scripts|deploy)\/.*\.m?ts$/.test(file) && existsSync(join(root, file)));
+  const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z'], {
+    cwd: root,
+    encoding: 'utf8',
+  }).split('\0');
+  const sources = files.filter(
+    (file) =>
+      /^(packages|test|scripts|deploy)\/.*\.m?ts$/.test(file) && existsSync(join(root, file)),
+  );
   const missing = sources.flatMap((source) =>
     filesIn(read(source))
-      .filter((name) => !files.some((file) => `/${file}`.endsWith(`/${name}`) && existsSync(join(root, file))))
+      .filter(
+        (name) =>
+          !files.some((file) => `/${file}`.endsWith(`/${name}`) && existsSync(join(root, file))),
+      )
       .map((name) => `${source}: ${name}`),
   );
   assert.deepEqual(missing, []);
@@ -55,16 +70,18 @@ test('nothing is left that was to be filled in', () => {
 });
 
 test('broken links, anchors and paths are found', () => {
-  assert.deepEqual(linksIn('[a](b.md) ![c](d.png) [`e`](https://x) [f](g.md#h "title")\n\n    [code](i)\n'), ['b.md', 'd.png', 'g.md#h']);
+  assert.deepEqual(
+    linksIn('[a](b.md) ![c](d.png) [`e`](https://x) [f](g.md#h "title")\n\n    [code](i)\n'),
+    ['b.md', 'd.png', 'g.md#h'],
+  );
   assert.equal(leadsSomewhere('docs/start/install.md', '../../README.md#speed'), true);
   for (const link of ['../../README.md#no-such-heading', 'no-such-file.md', '#no-such-heading']) {
     assert.equal(leadsSomewhere('docs/start/install.md', link), false, link);
   }
-  assert.deepEqual(pathsIn('`test/x.ts` `node scripts/y.mjs --flag` `src/z.ts` `packages/shared/assembly`'), [
-    'test/x.ts',
-    'scripts/y.mjs',
-    'packages/shared/assembly',
-  ]);
+  assert.deepEqual(
+    pathsIn('`test/x.ts` `node scripts/y.mjs --flag` `src/z.ts` `packages/shared/assembly`'),
+    ['test/x.ts', 'scripts/y.mjs', 'packages/shared/assembly'],
+  );
 });
 
 function read(document: string): string {
@@ -84,7 +101,8 @@ function linksIn(text: string): string[] {
 
 function leadsSomewhere(document: string, link: string): boolean {
   const [file = '', anchor] = link.split('#');
-  const target = file === '' ? document : portablePath(relative(root, join(root, dirname(document), file)));
+  const target =
+    file === '' ? document : portablePath(relative(root, join(root, dirname(document), file)));
   if (!existsSync(join(root, target))) return false;
   return anchor === undefined || anchorsOf(read(target)).includes(anchor);
 }
@@ -100,14 +118,25 @@ function anchorsOf(text: string): string[] {
   );
 }
 
-/** Names of files in backticks, in comments of code. What runs make, and what this project compiles, is not among them. */
+/**
+ * Names of files in backticks, in comments of code. What runs make, and what this project compiles,
+ * is not among them.
+ */
 function filesIn(code: string): string[] {
-  const comments = [...code.matchAll(/^\s*(?:\/\*\*|\*|\/\/)(.*)$/gm)].map((match) => match[1]!).join('\n');
-  return [...comments.matchAll(/`((?:[\w-]+\/)*[\w.-]+\.(?:ts|mjs|cc|md))`/g)].map((match) => match[1]!);
+  const comments = [...code.matchAll(/^\s*(?:\/\*\*|\*|\/\/)(.*)$/gm)]
+    .map((match) => match[1]!)
+    .join('\n');
+  return [...comments.matchAll(/`((?:[\w-]+\/)*[\w.-]+\.(?:ts|mjs|cc|md))`/g)].map(
+    (match) => match[1]!,
+  );
 }
 
 /** Paths in backticks that name a file or folder of the repository. */
 function pathsIn(text: string): string[] {
-  const spans = [...prose(text).matchAll(/`([^`\n]+)`/g)].flatMap((match) => match[1]!.split(/\s+/));
-  return spans.filter((word) => /^(packages|test|scripts|docs|examples|deploy)\/[\w./-]+$/.test(word));
+  const spans = [...prose(text).matchAll(/`([^`\n]+)`/g)].flatMap((match) =>
+    match[1]!.split(/\s+/),
+  );
+  return spans.filter((word) =>
+    /^(packages|test|scripts|docs|examples|deploy)\/[\w./-]+$/.test(word),
+  );
 }

@@ -1,5 +1,6 @@
 /**
- * docs/reference/metrics.md, made from both programs' tables: a test keeps the file equal to this text (`UPDATE_GOLDEN=1` rewrites it).
+ * docs/reference/metrics.md, made from both programs' tables: a test keeps the file equal to this
+ * text (`UPDATE_GOLDEN=1` rewrites it).
  *
  * Responsible for: the text.
  */
@@ -28,7 +29,13 @@ export const tables = { coordinator: coordinatorTable, worker: workerTable };
 /** Writes the whole of docs/reference/metrics.md. */
 export function documentMetrics(): string {
   const sectionOf = (title: string, table: object): string =>
-    [`## ${title}\n`, '| metric | labels | meaning |', '|---|---|---|', ...Object.values(table).map(rowOf), ''].join('\n');
+    [
+      `## ${title}\n`,
+      '| metric | labels | meaning |',
+      '|---|---|---|',
+      ...Object.values(table).map(rowOf),
+      '',
+    ].join('\n');
   return [
     introduction,
     sectionOf('Metrics of the coordinator', coordinatorTable),
@@ -39,7 +46,8 @@ export function documentMetrics(): string {
 
 function rowOf({ name, help, labels, buckets }: MetricDeclaration): string {
   const named = Object.entries(labels).map(
-    ([label, values]) => `\`${label}\`${typeof values === 'string' ? '' : ` (${values.join(', ')})`}`,
+    ([label, values]) =>
+      `\`${label}\`${typeof values === 'string' ? '' : ` (${values.join(', ')})`}`,
   );
   const range = buckets === undefined ? '' : ` Buckets from ${buckets[0]} to ${buckets.at(-1)}.`;
   return `| \`${name}\` | ${named.join(', ')} | ${help.replaceAll('|', '\\|')}${range} |`;

@@ -1,6 +1,8 @@
 /**
- * Nothing of what docs/reference/upgrading.md calls public is gone since the last release, as whose it lies in test/fixtures/public-surface.json. Types are
- * in `public-types.ts`, which `npm run check` compiles; what a run leaves on disk is compared where one is made (test/e2e/old-run.test.ts).
+ * Nothing of what docs/reference/upgrading.md calls public is gone since the last release, as whose
+ * it lies in test/fixtures/public-surface.json. Types are in `public-types.ts`, which
+ * `npm run check` compiles; what a run leaves on disk is compared where one is made
+ * (test/e2e/old-run.test.ts).
  *
  * With a release, what is new is added to the fixture. Nothing is ever taken out.
  */
@@ -15,7 +17,11 @@ import { errorTable, flagOf, type OptionSpec } from '@lockstep/shared';
 import { createLastScrape } from '../../packages/coordinator/src/reporting/http/last-scrape.ts';
 import { createRoutes } from '../../packages/coordinator/src/reporting/http/routes.ts';
 import { pageRoutes } from '../../packages/coordinator/src/reporting/live/page-routes.ts';
-import { optionNames, optionTable, sourceTable } from '../../packages/coordinator/src/options/option-table.ts';
+import {
+  optionNames,
+  optionTable,
+  sourceTable,
+} from '../../packages/coordinator/src/options/option-table.ts';
 import { optionTable as workerTable } from '../../packages/worker/src/options/option-table.ts';
 import { bins, root } from '../e2e/harness.ts';
 import { tables } from './metrics-document.ts';
@@ -28,7 +34,9 @@ interface Surface {
   readonly metrics: Readonly<Record<string, readonly string[]>>;
   readonly runDirectory: { readonly 'config.json': readonly string[] };
 }
-const released = JSON.parse(readFileSync(join(root, 'test/fixtures/public-surface.json'), 'utf8')) as Surface;
+const released = JSON.parse(
+  readFileSync(join(root, 'test/fixtures/public-surface.json'), 'utf8'),
+) as Surface;
 
 function has(place: string, present: Iterable<string>, wanted: readonly string[]): void {
   const names = new Set(present);
@@ -45,23 +53,42 @@ test('programs have their flags', async () => {
   const checks = Object.entries(released.flags).map(async ([line, flags]) => {
     const [program, ...command] = line.split(' ');
     const all = program === 'lockstep-native' ? [] : ['all'];
-    const { stdout } = await promisify(execFile)(process.execPath, [programs[program!]!, ...command, '--help', ...all]);
+    const { stdout } = await promisify(execFile)(process.execPath, [
+      programs[program!]!,
+      ...command,
+      '--help',
+      ...all,
+    ]);
     has(line, stdout.match(/--[a-z-]+/g)!, flags);
   });
   await Promise.all(checks);
   has('config.json', [...optionNames, 'about'], released.runDirectory['config.json']);
-  has('coordinator train', [...optionNames, 'resume', 'step', 'config'].map(flagOf), released.flags['coordinator train']!);
+  has(
+    'coordinator train',
+    [...optionNames, 'resume', 'step', 'config'].map(flagOf),
+    released.flags['coordinator train']!,
+  );
 });
 
 test('--help all lists every option, and --help a few', async () => {
   const tables = { coordinator: { ...sourceTable, ...optionTable }, worker: workerTable };
   for (const [program, table] of Object.entries(tables)) {
     const flagsIn = async (...words: readonly string[]): Promise<Set<string>> => {
-      const { stdout } = await promisify(execFile)(process.execPath, [bins[program as keyof typeof bins], '--help', ...words]);
+      const { stdout } = await promisify(execFile)(process.execPath, [
+        bins[program as keyof typeof bins],
+        '--help',
+        ...words,
+      ]);
       return new Set([...stdout.matchAll(/^ {2}(--[a-z-]+)/gm)].map((match) => match[1]!));
     };
-    const visible = Object.entries<OptionSpec>(table).flatMap(([name, { isHidden }]) => (isHidden === true ? [] : [flagOf(name)]));
-    assert.deepEqual([...(await flagsIn('all'))].toSorted(), [...visible, '--help', '--version'].toSorted(), program);
+    const visible = Object.entries<OptionSpec>(table).flatMap(([name, { isHidden }]) =>
+      isHidden === true ? [] : [flagOf(name)],
+    );
+    assert.deepEqual(
+      [...(await flagsIn('all'))].toSorted(),
+      [...visible, '--help', '--version'].toSorted(),
+      program,
+    );
     assert.ok((await flagsIn()).size <= 18, program);
   }
 });
@@ -71,22 +98,38 @@ test('exit codes mean what they meant', () => {
     assert.equal(errorTable[name as keyof typeof errorTable]?.exitCode, exitCode, name);
 });
 
-test('programs find what they import', () => has('@lockstep/coordinator', Object.keys(coordinator), released.exports));
+test('programs find what they import', () =>
+  has('@lockstep/coordinator', Object.keys(coordinator), released.exports));
 
 test('HTTP routes answer', () => {
   const nothing = (): never => assert.fail('nobody asks');
-  const registry = { metrics: nothing } as unknown as Parameters<typeof createRoutes>[0]['registry'];
-  const own = createRoutes({ runId: '', registry, lastScrape: createLastScrape(), status: nothing, targets: nothing, nowMs: () => 0 });
+  const registry = { metrics: nothing } as unknown as Parameters<
+    typeof createRoutes
+  >[0]['registry'];
+  const own = createRoutes({
+    runId: '',
+    registry,
+    lastScrape: createLastScrape(),
+    status: nothing,
+    targets: nothing,
+    nowMs: () => 0,
+  });
   has(
     'routes',
-    Object.keys({ ...own, ...pageRoutes([], { connect: nothing } as unknown as Parameters<typeof pageRoutes>[1]) }),
+    Object.keys({
+      ...own,
+      ...pageRoutes([], { connect: nothing } as unknown as Parameters<typeof pageRoutes>[1]),
+    }),
     released.routes,
   );
 });
 
 test('metrics have their names and labels', () => {
   const declared = new Map(
-    Object.values(tables).flatMap((table) => Object.values(table).map(({ name, labels }) => [name, Object.keys(labels)])),
+    Object.values(tables).flatMap((table) =>
+      Object.values(table).map(({ name, labels }) => [name, Object.keys(labels)]),
+    ),
   );
-  for (const [name, labels] of Object.entries(released.metrics)) has(name, declared.get(name) ?? assert.fail(`${name} is gone`), labels);
+  for (const [name, labels] of Object.entries(released.metrics))
+    has(name, declared.get(name) ?? assert.fail(`${name} is gone`), labels);
 });

@@ -1,6 +1,7 @@
 /**
- * What programs and recipes of the last release may say, for the compiler: each type that @lockstep/coordinator exports, and each field of a
- * recipe. Never run; if it no longer compiles, neither do they. Nothing is ever taken out.
+ * What programs and recipes of the last release may say, for the compiler: each type that @lockstep/coordinator
+ * exports, and each field of a recipe. Never run; if it no longer compiles, neither do they.
+ * Nothing is ever taken out.
  */
 import {
   type Apply,
@@ -44,7 +45,8 @@ const adam: OptimizerSpec = {
   schedule: { kind: 'cosine', steps: 10, to: 0.1, warmupSteps: 1 },
 };
 const sgd: OptimizerSpec = { kind: 'sgd', learningRate: 1e-3, momentum: 0.9, clipValue: 1 };
-const build = (tf: Tf): LayersModel => tf.sequential({ layers: [tf.layers.dense({ name: 'only', units: 4, inputShape: [2] })] });
+const build = (tf: Tf): LayersModel =>
+  tf.sequential({ layers: [tf.layers.dense({ name: 'only', units: 4, inputShape: [2] })] });
 const mean = (tf: Tf, of: Tensor): Scalar => tf.mean(of);
 const pictures = ({ networks, z }: GenerateContext<'drawer', 'z'>): Tensor => networks.drawer(z);
 
@@ -65,12 +67,22 @@ export const recipe: Recipe = defineRecipe({
       loss({ tf, networks, real, image: field, label: classes, z, step }) {
         const apply: Apply = networks.judge;
         const [first, second] = apply<[Tensor, Tensor4D]>(networks.drawer(z), real, field, classes);
-        return { loss: mean(tf, tf.add(first, second)), metrics: { weight: mean(tf, apply.weights['only/kernel']!), step } };
+        return {
+          loss: mean(tf, tf.add(first, second)),
+          metrics: { weight: mean(tf, apply.weights['only/kernel']!), step },
+        };
       },
     },
   ],
   optimizers: { drawer: adam, judge: sgd },
-  evaluations: [{ name: 'test', split: 'test', inputs: ['image', 'z'], metrics: ({ tf, z }) => ({ size: mean(tf, z) }) }],
+  evaluations: [
+    {
+      name: 'test',
+      split: 'test',
+      inputs: ['image', 'z'],
+      metrics: ({ tf, z }) => ({ size: mean(tf, z) }),
+    },
+  ],
   spectralNormalization: ['judge'],
   generate: (context) => pictures(context),
   describe: {
@@ -82,7 +94,9 @@ export const recipe: Recipe = defineRecipe({
   gridRows: 4,
 });
 
-export const phase = (context: PhaseContext<'drawer', 'z'>): PhaseResult => ({ loss: mean(context.tf, context.z) });
+export const phase = (context: PhaseContext<'drawer', 'z'>): PhaseResult => ({
+  loss: mean(context.tf, context.z),
+});
 export const phases: readonly Phase[] = recipe.phases;
 
 export async function program(options: TrainOptions): Promise<TrainingResult> {

@@ -1,6 +1,7 @@
 /**
- * The rooms of the packages (folders of `src`) lie on floors: each imports only from those below it. Type imports count, so that a room can be
- * read without knowing what uses it. The entries (`main`, `index`) are above them all.
+ * The rooms of the packages (folders of `src`) lie on floors: each imports only from those below
+ * it. Type imports count, so that a room can be read without knowing what uses it. The entries
+ * (`main`, `index`) are above them all.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -14,10 +15,32 @@ const packages = fileURLToPath(new URL('../../packages', import.meta.url));
 /** Rooms of each package, from the top floor down; ARCHITECTURE.md says what is in each. */
 const rooms: Readonly<Record<string, readonly string[]>> = {
   coordinator: ['commands', 'session', 'reporting', 'setup', 'storage', 'training', 'options'],
-  worker: ['drawing-page', 'team', 'wire', 'compute', 'mesh', 'networks', 'metrics', 'core', 'options'],
+  worker: [
+    'drawing-page',
+    'team',
+    'wire',
+    'compute',
+    'mesh',
+    'networks',
+    'metrics',
+    'core',
+    'options',
+  ],
   tensorflow: ['installer', 'onnx', 'backends', 'binding', 'store', 'wasm-kernels'],
   models: ['export', 'recipes', 'bases', 'hub', 'formats', 'families', 'layers'],
-  data: ['loading', 'archives', 'chats', 'text', 'media', 'images', 'layouts', 'tables', 'former', 'arrays', 'common'],
+  data: [
+    'loading',
+    'archives',
+    'chats',
+    'text',
+    'media',
+    'images',
+    'layouts',
+    'tables',
+    'former',
+    'arrays',
+    'common',
+  ],
   shared: ['protocol', 'text', 'optimizer', 'recipe', 'disk', 'numbers', 'machine', 'program'],
 };
 const programs = ['coordinator', 'worker'];
@@ -27,17 +50,24 @@ interface Import {
   readonly to: string;
 }
 
-/** Source files of a package, relative to its `src`. Tests, and files only for tests, are left out: they may import from anywhere. */
+/**
+ * Source files of a package, relative to its `src`. Tests, and files only for tests, are left out:
+ * they may import from anywhere.
+ */
 function sourcesOf(name: string): string[] {
   const files = readdirSync(join(packages, name, 'src'), { recursive: true, encoding: 'utf8' });
-  return files.map(portablePath).filter((file) => file.endsWith('.ts') && !/\.test\.ts$|(^|\/)testing(\/|\.ts$)/.test(file));
+  return files
+    .map(portablePath)
+    .filter((file) => file.endsWith('.ts') && !/\.test\.ts$|(^|\/)testing(\/|\.ts$)/.test(file));
 }
 
 /** Imports within a package, type imports included. */
 function importsOf(name: string): Import[] {
   return sourcesOf(name).flatMap((from) => {
     const source = readFileSync(join(packages, name, 'src', from), 'utf8');
-    const paths = [...source.matchAll(/(?:\bfrom|\bimport\(?)\s*'(\.[^']+)'/g)].map((match) => match[1]!);
+    const paths = [...source.matchAll(/(?:\bfrom|\bimport\(?)\s*'(\.[^']+)'/g)].map(
+      (match) => match[1]!,
+    );
     return paths.map((path) => ({ from, to: portablePath(join(dirname(from), path)) }));
   });
 }
@@ -48,10 +78,13 @@ const roomOf = (file: string): string => file.split('/')[0]!;
 /** Imports that break the rule: from a room that is not below, or from an entry. */
 function upward(floors: readonly string[], imports: readonly Import[]): Import[] {
   const floorOf = (file: string): number => (isEntry(file) ? -1 : floors.indexOf(roomOf(file)));
-  return imports.filter(({ from, to }) => roomOf(from) !== roomOf(to) && floorOf(to) <= floorOf(from));
+  return imports.filter(
+    ({ from, to }) => roomOf(from) !== roomOf(to) && floorOf(to) <= floorOf(from),
+  );
 }
 
-const shown = (imports: readonly Import[]): string => imports.map(({ from, to }) => `${from} imports ${to}`).join('; ');
+const shown = (imports: readonly Import[]): string =>
+  imports.map(({ from, to }) => `${from} imports ${to}`).join('; ');
 
 for (const [name, floors] of Object.entries(rooms)) {
   test(`${name}: every room imports only from those below it`, () => {
@@ -83,7 +116,9 @@ test('an import that runs upwards is found, and named', () => {
 test('what a module finds in the folder of its package is where bundles expect it: those modules lie one folder deep', () => {
   for (const name of Object.keys(rooms).filter((each) => each !== 'tensorflow')) {
     const finding = sourcesOf(name).filter((file) =>
-      /new URL\(['`]\.\.\/[^)]*import\.meta/.test(readFileSync(join(packages, name, 'src', file), 'utf8')),
+      /new URL\(['`]\.\.\/[^)]*import\.meta/.test(
+        readFileSync(join(packages, name, 'src', file), 'utf8'),
+      ),
     );
     assert.deepEqual(
       finding.filter((file) => file.split('/').length !== 2),
@@ -97,9 +132,14 @@ test('a program that a module starts beside itself is in the bundle of its packa
   const build = readFileSync(join(packages, '../scripts/build.mjs'), 'utf8');
   for (const name of ['shared', 'models', ...programs]) {
     const bundled = new RegExp(`^  ${name}: \\{([^}]*)\\}`, 'm').exec(build)![1]!;
-    const texts = sourcesOf(name).map((file) => readFileSync(join(packages, name, 'src', file), 'utf8'));
-    const started = texts.flatMap((text) => [...text.matchAll(/new URL\(`([\w-]+)\$\{/g)].map((match) => match[1]!));
+    const texts = sourcesOf(name).map((file) =>
+      readFileSync(join(packages, name, 'src', file), 'utf8'),
+    );
+    const started = texts.flatMap((text) =>
+      [...text.matchAll(/new URL\(\s*`([\w-]+)\$\{/g)].map((match) => match[1]!),
+    );
     assert.ok(started.length > 0, name);
-    for (const program of started) assert.match(bundled, new RegExp(`\\b${program}'?: `), `${program} of ${name}`);
+    for (const program of started)
+      assert.match(bundled, new RegExp(`\\b${program}'?: `), `${program} of ${name}`);
   }
 });

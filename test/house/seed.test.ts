@@ -1,4 +1,7 @@
-/** Properties get their seed from test/seed.ts. This file does not import it, since the files of other properties do not either. */
+/**
+ * Properties get their seed from test/seed.ts. This file does not import it, since the files of
+ * other properties do not either.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

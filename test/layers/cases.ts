@@ -1,7 +1,9 @@
 /**
- * One small use of every layer of TF.js, and of Lockstep's own, between an input and a dense layer: what `docs/reference/layers.md` tells about.
+ * One small use of every layer of TF.js, and of Lockstep's own, between an input and a dense layer:
+ * what `docs/reference/layers.md` tells about.
  *
- * Responsible for: the uses. Not responsible for: trying them (`try.ts`), or the document (`layers.test.ts`).
+ * Responsible for: the uses. Not responsible for: trying them (`try.ts`), or the document
+ * (`layers.test.ts`).
  */
 import { causalAttention, type Tf } from '@lockstep/shared';
 
@@ -13,9 +15,15 @@ export interface LayerCase {
   /** Makes the samples whole numbers below this. */
   readonly integersBelow?: number;
   readonly apply: (tf: Tf, input: Symbolic) => Symbolic;
-  /** Whether nothing that is trained comes before the layer, so that no gradient has to pass through. */
+  /**
+   * Whether nothing that is trained comes before the layer, so that no gradient has to pass
+   * through.
+   */
   readonly isFirst?: true;
-  /** Whether TF.js's `cpu` backend computes this layer wrongly: then the others are compared with each other. */
+  /**
+   * Whether TF.js's `cpu` backend computes this layer wrongly: then the others are compared with
+   * each other.
+   */
   readonly cpuIsWrong?: true;
 }
 
@@ -31,7 +39,9 @@ const through =
 const merging =
   (build: (tf: Tf) => AnyLayer): LayerCase['apply'] =>
   (tf, input) => {
-    const other = tf.layers.dense({ name: 'other', units: input.shape.at(-1)! }).apply(input) as Symbolic;
+    const other = tf.layers
+      .dense({ name: 'other', units: input.shape.at(-1)! })
+      .apply(input) as Symbolic;
     return build(tf).apply([input, other]) as Symbolic;
   };
 
@@ -42,19 +52,43 @@ const volume = [4, 4, 4, 2];
 const film = [3, 4, 4, 2];
 const name = 'it';
 
-/** Uses of layers, each by the layer's name in `tf.layers`, or in what recipes import; what follows a comma says which use. */
+/**
+ * Uses of layers, each by the layer's name in `tf.layers`, or in what recipes import; what follows
+ * a comma says which use.
+ */
 export const layerCases: Readonly<Record<string, LayerCase>> = {
-  activation: { shape: vector, apply: through((tf) => tf.layers.activation({ activation: 'sigmoid' })) },
+  activation: {
+    shape: vector,
+    apply: through((tf) => tf.layers.activation({ activation: 'sigmoid' })),
+  },
   add: { shape: vector, apply: merging((tf) => tf.layers.add()) },
   alphaDropout: { shape: vector, apply: through((tf) => tf.layers.alphaDropout({ rate: 0.3 })) },
   average: { shape: vector, apply: merging((tf) => tf.layers.average()) },
-  averagePooling1d: { shape: sequence, apply: through((tf) => tf.layers.averagePooling1d({ poolSize: 2 })) },
-  averagePooling2d: { shape: image, apply: through((tf) => tf.layers.averagePooling2d({ poolSize: 2 })) },
-  averagePooling3d: { shape: volume, apply: through((tf) => tf.layers.averagePooling3d({ poolSize: 2 })) },
-  batchNormalization: { shape: vector, apply: through((tf) => tf.layers.batchNormalization({ name })) },
+  averagePooling1d: {
+    shape: sequence,
+    apply: through((tf) => tf.layers.averagePooling1d({ poolSize: 2 })),
+  },
+  averagePooling2d: {
+    shape: image,
+    apply: through((tf) => tf.layers.averagePooling2d({ poolSize: 2 })),
+  },
+  averagePooling3d: {
+    shape: volume,
+    apply: through((tf) => tf.layers.averagePooling3d({ poolSize: 2 })),
+  },
+  batchNormalization: {
+    shape: vector,
+    apply: through((tf) => tf.layers.batchNormalization({ name })),
+  },
   bidirectional: {
     shape: sequence,
-    apply: through((tf) => tf.layers.bidirectional({ name, layer: tf.layers.gru({ name: 'inner', units: 2 }), mergeMode: 'concat' })),
+    apply: through((tf) =>
+      tf.layers.bidirectional({
+        name,
+        layer: tf.layers.gru({ name: 'inner', units: 2 }),
+        mergeMode: 'concat',
+      }),
+    ),
   },
   categoryEncoding: {
     shape: [2],
@@ -62,28 +96,63 @@ export const layerCases: Readonly<Record<string, LayerCase>> = {
     apply: through((tf) => tf.layers.categoryEncoding({ numTokens: 4, outputMode: 'multiHot' })),
   },
   causalAttention: { shape: [5, 12], apply: through((tf) => causalAttention(tf, { heads: 2 })) },
-  'centerCrop, first': { shape: image, isFirst: true, apply: through((tf) => tf.layers.centerCrop({ height: 4, width: 4 })) },
-  centerCrop: { shape: image, apply: through((tf) => tf.layers.centerCrop({ height: 4, width: 4 })) },
+  'centerCrop, first': {
+    shape: image,
+    isFirst: true,
+    apply: through((tf) => tf.layers.centerCrop({ height: 4, width: 4 })),
+  },
+  centerCrop: {
+    shape: image,
+    apply: through((tf) => tf.layers.centerCrop({ height: 4, width: 4 })),
+  },
   concatenate: { shape: vector, apply: merging((tf) => tf.layers.concatenate()) },
-  conv1d: { shape: sequence, apply: through((tf) => tf.layers.conv1d({ name, filters: 2, kernelSize: 3 })) },
-  conv2d: { shape: image, apply: through((tf) => tf.layers.conv2d({ name, filters: 2, kernelSize: 3 })) },
+  conv1d: {
+    shape: sequence,
+    apply: through((tf) => tf.layers.conv1d({ name, filters: 2, kernelSize: 3 })),
+  },
+  conv2d: {
+    shape: image,
+    apply: through((tf) => tf.layers.conv2d({ name, filters: 2, kernelSize: 3 })),
+  },
   'conv2d, same, strides 2': {
     shape: image,
-    apply: through((tf) => tf.layers.conv2d({ name, filters: 2, kernelSize: 3, strides: 2, padding: 'same' })),
+    apply: through((tf) =>
+      tf.layers.conv2d({ name, filters: 2, kernelSize: 3, strides: 2, padding: 'same' }),
+    ),
   },
   'conv2d, filter smaller than its stride': {
     shape: image,
-    apply: through((tf) => tf.layers.conv2d({ name, filters: 2, kernelSize: 1, strides: 2, padding: 'same' })),
+    apply: through((tf) =>
+      tf.layers.conv2d({ name, filters: 2, kernelSize: 1, strides: 2, padding: 'same' }),
+    ),
   },
-  'conv2d, dilated': { shape: image, apply: through((tf) => tf.layers.conv2d({ name, filters: 2, kernelSize: 2, dilationRate: 2 })) },
+  'conv2d, dilated': {
+    shape: image,
+    apply: through((tf) => tf.layers.conv2d({ name, filters: 2, kernelSize: 2, dilationRate: 2 })),
+  },
   conv2dTranspose: {
     shape: image,
-    apply: through((tf) => tf.layers.conv2dTranspose({ name, filters: 2, kernelSize: 4, strides: 2, padding: 'same' })),
+    apply: through((tf) =>
+      tf.layers.conv2dTranspose({ name, filters: 2, kernelSize: 4, strides: 2, padding: 'same' }),
+    ),
   },
-  'conv3d, first': { shape: volume, isFirst: true, apply: through((tf) => tf.layers.conv3d({ name, filters: 2, kernelSize: 2 })) },
-  conv3d: { shape: volume, apply: through((tf) => tf.layers.conv3d({ name, filters: 2, kernelSize: 2 })) },
-  conv3dTranspose: { shape: volume, apply: through((tf) => tf.layers.conv3dTranspose({ name, filters: 2, kernelSize: 2 })) },
-  convLstm2d: { shape: film, apply: through((tf) => tf.layers.convLstm2d({ name, filters: 2, kernelSize: 2 })) },
+  'conv3d, first': {
+    shape: volume,
+    isFirst: true,
+    apply: through((tf) => tf.layers.conv3d({ name, filters: 2, kernelSize: 2 })),
+  },
+  conv3d: {
+    shape: volume,
+    apply: through((tf) => tf.layers.conv3d({ name, filters: 2, kernelSize: 2 })),
+  },
+  conv3dTranspose: {
+    shape: volume,
+    apply: through((tf) => tf.layers.conv3dTranspose({ name, filters: 2, kernelSize: 2 })),
+  },
+  convLstm2d: {
+    shape: film,
+    apply: through((tf) => tf.layers.convLstm2d({ name, filters: 2, kernelSize: 2 })),
+  },
   cropping2D: {
     shape: image,
     apply: through((tf) =>
@@ -95,24 +164,55 @@ export const layerCases: Readonly<Record<string, LayerCase>> = {
       }),
     ),
   },
-  dense: { shape: vector, apply: through((tf) => tf.layers.dense({ name, units: 3, activation: 'relu' })) },
-  depthwiseConv2d: { shape: image, apply: through((tf) => tf.layers.depthwiseConv2d({ name, kernelSize: 3 })) },
+  dense: {
+    shape: vector,
+    apply: through((tf) => tf.layers.dense({ name, units: 3, activation: 'relu' })),
+  },
+  depthwiseConv2d: {
+    shape: image,
+    apply: through((tf) => tf.layers.depthwiseConv2d({ name, kernelSize: 3 })),
+  },
   dot: { shape: vector, apply: merging((tf) => tf.layers.dot({ axes: -1 })) },
   dropout: { shape: vector, apply: through((tf) => tf.layers.dropout({ rate: 0.3 })) },
-  'dropout, recurrent': { shape: sequence, apply: through((tf) => tf.layers.lstm({ name, units: 2, dropout: 0.3 })) },
+  'dropout, recurrent': {
+    shape: sequence,
+    apply: through((tf) => tf.layers.lstm({ name, units: 2, dropout: 0.3 })),
+  },
   elu: { shape: vector, apply: through((tf) => tf.layers.elu()) },
-  embedding: { shape: [3], integersBelow: 5, apply: through((tf) => tf.layers.embedding({ name, inputDim: 5, outputDim: 2 })) },
+  embedding: {
+    shape: [3],
+    integersBelow: 5,
+    apply: through((tf) => tf.layers.embedding({ name, inputDim: 5, outputDim: 2 })),
+  },
   flatten: { shape: image, apply: through((tf) => tf.layers.flatten()) },
-  gaussianDropout: { shape: vector, apply: through((tf) => tf.layers.gaussianDropout({ rate: 0.3 })) },
-  gaussianNoise: { shape: vector, apply: through((tf) => tf.layers.gaussianNoise({ stddev: 0.3 })) },
-  globalAveragePooling1d: { shape: sequence, apply: through((tf) => tf.layers.globalAveragePooling1d({})) },
-  globalAveragePooling2d: { shape: image, apply: through((tf) => tf.layers.globalAveragePooling2d({})) },
+  gaussianDropout: {
+    shape: vector,
+    apply: through((tf) => tf.layers.gaussianDropout({ rate: 0.3 })),
+  },
+  gaussianNoise: {
+    shape: vector,
+    apply: through((tf) => tf.layers.gaussianNoise({ stddev: 0.3 })),
+  },
+  globalAveragePooling1d: {
+    shape: sequence,
+    apply: through((tf) => tf.layers.globalAveragePooling1d({})),
+  },
+  globalAveragePooling2d: {
+    shape: image,
+    apply: through((tf) => tf.layers.globalAveragePooling2d({})),
+  },
   globalMaxPooling1d: { shape: sequence, apply: through((tf) => tf.layers.globalMaxPooling1d({})) },
   globalMaxPooling2d: { shape: image, apply: through((tf) => tf.layers.globalMaxPooling2d({})) },
   gru: { shape: sequence, apply: through((tf) => tf.layers.gru({ name, units: 2 })) },
-  layerNormalization: { shape: vector, apply: through((tf) => tf.layers.layerNormalization({ name })) },
+  layerNormalization: {
+    shape: vector,
+    apply: through((tf) => tf.layers.layerNormalization({ name })),
+  },
   leakyReLU: { shape: vector, apply: through((tf) => tf.layers.leakyReLU({ alpha: 0.2 })) },
-  lstm: { shape: sequence, apply: through((tf) => tf.layers.lstm({ name, units: 2, unitForgetBias: true })) },
+  lstm: {
+    shape: sequence,
+    apply: through((tf) => tf.layers.lstm({ name, units: 2, unitForgetBias: true })),
+  },
   'masking, first': {
     shape: sequence,
     isFirst: true,
@@ -128,7 +228,10 @@ export const layerCases: Readonly<Record<string, LayerCase>> = {
       return tf.layers.simpleRNN({ name, units: 2 }).apply(masked) as Symbolic;
     },
   },
-  maxPooling1d: { shape: sequence, apply: through((tf) => tf.layers.maxPooling1d({ poolSize: 2 })) },
+  maxPooling1d: {
+    shape: sequence,
+    apply: through((tf) => tf.layers.maxPooling1d({ poolSize: 2 })),
+  },
   maxPooling2d: { shape: image, apply: through((tf) => tf.layers.maxPooling2d({ poolSize: 2 })) },
   maxPooling3d: { shape: volume, apply: through((tf) => tf.layers.maxPooling3d({ poolSize: 2 })) },
   maximum: { shape: vector, apply: merging((tf) => tf.layers.maximum()) },
@@ -144,23 +247,49 @@ export const layerCases: Readonly<Record<string, LayerCase>> = {
   resizing: { shape: image, apply: through((tf) => tf.layers.resizing({ height: 4, width: 5 })) },
   rnn: {
     shape: sequence,
-    apply: through((tf) => tf.layers.rnn({ name, cell: [tf.layers.gruCell({ units: 2 }), tf.layers.simpleRNNCell({ units: 2 })] })),
+    apply: through((tf) =>
+      tf.layers.rnn({
+        name,
+        cell: [tf.layers.gruCell({ units: 2 }), tf.layers.simpleRNNCell({ units: 2 })],
+      }),
+    ),
   },
-  separableConv2d: { shape: image, apply: through((tf) => tf.layers.separableConv2d({ name, filters: 2, kernelSize: 3 })) },
+  separableConv2d: {
+    shape: image,
+    apply: through((tf) => tf.layers.separableConv2d({ name, filters: 2, kernelSize: 3 })),
+  },
   simpleRNN: { shape: sequence, apply: through((tf) => tf.layers.simpleRNN({ name, units: 2 })) },
   softmax: { shape: vector, apply: through((tf) => tf.layers.softmax({ axis: -1 })) },
-  spatialDropout1d: { shape: sequence, apply: through((tf) => tf.layers.spatialDropout1d({ rate: 0.3 })) },
-  thresholdedReLU: { shape: vector, apply: through((tf) => tf.layers.thresholdedReLU({ theta: 0.3 })) },
+  spatialDropout1d: {
+    shape: sequence,
+    apply: through((tf) => tf.layers.spatialDropout1d({ rate: 0.3 })),
+  },
+  thresholdedReLU: {
+    shape: vector,
+    apply: through((tf) => tf.layers.thresholdedReLU({ theta: 0.3 })),
+  },
   timeDistributed: {
     shape: sequence,
-    apply: through((tf) => tf.layers.timeDistributed({ name, layer: tf.layers.dense({ name: 'inner', units: 2 }) })),
+    apply: through((tf) =>
+      tf.layers.timeDistributed({ name, layer: tf.layers.dense({ name: 'inner', units: 2 }) }),
+    ),
   },
-  upSampling2d: { shape: image, apply: through((tf) => tf.layers.upSampling2d({ size: [2, 2] })), cpuIsWrong: true },
-  'upSampling2d, bilinear': { shape: image, apply: through((tf) => tf.layers.upSampling2d({ size: [2, 2], interpolation: 'bilinear' })) },
+  upSampling2d: {
+    shape: image,
+    apply: through((tf) => tf.layers.upSampling2d({ size: [2, 2] })),
+    cpuIsWrong: true,
+  },
+  'upSampling2d, bilinear': {
+    shape: image,
+    apply: through((tf) => tf.layers.upSampling2d({ size: [2, 2], interpolation: 'bilinear' })),
+  },
   zeroPadding2d: { shape: image, apply: through((tf) => tf.layers.zeroPadding2d({ padding: 1 })) },
 };
 
-/** Names in `tf.layers` that need no case: bases, parts of recurrent layers, inputs, and second names of layers above. */
+/**
+ * Names in `tf.layers` that need no case: bases, parts of recurrent layers, inputs, and second
+ * names of layers above.
+ */
 export const notLayers: readonly string[] = [
   'Layer',
   'RNN',

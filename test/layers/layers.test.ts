@@ -1,6 +1,7 @@
 /**
- * docs/reference/layers.md is what trying every layer of TF.js gave, on `wasm` and on native TensorFlow, against TF.js's plain `cpu` backend, and which of
- * them TensorFlow would refuse on a GPU. Without the native addon its columns are not compared, or the test fails where
+ * docs/reference/layers.md is what trying every layer of TF.js gave, on `wasm` and on native
+ * TensorFlow, against TF.js's plain `cpu` backend, and which of them TensorFlow would refuse on a
+ * GPU. Without the native addon its columns are not compared, or the test fails where
  * LOCKSTEP_REQUIRE_NATIVE=1 (CI). UPDATE_GOLDEN=1 rewrites the document.
  */
 import assert from 'node:assert/strict';
@@ -15,34 +16,50 @@ import type { Tried, TriedAll } from './try.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const file = `${root}docs/reference/layers.md`;
-const hasNative = existsSync(`${process.env['LOCKSTEP_NATIVE_DIR'] || `${root}.native`}/tensorflow/build.json`);
+const hasNative = existsSync(
+  `${process.env['LOCKSTEP_NATIVE_DIR'] || `${root}.native`}/tensorflow/build.json`,
+);
 /**
- * Largest difference allowed between two backends, relative to the largest number. Sums are added in other orders, as in
- * `test/conformance/`.
+ * Largest difference allowed between two backends, relative to the largest number. Sums are added
+ * in other orders, as in `test/conformance/`.
  */
 const tolerance = 1e-4;
 
 async function tryAll(backend: string): Promise<TriedAll> {
   const args = ['--conditions=source', '--import', 'tsx', 'test/layers/try.ts', backend];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: root, maxBuffer: 2 ** 26 });
+  const { stdout } = await promisify(execFile)(process.execPath, args, {
+    cwd: root,
+    maxBuffer: 2 ** 26,
+  });
   return JSON.parse(stdout.slice(stdout.indexOf('{"layers"'))) as TriedAll;
 }
 
-/** Largest difference between two lists of numbers, relative to the largest number; undefined if there is nothing to compare with. */
-function distance(found: readonly number[], wanted: readonly number[] | undefined): number | undefined {
+/**
+ * Largest difference between two lists of numbers, relative to the largest number; undefined if
+ * there is nothing to compare with.
+ */
+function distance(
+  found: readonly number[],
+  wanted: readonly number[] | undefined,
+): number | undefined {
   if (wanted === undefined) return undefined;
   if (found.length !== wanted.length) return Infinity;
   const largest = Math.max(...wanted.map(Math.abs));
   return Math.max(...found.map((value, index) => Math.abs(value - wanted[index]!))) / largest;
 }
 
-/** The table's cell for a layer on one backend: whether it works, or how it fails. `others`: what further backends gave. */
+/**
+ * The table's cell for a layer on one backend: whether it works, or how it fails. `others`: what
+ * further backends gave.
+ */
 function verdict(tried: Tried, others: readonly Tried[]): string {
   const { values, reason } = tried;
   if (values === undefined) return `refused: ${shortened(reason!)}`;
   if (!values.every(Number.isFinite)) return 'WRONG: not finite';
   const wanted = others.find((other) => other.values !== undefined)?.values;
-  return (distance(values, wanted) ?? 0) <= tolerance ? 'works' : "WRONG: not what TF.js's cpu backend gives";
+  return (distance(values, wanted) ?? 0) <= tolerance
+    ? 'works'
+    : "WRONG: not what TF.js's cpu backend gives";
 }
 
 const refusedOperations = new Set(Object.values(refusals).flat());
@@ -54,10 +71,16 @@ function verdictOnGpu({ values, operations }: Tried): string {
   return refused.length === 0 ? 'should work' : `refused: ${refused.join(', ')}`;
 }
 
-/** An error message without the place, which is the same everywhere, and without what TF.js adds in further lines. */
+/**
+ * An error message without the place, which is the same everywhere, and without what TF.js adds in
+ * further lines.
+ */
 function shortened(reason: string): string {
   const sentence = reason
-    .replace(/^Recipe 'one', (phase 'fit'|network 'net'|generate)( failed| cannot be built)?:?,? ?/, '')
+    .replace(
+      /^Recipe 'one', (phase 'fit'|network 'net'|generate)( failed| cannot be built)?:?,? ?/,
+      '',
+    )
     .split('\n')[0]!;
   return sentence
     .replaceAll('|', '\\|')
@@ -68,7 +91,10 @@ function shortened(reason: string): string {
 
 interface Row {
   readonly name: string;
-  /** What the table says of a layer on each backend: `wasm`; with the native addon also `tensorflow` and `cuda`. */
+  /**
+   * What the table says of a layer on each backend: `wasm`; with the native addon also `tensorflow`
+   * and `cuda`.
+   */
   readonly cells: readonly string[];
 }
 
@@ -101,12 +127,15 @@ Each layer is trained in a small network ([test/layers/cases.ts](../../test/laye
 
 /** A case's name in Markdown: `conv2d, dilated` is the layer `conv2d`, used in a certain way. */
 const labelOf = (name: string): string => name.replace(/^[^,]+/, '`$&`');
-const works = ({ cells }: Row): boolean => cells.every((cell) => cell === 'works' || cell === 'should work');
+const works = ({ cells }: Row): boolean =>
+  cells.every((cell) => cell === 'works' || cell === 'should work');
 
 /** Writes the whole of docs/reference/layers.md. */
 function documentLayers(rows: readonly Row[]): string {
   const names = rows.filter(works).map(({ name }) => labelOf(name));
-  const lines = rows.filter((row) => !works(row)).map(({ name, cells }) => `| ${labelOf(name)} | ${cells.join(' | ')} |\n`);
+  const lines = rows
+    .filter((row) => !works(row))
+    .map(({ name, cells }) => `| ${labelOf(name)} | ${cells.join(' | ')} |\n`);
   return `${introduction}${names.join('; ')}.${refused}${lines.join('')}${method}`;
 }
 
@@ -127,7 +156,10 @@ describe('layers', () => {
   let forgotten: readonly string[] = [];
 
   before(async () => {
-    assert.ok(hasNative || process.env['LOCKSTEP_REQUIRE_NATIVE'] !== '1', 'there is no native addon: run npm run native');
+    assert.ok(
+      hasNative || process.env['LOCKSTEP_REQUIRE_NATIVE'] !== '1',
+      'there is no native addon: run npm run native',
+    );
     const names = hasNative ? ['cpu', 'wasm', 'tensorflow'] : ['cpu', 'wasm'];
     // One after the other: each takes a core.
     const tried: TriedAll[] = [];
@@ -138,8 +170,13 @@ describe('layers', () => {
     rows = Object.keys(cpu!.layers).map((name) => {
       const found = backends.map(({ layers }) => layers[name]!);
       const reference = layerCases[name]!.cpuIsWrong ? [] : [cpu!.layers[name]!];
-      const cells = found.map((each) => verdict(each, [...reference, ...found.filter((other) => other !== each)]));
-      return { name, cells: onGpu === undefined ? cells : [...cells, verdictOnGpu(onGpu.layers[name]!)] };
+      const cells = found.map((each) =>
+        verdict(each, [...reference, ...found.filter((other) => other !== each)]),
+      );
+      return {
+        name,
+        cells: onGpu === undefined ? cells : [...cells, verdictOnGpu(onGpu.layers[name]!)],
+      };
     });
   });
 

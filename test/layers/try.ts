@@ -1,9 +1,17 @@
 /**
- * Tries every case of `cases.ts` on one backend: `node ... try.ts cpu|wasm|tensorflow|cuda` writes what came out as JSON. A process of its
- * own, since a process holds one TensorFlow, and what one backend repairs is repaired for all in it. `cuda` computes on the CPU what that
- * backend would ask of a GPU.
+ * Tries every case of `cases.ts` on one backend: `node ... try.ts cpu|wasm|tensorflow|cuda` writes
+ * what came out as JSON. A process of its own, since a process holds one TensorFlow, and what one
+ * backend repairs is repaired for all in it. `cuda` computes on the CPU what that backend would ask
+ * of a GPU.
  */
-import { initialFlat, LockstepError, newestArithmetic, noGpuEnvironment, type Recipe, type Tf } from '@lockstep/shared';
+import {
+  initialFlat,
+  LockstepError,
+  newestArithmetic,
+  noGpuEnvironment,
+  type Recipe,
+  type Tf,
+} from '@lockstep/shared';
 import { loadBackend } from '../../packages/tensorflow/src/backends/index.ts';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
@@ -40,10 +48,18 @@ function recipeOf({ shape, integersBelow, isFirst, apply }: LayerCase): Recipe {
         // A layer with weights on both sides, so that gradients pass through.
         const units = shape.at(-1)!;
         const before =
-          integersBelow === undefined && !isFirst ? (tf.layers.dense({ name: 'before', units }).apply(input) as Symbolic) : input;
+          integersBelow === undefined && !isFirst
+            ? (tf.layers.dense({ name: 'before', units }).apply(input) as Symbolic)
+            : input;
         const output = apply(tf, before);
-        const made = output.rank === 2 ? output : (tf.layers.flatten({ name: 'flat' }).apply(output) as Symbolic);
-        return tf.model({ inputs: input, outputs: tf.layers.dense({ name: 'last', units: 2 }).apply(made) as Symbolic });
+        const made =
+          output.rank === 2
+            ? output
+            : (tf.layers.flatten({ name: 'flat' }).apply(output) as Symbolic);
+        return tf.model({
+          inputs: input,
+          outputs: tf.layers.dense({ name: 'last', units: 2 }).apply(made) as Symbolic,
+        });
       },
     },
     phases: [
@@ -73,7 +89,12 @@ async function tryLayer(backend: Backend, layer: LayerCase): Promise<Tried> {
       await compute.fingerprint();
       const { state, ...weights } = compute.manifests['net']!;
       compute.setWeights('net', 0, busyWeights(weights, 1), state && initialFlat(state, 1, 2));
-      const { flats, outcomes } = await compute.gradient({ phase: 0, round: 0, shards: [0], samples: new Uint8Array() });
+      const { flats, outcomes } = await compute.gradient({
+        phase: 0,
+        round: 0,
+        shards: [0],
+        samples: new Uint8Array(),
+      });
       return { values: [outcomes[0]!.loss, ...flats[0]!] };
     } finally {
       compute.dispose();
@@ -88,7 +109,10 @@ async function tryLayer(backend: Backend, layer: LayerCase): Promise<Tried> {
 function watchOperations(tf: Tf): Set<string> {
   const operations = new Set<string>();
   const backend = tf.backend() as unknown as Record<string, unknown>;
-  const watched = Object.getPrototypeOf(backend) as Record<string, (name: string, ...rest: unknown[]) => unknown>;
+  const watched = Object.getPrototypeOf(backend) as Record<
+    string,
+    (name: string, ...rest: unknown[]) => unknown
+  >;
   for (const method of ['executeSingleOutput', 'executeMultipleOutputs']) {
     const execute = watched[method]!;
     watched[method] = function (this: unknown, operation, ...rest) {
@@ -101,7 +125,11 @@ function watchOperations(tf: Tf): Set<string> {
 
 async function load(name: string): Promise<Backend> {
   if (name === 'cuda')
-    return tfjsNodeBackend(name, '', await loadNativePackage('tensorflow', '@tensorflow/tfjs-node', noGpuEnvironment, 'cuda'));
+    return tfjsNodeBackend(
+      name,
+      '',
+      await loadNativePackage('tensorflow', '@tensorflow/tfjs-node', noGpuEnvironment, 'cuda'),
+    );
   if (name !== 'cpu') return (await loadBackend(name as 'wasm', undefined)).backend;
   return { name, device: name, tf: await referenceTf(), compile: (eager) => eager };
 }
@@ -115,5 +143,9 @@ for (const [name, layer] of Object.entries(layerCases)) {
   layers[name] = { ...tried, ...(operations === undefined ? {} : { operations: [...operations] }) };
 }
 const known = new Set([...notLayers, ...Object.keys(layers).map((name) => name.split(',')[0]!)]);
-const all = Object.entries(backend.tf.layers).flatMap(([name, made]) => (typeof made === 'function' ? [name] : []));
-process.stdout.write(JSON.stringify({ layers, forgotten: all.filter((name) => !known.has(name)) } satisfies TriedAll));
+const all = Object.entries(backend.tf.layers).flatMap(([name, made]) =>
+  typeof made === 'function' ? [name] : [],
+);
+process.stdout.write(
+  JSON.stringify({ layers, forgotten: all.filter((name) => !known.has(name)) } satisfies TriedAll),
+);

@@ -1,4 +1,7 @@
-/** Do recipes draw the digit that they are told to? The mean of what it draws for each is compared with the means of the real ones. */
+/**
+ * Do recipes draw the digit that they are told to? The mean of what it draws for each is compared
+ * with the means of the real ones.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,12 +16,17 @@ const drawn = 10 * digits * columns;
 type Means = readonly Float64Array[];
 
 /** The mean picture of each digit, with pixels in [0, 1]. */
-function meansOf(count: number, digitOf: (index: number) => number, pixelOf: (index: number, pixel: number) => number): Means {
+function meansOf(
+  count: number,
+  digitOf: (index: number) => number,
+  pixelOf: (index: number, pixel: number) => number,
+): Means {
   const sums = Array.from({ length: digits }, () => new Float64Array(pixels));
   const counts = Array.from({ length: digits }, () => 0);
   for (let index = 0; index < count; index += 1) {
     counts[digitOf(index)]! += 1;
-    for (let pixel = 0; pixel < pixels; pixel += 1) sums[digitOf(index)]![pixel]! += pixelOf(index, pixel);
+    for (let pixel = 0; pixel < pixels; pixel += 1)
+      sums[digitOf(index)]![pixel]! += pixelOf(index, pixel);
   }
   return sums.map((sum, digit) => sum.map((value) => value / counts[digit]!));
 }
@@ -46,13 +54,26 @@ for (const [recipe, black] of [
   ['conditional-gan', -1],
 ] as const)
   test(`every row of ${recipe} shows its digit`, { skip: longOnly }, async (t) => {
-    const run = await startRun(t, { args: ['--recipe', recipe, '--workers', '2', '--spawn'], patienceMs: 60 * 60_000 });
+    const run = await startRun(t, {
+      args: ['--recipe', recipe, '--workers', '2', '--spawn'],
+      patienceMs: 60 * 60_000,
+    });
     await run.completed();
     const to = join(run.directory, 'drawn');
-    const { code, output } = await refusal(t, 'coordinator', ['sample', '--run-dir', run.directory, '--count', String(drawn), '--to', to]);
+    const { code, output } = await refusal(t, 'coordinator', [
+      'sample',
+      '--run-dir',
+      run.directory,
+      '--count',
+      String(drawn),
+      '--to',
+      to,
+    ]);
     assert.equal(code, 0, output);
     const file = await readFile(join(to, 'samples.npy'));
-    const values = new Float32Array(Uint8Array.from(file.subarray(10 + file.readUInt16LE(8))).buffer);
+    const values = new Float32Array(
+      Uint8Array.from(file.subarray(10 + file.readUInt16LE(8))).buffer,
+    );
     const found = meansOf(
       drawn,
       (index) => Math.floor(index / columns) % digits,

@@ -1,6 +1,7 @@
 /**
- * The image of deploy/docker, built and run: as containers, and as the pods of deploy/kubernetes. Root file systems are read-only, and nobody
- * is root. The weights are those of a run without containers.
+ * The image of deploy/docker, built and run: as containers, and as the pods of deploy/kubernetes.
+ * Root file systems are read-only, and nobody is root. The weights are those of a run without
+ * containers.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -18,12 +19,42 @@ import { pythonPrograms } from '../e2e/python.ts';
 import { longOnly } from '../form.ts';
 import { type Podman, skipWithoutPodman, startPodman } from './podman.ts';
 
-const settings = ['--shards', '2', '--batch-size', '16', '--grid-every', '0', '--checkpoint-every', '0'];
-const closed = ['--read-only', '--tmpfs', '/tmp', '--cap-drop', 'all', '--security-opt', 'no-new-privileges', '--network', 'host'];
+const settings = [
+  '--shards',
+  '2',
+  '--batch-size',
+  '16',
+  '--grid-every',
+  '0',
+  '--checkpoint-every',
+  '0',
+];
+const closed = [
+  '--read-only',
+  '--tmpfs',
+  '/tmp',
+  '--cap-drop',
+  'all',
+  '--security-opt',
+  'no-new-privileges',
+  '--network',
+  'host',
+];
 const patience = { timeout: 40 * 60_000, skip: longOnly || skipWithoutPodman };
 
 async function undisturbed(t: TestContext, steps: number): Promise<Summary['weightsSha256']> {
-  const args = [...settings, '--recipe', 'gan', '--workers', '1', '--spawn', '--backend', 'wasm', '--steps', String(steps)];
+  const args = [
+    ...settings,
+    '--recipe',
+    'gan',
+    '--workers',
+    '1',
+    '--spawn',
+    '--backend',
+    'wasm',
+    '--steps',
+    String(steps),
+  ];
   return (await (await startRun(t, { args, patienceMs: 600_000 })).completed()).weightsSha256;
 }
 
@@ -32,14 +63,20 @@ function summaryIn(directory: string): Summary {
 }
 
 async function says(podman: Podman, container: string, pattern: RegExp): Promise<void> {
-  await until(`${pattern} from ${container}`, async () => pattern.test(podman.run('logs', container)));
+  await until(`${pattern} from ${container}`, async () =>
+    pattern.test(podman.run('logs', container)),
+  );
 }
 
 test('the image', patience, async (t) => {
   const podman = await startPodman(t);
   const image = await podman.image('wasm');
-  const start = (name: string, flags: readonly string[], command: readonly string[], of = image): string =>
-    podman.run('run', '--detach', '--name', name, ...closed, ...flags, of, ...command);
+  const start = (
+    name: string,
+    flags: readonly string[],
+    command: readonly string[],
+    of = image,
+  ): string => podman.run('run', '--detach', '--name', name, ...closed, ...flags, of, ...command);
 
   await t.test(
     'runs as containers, through shared memory where they share processes; those that fail or are evicted are restarted',
@@ -64,7 +101,11 @@ test('the image', patience, async (t) => {
       ];
       const coordinate = ['coordinator', ...options, ...settings, '--steps', String(steps)];
       const work = (name: string, ...flags: readonly string[]): string =>
-        start(name, [...restarted, ...flags], ['worker', '--connect', endpoint, '--name', name, '--backend', 'wasm']);
+        start(
+          name,
+          [...restarted, ...flags],
+          ['worker', '--connect', endpoint, '--name', name, '--backend', 'wasm'],
+        );
       const signal = (name: string, code: NodeJS.Signals): true =>
         process.kill(Number(podman.run('inspect', '--format', '{{.State.Pid}}', name)), code);
 
@@ -78,7 +119,14 @@ test('the image', patience, async (t) => {
       await says(podman, 'kept', /Stopped after step \d+: stopped by SIGTERM[^]* b joined: /);
       signal('b', 'SIGKILL');
       const states = (): string =>
-        podman.run('inspect', '--format', '{{.State.Status}} {{.State.ExitCode}} {{.RestartCount}}', 'kept', 'a', 'b');
+        podman.run(
+          'inspect',
+          '--format',
+          '{{.State.Status}} {{.State.ExitCode}} {{.RestartCount}}',
+          'kept',
+          'a',
+          'b',
+        );
       await until('the end of all', async () => /^(exited 0 \d\s+){3}$/.test(states()), 600_000);
       assert.deepEqual(states().trim().split('\n'), ['exited 0 1', 'exited 0 0', 'exited 0 1']);
       assert.deepEqual(summaryIn(join(runs, 'one')).weightsSha256, await undisturbed(t, steps));
@@ -87,37 +135,77 @@ test('the image', patience, async (t) => {
 
   await t.test('of the target cpu computes with TensorFlow', async () => {
     const runs = await podman.ownDirectory('native');
-    const args = ['--run-dir', '/runs/one', '--spawn', '--workers', '1', '--backend', 'tensorflow', '--steps', '5', '--metrics-port', '0'];
-    start('native', ['--volume', `${runs}:/runs`], ['coordinator', ...args, ...settings], await podman.image('cpu'));
+    const args = [
+      '--run-dir',
+      '/runs/one',
+      '--spawn',
+      '--workers',
+      '1',
+      '--backend',
+      'tensorflow',
+      '--steps',
+      '5',
+      '--metrics-port',
+      '0',
+    ];
+    start(
+      'native',
+      ['--volume', `${runs}:/runs`],
+      ['coordinator', ...args, ...settings],
+      await podman.image('cpu'),
+    );
     assert.equal(podman.run('wait', 'native').trim(), '0', podman.run('logs', 'native'));
     assert.equal(summaryIn(join(runs, 'one')).steps, 5);
   });
 
-  await t.test('trains as compose starts it: with a volume for the run, until that is over', async (t) => {
-    const programs = await pythonPrograms(t, 'podman-compose');
-    if (programs === undefined) return;
-    await podman.image('cpu');
-    const endpoint = `tcp://127.0.0.1:${await freePort()}`;
-    const file = join(root, 'deploy/compose/training.yaml');
-    const { services } = parse(readFileSync(file, 'utf8'), { merge: true }) as { services: Record<string, { command: string[] }> };
-    const coordinates = ['--bind', endpoint, '--metrics-port', '0', ...settings, '--steps', '5'];
-    // On free ports and with few steps, in a file of its own, as a person would.
-    const changed = Object.entries(services).map(([name, { command }]) => {
-      return [name, { command: [...command, ...(name === 'coordinator' ? coordinates : ['--connect', endpoint])] }];
-    });
-    const own = join(await podman.ownDirectory('compose'), 'own.yaml');
-    await writeFile(own, stringify({ services: Object.fromEntries(changed) as object }));
-    const compose = (...args: readonly string[]): void => {
-      const common = ['--podman-path', podman.program, '--project-name', 'trained', '--file', file, '--file', own];
-      execFileSync(join(programs, 'podman-compose'), [...common, ...args], { stdio: 'ignore' });
-    };
-    t.after(() => compose('down', '--volumes'));
-    compose('up', '--detach', '--no-build');
-    const names = Object.keys(services).map((name) => `trained_${name}_1`);
-    const states = (): string => podman.run('inspect', '--format', '{{.State.Status}} {{.State.ExitCode}}', ...names);
-    await until('the end of all', async () => /^(exited 0\s+){3}$/.test(states()), 600_000);
-    assert.match(podman.run('logs', names[0]!), /Worker worker-1 joined[^]*Done: 5 steps/);
-  });
+  await t.test(
+    'trains as compose starts it: with a volume for the run, until that is over',
+    async (t) => {
+      const programs = await pythonPrograms(t, 'podman-compose');
+      if (programs === undefined) return;
+      await podman.image('cpu');
+      const endpoint = `tcp://127.0.0.1:${await freePort()}`;
+      const file = join(root, 'deploy/compose/training.yaml');
+      const { services } = parse(readFileSync(file, 'utf8'), { merge: true }) as {
+        services: Record<string, { command: string[] }>;
+      };
+      const coordinates = ['--bind', endpoint, '--metrics-port', '0', ...settings, '--steps', '5'];
+      // On free ports and with few steps, in a file of its own, as a person would.
+      const changed = Object.entries(services).map(([name, { command }]) => {
+        return [
+          name,
+          {
+            command: [
+              ...command,
+              ...(name === 'coordinator' ? coordinates : ['--connect', endpoint]),
+            ],
+          },
+        ];
+      });
+      const own = join(await podman.ownDirectory('compose'), 'own.yaml');
+      await writeFile(own, stringify({ services: Object.fromEntries(changed) as object }));
+      const compose = (...args: readonly string[]): void => {
+        const common = [
+          '--podman-path',
+          podman.program,
+          '--project-name',
+          'trained',
+          '--file',
+          file,
+          '--file',
+          own,
+        ];
+        execFileSync(join(programs, 'podman-compose'), [...common, ...args], { stdio: 'ignore' });
+      };
+      t.after(() => compose('down', '--volumes'));
+      compose('up', '--detach', '--no-build');
+      const names = Object.keys(services).map((name) => `trained_${name}_1`);
+      const states = (): string =>
+        podman.run('inspect', '--format', '{{.State.Status}} {{.State.ExitCode}}', ...names);
+      await until('the end of all', async () => /^(exited 0\s+){3}$/.test(states()), 600_000);
+      assert.match(podman.run('logs', names[0]!), /Worker worker-1 joined[^]*Done: 5 steps/);
+    },
+  );
 
   await t.test("runs as Kubernetes's pods, with keys, and answers the probes", async () => {
     const [runs, keys] = [await podman.ownDirectory('volume'), await podman.ownDirectory('keys')];
@@ -126,9 +214,16 @@ test('the image', patience, async (t) => {
     const [port, metrics] = [await freePort(), await freePort()];
     const steps = 60;
     const places = { runs, keys };
-    const play = async (name: string, template: IPodTemplateSpec, more: readonly string[]): Promise<void> => {
+    const play = async (
+      name: string,
+      template: IPodTemplateSpec,
+      more: readonly string[],
+    ): Promise<void> => {
       const path = join(runs, `../${name}.yaml`);
-      await writeFile(path, stringify(JSON.parse(JSON.stringify(podOf({ name, image }, template, places, more)))));
+      await writeFile(
+        path,
+        stringify(JSON.parse(JSON.stringify(podOf({ name, image }, template, places, more)))),
+      );
       podman.run('kube', 'play', path);
     };
     const addresses = ['--bind', `tcp://0.0.0.0:${port}`, '--metrics-port', String(metrics)];
@@ -158,8 +253,8 @@ async function probe(port: number, path: string): Promise<number | undefined> {
 }
 
 /**
- * Turns a pod of deploy/kubernetes into one that Podman 4.3 can run: volumes become directories, variables in arguments are filled in,
- * probes are left out.
+ * Turns a pod of deploy/kubernetes into one that Podman 4.3 can run: volumes become directories,
+ * variables in arguments are filled in, probes are left out.
  */
 function podOf(
   { name, image }: { readonly name: string; readonly image: string },
@@ -168,16 +263,29 @@ function podOf(
   more: readonly string[],
 ): Pod {
   const { containers, volumes = [], ...spec } = template.spec!;
-  const [{ args, securityContext, volumeMounts, ...container }] = containers as [Required<(typeof containers)[0]>];
+  const [{ args, securityContext, volumeMounts, ...container }] = containers as [
+    Required<(typeof containers)[0]>,
+  ];
   const { name: containerName, command } = container;
   return new Pod({
     metadata: { name, ...template.metadata },
     spec: {
       ...spec,
       hostNetwork: true,
-      containers: [{ name: containerName, image, command, args: [...args, ...more], securityContext, volumeMounts }],
+      containers: [
+        {
+          name: containerName,
+          image,
+          command,
+          args: [...args, ...more],
+          securityContext,
+          volumeMounts,
+        },
+      ],
       volumes: volumes.map((volume) =>
-        volume.name in places ? { name: volume.name, hostPath: { path: places[volume.name]!, type: 'Directory' } } : volume,
+        volume.name in places
+          ? { name: volume.name, hostPath: { path: places[volume.name]!, type: 'Directory' } }
+          : volume,
       ),
     },
   });

@@ -1,4 +1,7 @@
-/** Do the examples learn from the data that they make? In full with their own settings; `npm run test:all` trains them for a part of that. */
+/**
+ * Do the examples learn from the data that they make? In full with their own settings;
+ * `npm run test:all` trains them for a part of that.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
@@ -8,7 +11,12 @@ import { isLong, longOnly } from '../form.ts';
 type Figures = Readonly<Record<string, number>>;
 
 /** Trains an example, and returns the means of its losses and metrics over the last 20 steps. */
-async function trained(t: TestContext, recipe: string, data: string, steps: number): Promise<Figures> {
+async function trained(
+  t: TestContext,
+  recipe: string,
+  data: string,
+  steps: number,
+): Promise<Figures> {
   const args = [
     '--recipe',
     join(root, 'examples', recipe),
@@ -16,11 +24,17 @@ async function trained(t: TestContext, recipe: string, data: string, steps: numb
     join(root, 'examples', data),
     ...(isLong ? [] : ['--steps', `${steps}`]),
   ];
-  const run = await startRun(t, { args: ['--workers', '2', '--spawn', ...args], patienceMs: 60 * 60_000 });
+  const run = await startRun(t, {
+    args: ['--workers', '2', '--spawn', ...args],
+    patienceMs: 60 * 60_000,
+  });
   await run.completed();
-  const last = ((await run.losses()) as unknown as { loss: Figures; metrics: Figures }[]).slice(-20);
+  const last = ((await run.losses()) as unknown as { loss: Figures; metrics: Figures }[]).slice(
+    -20,
+  );
   const names = Object.keys({ ...last[0]!.loss, ...last[0]!.metrics });
-  const meanOf = (name: string): number => last.reduce((sum, { loss, metrics }) => sum + (loss[name] ?? metrics[name]!), 0) / last.length;
+  const meanOf = (name: string): number =>
+    last.reduce((sum, { loss, metrics }) => sum + (loss[name] ?? metrics[name]!), 0) / last.length;
   const figures = Object.fromEntries(names.map((name) => [name, meanOf(name)]));
   t.diagnostic(names.map((name) => `${name} ${figures[name]!.toFixed(4)}`).join(', '));
   return figures;

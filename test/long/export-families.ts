@@ -1,4 +1,7 @@
-/** A tiny model of each kind that is exported, with a tokenizer and a chat template of the kind that the published ones have. */
+/**
+ * A tiny model of each kind that is exported, with a tokenizer and a chat template of the kind that
+ * the published ones have.
+ */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { wordPatterns } from '../../packages/models/src/formats/gguf-vocabulary.ts';
@@ -14,13 +17,21 @@ export interface Family {
   readonly tokenizer_config?: Json;
   /** What llama.cpp may differ by even in float32. */
   readonly ggufTolerance?: number;
-  /** Whether the prompts are longer than a sliding window, which Ollama makes one token wider than other programs do. */
+  /**
+   * Whether the prompts are longer than a sliding window, which Ollama makes one token wider than
+   * other programs do.
+   */
   readonly differsInOllama?: true;
   /** For `--set`. */
   readonly settings: readonly string[];
 }
 
-const byteLevel = { type: 'ByteLevel', add_prefix_space: false, trim_offsets: true, use_regex: true };
+const byteLevel = {
+  type: 'ByteLevel',
+  add_prefix_space: false,
+  trim_offsets: true,
+  use_regex: true,
+};
 const splitBy = (Regex: string): Json => ({
   type: 'Sequence',
   pretokenizers: [
@@ -31,24 +42,58 @@ const splitBy = (Regex: string): Json => ({
 
 /** A post-processor that puts a token before each text. */
 function beginningWith(token: string, id: number): Json {
-  const single = [{ SpecialToken: { id: token, type_id: 0 } }, { Sequence: { id: 'A', type_id: 0 } }];
+  const single = [
+    { SpecialToken: { id: token, type_id: 0 } },
+    { Sequence: { id: 'A', type_id: 0 } },
+  ];
   const pair = [...single, { Sequence: { id: 'B', type_id: 0 } }];
-  return { type: 'TemplateProcessing', single, pair, special_tokens: { [token]: { id: token, ids: [id], tokens: [token] } } };
+  return {
+    type: 'TemplateProcessing',
+    single,
+    pair,
+    special_tokens: { [token]: { id: token, ids: [id], tokens: [token] } },
+  };
 }
 
 /** SentencePiece as a BPE with a token for each byte that has no other. */
-function sentencePiece(special = ['<unk>', '<s>', '</s>', '[INST]', '[/INST]'], stripping: readonly string[] = []): Json {
-  const bytes = Array.from({ length: 256 }, (_, byte) => `<0x${byte.toString(16).toUpperCase().padStart(2, '0')}>`);
+function sentencePiece(
+  special = ['<unk>', '<s>', '</s>', '[INST]', '[/INST]'],
+  stripping: readonly string[] = [],
+): Json {
+  const bytes = Array.from(
+    { length: 256 },
+    (_, byte) => `<0x${byte.toString(16).toUpperCase().padStart(2, '0')}>`,
+  );
   const merges = ['e r', 'h e', '▁ t', '▁t he', 'r e', 'i s', '▁ is'];
-  const tokens = [...special, ...bytes, ...'▁ e h i r s t'.split(' '), ...merges.map((pair) => pair.replace(' ', ''))];
-  const flags = { single_word: false, lstrip: false, rstrip: false, normalized: false, special: true };
+  const tokens = [
+    ...special,
+    ...bytes,
+    ...'▁ e h i r s t'.split(' '),
+    ...merges.map((pair) => pair.replace(' ', '')),
+  ];
+  const flags = {
+    single_word: false,
+    lstrip: false,
+    rstrip: false,
+    normalized: false,
+    special: true,
+  };
   return {
-    added_tokens: special.map((content, id) => ({ id, content, ...flags, rstrip: stripping.includes(content) })),
+    added_tokens: special.map((content, id) => ({
+      id,
+      content,
+      ...flags,
+      rstrip: stripping.includes(content),
+    })),
     pre_tokenizer: { type: 'Metaspace', replacement: '▁', prepend_scheme: 'first', split: false },
     post_processor: beginningWith('<s>', 1),
     decoder: {
       type: 'Sequence',
-      decoders: [{ type: 'Replace', pattern: { String: '▁' }, content: ' ' }, { type: 'ByteFallback' }, { type: 'Fuse' }],
+      decoders: [
+        { type: 'Replace', pattern: { String: '▁' }, content: ' ' },
+        { type: 'ByteFallback' },
+        { type: 'Fuse' },
+      ],
     },
     model: {
       type: 'BPE',
@@ -104,25 +149,55 @@ const gemma = {
     pre_tokenizer: null,
     post_processor: beginningWith('<bos>', 1),
   },
-  tokenizer_config: { bos_token: '<bos>', eos_token: '<end_of_turn>', unk_token: '<unk>', chat_template: withModelTurns },
+  tokenizer_config: {
+    bos_token: '<bos>',
+    eos_token: '<end_of_turn>',
+    unk_token: '<unk>',
+    chat_template: withModelTurns,
+  },
   // llama.cpp looks GELU up in a table of float16.
   ggufTolerance: 0.003,
 };
-const vision = { hidden_size: 8, intermediate_size: 8, num_hidden_layers: 1, num_attention_heads: 1, image_size: 8, patch_size: 4 };
+const vision = {
+  hidden_size: 8,
+  intermediate_size: 8,
+  num_hidden_layers: 1,
+  num_attention_heads: 1,
+  image_size: 8,
+  patch_size: 4,
+};
 
 const longRope = { type: 'longrope', short_factor: [1, 1.5, 3], long_factor: [2, 5, 9] };
-const llama3Rope = { rope_type: 'llama3', factor: 8, low_freq_factor: 1, high_freq_factor: 4, original_max_position_embeddings: 64 };
+const llama3Rope = {
+  rope_type: 'llama3',
+  factor: 8,
+  low_freq_factor: 1,
+  high_freq_factor: 4,
+  original_max_position_embeddings: 64,
+};
 const yarn = { rope_type: 'yarn', factor: 4, original_max_position_embeddings: 128 };
 
 export const families: Readonly<Record<string, Family>> = {
   smollm2: {
-    config: { rope_scaling: { rope_type: 'linear', factor: 2 }, attention_bias: true, mlp_bias: true },
-    tokenizer: { pre_tokenizer: { type: 'Sequence', pretokenizers: [{ type: 'Digits', individual_digits: true }, byteLevel] } },
+    config: {
+      rope_scaling: { rope_type: 'linear', factor: 2 },
+      attention_bias: true,
+      mlp_bias: true,
+    },
+    tokenizer: {
+      pre_tokenizer: {
+        type: 'Sequence',
+        pretokenizers: [{ type: 'Digits', individual_digits: true }, byteLevel],
+      },
+    },
     settings: [],
   },
   llama3: {
     config: { rope_scaling: llama3Rope, tie_word_embeddings: false },
-    tokenizer: { pre_tokenizer: splitBy(wordPatterns['llama-bpe']), post_processor: beginningWith('<|endoftext|>', 0) },
+    tokenizer: {
+      pre_tokenizer: splitBy(wordPatterns['llama-bpe']),
+      post_processor: beginningWith('<|endoftext|>', 0),
+    },
     tokenizer_config: { bos_token: '<|endoftext|>', chat_template: withSystemPrompt },
     settings: ['rank=4', 'alpha=12', 'modules=q_proj,k_proj,down_proj', 'tokens=2,1'],
   },
@@ -137,9 +212,19 @@ export const families: Readonly<Record<string, Family>> = {
     settings: [],
   },
   'mistral-7b': {
-    config: { model_type: 'mistral', vocab_size: 288, sliding_window: 256, tie_word_embeddings: false },
+    config: {
+      model_type: 'mistral',
+      vocab_size: 288,
+      sliding_window: 256,
+      tie_word_embeddings: false,
+    },
     tokenizer: sentencePiece(),
-    tokenizer_config: { bos_token: '<s>', eos_token: '</s>', unk_token: '<unk>', chat_template: withInstructions },
+    tokenizer_config: {
+      bos_token: '<s>',
+      eos_token: '</s>',
+      unk_token: '<unk>',
+      chat_template: withInstructions,
+    },
     settings: [],
   },
   'mistral-nemo, all weights': {
@@ -153,9 +238,20 @@ export const families: Readonly<Record<string, Family>> = {
     settings: [],
   },
   phi3: {
-    config: { model_type: 'phi3', vocab_size: 288, sliding_window: 256, tie_word_embeddings: false, pad_token_id: 0 },
+    config: {
+      model_type: 'phi3',
+      vocab_size: 288,
+      sliding_window: 256,
+      tie_word_embeddings: false,
+      pad_token_id: 0,
+    },
     tokenizer: phiTokenizer,
-    tokenizer_config: { bos_token: '<s>', eos_token: '<|end|>', unk_token: '<unk>', chat_template: withRoleTokens },
+    tokenizer_config: {
+      bos_token: '<s>',
+      eos_token: '<|end|>',
+      unk_token: '<unk>',
+      chat_template: withRoleTokens,
+    },
     settings: ['modules=qkv_proj,gate_up_proj'],
   },
   'phi4-mini': {
@@ -183,14 +279,22 @@ export const families: Readonly<Record<string, Family>> = {
         llama_4_scaling_beta: 0.1,
       },
     },
-    multimodal: { model_type: 'mistral3', tie_word_embeddings: false, vision_config: { ...vision, model_type: 'pixtral', head_dim: 8 } },
+    multimodal: {
+      model_type: 'mistral3',
+      tie_word_embeddings: false,
+      vision_config: { ...vision, model_type: 'pixtral', head_dim: 8 },
+    },
     tokenizer: { pre_tokenizer: splitBy(wordPatterns.tekken) },
     settings: ['tokens=1,2'],
   },
   gemma3: { ...gemma, differsInOllama: true, settings: ['tokens=2,4'] },
   'gemma3, which reads images': {
     ...gemma,
-    config: { ...gemma.config, sliding_window: 256, rope_scaling: { rope_type: 'linear', factor: 8 } },
+    config: {
+      ...gemma.config,
+      sliding_window: 256,
+      rope_scaling: { rope_type: 'linear', factor: 8 },
+    },
     multimodal: { model_type: 'gemma3', vision_config: vision, mm_tokens_per_image: 4 },
     settings: [],
   },
@@ -200,6 +304,9 @@ export async function writeFamily(folder: string, family: Family): Promise<void>
   await writeTinyLlama(folder, { config: family.config, multimodal: family.multimodal });
   for (const name of ['tokenizer', 'tokenizer_config'] as const) {
     const path = join(folder, `${name}.json`);
-    await writeFile(path, JSON.stringify({ ...(JSON.parse(await readFile(path, 'utf8')) as Json), ...family[name] }));
+    await writeFile(
+      path,
+      JSON.stringify({ ...(JSON.parse(await readFile(path, 'utf8')) as Json), ...family[name] }),
+    );
   }
 }

@@ -1,4 +1,7 @@
-/** Data larger than memory should be: 10 GB in the long form, 0.3 GB (more than is kept in memory) in the short one. The file is sparse. */
+/**
+ * Data larger than memory should be: 10 GB in the long form, 0.3 GB (more than is kept in memory)
+ * in the short one. The file is sparse.
+ */
 import assert from 'node:assert/strict';
 import { mkdir, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,18 +24,34 @@ test(
     [0x803, count, 28, 28].forEach((value, index) => header.writeUInt32BE(value, 4 * index));
     await file.write(header);
     // One image in a thousand is not black, so that the samples matter.
-    for (let id = 0; id < count; id += 1000) await file.write(Uint8Array.of(255, id & 255, (id >> 8) & 255), 0, 3, 16 + id * 784 + 300);
+    for (let id = 0; id < count; id += 1000)
+      await file.write(Uint8Array.of(255, id & 255, (id >> 8) & 255), 0, 3, 16 + id * 784 + 300);
     await file.truncate(16 + count * 784);
     await file.close();
     const environment = { XDG_CACHE_HOME: join(directory, 'cache') };
     const train = async (workers: number) => {
-      const args = ['--data', data, '--workers', String(workers), '--spawn', '--backend', 'wasm', '--steps', String(steps)];
-      const run = await startRun(t, { args: [...args, '--grid-every', '0', '--checkpoint-every', '0'], patienceMs: 900_000, environment });
+      const args = [
+        '--data',
+        data,
+        '--workers',
+        String(workers),
+        '--spawn',
+        '--backend',
+        'wasm',
+        '--steps',
+        String(steps),
+      ];
+      const run = await startRun(t, {
+        args: [...args, '--grid-every', '0', '--checkpoint-every', '0'],
+        patienceMs: 900_000,
+        environment,
+      });
       let peakBytes = 0;
       // The kernel keeps the greatest value; the last one that was read before the end counts.
       const watch = setInterval(() => {
         readFile(`/proc/${run.child.pid}/status`, 'utf8').then(
-          (status) => (peakBytes = 1024 * Number(/VmHWM:\s+(\d+) kB/.exec(status)?.[1] ?? peakBytes / 1024)),
+          (status) =>
+            (peakBytes = 1024 * Number(/VmHWM:\s+(\d+) kB/.exec(status)?.[1] ?? peakBytes / 1024)),
           () => {},
         );
       }, 50);

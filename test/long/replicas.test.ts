@@ -1,4 +1,7 @@
-/** Every built-in recipe has the weights and losses of a star as replicas: on both backends of a CPU, and through every kind of fault. */
+/**
+ * Every built-in recipe has the weights and losses of a star as replicas: on both backends of a
+ * CPU, and through every kind of fault.
+ */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,9 +15,13 @@ import { longOnly } from '../form.ts';
 import { requireBuild } from '../native/tensorflow.ts';
 
 const patienceMs = 900_000;
-const shape = '--batch-size 4 --shards 4 --grid-every 0 --checkpoint-every 0 --join-timeout 900'.split(' ');
+const shape =
+  '--batch-size 4 --shards 4 --grid-every 0 --checkpoint-every 0 --join-timeout 900'.split(' ');
 
-/** A copy of a GPT-2 with a context of 8 tokens: with all 128, one test on `wasm` takes most of an hour. */
+/**
+ * A copy of a GPT-2 with a context of 8 tokens: with all 128, one test on `wasm` takes most of an
+ * hour.
+ */
 async function withShortContext(t: TestContext, name: string): Promise<string> {
   const file = join(await temporaryDirectory(t), `${name}.ts`);
   const source = copyOf(name).replace('"context": 128', '"context": 8');
@@ -23,12 +30,24 @@ async function withShortContext(t: TestContext, name: string): Promise<string> {
   return file;
 }
 
-async function spawned(t: TestContext, backend: string, args: readonly string[], directory?: string) {
-  const run = await startRun(t, { args: [...args, '--spawn', '--backend', backend], patienceMs, ...(directory && { directory }) });
+async function spawned(
+  t: TestContext,
+  backend: string,
+  args: readonly string[],
+  directory?: string,
+) {
+  const run = await startRun(t, {
+    args: [...args, '--spawn', '--backend', backend],
+    patienceMs,
+    ...(directory && { directory }),
+  });
   return { run, result: await resultOf(run) };
 }
 
-/** Trains without end through one fault after the other, and returns the run with the number of steps that it has reported. */
+/**
+ * Trains without end through one fault after the other, and returns the run with the number of
+ * steps that it has reported.
+ */
 async function disturbed(
   t: TestContext,
   backend: string,
@@ -36,9 +55,21 @@ async function disturbed(
   ofWorkers: readonly string[],
 ): Promise<{ run: Run; steps: number }> {
   const bind = `ipc://${await temporaryDirectory(t)}/socket`;
-  const flags = [...args, '--topology', 'mesh', '--steps', '1000000', '--workers', '3', '--checkpoint-every', '5'];
+  const flags = [
+    ...args,
+    '--topology',
+    'mesh',
+    '--steps',
+    '1000000',
+    '--workers',
+    '3',
+    '--checkpoint-every',
+    '5',
+  ];
   const run = await startRun(t, { args: flags, bind, patienceMs });
-  const worker = (name: string) => start(t, 'worker', ['--connect', bind, '--backend', backend, '--name', name, ...ofWorkers]).child;
+  const worker = (name: string) =>
+    start(t, 'worker', ['--connect', bind, '--backend', backend, '--name', name, ...ofWorkers])
+      .child;
   const steps = async () => (await run.losses()).length;
   const goesOn = async (what: string) => {
     const before = await steps();
@@ -50,7 +81,12 @@ async function disturbed(
   await goesOn('after a death');
   workers[1]!.kill('SIGSTOP');
   workers.push(worker('late'));
-  await eventually(run, 'a join', async () => (await eventsNamed(run, 'worker-joined')).length > 3, patienceMs);
+  await eventually(
+    run,
+    'a join',
+    async () => (await eventsNamed(run, 'worker-joined')).length > 3,
+    patienceMs,
+  );
   await goesOn('without a frozen worker, and with a new one');
   for (const each of workers) each.kill('SIGKILL');
   const last = worker('last');
@@ -65,13 +101,30 @@ for (const backend of ['tensorflow', 'wasm'])
     test(`${name} on ${backend}`, { skip: longOnly }, async (t) => {
       if (backend === 'tensorflow' && !requireBuild(t)) return;
       const recipe = gpt2s.includes(name) ? await withShortContext(t, name) : name;
-      const args = ['--recipe', recipe, ...(await writeRecipeData(t)).argsFor(name), ...shape, '--schedule-steps', '1000'];
+      const args = [
+        '--recipe',
+        recipe,
+        ...(await writeRecipeData(t)).argsFor(name),
+        ...shape,
+        '--schedule-steps',
+        '1000',
+      ];
       if (gpt2s.includes(name)) args.push('--tokenizer', 'hf:openai-community/gpt2');
-      const { run, steps } = await disturbed(t, backend, args, recipe === name ? [] : ['--recipe', recipe]);
+      const { run, steps } = await disturbed(
+        t,
+        backend,
+        args,
+        recipe === name ? [] : ['--recipe', recipe],
+      );
       const toEnd = (topology: string, workers: number, count: number) =>
         `--topology ${topology} --workers ${workers} --steps ${count}`.split(' ');
       const star = await spawned(t, backend, [...args, ...toEnd('star', 1, steps + 1)]);
-      const resumed = await spawned(t, backend, ['--recipe', recipe, '--resume', ...toEnd('star', 1, steps + 1)], run.directory);
+      const resumed = await spawned(
+        t,
+        backend,
+        ['--recipe', recipe, '--resume', ...toEnd('star', 1, steps + 1)],
+        run.directory,
+      );
       assert.deepEqual(resumed.result, star.result, 'through faults, and resumed as a star');
 
       const short = await spawned(t, backend, [...args, ...toEnd('star', 1, 3)]);

@@ -1,4 +1,7 @@
-/** An exported model must get the prompts of its training in Ollama, and its thoughts and calls must be recognised there and in llama.cpp. */
+/**
+ * An exported model must get the prompts of its training in Ollama, and its thoughts and calls must
+ * be recognised there and in llama.cpp.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -13,11 +16,17 @@ import { learnedFrom, templates, tokenizerWith } from '../fixtures/chats.ts';
 import { longOnly } from '../form.ts';
 import { type Ask, isOnPath, serveLlamaCpp, serveOllama } from './servers.ts';
 
-const skip = longOnly || (!(isOnPath('ollama') && isOnPath('llama-server')) && 'needs ollama and llama-server on PATH');
+const skip =
+  longOnly ||
+  (!(isOnPath('ollama') && isOnPath('llama-server')) && 'needs ollama and llama-server on PATH');
 
 const toolOf = (name: string, key: string, description: string) => ({
   type: 'function',
-  function: { name, description, parameters: { type: 'object', properties: { [key]: { type: 'string' } }, required: [key] } },
+  function: {
+    name,
+    description,
+    parameters: { type: 'object', properties: { [key]: { type: 'string' } }, required: [key] },
+  },
 });
 const tools = [toolOf('tide', 'port', 'Says "when", {and}: \\'), toolOf('stock', 'item', 'Zählt.')];
 const user = (content: string) => ({ role: 'user', content });
@@ -33,29 +42,75 @@ const [system, answer] = [
   { role: 'assistant', content: 'At six.' },
 ];
 const tide = calling('tide', { port: 'Leer' });
-const linesOf = (chats: readonly object[]): string => chats.map((each) => `${JSON.stringify(each)}\n`).join('');
+const linesOf = (chats: readonly object[]): string =>
+  chats.map((each) => `${JSON.stringify(each)}\n`).join('');
 
-/** Trains a tiny model with this template, and exports it. Resolves with the folders of the model and of the export. */
-async function exported(t: TestContext, template: string, eos: string, chats: readonly object[], steps: number) {
+/**
+ * Trains a tiny model with this template, and exports it. Resolves with the folders of the model
+ * and of the export.
+ */
+async function exported(
+  t: TestContext,
+  template: string,
+  eos: string,
+  chats: readonly object[],
+  steps: number,
+) {
   const place = await temporaryDirectory(t);
-  const [base, data, bot] = [await tokenizerWith(place, template, eos), join(place, 'chats.jsonl'), join(place, 'bot')];
+  const [base, data, bot] = [
+    await tokenizerWith(place, template, eos),
+    join(place, 'chats.jsonl'),
+    join(place, 'bot'),
+  ];
   const names = ['tokenizer.json', 'tokenizer_config.json'];
   const own = await Promise.all(names.map((name) => readFile(join(base, name))));
   await writeTinyLlama(base, { config: { vocab_size: 320, max_position_embeddings: 4096 } });
   for (const [index, name] of names.entries()) await writeFile(join(base, name), own[index]!);
   await writeFile(data, linesOf(chats));
-  const how = ['--set', 'lora=false', '--learning-rate', '0.01', '--batch-size', '2', '--shards', '1', '--grid-every', '0'];
+  const how = [
+    '--set',
+    'lora=false',
+    '--learning-rate',
+    '0.01',
+    '--batch-size',
+    '2',
+    '--shards',
+    '1',
+    '--grid-every',
+    '0',
+  ];
   const { directory } = await trainHere(t, {
     args: ['--recipe', 'llama', '--init-from', base, '--data', data, '--steps', `${steps}`, ...how],
   });
-  await exportModel(['--run-dir', directory, '--format', 'gguf', '--dtype', 'float32', '--to', bot, '--log-level', 'warn']);
+  await exportModel([
+    '--run-dir',
+    directory,
+    '--format',
+    'gguf',
+    '--dtype',
+    'float32',
+    '--to',
+    bot,
+    '--log-level',
+    'warn',
+  ]);
   return { base, bot };
 }
 
-async function allTemplates(t: TestContext): Promise<(readonly [name: string, template: string, eos: string])[]> {
+async function allTemplates(
+  t: TestContext,
+): Promise<(readonly [name: string, template: string, eos: string])[]> {
   const python = process.env['LOCKSTEP_PYTHON'] ?? 'python3';
-  const folder = spawnSync(python, [join(root, 'test/long/chat-templates.py')], { encoding: 'utf8', timeout: 60_000 }).stdout?.trim() ?? '';
-  const all = Object.entries(templates).map(([name, template]): [string, string, string] => [`like-${name}`, template, '<|im_end|>']);
+  const folder =
+    spawnSync(python, [join(root, 'test/long/chat-templates.py')], {
+      encoding: 'utf8',
+      timeout: 60_000,
+    }).stdout?.trim() ?? '';
+  const all = Object.entries(templates).map(([name, template]): [string, string, string] => [
+    `like-${name}`,
+    template,
+    '<|im_end|>',
+  ]);
   const published = {
     qwen2_5: '<|im_end|>',
     qwen3: '<|im_end|>',
@@ -77,13 +132,21 @@ const options = { temperature: 0, num_thread: 1, num_ctx: 4096, num_predict: 120
 
 async function promptIn(ask: Ask, chat: object): Promise<string> {
   type Rendered = Record<'_debug_info', { rendered_template: string }>;
-  return (await ask<Rendered>('api/chat', { ...chat, options, stream: false, _debug_render_only: true }))['_debug_info'].rendered_template;
+  return (
+    await ask<Rendered>('api/chat', { ...chat, options, stream: false, _debug_render_only: true })
+  )['_debug_info'].rendered_template;
 }
 
 test('Ollama writes the prompts that the model was trained on', { skip }, async (t) => {
   const ollama = await serveOllama(t);
-  const asked = [[user('Tide?')], [user('Tide?'), tide, result], [user('Hi'), answer, user('Tide?'), tide, result, answer, user('And?')]];
-  const chats = [...asked, ...asked.map((messages) => [system, ...messages])].flatMap((messages) => [{ messages }, { messages, tools }]);
+  const asked = [
+    [user('Tide?')],
+    [user('Tide?'), tide, result],
+    [user('Hi'), answer, user('Tide?'), tide, result, answer, user('And?')],
+  ];
+  const chats = [...asked, ...asked.map((messages) => [system, ...messages])].flatMap(
+    (messages) => [{ messages }, { messages, tools }],
+  );
   const answered = chats.map((chat) => ({ ...chat, messages: [...chat.messages, answer] }));
   for (const [name, template, eos] of await allTemplates(t))
     await t.test(name, async (each) => {
@@ -106,47 +169,73 @@ interface Answered {
   readonly content: string | null;
   readonly thinking?: string;
   readonly reasoning_content?: string;
-  readonly tool_calls?: readonly { readonly function: { readonly name: string; readonly arguments: unknown } }[];
+  readonly tool_calls?: readonly {
+    readonly function: { readonly name: string; readonly arguments: unknown };
+  }[];
 }
 
-test('a model that was trained on thoughts and calls makes them in Ollama and in llama.cpp', { skip }, async (t) => {
-  const ollama = await serveOllama(t);
-  const offered = [toolOf('tide', 'port', 'Tides.')];
-  for (const name of ['qwen3', 'smollm2', 'llama3', 'deepseek-r1', 'gemma3'] as const)
-    await t.test(`like ${name}`, async (each) => {
-      const thinks = name === 'qwen3' || name === 'deepseek-r1';
-      const chats = [
-        { messages: [user('Tide?'), tide], tools: offered },
-        { messages: [user('Hi'), answer] },
-        ...(thinks ? [{ messages: [user('Why'), { ...answer, thinking: 'Moon.' }] }] : []),
-      ];
-      const { bot } = await exported(each, templates[name], '<|im_end|>', chats, 250);
-      await ollama.create(name, join(bot, 'Modelfile'));
-      const llamaCpp = await serveLlamaCpp(each, join(bot, 'model.gguf'));
-      const servers = {
-        Ollama: async (body: object) =>
-          (await ollama.ask<{ message: Answered }>('api/chat', { model: name, options, stream: false, ...body })).message,
-        'llama.cpp': async (body: object) =>
-          (await llamaCpp<{ choices: { message: Answered }[] }>('v1/chat/completions', { temperature: 0, max_tokens: 120, ...body }))
-            .choices[0]!.message,
-      };
-      for (const [server, ask] of Object.entries(servers)) {
-        const called = await ask({ messages: [user('Tide?')], tools: offered });
-        const { name: tool, arguments: given } = called.tool_calls?.[0]?.function ?? {};
-        assert.deepEqual(
-          [tool, typeof given === 'string' ? JSON.parse(given) : given],
-          ['tide', { port: 'Leer' }],
-          `${server}: ${JSON.stringify(called)}`,
-        );
-        assert.equal((await ask({ messages: [user('Hi')] })).content?.trim(), 'At six.', server);
-        if (!thinks) continue;
-        const { content, thinking, reasoning_content: reasoning } = await ask({ messages: [user('Why')] });
-        assert.deepEqual([content?.trim(), (thinking ?? reasoning)?.trim()], ['At six.', 'Moon.'], server);
-      }
-      if (thinks)
-        assert.match(
-          await promptIn(ollama.ask, { model: name, messages: [user('Hi')], think: false }),
-          /assistant\n<think>\n\n<\/think>\n\n$/,
-        );
-    });
-});
+test(
+  'a model that was trained on thoughts and calls makes them in Ollama and in llama.cpp',
+  { skip },
+  async (t) => {
+    const ollama = await serveOllama(t);
+    const offered = [toolOf('tide', 'port', 'Tides.')];
+    for (const name of ['qwen3', 'smollm2', 'llama3', 'deepseek-r1', 'gemma3'] as const)
+      await t.test(`like ${name}`, async (each) => {
+        const thinks = name === 'qwen3' || name === 'deepseek-r1';
+        const chats = [
+          { messages: [user('Tide?'), tide], tools: offered },
+          { messages: [user('Hi'), answer] },
+          ...(thinks ? [{ messages: [user('Why'), { ...answer, thinking: 'Moon.' }] }] : []),
+        ];
+        const { bot } = await exported(each, templates[name], '<|im_end|>', chats, 250);
+        await ollama.create(name, join(bot, 'Modelfile'));
+        const llamaCpp = await serveLlamaCpp(each, join(bot, 'model.gguf'));
+        const servers = {
+          Ollama: async (body: object) =>
+            (
+              await ollama.ask<{ message: Answered }>('api/chat', {
+                model: name,
+                options,
+                stream: false,
+                ...body,
+              })
+            ).message,
+          'llama.cpp': async (body: object) =>
+            (
+              await llamaCpp<{ choices: { message: Answered }[] }>('v1/chat/completions', {
+                temperature: 0,
+                max_tokens: 120,
+                ...body,
+              })
+            ).choices[0]!.message,
+        };
+        for (const [server, ask] of Object.entries(servers)) {
+          const called = await ask({ messages: [user('Tide?')], tools: offered });
+          const { name: tool, arguments: given } = called.tool_calls?.[0]?.function ?? {};
+          assert.deepEqual(
+            [tool, typeof given === 'string' ? JSON.parse(given) : given],
+            ['tide', { port: 'Leer' }],
+            `${server}: ${JSON.stringify(called)}`,
+          );
+          assert.equal((await ask({ messages: [user('Hi')] })).content?.trim(), 'At six.', server);
+          if (!thinks) continue;
+          const {
+            content,
+            thinking,
+            reasoning_content: reasoning,
+          } = await ask({ messages: [user('Why')] });
+          assert.deepEqual(
+            [content?.trim(), (thinking ?? reasoning)?.trim()],
+            ['At six.', 'Moon.'],
+            server,
+          );
+        }
+        if (thinks)
+          assert.match(
+            await promptIn(ollama.ask, { model: name, messages: [user('Hi')], think: false }),
+            /assistant\n<think>\n\n<\/think>\n\n$/,
+          );
+      });
+  },
+);

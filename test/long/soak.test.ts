@@ -1,9 +1,10 @@
 /**
- * Does a worker's computation last? Thousands of steps of gan-seed on native TensorFlow, weights replaced every phase as a worker replaces
- * them: no abort, no tensor and no memory left behind.
+ * Does a worker's computation last? Thousands of steps of gan-seed on native TensorFlow, weights
+ * replaced every phase as a worker replaces them: no abort, no tensor and no memory left behind.
  *
- * In full (`npm run test:long`) 20,000 steps, a quarter of an hour; `npm run test:all` runs 120. LOCKSTEP_SOAK_STEPS sets another number,
- * LOCKSTEP_SOAK_EXECUTION another way to run phases: eager, graph (the default) or xla.
+ * In full (`npm run test:long`) 20,000 steps, a quarter of an hour; `npm run test:all` runs 120.
+ * LOCKSTEP_SOAK_STEPS sets another number, LOCKSTEP_SOAK_EXECUTION another way to run phases:
+ * eager, graph (the default) or xla.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -46,14 +47,21 @@ test(`${steps} steps, ${execution}: resident memory of the last third is at most
     for (const [phase, { inputs, ...each }] of recipe.phases.entries()) {
       const [updates] = updatedNetworks(each) as [string];
       const job = { phase, round: number * recipe.phases.length + phase, shards: [0] };
-      const answer = await compute.gradient({ ...job, samples: inputs.includes('real') ? pixels : new Uint8Array() });
-      // A new array every time, as from a message; the rate is too small to learn anything, and large enough to change the bits.
-      flats[updates] = flats[updates]!.map((weight, index) => weight - 1e-6 * answer.flats[0]![index]!);
+      const answer = await compute.gradient({
+        ...job,
+        samples: inputs.includes('real') ? pixels : new Uint8Array(),
+      });
+      // A new array every time, as from a message; the rate is too small to learn anything, and
+      // large enough to change the bits.
+      flats[updates] = flats[updates]!.map(
+        (weight, index) => weight - 1e-6 * answer.flats[0]![index]!,
+      );
       compute.setWeights(updates, number + 1, flats[updates]);
     }
   };
   const residentMegabytes = async (): Promise<number> => {
-    // Twice, with a turn of the event loop between: finalizers run in that turn, and the second collection frees what they released.
+    // Twice, with a turn of the event loop between: finalizers run in that turn, and the second
+    // collection frees what they released.
     collect();
     await setImmediate();
     collect();
@@ -74,9 +82,14 @@ test(`${steps} steps, ${execution}: resident memory of the last third is at most
 
   const median = (third: number): number => {
     const size = Math.floor(resident.length / 3);
-    return resident.slice(third * size, (third + 1) * size).toSorted((left, right) => left - right)[size >> 1]!;
+    return resident.slice(third * size, (third + 1) * size).toSorted((left, right) => left - right)[
+      size >> 1
+    ]!;
   };
   const shown = resident.map((megabytes) => megabytes.toFixed(1)).join(' ');
   t.diagnostic(`resident MB: ${shown}`);
-  assert.ok(median(2) <= median(1) + growthMegabytes, `from ${median(1).toFixed(1)} to ${median(2).toFixed(1)} MB; all: ${shown}`);
+  assert.ok(
+    median(2) <= median(1) + growthMegabytes,
+    `from ${median(1).toFixed(1)} to ${median(2).toFixed(1)} MB; all: ${shown}`,
+  );
 });

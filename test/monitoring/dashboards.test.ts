@@ -1,6 +1,7 @@
 /**
- * The dashboards are what their source says, keep the rules of Grafana's dashboard linter, and show every metric that there is.
- * That their queries have answers is tested on a real Prometheus, in `real.test.ts`.
+ * The dashboards are what their source says, keep the rules of Grafana's dashboard linter, and show
+ * every metric that there is. That their queries have answers is tested on a real Prometheus, in
+ * `real.test.ts`.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -12,7 +13,11 @@ import * as units from '@grafana/grafana-foundation-sdk/units';
 import { dashboards, drawn, rules, selectors, shown, syntaxErrors } from './sources.ts';
 
 test('the committed dashboards are those of the source; if not: npm run dashboards', () => {
-  assert.deepEqual(dashboards.map(({ file }) => file).toSorted(), ['fleet.json', 'runbook.json', 'training.json']);
+  assert.deepEqual(dashboards.map(({ file }) => file).toSorted(), [
+    'fleet.json',
+    'runbook.json',
+    'training.json',
+  ]);
   for (const { path, text } of generated()) assert.equal(readFileSync(path, 'utf8'), text, path);
 });
 
@@ -34,7 +39,9 @@ describe("the rules of Grafana's dashboard linter", () => {
 
   test('the data source, the job and the run are variables', () => {
     for (const { file, templating } of dashboards.filter(({ uid }) => uid !== 'lockstep-runbook')) {
-      const definitions = Object.fromEntries((templating.list ?? []).map(({ name, type, definition }) => [name, definition ?? type]));
+      const definitions = Object.fromEntries(
+        (templating.list ?? []).map(({ name, type, definition }) => [name, definition ?? type]),
+      );
       assert.equal(definitions['datasource'], 'datasource', file);
       assert.match(definitions['job']!, /^label_values\(.*, job\)$/, file);
       assert.match(definitions['run']!, /^query_result\(.*job=~"\$job".*\)$/, file);
@@ -43,9 +50,20 @@ describe("the rules of Grafana's dashboard linter", () => {
 
   test('a panel that is repeated has a row to itself, and selects by a variable that has all its values at first', () => {
     for (const { panels, templating } of dashboards)
-      for (const { title, repeat, gridPos, targets = [] } of panels.filter((panel) => panel.repeat !== undefined)) {
-        assert.equal(templating.list?.find(({ name }) => name === repeat)?.current?.value, '$__all', title);
-        assert.ok(gridPos.w === 24 && title.endsWith(`$${repeat}`) && targets.every(({ expr }) => expr.includes(`=~"$${repeat}"`)), title);
+      for (const { title, repeat, gridPos, targets = [] } of panels.filter(
+        (panel) => panel.repeat !== undefined,
+      )) {
+        assert.equal(
+          templating.list?.find(({ name }) => name === repeat)?.current?.value,
+          '$__all',
+          title,
+        );
+        assert.ok(
+          gridPos.w === 24 &&
+            title.endsWith(`$${repeat}`) &&
+            targets.every(({ expr }) => expr.includes(`=~"$${repeat}"`)),
+          title,
+        );
       }
   });
 
@@ -56,10 +74,12 @@ describe("the rules of Grafana's dashboard linter", () => {
       assert.ok(title.length > 0 && description.length > 10, where);
       assert.ok(known.has(fieldConfig?.defaults.unit ?? ''), where);
       assert.ok(targets.length > 0, where);
-      for (const each of [{ datasource }, ...targets]) assert.equal(each.datasource?.uid, '${datasource}', where);
+      for (const each of [{ datasource }, ...targets])
+        assert.equal(each.datasource?.uid, '${datasource}', where);
     }
     for (const { annotations } of dashboards) {
-      for (const { name, datasource } of annotations.list ?? []) assert.equal(datasource?.uid, '${datasource}', name);
+      for (const { name, datasource } of annotations.list ?? [])
+        assert.equal(datasource?.uid, '${datasource}', name);
     }
   });
 
@@ -67,14 +87,18 @@ describe("the rules of Grafana's dashboard linter", () => {
     for (const { file, panels } of dashboards) {
       assert.equal(new Set(panels.map(({ id }) => id)).size, panels.length, file);
       const cells = panels.flatMap(({ gridPos: { x, y, w, h } }) =>
-        Array.from({ length: w * h }, (_, index) => `${x + (index % w)},${y + Math.floor(index / w)}`),
+        Array.from(
+          { length: w * h },
+          (_, index) => `${x + (index % w)},${y + Math.floor(index / w)}`,
+        ),
       );
       assert.equal(new Set(cells).size, cells.length, file);
     }
   });
 
   test('every expression is PromQL, and selects by job and run', () => {
-    // Not by instance, which the linter asks for too: a run that is resumed is the same run, on another port perhaps.
+    // Not by instance, which the linter asks for too: a run that is resumed is the same run, on
+    // another port perhaps.
     for (const { where, expr } of shown) {
       assert.deepEqual(syntaxErrors(expr), [], where);
       for (const { metric, matchers } of selectors(expr)) {
@@ -85,16 +109,20 @@ describe("the rules of Grafana's dashboard linter", () => {
 
   test('rates are taken over an interval that Grafana fits to the scrapes', () => {
     for (const { where, expr } of shown) {
-      for (const [, interval] of expr.matchAll(/\[([^\]]*)\]/g)) assert.match(interval!, /^\$__(rate_interval|range)$/, where);
+      for (const [, interval] of expr.matchAll(/\[([^\]]*)\]/g))
+        assert.match(interval!, /^\$__(rate_interval|range)$/, where);
     }
   });
 
   test('what breaks these rules would be found', () => {
     assert.notDeepEqual(syntaxErrors('sum by (le (rate(x[$__rate_interval]))'), []);
-    assert.deepEqual(selectors('rate(a_total{job=~"$job"}[$__rate_interval]) / on (run_id) group_left () b'), [
-      { metric: 'a_total', matchers: '{job=~"$job"}' },
-      { metric: 'b', matchers: '' },
-    ]);
+    assert.deepEqual(
+      selectors('rate(a_total{job=~"$job"}[$__rate_interval]) / on (run_id) group_left () b'),
+      [
+        { metric: 'a_total', matchers: '{job=~"$job"}' },
+        { metric: 'b', matchers: '' },
+      ],
+    );
   });
 });
 
@@ -102,8 +130,10 @@ test("no panel leaves its colours to Grafana's defaults, which have red", () => 
   for (const { where, type, fieldConfig, options } of drawn) {
     const { color, thresholds } = fieldConfig!.defaults;
     if (type === 'heatmap') assert.equal(options?.color?.scheme, 'Blues', where);
-    else if (type !== 'table') assert.match(color?.mode ?? '', /^(fixed|shades|thresholds)$/, where);
-    if (JSON.stringify(fieldConfig).includes('"mode":"thresholds"')) assert.ok(thresholds !== undefined, where);
+    else if (type !== 'table')
+      assert.match(color?.mode ?? '', /^(fixed|shades|thresholds)$/, where);
+    if (JSON.stringify(fieldConfig).includes('"mode":"thresholds"'))
+      assert.ok(thresholds !== undefined, where);
   }
 });
 
@@ -113,11 +143,19 @@ test("the run that is shown is not in the page's address, where it would outlive
 });
 
 describe('metrics', () => {
-  /** Metrics that are not in our tables: Prometheus makes some itself; process metrics come from prom-client, under fixed names. */
-  const foreign = /^(up|ALERTS|process_(cpu_seconds_total|resident_memory_bytes|start_time_seconds)|nodejs_eventloop_lag_p99_seconds)$/;
-  const recorded = new Map(rules.flatMap(({ record, expr }) => (record === undefined ? [] : [[record, expr] as const])));
+  /**
+   * Metrics that are not in our tables: Prometheus makes some itself; process metrics come from
+   * prom-client, under fixed names.
+   */
+  const foreign =
+    /^(up|ALERTS|process_(cpu_seconds_total|resident_memory_bytes|start_time_seconds)|nodejs_eventloop_lag_p99_seconds)$/;
+  const recorded = new Map(
+    rules.flatMap(({ record, expr }) => (record === undefined ? [] : [[record, expr] as const])),
+  );
   const declared = new Map<string, string>(
-    [coordinatorTable, workerTable].flatMap((table) => Object.values(table).map(({ name, type }) => [name, type] as const)),
+    [coordinatorTable, workerTable].flatMap((table) =>
+      Object.values(table).map(({ name, type }) => [name, type] as const),
+    ),
   );
 
   /** Name of the metric in our tables that a series belongs to, if there is one. */
@@ -134,13 +172,21 @@ describe('metrics', () => {
     });
 
   test('every metric that a panel, an annotation or a rule reads exists', () => {
-    for (const { where, expr } of [...shown, ...rules.map(({ alert, record, expr }) => ({ where: alert ?? record ?? '', expr }))]) {
-      for (const metric of metricsIn(expr)) assert.ok(declaredAs(metric) !== undefined || foreign.test(metric), `${where}: ${metric}`);
+    for (const { where, expr } of [
+      ...shown,
+      ...rules.map(({ alert, record, expr }) => ({ where: alert ?? record ?? '', expr })),
+    ]) {
+      for (const metric of metricsIn(expr))
+        assert.ok(declaredAs(metric) !== undefined || foreign.test(metric), `${where}: ${metric}`);
     }
   });
 
   test('every metric is on a panel', () => {
-    const onPanels = new Set(drawn.flatMap(({ targets = [] }) => targets.flatMap(({ expr }) => metricsIn(expr).map(declaredAs))));
+    const onPanels = new Set(
+      drawn.flatMap(({ targets = [] }) =>
+        targets.flatMap(({ expr }) => metricsIn(expr).map(declaredAs)),
+      ),
+    );
     assert.deepEqual(
       [...declared.keys()].filter((name) => !onPanels.has(name)),
       [],

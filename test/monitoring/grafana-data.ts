@@ -1,4 +1,7 @@
-/** Texts and colours of a panel, computed by Grafana's own `@grafana/data`, which `npm run grafana` installs apart from Lockstep's packages. */
+/**
+ * Texts and colours of a panel, computed by Grafana's own `@grafana/data`, which `npm run grafana`
+ * installs apart from Lockstep's packages.
+ */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -8,7 +11,10 @@ import type { Panel } from './sources.ts';
 
 const place = join(root, 'test/monitoring/grafana-data');
 
-/** Why tests with Grafana's library are skipped; false where it is installed, or demanded by LOCKSTEP_REQUIRE_GRAFANA=1 (CI). */
+/**
+ * Why tests with Grafana's library are skipped; false where it is installed, or demanded by
+ * LOCKSTEP_REQUIRE_GRAFANA=1 (CI).
+ */
 export const noGrafana: string | false =
   !existsSync(join(place, 'node_modules/@grafana/data')) &&
   process.env['LOCKSTEP_REQUIRE_GRAFANA'] !== '1' &&
@@ -55,15 +61,29 @@ let loaded: Library | undefined;
 
 function load(): Library {
   const require = createRequire(join(place, 'package.json'));
-  const { JSDOM } = require('jsdom') as { JSDOM: new (html: string, options: object) => { window: Record<string, unknown> } };
+  const { JSDOM } = require('jsdom') as {
+    JSDOM: new (html: string, options: object) => { window: Record<string, unknown> };
+  };
   const { window } = new JSDOM('', { url: 'http://localhost/' });
   for (const name of ['window', 'document', 'navigator'])
     Object.defineProperty(globalThis, name, { value: window[name], configurable: true });
   return require('@grafana/data') as Library;
 }
 
-/** Grafana's application registers these options, and gives a panel that names no colours the defaults below. The library does neither. */
-const standardOptions = ['unit', 'decimals', 'min', 'max', 'noValue', 'color', 'thresholds', 'mappings'];
+/**
+ * Grafana's application registers these options, and gives a panel that names no colours the
+ * defaults below. The library does neither.
+ */
+const standardOptions = [
+  'unit',
+  'decimals',
+  'min',
+  'max',
+  'noValue',
+  'color',
+  'thresholds',
+  'mappings',
+];
 const defaultThresholds = {
   mode: 'absolute',
   steps: [
@@ -73,18 +93,36 @@ const defaultThresholds = {
 };
 
 function fieldConfigOf({ type, fieldConfig }: Panel): object {
-  const defaults = { color: { mode: type === 'timeseries' ? 'palette-classic' : 'thresholds' }, thresholds: defaultThresholds };
-  const text = JSON.stringify({ defaults: { ...defaults, ...fieldConfig?.defaults }, overrides: fieldConfig?.overrides ?? [] });
+  const defaults = {
+    color: { mode: type === 'timeseries' ? 'palette-classic' : 'thresholds' },
+    thresholds: defaultThresholds,
+  };
+  const text = JSON.stringify({
+    defaults: { ...defaults, ...fieldConfig?.defaults },
+    overrides: fieldConfig?.overrides ?? [],
+  });
   // JSON has no infinity, so the first threshold is stored as null.
-  return JSON.parse(text, (key, value: unknown) => (key === 'value' && value === null ? -Infinity : value)) as object;
+  return JSON.parse(text, (key, value: unknown) =>
+    key === 'value' && value === null ? -Infinity : value,
+  ) as object;
 }
 
 export function displayOf(panel: Panel, data: readonly Named[]): Display {
   const grafana = (loaded ??= load());
   const theme = grafana.createTheme({ colors: { mode: 'light' } });
-  const common = { theme, fieldConfig: fieldConfigOf(panel), replaceVariables: (text: string) => text };
+  const common = {
+    theme,
+    fieldConfig: fieldConfigOf(panel),
+    replaceVariables: (text: string) => text,
+  };
   const fieldConfigRegistry = new grafana.FieldConfigOptionsRegistry(() =>
-    standardOptions.map((id) => ({ id, path: id, name: id, process: (value: unknown) => value, shouldApply: () => true })),
+    standardOptions.map((id) => ({
+      id,
+      path: id,
+      name: id,
+      process: (value: unknown) => value,
+      shouldApply: () => true,
+    })),
   );
   const frames = grafana.applyFieldOverrides({
     ...common,
@@ -93,7 +131,13 @@ export function displayOf(panel: Panel, data: readonly Named[]): Display {
       grafana.createDataFrame({
         fields: [
           { name: 'Time', type: 'time', values: points.map(([time]) => time * 1000) },
-          { name: 'Value', type: 'number', labels, config: { displayNameFromDS: name }, values: points.map(([, value]) => value) },
+          {
+            name: 'Value',
+            type: 'number',
+            labels,
+            config: { displayNameFromDS: name },
+            values: points.map(([, value]) => value),
+          },
         ],
       }),
     ),
@@ -102,7 +146,11 @@ export function displayOf(panel: Panel, data: readonly Named[]): Display {
   const values =
     panel.type === 'stat'
       ? grafana
-          .getFieldDisplayValues({ ...common, data: frames, reduceOptions: panel.options!.reduceOptions })
+          .getFieldDisplayValues({
+            ...common,
+            data: frames,
+            reduceOptions: panel.options!.reduceOptions,
+          })
           .map(({ display }) => display)
       : fields.map((field) => ({
           ...field.display(grafana.reduceField({ field, reducers: ['lastNotNull'] }).lastNotNull),

@@ -1,6 +1,7 @@
 /**
- * Opens each dashboard in the Grafana of deploy/compose/monitoring.yaml, which must be up, beside a run of four workers on the default ports.
- * Fails on a panel that is broken or stays empty, and leaves screenshots in runs/grafana. .github/workflows/grafana.yaml runs it.
+ * Opens each dashboard in the Grafana of deploy/compose/monitoring.yaml, which must be up, beside a
+ * run of four workers on the default ports. Fails on a panel that is broken or stays empty, and
+ * leaves screenshots in runs/grafana. .github/workflows/grafana.yaml runs it.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -20,7 +21,12 @@ const patienceMs = 4 * 60_000;
 const viewport = { width: 1600, height: 8000 };
 
 test('Grafana shows every panel', async (t) => {
-  const files = ['--recipe', await recipeFile(t, evaluated), '--run-dir', join(await temporaryDirectory(t), 'run')];
+  const files = [
+    '--recipe',
+    await recipeFile(t, evaluated),
+    '--run-dir',
+    join(await temporaryDirectory(t), 'run'),
+  ];
   const browser = await startBrowser();
   t.after(() => browser.close());
   const early = await browser.newPage();
@@ -41,7 +47,9 @@ test('Grafana shows every panel', async (t) => {
         await page.goto(`${grafana}/d/${uid}?from=now-5m&to=now&refresh=1h`);
         await sleep(15_000);
         const found = await faultsOn(page, panels);
-        faults = found.filter((fault) => !(fault.endsWith(' is empty') && unanswered.test(`${file}: ${fault}`)));
+        faults = found.filter(
+          (fault) => !(fault.endsWith(' is empty') && unanswered.test(`${file}: ${fault}`)),
+        );
       } while (faults.length > 0 && performance.now() < deadline);
       await page.screenshot({ path: join(root, 'runs/grafana', `${uid}.png`) });
       assert.deepEqual(faults, []);

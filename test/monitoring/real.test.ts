@@ -1,6 +1,7 @@
 /**
- * The dashboards, the rules and the configuration on the real thing: a Prometheus that finds and scrapes a run of four workers, to which it
- * shows a token, and then a second run. Where Grafana's library is installed, it says what a reader sees at each stage.
+ * The dashboards, the rules and the configuration on the real thing: a Prometheus that finds and
+ * scrapes a run of four workers, to which it shows a token, and then a second run. Where Grafana's
+ * library is installed, it says what a reader sees at each stage.
  */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -19,7 +20,14 @@ import {
 } from '../e2e/harness.ts';
 import { recipeFile, stepsDone } from '../e2e/scenarios.ts';
 import { noGrafana } from './grafana-data.ts';
-import { lastMinutes, type Pod, type Prometheus, type Series, skipWithoutPrometheus, startPrometheus } from './prometheus.ts';
+import {
+  lastMinutes,
+  type Pod,
+  type Prometheus,
+  type Series,
+  skipWithoutPrometheus,
+  startPrometheus,
+} from './prometheus.ts';
 import { createReader } from './reader.ts';
 import { dashboards, drawn, rules, selectors, substituted } from './sources.ts';
 import { intervalsOf, variablesOf } from './variables.ts';
@@ -33,58 +41,101 @@ interface Question {
 const isThere = ({ points }: Series): boolean => points.some(([, value]) => !Number.isNaN(value));
 
 /**
- * Everything that the dashboards ask Prometheus about one run, and what the alert rules read of it. An alert is empty while all is well:
- * its parts are asked.
+ * Everything that the dashboards ask Prometheus about one run, and what the alert rules read of it.
+ * An alert is empty while all is well: its parts are asked.
  */
 function questionsAbout(run: string): Question[] {
-  const variables = { job: '.+', worker: '.+', phase: '.+', metric: '.+', evaluation_metric: '.+', run, shown_run: run, __range: '15m' };
+  const variables = {
+    job: '.+',
+    worker: '.+',
+    phase: '.+',
+    metric: '.+',
+    evaluation_metric: '.+',
+    run,
+    shown_run: run,
+    __range: '15m',
+  };
   // Figures are asked over a time range too, since some have a value at one stage only.
   const ranged =
     (expr: string, interval?: string): Question['answer'] =>
     async (prometheus) =>
-      (await prometheus.range(substituted(expr, { ...variables, ...intervalsOf(interval) }), lastMinutes())).filter(isThere);
+      (
+        await prometheus.range(
+          substituted(expr, { ...variables, ...intervalsOf(interval) }),
+          lastMinutes(),
+        )
+      ).filter(isThere);
   const panels = drawn.flatMap(({ where, targets = [] }) =>
-    targets.map(({ refId, expr, interval }) => ({ where: `${where} ${refId}`, answer: ranged(expr, interval) })),
+    targets.map(({ refId, expr, interval }) => ({
+      where: `${where} ${refId}`,
+      answer: ranged(expr, interval),
+    })),
   );
   const shown = dashboards.flatMap(({ file, annotations }) =>
-    (annotations.list ?? []).map(({ name, expr }) => ({ where: `${file}: ${name}`, answer: ranged(expr) })),
+    (annotations.list ?? []).map(({ name, expr }) => ({
+      where: `${file}: ${name}`,
+      answer: ranged(expr),
+    })),
   );
   const chosen = dashboards.flatMap((dashboard) =>
     (dashboard.templating.list ?? [])
       .filter(({ type }) => type === 'query')
       .map(({ name }) => ({
         where: `${dashboard.file}: variable ${name}`,
-        answer: async (prometheus: Prometheus) => (await variablesOf(dashboard, prometheus, lastMinutes(), { run })).options[name]!,
+        answer: async (prometheus: Prometheus) =>
+          (await variablesOf(dashboard, prometheus, lastMinutes(), { run })).options[name]!,
       })),
   );
   const ofRun = (metric: string, matchers = ''): Question['answer'] =>
     ranged(`${metric}{${matchers.replace(/^\{|\}$/g, '')}, run_id="$run"}`.replace('{,', '{'));
   const ruled = rules.flatMap(({ record, alert, expr }) =>
     record === undefined
-      ? selectors(expr).map(({ metric, matchers }) => ({ where: `${alert}: ${metric}`, answer: ofRun(metric, matchers) }))
+      ? selectors(expr).map(({ metric, matchers }) => ({
+          where: `${alert}: ${metric}`,
+          answer: ofRun(metric, matchers),
+        }))
       : [{ where: record, answer: ofRun(record) }],
   );
-  return [...panels, ...shown, ...chosen, ...ruled].map(({ where, answer }) => ({ where: `${where} (${run})`, answer }));
+  return [...panels, ...shown, ...chosen, ...ruled].map(({ where, answer }) => ({
+    where: `${where} (${run})`,
+    answer,
+  }));
 }
 
-/** The targets that a run's /sd lists, as pods of the Jobs of deploy/kubernetes, with what Kubernetes says of each. */
+/**
+ * The targets that a run's /sd lists, as pods of the Jobs of deploy/kubernetes, with what
+ * Kubernetes says of each.
+ */
 async function podsOf(run: Run, token: string): Promise<Pod[]> {
-  const response = await fetch(`${await run.metricsUrl()}/sd`, { headers: { authorization: `Bearer ${token}` } });
-  const groups = (await response.json()) as { targets: [string]; labels: { role: string; worker?: string } }[];
+  const response = await fetch(`${await run.metricsUrl()}/sd`, {
+    headers: { authorization: `Bearer ${token}` },
+  });
+  const groups = (await response.json()) as {
+    targets: [string];
+    labels: { role: string; worker?: string };
+  }[];
   return groups.map(({ targets: [address], labels: { role, worker } }) => ({
     address,
     labels: {
       __meta_kubernetes_pod_label_app_kubernetes_io_component: role,
-      __meta_kubernetes_pod_label_job_name: worker === undefined ? 'lockstep-coordinator' : 'lockstep-workers',
+      __meta_kubernetes_pod_label_job_name:
+        worker === undefined ? 'lockstep-coordinator' : 'lockstep-workers',
       ...(worker === undefined
         ? {}
-        : { __meta_kubernetes_pod_annotation_batch_kubernetes_io_job_completion_index: worker.replace('local-', '') }),
+        : {
+            __meta_kubernetes_pod_annotation_batch_kubernetes_io_job_completion_index:
+              worker.replace('local-', ''),
+          }),
     },
   }));
 }
 
 async function runIdOf(directory: string): Promise<string> {
-  return (JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as { about: { runId: string } }).about.runId;
+  return (
+    JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as {
+      about: { runId: string };
+    }
+  ).about.runId;
 }
 
 /** Waits until every question has had an answer. */
@@ -97,132 +148,225 @@ async function answered(prometheus: Prometheus, questions: readonly Question[]):
   };
   await prometheus
     .until('answers', isAnswered)
-    .catch((error: unknown) => assert.fail(`${open.map(({ where }) => where).join('\n')}\n${String(error)}`));
+    .catch((error: unknown) =>
+      assert.fail(`${open.map(({ where }) => where).join('\n')}\n${String(error)}`),
+    );
 }
 
-/** The red entries of legends. A busy machine makes workers late, which is trouble too, but none that the test has caused. */
+/**
+ * The red entries of legends. A busy machine makes workers late, which is trouble too, but none
+ * that the test has caused.
+ */
 const redOf = (legends: readonly string[]): string[] =>
-  legends.filter((entry) => entry.endsWith('(red)') && !/^Stragglers: |: in quarantine = [1-9]/.test(entry));
+  legends.filter(
+    (entry) => entry.endsWith('(red)') && !/^Stragglers: |: in quarantine = [1-9]/.test(entry),
+  );
 
 const [noData, aNumber] = ['No data (plain)', /^(?!0 )[\d.]+( K)? \(plain\)$/];
 const podRun = 'lockstep/lockstep';
 
-test('a real Prometheus, and the dashboards on its answers', { skip: skipWithoutPrometheus || needsSignals }, async (t) => {
-  const directory = await temporaryDirectory(t);
-  const [tokenFile, token] = [join(directory, 'metrics.token'), 'a-token-of-some-length'];
-  await writeFile(tokenFile, `${token}\n`, { mode: 0o600 });
-  const common = ['--recipe', await recipeFile(t, evaluated), '--metrics-token', tokenFile];
-  const run = await startRun(t, { args: [...settings, ...common] });
-  const metricsUrl = new URL(await run.metricsUrl());
-  const runId = await runIdOf(run.directory);
-  const prometheus = await startPrometheus(t, `${metricsUrl.origin}/sd`, { tokenFile, firesAtOnce: 'LockstepWorkerLost' });
-  const has = (expr: string): Promise<void> => prometheus.until(expr, async () => (await prometheus.instant(expr)).length > 0);
-  const training = dashboards.find(({ uid }) => uid === 'lockstep-training')!;
-  const reader = createReader(prometheus);
-  const reads = (name: string, body: () => Promise<void>): Promise<void> => t.test(name, { skip: noGrafana }, body);
+test(
+  'a real Prometheus, and the dashboards on its answers',
+  { skip: skipWithoutPrometheus || needsSignals },
+  async (t) => {
+    const directory = await temporaryDirectory(t);
+    const [tokenFile, token] = [join(directory, 'metrics.token'), 'a-token-of-some-length'];
+    await writeFile(tokenFile, `${token}\n`, { mode: 0o600 });
+    const common = ['--recipe', await recipeFile(t, evaluated), '--metrics-token', tokenFile];
+    const run = await startRun(t, { args: [...settings, ...common] });
+    const metricsUrl = new URL(await run.metricsUrl());
+    const runId = await runIdOf(run.directory);
+    const prometheus = await startPrometheus(t, `${metricsUrl.origin}/sd`, {
+      tokenFile,
+      firesAtOnce: 'LockstepWorkerLost',
+    });
+    const has = (expr: string): Promise<void> =>
+      prometheus.until(expr, async () => (await prometheus.instant(expr)).length > 0);
+    const training = dashboards.find(({ uid }) => uid === 'lockstep-training')!;
+    const reader = createReader(prometheus);
+    const reads = (name: string, body: () => Promise<void>): Promise<void> =>
+      t.test(name, { skip: noGrafana }, body);
 
-  await reads('without a run, no figure has a value or a colour', async () => {
-    for (const uid of ['training', 'fleet']) await reader.sees(uid, { Alerts: noData, 'Images per second': noData }, 'no-such-run');
-  });
+    await reads('without a run, no figure has a value or a colour', async () => {
+      for (const uid of ['training', 'fleet'])
+        await reader.sees(uid, { Alerts: noData, 'Images per second': noData }, 'no-such-run');
+    });
 
-  await has('lockstep_run_stage{stage="gathering"}');
-  await reads('a run that waits for its first workers is no trouble', () =>
-    reader.sees('training', { Stage: 'gathering (blue)', Progress: '0.0% (plain)', 'Workers missing': '4 (blue)', Alerts: '0 (green)' }),
-  );
-
-  // As in a cluster, the coordinator's pod is scraped before the workers join.
-  await prometheus.scrapePods(await podsOf(run, token));
-  await has(`lockstep_run_stage{stage="gathering", run_id="${podRun}"}`);
-  const joining = [...common, '--connect', await run.endpoint(), '--backend', 'wasm', '--metrics-port', '0'];
-  // The workers pause, to leave the cores to other tests.
-  const workers = [0, 1, 2, 3].map((index) => start(t, 'worker', [...joining, '--name', `local-${index}`], { [pauseVariable]: '50' }));
-  await stepsDone(run, 1);
-  const pods = await podsOf(run, token);
-  assert.equal(pods.length, 5);
-  await prometheus.scrapePods(pods);
-  await has('count(lockstep_connected) == 8');
-
-  await reads('nothing is red on a healthy run', async () => {
-    const speeds = { 'Steps per second': aNumber, 'Images per second': aNumber, 'Time left': /^\d+:\d\d:\d\d \(plain\)$/ };
-    await reader.sees('training', { Stage: 'training (green)', ...speeds, 'Workers missing': '0 (green)', Alerts: '0 (green)' }, runId);
-    await reader.sees(
-      'fleet',
-      { Runs: '1 (plain)', 'Images per second': aNumber, 'Processes down': '0 (green)', Alerts: '0 (green)' },
-      runId,
+    await has('lockstep_run_stage{stage="gathering"}');
+    await reads('a run that waits for its first workers is no trouble', () =>
+      reader.sees('training', {
+        Stage: 'gathering (blue)',
+        Progress: '0.0% (plain)',
+        'Workers missing': '4 (blue)',
+        Alerts: '0 (green)',
+      }),
     );
-    const legends = [...(await reader.legends('training', runId)), ...(await reader.legends('fleet', runId))];
-    assert.deepEqual(redOf(legends), []);
-    assert.deepEqual(
-      legends.filter((entry) => /= .*(NaN|Inf|∞)/.test(entry)),
-      [],
-    );
-    for (const phase of ['discriminator', 'generator'])
-      assert.match(legends.join('\n'), new RegExp(`^Loss: ${phase}: ${phase} = \\d`, 'm'));
-  });
 
-  workers[0]!.child.kill('SIGKILL');
-  await has(`ALERTS{alertname="LockstepWorkerLost", alertstate="firing", run_id="${runId}"}`);
-  await reads('a worker that died is red, and so is its alert', async () => {
-    await reader.sees('training', { Stage: 'training (green)', 'Workers missing': '1 (red)', Alerts: '1 (red)' }, runId);
-    await reader.sees('fleet', { 'Processes down': '1 (red)', Alerts: '1 (red)' }, podRun);
-    assert.deepEqual(redOf(await reader.legends('training', runId)), [
-      'Workers that joined, left and were refused: lost: disconnected = 1 (red)',
+    // As in a cluster, the coordinator's pod is scraped before the workers join.
+    await prometheus.scrapePods(await podsOf(run, token));
+    await has(`lockstep_run_stage{stage="gathering", run_id="${podRun}"}`);
+    const joining = [
+      ...common,
+      '--connect',
+      await run.endpoint(),
+      '--backend',
+      'wasm',
+      '--metrics-port',
+      '0',
+    ];
+    // The workers pause, to leave the cores to other tests.
+    const workers = [0, 1, 2, 3].map((index) =>
+      start(t, 'worker', [...joining, '--name', `local-${index}`], { [pauseVariable]: '50' }),
+    );
+    await stepsDone(run, 1);
+    const pods = await podsOf(run, token);
+    assert.equal(pods.length, 5);
+    await prometheus.scrapePods(pods);
+    await has('count(lockstep_connected) == 8');
+
+    await reads('nothing is red on a healthy run', async () => {
+      const speeds = {
+        'Steps per second': aNumber,
+        'Images per second': aNumber,
+        'Time left': /^\d+:\d\d:\d\d \(plain\)$/,
+      };
+      await reader.sees(
+        'training',
+        {
+          Stage: 'training (green)',
+          ...speeds,
+          'Workers missing': '0 (green)',
+          Alerts: '0 (green)',
+        },
+        runId,
+      );
+      await reader.sees(
+        'fleet',
+        {
+          Runs: '1 (plain)',
+          'Images per second': aNumber,
+          'Processes down': '0 (green)',
+          Alerts: '0 (green)',
+        },
+        runId,
+      );
+      const legends = [
+        ...(await reader.legends('training', runId)),
+        ...(await reader.legends('fleet', runId)),
+      ];
+      assert.deepEqual(redOf(legends), []);
+      assert.deepEqual(
+        legends.filter((entry) => /= .*(NaN|Inf|∞)/.test(entry)),
+        [],
+      );
+      for (const phase of ['discriminator', 'generator'])
+        assert.match(legends.join('\n'), new RegExp(`^Loss: ${phase}: ${phase} = \\d`, 'm'));
+    });
+
+    workers[0]!.child.kill('SIGKILL');
+    await has(`ALERTS{alertname="LockstepWorkerLost", alertstate="firing", run_id="${runId}"}`);
+    await reads('a worker that died is red, and so is its alert', async () => {
+      await reader.sees(
+        'training',
+        { Stage: 'training (green)', 'Workers missing': '1 (red)', Alerts: '1 (red)' },
+        runId,
+      );
+      await reader.sees('fleet', { 'Processes down': '1 (red)', Alerts: '1 (red)' }, podRun);
+      assert.deepEqual(redOf(await reader.legends('training', runId)), [
+        'Workers that joined, left and were refused: lost: disconnected = 1 (red)',
+      ]);
+      assert.deepEqual(redOf(await reader.legends('fleet', runId)), [
+        `Workers lost: ${runId} disconnected = 1 (red)`,
+      ]);
+    });
+
+    await t.test('every panel, annotation, variable and rule has an answer', async () => {
+      await answered(prometheus, [runId, podRun].flatMap(questionsAbout));
+      const { groups } = (await prometheus.ask('rules')) as {
+        groups: { rules: { name: string; health: string; lastError?: string }[] }[];
+      };
+      for (const { name, health, lastError } of groups.flatMap((group) => group.rules))
+        assert.equal(health, 'ok', `${name}: ${lastError}`);
+    });
+
+    await prometheus.scrapePods([]);
+    run.child.kill('SIGTERM');
+    await within(run, 'its end', run.exited);
+    await has(`up{role="coordinator", run_id="${runId}"} == 0`);
+    await reads('a run that was stopped is no trouble, and has no speed', () =>
+      reader.sees(
+        'training',
+        { Stage: 'stopped (blue)', 'Images per second': noData, 'Time left': noData },
+        runId,
+      ),
+    );
+
+    // The next run has the same address, as it has with the default port. A pod's address is not
+    // used again.
+    await has(`absent(up{run_id="${podRun}"})`);
+    const nextDirectory = join(directory, 'next');
+    const places = [
+      '--run-dir',
+      nextDirectory,
+      '--bind',
+      'tcp://127.0.0.1:0',
+      '--metrics-port',
+      metricsUrl.port,
+      '--metrics-token',
+      tokenFile,
+    ];
+    const startNext = (...args: string[]): Program =>
+      start(t, 'coordinator', [...places, '--workers', '1', ...args]);
+    const next = startNext('--recipe', tinyRecipe, '--steps', '5');
+    await has(`lockstep_run_stage{run_id!~"${runId}|${podRun}"}`);
+    const nextId = await runIdOf(nextDirectory);
+    await t.test(
+      'the dashboard moves on to a new run, and the former one keeps its values',
+      async () => {
+        const { values, options } = await variablesOf(training, prometheus, lastMinutes());
+        assert.deepEqual(
+          [values['shown_run'], options['shown_run'], options['run']![0]],
+          [nextId, [nextId], nextId],
+        );
+        assert.equal(
+          (await variablesOf(training, prometheus, lastMinutes(), { run: runId })).values[
+            'shown_run'
+          ],
+          runId,
+        );
+        assert.deepEqual(
+          await prometheus.instant(
+            `min_over_time(lockstep_run_planned_steps{run_id="${runId}"}[15m]) == 5`,
+          ),
+          [],
+        );
+      },
+    );
+
+    next.child.kill('SIGKILL');
+    await next.exited;
+    await reads('a coordinator that died is red', () =>
+      reader.sees('training', { Stage: 'no answer (red)', Alerts: noData }),
+    );
+
+    const resumed = startNext('--resume');
+    await has(`lockstep_coordinator_term{run_id="${nextId}"} == 2`);
+    start(t, 'worker', [
+      '--recipe',
+      tinyRecipe,
+      '--backend',
+      'wasm',
+      '--connect',
+      /Listening at (\S+)\./.exec(resumed.output())![1]!,
     ]);
-    assert.deepEqual(redOf(await reader.legends('fleet', runId)), [`Workers lost: ${runId} disconnected = 1 (red)`]);
-  });
-
-  await t.test('every panel, annotation, variable and rule has an answer', async () => {
-    await answered(prometheus, [runId, podRun].flatMap(questionsAbout));
-    const { groups } = (await prometheus.ask('rules')) as { groups: { rules: { name: string; health: string; lastError?: string }[] }[] };
-    for (const { name, health, lastError } of groups.flatMap((group) => group.rules)) assert.equal(health, 'ok', `${name}: ${lastError}`);
-  });
-
-  await prometheus.scrapePods([]);
-  run.child.kill('SIGTERM');
-  await within(run, 'its end', run.exited);
-  await has(`up{role="coordinator", run_id="${runId}"} == 0`);
-  await reads('a run that was stopped is no trouble, and has no speed', () =>
-    reader.sees('training', { Stage: 'stopped (blue)', 'Images per second': noData, 'Time left': noData }, runId),
-  );
-
-  // The next run has the same address, as it has with the default port. A pod's address is not used again.
-  await has(`absent(up{run_id="${podRun}"})`);
-  const nextDirectory = join(directory, 'next');
-  const places = [
-    '--run-dir',
-    nextDirectory,
-    '--bind',
-    'tcp://127.0.0.1:0',
-    '--metrics-port',
-    metricsUrl.port,
-    '--metrics-token',
-    tokenFile,
-  ];
-  const startNext = (...args: string[]): Program => start(t, 'coordinator', [...places, '--workers', '1', ...args]);
-  const next = startNext('--recipe', tinyRecipe, '--steps', '5');
-  await has(`lockstep_run_stage{run_id!~"${runId}|${podRun}"}`);
-  const nextId = await runIdOf(nextDirectory);
-  await t.test('the dashboard moves on to a new run, and the former one keeps its values', async () => {
-    const { values, options } = await variablesOf(training, prometheus, lastMinutes());
-    assert.deepEqual([values['shown_run'], options['shown_run'], options['run']![0]], [nextId, [nextId], nextId]);
-    assert.equal((await variablesOf(training, prometheus, lastMinutes(), { run: runId })).values['shown_run'], runId);
-    assert.deepEqual(await prometheus.instant(`min_over_time(lockstep_run_planned_steps{run_id="${runId}"}[15m]) == 5`), []);
-  });
-
-  next.child.kill('SIGKILL');
-  await next.exited;
-  await reads('a coordinator that died is red', () => reader.sees('training', { Stage: 'no answer (red)', Alerts: noData }));
-
-  const resumed = startNext('--resume');
-  await has(`lockstep_coordinator_term{run_id="${nextId}"} == 2`);
-  start(t, 'worker', ['--recipe', tinyRecipe, '--backend', 'wasm', '--connect', /Listening at (\S+)\./.exec(resumed.output())![1]!]);
-  assert.equal((await within(resumed, 'its end', resumed.exited)).code, 0);
-  await t.test('the last step of a run that is shorter than a scrape interval arrives', () =>
-    has(`last_over_time(lockstep_run_step{run_id="${nextId}"}[15m]) == 5`),
-  );
-  await has(`up{role="coordinator", run_id="${nextId}"} == 0`);
-  await reads('a complete run stays complete', async () => {
-    await reader.sees('training', { Stage: 'completed (green)', Progress: '100.0% (plain)' });
-    await reader.sees('fleet', { 'Processes down': noData }, nextId);
-  });
-});
+    assert.equal((await within(resumed, 'its end', resumed.exited)).code, 0);
+    await t.test('the last step of a run that is shorter than a scrape interval arrives', () =>
+      has(`last_over_time(lockstep_run_step{run_id="${nextId}"}[15m]) == 5`),
+    );
+    await has(`up{role="coordinator", run_id="${nextId}"} == 0`);
+    await reads('a complete run stays complete', async () => {
+      await reader.sees('training', { Stage: 'completed (green)', Progress: '100.0% (plain)' });
+      await reader.sees('fleet', { 'Processes down': noData }, nextId);
+    });
+  },
+);

@@ -1,4 +1,7 @@
-/** README's main job without GPUs, in both ways: a real Prometheus shows its throughput and both losses. */
+/**
+ * README's main job without GPUs, in both ways: a real Prometheus shows its throughput and both
+ * losses.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually, start, startRun } from '../e2e/harness.ts';
@@ -11,16 +14,35 @@ const patienceMs = 300_000;
 const ways = { mesh: 'replicas', ...(isLong && { auto: 'star' }) };
 
 for (const [topology, way] of Object.entries(ways))
-  test(`four workers train the GAN on CPUs (${way})`, { skip: skipWithoutPrometheus }, async (t) => {
-    const args = ['--recipe', 'gan', '--workers', '4', '--topology', topology, '--steps', '100000'];
-    const run = await startRun(t, { args, patienceMs });
-    const endpoint = await run.endpoint();
-    for (const name of ['a', 'b', 'c', 'd']) start(t, 'worker', ['--backend', 'wasm', '--name', name, '--connect', endpoint]);
-    const prometheus = await startPrometheus(t, new URL('/sd', await run.metricsUrl()).href);
-    const shows = (query: string, series: number) =>
-      eventually(run, `${query} in Prometheus`, async () => (await prometheus.instant(query)).length === series, patienceMs);
-    await shows('rate(lockstep_images_total[30s]) > 0', 1);
-    await shows('sum(lockstep_workers) == 4', 1);
-    await shows('lockstep_loss{phase=~"discriminator|generator"} > 0', 2);
-    assert.equal((await eventsNamed(run, 'topology'))[0]!['way'], way);
-  });
+  test(
+    `four workers train the GAN on CPUs (${way})`,
+    { skip: skipWithoutPrometheus },
+    async (t) => {
+      const args = [
+        '--recipe',
+        'gan',
+        '--workers',
+        '4',
+        '--topology',
+        topology,
+        '--steps',
+        '100000',
+      ];
+      const run = await startRun(t, { args, patienceMs });
+      const endpoint = await run.endpoint();
+      for (const name of ['a', 'b', 'c', 'd'])
+        start(t, 'worker', ['--backend', 'wasm', '--name', name, '--connect', endpoint]);
+      const prometheus = await startPrometheus(t, new URL('/sd', await run.metricsUrl()).href);
+      const shows = (query: string, series: number) =>
+        eventually(
+          run,
+          `${query} in Prometheus`,
+          async () => (await prometheus.instant(query)).length === series,
+          patienceMs,
+        );
+      await shows('rate(lockstep_images_total[30s]) > 0', 1);
+      await shows('sum(lockstep_workers) == 4', 1);
+      await shows('lockstep_loss{phase=~"discriminator|generator"} > 0', 2);
+      assert.equal((await eventsNamed(run, 'topology'))[0]!['way'], way);
+    },
+  );

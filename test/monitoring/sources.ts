@@ -1,4 +1,7 @@
-/** What deploy/ holds, read for the tests of it: dashboards with their queries, rules, and the metrics that an expression reads. */
+/**
+ * What deploy/ holds, read for the tests of it: dashboards with their queries, rules, and the
+ * metrics that an expression reads.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parser } from '@prometheus-io/lezer-promql';
@@ -26,10 +29,20 @@ export interface Panel {
     };
     readonly overrides?: readonly object[];
   };
-  readonly transformations?: readonly { readonly options: { readonly excludeByName?: Readonly<Record<string, boolean>> } }[];
+  readonly transformations?: readonly {
+    readonly options: { readonly excludeByName?: Readonly<Record<string, boolean>> };
+  }[];
   readonly targets?: readonly Target[];
-  readonly gridPos: { readonly x: number; readonly y: number; readonly w: number; readonly h: number };
-  readonly options?: { readonly reduceOptions?: object; readonly color?: { readonly scheme: string } };
+  readonly gridPos: {
+    readonly x: number;
+    readonly y: number;
+    readonly w: number;
+    readonly h: number;
+  };
+  readonly options?: {
+    readonly reduceOptions?: object;
+    readonly color?: { readonly scheme: string };
+  };
 }
 
 export interface Target {
@@ -71,20 +84,29 @@ export interface Dashboard {
   readonly annotations: { readonly list?: readonly Annotation[] };
 }
 
-export const dashboards: readonly Dashboard[] = readdirSync(join(deploy, 'grafana/dashboards')).map((file) => ({
-  file,
-  ...(JSON.parse(readFileSync(join(deploy, 'grafana/dashboards', file), 'utf8')) as Omit<Dashboard, 'file'>),
-}));
+export const dashboards: readonly Dashboard[] = readdirSync(join(deploy, 'grafana/dashboards')).map(
+  (file) => ({
+    file,
+    ...(JSON.parse(readFileSync(join(deploy, 'grafana/dashboards', file), 'utf8')) as Omit<
+      Dashboard,
+      'file'
+    >),
+  }),
+);
 
 /** Panels of all dashboards that ask Prometheus. */
 export const drawn = dashboards.flatMap(({ file, panels }) =>
-  panels.filter(({ type }) => type !== 'row' && type !== 'text').map((panel) => ({ ...panel, where: `${file}: ${panel.title}` })),
+  panels
+    .filter(({ type }) => type !== 'row' && type !== 'text')
+    .map((panel) => ({ ...panel, where: `${file}: ${panel.title}` })),
 );
 
 /** Every expression that a dashboard shows, with its place. */
 export const shown = [
   ...drawn.flatMap(({ where, targets = [] }) => targets.map(({ expr }) => ({ where, expr }))),
-  ...dashboards.flatMap(({ file, annotations }) => (annotations.list ?? []).map(({ name, expr }) => ({ where: `${file}: ${name}`, expr }))),
+  ...dashboards.flatMap(({ file, annotations }) =>
+    (annotations.list ?? []).map(({ name, expr }) => ({ where: `${file}: ${name}`, expr })),
+  ),
 ];
 
 export interface Rule {
@@ -94,8 +116,14 @@ export interface Rule {
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
-export const rules: readonly Rule[] = ['recording.yaml', 'former-names.yaml', 'alerts.yaml'].flatMap((file) =>
-  (readYaml(join(deploy, 'prometheus', file)) as { groups: { rules: Rule[] }[] }).groups.flatMap((group) => group.rules),
+export const rules: readonly Rule[] = [
+  'recording.yaml',
+  'former-names.yaml',
+  'alerts.yaml',
+].flatMap((file) =>
+  (readYaml(join(deploy, 'prometheus', file)) as { groups: { rules: Rule[] }[] }).groups.flatMap(
+    (group) => group.rules,
+  ),
 );
 
 export function readYaml(path: string): unknown {
@@ -113,7 +141,9 @@ const anyInterval = { __rate_interval: '1m', __interval: '1m', __range: '1h' };
 export function syntaxErrors(expr: string): string[] {
   const text = substituted(expr, anyInterval);
   const errors: string[] = [];
-  parser.parse(text).iterate({ enter: ({ type, from }) => void (type.isError && errors.push(text.slice(from))) });
+  parser
+    .parse(text)
+    .iterate({ enter: ({ type, from }) => void (type.isError && errors.push(text.slice(from))) });
   return errors;
 }
 
@@ -129,8 +159,8 @@ export function selectors(expr: string): Selector[] {
   parser.parse(text).iterate({
     enter: ({ name, node }) => {
       if (name !== 'VectorSelector') return;
-      const [metric, matchers] = [node.getChild('Identifier'), node.getChild('LabelMatchers')].map((child) =>
-        child === null ? '' : text.slice(child.from, child.to),
+      const [metric, matchers] = [node.getChild('Identifier'), node.getChild('LabelMatchers')].map(
+        (child) => (child === null ? '' : text.slice(child.from, child.to)),
       );
       found.push({ metric: metric!, matchers: matchers! });
     },

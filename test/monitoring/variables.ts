@@ -1,4 +1,7 @@
-/** The values that a dashboard's variables have when it is opened or refreshed, by Grafana's rules and from Prometheus's answers. */
+/**
+ * The values that a dashboard's variables have when it is opened or refreshed, by Grafana's rules
+ * and from Prometheus's answers.
+ */
 import assert from 'node:assert/strict';
 import type { Prometheus, Window } from './prometheus.ts';
 import { type Dashboard, substituted, type Variable } from './sources.ts';
@@ -10,7 +13,10 @@ export interface Variables {
   readonly options: Readonly<Record<string, readonly string[]>>;
 }
 
-/** `chosen`: what the reader has chosen. Other variables have all their values if they can, and otherwise their first. */
+/**
+ * `chosen`: what the reader has chosen. Other variables have all their values if they can, and
+ * otherwise their first.
+ */
 export async function variablesOf(
   { templating }: Dashboard,
   prometheus: Prometheus,
@@ -27,17 +33,33 @@ export async function variablesOf(
   return { values, options };
 }
 
-async function optionsOf({ regex, sort }: Variable, query: string, prometheus: Prometheus, { from, to }: Window): Promise<string[]> {
+async function optionsOf(
+  { regex, sort }: Variable,
+  query: string,
+  prometheus: Prometheus,
+  { from, to }: Window,
+): Promise<string[]> {
   const [, selector, label] = /^label_values\((.*), (\w+)\)$/.exec(query) ?? [];
   if (selector !== undefined)
-    return (await prometheus.ask(`label/${label}/values`, { 'match[]': selector, start: String(from), end: String(to) })) as string[];
+    return (await prometheus.ask(`label/${label}/values`, {
+      'match[]': selector,
+      start: String(from),
+      end: String(to),
+    })) as string[];
   assert.equal(sort, 0, `Grafana would sort the result of ${query}`);
   const result = await prometheus.instant(/^query_result\((.*)\)$/.exec(query)![1]!, to);
   const pattern = new RegExp(regex!.slice(1, -1));
-  return result.flatMap(({ labels }) => Object.entries(labels).flatMap(([name, value]) => pattern.exec(`${name}="${value}"`)?.[1] ?? []));
+  return result.flatMap(({ labels }) =>
+    Object.entries(labels).flatMap(
+      ([name, value]) => pattern.exec(`${name}="${value}"`)?.[1] ?? [],
+    ),
+  );
 }
 
-/** The intervals of a query, as Grafana has them for a short time range: one scrape, and four for a rate. */
+/**
+ * The intervals of a query, as Grafana has them for a short time range: one scrape, and four for a
+ * rate.
+ */
 export function intervalsOf(scrapedEvery = '2s'): Record<string, string> {
   return { __interval: scrapedEvery, __rate_interval: `${4 * Number.parseInt(scrapedEvery)}s` };
 }

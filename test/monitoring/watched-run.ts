@@ -17,10 +17,16 @@ export const settings = [
   '50',
 ];
 
-/** Matches questions that may have no answer: most machines that run tests have no GPU, the run is not private, and no worker leaves by itself. All others must have one. */
+/**
+ * Matches questions that may have no answer: most machines that run tests have no GPU, the run is
+ * not private, and no worker leaves by itself. All others must have one.
+ */
 export const unanswered = /: (GPU|Which GPUs|Privacy budget|Workers that left)/;
 
-/** Adds an evaluation and a schedule to the tiny recipe, for the panels of evaluations and learning rates. */
+/**
+ * Adds an evaluation and a schedule to the tiny recipe, for the panels of evaluations and learning
+ * rates.
+ */
 export const evaluated = (tiny: string): string =>
   tiny.replace('learningRate: 1e-3', "learningRate: 1e-3, schedule: { kind: 'cosine' }").replace(
     '  optimizers:',

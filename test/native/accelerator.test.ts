@@ -1,6 +1,7 @@
 /**
- * What `cuda` does with a device of its own (packages/tensorflow/src/backends/accelerator), on TensorFlow's CPU device, where it computes
- * numbers: uploads, graphs as functions, sums and downloads. Like a GPU, that device takes denormals for zero.
+ * What `cuda` does with a device of its own (packages/tensorflow/src/backends/accelerator), on
+ * TensorFlow's CPU device, where it computes numbers: uploads, graphs as functions, sums and
+ * downloads. Like a GPU, that device takes denormals for zero.
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
@@ -38,11 +39,21 @@ const all = [0, 1, 2, 3];
 /** The CPU with the kernels of `cuda`: as a backend without memory of its own, and with it. */
 async function load(t: TestContext) {
   if (!requireBuild(t)) return undefined;
-  const tf = await loadNativePackage('tensorflow', '@tensorflow/tfjs-node', { CUDA_VISIBLE_DEVICES: '-1' }, 'cuda');
+  const tf = await loadNativePackage(
+    'tensorflow',
+    '@tensorflow/tfjs-node',
+    { CUDA_VISIBLE_DEVICES: '-1' },
+    'cuda',
+  );
   // New memory for each upload, since this device shares it.
   const accelerator = openAccelerator(tf, (length) => new Float32Array(length));
   assert.ok(accelerator, 'tfjs-node runs on its own addon: run npm run native');
-  return { tf, accelerator, host: tfjsNodeBackend('cuda', '', tf), device: tfjsNodeBackend('cuda', '', tf, { accelerator }) };
+  return {
+    tf,
+    accelerator,
+    host: tfjsNodeBackend('cuda', '', tf),
+    device: tfjsNodeBackend('cuda', '', tf, { accelerator }),
+  };
 }
 
 function setWeights(compute: LocalCompute, network: string, version: number) {
@@ -64,8 +75,20 @@ function samplesFor(recipe: Recipe, reader: Pick<Recipe['phases'][number], 'inpu
   return samples;
 }
 
-const gradientOf = (compute: LocalCompute, recipe: Recipe, phase: number, round = 0, shards = all) =>
-  compute.gradient({ phase, round, shards, sampled: all, samples: samplesFor(recipe, recipe.phases[phase]!) });
+const gradientOf = (
+  compute: LocalCompute,
+  recipe: Recipe,
+  phase: number,
+  round = 0,
+  shards = all,
+) =>
+  compute.gradient({
+    phase,
+    round,
+    shards,
+    sampled: all,
+    samples: samplesFor(recipe, recipe.phases[phase]!),
+  });
 
 const ways: [string, Pick<RunSettings, 'execution' | 'precision' | 'wire'>][] = [
   ['gan', { execution: 'graph' }],
@@ -106,7 +129,8 @@ for (const [name, way] of ways)
         const { flats } = await gradientOf(host, recipe, index, version);
         const distance = relativeDistance(left!, flats[0]!);
         assert.ok(distance < (way.wire === undefined ? 1e-5 : 1e-3), String(distance));
-        for (const network of updatedNetworks(phase)) for (const compute of [host, device]) setWeights(compute, network, version);
+        for (const network of updatedNetworks(phase))
+          for (const compute of [host, device]) setWeights(compute, network, version);
       }
     for (const compute of [host, device]) compute.dispose();
   });
@@ -121,7 +145,12 @@ test('so they have where gradients and images are too large to wait for one anot
     epochs: 1,
     real: { shape: [length], range: [-1, 1] },
     inputs: {},
-    networks: { line: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'line', units: 5, inputShape: [length] })] }) },
+    networks: {
+      line: (tf) =>
+        tf.sequential({
+          layers: [tf.layers.dense({ name: 'line', units: 5, inputShape: [length] })],
+        }),
+    },
     phases: [
       {
         name: 'fit',
@@ -135,7 +164,8 @@ test('so they have where gradients and images are too large to wait for one anot
   const device = await ready(loaded.device, recipe);
   const job = { phase: 0, round: 0, sampled: all, samples: samplesFor(recipe, recipe.phases[0]!) };
   const shards: Float32Array[] = [];
-  for (const shard of all) shards.push(...(await device.gradient({ ...job, shards: [shard] })).flats);
+  for (const shard of all)
+    shards.push(...(await device.gradient({ ...job, shards: [shard] })).flats);
   for (const [left, right] of [
     [0, 1],
     [2, 3],
@@ -184,18 +214,32 @@ test('combined calls take new inputs; a graph with other bits is refused, and so
     Object.assign(tensorMap.get(sum.dataId), { id: tensorMap.get(outside!.dataId).id });
     return { kept: [sum], read: inputs };
   };
-  await assert.rejects(accelerator.combine!(inputs, spoiling), { code: 'numerics-mismatch', message: /--topology star/ });
+  await assert.rejects(accelerator.combine!(inputs, spoiling), {
+    code: 'numerics-mismatch',
+    message: /--topology star/,
+  });
 });
 
 test('the check of sums passes here, and fails if denormals reach the addition', async (t) => {
   const loaded = await load(t);
   if (loaded === undefined) return;
   const { tf, accelerator } = loaded;
-  for (const format of ['bf16', 'fp8', 'int8'] as const) assert.ok(checkedSums(tf, accelerator, format).includes(2));
+  for (const format of ['bf16', 'fp8', 'int8'] as const)
+    assert.ok(checkedSums(tf, accelerator, format).includes(2));
   const asSums = (terms: Terms): Terms =>
-    'left' in terms ? { left: asSums(terms.left), right: asSums(terms.right) } : 'sum' in terms ? terms : { sum: terms.gradient };
-  const unflushed: typeof accelerator = { ...accelerator, sum: (terms, rounded) => accelerator.sum(asSums(terms), rounded) };
-  assert.throws(() => checkedSums(tf, unflushed), { code: 'numerics-mismatch', message: /--arithmetic 4/ });
+    'left' in terms
+      ? { left: asSums(terms.left), right: asSums(terms.right) }
+      : 'sum' in terms
+        ? terms
+        : { sum: terms.gradient };
+  const unflushed: typeof accelerator = {
+    ...accelerator,
+    sum: (terms, rounded) => accelerator.sum(asSums(terms), rounded),
+  };
+  assert.throws(() => checkedSums(tf, unflushed), {
+    code: 'numerics-mismatch',
+    message: /--arithmetic 4/,
+  });
 });
 
 for (const name of ['conditional-gan', 'pictures', 'gpt', 'classifier'])
@@ -208,12 +252,25 @@ for (const name of ['conditional-gan', 'pictures', 'gpt', 'classifier'])
       const compute = await ready(backend, recipe);
       const found: number[] = [];
       for (const [evaluation, spec] of (recipe.evaluations ?? []).entries()) {
-        const job = { evaluation, rows: { start: 0, count: run.batchSize }, shards: all, samples: samplesFor(recipe, spec) };
-        found.push(...(await compute.evaluate(job)).flatMap(({ metrics }) => Object.values(metrics)));
+        const job = {
+          evaluation,
+          rows: { start: 0, count: run.batchSize },
+          shards: all,
+          samples: samplesFor(recipe, spec),
+        };
+        found.push(
+          ...(await compute.evaluate(job)).flatMap(({ metrics }) => Object.values(metrics)),
+        );
       }
-      const writing = textGenerator(recipe) && { writing: { prompt: [1, 2, 3], length: 16, temperature: 1 } };
-      if (recipe.generate !== undefined) found.push(...(await compute.generate({ count: 2, ...writing })));
-      if (recipe.describe !== undefined) found.push(...(await compute.describe({ samples: new Uint8Array(2 * 784).fill(99), count: 2 })));
+      const writing = textGenerator(recipe) && {
+        writing: { prompt: [1, 2, 3], length: 16, temperature: 1 },
+      };
+      if (recipe.generate !== undefined)
+        found.push(...(await compute.generate({ count: 2, ...writing })));
+      if (recipe.describe !== undefined)
+        found.push(
+          ...(await compute.describe({ samples: new Uint8Array(2 * 784).fill(99), count: 2 })),
+        );
       results.push(found);
       compute.dispose();
     }
@@ -231,7 +288,10 @@ test('a shard without a sample that counts adds nothing, with or without a weigh
       epochs: 1,
       data: { mask: { shape: [], dtype: 'float32' } },
       inputs: { noise: { shape: [1024], distribution: 'normal' } },
-      networks: { line: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'line', units: 1, inputShape: [3] })] }) },
+      networks: {
+        line: (tf) =>
+          tf.sequential({ layers: [tf.layers.dense({ name: 'line', units: 1, inputShape: [3] })] }),
+      },
       phases: [
         {
           name: 'fit',
@@ -240,16 +300,29 @@ test('a shard without a sample that counts adds nothing, with or without a weigh
           loss({ tf, networks, mask, noise }) {
             const outputs: Tensor = networks.line(tf.slice(noise, [0, 1021], [-1, 3]));
             const errors = tf.mul(tf.square(outputs).flatten(), mask);
-            return { loss: tf.div(tf.sum(errors), tf.sum(mask)), ...(hasWeight && { weight: tf.sum(mask) }) };
+            return {
+              loss: tf.div(tf.sum(errors), tf.sum(mask)),
+              ...(hasWeight && { weight: tf.sum(mask) }),
+            };
           },
         },
       ],
       optimizers: { line: { kind: 'sgd', learningRate: 1 } },
     });
-    const job = { phase: 0, round: 0, shards: all, samples: new Uint8Array(Float32Array.of(1, 1, 0, 0, 1, 0, 1, 1).buffer) };
+    const job = {
+      phase: 0,
+      round: 0,
+      shards: all,
+      samples: new Uint8Array(Float32Array.of(1, 1, 0, 0, 1, 0, 1, 1).buffer),
+    };
     const host: LocalCompute = await ready(loaded.host, recipe);
-    // In arithmetic 5 the device makes the normals, which differ from the host's in their last bits.
-    const device: LocalCompute = await ready(loaded.device, recipe, hasWeight ? { arithmetic: 5 } : {});
+    // In arithmetic 5 the device makes the normals, which differ from the host's in their last
+    // bits.
+    const device: LocalCompute = await ready(
+      loaded.device,
+      recipe,
+      hasWeight ? { arithmetic: 5 } : {},
+    );
     const { flats, outcomes } = await device.gradient(job);
     assert.ok(relativeDistance(flats[0]!, (await host.gradient(job)).flats[0]!) < 1e-5);
     assert.deepEqual(outcomes[1], { shard: 1, loss: 0, metrics: {}, weight: 0 });
@@ -271,13 +344,19 @@ test('four shards upload the weights that have changed, pixels as bytes, and dow
   const recipe = builtInRecipe('gan');
   const compute = await ready(loaded.device, recipe);
   const bytesOf = (network: string) => 4 * compute.manifests[network]!.length;
-  const inputBytes = run.batchSize * (elementCount(recipe.real!.shape) + 4 * elementCount(recipe.inputs['z']!.shape));
+  const inputBytes =
+    run.batchSize *
+    (elementCount(recipe.real!.shape) + 4 * elementCount(recipe.inputs['z']!.shape));
   const metrics = Object.keys((await gradientOf(compute, recipe, 0)).outcomes[0]!.metrics).length;
   const fromDevice = bytesOf('discriminator') + all.length * 4 * (1 + metrics);
   for (const networks of [[], ['discriminator'], ['generator'], ['discriminator', 'generator']]) {
     for (const network of networks) setWeights(compute, network, 1);
     const toDevice = networks.reduce((sum, network) => sum + bytesOf(network), inputBytes);
-    assert.deepEqual((await gradientOf(compute, recipe, 0, 2)).copied, { toDevice, fromDevice }, networks.join());
+    assert.deepEqual(
+      (await gradientOf(compute, recipe, 0, 2)).copied,
+      { toDevice, fromDevice },
+      networks.join(),
+    );
   }
   compute.dispose();
 });

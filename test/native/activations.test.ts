@@ -1,4 +1,7 @@
-/** Native gradients of activations, where TF.js's plain backend cannot be the reference: it differentiates leaky ReLU only once. */
+/**
+ * Native gradients of activations, where TF.js's plain backend cannot be the reference: it
+ * differentiates leaky ReLU only once.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';

@@ -1,4 +1,7 @@
-/** Batch normalization by TensorFlow's ops has the value, the moments and the gradients of the composed one; second derivatives too. */
+/**
+ * Batch normalization by TensorFlow's ops has the value, the moments and the gradients of the
+ * composed one; second derivatives too.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { defineRecipe, inputRows, type Recipe, type Scalar, type Tf } from '@lockstep/shared';
@@ -11,7 +14,10 @@ import { loadNative } from './tensorflow.ts';
 const shape = [6, 5, 2] as const;
 const batch = 4;
 
-/** A recipe with one normalization layer. `penalty`: as in WGAN-GP, the loss has a gradient of its own. */
+/**
+ * A recipe with one normalization layer. `penalty`: as in WGAN-GP, the loss has a gradient of its
+ * own.
+ */
 const recipeOf = (layer: object, penalty: boolean): Recipe =>
   defineRecipe({
     name: 'norm',
@@ -53,8 +59,15 @@ async function evaluateOn(tf: Tf, backend: string, recipe: Recipe): Promise<Phas
   const { manifest, split, splitState } = networks['net']!;
   const numbers = (length: number, stream: number): Float32Array =>
     inputRows({ shape: [length], distribution: 'normal' }, 1, stream, 0, 0, 1);
-  const weights = { net: [...split(numbers(manifest.length, 1)), ...splitState(numbers(manifest.state!.length, 2))] };
-  const evaluator = createEvaluator({ name: backend, device: '', tf, compile: (eager) => eager }, recipe, networks, batch);
+  const weights = {
+    net: [...split(numbers(manifest.length, 1)), ...splitState(numbers(manifest.state!.length, 2))],
+  };
+  const evaluator = createEvaluator(
+    { name: backend, device: '', tf, compile: (eager) => eager },
+    recipe,
+    networks,
+    batch,
+  );
   const real = numbers(batch * 60, 3);
   return evaluator.phase(0, batch, weights, { real }, () => new Float32Array(0));
 }
@@ -71,7 +84,13 @@ for (const [what, layer, penalty] of [
     const recipe = recipeOf(layer, penalty);
     const wanted = await evaluateOn(tf, 'cpu', recipe);
     const found = await evaluateOn(tf, 'tensorflow', recipe);
-    assert.ok(Math.abs(found.loss - wanted.loss) < 1e-5 * Math.abs(wanted.loss), `${found.loss}, not ${wanted.loss}`);
-    assert.ok(relativeDifference(found.flat, wanted.flat) < 2e-5, `${relativeDifference(found.flat, wanted.flat)}`);
+    assert.ok(
+      Math.abs(found.loss - wanted.loss) < 1e-5 * Math.abs(wanted.loss),
+      `${found.loss}, not ${wanted.loss}`,
+    );
+    assert.ok(
+      relativeDifference(found.flat, wanted.flat) < 2e-5,
+      `${relativeDifference(found.flat, wanted.flat)}`,
+    );
   });
 }

@@ -1,4 +1,7 @@
-/** The binding to TensorFlow's C interface (packages/tensorflow/src/binding), where it does more than pass a call on. */
+/**
+ * The binding to TensorFlow's C interface (packages/tensorflow/src/binding), where it does more
+ * than pass a call on.
+ */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
@@ -14,7 +17,11 @@ async function load(t: TestContext) {
 }
 
 /** An array that begins `offset` elements behind a multiple of 64 bytes. */
-function arrayAt(addressOf: (values: ArrayBufferView) => bigint, length: number, offset = 0): Float32Array {
+function arrayAt(
+  addressOf: (values: ArrayBufferView) => bigint,
+  length: number,
+  offset = 0,
+): Float32Array {
   const memory = new Float32Array(length + 16 + offset);
   const start = Number(-addressOf(memory) & 63n) / 4 + offset;
   return memory.subarray(start, start + length);
@@ -49,7 +56,10 @@ test('a borrowed array lives as long as a result that lies in it, and no longer'
   const make = () => {
     const values = arrayAt(binding.runtime.addressOf, 1024).fill(3);
     const input = tf.tensor(values);
-    const [part, sum] = [tf.tidy(() => tf.slice(tf.reshape(input, [4, 256]), 2)), tf.add(input, input)];
+    const [part, sum] = [
+      tf.tidy(() => tf.slice(tf.reshape(input, [4, 256]), 2)),
+      tf.add(input, input),
+    ];
     input.dispose();
     return { memory: new WeakRef(values.buffer), part, sum };
   };
@@ -75,7 +85,9 @@ test('tensors of every type come back as they went in, also empty ones, and stri
     [texts, 'string'],
     [[], 'string'],
   ] as const) {
-    const reshaped: Tensor = tf.tidy(() => tf.reshape(tf.tensor([...values] as number[], [values.length], dtype), [1, values.length]));
+    const reshaped: Tensor = tf.tidy(() =>
+      tf.reshape(tf.tensor([...values] as number[], [values.length], dtype), [1, values.length]),
+    );
     assert.deepEqual(Array.from<unknown>(reshaped.dataSync()), values);
   }
 });
@@ -83,8 +95,17 @@ test('tensors of every type come back as they went in, also empty ones, and stri
 test('an operation on strings may have a borrowed input', async (t) => {
   const { binding } = (await load(t)) ?? {};
   if (!binding) return;
-  const numbers = binding.createTensor([1], binding.TF_FLOAT, arrayAt(binding.runtime.addressOf, 1).fill(2.5));
-  const [text] = binding.executeOp('AsString', [{ name: 'precision', type: binding.TF_ATTR_INT, value: 1 }], [numbers], 1);
+  const numbers = binding.createTensor(
+    [1],
+    binding.TF_FLOAT,
+    arrayAt(binding.runtime.addressOf, 1).fill(2.5),
+  );
+  const [text] = binding.executeOp(
+    'AsString',
+    [{ name: 'precision', type: binding.TF_ATTR_INT, value: 1 }],
+    [numbers],
+    1,
+  );
   assert.deepEqual(binding.tensorDataSync(text!.id), [new TextEncoder().encode('2.5')]);
 });
 
@@ -92,13 +113,28 @@ test('what is wrong is thrown, and the next call works', async (t) => {
   const { tf, binding } = (await load(t)) ?? {};
   if (!tf || !binding) return;
   const before = binding.getNumOfTensors();
-  assert.throws(() => binding.createTensor([3], binding.TF_FLOAT, new Float32Array(2)), /needs 12 bytes, and it has 8/);
-  assert.throws(() => binding.createTensor([2], binding.TF_FLOAT, new Int32Array(2)), /does not match Int32Array/);
-  assert.throws(() => binding.createTensor([2], binding.TF_STRING, [new Uint8Array(1)]), /cannot be made of 1 strings/);
+  assert.throws(
+    () => binding.createTensor([3], binding.TF_FLOAT, new Float32Array(2)),
+    /needs 12 bytes, and it has 8/,
+  );
+  assert.throws(
+    () => binding.createTensor([2], binding.TF_FLOAT, new Int32Array(2)),
+    /does not match Int32Array/,
+  );
+  assert.throws(
+    () => binding.createTensor([2], binding.TF_STRING, [new Uint8Array(1)]),
+    /cannot be made of 1 strings/,
+  );
   assert.throws(() => binding.executeOp('NoSuchOp', [], [], 1), /'NoSuchOp' is neither/);
   assert.throws(() => binding.executeOp('Neg', [], [-5], 1), /not referenced/);
-  assert.throws(() => binding.loadSavedModel('ram://nowhere', 'serve'), /^Error: Failed to load SavedModel: /);
-  assert.throws(() => binding.addFunction('broken', Uint8Array.of(255), '', ''), /Invalid GraphDef/);
+  assert.throws(
+    () => binding.loadSavedModel('ram://nowhere', 'serve'),
+    /^Error: Failed to load SavedModel: /,
+  );
+  assert.throws(
+    () => binding.addFunction('broken', Uint8Array.of(255), '', ''),
+    /Invalid GraphDef/,
+  );
   assert.equal(binding.getNumOfTensors(), before);
   assert.deepEqual(tf.neg(2).dataSync(), Float32Array.of(-2));
 });

@@ -1,5 +1,6 @@
 /**
- * What `npm run native` built works. Skipped by name if it was not run; a failure if LOCKSTEP_REQUIRE_NATIVE=1 demands it (CI).
+ * What `npm run native` built works. Skipped by name if it was not run; a failure if
+ * LOCKSTEP_REQUIRE_NATIVE=1 demands it (CI).
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -9,18 +10,25 @@ import { repository, requireBuild } from './tensorflow.ts';
 
 test('a second npm run native has nothing to do and says so', (context) => {
   if (!requireBuild(context)) return;
-  const { status, stdout, stderr } = spawnSync(process.execPath, ['packages/worker/bin/lockstep-native.js'], {
-    cwd: repository,
-    encoding: 'utf8',
-    timeout: 60_000,
-  });
+  const { status, stdout, stderr } = spawnSync(
+    process.execPath,
+    ['packages/worker/bin/lockstep-native.js'],
+    {
+      cwd: repository,
+      encoding: 'utf8',
+      timeout: 60_000,
+    },
+  );
   assert.match(stdout, /^Nothing to do: .* is TensorFlow 2\.21\.0\.\n$/, stderr);
   assert.equal(status, 0);
 });
 
 test('a worker finds it, as it is bundled', async (context) => {
   if (!requireBuild(context)) return;
-  const { reason, tensorflow } = await checkBackend('tensorflow', { environment: process.env, trains: true });
+  const { reason, tensorflow } = await checkBackend('tensorflow', {
+    environment: process.env,
+    trains: true,
+  });
   assert.deepEqual({ reason, tensorflow }, { reason: undefined, tensorflow: '2.21.0' });
 });
 
@@ -53,9 +61,26 @@ interface Training {
 }
 
 function train(intraOpThreads: number): Training {
-  const flags = ['--conditions=source', '--import', 'tsx', '--input-type=module', '--eval', trainingProgram];
-  const env = { ...process.env, TF_CPP_MIN_LOG_LEVEL: '2', TF_NUM_INTEROP_THREADS: '1', TF_NUM_INTRAOP_THREADS: String(intraOpThreads) };
-  const { stdout, stderr } = spawnSync(process.execPath, flags, { cwd: repository, encoding: 'utf8', timeout: 120_000, env });
+  const flags = [
+    '--conditions=source',
+    '--import',
+    'tsx',
+    '--input-type=module',
+    '--eval',
+    trainingProgram,
+  ];
+  const env = {
+    ...process.env,
+    TF_CPP_MIN_LOG_LEVEL: '2',
+    TF_NUM_INTEROP_THREADS: '1',
+    TF_NUM_INTRAOP_THREADS: String(intraOpThreads),
+  };
+  const { stdout, stderr } = spawnSync(process.execPath, flags, {
+    cwd: repository,
+    encoding: 'utf8',
+    timeout: 120_000,
+    env,
+  });
   assert.notEqual(stdout, '', stderr);
   return JSON.parse(stdout) as Training;
 }

@@ -1,16 +1,27 @@
 /**
  * Runs `lockstep-native` the way a person does, in a store and with a PATH of the test's own.
  *
- * Responsible for: the child process, and the fake programs and modules that stand for a broken machine.
+ * Responsible for: the child process, and the fake programs and modules that stand for a broken
+ * machine.
  */
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-const script = fileURLToPath(new URL('../../packages/worker/bin/lockstep-native.js', import.meta.url));
+const script = fileURLToPath(
+  new URL('../../packages/worker/bin/lockstep-native.js', import.meta.url),
+);
 
 const offline = { PIP_CONFIG_FILE: '/dev/null', PIP_NO_INDEX: '1' };
 
@@ -32,7 +43,10 @@ export function emptyMachine(context: TestContext): Machine {
   return machine;
 }
 
-/** Puts a shell script on the machine's PATH. `#!/bin/sh` has builtins only, since nothing else is on that PATH. */
+/**
+ * Puts a shell script on the machine's PATH. `#!/bin/sh` has builtins only, since nothing else is
+ * on that PATH.
+ */
 export function addProgram(machine: Machine, name: string, body: string): void {
   const path = join(machine.bin, name);
   writeFileSync(path, `#!/bin/sh\n${body}\n`);
@@ -42,7 +56,10 @@ export function addProgram(machine: Machine, name: string, body: string): void {
 /** Puts an installation into the machine's store as 0.7.2 does: a folder and the link to it. */
 export function addEarlierBuild(machine: Machine): void {
   mkdirSync(join(machine.store, 'tensorflow-before'));
-  writeFileSync(join(machine.store, 'tensorflow-before', 'build.json'), '{"key":"before","files":[]}');
+  writeFileSync(
+    join(machine.store, 'tensorflow-before', 'build.json'),
+    '{"key":"before","files":[]}',
+  );
   symlinkSync('tensorflow-before', join(machine.store, 'tensorflow'));
 }
 
@@ -62,13 +79,29 @@ export interface RunOptions {
   readonly preload?: string;
 }
 
-/** Runs `lockstep-native` on a machine, without a package index, and with only the environment that is named here. */
-export function runNative(machine: Machine, flags: readonly string[], { environment = {}, preload }: RunOptions = {}): Outcome {
-  const imports = preload === undefined ? [] : ['--import', `data:text/javascript,${encodeURIComponent(preload)}`];
+/**
+ * Runs `lockstep-native` on a machine, without a package index, and with only the environment that
+ * is named here.
+ */
+export function runNative(
+  machine: Machine,
+  flags: readonly string[],
+  { environment = {}, preload }: RunOptions = {},
+): Outcome {
+  const imports =
+    preload === undefined
+      ? []
+      : ['--import', `data:text/javascript,${encodeURIComponent(preload)}`];
   const { status, stdout, stderr } = spawnSync(process.execPath, [...imports, script, ...flags], {
     encoding: 'utf8',
     timeout: 120_000,
-    env: { PATH: machine.bin, HOME: machine.directory, LOCKSTEP_NATIVE_DIR: machine.store, ...offline, ...environment },
+    env: {
+      PATH: machine.bin,
+      HOME: machine.directory,
+      LOCKSTEP_NATIVE_DIR: machine.store,
+      ...offline,
+      ...environment,
+    },
   });
   return { status, output: stdout, errors: stderr };
 }

@@ -1,4 +1,7 @@
-/** Compiled phases on the real addon: the same bits as eager ones, refusals of what a graph would fix, and nothing left behind. */
+/**
+ * Compiled phases on the real addon: the same bits as eager ones, refusals of what a graph would
+ * fix, and nothing left behind.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +15,10 @@ import type { Recipe, Tensor, Tf } from '@lockstep/shared';
 import { givenMnist, initialFlat, inputRows, LockstepError } from '@lockstep/shared';
 import { gan } from '../../packages/models/src/families/gan/gan.ts';
 import type { PhaseFunction, PhaseInputs } from '../../packages/tensorflow/src/backends/backend.ts';
-import { compilePhase, tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
+import {
+  compilePhase,
+  tfjsNodeBackend,
+} from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { counted, labels, logits } from '../../packages/tensorflow/src/backends/testing/bools.ts';
 import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
 import { hasOp, requireXla } from '../../packages/tensorflow/src/backends/compile/xla.ts';
@@ -27,7 +33,8 @@ interface NativeCounts {
   getNumOfSavedModels(): number;
 }
 
-const addonOf = (tf: Tf): NativeCounts => (tf.backend() as unknown as { binding: NativeCounts }).binding;
+const addonOf = (tf: Tf): NativeCounts =>
+  (tf.backend() as unknown as { binding: NativeCounts }).binding;
 
 const ganWithSlope = (slope: number): Recipe =>
   gan({
@@ -38,10 +45,17 @@ const ganWithSlope = (slope: number): Recipe =>
     optimizer: { kind: 'adam', learningRate: 1e-3 },
   })(givenMnist({}));
 
-function rowsFor(recipe: Recipe, inputs: readonly string[], count: number, round: number): Record<string, Float32Array> {
+function rowsFor(
+  recipe: Recipe,
+  inputs: readonly string[],
+  count: number,
+  round: number,
+): Record<string, Float32Array> {
   const pixels = recipe.real!.shape.reduce((product, size) => product * size, 1);
   const all: Record<string, Float32Array> = {
-    real: Float32Array.from({ length: count * pixels }, (_, index) => Math.sin(index * (round + 1))),
+    real: Float32Array.from({ length: count * pixels }, (_, index) =>
+      Math.sin(index * (round + 1)),
+    ),
     z: inputRows(recipe.inputs['z']!, 7, 3, round, 0, count),
   };
   return Object.fromEntries(inputs.map((input) => [input, all[input]!]));
@@ -54,11 +68,22 @@ for (const slope of [0, 0.2]) {
     const recipe = ganWithSlope(slope);
     const networks = await buildNetworks(tf, recipe);
     const evaluatorWith = (compile: (eager: PhaseFunction) => PhaseFunction): Evaluator =>
-      createEvaluator({ name: 'tensorflow', device: '', tf, compile }, recipe, networks, recipe.batchSize);
-    const [eager, compiled] = [evaluatorWith((phase) => phase), evaluatorWith((phase) => compilePhase(tf, phase))];
+      createEvaluator(
+        { name: 'tensorflow', device: '', tf, compile },
+        recipe,
+        networks,
+        recipe.batchSize,
+      );
+    const [eager, compiled] = [
+      evaluatorWith((phase) => phase),
+      evaluatorWith((phase) => compilePhase(tf, phase)),
+    ];
     for (const round of [0, 1, 2]) {
       const weights = Object.fromEntries(
-        Object.entries(networks).map(([name, network]) => [name, network.split(initialFlat(network.manifest, round, 1))]),
+        Object.entries(networks).map(([name, network]) => [
+          name,
+          network.split(initialFlat(network.manifest, round, 1)),
+        ]),
       );
       for (const [index, phase] of recipe.phases.entries()) {
         for (const count of [9, 8]) {
@@ -67,7 +92,10 @@ for (const slope of [0, 0.2]) {
           const found = await compiled.phase(index, count, weights, rows, assert.fail);
           assert.ok(wanted.flat.some((value) => value !== 0));
           assert.deepEqual(Buffer.from(found.flat.buffer), Buffer.from(wanted.flat.buffer));
-          assert.deepEqual({ loss: found.loss, metrics: found.metrics }, { loss: wanted.loss, metrics: wanted.metrics });
+          assert.deepEqual(
+            { loss: found.loss, metrics: found.metrics },
+            { loss: wanted.loss, metrics: wanted.metrics },
+          );
         }
       }
       for (const tensor of Object.values(weights).flat()) tensor.dispose();
@@ -87,21 +115,39 @@ test('a gradient that is read in parts has the bits of a joined one, lies in the
     partCounts.add(parts.length);
     backend.readInto!(flat, parts);
   };
-  const joined = createEvaluator({ ...backend, readInto: undefined }, recipe, networks, recipe.batchSize);
+  const joined = createEvaluator(
+    { ...backend, readInto: undefined },
+    recipe,
+    networks,
+    recipe.batchSize,
+  );
   const weights = Object.fromEntries(
-    Object.entries(networks).map(([name, network]) => [name, network.split(initialFlat(network.manifest, 4, 1))]),
+    Object.entries(networks).map(([name, network]) => [
+      name,
+      network.split(initialFlat(network.manifest, 4, 1)),
+    ]),
   );
   for (const compile of [backend.compile, (eager: PhaseFunction) => eager]) {
-    const inParts = createEvaluator({ ...backend, compile, readInto: counting }, recipe, networks, recipe.batchSize);
+    const inParts = createEvaluator(
+      { ...backend, compile, readInto: counting },
+      recipe,
+      networks,
+      recipe.batchSize,
+    );
     for (const [index, phase] of recipe.phases.entries()) {
       const rows = rowsFor(recipe, phase.inputs, 9, 2);
       const wanted = await joined.phase(index, 9, weights, rows, assert.fail);
       assert.deepEqual(await inParts.phase(index, 9, weights, rows, assert.fail), wanted);
       const { numTensors } = tf.memory();
       const memory = new Float32Array(wanted.flat.length + 2).fill(7);
-      const found = await inParts.phase(index, 9, weights, rows, assert.fail, (length) => memory.subarray(1, 1 + length));
+      const found = await inParts.phase(index, 9, weights, rows, assert.fail, (length) =>
+        memory.subarray(1, 1 + length),
+      );
       assert.deepEqual(found, wanted);
-      assert.deepEqual([found.flat.buffer === memory.buffer, memory[0], memory.at(-1)], [true, 7, 7]);
+      assert.deepEqual(
+        [found.flat.buffer === memory.buffer, memory[0], memory.at(-1)],
+        [true, 7, 7],
+      );
       assert.equal(tf.memory().numTensors, numTensors);
     }
     inParts.dispose();
@@ -117,15 +163,26 @@ test('gan through XLA: within 1e-6 of the norm of eager, bits that differ from t
   const recipe = ganWithSlope(0.2);
   const networks = await buildNetworks(tf, recipe);
   const evaluatorWith = (compile: (eager: PhaseFunction) => PhaseFunction): Evaluator =>
-    createEvaluator({ name: 'tensorflow', device: '', tf, compile }, recipe, networks, recipe.batchSize);
+    createEvaluator(
+      { name: 'tensorflow', device: '', tf, compile },
+      recipe,
+      networks,
+      recipe.batchSize,
+    );
   const eager = evaluatorWith((phase) => phase);
-  const [xla, again] = [0, 1].map(() => evaluatorWith((phase) => compilePhase(tf, phase, { xla: true })));
+  const [xla, again] = [0, 1].map(() =>
+    evaluatorWith((phase) => compilePhase(tf, phase, { xla: true })),
+  );
   const weights = Object.fromEntries(
-    Object.entries(networks).map(([name, network]) => [name, network.split(initialFlat(network.manifest, 4, 1))]),
+    Object.entries(networks).map(([name, network]) => [
+      name,
+      network.split(initialFlat(network.manifest, 4, 1)),
+    ]),
   );
   for (const [index, phase] of recipe.phases.entries()) {
     const rows = rowsFor(recipe, phase.inputs, 9, 2);
-    const run = (evaluator: Evaluator): ReturnType<Evaluator['phase']> => evaluator.phase(index, 9, weights, rows, assert.fail);
+    const run = (evaluator: Evaluator): ReturnType<Evaluator['phase']> =>
+      evaluator.phase(index, 9, weights, rows, assert.fail);
     const [wanted, found, repeated] = [await run(eager), await run(xla!), await run(again!)];
     assertClose(found.flat, wanted.flat);
     assertClose(Float32Array.of(found.loss), Float32Array.of(wanted.loss));
@@ -143,12 +200,23 @@ test('whether TensorFlow has XLA is found out without running anything', async (
   assert.equal(hasOp(nodeBackendOf(tf), 'NoSuchOperation'), false);
 });
 
-/** A training phase of one network that is computed eagerly: the gradient of `loss` for all weights. */
-function phaseOf(tf: Tf, loss: (weights: readonly Tensor[], inputs: PhaseInputs['inputs']) => Tensor): PhaseFunction {
+/**
+ * A training phase of one network that is computed eagerly: the gradient of `loss` for all weights.
+ */
+function phaseOf(
+  tf: Tf,
+  loss: (weights: readonly Tensor[], inputs: PhaseInputs['inputs']) => Tensor,
+): PhaseFunction {
   return ({ weights, inputs }) => {
     const given = [...weights['network']!];
-    const { value, grads } = tf.valueAndGrads((...parameters: Tensor[]) => loss(parameters, inputs))(given);
-    return { gradient: tf.concat(grads.map((gradient) => gradient.reshape([-1]))), loss: value, metrics: {} };
+    const { value, grads } = tf.valueAndGrads((...parameters: Tensor[]) =>
+      loss(parameters, inputs),
+    )(given);
+    return {
+      gradient: tf.concat(grads.map((gradient) => gradient.reshape([-1]))),
+      loss: value,
+      metrics: {},
+    };
   };
 }
 
@@ -160,11 +228,15 @@ function runPhase(tf: Tf, phase: PhaseFunction, inputs: PhaseInputs): Float32Arr
 }
 
 function assertClose(found: Float32Array, wanted: Float32Array, tolerance = 1e-6): void {
-  const norm = (values: Float32Array): number => Math.sqrt(values.reduce((sum, value) => sum + value * value, 0));
+  const norm = (values: Float32Array): number =>
+    Math.sqrt(values.reduce((sum, value) => sum + value * value, 0));
   assert.equal(found.length, wanted.length);
   assert.ok(norm(wanted) > 0);
   const difference = norm(found.map((value, index) => value - wanted[index]!));
-  assert.ok(difference <= tolerance * norm(wanted), `the difference's norm is ${difference} of ${norm(wanted)}`);
+  assert.ok(
+    difference <= tolerance * norm(wanted),
+    `the difference's norm is ${difference} of ${norm(wanted)}`,
+  );
 }
 
 const losses: Record<string, (tf: Tf) => Parameters<typeof phaseOf>[1]> = {
@@ -172,9 +244,23 @@ const losses: Record<string, (tf: Tf) => Parameters<typeof phaseOf>[1]> = {
     (tf) =>
     ([filter, transposed], { x }) => {
       const image = x!.as4D(5, 6, 6, 1);
-      const hidden = tf.leakyRelu<Tensor4D>(tf.conv2d(image, filter!.as4D(3, 3, 1, 4), 2, 'same'), 0.2);
-      const larger = tf.conv2dTranspose<Tensor4D>(hidden, transposed!.as4D(3, 3, 1, 4), image.shape, 2, 'same');
-      const pooled = tf.avgPool(tf.image.resizeNearestNeighbor<Tensor4D>(larger, [12, 12]), 2, 2, 'valid');
+      const hidden = tf.leakyRelu<Tensor4D>(
+        tf.conv2d(image, filter!.as4D(3, 3, 1, 4), 2, 'same'),
+        0.2,
+      );
+      const larger = tf.conv2dTranspose<Tensor4D>(
+        hidden,
+        transposed!.as4D(3, 3, 1, 4),
+        image.shape,
+        2,
+        'same',
+      );
+      const pooled = tf.avgPool(
+        tf.image.resizeNearestNeighbor<Tensor4D>(larger, [12, 12]),
+        2,
+        2,
+        'valid',
+      );
       return tf.mean(tf.square(tf.sub(tf.tanh(pooled), image)));
     },
   'normalisation, softmax and a logarithm':
@@ -189,7 +275,8 @@ const losses: Record<string, (tf: Tf) => Parameters<typeof phaseOf>[1]> = {
   'a gradient penalty, which needs second derivatives':
     (tf) =>
     ([weights], { x }) => {
-      const score = (input: Tensor): Tensor => tf.sum(tf.softplus(tf.matMul(input.as2D(20, 9), weights!.as2D(9, 4))));
+      const score = (input: Tensor): Tensor =>
+        tf.sum(tf.softplus(tf.matMul(input.as2D(20, 9), weights!.as2D(9, 4))));
       const slopes = tf.grad(score)(x!.as2D(20, 9));
       return tf.mean(tf.square(tf.sub(tf.sqrt(tf.add(tf.sum(tf.square(slopes), 1), 1e-8)), 1)));
     },
@@ -207,8 +294,14 @@ for (const [name, make] of Object.entries(losses)) {
       const used = name.startsWith('convolutions') ? 2 : 1;
       for (const round of [0, 1]) {
         tf.tidy(() => {
-          const weights = [tf.tensor(values(36, round), [3, 3, 1, 4]), tf.tensor(values(36, 5 + round), [3, 3, 1, 4])].slice(0, used);
-          const inputs = { weights: { network: weights }, inputs: { x: tf.tensor(values(5 * 36, 9 + round), [5, 36]) } };
+          const weights = [
+            tf.tensor(values(36, round), [3, 3, 1, 4]),
+            tf.tensor(values(36, 5 + round), [3, 3, 1, 4]),
+          ].slice(0, used);
+          const inputs = {
+            weights: { network: weights },
+            inputs: { x: tf.tensor(values(5 * 36, 9 + round), [5, 36]) },
+          };
           assertClose(runPhase(tf, compiled, inputs), runPhase(tf, eager, inputs));
         });
       }
@@ -220,20 +313,47 @@ test('what a graph would fix is refused: randomness, state, control flow, and re
   if (!tf) return;
   let calls = 0;
   const cases: [string, RegExp, Parameters<typeof phaseOf>[1]][] = [
-    ['numerics-mismatch', /changes from call to call/, ([w], { x }) => tf.mean(tf.mul(tf.add(w!, tf.randomNormal([3])), x!))],
-    ['numerics-mismatch', /changes from call to call/, ([w], { x }) => tf.mean(tf.mul(tf.mul(w!, calls++), x!))],
-    ['recipe-invalid', /same operations every time/, ([w], { x }) => tf.mean(tf.mul(calls++ % 2 ? tf.sin(w!) : tf.cos(w!), x!))],
-    ['recipe-invalid', /reads a tensor's value/, ([w], { x }) => tf.mean(tf.mul(x!.dataSync()[0]! > 0 ? tf.sin(w!) : w!, x!))],
-    ['recipe-invalid', /reads a tensor's value/, ([w], { x }) => (void x!.data(), tf.mean(tf.mul(w!, x!)))],
+    [
+      'numerics-mismatch',
+      /changes from call to call/,
+      ([w], { x }) => tf.mean(tf.mul(tf.add(w!, tf.randomNormal([3])), x!)),
+    ],
+    [
+      'numerics-mismatch',
+      /changes from call to call/,
+      ([w], { x }) => tf.mean(tf.mul(tf.mul(w!, calls++), x!)),
+    ],
+    [
+      'recipe-invalid',
+      /same operations every time/,
+      ([w], { x }) => tf.mean(tf.mul(calls++ % 2 ? tf.sin(w!) : tf.cos(w!), x!)),
+    ],
+    [
+      'recipe-invalid',
+      /reads a tensor's value/,
+      ([w], { x }) => tf.mean(tf.mul(x!.dataSync()[0]! > 0 ? tf.sin(w!) : w!, x!)),
+    ],
+    [
+      'recipe-invalid',
+      /reads a tensor's value/,
+      ([w], { x }) => (void x!.data(), tf.mean(tf.mul(w!, x!))),
+    ],
   ];
   const before = tf.memory().numTensors;
   for (const [code, sentence, loss] of cases) {
     const phase = compilePhase(tf, phaseOf(tf, loss));
     tf.tidy(() => {
-      const inputs = { weights: { network: [tf.tensor([1, 2, 3])] }, inputs: { x: tf.tensor([4, 5, 6]) } };
+      const inputs = {
+        weights: { network: [tf.tensor([1, 2, 3])] },
+        inputs: { x: tf.tensor([4, 5, 6]) },
+      };
       assert.throws(
         () => phase(inputs),
-        (error) => error instanceof LockstepError && error.code === code && sentence.test(error.message) && !error.message.includes('\n'),
+        (error) =>
+          error instanceof LockstepError &&
+          error.code === code &&
+          sentence.test(error.message) &&
+          !error.message.includes('\n'),
       );
     });
   }
@@ -252,7 +372,13 @@ test('sessions are bounded, evicted ones are rebuilt correctly, and no tensor, s
   );
   const weight = tf.tensor([1, 2, 3]);
   const gradientOf = (rows: number): number => {
-    return tf.tidy(() => runPhase(tf, phase, { weights: { network: [weight] }, inputs: { x: tf.mul(tf.ones([rows, 3]), rows) } })[0]!);
+    return tf.tidy(
+      () =>
+        runPhase(tf, phase, {
+          weights: { network: [weight] },
+          inputs: { x: tf.mul(tf.ones([rows, 3]), rows) },
+        })[0]!,
+    );
   };
   const sessionsBefore = addonOf(tf).getNumOfSavedModels();
   gradientOf(1);
@@ -267,33 +393,46 @@ test('sessions are bounded, evicted ones are rebuilt correctly, and no tensor, s
   weight.dispose();
 });
 
-test('20,000 calls with new inputs each leave no memory behind', { skip: longOnly }, async (context) => {
-  const tf = await loadNative(context);
-  if (!tf) return;
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as () => void;
-  const phase = compilePhase(
-    tf,
-    phaseOf(tf, ([w], { x }) => tf.mean(tf.softplus(tf.matMul(x!.as2D(16, 8), w!.as2D(8, 8))))),
-  );
-  const values = (length: number, value: number): Float32Array => Float32Array.from({ length }, () => value);
-  const residentMegabytes: number[] = [];
-  for (let call = 0; call < 20_000; call += 1) {
-    tf.tidy(() => {
-      const weight = tf.tensor(values(64, 0.1), [8, 8]);
-      runPhase(tf, phase, { weights: { network: [weight] }, inputs: { x: tf.tensor(values(128, call % 7), [16, 8]) } });
-    });
-    if (call % 200 !== 0) continue;
-    collect();
-    await setImmediate(); // lets finalizers run
-    residentMegabytes.push(process.memoryUsage.rss() / 1e6);
-  }
-  const middleOf = (third: number): number => {
-    const size = Math.floor(residentMegabytes.length / 3);
-    return residentMegabytes.slice(third * size, (third + 1) * size).toSorted((left, right) => left - right)[size >> 1]!;
-  };
-  assert.ok(middleOf(2) <= middleOf(1) + 5, `megabytes: ${residentMegabytes.map((value) => value.toFixed(0)).join(' ')}`);
-});
+test(
+  '20,000 calls with new inputs each leave no memory behind',
+  { skip: longOnly },
+  async (context) => {
+    const tf = await loadNative(context);
+    if (!tf) return;
+    setFlagsFromString('--expose-gc');
+    const collect = runInNewContext('gc') as () => void;
+    const phase = compilePhase(
+      tf,
+      phaseOf(tf, ([w], { x }) => tf.mean(tf.softplus(tf.matMul(x!.as2D(16, 8), w!.as2D(8, 8))))),
+    );
+    const values = (length: number, value: number): Float32Array =>
+      Float32Array.from({ length }, () => value);
+    const residentMegabytes: number[] = [];
+    for (let call = 0; call < 20_000; call += 1) {
+      tf.tidy(() => {
+        const weight = tf.tensor(values(64, 0.1), [8, 8]);
+        runPhase(tf, phase, {
+          weights: { network: [weight] },
+          inputs: { x: tf.tensor(values(128, call % 7), [16, 8]) },
+        });
+      });
+      if (call % 200 !== 0) continue;
+      collect();
+      await setImmediate(); // lets finalizers run
+      residentMegabytes.push(process.memoryUsage.rss() / 1e6);
+    }
+    const middleOf = (third: number): number => {
+      const size = Math.floor(residentMegabytes.length / 3);
+      return residentMegabytes
+        .slice(third * size, (third + 1) * size)
+        .toSorted((left, right) => left - right)[size >> 1]!;
+    };
+    assert.ok(
+      middleOf(2) <= middleOf(1) + 5,
+      `megabytes: ${residentMegabytes.map((value) => value.toFixed(0)).join(' ')}`,
+    );
+  },
+);
 
 test('metrics that count answers, or take means of whole numbers, are compiled as they run eagerly', async (context) => {
   const tf = await loadNative(context);
@@ -302,7 +441,11 @@ test('metrics that count answers, or take means of whole numbers, are compiled a
   for (const [name, { compute, expected }] of Object.entries(counted)) {
     const eager: PhaseFunction = ({ weights, inputs }) => {
       const [weight] = weights['network']!;
-      return { gradient: tf.mul(weight!, 2), loss: tf.sum(weight!), metrics: { found: compute(tf, inputs['logits']!, inputs['label']!) } };
+      return {
+        gradient: tf.mul(weight!, 2),
+        loss: tf.sum(weight!),
+        metrics: { found: compute(tf, inputs['logits']!, inputs['label']!) },
+      };
     };
     for (const phase of [eager, compilePhase(tf, eager)])
       tf.tidy(() => {

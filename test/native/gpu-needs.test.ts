@@ -15,19 +15,28 @@ const question = `
 
 const cases = [
   { name: 'NVIDIA L4', computeCapability: '8.9', needs: { environment: {}, cudnn: '9.28' } },
-  { name: 'Tesla V100', computeCapability: '7.0', needs: { older: 'Tesla V100', environment: {}, cudnn: '9.10' } },
+  {
+    name: 'Tesla V100',
+    computeCapability: '7.0',
+    needs: { older: 'Tesla V100', environment: {}, cudnn: '9.10' },
+  },
   { name: 'NVIDIA H100', computeCapability: '9.0', needs: { environment: {}, cudnn: '9.28' } },
   {
     name: 'NVIDIA B200',
     computeCapability: '10.0',
-    needs: { compiled: 'NVIDIA B200', environment: { CUDA_MODULE_LOADING: 'EAGER', CUDA_CACHE_MAXSIZE: '4294967296' }, cudnn: '9.28' },
+    needs: {
+      compiled: 'NVIDIA B200',
+      environment: { CUDA_MODULE_LOADING: 'EAGER', CUDA_CACHE_MAXSIZE: '4294967296' },
+      cudnn: '9.28',
+    },
   },
   {
     name: 'NVIDIA H200',
     computeCapability: '9.0',
     driver: '535.161.08',
     needs: {
-      outdated: "NVIDIA H200 needs NVIDIA's driver 555 or newer, and this machine has 535.161.08: update it before you train.",
+      outdated:
+        "NVIDIA H200 needs NVIDIA's driver 555 or newer, and this machine has 535.161.08: update it before you train.",
       environment: { CUDA_VISIBLE_DEVICES: '-1' },
       cudnn: '9.28',
     },
@@ -38,10 +47,23 @@ for (const { name, computeCapability, driver = '575.57.08', needs } of cases) {
   test(`${name}, driver ${driver}: libraries that have code for it, or all of them compiled beforehand`, async (t) => {
     const folder = await temporaryDirectory(t);
     const program = join(folder, 'nvidia-smi');
-    await writeFile(program, `#!/bin/sh\necho 'GPU-0000, ${name}, ${driver}, 81559, Disabled, ${computeCapability}'\n`);
+    await writeFile(
+      program,
+      `#!/bin/sh\necho 'GPU-0000, ${name}, ${driver}, 81559, Disabled, ${computeCapability}'\n`,
+    );
     await chmod(program, 0o755);
-    const args = ['--conditions=source', '--import', 'tsx', '--input-type=module', '--eval', question];
-    const answer = await run(process.execPath, args, { timeoutMs: 60_000, environment: { PATH: folder } });
+    const args = [
+      '--conditions=source',
+      '--import',
+      'tsx',
+      '--input-type=module',
+      '--eval',
+      question,
+    ];
+    const answer = await run(process.execPath, args, {
+      timeoutMs: 60_000,
+      environment: { PATH: folder },
+    });
     assert.deepEqual(JSON.parse(answer), needs);
   });
 }

@@ -1,11 +1,25 @@
-/** What each kind of GPU computes for `--precision half`, and what XLA computes, on TensorFlow's CPU: beside the gradient of float32. */
+/**
+ * What each kind of GPU computes for `--precision half`, and what XLA computes, on TensorFlow's
+ * CPU: beside the gradient of float32.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { builtInRecipe, describeBase } from '@lockstep/models';
-import { dataInputsOf, givenMnist, newestArithmetic, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/shared';
+import {
+  dataInputsOf,
+  givenMnist,
+  newestArithmetic,
+  type Recipe,
+  sampleBlocks,
+  sampleBytes,
+} from '@lockstep/shared';
 import { tinyConfig, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
-import { type CompileOptions, compilePhase, mixedPrecisionOf } from '../../packages/tensorflow/src/backends/compile/backend.ts';
+import {
+  type CompileOptions,
+  compilePhase,
+  mixedPrecisionOf,
+} from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { temporaryDirectory } from '../e2e/harness.ts';
@@ -15,7 +29,10 @@ import { requireBuild } from './tensorflow.ts';
 
 const [rows, length] = [2, 24];
 
-/** Returns the function that computes the gradient of a tiny Llama's adapter. `factor` multiplies the loss. */
+/**
+ * Returns the function that computes the gradient of a tiny Llama's adapter. `factor` multiplies
+ * the loss.
+ */
 async function gradients(t: TestContext, settings: object, factor = 1) {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
@@ -26,13 +43,23 @@ async function gradients(t: TestContext, settings: object, factor = 1) {
   const [phase] = plain.phases;
   const recipe: Recipe = {
     ...plain,
-    phases: [{ ...phase!, loss: (context) => ({ loss: context.tf.mul(phase!.loss(context).loss, factor) }) }],
+    phases: [
+      {
+        ...phase!,
+        loss: (context) => ({ loss: context.tf.mul(phase!.loss(context).loss, factor) }),
+      },
+    ],
   };
   const blocks = sampleBlocks(dataInputsOf(recipe, phase!), rows);
   const samples = new Int32Array(sampleBytes(blocks) / 4);
-  const valuesAt = (at: number): Record<string, number> => ({ tokens: (at * at) % 250, targets: (7 * at) % 250, positions: at % length });
+  const valuesAt = (at: number): Record<string, number> => ({
+    tokens: (at * at) % 250,
+    targets: (7 * at) % 250,
+    positions: at % length,
+  });
   for (const { input, start, end } of blocks)
-    for (let at = 0; at < (end - start) / 4; at += 1) samples[start / 4 + at] = valuesAt(at)[input.name] ?? 1;
+    for (let at = 0; at < (end - start) / 4; at += 1)
+      samples[start / 4 + at] = valuesAt(at)[input.name] ?? 1;
   const backend = await loadTensorflow();
   return async (options: CompileOptions): Promise<Float32Array> => {
     const run = { seed: 1, batchSize: rows, shardCount: 1, arithmetic: newestArithmetic, bases };
@@ -41,9 +68,17 @@ async function gradients(t: TestContext, settings: object, factor = 1) {
       recipe,
       run,
     });
-    const weights = Float32Array.from({ length: compute.manifests['adapter']!.length }, (_, index) => 0.05 * Math.sin(index * index));
+    const weights = Float32Array.from(
+      { length: compute.manifests['adapter']!.length },
+      (_, index) => 0.05 * Math.sin(index * index),
+    );
     compute.setWeights('adapter', 0, weights);
-    const { flats } = await compute.gradient({ phase: 0, round: 0, shards: [0], samples: new Uint8Array(samples.buffer) });
+    const { flats } = await compute.gradient({
+      phase: 0,
+      round: 0,
+      shards: [0],
+      samples: new Uint8Array(samples.buffer),
+    });
     compute.dispose();
     return flats[0]!;
   };

@@ -1,8 +1,19 @@
-/** Layers with noise and with state, compiled on the real addon: what eager ones compute, and new noise in every round. */
+/**
+ * Layers with noise and with state, compiled on the real addon: what eager ones compute, and new
+ * noise in every round.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { answerLength, defineRecipe, givenMnist, initialFlat, type Recipe, streams, type Tf } from '@lockstep/shared';
+import {
+  answerLength,
+  defineRecipe,
+  givenMnist,
+  initialFlat,
+  type Recipe,
+  streams,
+  type Tf,
+} from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import { dcgan } from '../../packages/models/src/families/gan/dcgan.ts';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
@@ -38,7 +49,9 @@ const noisy = defineRecipe({
       name: 'fit',
       updates: 'net',
       inputs: ['z'],
-      loss: ({ tf, networks, z }) => ({ loss: tf.mean(tf.squaredDifference(networks.net(z), networks.net(z))) }),
+      loss: ({ tf, networks, z }) => ({
+        loss: tf.mean(tf.squaredDifference(networks.net(z), networks.net(z))),
+      }),
     },
   ],
   optimizers: { net: { kind: 'sgd', learningRate: 1 } },
@@ -46,7 +59,11 @@ const noisy = defineRecipe({
 });
 
 async function ready(backend: Backend, recipe: Recipe): Promise<Compute> {
-  const compute = await createCompute({ backend, recipe, run: { seed: 5, batchSize: 10, shardCount: 3 } });
+  const compute = await createCompute({
+    backend,
+    recipe,
+    run: { seed: 5, batchSize: 10, shardCount: 3 },
+  });
   for (const [name, manifest] of Object.entries(compute.manifests)) {
     const state = manifest.state && initialFlat(manifest.state, 5, streams.initialState);
     compute.setWeights(name, 0, initialFlat(manifest, 5, streams.initialWeights), state);
@@ -56,7 +73,12 @@ async function ready(backend: Backend, recipe: Recipe): Promise<Compute> {
 
 /** Computes a recipe in both ways, eager and compiled. */
 async function pair(tf: Tf, recipe: Recipe): Promise<[eager: Compute, compiled: Compute]> {
-  const backend = (compile: Backend['compile']): Backend => ({ name: 'tensorflow', device: '', tf, compile });
+  const backend = (compile: Backend['compile']): Backend => ({
+    name: 'tensorflow',
+    device: '',
+    tf,
+    compile,
+  });
   const eager = await ready(
     backend((phase) => phase),
     recipe,
@@ -88,7 +110,8 @@ test('layers that draw noise: compiled equals eager bit for bit, in every round 
 const withState: Readonly<Record<string, () => Promise<Recipe>>> = {
   'batch normalization, called for real and for generated samples': async () =>
     (await loadRecipe(fileURLToPath(new URL('../fixtures/layers.mjs', import.meta.url)))).recipe,
-  'frozen layers': async () => (await loadRecipe(fileURLToPath(new URL('../fixtures/frozen.mjs', import.meta.url)))).recipe,
+  'frozen layers': async () =>
+    (await loadRecipe(fileURLToPath(new URL('../fixtures/frozen.mjs', import.meta.url)))).recipe,
   'dcgan, narrow': async () => dcgan(4)(givenMnist({})),
 };
 
@@ -100,12 +123,21 @@ for (const [name, load] of Object.entries(withState)) {
     const [eager, compiled] = await pair(tf, recipe);
     const samples = Uint8Array.from({ length: 10 * 784 }, (_, index) => (index * 31) % 256);
     for (const [phase, { updates, inputs }] of recipe.phases.entries()) {
-      const job = { phase, round: phase, shards: [0, 1, 2], samples: inputs.includes('real') ? samples : new Uint8Array(0) };
+      const job = {
+        phase,
+        round: phase,
+        shards: [0, 1, 2],
+        samples: inputs.includes('real') ? samples : new Uint8Array(0),
+      };
       const [wanted, found] = [await eager.gradient(job), await compiled.gradient(job)];
       const manifest = eager.manifests[updates as string]!;
       assert.equal(wanted.flats[0]!.length, answerLength([manifest]));
       assertClose(found.flats[0]!, wanted.flats[0]!);
-      if (manifest.state !== undefined) assertClose(found.flats[0]!.subarray(manifest.length), wanted.flats[0]!.subarray(manifest.length));
+      if (manifest.state !== undefined)
+        assertClose(
+          found.flats[0]!.subarray(manifest.length),
+          wanted.flats[0]!.subarray(manifest.length),
+        );
     }
     assert.deepEqual(await compiled.generate({ count: 4 }), await eager.generate({ count: 4 }));
     eager.dispose();
@@ -113,7 +145,10 @@ for (const [name, load] of Object.entries(withState)) {
   });
 }
 
-/** Checks that two gradients are equal but for rounding: TensorFlow reorders some arithmetic of a graph. */
+/**
+ * Checks that two gradients are equal but for rounding: TensorFlow reorders some arithmetic of a
+ * graph.
+ */
 function assertClose(found: Float32Array, wanted: Float32Array): void {
   const norm = (values: Float32Array): number => Math.hypot(...values);
   const difference = norm(found.map((value, index) => value - wanted[index]!)) / norm(wanted);

@@ -1,4 +1,7 @@
-/** TensorFlow rewrites graphs, and could do so differently for a forward pass whose activations are not kept. */
+/**
+ * TensorFlow rewrites graphs, and could do so differently for a forward pass whose activations are
+ * not kept.
+ */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,11 +15,30 @@ test('in graphs, two workers that compute activations again give the adapter of 
   if (!requireBuild(t)) return;
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
-  const model = await writeTinyLlama(join(folder, 'model'), { config: { model_type: 'qwen3', attention_bias: true } });
+  const model = await writeTinyLlama(join(folder, 'model'), {
+    config: { model_type: 'qwen3', attention_bias: true },
+  });
   await writeFile(join(folder, 'chats.jsonl'), tinyChats(9));
-  const args = ['--recipe', 'llama', '--init-from', model, '--data', join(folder, 'chats.jsonl'), '--steps', '4'];
+  const args = [
+    '--recipe',
+    'llama',
+    '--init-from',
+    model,
+    '--data',
+    join(folder, 'chats.jsonl'),
+    '--steps',
+    '4',
+  ];
   const train = async (workers: number, recompute: boolean) => {
-    const own = ['--spawn', '--backend', 'tensorflow', '--workers', String(workers), '--set', `recompute=${recompute}`];
+    const own = [
+      '--spawn',
+      '--backend',
+      'tensorflow',
+      '--workers',
+      String(workers),
+      '--set',
+      `recompute=${recompute}`,
+    ];
     return (await (await startRun(t, { args: [...args, ...own] })).completed()).weightsSha256;
   };
   assert.deepEqual(await train(2, true), await train(1, false));
@@ -27,11 +49,26 @@ test('a base in 4 bits, and half precision, give one adapter for any number of w
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
   await writeFile(join(folder, 'chats.jsonl'), tinyChats(9));
-  const sources = ['--init-from', await writeTinyLlama(join(folder, 'model')), '--data', join(folder, 'chats.jsonl')];
+  const sources = [
+    '--init-from',
+    await writeTinyLlama(join(folder, 'model')),
+    '--data',
+    join(folder, 'chats.jsonl'),
+  ];
   const common = ['--recipe', 'llama', '--spawn', '--backend', 'tensorflow', '--grid-every', '0'];
-  const args = [...common, ...sources, '--set', 'bits=4', '--precision', 'half', '--schedule-steps', '4'];
+  const args = [
+    ...common,
+    ...sources,
+    '--set',
+    'bits=4',
+    '--precision',
+    'half',
+    '--schedule-steps',
+    '4',
+  ];
   const train = async (name: string, ...own: string[]) =>
-    (await (await startRun(t, { directory: join(folder, name), args: own })).completed()).weightsSha256;
+    (await (await startRun(t, { directory: join(folder, name), args: own })).completed())
+      .weightsSha256;
   await train('resumed', ...args, '--workers', '3', '--steps', '2');
   assert.deepEqual(
     await train('resumed', ...common, '--resume', '--steps', '4'),

@@ -1,4 +1,7 @@
-/** README's main job on CPUs, at its full length: `coordinator --workers 4`, four workers that are started by hand, and Prometheus. */
+/**
+ * README's main job on CPUs, at its full length: `coordinator --workers 4`, four workers that are
+ * started by hand, and Prometheus.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
@@ -13,32 +16,50 @@ const patienceMs = 1_200_000;
 const comparedSteps = 250;
 const recipe = ['--recipe', usualRecipes.mnist];
 
-const startWorker = async (t: TestContext, run: Run): Promise<Program> => start(t, 'worker', ['--connect', await run.endpoint()]);
+const startWorker = async (t: TestContext, run: Run): Promise<Program> =>
+  start(t, 'worker', ['--connect', await run.endpoint()]);
 
-test('the default GAN outlives a kill with the bits of one worker, and draws all digits', { skip: skipWithoutPrometheus }, async (t) => {
-  if (!requireBuild(t)) return;
-  const run = await startRun(t, { args: [...recipe, '--workers', '4'], patienceMs });
-  const prometheus = await startPrometheus(t, new URL('/sd', await run.metricsUrl()).href);
-  const workers = await Promise.all([0, 1, 2, 3].map(() => startWorker(t, run)));
-  await eventually(run, 'some steps', async () => (await run.losses()).length > 20, patienceMs);
-  workers[1]!.child.kill('SIGKILL');
-  await startWorker(t, run);
+test(
+  'the default GAN outlives a kill with the bits of one worker, and draws all digits',
+  { skip: skipWithoutPrometheus },
+  async (t) => {
+    if (!requireBuild(t)) return;
+    const run = await startRun(t, { args: [...recipe, '--workers', '4'], patienceMs });
+    const prometheus = await startPrometheus(t, new URL('/sd', await run.metricsUrl()).href);
+    const workers = await Promise.all([0, 1, 2, 3].map(() => startWorker(t, run)));
+    await eventually(run, 'some steps', async () => (await run.losses()).length > 20, patienceMs);
+    workers[1]!.child.kill('SIGKILL');
+    await startWorker(t, run);
 
-  await prometheus.until('throughput', async () => (await prometheus.instant('rate(lockstep_images_total[30s]) > 0')).length > 0);
-  await prometheus.until('both losses', async () => (await prometheus.instant('lockstep_loss > 0')).length === 2);
-  const { backend } = (await eventsNamed(run, 'worker-joined'))[0]!;
-  assert.equal(backend, 'tensorflow');
-  assert.equal((await eventsNamed(run, 'topology'))[0]!['way'], 'star');
+    await prometheus.until(
+      'throughput',
+      async () => (await prometheus.instant('rate(lockstep_images_total[30s]) > 0')).length > 0,
+    );
+    await prometheus.until(
+      'both losses',
+      async () => (await prometheus.instant('lockstep_loss > 0')).length === 2,
+    );
+    const { backend } = (await eventsNamed(run, 'worker-joined'))[0]!;
+    assert.equal(backend, 'tensorflow');
+    assert.equal((await eventsNamed(run, 'topology'))[0]!['way'], 'star');
 
-  const alone = await startRun(t, { args: [...recipe, '--workers', '1', '--spawn', '--steps', String(comparedSteps)], patienceMs });
-  await Promise.all([run.completed(), alone.completed()]);
-  assert.deepEqual((await run.losses()).slice(0, comparedSteps), await alone.losses());
+    const alone = await startRun(t, {
+      args: [...recipe, '--workers', '1', '--spawn', '--steps', String(comparedSteps)],
+      patienceMs,
+    });
+    await Promise.all([run.completed(), alone.completed()]);
+    assert.deepEqual((await run.losses()).slice(0, comparedSteps), await alone.losses());
 
-  const scores = await scoreDigits(join(run.directory, 'model/generator-average'), builtInRecipe(usualRecipes.mnist));
-  const shown = JSON.stringify(scores);
-  t.diagnostic(shown);
-  // The last bits, and so the digits, depend on the processor. The bounds leave room for what seeds differ by.
-  assert.ok(Math.min(...scores.sureShares) >= 0.02, shown);
-  assert.ok(scores.sureShares.reduce((sum, share) => sum + share) >= 0.5, shown);
-  assert.ok(scores.speckles < 0.2, shown);
-});
+    const scores = await scoreDigits(
+      join(run.directory, 'model/generator-average'),
+      builtInRecipe(usualRecipes.mnist),
+    );
+    const shown = JSON.stringify(scores);
+    t.diagnostic(shown);
+    // The last bits, and so the digits, depend on the processor. The bounds leave room for what
+    // seeds differ by.
+    assert.ok(Math.min(...scores.sureShares) >= 0.02, shown);
+    assert.ok(scores.sureShares.reduce((sum, share) => sum + share) >= 0.5, shown);
+    assert.ok(scores.speckles < 0.2, shown);
+  },
+);

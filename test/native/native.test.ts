@@ -7,16 +7,22 @@ import type { Machine, Outcome } from './command.ts';
 import { addEarlierBuild, addProgram, currentBuild, emptyMachine, runNative } from './command.ts';
 
 /**
- * Checks that `lockstep-native` refused: one line on stderr, with this sentence in it, no stack, and nothing in the store but the earlier
- * build.
+ * Checks that `lockstep-native` refused: one line on stderr, with this sentence in it, no stack,
+ * and nothing in the store but the earlier build.
  */
 function assertRefused(machine: Machine, outcome: Outcome, sentence: RegExp, exitCode = 1): void {
   assert.match(outcome.errors, sentence);
-  assert.equal(outcome.errors.trim().split('\n').length, 1, `more than one line:\n${outcome.errors}`);
+  assert.equal(
+    outcome.errors.trim().split('\n').length,
+    1,
+    `more than one line:\n${outcome.errors}`,
+  );
   assert.match(outcome.errors, /^lockstep-native: .+\n$/);
   assert.equal(outcome.status, exitCode);
   assert.equal(currentBuild(machine), 'tensorflow-before');
-  const builds = readdirSync(machine.store).filter((name) => !['.gitignore', 'tensorflow.download'].includes(name));
+  const builds = readdirSync(machine.store).filter(
+    (name) => !['.gitignore', 'tensorflow.download'].includes(name),
+  );
   assert.deepEqual(builds.sort(), ['tensorflow', 'tensorflow-before']);
 }
 
@@ -26,15 +32,25 @@ const playing = (platform: string, arch: string): string =>
 test('an unknown flag is refused by name with exit code 2', (context) => {
   const machine = emptyMachine(context);
   addEarlierBuild(machine);
-  assertRefused(machine, runNative(machine, ['--cudda']), /Unknown argument: cudda\. Did you mean --cuda\?/, 2);
+  assertRefused(
+    machine,
+    runNative(machine, ['--cudda']),
+    /Unknown argument: cudda\. Did you mean --cuda\?/,
+    2,
+  );
   assertRefused(machine, runNative(machine, ['--libtensorflow']), /following: libtensorflow/, 2);
 });
 
 test('a platform without wheels is named: an Intel Mac, an unknown processor, CUDA on arm64, another C library, an old glibc', (context) => {
   const machine = emptyMachine(context);
   addEarlierBuild(machine);
-  const glibc = (version: string): string => `process.report.getReport = () => ({ header: { glibcVersionRuntime: ${version} } });`;
-  assertRefused(machine, runNative(machine, [], { preload: playing('darwin', 'x64') }), /no library for macOS on x64; .+ Node for arm64/);
+  const glibc = (version: string): string =>
+    `process.report.getReport = () => ({ header: { glibcVersionRuntime: ${version} } });`;
+  assertRefused(
+    machine,
+    runNative(machine, [], { preload: playing('darwin', 'x64') }),
+    /no library for macOS on x64; .+ Node for arm64/,
+  );
   assertRefused(
     machine,
     runNative(machine, [], { preload: playing('linux', 'riscv64') }),
@@ -45,24 +61,43 @@ test('a platform without wheels is named: an Intel Mac, an unknown processor, CU
     runNative(machine, ['--cuda'], { preload: playing('linux', 'arm64') }),
     /only for Linux on x64, and this is Linux on arm64/,
   );
-  assertRefused(machine, runNative(machine, [], { preload: glibc('undefined') }), /need glibc and this system has another/);
-  assertRefused(machine, runNative(machine, [], { preload: glibc("'2.26'") }), /2\.27 or newer and this system has 2\.26/);
+  assertRefused(
+    machine,
+    runNative(machine, [], { preload: glibc('undefined') }),
+    /need glibc and this system has another/,
+  );
+  assertRefused(
+    machine,
+    runNative(machine, [], { preload: glibc("'2.26'") }),
+    /2\.27 or newer and this system has 2\.26/,
+  );
 });
 
 test('a Windows without the Visual C++ runtime is told where to get it, before anything is downloaded', (context) => {
   const machine = emptyMachine(context);
   addEarlierBuild(machine);
   const preload = playing('win32', 'x64');
-  assertRefused(machine, runNative(machine, [], { preload }), /Visual C\+\+ runtime.+vcruntime140\.dll; install https:\S+vc_redist/);
+  assertRefused(
+    machine,
+    runNative(machine, [], { preload }),
+    /Visual C\+\+ runtime.+vcruntime140\.dll; install https:\S+vc_redist/,
+  );
 });
 
 test('an older GPU gets a cuDNN that has code for it, and no other does', (context) => {
   const machine = emptyMachine(context);
   const toldFor = (computeCapability: string): string => {
-    addProgram(machine, 'nvidia-smi', `echo 'GPU-0000, Tesla V100, 575.57.08, 16384, [N/A], ${computeCapability}'`);
+    addProgram(
+      machine,
+      'nvidia-smi',
+      `echo 'GPU-0000, Tesla V100, 575.57.08, 16384, [N/A], ${computeCapability}'`,
+    );
     return runNative(machine, ['--cuda']).output;
   };
-  assert.match(toldFor('7.0'), /^Tesla V100 needs an older cuDNN than other GPUs: taking 9\.10\.2\.21$/m);
+  assert.match(
+    toldFor('7.0'),
+    /^Tesla V100 needs an older cuDNN than other GPUs: taking 9\.10\.2\.21$/m,
+  );
   assert.doesNotMatch(toldFor('7.5'), /older/);
 });
 
@@ -78,7 +113,11 @@ test('a wheel that is not the pinned one is refused by its hash', (context) => {
     writeFileSync(join(wheels, name), 'not the pinned wheel');
   }
   const environment = { PIP_FIND_LINKS: wheels };
-  assertRefused(machine, runNative(machine, [], { environment }), /is not the file that was pinned/);
+  assertRefused(
+    machine,
+    runNative(machine, [], { environment }),
+    /is not the file that was pinned/,
+  );
 });
 
 test('too little disk is refused before anything is downloaded, with the numbers', (context) => {
@@ -95,14 +134,19 @@ test('--libtensorflow: a folder that does not exist, or has no library', (contex
   const library = join(machine.directory, 'library');
   assertRefused(machine, runNative(machine, ['--libtensorflow', library]), /there is no folder/);
   mkdirSync(join(library, 'lib'), { recursive: true });
-  assertRefused(machine, runNative(machine, ['--libtensorflow', library]), /libtensorflow\.so\.2 or libtensorflow_cc\.so\.2/);
+  assertRefused(
+    machine,
+    runNative(machine, ['--libtensorflow', library]),
+    /libtensorflow\.so\.2 or libtensorflow_cc\.so\.2/,
+  );
 });
 
 /** Makes a folder that looks like TensorFlow's C library until it is linked. */
 function addFakeLibrary(machine: Machine): string {
   const library = join(machine.directory, 'library');
   mkdirSync(join(library, 'lib'), { recursive: true });
-  for (const name of ['libtensorflow.so.2', 'libtensorflow_framework.so.2']) writeFileSync(join(library, 'lib', name), '');
+  for (const name of ['libtensorflow.so.2', 'libtensorflow_framework.so.2'])
+    writeFileSync(join(library, 'lib', name), '');
   return library;
 }
 
@@ -110,7 +154,11 @@ test('a library that does not train is not installed', (context) => {
   const machine = emptyMachine(context);
   addEarlierBuild(machine);
   const library = addFakeLibrary(machine);
-  assertRefused(machine, runNative(machine, ['--libtensorflow', library]), /could not train one step, so it was not installed: .+/);
+  assertRefused(
+    machine,
+    runNative(machine, ['--libtensorflow', library]),
+    /could not train one step, so it was not installed: .+/,
+  );
 });
 
 test('a second installer of the same kind is refused while the first one runs; the lock of a dead one is taken over', (context) => {
@@ -122,7 +170,10 @@ test('a second installer of the same kind is refused while the first one runs; t
   rmSync(join(machine.store, 'swiftshader.lock'));
   writeFileSync(join(machine.store, 'tensorflow.lock'), `${process.pid}\n`);
   const outcome = runNative(machine, []);
-  assert.match(outcome.errors, new RegExp(`Another process \\(${process.pid}\\) is installing \\S+tensorflow; wait`));
+  assert.match(
+    outcome.errors,
+    new RegExp(`Another process \\(${process.pid}\\) is installing \\S+tensorflow; wait`),
+  );
   assert.equal(outcome.status, 1);
   // Beyond the largest process id that Linux gives.
   writeFileSync(join(machine.store, 'tensorflow.lock'), `${2 ** 22 + 1}\n`);

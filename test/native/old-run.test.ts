@@ -1,4 +1,7 @@
-/** A run begun on TensorFlow before runs had an arithmetic goes on with the kernels that it began with, also on workers that loaded others. */
+/**
+ * A run begun on TensorFlow before runs had an arithmetic goes on with the kernels that it began
+ * with, also on workers that loaded others.
+ */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,15 +18,37 @@ test('a run whose files name no arithmetic ends with the weights of an undisturb
 
   // As the earlier versions wrote it. Their checkpoints are those of such a run, byte for byte.
   const path = join(run.directory, 'config.json');
-  const { arithmetic, ...config } = JSON.parse(await readFile(path, 'utf8')) as Record<string, unknown>;
+  const { arithmetic, ...config } = JSON.parse(await readFile(path, 'utf8')) as Record<
+    string,
+    unknown
+  >;
   assert.equal(arithmetic, 1);
   await writeFile(path, JSON.stringify({ ...config, spawn: false }));
-  assert.doesNotMatch(await readFile(join(run.directory, 'checkpoints/step-000004/checkpoint.json'), 'utf8'), /arithmetic/);
+  assert.doesNotMatch(
+    await readFile(join(run.directory, 'checkpoints/step-000004/checkpoint.json'), 'utf8'),
+    /arithmetic/,
+  );
 
-  const resumed = await startRun(t, { args: ['--resume', '--steps', '8'], directory: run.directory });
-  const worker = start(t, 'worker', ['--backend', 'tensorflow', '--recipe', tinyRecipe, '--connect', await resumed.endpoint()]);
+  const resumed = await startRun(t, {
+    args: ['--resume', '--steps', '8'],
+    directory: run.directory,
+  });
+  const worker = start(t, 'worker', [
+    '--backend',
+    'tensorflow',
+    '--recipe',
+    tinyRecipe,
+    '--connect',
+    await resumed.endpoint(),
+  ]);
   assert.deepEqual((await resumed.completed()).weightsSha256, wanted.weightsSha256);
-  assert.deepEqual(await within(worker, 'the end of the worker', worker.exited), { code: 0, signal: null });
+  assert.deepEqual(await within(worker, 'the end of the worker', worker.exited), {
+    code: 0,
+    signal: null,
+  });
   const said = worker.output().match(/starts again|Joined the run/g);
-  assert.deepEqual(said, process.platform === 'linux' ? ['starts again', 'Joined the run'] : ['Joined the run']);
+  assert.deepEqual(
+    said,
+    process.platform === 'linux' ? ['starts again', 'Joined the run'] : ['Joined the run'],
+  );
 });

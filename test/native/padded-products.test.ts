@@ -1,4 +1,7 @@
-/** Products that compiled phases pad with zeros (packages/tensorflow/src/backends/padded-products.ts) have the bits of those they replace. */
+/**
+ * Products that compiled phases pad with zeros
+ * (packages/tensorflow/src/backends/padded-products.ts) have the bits of those they replace.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
@@ -6,7 +9,10 @@ import type { Backend, PhaseFunction } from '../../packages/tensorflow/src/backe
 import { tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
 import { trace } from '../../packages/tensorflow/src/backends/compile/trace.ts';
-import { gainsFromPadding, withPaddedProducts } from '../../packages/tensorflow/src/backends/padded-products.ts';
+import {
+  gainsFromPadding,
+  withPaddedProducts,
+} from '../../packages/tensorflow/src/backends/padded-products.ts';
 import { loadNative } from './tensorflow.ts';
 
 /** Sizes of dense layers: rows, inputs, units. */
@@ -21,14 +27,21 @@ const layers = [
 test('padded products have the bits of those they replace', async (t) => {
   const tf = await loadNative(t);
   if (tf === undefined) return;
-  if (!gainsFromPadding()) return t.skip('this processor has AVX-512, or no AVX2: no product is padded');
+  if (!gainsFromPadding())
+    return t.skip('this processor has AVX-512, or no AVX2: no product is padded');
   const plain = tfjsNodeBackend('tensorflow', '', tf);
-  const numbers = (height: number, width: number): Tensor => tf.sin(tf.reshape(tf.range(0, height * width), [height, width]));
+  const numbers = (height: number, width: number): Tensor =>
+    tf.sin(tf.reshape(tf.range(0, height * width), [height, width]));
   const dense: PhaseFunction = ({ weights, inputs }) => {
-    const output = (kernel: Tensor): Tensor => tf.relu(tf.fused.matMul({ a: inputs['x']!, b: kernel }));
+    const output = (kernel: Tensor): Tensor =>
+      tf.relu(tf.fused.matMul({ a: inputs['x']!, b: kernel }));
     const kernel = weights['net']![0]!;
     const gradient = tf.grad(output)(kernel);
-    return { gradient: tf.concat([tf.reshape(output(kernel), [-1]), tf.reshape(gradient, [-1])]), loss: tf.scalar(0), metrics: {} };
+    return {
+      gradient: tf.concat([tf.reshape(output(kernel), [-1]), tf.reshape(gradient, [-1])]),
+      loss: tf.scalar(0),
+      metrics: {},
+    };
   };
   for (const [rows, inputs, units] of layers) {
     const given = {
@@ -41,7 +54,10 @@ test('padded products have the bits of those they replace', async (t) => {
       compiled.close?.();
       return Buffer.from(gradient.buffer);
     };
-    assert.ok(bitsOn(withPaddedProducts(plain)).equals(bitsOn(plain)), `${rows} x ${inputs} x ${units}`);
+    assert.ok(
+      bitsOn(withPaddedProducts(plain)).equals(bitsOn(plain)),
+      `${rows} x ${inputs} x ${units}`,
+    );
   }
 });
 
@@ -54,11 +70,19 @@ test('only wide rows are padded, in compiled phases, and not in bfloat16', async
     metrics: {},
   });
   // Compiles by running, so that the operations can be seen.
-  const running: Backend = { name: 'tensorflow', device: '', tf, compile: (eager) => eager, withPrecision: () => running };
+  const running: Backend = {
+    name: 'tensorflow',
+    device: '',
+    tf,
+    compile: (eager) => eager,
+    withPrecision: () => running,
+  };
   const isPadded = (backend: Backend, rows: number, units: number): boolean => {
     const [x, kernel] = [tf.ones([rows, 8]), tf.ones([8, units])];
     const phase = backend.compile(product);
-    const { nodes } = trace(nodeBackendOf(tf), [x, kernel], () => [phase({ weights: { net: [kernel] }, inputs: { x } }).gradient]);
+    const { nodes } = trace(nodeBackendOf(tf), [x, kernel], () => [
+      phase({ weights: { net: [kernel] }, inputs: { x } }).gradient,
+    ]);
     return nodes.some(({ op }) => op === 'ConcatV2');
   };
   const padding = withPaddedProducts(running);

@@ -1,8 +1,17 @@
-/** `--precision` on the real TensorFlow: how far bfloat16 moves gradients, with equal bits for any workers; and that TF32 can be switched. */
+/**
+ * `--precision` on the real TensorFlow: how far bfloat16 moves gradients, with equal bits for any
+ * workers; and that TF32 can be switched.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { dataInputsOf, type Precision, type RunSettings, sampleBlocks, sampleBytes } from '@lockstep/shared';
+import {
+  dataInputsOf,
+  type Precision,
+  type RunSettings,
+  sampleBlocks,
+  sampleBytes,
+} from '@lockstep/shared';
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { allowTf32 } from '../../packages/tensorflow/src/backends/tf32.ts';
@@ -19,17 +28,32 @@ for (const name of ['gan', 'vae', 'classifier']) {
     if (!requireBuild(t)) return;
     const backend = await loadTensorflow();
     const recipe = builtInRecipe(name);
-    const ready = async (precision: Precision, execution: RunSettings['execution'] = 'graph'): Promise<Compute> => {
-      const compute = await createCompute({ backend: backendFor({ execution, precision }, backend), recipe, run });
+    const ready = async (
+      precision: Precision,
+      execution: RunSettings['execution'] = 'graph',
+    ): Promise<Compute> => {
+      const compute = await createCompute({
+        backend: backendFor({ execution, precision }, backend),
+        recipe,
+        run,
+      });
       Object.entries(compute.manifests).forEach(([network, manifest], index) =>
         compute.setWeights(network, 0, busyWeights(manifest, index)),
       );
       return compute;
     };
-    const [exact, tf32, rounded, again] = [await ready('float32'), await ready('tf32'), await ready('bf16'), await ready('bf16')];
+    const [exact, tf32, rounded, again] = [
+      await ready('float32'),
+      await ready('tf32'),
+      await ready('bf16'),
+      await ready('bf16'),
+    ];
     for (const [phase, each] of recipe.phases.entries()) {
-      const samples = randomPixels(sampleBytes(sampleBlocks(dataInputsOf(recipe, each), run.batchSize)));
-      const gradientOf = (compute: Compute): Promise<GradientAnswer> => compute.gradient({ phase, round: 3, shards: [0, 1, 2], samples });
+      const samples = randomPixels(
+        sampleBytes(sampleBlocks(dataInputsOf(recipe, each), run.batchSize)),
+      );
+      const gradientOf = (compute: Compute): Promise<GradientAnswer> =>
+        compute.gradient({ phase, round: 3, shards: [0, 1, 2], samples });
       const wanted = await gradientOf(exact);
       assert.deepEqual((await gradientOf(tf32)).flats, wanted.flats);
       const found = await gradientOf(rounded);
@@ -51,7 +75,17 @@ test('TensorFlow is told about TF32 while it runs', async (t) => {
 
 test('a run in bfloat16 has the same weights with one and two workers, others than in float32, and keeps its precision', async (t) => {
   if (!requireBuild(t)) return;
-  const common = ['--recipe', 'classifier', '--batch-size', '32', '--steps', '4', '--backend', 'tensorflow', '--spawn'];
+  const common = [
+    '--recipe',
+    'classifier',
+    '--batch-size',
+    '32',
+    '--steps',
+    '4',
+    '--backend',
+    'tensorflow',
+    '--spawn',
+  ];
   const weightsOf = async (...args: string[]): Promise<unknown> => {
     const training = await startRun(t, { args: [...common, ...args] });
     return (await training.completed()).weightsSha256;

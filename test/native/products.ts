@@ -1,4 +1,7 @@
-/** A program for `signals.test.ts`: products of matrices on native TensorFlow, with a signal handler like a worker's. Prints how often it ran. */
+/**
+ * A program for `signals.test.ts`: products of matrices on native TensorFlow, with a signal handler
+ * like a worker's. Prints how often it ran.
+ */
 import { loadBuilt } from './tensorflow.ts';
 
 const tf = await loadBuilt();

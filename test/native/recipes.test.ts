@@ -1,6 +1,7 @@
 /**
- * Recipes on the real addon: whoever computes which shards changes no bit, and compiled phases have the gradients of eager ones, bit for
- * bit. TensorFlow may sum a loss in another order there: the last bit of `vae`'s divergence differs.
+ * Recipes on the real addon: whoever computes which shards changes no bit, and compiled phases have
+ * the gradients of eager ones, bit for bit. TensorFlow may sum a loss in another order there: the
+ * last bit of `vae`'s divergence differs.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -20,18 +21,28 @@ import { isLong, longOnly } from '../form.ts';
 const file = join(repository, 'test/fixtures/conditional.mjs');
 const gpt = smallGpt();
 const augmented = join(repository, 'test/fixtures/augmented.mjs');
-const recipes: Record<string, { readonly load: () => Promise<Recipe>; readonly name: string; readonly data?: string }> = {
+const recipes: Record<
+  string,
+  { readonly load: () => Promise<Recipe>; readonly name: string; readonly data?: string }
+> = {
   digits: { load: async () => builtInRecipe('digits'), name: 'digits' },
   aae: { load: async () => builtInRecipe('aae'), name: 'aae' },
   vae: { load: async () => builtInRecipe('vae'), name: 'vae' },
   'wgan-gp': { load: async () => builtInRecipe('wgan-gp'), name: 'wgan-gp' },
-  'conditional-gan': { load: async () => builtInRecipe('conditional-gan'), name: 'conditional-gan' },
+  'conditional-gan': {
+    load: async () => builtInRecipe('conditional-gan'),
+    name: 'conditional-gan',
+  },
   classifier: { load: async () => builtInRecipe('classifier'), name: 'classifier' },
   'dense-gan': { load: async () => builtInRecipe('dense-gan'), name: 'dense-gan' },
   'conv-gan': { load: async () => builtInRecipe('conv-gan'), name: 'conv-gan' },
   diffusion: { load: async () => builtInRecipe('diffusion'), name: 'diffusion' },
   flow: { load: async () => builtInRecipe('flow'), name: 'flow' },
-  gpt: { load: async () => (await loadRecipe(gpt)).recipe, name: gpt, data: join(repository, 'README.md') },
+  gpt: {
+    load: async () => (await loadRecipe(gpt)).recipe,
+    name: gpt,
+    data: join(repository, 'README.md'),
+  },
   conditional: { load: async () => (await loadRecipe(file)).recipe, name: file },
   augmented: { load: async () => (await loadRecipe(augmented)).recipe, name: augmented },
 };
@@ -44,36 +55,52 @@ const run = { seed: 5, batchSize: 10, shardCount: 3 } as const;
 
 async function ready(backend: Backend, recipe: Recipe): Promise<Compute> {
   const compute = await createCompute({ backend, recipe, run });
-  Object.entries(compute.manifests).forEach(([name, manifest], index) => compute.setWeights(name, 0, busyWeights(manifest, index)));
+  Object.entries(compute.manifests).forEach(([name, manifest], index) =>
+    compute.setWeights(name, 0, busyWeights(manifest, index)),
+  );
   return compute;
 }
 
 function assertClose(found: ShardOutcome, wanted: ShardOutcome): void {
-  const figures = ({ loss, metrics }: ShardOutcome): [string, number][] => Object.entries({ loss, ...metrics });
+  const figures = ({ loss, metrics }: ShardOutcome): [string, number][] =>
+    Object.entries({ loss, ...metrics });
   const others = new Map(figures(wanted));
   for (const [figure, value] of figures(found)) {
     const other = others.get(figure)!;
-    assert.ok(Math.abs(value - other) <= 1e-6 * Math.abs(other), `${figure}: ${value}, eager ${other}`);
+    assert.ok(
+      Math.abs(value - other) <= 1e-6 * Math.abs(other),
+      `${figure}: ${value}, eager ${other}`,
+    );
   }
 }
 
-/** Recipes whose last bits differ between compiled and eager phases: in a graph, TensorFlow joins some of their operations. */
+/**
+ * Recipes whose last bits differ between compiled and eager phases: in a graph, TensorFlow joins
+ * some of their operations.
+ */
 const joined = ['gpt', 'conv-gan', 'diffusion', 'flow'];
 
-for (const [title, { load }] of Object.entries(recipes).filter(([title]) => !joined.includes(title))) {
+for (const [title, { load }] of Object.entries(recipes).filter(
+  ([title]) => !joined.includes(title),
+)) {
   test(`${title}: compiled gradients equal eager ones bit for bit, in every phase, for both shard sizes and by two workers`, async (t) => {
     const tf = await loadNative(t);
     if (!tf) return;
     const recipe = await load();
-    const on = (compile: Backend['compile']): Promise<Compute> => ready({ name: 'tensorflow', device: '', tf, compile }, recipe);
-    const [eager, compiled] = [await on((phase) => phase), await on((phase) => compilePhase(tf, phase))];
+    const on = (compile: Backend['compile']): Promise<Compute> =>
+      ready({ name: 'tensorflow', device: '', tf, compile }, recipe);
+    const [eager, compiled] = [
+      await on((phase) => phase),
+      await on((phase) => compilePhase(tf, phase)),
+    ];
     for (const phase of recipe.phases.keys()) {
       for (const round of [phase, phase + 40]) {
         const job = wholeRound(recipe, phase, round, run);
         const [found, wanted] = [await compiled.gradient(job), await eager.gradient(job)];
         assert.deepEqual(found.flats, wanted.flats);
         assert.deepEqual([await sumOfTwo(compiled, recipe, job, run)], wanted.flats);
-        for (const [shard, outcome] of found.outcomes.entries()) assertClose(outcome, wanted.outcomes[shard]!);
+        for (const [shard, outcome] of found.outcomes.entries())
+          assertClose(outcome, wanted.outcomes[shard]!);
       }
     }
     if (pictureGenerator(recipe) !== undefined)
@@ -87,15 +114,29 @@ for (const [title, { load }] of Object.entries(recipes).filter(([title]) => !joi
 function argumentsOf(title: string, steps: number): string[] {
   const { name, data } = recipes[title]!;
   const where = ['--recipe', name, ...(data === undefined ? [] : ['--data', data])];
-  return [...where, '--batch-size', '32', '--steps', String(steps), '--backend', 'tensorflow', '--spawn', '--grid-every', '0'];
+  return [
+    ...where,
+    '--batch-size',
+    '32',
+    '--steps',
+    String(steps),
+    '--backend',
+    'tensorflow',
+    '--spawn',
+    '--grid-every',
+    '0',
+  ];
 }
 
 for (const title of trained) {
   test(`${title}: the same weights and evaluations with ${counts.join(', ')} workers`, async (t) => {
     if (!requireBuild(t)) return;
-    const evaluating = (await recipes[title]!.load()).evaluations === undefined ? [] : ['--evaluate-every', '0'];
+    const evaluating =
+      (await recipes[title]!.load()).evaluations === undefined ? [] : ['--evaluate-every', '0'];
     const made = async (workers: number): Promise<object> => {
-      const training = await startRun(t, { args: [...argumentsOf(title, 8), ...evaluating, '--workers', String(workers)] });
+      const training = await startRun(t, {
+        args: [...argumentsOf(title, 8), ...evaluating, '--workers', String(workers)],
+      });
       const { weightsSha256 } = await training.completed();
       return { weightsSha256, evaluations: await training.evaluations() };
     };
@@ -113,16 +154,29 @@ for (const title of trained) {
       const args = argumentsOf(title, ['diffusion', 'flow', 'wgan-gp'].includes(title) ? 12 : 100);
       const directory = join(await temporaryDirectory(t), 'run');
       // It pauses without the worker that is killed.
-      const first = await startRun(t, { directory, args: [...args, '--workers', '2', '--min-workers', '2', '--checkpoint-every', '3'] });
-      await eventually(first, 'a checkpoint', async () => (await first.events()).some(({ event }) => event === 'checkpoint'));
+      const first = await startRun(t, {
+        directory,
+        args: [...args, '--workers', '2', '--min-workers', '2', '--checkpoint-every', '3'],
+      });
+      await eventually(first, 'a checkpoint', async () =>
+        (await first.events()).some(({ event }) => event === 'checkpoint'),
+      );
       const victim = (await first.events()).find(({ event }) => event === 'worker-joined')!;
       process.kill(victim['pid'] as number, 'SIGKILL');
-      await eventually(first, 'its loss', async () => (await first.events()).some(({ event }) => event === 'worker-left'));
+      await eventually(first, 'its loss', async () =>
+        (await first.events()).some(({ event }) => event === 'worker-left'),
+      );
       first.child.kill('SIGKILL');
       assert.equal((await first.exited).signal, 'SIGKILL');
       const undisturbed = await startRun(t, { args: [...args, '--workers', '1'] });
-      const resumed = await startRun(t, { directory, args: ['--resume', '--spawn', '--workers', '3'] });
-      assert.deepEqual((await resumed.completed()).weightsSha256, (await undisturbed.completed()).weightsSha256);
+      const resumed = await startRun(t, {
+        directory,
+        args: ['--resume', '--spawn', '--workers', '3'],
+      });
+      assert.deepEqual(
+        (await resumed.completed()).weightsSha256,
+        (await undisturbed.completed()).weightsSha256,
+      );
     },
   );
 }

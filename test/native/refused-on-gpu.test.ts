@@ -1,4 +1,7 @@
-/** The list of what TensorFlow refuses on a GPU is that of its library for CUDA, where `npm run native -- --cuda` has put one. */
+/**
+ * The list of what TensorFlow refuses on a GPU is that of its library for CUDA, where
+ * `npm run native -- --cuda` has put one.
+ */
 import assert from 'node:assert/strict';
 import { createReadStream, existsSync } from 'node:fs';
 import { test } from 'node:test';
@@ -6,8 +9,12 @@ import { explainRefusal, refusals } from '../../packages/tensorflow/src/backends
 import { repository } from './tensorflow.ts';
 
 const library = `${process.env['LOCKSTEP_NATIVE_DIR'] || `${repository}/.native`}/cuda/tensorflow/libtensorflow_cc.so.2`;
-/** Matches the sentences in TensorFlow's library that refuse an operation on a GPU. XLA has sentences of its own, for `--execution xla`. */
-const refusal = /^[A-Z][ -~]*(not|not yet) (currently )?(available|supported|deterministic)\b[ -~]*$/;
+/**
+ * Matches the sentences in TensorFlow's library that refuse an operation on a GPU. XLA has
+ * sentences of its own, for `--execution xla`.
+ */
+const refusal =
+  /^[A-Z][ -~]*(not|not yet) (currently )?(available|supported|deterministic)\b[ -~]*$/;
 const longest = 1000;
 
 async function sentencesAbout(word: string, path: string): Promise<Set<string>> {
@@ -15,7 +22,11 @@ async function sentencesAbout(word: string, path: string): Promise<Set<string>> 
   let rest = Buffer.alloc(0);
   for await (const chunk of createReadStream(path, { highWaterMark: 2 ** 24 })) {
     const bytes = Buffer.concat([rest, chunk as Buffer]);
-    for (let at = bytes.indexOf(word); at >= 0 && at < bytes.length - longest; at = bytes.indexOf(word, at + 1)) {
+    for (
+      let at = bytes.indexOf(word);
+      at >= 0 && at < bytes.length - longest;
+      at = bytes.indexOf(word, at + 1)
+    ) {
       const start = bytes.lastIndexOf(0, at) + 1;
       sentences.add(bytes.toString('latin1', start, bytes.indexOf(0, at)));
     }
@@ -24,13 +35,20 @@ async function sentencesAbout(word: string, path: string): Promise<Set<string>> 
   return sentences;
 }
 
-test('the list is that of the library', { skip: !existsSync(library) && 'no TensorFlow for CUDA: npm run native -- --cuda' }, async () => {
-  const found = [...(await sentencesAbout('eterminis', library))].filter((text) => refusal.test(text) && !/XLA|HLO/.test(text));
-  assert.deepEqual(found.toSorted(), Object.keys(refusals).toSorted());
-});
+test(
+  'the list is that of the library',
+  { skip: !existsSync(library) && 'no TensorFlow for CUDA: npm run native -- --cuda' },
+  async () => {
+    const found = [...(await sentencesAbout('eterminis', library))].filter(
+      (text) => refusal.test(text) && !/XLA|HLO/.test(text),
+    );
+    assert.deepEqual(found.toSorted(), Object.keys(refusals).toSorted());
+  },
+);
 
 test("a refusal that a recipe can come to names what it uses; other errors stay TensorFlow's", () => {
-  const said = 'Invalid TF_Status: 12\nMessage: Determinism is not yet supported in GPU implementation of Bincount.';
+  const said =
+    'Invalid TF_Status: 12\nMessage: Determinism is not yet supported in GPU implementation of Bincount.';
   assert.match(explainRefusal(said)!, /the layer categoryEncoding.*--backend tensorflow\.$/);
   assert.equal(explainRefusal('Out of memory.'), undefined);
 });

@@ -1,11 +1,19 @@
 /**
- * Replicas on a GPU, with numbers: TensorFlow's CPU device plays the GPU, and an emulator (test/gpu/emulator) its driver. The committed PTX,
- * the launches, streams, copies and registered shared memory are the real ones. How a real GPU runs that PTX, only `npm run test:gpu` shows.
+ * Replicas on a GPU, with numbers: TensorFlow's CPU device plays the GPU, and an emulator
+ * (test/gpu/emulator) its driver. The committed PTX, the launches, streams, copies and registered
+ * shared memory are the real ones. How a real GPU runs that PTX, only `npm run test:gpu` shows.
  */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { coordinatesOf, dataInputsOf, inputRows, newestArithmetic, sampleBlocks, sampleBytes } from '@lockstep/shared';
+import {
+  coordinatesOf,
+  dataInputsOf,
+  inputRows,
+  newestArithmetic,
+  sampleBlocks,
+  sampleBytes,
+} from '@lockstep/shared';
 import { openAccelerator } from '../../packages/tensorflow/src/backends/accelerator/accelerator.ts';
 import { kernelsPtx } from '../../packages/tensorflow/src/backends/accelerator/kernels.ptx.ts';
 import { tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
@@ -25,12 +33,22 @@ import { requireBuild } from './tensorflow.ts';
 let loading: ReturnType<typeof loadNativePackage> | undefined;
 
 async function gpuBackend(means = emulatedGpu()) {
-  const tf = await (loading ??= loadNativePackage('tensorflow', '@tensorflow/tfjs-node', { CUDA_VISIBLE_DEVICES: '-1' }, 'cuda'));
-  return tfjsNodeBackend('cuda', 'an emulated GPU', tf, { accelerator: openAccelerator(tf, means.staging(), means) });
+  const tf = await (loading ??= loadNativePackage(
+    'tensorflow',
+    '@tensorflow/tfjs-node',
+    { CUDA_VISIBLE_DEVICES: '-1' },
+    'cuda',
+  ));
+  return tfjsNodeBackend('cuda', 'an emulated GPU', tf, {
+    accelerator: openAccelerator(tf, means.staging(), means),
+  });
 }
 
 async function train(t: TestContext, args: readonly string[], means = emulatedGpu) {
-  return trainHere(t, { args: [...(await everyUpdateRun(t, 7)), ...args], backendOf: () => gpuBackend(means()) });
+  return trainHere(t, {
+    args: [...(await everyUpdateRun(t, 7)), ...args],
+    backendOf: () => gpuBackend(means()),
+  });
 }
 
 for (const [wire, workerCounts] of [
@@ -40,10 +58,16 @@ for (const [wire, workerCounts] of [
 ] as const)
   test(`--wire ${wire}: ${workerCounts.join(', ')} replicas on GPUs give the weights, losses and evaluations of a star`, async (t) => {
     if (!requireBuild(t)) return;
-    const star = await resultOf(await train(t, ['--wire', wire, '--workers', '1', '--topology', 'star']));
+    const star = await resultOf(
+      await train(t, ['--wire', wire, '--workers', '1', '--topology', 'star']),
+    );
     for (const workers of workerCounts) {
       const gpus: ReturnType<typeof emulatedGpu>[] = [];
-      const run = await train(t, ['--wire', wire, '--workers', String(workers)], () => gpus[gpus.push(emulatedGpu()) - 1]!);
+      const run = await train(
+        t,
+        ['--wire', wire, '--workers', String(workers)],
+        () => gpus[gpus.push(emulatedGpu()) - 1]!,
+      );
       assert.deepEqual(await resultOf(run), star);
       await assertLent(run);
       assert.match(run.output(), /weights and optimizer stay on the GPU/);
@@ -66,7 +90,14 @@ for (const [name, way] of [
   test(`${name}: a replica's one graph for all its shards has the bits of a call for each, round after round`, async (t) => {
     if (!requireBuild(t)) return;
     const recipe = builtInRecipe(name);
-    const run = { seed: 5, batchSize: 3, shardCount: 3, arithmetic: newestArithmetic, execution: 'graph' as const, ...way };
+    const run = {
+      seed: 5,
+      batchSize: 3,
+      shardCount: 3,
+      arithmetic: newestArithmetic,
+      execution: 'graph' as const,
+      ...way,
+    };
     const backend = backendFor(run, await gpuBackend());
     const compute = await createCompute({ backend, recipe, run });
     const replica = await replicaOf(compute, recipe);
@@ -77,7 +108,11 @@ for (const [name, way] of [
       samples.set(fixedSamples(blocks[0]!.input, run.batchSize + round).subarray(-samples.length));
       const job = { phase: 0, round, shards: [0, 1, 2], samples };
       const { sums, outcomes, close } = await replica.gradient(job);
-      const total = sums!.read(0, { start: 0, end: sums!.length }, () => new Float32Array(sums!.length));
+      const total = sums!.read(
+        0,
+        { start: 0, end: sums!.length },
+        () => new Float32Array(sums!.length),
+      );
       close(false);
       const apart = await compute.gradient(job);
       assert.deepEqual(outcomes, apart.outcomes);
@@ -101,7 +136,8 @@ function changed(kernel: string, find: string, replace: string): string {
 
 test('a GPU that computes any kernel otherwise is noticed before training', async (t) => {
   if (!requireBuild(t)) return;
-  const disagreement = async (ptx?: string) => findDisagreement((await gpuBackend(emulatedGpu(ptx))).accelerator!.openGpu!(assert.fail));
+  const disagreement = async (ptx?: string) =>
+    findDisagreement((await gpuBackend(emulatedGpu(ptx))).accelerator!.openGpu!(assert.fail));
   assert.equal(await disagreement(), undefined);
   for (const [kernel, find, replace] of [
     ['add', 'add.rn.f32', 'sub.rn.f32'],
@@ -115,7 +151,11 @@ test('a GPU that computes any kernel otherwise is noticed before training', asyn
     ['noise', 'mul.hi.u32', 'mul.lo.s32'],
     ['noise', 'sqrt.rn.f64', 'mov.f64'],
   ] as const)
-    assert.match((await disagreement(changed(kernel, find, replace))) ?? 'nothing', / instead of /, kernel);
+    assert.match(
+      (await disagreement(changed(kernel, find, replace))) ?? 'nothing',
+      / instead of /,
+      kernel,
+    );
 });
 
 test("a GPU draws the noise of a CPU, over many of its logarithms' and sines' arguments", async (t) => {
@@ -135,8 +175,13 @@ test("a GPU draws the noise of a CPU, over many of its logarithms' and sines' ar
 
 test('a GPU that was noticed trains in a star, with a warning, to the same weights', async (t) => {
   if (!requireBuild(t)) return;
-  const faulty = await train(t, ['--workers', '1'], () => emulatedGpu(changed('update', 'sqrt.rn.f32', 'mov.f32')));
-  assert.match(faulty.output(), /warn.*Worker local-0: Its GPU does not compute as the coordinator does: an update by \w+ gives/i);
+  const faulty = await train(t, ['--workers', '1'], () =>
+    emulatedGpu(changed('update', 'sqrt.rn.f32', 'mov.f32')),
+  );
+  assert.match(
+    faulty.output(),
+    /warn.*Worker local-0: Its GPU does not compute as the coordinator does: an update by \w+ gives/i,
+  );
   assert.deepEqual(
     (await eventsNamed(faulty, 'topology')).map(({ way }) => way),
     ['star'],

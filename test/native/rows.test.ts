@@ -1,4 +1,7 @@
-/** Embeddings on the real addon: a row's gradients are added one after the other, eager and compiled, whatever TensorFlow's threads. */
+/**
+ * Embeddings on the real addon: a row's gradients are added one after the other, eager and
+ * compiled, whatever TensorFlow's threads.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
@@ -13,17 +16,21 @@ test('rows that were looked up get their gradients added up, one after the other
   const indices = Int32Array.from({ length: count }, (_, index) => (index * index) % rows);
   const dy = tf.randomNormal([count, width], 0, 1e3, 'float32', 1);
   const phase: PhaseFunction = ({ weights, inputs }) => ({
-    gradient: tf.grad((table: Tensor) => tf.gather(table, inputs['tokens'] as ReturnType<typeof tf.tensor1d>))(
-      weights['net']![0]!,
-      inputs['dy'],
-    ),
+    gradient: tf.grad((table: Tensor) =>
+      tf.gather(table, inputs['tokens'] as ReturnType<typeof tf.tensor1d>),
+    )(weights['net']![0]!, inputs['dy']),
     loss: tf.scalar(0),
     metrics: {},
   });
-  const given = { weights: { net: [tf.ones([rows, width])] }, inputs: { tokens: tf.tensor1d(indices, 'int32'), dy } };
+  const given = {
+    weights: { net: [tf.ones([rows, width])] },
+    inputs: { tokens: tf.tensor1d(indices, 'int32'), dy },
+  };
   const values = await dy.data<'float32'>();
   const wanted = new Float32Array(rows * width);
   for (const [row, index] of indices.entries())
-    for (let column = 0; column < width; column += 1) wanted[index * width + column]! += values[row * width + column]!;
-  for (const run of [phase, compilePhase(tf, phase)]) assert.deepEqual(tf.tidy(() => run(given).gradient).dataSync(), wanted);
+    for (let column = 0; column < width; column += 1)
+      wanted[index * width + column]! += values[row * width + column]!;
+  for (const run of [phase, compilePhase(tf, phase)])
+    assert.deepEqual(tf.tidy(() => run(given).gradient).dataSync(), wanted);
 });

@@ -1,4 +1,7 @@
-/** Equal weights on native TensorFlow, with compiled phases and the real GAN: workers, carriers and compilation change no bit. */
+/**
+ * Equal weights on native TensorFlow, with compiled phases and the real GAN: workers, carriers and
+ * compilation change no bit.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startRun, type Summary } from '../e2e/harness.ts';
@@ -21,12 +24,19 @@ const common = [
   '0',
 ];
 /**
- * Flags of runs that must give the bits of one worker. Each differs from that run in several ways: what changes no bit together changes
- * none alone.
+ * Flags of runs that must give the bits of one worker. Each differs from that run in several ways:
+ * what changes no bit together changes none alone.
  */
 const variants: Record<string, readonly string[]> = {
   '3 workers through shared memory': ['--workers', '3'],
-  '2 workers in messages, phases op by op': ['--workers', '2', '--carrier', 'inline', '--execution', 'eager'],
+  '2 workers in messages, phases op by op': [
+    '--workers',
+    '2',
+    '--carrier',
+    'inline',
+    '--execution',
+    'eager',
+  ],
 };
 
 test('the same seed gives the same weights on native TensorFlow', async (t) => {
@@ -34,7 +44,8 @@ test('the same seed gives the same weights on native TensorFlow', async (t) => {
   const hashes = async (args: readonly string[]): Promise<object> =>
     (await (await startRun(t, { args: [...common, ...args] })).completed()).weightsSha256;
   const alone = await hashes(['--workers', '1', '--carrier', 'inline']);
-  for (const [name, args] of Object.entries(variants)) await t.test(name, async () => assert.deepEqual(await hashes(args), alone));
+  for (const [name, args] of Object.entries(variants))
+    await t.test(name, async () => assert.deepEqual(await hashes(args), alone));
 });
 
 test(
@@ -42,13 +53,27 @@ test(
   { skip: longOnly },
   async (t) => {
     if (!requireBuild(t)) return;
-    const small = ['--backend', 'tensorflow', '--spawn', '--grid-every', '0', '--checkpoint-every', '0'];
-    const train = async (...args: string[]): Promise<Summary> => (await startRun(t, { args: [...small, ...args] })).completed();
+    const small = [
+      '--backend',
+      'tensorflow',
+      '--spawn',
+      '--grid-every',
+      '0',
+      '--checkpoint-every',
+      '0',
+    ];
+    const train = async (...args: string[]): Promise<Summary> =>
+      (await startRun(t, { args: [...small, ...args] })).completed();
     const long = ['--steps', '12'];
     const one = await train('--execution', 'xla', '--workers', '1', ...long);
-    const run = await startRun(t, { args: [...small, '--execution', 'xla', '--workers', '2', '--steps', '8'] });
+    const run = await startRun(t, {
+      args: [...small, '--execution', 'xla', '--workers', '2', '--steps', '8'],
+    });
     await run.completed();
-    const resumed = await startRun(t, { args: ['--resume', '--workers', '1', '--spawn', ...long], directory: run.directory });
+    const resumed = await startRun(t, {
+      args: ['--resume', '--workers', '1', '--spawn', ...long],
+      directory: run.directory,
+    });
     assert.deepEqual((await resumed.completed()).weightsSha256, one.weightsSha256);
     assert.notDeepEqual((await train('--workers', '1', ...long)).weightsSha256, one.weightsSha256);
   },
@@ -56,7 +81,19 @@ test(
 
 test('dcgan, whose convolutions and batch normalization are compiled: 1 and 3 workers give the same weights and state', async (t) => {
   if (!requireBuild(t)) return;
-  const small = ['--recipe', 'dcgan', '--backend', 'tensorflow', '--spawn', '--batch-size', '16', '--steps', '4', '--grid-every', '0'];
+  const small = [
+    '--recipe',
+    'dcgan',
+    '--backend',
+    'tensorflow',
+    '--spawn',
+    '--batch-size',
+    '16',
+    '--steps',
+    '4',
+    '--grid-every',
+    '0',
+  ];
   const hashes = async (workers: number): Promise<object> => {
     const { weightsSha256, stateSha256 } = (await (
       await startRun(t, { args: [...small, '--workers', String(workers)] })

@@ -1,4 +1,7 @@
-/** A gradient in which oneDNN writes beyond its memory (packages/tensorflow/src/backends/tensorflow-kernels/strided-points.ts) does not reach it. */
+/**
+ * A gradient in which oneDNN writes beyond its memory
+ * (packages/tensorflow/src/backends/tensorflow-kernels/strided-points.ts) does not reach it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
@@ -12,12 +15,21 @@ test('the filter of a convolution of 1 x 1 with strides has its gradient from a 
   const x = tf.reshape(tf.range(0, 5 * 6 * 2), [1, 5, 6, 2]) as ReturnType<typeof tf.tensor4d>;
   const filter = tf.ones([1, 1, 2, 3]) as typeof x;
   for (const padding of ['same', 'valid'] as const) {
-    const gradient = (): Tensor => tf.grad((given) => tf.sum(tf.conv2d(x, given as typeof x, [2, 3], padding)))(filter);
+    const gradient = (): Tensor =>
+      tf.grad((given) => tf.sum(tf.conv2d(x, given as typeof x, [2, 3], padding)))(filter);
     const { nodes } = trace(nodeBackendOf(tf), [x, filter], () => [gradient()]);
     const operations = new Set(nodes.map(({ op }) => op));
-    assert.deepEqual([operations.has('Conv2DBackpropFilter'), operations.has('MatMul')], [false, true], [...operations].join());
-    // Rows 0, 2 and 4, columns 0 and 3: the sum of each of the two channels, for each of the three outputs.
+    assert.deepEqual(
+      [operations.has('Conv2DBackpropFilter'), operations.has('MatMul')],
+      [false, true],
+      [...operations].join(),
+    );
+    // Rows 0, 2 and 4, columns 0 and 3: the sum of each of the two channels, for each of the three
+    // outputs.
     const first = [0, 6, 24, 30, 48, 54].reduce((sum, value) => sum + value);
-    assert.deepEqual([...gradient().dataSync()], [first, first, first, first + 6, first + 6, first + 6]);
+    assert.deepEqual(
+      [...gradient().dataSync()],
+      [first, first, first, first + 6, first + 6, first + 6],
+    );
   }
 });

@@ -1,8 +1,9 @@
 /**
  * TF.js on the TensorFlow that `npm run native` built, one thread, for tests in this folder.
  *
- * Responsible for: skipping by name where it was not built, and failing instead where LOCKSTEP_REQUIRE_NATIVE=1 demands it (CI).
- * Not responsible for: loading it (packages/tensorflow/src/backends).
+ * Responsible for: skipping by name where it was not built, and failing instead where
+ * LOCKSTEP_REQUIRE_NATIVE=1 demands it (CI). Not responsible for: loading it
+ * (packages/tensorflow/src/backends).
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -26,12 +27,18 @@ export function requireBuild(context: TestContext): boolean {
   return false;
 }
 
-/** Loads TF.js on native TensorFlow as the backend does, kernels tuned, or returns undefined after skipping the test. */
+/**
+ * Loads TF.js on native TensorFlow as the backend does, kernels tuned, or returns undefined after
+ * skipping the test.
+ */
 export async function loadNative(context: TestContext): Promise<Tf | undefined> {
   return requireBuild(context) ? await loadBuilt() : undefined;
 }
 
-/** Loads TF.js on native TensorFlow without looking whether it is built: for programs that a test starts after `requireBuild`. */
+/**
+ * Loads TF.js on native TensorFlow without looking whether it is built: for programs that a test
+ * starts after `requireBuild`.
+ */
 export async function loadBuilt(): Promise<Tf> {
   const { tf } = await loadTensorflow();
   return tf;

@@ -1,4 +1,7 @@
-/** Data augmentation by declared inputs, on wasm: cut into other shards, a batch is changed in the same way, and differently in every round. */
+/**
+ * Data augmentation by declared inputs, on wasm: cut into other shards, a batch is changed in the
+ * same way, and differently in every round.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -19,7 +22,8 @@ test('the gradient of a batch of changed pictures does not depend on how it is c
     return flats[0]!;
   };
   const whole = await gradientOf(1, 5);
-  for (const shardCount of [2, 3, 4]) assert.ok(relativeDistance(await gradientOf(shardCount, 5), whole) < 1e-5);
+  for (const shardCount of [2, 3, 4])
+    assert.ok(relativeDistance(await gradientOf(shardCount, 5), whole) < 1e-5);
   assert.ok(relativeDistance(await gradientOf(1, 6), whole) > 1e-3);
 });
 
@@ -31,7 +35,10 @@ async function changed(
   how: Augmentation,
 ): Promise<number[]> {
   const tf = (await wasm()).tf;
-  const [pictures, all] = [tf.tensor([...picture], [1, ...shape]), tf.tensor([...dice], [1, augmentationDice])];
+  const [pictures, all] = [
+    tf.tensor([...picture], [1, ...shape]),
+    tf.tensor([...dice], [1, augmentationDice]),
+  ];
   return Array.from(await augment(tf, pictures, all, how).data());
 }
 
@@ -42,15 +49,25 @@ test('pictures are mirrored and moved without losing sharpness', async () => {
   const shape = [1, 4, 1];
   assert.deepEqual(await changed(row, shape, still, { flip: true, shift: 0.25, zoom: 0.2 }), row);
   assert.deepEqual(await changed(row, shape, [1, ...still.slice(1)], { flip: true }), [4, 3, 2, 1]);
-  assert.deepEqual(await changed(row, shape, [0, 0.5, 1, ...still.slice(3)], { shift: 0.25 }), [2, 3, 4, 4], 'the edge fills the gap');
-  assert.deepEqual(await changed([1, 2, 3, 4], [2, 2, 1], [0, 0, ...still.slice(2)], { shift: 0.5 }), [1, 2, 1, 2], 'down');
+  assert.deepEqual(
+    await changed(row, shape, [0, 0.5, 1, ...still.slice(3)], { shift: 0.25 }),
+    [2, 3, 4, 4],
+    'the edge fills the gap',
+  );
+  assert.deepEqual(
+    await changed([1, 2, 3, 4], [2, 2, 1], [0, 0, ...still.slice(2)], { shift: 0.5 }),
+    [1, 2, 1, 2],
+    'down',
+  );
 });
 
 test('colours keep their mean where only contrast and saturation change', async () => {
   const pixel = [0.2, 0.4, 0.6];
   const more = await changed(pixel, [1, 1, 3], [...still.slice(0, 5), 1, 0.5], { colour: 0.5 });
   assert.ok(more[0]! < 0.15 && Math.abs(more[1]! - 0.4) < 1e-6 && more[2]! > 0.65, more.join(', '));
-  const lighter = await changed(pixel, [1, 1, 3], [...still.slice(0, 4), 1, 0.5, 0.5], { colour: 0.5 });
+  const lighter = await changed(pixel, [1, 1, 3], [...still.slice(0, 4), 1, 0.5, 0.5], {
+    colour: 0.5,
+  });
   assert.ok(
     lighter.every((value, index) => Math.abs(value - pixel[index]! - 0.25) < 1e-6),
     lighter.join(', '),
@@ -64,7 +81,12 @@ test("a field's augment does not depend on how a batch is cut, and changes with 
   samples.set(images);
   const gradientOf = async (shardCount: number, round: number): Promise<Float32Array> => {
     const compute = await readyCompute(recipe, batchSize, shardCount);
-    const { flats } = await compute.gradient({ phase: 0, round, shards: [...Array(shardCount).keys()], samples });
+    const { flats } = await compute.gradient({
+      phase: 0,
+      round,
+      shards: [...Array(shardCount).keys()],
+      samples,
+    });
     compute.dispose();
     return flats[0]!;
   };

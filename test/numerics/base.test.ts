@@ -7,4 +7,5 @@ test('a base computes as plain tensors do, on wasm', async (t) => checkBase(t, a
 
 test('a ResNet computes as timm does, on wasm', async (t) => checkResNet(t, await wasm()));
 
-test('a quantized base has the numbers that it has with TensorFlow', async (t) => checkQuantizedBase(t, await wasm()));
+test('a quantized base has the numbers that it has with TensorFlow', async (t) =>
+  checkQuantizedBase(t, await wasm()));

@@ -1,10 +1,10 @@
 /**
- * A built-in recipe's hash promises its numbers: runs resume by it in later versions, and workers join. The fixture holds, for each recipe,
- * the hash and the fingerprint of what it computes.
+ * A built-in recipe's hash promises its numbers: runs resume by it in later versions, and workers
+ * join. The fixture holds, for each recipe, the hash and the fingerprint of what it computes.
  *
- * If this fails because a recipe was meant to give other numbers, have `builtInHash` write another edition than 1 for that recipe alone
- * (packages/models/src/recipes/built-in-hash.ts), then write the fixture anew with UPDATE_GOLDEN=1. Runs of the former numbers are
- * refused from then on.
+ * If this fails because a recipe was meant to give other numbers, have `builtInHash` write another
+ * edition than 1 for that recipe alone (packages/models/src/recipes/built-in-hash.ts), then write
+ * the fixture anew with UPDATE_GOLDEN=1. Runs of the former numbers are refused from then on.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -18,8 +18,8 @@ import { largeRecipes, readyCompute } from './setup.ts';
 interface Promised {
   readonly hash: string;
   /**
-   * Fingerprint of what the recipe computes; large recipes have none. With one row of pictures, since `diffusion` takes half a minute to
-   * draw eight of them.
+   * Fingerprint of what the recipe computes; large recipes have none. With one row of pictures,
+   * since `diffusion` takes half a minute to draw eight of them.
    */
   readonly fingerprint?: string;
 }
@@ -32,10 +32,15 @@ test('a built-in recipe whose hash is the same gives the same numbers', async ()
     const { recipe, hash } = loadBuiltInRecipe(name);
     present[name] = {
       hash,
-      ...(largeRecipes.includes(name) ? {} : { fingerprint: await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint() }),
+      ...(largeRecipes.includes(name)
+        ? {}
+        : {
+            fingerprint: await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint(),
+          }),
     };
   }
-  if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(file, `${JSON.stringify(present, undefined, 2)}\n`);
+  if (process.env['UPDATE_GOLDEN'] === '1')
+    writeFileSync(file, `${JSON.stringify(present, undefined, 2)}\n`);
   assert.deepEqual(present, JSON.parse(readFileSync(file, 'utf8')));
 });
 

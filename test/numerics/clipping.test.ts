@@ -1,8 +1,18 @@
-/** Workers of a private run: the sum of clipped gradients from one pass equals that from single samples, or they take the slow way. */
+/**
+ * Workers of a private run: the sum of clipped gradients from one pass equals that from single
+ * samples, or they take the slow way.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { type Apply, causalAttention, type LayersModel, type Recipe, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  type Apply,
+  causalAttention,
+  type LayersModel,
+  type Recipe,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import { bothSums, computeOf, privacyOf, samplesOf } from './clipping.ts';
 import { relativeDistance, wasm } from './setup.ts';
 
@@ -13,16 +23,29 @@ type Loss = (context: Context) => Tensor | { loss: Tensor; weight: Tensor };
 const numbers = (...shape: number[]) => ({ shape, dtype: 'float32' }) as const;
 const tokens = (length: number) => ({ shape: [length], dtype: 'int32', classes: 6 }) as const;
 const squares = ({ tf, net, x }: Context): Tensor => tf.mean(tf.square(tf.sub(net(x), 1)));
-const dense: Layers = (layers) => [layers.dense({ name: 'a', units: 5, activation: 'tanh' }), layers.dense({ name: 'b', units: 1 })];
+const dense: Layers = (layers) => [
+  layers.dense({ name: 'a', units: 5, activation: 'tanh' }),
+  layers.dense({ name: 'b', units: 1 }),
+];
 
-function recipeOf(x: ReturnType<typeof numbers | typeof tokens>, layers: Layers, loss: Loss = squares, more = {}): Recipe {
+function recipeOf(
+  x: ReturnType<typeof numbers | typeof tokens>,
+  layers: Layers,
+  loss: Loss = squares,
+  more = {},
+): Recipe {
   return {
     name: 'any',
     batchSize: 2,
     epochs: 1,
     data: { x },
     inputs: { dice: { shape: [1], distribution: 'uniform' } },
-    networks: { net: (tf) => tf.sequential({ layers: [tf.layers.inputLayer({ inputShape: [...x.shape] }), ...layers(tf.layers, tf)] }) },
+    networks: {
+      net: (tf) =>
+        tf.sequential({
+          layers: [tf.layers.inputLayer({ inputShape: [...x.shape] }), ...layers(tf.layers, tf)],
+        }),
+    },
     phases: [
       {
         name: 'only',
@@ -45,23 +68,60 @@ const fast: Record<string, Recipe> = {
     (layers, tf) => [layers.dropout({ rate: 0.3 }), ...dense(layers, tf)],
     ({ tf, net, x, dice }) => tf.mean(tf.square(tf.sub(net(x), dice))),
   ),
-  'convolutions of few and of many channels, with strides, padding and pooling': recipeOf(numbers(9, 7, 2), (layers) => [
-    layers.conv2d({ name: 'a', filters: 8, kernelSize: [3, 2], padding: 'same', activation: 'relu' }),
-    layers.conv2d({ name: 'b', filters: 24, kernelSize: [2, 3], strides: 2, padding: 'same', activation: 'tanh' }),
-    layers.maxPooling2d({ poolSize: 2 }),
-    layers.conv2d({ name: 'c', filters: 20, kernelSize: 2, padding: 'same', useBias: false }),
-  ]),
-  'an embedding with repeated tokens, attention and layer normalization': recipeOf(tokens(9), (layers, tf) => [
-    layers.embedding({ name: 'a', inputDim: 6, outputDim: 8, embeddingsInitializer: 'glorotNormal' }),
-    layers.layerNormalization({ name: 'b' }),
-    layers.dense({ name: 'c', units: 24, activation: 'gelu_new' }),
-    causalAttention(tf, { name: 'd', heads: 1 }),
-  ]),
+  'convolutions of few and of many channels, with strides, padding and pooling': recipeOf(
+    numbers(9, 7, 2),
+    (layers) => [
+      layers.conv2d({
+        name: 'a',
+        filters: 8,
+        kernelSize: [3, 2],
+        padding: 'same',
+        activation: 'relu',
+      }),
+      layers.conv2d({
+        name: 'b',
+        filters: 24,
+        kernelSize: [2, 3],
+        strides: 2,
+        padding: 'same',
+        activation: 'tanh',
+      }),
+      layers.maxPooling2d({ poolSize: 2 }),
+      layers.conv2d({ name: 'c', filters: 20, kernelSize: 2, padding: 'same', useBias: false }),
+    ],
+  ),
+  'an embedding with repeated tokens, attention and layer normalization': recipeOf(
+    tokens(9),
+    (layers, tf) => [
+      layers.embedding({
+        name: 'a',
+        inputDim: 6,
+        outputDim: 8,
+        embeddingsInitializer: 'glorotNormal',
+      }),
+      layers.layerNormalization({ name: 'b' }),
+      layers.dense({ name: 'c', units: 24, activation: 'gelu_new' }),
+      causalAttention(tf, { name: 'd', heads: 1 }),
+    ],
+  ),
   'an embedding that is the output layer too': recipeOf(
     tokens(2),
-    (layers) => [layers.embedding({ name: 'a', inputDim: 6, outputDim: 4, embeddingsInitializer: 'glorotNormal' })],
+    (layers) => [
+      layers.embedding({
+        name: 'a',
+        inputDim: 6,
+        outputDim: 4,
+        embeddingsInitializer: 'glorotNormal',
+      }),
+    ],
     ({ tf, net, x }) =>
-      tf.mean(tf.square(tf.logSoftmax(tf.matMul(tf.reshape(net(x), [-1, 4]), net.weights['a/embeddings']!, false, true)))),
+      tf.mean(
+        tf.square(
+          tf.logSoftmax(
+            tf.matMul(tf.reshape(net(x), [-1, 4]), net.weights['a/embeddings']!, false, true),
+          ),
+        ),
+      ),
   ),
   'an adapter of low rank beside a frozen layer': recipeOf(
     numbers(3, 6),
@@ -72,15 +132,23 @@ const fast: Record<string, Recipe> = {
     ],
     ({ tf, net, x }) => tf.mean(tf.square(tf.add(x, tf.mul(net(x), 2)))),
   ),
-  'a network that is called twice, with a gradient penalty': recipeOf(numbers(5), dense, ({ tf, net, x }) =>
-    tf.add(tf.mean(net(tf.neg(x))), tf.mean(tf.square(tf.grad((each) => net(each))(x)))),
+  'a network that is called twice, with a gradient penalty': recipeOf(
+    numbers(5),
+    dense,
+    ({ tf, net, x }) =>
+      tf.add(tf.mean(net(tf.neg(x))), tf.mean(tf.square(tf.grad((each) => net(each))(x)))),
   ),
 };
 
 const slow: Record<string, readonly [Recipe, RegExp]> = {
-  'a recurrent layer': [recipeOf(numbers(2, 3), (layers) => [layers.simpleRNN({ name: 'a', units: 3 })]), /'a\/\w+' is used by/],
+  'a recurrent layer': [
+    recipeOf(numbers(2, 3), (layers) => [layers.simpleRNN({ name: 'a', units: 3 })]),
+    /'a\/\w+' is used by/,
+  ],
   'a regularizer': [
-    recipeOf(numbers(3), (layers, tf) => [layers.dense({ name: 'a', units: 2, kernelRegularizer: tf.regularizers.l2({ l2: 0.1 }) })]),
+    recipeOf(numbers(3), (layers, tf) => [
+      layers.dense({ name: 'a', units: 2, kernelRegularizer: tf.regularizers.l2({ l2: 0.1 }) }),
+    ]),
     /'net' has a regularizer/,
   ],
   'weights of samples': [
@@ -114,9 +182,11 @@ test('mixing that made-up samples never show is found all the same, and each sam
     'the first sample': ({ tf, x }) => rarely(tf, tf.slice(x, [0, 0], [1, -1])),
     'products of pairs': ({ tf, x }) => rarely(tf, tf.sum(tf.matMul(x, x, false, true), 1, true)),
     'a square batch, transposed': ({ tf, x }) => rarely(tf, x.shape[0] === 5 ? tf.transpose(x) : x),
-    'a column broadcast as a row': ({ tf, x }) => rarely(tf, tf.sum(tf.sub(tf.sum(x, 1), tf.sum(x, 1, true)), 1, true)),
+    'a column broadcast as a row': ({ tf, x }) =>
+      rarely(tf, tf.sum(tf.sub(tf.sum(x, 1), tf.sum(x, 1, true)), 1, true)),
     'sums along the batch': ({ tf, x }) => rarely(tf, tf.cumsum(x, 0)),
-    'the place in the batch': ({ tf, x }) => rarely(tf, tf.mul(x, tf.reshape(tf.range(0, x.shape[0]), [-1, 1]))),
+    'the place in the batch': ({ tf, x }) =>
+      rarely(tf, tf.mul(x, tf.reshape(tf.range(0, x.shape[0]), [-1, 1]))),
     'values read by JavaScript': ({ tf, x }) => tf.scalar(Number(x.dataSync()[0]! > 1e6)),
   };
   const losses: [string, Loss][] = Object.entries(mixers).map(([name, mix]) => [
@@ -151,14 +221,30 @@ test('a sample whose gradient is not finite adds nothing, and changes nothing el
 test('what mixes samples, or moves state, is refused by name', async () => {
   const refused: [Recipe, RegExp][] = [
     [
-      recipeOf(numbers(5), (layers, tf) => [layers.batchNormalization({ name: 'norm' }), ...dense(layers, tf)]),
+      recipeOf(numbers(5), (layers, tf) => [
+        layers.batchNormalization({ name: 'norm' }),
+        ...dense(layers, tf),
+      ]),
       /layer 'norm' of 'net' is batch normalization/,
     ],
-    [recipeOf(numbers(5), dense, squares, { spectralNormalization: ['net'] }), /'net' has spectral normalization/],
-    [recipeOf(numbers(5), dense, ({ tf, net, x }) => tf.mean(tf.matMul(net(x), net(x), false, true))), /phase 'only' .* compares samples/],
+    [
+      recipeOf(numbers(5), dense, squares, { spectralNormalization: ['net'] }),
+      /'net' has spectral normalization/,
+    ],
+    [
+      recipeOf(numbers(5), dense, ({ tf, net, x }) =>
+        tf.mean(tf.matMul(net(x), net(x), false, true)),
+      ),
+      /phase 'only' .* compares samples/,
+    ],
   ];
   for (const [recipe, message] of refused) {
-    const compute = await computeOf(await wasm(), recipe, { seed: 1, batchSize: 2, shardCount: 1, privacy: privacyOf(1) });
+    const compute = await computeOf(await wasm(), recipe, {
+      seed: 1,
+      batchSize: 2,
+      shardCount: 1,
+      privacy: privacyOf(1),
+    });
     await assert.rejects(compute.fingerprint(), { code: 'recipe-invalid', message });
     compute.dispose();
   }

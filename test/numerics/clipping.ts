@@ -1,4 +1,7 @@
-/** A private worker's sum of clipped gradients, beside the same from ordinary gradients of single samples. */
+/**
+ * A private worker's sum of clipped gradients, beside the same from ordinary gradients of single
+ * samples.
+ */
 import { dataInputsOf, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/shared';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { type ComputeOptions, createCompute } from '../../packages/worker/src/compute/compute.ts';
@@ -8,12 +11,23 @@ import { busyWeights } from './setup.ts';
 export async function computeOf(backend: Backend, recipe: Recipe, run: ComputeOptions['run']) {
   const compute = await createCompute({ backend, recipe, run: { arithmetic: 5, ...run } });
   Object.entries(compute.manifests).forEach(([network, manifest], index) =>
-    compute.setWeights(network, 0, busyWeights(manifest, index), manifest.state && busyWeights({ ...manifest, ...manifest.state }, index)),
+    compute.setWeights(
+      network,
+      0,
+      busyWeights(manifest, index),
+      manifest.state && busyWeights({ ...manifest, ...manifest.state }, index),
+    ),
   );
   return compute;
 }
 
-export const privacyOf = (maxGradNorm: number) => ({ epsilon: 3, delta: 1e-5, noiseMultiplier: 1, samples: 1000, maxGradNorm });
+export const privacyOf = (maxGradNorm: number) => ({
+  epsilon: 3,
+  delta: 1e-5,
+  noiseMultiplier: 1,
+  samples: 1000,
+  maxGradNorm,
+});
 
 export function samplesOf(recipe: Recipe, phase: number, count: number): Uint8Array {
   const blocks = sampleBlocks(dataInputsOf(recipe, recipe.phases[phase]!), count);
@@ -22,7 +36,10 @@ export function samplesOf(recipe: Recipe, phase: number, count: number): Uint8Ar
   return samples;
 }
 
-/** Both sums for seven samples, which fill one micro-batch of five and a part of another. Three of them are clipped. */
+/**
+ * Both sums for seven samples, which fill one micro-batch of five and a part of another. Three of
+ * them are clipped.
+ */
 export async function bothSums(backend: Backend, recipe: Recipe, samples?: Uint8Array) {
   const [count, seed, round] = [7, 2 ** 40 + 5, 3];
   const phase = recipe.phases.findIndex((each) => dataInputsOf(recipe, each).length > 0);
@@ -35,13 +52,21 @@ export async function bothSums(backend: Backend, recipe: Recipe, samples?: Uint8
     gradients.push(Array.from(flats[0]!, (value) => (value * count) / (outcomes[0]!.weight || 1)));
   }
   plain.dispose();
-  const normOf = (gradient: number[]): number => Math.sqrt(gradient.reduce((sum, value) => sum + value * value, 0));
+  const normOf = (gradient: number[]): number =>
+    Math.sqrt(gradient.reduce((sum, value) => sum + value * value, 0));
   const finite = gradients.filter((gradient) => Number.isFinite(normOf(gradient)));
   const bound = 1.001 * finite.map(normOf).toSorted((a, b) => b - a)[3]!;
   const factors = finite.map((gradient) => Math.min(1, bound / normOf(gradient)));
-  const expected = gradients[0]!.map((_, index) => finite.reduce((sum, gradient, sample) => sum + gradient[index]! * factors[sample]!, 0));
+  const expected = gradients[0]!.map((_, index) =>
+    finite.reduce((sum, gradient, sample) => sum + gradient[index]! * factors[sample]!, 0),
+  );
 
-  const compute = await computeOf(backend, recipe, { seed: 1, batchSize: 2, shardCount: 1, privacy: privacyOf(bound) });
+  const compute = await computeOf(backend, recipe, {
+    seed: 1,
+    batchSize: 2,
+    shardCount: 1,
+    privacy: privacyOf(bound),
+  });
   try {
     let remark = '';
     await compute.fingerprint((sentence) => (remark = sentence));
@@ -49,7 +74,13 @@ export async function bothSums(backend: Backend, recipe: Recipe, samples?: Uint8
     const { flats, outcomes } = await ask();
     const tensors = compute.tensorCount();
     await ask();
-    return { found: flats[0]!, expected, outcome: outcomes[0]!, remark, leaked: compute.tensorCount() - tensors };
+    return {
+      found: flats[0]!,
+      expected,
+      outcome: outcomes[0]!,
+      remark,
+      leaked: compute.tensorCount() - tensors,
+    };
   } finally {
     compute.dispose();
   }

@@ -1,7 +1,9 @@
 /**
- * A dense network in float64, forward and backward, in plain TypeScript: what TensorFlow's float32 is compared with.
+ * A dense network in float64, forward and backward, in plain TypeScript: what TensorFlow's float32
+ * is compared with.
  *
- * Not responsible for losses (`gan-reference.ts`). Slow and plain on purpose; checked itself by finite differences.
+ * Not responsible for losses (`gan-reference.ts`). Slow and plain on purpose; checked itself by
+ * finite differences.
  */
 
 export type Activation = 'linear' | 'tanh' | { readonly slope: number };
@@ -13,8 +15,8 @@ export interface DenseNetwork {
 }
 
 /**
- * Values that a forward pass keeps for the backward pass: each layer's input, and its output before and after the activation. [rows *
- * width], row-major.
+ * Values that a forward pass keeps for the backward pass: each layer's input, and its output before
+ * and after the activation. [rows * width], row-major.
  */
 export interface Forward {
   readonly inputs: readonly Float64Array[];
@@ -39,9 +41,14 @@ function derivative(activation: Activation, x: number): number {
 }
 
 /**
- * Does a forward pass of the network. `flat` has its weights: for each layer the kernel [inputs, units], row-major, then the bias [units].
+ * Does a forward pass of the network. `flat` has its weights: for each layer the kernel [inputs,
+ * units], row-major, then the bias [units].
  */
-export function forward(network: DenseNetwork, flat: ArrayLike<number>, input: Float64Array): Forward {
+export function forward(
+  network: DenseNetwork,
+  flat: ArrayLike<number>,
+  input: Float64Array,
+): Forward {
   const rows = input.length / network.widths[0]!;
   const [inputs, sums, outputs]: Float64Array[][] = [[], [], []];
   let current = input;
@@ -54,7 +61,8 @@ export function forward(network: DenseNetwork, flat: ArrayLike<number>, input: F
       for (let unit = 0; unit < to; unit += 1) sum[row * to + unit] = flat[bias + unit]!;
       for (let k = 0; k < from; k += 1) {
         const value = current[row * from + k]!;
-        for (let unit = 0; unit < to; unit += 1) sum[row * to + unit]! += value * flat[offset + k * to + unit]!;
+        for (let unit = 0; unit < to; unit += 1)
+          sum[row * to + unit]! += value * flat[offset + k * to + unit]!;
       }
     }
     inputs!.push(current);
@@ -82,7 +90,9 @@ export function backward(
     const bias = end - to;
     const offset = bias - from * to;
     const input = pass.inputs[layer]!;
-    const delta = current.map((value, index) => value * derivative(network.activations[layer]!, pass.sums[layer]![index]!));
+    const delta = current.map(
+      (value, index) => value * derivative(network.activations[layer]!, pass.sums[layer]![index]!),
+    );
     const below = new Float64Array(rows * from);
     for (let row = 0; row < rows; row += 1) {
       for (let unit = 0; unit < to; unit += 1) gradient[bias + unit]! += delta[row * to + unit]!;

@@ -1,8 +1,9 @@
 /**
  * The two losses of the GAN as the paper writes them, in float64, with gradients by the chain rule.
  *
- * Written from the formulas, not from the recipe: loss_D = -[log D(x) + log(1 - D(G(z)))], loss_G = -log D(G(z)), D = sigmoid of the
- * logit, means over samples. The textbook form is fine in float64 for the moderate logits used here.
+ * Written from the formulas, not from the recipe: loss_D = -[log D(x) + log(1 - D(G(z)))], loss_G = -log
+ * D(G(z)), D = sigmoid of the logit, means over samples. The textbook form is fine in float64 for
+ * the moderate logits used here.
  */
 import type { DenseNetwork } from './dense-network.ts';
 import { backward, forward } from './dense-network.ts';
@@ -26,9 +27,13 @@ export interface LossAndGradient {
 }
 
 const sigmoid = (logit: number): number => 1 / (1 + Math.exp(-logit));
-const mean = (values: Float64Array): number => values.reduce((sum, value) => sum + value, 0) / values.length;
+const mean = (values: Float64Array): number =>
+  values.reduce((sum, value) => sum + value, 0) / values.length;
 
-export function discriminatorLoss(gan: Gan, state: GanState): LossAndGradient & { realScore: number; fakeScore: number } {
+export function discriminatorLoss(
+  gan: Gan,
+  state: GanState,
+): LossAndGradient & { realScore: number; fakeScore: number } {
   const fake = forward(gan.generator, state.generator, state.z).outputs.at(-1)!;
   const realPass = forward(gan.discriminator, state.discriminator, state.real);
   const fakePass = forward(gan.discriminator, state.discriminator, fake);
@@ -40,7 +45,9 @@ export function discriminatorLoss(gan: Gan, state: GanState): LossAndGradient & 
   const ofReal = backward(gan.discriminator, state.discriminator, realPass, realGradient).flat;
   const ofFake = backward(gan.discriminator, state.discriminator, fakePass, fakeGradient).flat;
   return {
-    loss: mean(realScores.map((score) => -Math.log(score))) + mean(fakeScores.map((score) => -Math.log(1 - score))),
+    loss:
+      mean(realScores.map((score) => -Math.log(score))) +
+      mean(fakeScores.map((score) => -Math.log(1 - score))),
     gradient: ofReal.map((value, index) => value + ofFake[index]!),
     realScore: mean(realScores),
     fakeScore: mean(fakeScores),
@@ -52,7 +59,12 @@ export function generatorLoss(gan: Gan, state: GanState): LossAndGradient {
   const judged = forward(gan.discriminator, state.discriminator, generated.outputs.at(-1)!);
   const scores = judged.outputs.at(-1)!.map(sigmoid);
   const logitGradient = scores.map((score) => (score - 1) / scores.length);
-  const pictureGradient = backward(gan.discriminator, state.discriminator, judged, logitGradient).input;
+  const pictureGradient = backward(
+    gan.discriminator,
+    state.discriminator,
+    judged,
+    logitGradient,
+  ).input;
   return {
     loss: mean(scores.map((score) => -Math.log(score))),
     gradient: backward(gan.generator, state.generator, generated, pictureGradient).flat,

@@ -1,4 +1,7 @@
-/** The losses of `gan` and their gradients agree with a float64 reference, which itself agrees with finite differences. */
+/**
+ * The losses of `gan` and their gradients agree with a float64 reference, which itself agrees with
+ * finite differences.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
@@ -11,8 +14,14 @@ import { busyWeights, randomPixels, readyCompute, relativeDistance, seed, wasm }
 
 function gan(noise: number, hidden: readonly number[], pixels: number, slope: number): Gan {
   const activations = (last: Activation): Activation[] => [...hidden.map(() => ({ slope })), last];
-  const generator: DenseNetwork = { widths: [noise, ...hidden, pixels], activations: activations('tanh') };
-  const discriminator: DenseNetwork = { widths: [pixels, ...hidden.toReversed(), 1], activations: activations('linear') };
+  const generator: DenseNetwork = {
+    widths: [noise, ...hidden, pixels],
+    activations: activations('tanh'),
+  };
+  const discriminator: DenseNetwork = {
+    widths: [pixels, ...hidden.toReversed(), 1],
+    activations: activations('linear'),
+  };
   return { generator, discriminator };
 }
 
@@ -30,12 +39,21 @@ for (const slope of [0, 0.2]) {
       real: randomArray(3, 2 * 6),
       z: randomArray(4, 2 * 3),
     };
-    checkByDifferences((changed) => discriminatorLoss(small, { ...state, discriminator: changed }), state.discriminator);
-    checkByDifferences((changed) => generatorLoss(small, { ...state, generator: changed }), state.generator);
+    checkByDifferences(
+      (changed) => discriminatorLoss(small, { ...state, discriminator: changed }),
+      state.discriminator,
+    );
+    checkByDifferences(
+      (changed) => generatorLoss(small, { ...state, generator: changed }),
+      state.generator,
+    );
   });
 }
 
-function checkByDifferences(evaluate: (parameters: Float64Array) => LossAndGradient, at: ArrayLike<number>): void {
+function checkByDifferences(
+  evaluate: (parameters: Float64Array) => LossAndGradient,
+  at: ArrayLike<number>,
+): void {
   const parameters = Float64Array.from(at);
   const { gradient } = evaluate(parameters);
   // Central differences: the error is about step^2 plus 1e-16 / step.
@@ -49,7 +67,10 @@ function checkByDifferences(evaluate: (parameters: Float64Array) => LossAndGradi
     gradient.some((value) => Math.abs(value) > 1e-3),
     'there is something to compare',
   );
-  assert.ok(relativeDistance(gradient, numerical) < 1e-8, `relative distance ${relativeDistance(gradient, numerical)}`);
+  assert.ok(
+    relativeDistance(gradient, numerical) < 1e-8,
+    `relative distance ${relativeDistance(gradient, numerical)}`,
+  );
 }
 
 const slopes = { gan: 0.2, 'gan-seed': 0 } as const;
@@ -66,18 +87,33 @@ for (const [name, slope] of Object.entries(slopes)) {
       generator: busyWeights(generator!, 0),
       discriminator: busyWeights(discriminator!, 1),
       real: Float64Array.from(pixels, (pixel) => pixel / 127.5 - 1),
-      z: Float64Array.from(inputRows(recipe.inputs['z']!, seed, streams.inputs, round, 0, batchSize)),
+      z: Float64Array.from(
+        inputRows(recipe.inputs['z']!, seed, streams.inputs, round, 0, batchSize),
+      ),
     };
 
-    const ofDiscriminator = await compute.gradient({ phase: 0, round, shards: [0], samples: pixels });
+    const ofDiscriminator = await compute.gradient({
+      phase: 0,
+      round,
+      shards: [0],
+      samples: pixels,
+    });
     const expected = discriminatorLoss(reference, state);
     const { loss, metrics } = ofDiscriminator.outcomes[0]!;
     assertClose(loss, expected.loss);
     assertClose(metrics['realScore']!, expected.realScore);
     assertClose(metrics['fakeScore']!, expected.fakeScore);
-    assert.ok(relativeDistance(ofDiscriminator.flats[0]!, expected.gradient) < 2e-6, 'discriminator');
+    assert.ok(
+      relativeDistance(ofDiscriminator.flats[0]!, expected.gradient) < 2e-6,
+      'discriminator',
+    );
 
-    const ofGenerator = await compute.gradient({ phase: 1, round, shards: [0], samples: new Uint8Array() });
+    const ofGenerator = await compute.gradient({
+      phase: 1,
+      round,
+      shards: [0],
+      samples: new Uint8Array(),
+    });
     const wanted = generatorLoss(reference, state);
     assertClose(ofGenerator.outcomes[0]!.loss, wanted.loss);
     assert.ok(relativeDistance(ofGenerator.flats[0]!, wanted.gradient) < 2e-6, 'generator');
@@ -86,7 +122,10 @@ for (const [name, slope] of Object.entries(slopes)) {
 }
 
 function assertClose(actual: number, expected: number): void {
-  assert.ok(Math.abs(actual - expected) <= 1e-6 * Math.abs(expected), `${actual}, expected ${expected}`);
+  assert.ok(
+    Math.abs(actual - expected) <= 1e-6 * Math.abs(expected),
+    `${actual}, expected ${expected}`,
+  );
 }
 
 test('softplus, which the losses are made of, is finite and correct for logits of any size, and so is its gradient', async () => {
@@ -103,8 +142,15 @@ test('softplus, which the losses are made of, is finite and correct for logits o
     };
   });
   logits.forEach((logit, index) => {
-    // Losses are means of order 1: an absolute error of one float32 step at 1 is as good as it gets.
-    assert.ok(Math.abs(value[index]! - exact(logit)) <= 1.2e-7 * Math.max(1, Math.abs(logit)), `softplus(${logit}) = ${value[index]}`);
-    assert.ok(Math.abs(grad[index]! - 1 / (1 + Math.exp(-logit))) <= 1.2e-7, `softplus'(${logit}) = ${grad[index]}`);
+    // Losses are means of order 1: an absolute error of one float32 step at 1 is as good as it
+    // gets.
+    assert.ok(
+      Math.abs(value[index]! - exact(logit)) <= 1.2e-7 * Math.max(1, Math.abs(logit)),
+      `softplus(${logit}) = ${value[index]}`,
+    );
+    assert.ok(
+      Math.abs(grad[index]! - 1 / (1 + Math.exp(-logit))) <= 1.2e-7,
+      `softplus'(${logit}) = ${grad[index]}`,
+    );
   });
 });

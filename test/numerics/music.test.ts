@@ -1,4 +1,7 @@
-/** The recipe `music` reads tokens as the data writes them, and long pieces cost little more for each token than short ones. */
+/**
+ * The recipe `music` reads tokens as the data writes them, and long pieces cost little more for
+ * each token than short ones.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
@@ -7,7 +10,11 @@ import { isOf, marks, vocabularyOf } from '../../packages/data/src/media/music/f
 import { drums, isPitched } from '../../packages/data/src/media/music/piece.ts';
 import { formatWith, melody, note, pieceOf } from '../../packages/data/src/media/music/testing.ts';
 import { pieceOfTokens, tokensOfPiece } from '../../packages/data/src/media/music/tokens.ts';
-import { marks as recipeMarks, situationOf, situationSizes } from '../../packages/models/src/families/music/situation.ts';
+import {
+  marks as recipeMarks,
+  situationOf,
+  situationSizes,
+} from '../../packages/models/src/families/music/situation.ts';
 import { createGrowingTexts } from '../../packages/worker/src/compute/generation/growing-texts.ts';
 import { logitsOf } from '../../packages/worker/src/compute/generation/recipe-logits.ts';
 import { writeTexts } from '../../packages/worker/src/compute/generation/write-texts.ts';
@@ -15,37 +22,68 @@ import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { inferencePass } from '../../packages/worker/src/networks/pass.ts';
 import { busyWeights, wasm } from './setup.ts';
 
-const format = formatWith({ context: 32, hasDrums: true, instruments: [0, 33], velocity: { usual: 80, varies: true } });
+const format = formatWith({
+  context: 32,
+  hasDrums: true,
+  instruments: [0, 33],
+  velocity: { usual: 80, varies: true },
+});
 const vocabulary = vocabularyOf(format);
 
 test('after each token, the recipe knows the notes that sound, the next release, the place in the bar and the instrument', async () => {
   const { tf } = await wasm();
-  const bass = [note(0, 3, 40, { instrument: 33, velocity: 100 }), note(3, 2, 43, { instrument: 33 })];
-  const tokens = tokensOfPiece(pieceOf([...melody(1, 12), ...bass, note(1, 1, 38, { instrument: drums })]), format, () => {});
+  const bass = [
+    note(0, 3, 40, { instrument: 33, velocity: 100 }),
+    note(3, 2, 43, { instrument: 33 }),
+  ];
+  const tokens = tokensOfPiece(
+    pieceOf([...melody(1, 12), ...bass, note(1, 1, 38, { instrument: drums })]),
+    format,
+    () => {},
+  );
   const whole = { ...format, context: tokens.length };
-  const [situations] = tf.tidy(() => situationOf(tf, whole, tf.tensor2d([tokens], undefined, 'int32')).arraySync() as number[][][]);
+  const [situations] = tf.tidy(
+    () =>
+      situationOf(tf, whole, tf.tensor2d([tokens], undefined, 'int32')).arraySync() as number[][][],
+  );
   assert.deepEqual(recipeMarks, { end: marks.end, bar: marks.bar });
   for (let position = 1; position < tokens.length - 1; position += 1) {
     // A further note shows the time and the attributes that hold.
-    const { notes } = pieceOfTokens([...tokens.slice(0, position + 1), format.tokens.pitch.first], format);
+    const { notes } = pieceOfTokens(
+      [...tokens.slice(0, position + 1), format.tokens.pitch.first],
+      format,
+    );
     const { start: now, instrument } = notes.at(-1)!;
-    const sounding = notes.slice(0, -1).filter((each) => isPitched(each) && each.start + each.length > now);
+    const sounding = notes
+      .slice(0, -1)
+      .filter((each) => isPitched(each) && each.start + each.length > now);
+    const situation = situations![position]!;
     const ones = Object.entries(situationSizes(whole)).map(([name, size]) => [
       name,
-      situations![position]!.splice(0, size).flatMap((value, index) => (value === 1 ? [index] : [])),
+      situation.splice(0, size).flatMap((value, index) => (value === 1 ? [index] : [])),
     ]);
     const found = Object.fromEntries(ones) as Record<string, number[]>;
     assert.deepEqual(new Set(found['sounds']), new Set(sounding.map(({ pitch }) => pitch)));
-    assert.deepEqual(found['untilRelease'], [4 * Math.min(6, ...sounding.map(({ start, length }) => start + length - now)) - 1]);
+    assert.deepEqual(found['untilRelease'], [
+      4 * Math.min(6, ...sounding.map(({ start, length }) => start + length - now)) - 1,
+    ]);
     if (isOf(format.tokens.pitch, tokens[position]!))
-      assert.deepEqual([found['sinceBar'], found['instrument']], [[4 * (now % 4)], [instrument === 0 ? 0 : 1]]);
+      assert.deepEqual(
+        [found['sinceBar'], found['instrument']],
+        [[4 * (now % 4)], [instrument === 0 ? 0 : 1]],
+      );
   }
 });
 
 test('beyond the context, a token costs four positions on average, and has the logits of its whole window', async () => {
   const { tf } = await wasm();
   const given = givenMnist({ layers: 1, width: 32, dropout: 0 });
-  const notes = { shape: [format.context + 1], dtype: 'int32', classes: vocabulary, medium: format } as const;
+  const notes = {
+    shape: [format.context + 1],
+    dtype: 'int32',
+    classes: vocabulary,
+    medium: format,
+  } as const;
   const recipe = builtInRecipe('music', { ...given, data: { ...given.data, notes } });
   const network = (await buildNetworks(tf, recipe))['composer']!;
   const weights = network.split(busyWeights(network.manifest, 0));
@@ -59,14 +97,24 @@ test('beyond the context, a token costs four positions on average, and has the l
     composer: Object.assign(counting, { weights: apply.weights }) as unknown as Apply,
   }));
   const checked: typeof growing.next = async (tokens, count, position) => {
-    const whole = () => logitsOf(tf, recipe, { composer: apply }, tf.tensor2d(tokens, [1, tokens.length], 'int32'));
+    const whole = () =>
+      logitsOf(tf, recipe, { composer: apply }, tf.tensor2d(tokens, [1, tokens.length], 'int32'));
     const found = await growing.next(tokens, count, position);
     assert.deepEqual(found, tf.tidy(() => tf.slice(whole(), [0, position], [1, 1]).dataSync())); // prettier-ignore
     return found;
   };
-  const writing = { prompt: tokensOfPiece(pieceOf(melody(1, 20)), format, () => {}).slice(0, -1), length: 17, temperature: 1 };
+  const writing = {
+    prompt: tokensOfPiece(pieceOf(melody(1, 20)), format, () => {}).slice(0, -1),
+    length: 17,
+    temperature: 1,
+  };
   const costs: number[] = [];
-  for await (const _ of writeTexts({ seed: 1, set: 0, start: 0, count: 1 }, writing, textGenerator(recipe)!, checked)) {
+  for await (const _ of writeTexts(
+    { seed: 1, set: 0, start: 0, count: 1 },
+    writing,
+    textGenerator(recipe)!,
+    checked,
+  )) {
     costs.push(positions);
     positions = 0;
   }

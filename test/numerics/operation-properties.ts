@@ -1,15 +1,30 @@
 /**
- * Every operation is right or refused: its values are those of TF.js's `cpu` backend, which is plain JavaScript, and its gradients those that
- * differences of these values give. `LOCKSTEP_OPERATION_CALLS=N` makes N calls of each, and `LOCKSTEP_FUZZ_SEED=N` other ones.
+ * Every operation is right or refused: its values are those of TF.js's `cpu` backend, which is
+ * plain JavaScript, and its gradients those that differences of these values give.
+ * `LOCKSTEP_OPERATION_CALLS=N` makes N calls of each, and `LOCKSTEP_FUZZ_SEED=N` other ones.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type BackendName, LockstepError, newestArithmetic, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  type BackendName,
+  LockstepError,
+  newestArithmetic,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import { referenceTf } from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
 import { setCorrections } from '../../packages/tensorflow/src/backends/corrections.ts';
 import { loadTensorFlow } from '../../packages/tensorflow/src/index.ts';
 import { isLong } from '../form.ts';
-import { type Input, mapInputs, operationsWith, runOperation, shownCall, typed, unchecked } from './operations.ts';
+import {
+  type Input,
+  mapInputs,
+  operationsWith,
+  runOperation,
+  shownCall,
+  typed,
+  unchecked,
+} from './operations.ts';
 import { seed } from '../seed.ts';
 
 const callCount = Number(process.env['LOCKSTEP_OPERATION_CALLS'] ?? (isLong ? 300 : 12));
@@ -34,7 +49,10 @@ interface Reference {
   readonly results: readonly Result[];
   /** The function that is differentiated is the inner product of the first result with these. */
   readonly weights: readonly number[];
-  /** For each input with a gradient: a direction, and the slope along it. Inputs at which the function has a kink are not here. */
+  /**
+   * For each input with a gradient: a direction, and the slope along it. Inputs at which the
+   * function has a kink are not here.
+   */
   readonly slopes: readonly {
     readonly input: Input;
     readonly direction: readonly number[];
@@ -44,10 +62,13 @@ interface Reference {
 }
 
 const shown = ({ name, args }: Call): string => shownCall(name, args);
-const tensorOf = (tf: Tf, { shape, dtype, values }: Input, own = values, type = dtype): Tensor => tf.tensor([...own], [...shape], type);
-const dot = (left: ArrayLike<number>, right: readonly number[]): number => right.reduce((sum, each, index) => sum + each * left[index]!, 0);
+const tensorOf = (tf: Tf, { shape, dtype, values }: Input, own = values, type = dtype): Tensor =>
+  tf.tensor([...own], [...shape], type);
+const dot = (left: ArrayLike<number>, right: readonly number[]): number =>
+  right.reduce((sum, each, index) => sum + each * left[index]!, 0);
 
-const run = (tf: Tf, { name, args }: Call, tensorFor: (input: Input) => Tensor): Tensor[] => runOperation(tf, name, args, tensorFor);
+const run = (tf: Tf, { name, args }: Call, tensorFor: (input: Input) => Tensor): Tensor[] =>
+  runOperation(tf, name, args, tensorFor);
 
 /** Returns what `compute` gives, or undefined if it is refused. */
 function unlessRefused<T>(tf: Tf, compute: () => T): T | undefined {
@@ -62,7 +83,12 @@ function unlessRefused<T>(tf: Tf, compute: () => T): T | undefined {
 }
 
 const resultsOf = (tf: Tf, call: Call, tensorFor: (input: Input) => Tensor): Result[] | undefined =>
-  unlessRefused(tf, () => run(tf, call, tensorFor).map((tensor) => ({ shape: tensor.shape, values: [...tensor.dataSync()] })));
+  unlessRefused(tf, () =>
+    run(tf, call, tensorFor).map((tensor) => ({
+      shape: tensor.shape,
+      values: [...tensor.dataSync()],
+    })),
+  );
 
 const reducing = /^(mean|moments|max|min|norm|argMax|argMin|all|logSumExp)$/;
 const step = 2 ** -9;
@@ -74,17 +100,35 @@ function referenceOf(tf: Tf, name: string, args: readonly unknown[]): Reference 
   // The `cpu` backend cuts many results to the type of their inputs.
   const resultsWith = (changed?: Input, values?: readonly number[]): Result[] | undefined =>
     resultsOf(tf, call, (input) =>
-      tensorOf(tf, input, input === changed ? values : undefined, input.isConstant || typed.test(name) ? undefined : 'float32'),
+      tensorOf(
+        tf,
+        input,
+        input === changed ? values : undefined,
+        input.isConstant || typed.test(name) ? undefined : 'float32',
+      ),
     );
   const results = resultsWith();
   if (results?.[0] === undefined) return undefined;
   // Libraries disagree on what the maximum or the mean of nothing is.
-  const isOfNothing = inputs[0]?.values.length === 0 && results[0].values.length > 0 && reducing.test(name);
-  if (isOfNothing) return { call, results: results.map(({ shape }) => ({ shape, values: [] })), weights: [], slopes: [] };
+  const isOfNothing =
+    inputs[0]?.values.length === 0 && results[0].values.length > 0 && reducing.test(name);
+  if (isOfNothing)
+    return {
+      call,
+      results: results.map(({ shape }) => ({ shape, values: [] })),
+      weights: [],
+      slopes: [],
+    };
   const { values } = results[0];
   const weights = values.map(() => 0.5 + next());
   const slopes = inputs.flatMap((input) => {
-    if (input.dtype !== 'float32' || input.isConstant || input.values.length === 0 || values.length === 0) return [];
+    if (
+      input.dtype !== 'float32' ||
+      input.isConstant ||
+      input.values.length === 0 ||
+      values.length === 0
+    )
+      return [];
     const direction = input.values.map(() => next() * 2 - 1);
     const [before, after] = [-step, step].map(
       (length) =>
@@ -104,9 +148,11 @@ function referenceOf(tf: Tf, name: string, args: readonly unknown[]): Reference 
 function differenceOf(found: readonly Result[], wanted: readonly Result[]): string | undefined {
   for (const [index, { shape, values }] of wanted.entries()) {
     const own = found[index]!;
-    if (own.shape.join() !== shape.join()) return `has the shape [${own.shape.join()}], not [${shape.join()}]`;
+    if (own.shape.join() !== shape.join())
+      return `has the shape [${own.shape.join()}], not [${shape.join()}]`;
     const isNear = (value: number, at: number): boolean =>
-      Object.is(value, own.values[at]) || Math.abs(value - own.values[at]!) <= 1e-4 * (1 + Math.abs(value));
+      Object.is(value, own.values[at]) ||
+      Math.abs(value - own.values[at]!) <= 1e-4 * (1 + Math.abs(value));
     const wrong = values.findIndex((value, at) => !isNear(value, at));
     if (wrong >= 0) return `gives ${own.values[wrong]} at ${wrong}, not ${values[wrong]}`;
   }
@@ -114,7 +160,11 @@ function differenceOf(found: readonly Result[], wanted: readonly Result[]): stri
 }
 
 /** Checks a call on the current backend. Returns what is wrong, and counts what was not refused. */
-function problemsOf(tf: Tf, { call, results, weights, slopes }: Reference, counts: { values: number; gradients: number }): string[] {
+function problemsOf(
+  tf: Tf,
+  { call, results, weights, slopes }: Reference,
+  counts: { values: number; gradients: number },
+): string[] {
   const found = resultsOf(tf, call, (input) => tensorOf(tf, input));
   if (found === undefined) return [];
   counts.values += 1;
@@ -133,32 +183,56 @@ function problemsOf(tf: Tf, { call, results, weights, slopes }: Reference, count
     const own = dot(gradient, direction);
     return Math.abs(own - slope) <= error
       ? []
-      : [`${shown(call)} has the slope ${own} by input ${call.inputs.indexOf(input)}, not ${slope}`];
+      : [
+          `${shown(call)} has the slope ${own} by input ${call.inputs.indexOf(input)}, not ${slope}`,
+        ];
   });
 }
 
 function operationNames(tf: Tf): string[] {
   const namesIn = (space: object, prefix: string): string[] =>
-    Object.entries(space).flatMap(([name, value]) => (typeof value === 'function' && value.name.endsWith('__op') ? [prefix + name] : []));
-  const spaces = ['image', 'linalg', 'losses', 'spectral', 'signal', 'fused', 'sparse', 'string'] as const;
+    Object.entries(space).flatMap(([name, value]) =>
+      typeof value === 'function' && value.name.endsWith('__op') ? [prefix + name] : [],
+    );
+  const spaces = [
+    'image',
+    'linalg',
+    'losses',
+    'spectral',
+    'signal',
+    'fused',
+    'sparse',
+    'string',
+  ] as const;
   return [...namesIn(tf, ''), ...spaces.flatMap((space) => namesIn(tf[space], `${space}.`))];
 }
 
-/** Declares the tests for a backend. They are skipped if it cannot be loaded, unless it is `required`. One call for each process. */
-export async function operationProperties(name: BackendName, { required = false } = {}): Promise<void> {
+/**
+ * Declares the tests for a backend. They are skipped if it cannot be loaded, unless it is
+ * `required`. One call for each process.
+ */
+export async function operationProperties(
+  name: BackendName,
+  { required = false } = {},
+): Promise<void> {
   const tf = await referenceTf();
-  // Where the `cpu` backend is wrong and TensorFlow is right, only the former is corrected: so TensorFlow checks these corrections.
+  // Where the `cpu` backend is wrong and TensorFlow is right, only the former is corrected: so
+  // TensorFlow checks these corrections.
   setCorrections(tf, newestArithmetic);
   const operations = operationsWith(next);
   const references = Object.entries(operations).map(
     ([operation, argsOf]) =>
-      [operation, Array.from({ length: callCount }, () => referenceOf(tf, operation, argsOf()) ?? []).flat()] as const,
+      [
+        operation,
+        Array.from({ length: callCount }, () => referenceOf(tf, operation, argsOf()) ?? []).flat(),
+      ] as const,
   );
   // What is tested has all its repairs from `loadTensorFlow`.
   setCorrections(tf, 1);
   const failure = await loadTensorFlow({ backend: name }).then(
     () => undefined,
-    (error: unknown) => (error instanceof LockstepError && !required ? error : Promise.reject(error as Error)),
+    (error: unknown) =>
+      error instanceof LockstepError && !required ? error : Promise.reject(error as Error),
   );
   describe(`operations on ${name}`, { skip: failure?.message ?? false }, () => {
     const counts = { values: 0, gradients: 0 };
@@ -166,10 +240,12 @@ export async function operationProperties(name: BackendName, { required = false 
       it(`${operation} is right or refused`, () => {
         assert.ok(calls.length > 0, 'the reference refuses every call');
         const problems = calls.flatMap((reference) => problemsOf(tf, reference, counts));
-        if (problems.length > 0) assert.fail(`${problems.length} wrong:\n${problems.slice(0, 3).join('\n')}`);
+        if (problems.length > 0)
+          assert.fail(`${problems.length} wrong:\n${problems.slice(0, 3).join('\n')}`);
       });
     it('all operations are called, and most calls are not refused', (t) => {
-      const isUnchecked = (operation: string): boolean => Object.values(unchecked).some((pattern) => pattern.test(operation));
+      const isUnchecked = (operation: string): boolean =>
+        Object.values(unchecked).some((pattern) => pattern.test(operation));
       assert.deepEqual(operationNames(tf).filter((operation) => !Object.hasOwn(operations, operation) && !isUnchecked(operation)), []); // prettier-ignore
       const calls = references.flatMap(([, each]) => each);
       const slopeCount = calls.reduce((sum, { slopes }) => sum + slopes.length, 0);

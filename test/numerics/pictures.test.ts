@@ -1,4 +1,7 @@
-/** The built-in recipe `pictures`: that it draws what it has learned, and takes pictures of any size. */
+/**
+ * The built-in recipe `pictures`: that it draws what it has learned, and takes pictures of any
+ * size.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe, loadBuiltInRecipe } from '@lockstep/models';
@@ -10,14 +13,26 @@ const settings = { width: 8, guidance: 2, drawingSteps: 4, flip: true };
 
 function givenFor(shape: readonly number[], classes: number): RecipeGiven {
   const image = { shape, range: [0, 1] } as const;
-  return { data: { image, label: { shape: [], dtype: 'int32', classes } }, real: image, samples: 300, settings };
+  return {
+    data: { image, label: { shape: [], dtype: 'int32', classes } },
+    real: image,
+    samples: 300,
+    settings,
+  };
 }
 
-const recipeFor = (shape: readonly number[], classes = 1): Recipe => builtInRecipe('pictures', givenFor(shape, classes));
+const recipeFor = (shape: readonly number[], classes = 1): Recipe =>
+  builtInRecipe('pictures', givenFor(shape, classes));
 
 test('learns from captions, and draws what they say', async () => {
   const words = ['', 'red', 'green', 'heart'];
-  const caption = { shape: [3], dtype: 'int32', classes: words.length, names: words, examples: [[1, 3, 0]] } as const;
+  const caption = {
+    shape: [3],
+    dtype: 'int32',
+    classes: words.length,
+    names: words,
+    examples: [[1, 3, 0]],
+  } as const;
   const { data, ...given } = givenFor([16, 16, 3], 1);
   const recipe = builtInRecipe('pictures', { ...given, data: { ...data, caption } });
   const compute = await readyCompute(recipe, 2, 1);
@@ -50,7 +65,15 @@ test('a network that knows one picture has no loss, and draws it', () => {
   const noise = tf.randomNormal([3, 4, 4, 1], 0, 1, 'float32', 2);
   const label = tf.tensor1d([0, 0, 0], 'int32');
   const [place, dice] = [tf.tensor2d([[0.1], [0.5], [0.9]]), tf.tensor2d([[0], [0.5], [0.9]])];
-  const context = { tf, networks, image: tf.tile(picture, [3, 1, 1, 1]), label, noise, place, dice } as never;
+  const context = {
+    tf,
+    networks,
+    image: tf.tile(picture, [3, 1, 1, 1]),
+    label,
+    noise,
+    place,
+    dice,
+  } as never;
   assert.ok(recipe.phases[0]!.loss(context).loss.dataSync()[0]! < 1e-8);
   const drawn = (recipe.generate as (given: object) => Tensor)({ tf, networks, noise, label });
   assert.ok(tf.max(tf.abs(tf.sub(drawn, picture))).dataSync()[0]! < 1e-4);
@@ -62,8 +85,15 @@ test('with an open gate, noise in a flat area does not reach the picture', () =>
     const given = givenFor([16, 16, 1], 1);
     const recipe = builtInRecipe('pictures', { ...given, settings: { ...settings, gate: true } });
     const change = (point: Tensor) => [tf.zerosLike(point), tf.fill(point.shape, gate)];
-    const drawn = (recipe.generate as (given: object) => Tensor)({ tf, networks: { change }, noise, label: tf.zeros([1], 'int32') });
-    return tf.mean(tf.abs(tf.sub(tf.slice(drawn, [0, 1], [1, 15]), tf.slice(drawn, [0, 0], [1, 15])))).dataSync()[0]!;
+    const drawn = (recipe.generate as (given: object) => Tensor)({
+      tf,
+      networks: { change },
+      noise,
+      label: tf.zeros([1], 'int32'),
+    });
+    return tf
+      .mean(tf.abs(tf.sub(tf.slice(drawn, [0, 1], [1, 15]), tf.slice(drawn, [0, 0], [1, 15]))))
+      .dataSync()[0]!;
   };
   assert.ok(grainWith(1) < grainWith(0) / 5);
 });
@@ -72,18 +102,36 @@ test('variations differ from their source the more, the greater the strength', (
   const recipe = recipeFor([4, 4, 1]);
   const image = tf.randomUniform([1, 4, 4, 1], -1, 1, 'float32', 1);
   const noise = tf.randomNormal([3, 4, 4, 1], 0, 1, 'float32', 2);
-  const context = { tf, networks: { change: tf.zerosLike }, noise, label: tf.zeros([3], 'int32') } as never;
+  const context = {
+    tf,
+    networks: { change: tf.zerosLike },
+    noise,
+    label: tf.zeros([3], 'int32'),
+  } as never;
   const edited = [0, 0.1, 0.5, 1].map((strength) => recipe.edit!(context, { image, strength }));
   const changes = edited.map((each) => tf.mean(tf.abs(tf.sub(each, image))).dataSync()[0]!);
-  assert.ok(changes[0] === 0 && changes.every((change, index) => index === 0 || change > changes[index - 1]!), changes.join());
-  assert.deepEqual(edited[3]!.dataSync(), (recipe.generate as (given: object) => Tensor)(context).dataSync());
+  assert.ok(
+    changes[0] === 0 &&
+      changes.every((change, index) => index === 0 || change > changes[index - 1]!),
+    changes.join(),
+  );
+  assert.deepEqual(
+    edited[3]!.dataSync(),
+    (recipe.generate as (given: object) => Tensor)(context).dataSync(),
+  );
 });
 
 test('the settings of a run that was stored without a gate keep its hash and its numbers', async () => {
-  const { recipe, hash } = loadBuiltInRecipe('pictures', givenMnist({ width: 48, guidance: 2, drawingSteps: 12, flip: true }));
+  const { recipe, hash } = loadBuiltInRecipe(
+    'pictures',
+    givenMnist({ width: 48, guidance: 2, drawingSteps: 12, flip: true }),
+  );
   assert.equal(hash, '672cb4427283f85db43a1fa34a86f0c01d1d7d430be5b523649fa484bfbfd70c');
   const compute = await readyCompute({ ...recipe, gridRows: 1 }, 2, 1);
-  assert.equal(await compute.fingerprint(), '00b89b6b095b47cb0c4caf3a63506118916427d7426f25084e8470ef65b52a33');
+  assert.equal(
+    await compute.fingerprint(),
+    '00b89b6b095b47cb0c4caf3a63506118916427d7426f25084e8470ef65b52a33',
+  );
   compute.dispose();
 });
 

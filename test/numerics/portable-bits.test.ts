@@ -1,6 +1,7 @@
 /**
- * No weight depends on a function of `Math` whose last bits differ between systems. Lint rules keep these functions out of Lockstep's own
- * sources; this shows it for all that runs, TensorFlow.js included. Sampling may use them: no weight follows from a sample.
+ * No weight depends on a function of `Math` whose last bits differ between systems. Lint rules keep
+ * these functions out of Lockstep's own sources; this shows it for all that runs, TensorFlow.js
+ * included. Sampling may use them: no weight follows from a sample.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,7 +10,9 @@ import { largeRecipes, readyCompute, wasm } from './setup.ts';
 
 /** All that ECMAScript calls "implementation-approximated". */
 const approximated =
-  'acos acosh asin asinh atan atanh atan2 cbrt cos cosh exp expm1 hypot log log1p log10 log2 pow sin sinh tan tanh'.split(' ');
+  'acos acosh asin asinh atan atanh atan2 cbrt cos cosh exp expm1 hypot log log1p log10 log2 pow sin sinh tan tanh'.split(
+    ' ',
+  );
 
 /** The places from which `work` calls such a function. */
 async function callersIn(work: () => Promise<unknown>): Promise<string[]> {
@@ -18,7 +21,8 @@ async function callersIn(work: () => Promise<unknown>): Promise<string[]> {
   const callers = new Set<string>();
   for (const name of approximated)
     math[name] = (...numbers) => {
-      if (callers.size < 10) callers.add(`Math.${name} ${new Error().stack!.split('\n')[2]!.trim()}`);
+      if (callers.size < 10)
+        callers.add(`Math.${name} ${new Error().stack!.split('\n')[2]!.trim()}`);
       return originals[name]!(...numbers);
     };
   await work().finally(() => Object.assign(math, originals));

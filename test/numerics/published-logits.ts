@@ -1,4 +1,7 @@
-/** Computes the logits of a text recipe for some tokens, with published weights as `--init-from` takes them, without a run. */
+/**
+ * Computes the logits of a text recipe for some tokens, with published weights as `--init-from`
+ * takes them, without a run.
+ */
 import type { Recipe } from '@lockstep/shared';
 import { takeWeights } from '../../packages/coordinator/src/setup/initial-weights/given-weights.ts';
 import { readWeights } from '../../packages/coordinator/src/setup/initial-weights/read.ts';
@@ -13,7 +16,11 @@ export interface PublishedLogits {
   readonly sentence: string;
 }
 
-export async function logitsFrom(source: string, recipe: Recipe, tokens: readonly number[]): Promise<PublishedLogits> {
+export async function logitsFrom(
+  source: string,
+  recipe: Recipe,
+  tokens: readonly number[],
+): Promise<PublishedLogits> {
   const backend = await wasm();
   const networks = await buildNetworks(backend.tf, recipe);
   const given = await readWeights(source, Object.keys(networks), () => {});
@@ -24,5 +31,8 @@ export async function logitsFrom(source: string, recipe: Recipe, tokens: readonl
     return [name, split(flat)] as const;
   });
   const logits = createLogits({ backend, recipe, networks });
-  return { logits: await logits(Object.fromEntries(weights), Int32Array.from(tokens), 1), sentence };
+  return {
+    logits: await logits(Object.fromEntries(weights), Int32Array.from(tokens), 1),
+    sentence,
+  };
 }

@@ -16,20 +16,37 @@ export interface Gpt2Size {
 /** Values of a model's tensors, by their names in the file. */
 export type Tensors = Readonly<Record<string, Float32Array>>;
 
-/** Writes a random GPT-2 into a folder, as model.safetensors and config.json, and returns its tensors. */
+/**
+ * Writes a random GPT-2 into a folder, as model.safetensors and config.json, and returns its
+ * tensors.
+ */
 export function writeGpt2(folder: string, size: Gpt2Size): Tensors {
   const next = sequence(seed, 1, 0, 0);
   const shapes = shapesOf(size);
   const tensors = shapes.map(([name, shape]) => {
-    return [name, Float32Array.from({ length: elementCount(shape) }, () => 2 * uniform(next) - 1)] as const;
+    return [
+      name,
+      Float32Array.from({ length: elementCount(shape) }, () => 2 * uniform(next) - 1),
+    ] as const;
   });
-  const stored = tensors.map(([name, values], index) => [`transformer.${name}`, float32(shapes[index]![1], ...values)] as const);
+  const stored = tensors.map(
+    ([name, values], index) =>
+      [`transformer.${name}`, float32(shapes[index]![1], ...values)] as const,
+  );
   writeSafetensors(join(folder, 'model.safetensors'), Object.fromEntries(stored));
-  writeFileSync(join(folder, 'config.json'), JSON.stringify({ model_type: 'gpt2', n_head: size.heads }));
+  writeFileSync(
+    join(folder, 'config.json'),
+    JSON.stringify({ model_type: 'gpt2', n_head: size.heads }),
+  );
   return Object.fromEntries(tensors);
 }
 
-function shapesOf({ layers, width, vocabulary, positions }: Gpt2Size): (readonly [name: string, shape: readonly number[]])[] {
+function shapesOf({
+  layers,
+  width,
+  vocabulary,
+  positions,
+}: Gpt2Size): (readonly [name: string, shape: readonly number[]])[] {
   const blocks = Array.from({ length: layers }, (_, block) =>
     Object.entries({
       'ln_1.weight': [width],

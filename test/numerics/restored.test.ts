@@ -1,4 +1,7 @@
-/** The `vae` recipe's SSIM, which says how like restored images are to the originals, is that of scikit-image. */
+/**
+ * The `vae` recipe's SSIM, which says how like restored images are to the originals, is that of
+ * scikit-image.
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import test from 'node:test';
@@ -7,7 +10,9 @@ import type { Recipe } from '@lockstep/shared';
 import { wasm } from './setup.ts';
 
 test('the SSIM of restored images is that of scikit-image', async () => {
-  const { ssimOfRestored } = JSON.parse(await readFile(new URL('../fixtures/scores.json', import.meta.url), 'utf8')) as {
+  const { ssimOfRestored } = JSON.parse(
+    await readFile(new URL('../fixtures/scores.json', import.meta.url), 'utf8'),
+  ) as {
     ssimOfRestored: number;
   };
   const { tf } = await wasm();
@@ -24,7 +29,9 @@ test('the SSIM of restored images is that of scikit-image', async () => {
   const code = tf.zeros([2, 20]);
   // Only what the decoder gives back matters here.
   const networks = { encoder: () => [code, code], decoder: () => logits } as never;
-  const [{ metrics }] = builtInRecipe('vae').evaluations as [NonNullable<Recipe['evaluations']>[number]];
+  const [{ metrics }] = builtInRecipe('vae').evaluations as [
+    NonNullable<Recipe['evaluations']>[number],
+  ];
   const ssim = metrics({ tf, networks, real, noise: code } as never)['ssim']!.dataSync()[0]!;
   assert.ok(Math.abs(ssim - ssimOfRestored) < 1e-5, `${ssim}, expected ${ssimOfRestored}`);
 });

@@ -1,4 +1,7 @@
-/** What the numerical tests share: computes on the wasm backend, weights that exercise every parameter, and norms. */
+/**
+ * What the numerical tests share: computes on the wasm backend, weights that exercise every
+ * parameter, and norms.
+ */
 import type { Manifest, Recipe, WireFormat } from '@lockstep/shared';
 import { initialFlat, sequence, uniform } from '@lockstep/shared';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
@@ -7,11 +10,24 @@ import type { LocalCompute } from '../../packages/worker/src/compute/compute.ts'
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 
 export const seed = 11;
-/** Recipes that tests of all recipes leave out: they are `gpt` a hundred times as large, which stands for them, or need a base. */
-export const largeRecipes: readonly string[] = ['distilgpt2', 'gpt2', 'llama', 'dpo', 'stylegan', 'resnet-classifier'];
+/**
+ * Recipes that tests of all recipes leave out: they are `gpt` a hundred times as large, which
+ * stands for them, or need a base.
+ */
+export const largeRecipes: readonly string[] = [
+  'distilgpt2',
+  'gpt2',
+  'llama',
+  'dpo',
+  'stylegan',
+  'resnet-classifier',
+];
 let loaded: Promise<Backend> | undefined;
 
-/** Makes wasm the current backend. Tests share a process, and another file may have chosen `cpu`, which is a hundred times as slow. */
+/**
+ * Makes wasm the current backend. Tests share a process, and another file may have chosen `cpu`,
+ * which is a hundred times as slow.
+ */
 export async function wasm(): Promise<Backend> {
   const backend = await (loaded ??= loadWasm());
   if (backend.tf.getBackend() !== 'wasm') await backend.tf.setBackend('wasm');
@@ -31,8 +47,14 @@ export async function readyCompute(
   shardCount: number,
   wire: WireFormat = 'float32',
 ): Promise<LocalCompute> {
-  const compute = await createCompute({ backend: await wasm(), recipe, run: { seed, batchSize, shardCount, wire } });
-  Object.entries(compute.manifests).forEach(([network, manifest], index) => compute.setWeights(network, 0, busyWeights(manifest, index)));
+  const compute = await createCompute({
+    backend: await wasm(),
+    recipe,
+    run: { seed, batchSize, shardCount, wire },
+  });
+  Object.entries(compute.manifests).forEach(([network, manifest], index) =>
+    compute.setWeights(network, 0, busyWeights(manifest, index)),
+  );
   return compute;
 }
 
@@ -41,7 +63,10 @@ export function randomPixels(length: number): Uint8Array {
   return Uint8Array.from({ length }, () => next() & 0xff);
 }
 
-/** Distance between two vectors relative to the second: ||a - b|| / ||b||, Euclidean, summed in float64. */
+/**
+ * Distance between two vectors relative to the second: ||a - b|| / ||b||, Euclidean, summed in
+ * float64.
+ */
 export function relativeDistance(a: ArrayLike<number>, b: ArrayLike<number>): number {
   if (a.length !== b.length) throw new Error(`${a.length} and ${b.length} elements`);
   let difference = 0;

@@ -2,12 +2,21 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { atOnce, createFlatPool, createTreeSum, elementCount, shardSizes, shardStarts } from '@lockstep/shared';
+import {
+  atOnce,
+  createFlatPool,
+  createTreeSum,
+  elementCount,
+  shardSizes,
+  shardStarts,
+} from '@lockstep/shared';
 import { builtInRecipe, loadRecipe, recipeNames } from '@lockstep/models';
 import { largeRecipes, randomPixels, readyCompute, relativeDistance } from './setup.ts';
 import { sumOfTwo, wholeRound } from './two-workers.ts';
 
-const example = await loadRecipe(fileURLToPath(new URL('../../examples/lsgan.mjs', import.meta.url)));
+const example = await loadRecipe(
+  fileURLToPath(new URL('../../examples/lsgan.mjs', import.meta.url)),
+);
 const batchSize = 26;
 const pixels = randomPixels(batchSize * 784);
 
@@ -25,8 +34,14 @@ for (const recipe of [builtInRecipe('gan'), builtInRecipe('gan-seed'), example.r
         const distance = relativeDistance(flats[0]!, expected.flats[0]!);
         assert.ok(distance <= 1e-5, `${name}, ${shardCount} shards: relative distance ${distance}`);
         const sizes = shardSizes(batchSize, shardCount);
-        const loss = outcomes.reduce((sum, outcome) => sum + (outcome.loss * sizes[outcome.shard]!) / batchSize, 0);
-        assert.ok(Math.abs(loss - expected.outcomes[0]!.loss) <= 1e-6 * loss, `${name}, ${shardCount} shards: loss ${loss}`);
+        const loss = outcomes.reduce(
+          (sum, outcome) => sum + (outcome.loss * sizes[outcome.shard]!) / batchSize,
+          0,
+        );
+        assert.ok(
+          Math.abs(loss - expected.outcomes[0]!.loss) <= 1e-6 * loss,
+          `${name}, ${shardCount} shards: loss ${loss}`,
+        );
         sharded.dispose();
       }
     }
@@ -41,7 +56,11 @@ test('however six shards are assigned, the coordinator gets the same bits', asyn
   const image = elementCount(recipe.real!.shape);
   const [sizes, starts] = [shardSizes(batchSize, shardCount), shardStarts(batchSize, shardCount)];
   const samplesOf = (shards: readonly number[]): Uint8Array =>
-    Buffer.concat(shards.map((shard) => pixels.subarray(starts[shard]! * image, (starts[shard]! + sizes[shard]!) * image)));
+    Buffer.concat(
+      shards.map((shard) =>
+        pixels.subarray(starts[shard]! * image, (starts[shard]! + sizes[shard]!) * image),
+      ),
+    );
   const totals: Float32Array[] = [];
   for (const assignment of [
     [[0, 1, 2, 3, 4, 5]],
@@ -58,7 +77,12 @@ test('however six shards are assigned, the coordinator gets the same bits', asyn
   ]) {
     const sum = createTreeSum(shardCount, createFlatPool(shardCount));
     for (const shards of assignment) {
-      const { nodes, flats } = await compute.gradient({ phase: 0, round: 9, shards, samples: samplesOf(shards) });
+      const { nodes, flats } = await compute.gradient({
+        phase: 0,
+        round: 9,
+        shards,
+        samples: samplesOf(shards),
+      });
       nodes.forEach((node, index) => atOnce(sum.add(node, flats[index]!)));
     }
     totals.push(sum.total()!);
@@ -69,8 +93,8 @@ test('however six shards are assigned, the coordinator gets the same bits', asyn
 });
 
 /**
- * Every built-in recipe but the large ones and `dcgan`, which has state that the coordinator sends: it trains in
- * `test/e2e/recipes.test.ts`.
+ * Every built-in recipe but the large ones and `dcgan`, which has state that the coordinator sends:
+ * it trains in `test/e2e/recipes.test.ts`.
  */
 for (const name of recipeNames.filter((each) => each !== 'dcgan' && !largeRecipes.includes(each))) {
   test(`${name}: two workers give the bits of one, in every phase`, async () => {
@@ -79,7 +103,10 @@ for (const name of recipeNames.filter((each) => each !== 'dcgan' && !largeRecipe
     const compute = await readyCompute(recipe, batch.batchSize, batch.shardCount);
     for (const phase of recipe.phases.keys()) {
       const job = wholeRound(recipe, phase, phase + 40, batch);
-      assert.deepEqual([await sumOfTwo(compute, recipe, job, batch)], (await compute.gradient(job)).flats);
+      assert.deepEqual(
+        [await sumOfTwo(compute, recipe, job, batch)],
+        (await compute.gradient(job)).flats,
+      );
     }
     compute.dispose();
   });

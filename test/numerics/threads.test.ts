@@ -1,6 +1,6 @@
 /**
- * Updating a network's weights with several threads gives the bits of one, wherever long flats are cut and whichever threads take the
- * parts.
+ * Updating a network's weights with several threads gives the bits of one, wherever long flats are
+ * cut and whichever threads take the parts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -15,7 +15,10 @@ import {
   streams,
 } from '@lockstep/shared';
 import fc from 'fast-check';
-import { createModel, savedModel } from '../../packages/coordinator/src/training/arithmetic/model.ts';
+import {
+  createModel,
+  savedModel,
+} from '../../packages/coordinator/src/training/arithmetic/model.ts';
 import { cutting } from '../../packages/shared/src/numbers/threads/testing.ts';
 
 const optimizers = fc.constantFrom<OptimizerSpec>(
@@ -46,15 +49,30 @@ test('any number of threads gives the bits of one: all optimizers, clipping, ave
       fc.infiniteStream(fc.boolean()),
       (optimizer, extras, constraint, rows, isOurs) => {
         const shape = [rows, 3];
-        const parameter = { name: 'only/kernel', shape, offset: 0, initializer: { kind: 'normal', mean: 0, deviation: 1 } } as const;
+        const parameter = {
+          name: 'only/kernel',
+          shape,
+          offset: 0,
+          initializer: { kind: 'normal', mean: 0, deviation: 1 },
+        } as const;
         const length = rows * 3;
         const parameters = [constraint === undefined ? parameter : { ...parameter, constraint }];
         const manifests: Manifests = { only: { parameters, length, topology: {} } };
-        const recipe = { networks: { only: () => undefined }, optimizers: { only: { ...optimizer, ...extras } } } as unknown as Recipe;
+        const recipe = {
+          networks: { only: () => undefined },
+          optimizers: { only: { ...optimizer, ...extras } },
+        } as unknown as Recipe;
         const models = [undefined, cutting(() => isOurs.next().value)].map((threads) => {
           const model = atOnce(createModel(recipe, manifests, 1, undefined));
           for (let step = 0; step < 3; step += 1) {
-            const gradient = inputRows({ shape: [length], distribution: 'normal' }, 5, streams.inputs, step, 0, 1);
+            const gradient = inputRows(
+              { shape: [length], distribution: 'normal' },
+              5,
+              streams.inputs,
+              step,
+              0,
+              1,
+            );
             const options = threads === undefined ? { step } : { step, threads };
             assert.ok(atOnce(applyGradients([...model.values()], recipe, gradient, options)));
           }

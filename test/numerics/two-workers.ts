@@ -1,4 +1,7 @@
-/** The same round by one worker and by two, in this process: for whatever a recipe computes, on any backend. */
+/**
+ * The same round by one worker and by two, in this process: for whatever a recipe computes, on any
+ * backend.
+ */
 import {
   atOnce,
   createFlatPool,
@@ -22,12 +25,22 @@ export interface Batch {
 }
 
 /** The work of one worker that computes a whole round of `phase`. */
-export function wholeRound(recipe: Recipe, phase: number, round: number, { batchSize }: Batch): GradientJob {
-  const samples = randomPixels(sampleBytes(sampleBlocks(dataInputsOf(recipe, recipe.phases[phase]!), batchSize)));
+export function wholeRound(
+  recipe: Recipe,
+  phase: number,
+  round: number,
+  { batchSize }: Batch,
+): GradientJob {
+  const samples = randomPixels(
+    sampleBytes(sampleBlocks(dataInputsOf(recipe, recipe.phases[phase]!), batchSize)),
+  );
   return { phase, round, shards: [0, 1, 2], samples };
 }
 
-/** The sum that a coordinator gets if one worker computes the shard in the middle and another the others. */
+/**
+ * The sum that a coordinator gets if one worker computes the shard in the middle and another the
+ * others.
+ */
 export async function sumOfTwo(
   compute: Compute,
   recipe: Recipe,
@@ -38,7 +51,10 @@ export async function sumOfTwo(
   const batch = batchIn(job.samples, dataInputsOf(recipe, recipe.phases[job.phase]!), batchSize);
   const sum = createTreeSum(shardCount, createFlatPool(shardCount));
   for (const shards of [[1], [0, 2]]) {
-    const ranges = shards.map((shard) => ({ start: starts[shard]!, end: starts[shard]! + sizes[shard]! }));
+    const ranges = shards.map((shard) => ({
+      start: starts[shard]!,
+      end: starts[shard]! + sizes[shard]!,
+    }));
     const samples = batch.gather(ranges, new Uint8Array(job.samples.length));
     const { nodes, flats } = await compute.gradient({ ...job, shards, samples });
     nodes.forEach((node, index) => atOnce(sum.add(node, flats[index]!)));

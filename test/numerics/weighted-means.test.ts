@@ -1,4 +1,7 @@
-/** A loss over some of the samples: the mean over those of the whole batch, however it is cut, added up and sent. */
+/**
+ * A loss over some of the samples: the mean over those of the whole batch, however it is cut, added
+ * up and sent.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import {
@@ -23,8 +26,10 @@ const batchSize = 24;
 const pixels = 3;
 
 /** Weight of each sample in the loss, from its first pixel: most of them do not count at all. */
-const weightsOf = (tf: Tf, real: Tensor): Tensor => tf.relu(tf.sub(tf.slice(real, [0, 0], [-1, 1]), 0.6));
-const errorsOf = (tf: Tf, real: Tensor, output: Tensor): Tensor => tf.square(tf.sub(output, tf.mean(real, 1, true)));
+const weightsOf = (tf: Tf, real: Tensor): Tensor =>
+  tf.relu(tf.sub(tf.slice(real, [0, 0], [-1, 1]), 0.6));
+const errorsOf = (tf: Tf, real: Tensor, output: Tensor): Tensor =>
+  tf.square(tf.sub(output, tf.mean(real, 1, true)));
 
 function recipeWith(options: { readonly isWeighted: boolean; readonly counts?: typeof weightsOf }) {
   const { isWeighted, counts = weightsOf } = options;
@@ -39,7 +44,11 @@ function recipeWith(options: { readonly isWeighted: boolean; readonly counts?: t
         tf.sequential({
           layers: [
             tf.layers.dense({ name: 'hidden', units: 7, activation: 'tanh', inputShape: [pixels] }),
-            tf.layers.dense({ name: 'out', units: 1, kernelRegularizer: tf.regularizers.l2({ l2: 0.01 }) }),
+            tf.layers.dense({
+              name: 'out',
+              units: 1,
+              kernelRegularizer: tf.regularizers.l2({ l2: 0.01 }),
+            }),
           ],
         }),
     },
@@ -71,11 +80,16 @@ interface Committed {
 }
 
 /** Computes one round with workers that get these shards, and commits it. */
-async function commit(recipe: ReturnType<typeof recipeWith>, assigned: readonly (readonly number[])[], wire: WireFormat = 'float32') {
+async function commit(
+  recipe: ReturnType<typeof recipeWith>,
+  assigned: readonly (readonly number[])[],
+  wire: WireFormat = 'float32',
+) {
   const shardCount = assigned.flat().length;
   const compute = await readyCompute(recipe, batchSize, shardCount, wire);
   const manifests: Manifests = compute.manifests;
-  const fill = (_: string, weights: Float32Array): void => weights.set(busyWeights(manifests['net']!, 0));
+  const fill = (_: string, weights: Float32Array): void =>
+    weights.set(busyWeights(manifests['net']!, 0));
   const model = atOnce(createModel(recipe, manifests, seed, undefined, undefined, fill));
   const length = answerLength([manifests['net']!]);
   const round = beginRound(
@@ -92,8 +106,17 @@ async function commit(recipe: ReturnType<typeof recipeWith>, assigned: readonly 
   );
   const [sizes, starts] = [shardSizes(batchSize, shardCount), shardStarts(batchSize, shardCount)];
   for (const shards of assigned) {
-    const own = Buffer.concat(shards.map((shard) => samples.subarray(starts[shard]! * pixels, (starts[shard]! + sizes[shard]!) * pixels)));
-    const { nodes, flats, outcomes } = await compute.gradient({ phase: 0, round: 0, shards, samples: own });
+    const own = Buffer.concat(
+      shards.map((shard) =>
+        samples.subarray(starts[shard]! * pixels, (starts[shard]! + sizes[shard]!) * pixels),
+      ),
+    );
+    const { nodes, flats, outcomes } = await compute.gradient({
+      phase: 0,
+      round: 0,
+      shards,
+      samples: own,
+    });
     atOnce(round.accept(nodes, flats, outcomes));
   }
   compute.dispose();
@@ -101,7 +124,8 @@ async function commit(recipe: ReturnType<typeof recipeWith>, assigned: readonly 
   return { weights: model.get('net')!.weights.slice(), loss, metrics };
 }
 
-const each = (shardCount: number): number[][] => Array.from({ length: shardCount }, (_, shard) => [shard]);
+const each = (shardCount: number): number[][] =>
+  Array.from({ length: shardCount }, (_, shard) => [shard]);
 
 /** Computes the same round by TF.js alone, over the whole batch. */
 async function plainly(): Promise<Committed> {
@@ -114,7 +138,9 @@ async function plainly(): Promise<Committed> {
   const real = tf.div(tf.tensor2d(Float32Array.from(samples), [batchSize, pixels]), 255);
   const weights = weightsOf(tf, real);
   const parameters = [first!, bias!, last!, end!].map(({ offset, shape }) =>
-    tf.tensor(flat.slice(offset, offset + shape.reduce((product, size) => product * size, 1)), [...shape]),
+    tf.tensor(flat.slice(offset, offset + shape.reduce((product, size) => product * size, 1)), [
+      ...shape,
+    ]),
   );
   const mean = (values: Tensor) => tf.div(tf.sum(tf.mul(values, weights)), tf.sum(weights));
   const { value, grads } = tf.valueAndGrads((kernel, offset, output, shift) => {
@@ -122,7 +148,9 @@ async function plainly(): Promise<Committed> {
     const errors = errorsOf(tf, real, tf.add(tf.matMul(hidden as never, output as never), shift));
     return tf.add(mean(errors), tf.mul(0.01, tf.sum(tf.square(output))));
   })(parameters);
-  const updated = grads.flatMap((gradient, index) => [...tf.sub(parameters[index]!, gradient).dataSync()]);
+  const updated = grads.flatMap((gradient, index) => [
+    ...tf.sub(parameters[index]!, gradient).dataSync(),
+  ]);
   return {
     weights: Float32Array.from(updated),
     loss: value.dataSync()[0]!,
@@ -133,10 +161,16 @@ async function plainly(): Promise<Committed> {
 test('weights, loss and metrics are those of the whole batch, also where no sample of a shard counts', async () => {
   const expected = await plainly();
   for (const shardCount of [1, 2, 3, 5, 12, batchSize]) {
-    const { weights, loss, metrics } = await commit(recipeWith({ isWeighted: true }), each(shardCount));
+    const { weights, loss, metrics } = await commit(
+      recipeWith({ isWeighted: true }),
+      each(shardCount),
+    );
     const distance = relativeDistance(weights, expected.weights);
     assert.ok(distance <= 1e-6, `${shardCount} shards: relative distance ${distance}`);
-    assert.ok(Math.abs(loss - expected.loss) <= 1e-6, `${shardCount} shards: loss ${loss}, not ${expected.loss}`);
+    assert.ok(
+      Math.abs(loss - expected.loss) <= 1e-6,
+      `${shardCount} shards: loss ${loss}, not ${expected.loss}`,
+    );
     assert.ok(Math.abs(metrics['size']! - expected.metrics['size']!) <= 1e-6);
   }
 });
@@ -158,18 +192,27 @@ test('the bits do not depend on who adds up which shards, in float32 and in bflo
 });
 
 test('where every sample counts once, the bits are those of a plain mean', async () => {
-  const all = recipeWith({ isWeighted: true, counts: (tf, real) => tf.onesLike(tf.slice(real, [0, 0], [-1, 1])) });
+  const all = recipeWith({
+    isWeighted: true,
+    counts: (tf, real) => tf.onesLike(tf.slice(real, [0, 0], [-1, 1])),
+  });
   const plain = await commit(recipeWith({ isWeighted: false }), each(5));
   assert.deepEqual((await commit(all, each(5))).weights, plain.weights);
 });
 
 test('a batch in which none counts changes nothing, and a weight below 0 is refused as a loss that is not finite', async () => {
-  const none = recipeWith({ isWeighted: true, counts: (tf, real) => tf.zerosLike(tf.slice(real, [0, 0], [-1, 1])) });
+  const none = recipeWith({
+    isWeighted: true,
+    counts: (tf, real) => tf.zerosLike(tf.slice(real, [0, 0], [-1, 1])),
+  });
   const { weights, loss } = await commit(none, each(3));
   const compute = await readyCompute(none, batchSize, 1);
   assert.deepEqual(weights, busyWeights(compute.manifests['net']!, 0));
   compute.dispose();
   assert.equal(loss, 0);
-  const negative = recipeWith({ isWeighted: true, counts: (tf, real) => tf.neg(weightsOf(tf, real)) });
+  const negative = recipeWith({
+    isWeighted: true,
+    counts: (tf, real) => tf.neg(weightsOf(tf, real)),
+  });
   assert.ok(Number.isNaN((await commit(negative, each(3))).loss));
 });

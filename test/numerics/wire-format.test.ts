@@ -18,14 +18,27 @@ for (const [name, wire, percent] of cases) {
   test(`${name}: rounded for --wire ${wire}, a gradient moves by less than ${percent} %`, async (t) => {
     const recipe = builtInRecipe(name);
     for (const shardCount of [1, 4, 16]) {
-      const [exact, rounded] = [await readyCompute(recipe, batchSize, shardCount), await readyCompute(recipe, batchSize, shardCount, wire)];
+      const [exact, rounded] = [
+        await readyCompute(recipe, batchSize, shardCount),
+        await readyCompute(recipe, batchSize, shardCount, wire),
+      ];
       const shards = Array.from({ length: shardCount }, (_, shard) => shard);
       for (const [phase, { inputs, name: phaseName }] of recipe.phases.entries()) {
-        const job = { phase, round: 2, shards, samples: inputs.includes('real') ? pixels : new Uint8Array() };
+        const job = {
+          phase,
+          round: 2,
+          shards,
+          samples: inputs.includes('real') ? pixels : new Uint8Array(),
+        };
         const [expected, { flats }] = [await exact.gradient(job), await rounded.gradient(job)];
         const distance = relativeDistance(flats[0]!, expected.flats[0]!);
-        t.diagnostic(`${name}, ${phaseName}, ${shardCount} shards: relative error ${(100 * distance).toFixed(2)} %`);
-        assert.ok(distance > 0 && 100 * distance < percent, `${phaseName}, ${shardCount} shards: ${distance}`);
+        t.diagnostic(
+          `${name}, ${phaseName}, ${shardCount} shards: relative error ${(100 * distance).toFixed(2)} %`,
+        );
+        assert.ok(
+          distance > 0 && 100 * distance < percent,
+          `${phaseName}, ${shardCount} shards: ${distance}`,
+        );
       }
       exact.dispose();
       rounded.dispose();

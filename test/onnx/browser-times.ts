@@ -1,6 +1,8 @@
 /**
- * How long Chromium takes to load `stylegan` and `pictures`, and for one image: in ONNX Runtime, and in the exported page of TensorFlow.js.
- * A measurement and no test: `npm test -- test/onnx/browser-times.ts`. It reads processor time, so other programs disturb it little.
+ * How long Chromium takes to load `stylegan` and `pictures`, and for one image: in ONNX Runtime,
+ * and in the exported page of TensorFlow.js. A measurement and no test:
+ * `npm test -- test/onnx/browser-times.ts`. It reads processor time, so other programs disturb it
+ * little.
  */
 import { symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -43,14 +45,23 @@ const ways: Readonly<Record<string, Way>> = {
   },
 };
 
-/** The seconds of processor time in all threads of the page's process: until it has loaded, until its first image, and for one more. */
-async function timesOf(browser: Browser, url: string, { page: name, load, sample }: Way): Promise<number[]> {
+/**
+ * The seconds of processor time in all threads of the page's process: until it has loaded, until
+ * its first image, and for one more.
+ */
+async function timesOf(
+  browser: Browser,
+  url: string,
+  { page: name, load, sample }: Way,
+): Promise<number[]> {
   const page = await (await browser.newContext()).newPage();
   const session = await page.context().newCDPSession(page);
   await page.goto(url + name);
   await session.send('Performance.enable');
   const seconds = async (): Promise<number> =>
-    (await session.send('Performance.getMetrics')).metrics.find((metric) => metric.name === 'ProcessTime')!.value;
+    (await session.send('Performance.getMetrics')).metrics.find(
+      (metric) => metric.name === 'ProcessTime',
+    )!.value;
   await load(page);
   const marks = [await seconds()];
   for (let count = 0; count < samples; count += 1) {
@@ -58,27 +69,46 @@ async function timesOf(browser: Browser, url: string, { page: name, load, sample
     marks.push(await seconds());
   }
   await page.context().close();
-  return [marks[0]!, marks[1]!, Math.min(...marks.slice(1).map((mark, index) => mark - marks[index]!))];
+  return [
+    marks[0]!,
+    marks[1]!,
+    Math.min(...marks.slice(1).map((mark, index) => mark - marks[index]!)),
+  ];
 }
 
 async function measure(t: TestContext, flags: string): Promise<void> {
   const { folder, argsOf } = await writeRecipeData(t);
-  const { directory } = await trainHere(t, { args: argsOf(`${flags} --data photos --steps 2 --batch-size 2 --shards 1 --grid-every 0`) });
+  const { directory } = await trainHere(t, {
+    args: argsOf(`${flags} --data photos --steps 2 --batch-size 2 --shards 1 --grid-every 0`),
+  });
   const browser = await startBrowser();
   t.after(() => browser.close());
   for (const [format, way] of Object.entries(ways)) {
     const to = join(folder, format);
-    await outputOf(process.execPath, bins.coordinator, 'export', '--run-dir', directory, '--format', format, '--to', to);
+    await outputOf(
+      process.execPath,
+      bins.coordinator,
+      'export',
+      '--run-dir',
+      directory,
+      '--format',
+      format,
+      '--to',
+      to,
+    );
     await symlink(runtimeModules, join(to, 'node_modules'));
     const url = await serve(t, to);
     const all: number[][] = [];
     for (let count = 0; count < loads; count += 1) all.push(await timesOf(browser, url, way));
-    const [load, first, next] = [0, 1, 2].map((index) => Math.min(...all.map((times) => times[index]!)).toFixed(3));
+    const [load, first, next] = [0, 1, 2].map((index) =>
+      Math.min(...all.map((times) => times[index]!)).toFixed(3),
+    );
     t.diagnostic(
       `${format}: loaded after ${load} s, ${format === 'onnx' ? `first image after ${first} s` : 'with an image'}, next image ${next} s`,
     );
   }
 }
 
-test('stylegan, 64 x 64', (t) => measure(t, '--recipe stylegan --init-from resnet --picture-size 64'));
+test('stylegan, 64 x 64', (t) =>
+  measure(t, '--recipe stylegan --init-from resnet --picture-size 64'));
 test('pictures, 32 x 32', (t) => measure(t, '--recipe pictures --picture-size 32'));

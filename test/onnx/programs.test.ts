@@ -1,6 +1,7 @@
 /**
- * An export as its user meets it: the programs beside the model run as they are, in Python, Node and a browser, and the model's answers for
- * new rows and images are those of `coordinator predict`, as its samples are those of `coordinator sample`.
+ * An export as its user meets it: the programs beside the model run as they are, in Python, Node
+ * and a browser, and the model's answers for new rows and images are those of
+ * `coordinator predict`, as its samples are those of `coordinator sample`.
  */
 import assert from 'node:assert/strict';
 import { readFile, symlink, writeFile } from 'node:fs/promises';
@@ -13,23 +14,36 @@ import { bins, temporaryDirectory } from '../e2e/harness.ts';
 import { cacheIn, trainHere } from '../e2e/here.ts';
 import { noRuntime, outputOf, python, runtimeModules } from './runtimes.ts';
 
-const coordinator = (...args: string[]): Promise<string> => outputOf(process.execPath, bins.coordinator, ...args);
+const coordinator = (...args: string[]): Promise<string> =>
+  outputOf(process.execPath, bins.coordinator, ...args);
 const rowsOf = (csv: string): string[][] => csv.trimEnd().split('\n').map((line) => line.split(',')); // prettier-ignore
 
 /** Trains on the file or folder `data` among `files`, and exports the run. */
-async function exportOf(t: TestContext, files: Record<string, string | Buffer>, data: string, flags: string) {
+async function exportOf(
+  t: TestContext,
+  files: Record<string, string | Buffer>,
+  data: string,
+  flags: string,
+) {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
   await writeFiles(folder, files);
-  const { directory } = await trainHere(t, { args: ['--data', join(folder, data), '--grid-every', '0', ...flags.split(' ')] });
+  const { directory } = await trainHere(t, {
+    args: ['--data', join(folder, data), '--grid-every', '0', ...flags.split(' ')],
+  });
   const to = join(folder, 'export');
   const log = await coordinator('export', '--run-dir', directory, '--format', 'onnx', '--to', to);
   return { folder, to, log, ofRun: ['--run-dir', directory, '--backend', 'wasm'] };
 }
 
 /** Runs the three programs of an export. Each must say of `count` outputs that they agree. */
-async function assertProgramsAgree(t: TestContext, directory: string, count: number): Promise<void> {
-  const assertAgrees = (output: string): void => assert.equal(output.match(/ agrees with Lockstep$/gm)?.length, count, output);
+async function assertProgramsAgree(
+  t: TestContext,
+  directory: string,
+  count: number,
+): Promise<void> {
+  const assertAgrees = (output: string): void =>
+    assert.equal(output.match(/ agrees with Lockstep$/gm)?.length, count, output);
   await symlink(runtimeModules, join(directory, 'node_modules'));
   assertAgrees(await outputOf(python, join(directory, 'run.py')));
   assertAgrees(await outputOf(process.execPath, join(directory, 'run.mjs')));
@@ -38,7 +52,11 @@ async function assertProgramsAgree(t: TestContext, directory: string, count: num
     try {
       const { page } = await openPage(inner, browser, await serve(inner, directory));
       const lines = 'document.querySelector("pre").textContent';
-      await page.waitForFunction(`${lines}.split("\\n").length > ${count} || /Uncaught/.test(${lines})`, undefined, { timeout: 600_000 });
+      await page.waitForFunction(
+        `${lines}.split("\\n").length > ${count} || /Uncaught/.test(${lines})`,
+        undefined,
+        { timeout: 600_000 },
+      );
       assertAgrees(await page.evaluate<string>(lines));
     } finally {
       await browser.close();
@@ -48,23 +66,41 @@ async function assertProgramsAgree(t: TestContext, directory: string, count: num
 
 /** Compares the last `count` columns of two tables of answers. */
 function assertSameAnswers(found: string, wanted: string, count: number, tolerance: number): void {
-  const [own, usual] = [found, wanted].map((csv) => rowsOf(csv).flatMap((row) => row.slice(-count))) as [string[], string[]];
+  const [own, usual] = [found, wanted].map((csv) =>
+    rowsOf(csv).flatMap((row) => row.slice(-count)),
+  ) as [string[], string[]];
   assert.equal(own.length, usual.length);
   assert.ok(new Set(usual).size > usual.length / count / 2, 'the answers differ from row to row');
   for (const [index, cell] of usual.entries())
-    if (own[index] !== cell) assert.ok(Math.abs(Number(own[index]) / Number(cell) - 1) < tolerance, `${own[index]} is not ${cell}`);
+    if (own[index] !== cell)
+      assert.ok(
+        Math.abs(Number(own[index]) / Number(cell) - 1) < tolerance,
+        `${own[index]} is not ${cell}`,
+      );
 }
 
 const towns = ['Celle', 'Zürich', 'New York'];
 const homes = Array.from({ length: 120 }, (_, row) => {
-  const sold = new Date(Date.UTC(2019, 0, 1 + ((row * 37) % 900), row % 24, (row * 7) % 60)).toISOString().slice(0, 16).replace('T', ' ');
+  const sold = new Date(Date.UTC(2019, 0, 1 + ((row * 37) % 900), row % 24, (row * 7) % 60))
+    .toISOString()
+    .slice(0, 16)
+    .replace('T', ' ');
   const area = 40 + ((row * 13) % 70) + 0.5;
-  return [towns[row % 3], row % 17 === 0 ? '' : area, sold, 1e6 + ((row * 29) % 50) / 8, 2500.5 * area + 9000 * (row % 3)].join(',');
+  return [
+    towns[row % 3],
+    row % 17 === 0 ? '' : area,
+    sold,
+    1e6 + ((row * 29) % 50) / 8,
+    2500.5 * area + 9000 * (row % 3),
+  ].join(',');
 });
 const header = 'town,Größe (m²),sold,meter,price';
 const table = { 'homes.csv': [header, ...homes].join('\n') };
 
-/** With missing cells, a town that is new or written otherwise, leap days, the ends of years and a date before 1970. */
+/**
+ * With missing cells, a town that is new or written otherwise, leap days, the ends of years and a
+ * date before 1970.
+ */
 const newHomes = `${header}
 Celle,55.5,2020-02-29 23:59,1000001.25,150000
 ZÜRICH,,2019-12-31,1000003,200000
@@ -82,10 +118,23 @@ for (const [target, outputs] of [
 ] as const) {
   test(`a table's ${target} is that of coordinator predict`, { skip: noRuntime }, async (t) => {
     const flags = `--recipe numbers --target ${target} --steps 20 --set positive=false`;
-    const { folder, to, log, ofRun } = await exportOf(t, { ...table, 'new.csv': newHomes }, 'homes.csv', flags);
-    assert.match(log, /input Größe \(m²\): float32 \[batch\].*\n.*input sold: float64 \[batch\], a date/);
+    const { folder, to, log, ofRun } = await exportOf(
+      t,
+      { ...table, 'new.csv': newHomes },
+      'homes.csv',
+      flags,
+    );
+    assert.match(
+      log,
+      /input Größe \(m²\): float32 \[batch\].*\n.*input sold: float64 \[batch\], a date/,
+    );
     const wanted = await coordinator('predict', ...ofRun, '--data', join(folder, 'new.csv'));
-    assertSameAnswers(await outputOf(python, join(to, 'predict.py'), join(folder, 'new.csv')), wanted, outputs, 1e-4);
+    assertSameAnswers(
+      await outputOf(python, join(to, 'predict.py'), join(folder, 'new.csv')),
+      wanted,
+      outputs,
+      1e-4,
+    );
     if (target === 'price') await assertProgramsAgree(t, to, outputs);
   });
 }
@@ -97,7 +146,11 @@ test("a table's generated rows are those of coordinator sample", { skip: noRunti
   const { outputs } = await exampleIn(to);
   assert.deepEqual(Object.keys(outputs), names);
   const valueOf = (cell: string, type: string): number | string =>
-    type === 'string' ? cell : type === 'float64' ? Date.parse(`${cell}Z`) / 1000 : Math.fround(cell === '' ? NaN : Number(cell));
+    type === 'string'
+      ? cell
+      : type === 'float64'
+        ? Date.parse(`${cell}Z`) / 1000
+        : Math.fround(cell === '' ? NaN : Number(cell));
   for (const [column, { type, data }] of Object.values(outputs).entries())
     assert.deepEqual(
       data.map((each) => (type === 'float32' ? Math.fround(Number(each)) : each)),
@@ -119,49 +172,78 @@ function png(width: number, height: number, kind: number): Buffer {
   for (let at = 0; at < image.data.length; at += 1) {
     const [x, y, channel] = [(at >> 2) % width, Math.floor(at / 4 / width), at % 4];
     image.data[at] =
-      channel < 3 ? ((kind % 2 === 0 ? x : y) * (11 + 5 * channel) + 40 * kind) % 256 : kind % 3 === 0 ? 128 + (x % 128) : 255;
+      channel < 3
+        ? ((kind % 2 === 0 ? x : y) * (11 + 5 * channel) + 40 * kind) % 256
+        : kind % 3 === 0
+          ? 128 + (x % 128)
+          : 255;
   }
   return PNG.sync.write(image);
 }
 
 const photos = Object.fromEntries(
-  Array.from({ length: 12 }, (_, kind) => [`photos/${['across', 'down'][kind % 2]}/${kind}.png`, png(30 + kind, 25, kind)]),
+  Array.from({ length: 12 }, (_, kind) => [
+    `photos/${['across', 'down'][kind % 2]}/${kind}.png`,
+    png(30 + kind, 25, kind),
+  ]),
 );
 const sizes = [[16, 16], [32, 32], [47, 31], [33, 90], [9, 7], [640, 427]] as const; // prettier-ignore
-const newPhotos = Object.fromEntries(sizes.map(([width, height], kind) => [`new/${kind}.png`, png(width, height, kind)]));
+const newPhotos = Object.fromEntries(
+  sizes.map(([width, height], kind) => [`new/${kind}.png`, png(width, height, kind)]),
+);
 
 for (const [size, how] of [
   ['16', 'cropped'],
   ['20x16', 'stretched'],
 ] as const) {
-  test(`classes of images of any size, ${how}, are those of coordinator predict`, { skip: noRuntime }, async (t) => {
-    const flags = `--recipe classifier --picture-size ${size} --steps 4 --batch-size 4`;
-    const { folder, to, ofRun } = await exportOf(t, { ...photos, ...newPhotos }, 'photos', flags);
-    const found = await outputOf(python, join(to, 'predict.py'), ...Object.keys(newPhotos).map((name) => join(folder, name)));
-    assertSameAnswers(found, await coordinator('predict', ...ofRun, '--data', join(folder, 'new')), 2, 1e-3);
-    if (how === 'cropped') await assertProgramsAgree(t, to, 2);
-  });
+  test(
+    `classes of images of any size, ${how}, are those of coordinator predict`,
+    { skip: noRuntime },
+    async (t) => {
+      const flags = `--recipe classifier --picture-size ${size} --steps 4 --batch-size 4`;
+      const { folder, to, ofRun } = await exportOf(t, { ...photos, ...newPhotos }, 'photos', flags);
+      const found = await outputOf(
+        python,
+        join(to, 'predict.py'),
+        ...Object.keys(newPhotos).map((name) => join(folder, name)),
+      );
+      assertSameAnswers(
+        found,
+        await coordinator('predict', ...ofRun, '--data', join(folder, 'new')),
+        2,
+        1e-3,
+      );
+      if (how === 'cropped') await assertProgramsAgree(t, to, 2);
+    },
+  );
 }
 
-test('generated images are those of coordinator sample, and an unknown class is an error', { skip: noRuntime }, async (t) => {
-  const flags = '--recipe pictures --picture-size 16 --steps 2 --batch-size 4 --set width=8 drawingSteps=4';
-  const { folder, to, ofRun } = await exportOf(t, photos, 'photos', flags);
-  const example = await exampleIn(to);
-  assert.deepEqual(Object.keys(example.inputs), ['noise', 'label']);
-  assert.deepEqual(example.inputs['label']!.data, ['across', 'down', 'across', 'down']);
-  await coordinator('sample', ...ofRun, '--count', '1', '--to', join(folder, 'samples'));
-  const { data } = PNG.sync.read(await readFile(join(folder, 'samples/0.png')));
-  const pixels = [...data].filter((_, at) => at % 4 < 3);
-  assert.ok(pixels.every((byte, at) => Math.abs(byte - Number(example.outputs['image']!.data[at])) <= 1));
-  await assertProgramsAgree(t, to, 1);
+test(
+  'generated images are those of coordinator sample, and an unknown class is an error',
+  { skip: noRuntime },
+  async (t) => {
+    const flags =
+      '--recipe pictures --picture-size 16 --steps 2 --batch-size 4 --set width=8 drawingSteps=4';
+    const { folder, to, ofRun } = await exportOf(t, photos, 'photos', flags);
+    const example = await exampleIn(to);
+    assert.deepEqual(Object.keys(example.inputs), ['noise', 'label']);
+    assert.deepEqual(example.inputs['label']!.data, ['across', 'down', 'across', 'down']);
+    await coordinator('sample', ...ofRun, '--count', '1', '--to', join(folder, 'samples'));
+    const { data } = PNG.sync.read(await readFile(join(folder, 'samples/0.png')));
+    const pixels = [...data].filter((_, at) => at % 4 < 3);
+    assert.ok(
+      pixels.every((byte, at) => Math.abs(byte - Number(example.outputs['image']!.data[at])) <= 1),
+    );
+    await assertProgramsAgree(t, to, 1);
 
-  const runWith = async (changed: Example): Promise<string> => {
-    await writeFile(join(to, 'example.json'), JSON.stringify(changed));
-    return outputOf(python, join(to, 'run.py'));
-  };
-  example.outputs['image']!.data[5] = (Number(example.outputs['image']!.data[5]) + 128) % 256;
-  await assert.rejects(runWith(example), { stdout: /DIFFERS/ });
-  await assert.rejects(outputOf(process.execPath, join(to, 'run.mjs')), { stdout: /DIFFERS/ });
-  example.inputs['label']!.data[1] = 'sideways';
-  await assert.rejects(runWith(example), /label has a name that the model does not know/);
-});
+    const runWith = async (changed: Example): Promise<string> => {
+      await writeFile(join(to, 'example.json'), JSON.stringify(changed));
+      return outputOf(python, join(to, 'run.py'));
+    };
+    example.outputs['image']!.data[5] = (Number(example.outputs['image']!.data[5]) + 128) % 256;
+    await assert.rejects(runWith(example), { stdout: /DIFFERS/ });
+    await assert.rejects(outputOf(process.execPath, join(to, 'run.mjs')), { stdout: /DIFFERS/ });
+    example.inputs['label']!.data[1] = 'sideways';
+    await assert.rejects(runWith(example), /label has a name that the model does not know/);
+  },
+);

@@ -1,4 +1,7 @@
-/** Trained runs of the built-in recipes and of the examples pass ONNX's checker, and agree with Lockstep in ONNX Runtime for 4 samples and 1. */
+/**
+ * Trained runs of the built-in recipes and of the examples pass ONNX's checker, and agree with
+ * Lockstep in ONNX Runtime for 4 samples and 1.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,13 +25,20 @@ const example = (name: string): string => join(root, 'examples', name);
 const isLlama = (name: string): boolean => copyOf(name).includes('adaptLlama');
 
 async function assertAgrees(t: TestContext, directory: string): Promise<Checked> {
-  const folders = existsSync(join(directory, 'model.onnx')) ? [directory] : readdirSync(directory).map((name) => join(directory, name));
+  const folders = existsSync(join(directory, 'model.onnx'))
+    ? [directory]
+    : readdirSync(directory).map((name) => join(directory, name));
   const checked = await check(folders, '--rows');
   for (const { problem, error, differingBytes, operators } of checked) {
     assert.equal(problem, '');
-    assert.ok(error < 2e-5 && differingBytes < 0.005, `the error is ${error}, and ${differingBytes} of the bytes differ`);
+    assert.ok(
+      error < 2e-5 && differingBytes < 0.005,
+      `the error is ${error}, and ${differingBytes} of the bytes differ`,
+    );
     const nodes = Object.values(operators).reduce((sum, count) => sum + count);
-    t.diagnostic(`${nodes} nodes, error ${error.toExponential(0)}, ${(100 * differingBytes).toFixed(2)}% of bytes off by 1`);
+    t.diagnostic(
+      `${nodes} nodes, error ${error.toExponential(0)}, ${(100 * differingBytes).toFixed(2)}% of bytes off by 1`,
+    );
   }
   return checked[0]!;
 }
@@ -39,19 +49,26 @@ async function exported(t: TestContext, runDir: string): Promise<string> {
   return to;
 }
 
-/** Exports a run with noise on its weights. After two steps, layers that begin with zeros would hide all that comes before them. */
+/**
+ * Exports a run with noise on its weights. After two steps, layers that begin with zeros would hide
+ * all that comes before them.
+ */
 async function exportedWithNoise(t: TestContext, runDir: string): Promise<string> {
   const run = await readTrainedRun({ runDir, step: undefined, recipe: undefined }, () => {});
   const bits = sequence(1, 0, 0, 0);
   for (const { weights, average } of trainedNetworks(run.checkpoint))
-    for (const flat of [weights, average]) flat?.forEach((value, index) => (flat[index] = value + 0.02 * (uniform(bits) - 0.5)));
+    for (const flat of [weights, average])
+      flat?.forEach((value, index) => (flat[index] = value + 0.02 * (uniform(bits) - 0.5)));
   const to = join(await temporaryDirectory(t), 'export');
   await exportForOnnx(to, run, createLog({ level: 'error' }));
   return to;
 }
 
 /** The short form has each kind of network and of sampler once. */
-const inShort = 'digits conv-gan dcgan stylegan classifier resnet-classifier pictures points numbers table gpt'.split(' ');
+const inShort =
+  'digits conv-gan dcgan stylegan classifier resnet-classifier pictures points numbers table gpt'.split(
+    ' ',
+  );
 const withLoop = ['diffusion', 'pictures', 'points', 'sound', 'stylegan', 'video'];
 const withZeros = ['diffusion', 'pictures', 'flow', 'points', 'sound', 'table', 'video'];
 const moreFlags: Readonly<Record<string, string[]>> = {
@@ -61,7 +78,9 @@ const moreFlags: Readonly<Record<string, string[]>> = {
 for (const name of recipeNames.filter((each) => !isLlama(each) && !gpt2s.includes(each))) {
   test(name, { skip: noRuntime || (!inShort.includes(name) && longOnly) }, async (t) => {
     const { argsFor } = await writeRecipeData(t);
-    const { directory } = await trainHere(t, { args: ['--recipe', name, ...argsFor(name), ...brief, ...(moreFlags[name] ?? [])] });
+    const { directory } = await trainHere(t, {
+      args: ['--recipe', name, ...argsFor(name), ...brief, ...(moreFlags[name] ?? [])],
+    });
     const { operators, metadata } = await assertAgrees(t, await exported(t, directory));
     assert.equal(operators['Loop'], withLoop.includes(name) ? 1 : undefined);
     assert.deepEqual([metadata['recipe'], metadata['step']], [name, '2']);
@@ -81,11 +100,20 @@ for (const name of gpt2s)
   });
 
 for (const name of recipeNames.filter(isLlama)) {
-  test(`${name} is refused, and the message names GGUF`, { skip: name !== 'llama' && longOnly }, async (t) => {
-    const { argsFor } = await writeRecipeData(t);
-    const { directory } = await trainHere(t, { args: ['--recipe', name, ...argsFor(name), ...brief] });
-    await assert.rejects(exported(t, directory), { code: 'usage', message: /not exported to ONNX\. Use --format gguf for a GGUF file/ });
-  });
+  test(
+    `${name} is refused, and the message names GGUF`,
+    { skip: name !== 'llama' && longOnly },
+    async (t) => {
+      const { argsFor } = await writeRecipeData(t);
+      const { directory } = await trainHere(t, {
+        args: ['--recipe', name, ...argsFor(name), ...brief],
+      });
+      await assert.rejects(exported(t, directory), {
+        code: 'usage',
+        message: /not exported to ONNX\. Use --format gguf for a GGUF file/,
+      });
+    },
+  );
 }
 
 /** The flags of each recipe in examples/. */
@@ -101,22 +129,32 @@ const examples: Readonly<Record<string, (argsOf: (flags: string) => string[]) =>
 };
 
 test('all recipes in examples/ are listed here', () => {
-  const isRecipe = (name: string): boolean => name.endsWith('.mjs') && /^\s+phases:/m.test(readFileSync(example(name), 'utf8'));
+  const isRecipe = (name: string): boolean =>
+    name.endsWith('.mjs') && /^\s+phases:/m.test(readFileSync(example(name), 'utf8'));
   assert.deepEqual(readdirSync(example('')).filter(isRecipe).toSorted(), Object.keys(examples));
 });
 
 for (const [name, flagsOf] of Object.entries(examples)) {
-  test(`examples/${name}`, { skip: noRuntime || (!['points.mjs', 'waves.mjs'].includes(name) && longOnly) }, async (t) => {
-    const { argsOf } = await writeRecipeData(t);
-    const { directory } = await trainHere(t, { args: ['--recipe', example(name), ...flagsOf(argsOf), ...brief] });
-    await assertAgrees(t, await exported(t, directory));
-  });
+  test(
+    `examples/${name}`,
+    { skip: noRuntime || (!['points.mjs', 'waves.mjs'].includes(name) && longOnly) },
+    async (t) => {
+      const { argsOf } = await writeRecipeData(t);
+      const { directory } = await trainHere(t, {
+        args: ['--recipe', example(name), ...flagsOf(argsOf), ...brief],
+      });
+      await assertAgrees(t, await exported(t, directory));
+    },
+  );
 }
 
 const captioned = Object.fromEntries(
   Array.from({ length: 8 }, (_, index) => [
     [`captioned/${index}.png`, png(16)] as const,
-    [`captioned/${index}.txt`, `a ${['red', 'blue'][index % 2]} ${['ball', 'kite on a string'][index >> 2]}`] as const,
+    [
+      `captioned/${index}.txt`,
+      `a ${['red', 'blue'][index % 2]} ${['ball', 'kite on a string'][index >> 2]}`,
+    ] as const,
   ]).flat(),
 );
 
@@ -128,15 +166,25 @@ for (const [kind, flags, inputs] of [
     const { folder, argsOf } = await writeRecipeData(t);
     await writeFiles(folder, captioned);
     const { directory } = await trainHere(t, {
-      args: [...argsOf(`--recipe pictures --picture-size 16 ${flags}`), ...brief, ...moreFlags['pictures']!],
+      args: [
+        ...argsOf(`--recipe pictures --picture-size 16 ${flags}`),
+        ...brief,
+        ...moreFlags['pictures']!,
+      ],
     });
     const to = await exportedWithNoise(t, directory);
-    assert.deepEqual(Object.keys(JSON.parse(readFileSync(join(to, 'example.json'), 'utf8')).inputs), inputs);
+    assert.deepEqual(
+      Object.keys(JSON.parse(readFileSync(join(to, 'example.json'), 'utf8')).inputs),
+      inputs,
+    );
     await assertAgrees(t, to);
   });
 }
 
-/** Trains a recipe file on homes.csv that predicts the price from the area, and generates with this expression. */
+/**
+ * Trains a recipe file on homes.csv that predicts the price from the area, and generates with this
+ * expression.
+ */
 async function ownRun(t: TestContext, generated: string): Promise<string> {
   const { folder, argsOf } = await writeRecipeData(t);
   const recipe = `import { iterate } from 'lockstep';
@@ -149,18 +197,35 @@ async function ownRun(t: TestContext, generated: string): Promise<string> {
       generate: ({ tf, networks, z }) => ${generated}.reshape([-1]),
     });`;
   await writeFiles(folder, { 'own.mjs': recipe });
-  return (await trainHere(t, { args: ['--recipe', join(folder, 'own.mjs'), ...argsOf('--data homes.csv'), ...brief] })).directory;
+  return (
+    await trainHere(t, {
+      args: ['--recipe', join(folder, 'own.mjs'), ...argsOf('--data homes.csv'), ...brief],
+    })
+  ).directory;
 }
 
-test('a recipe file that predicts and generates gets a folder for each', { skip: noRuntime }, async (t) => {
-  const to = await exported(t, await ownRun(t, 'iterate(tf, 3, z, (x, step) => networks.line(x).add(step))'));
-  assert.deepEqual(readdirSync(to).toSorted(), ['generate', 'predict']);
-  assert.equal((await assertAgrees(t, to)).operators['Loop'], 1);
-});
+test(
+  'a recipe file that predicts and generates gets a folder for each',
+  { skip: noRuntime },
+  async (t) => {
+    const to = await exported(
+      t,
+      await ownRun(t, 'iterate(tf, 3, z, (x, step) => networks.line(x).add(step))'),
+    );
+    assert.deepEqual(readdirSync(to).toSorted(), ['generate', 'predict']);
+    assert.equal((await assertAgrees(t, to)).operators['Loop'], 1);
+  },
+);
 
 test('an operation without a translation is refused by its name, and nothing is written', async (t) => {
-  const [runDir, to] = [await ownRun(t, 'tf.atan2(networks.line(z), z)'), await temporaryDirectory(t)];
+  const [runDir, to] = [
+    await ownRun(t, 'tf.atan2(networks.line(z), z)'),
+    await temporaryDirectory(t),
+  ];
   const exporting = exportModel(['--run-dir', runDir, '--format', 'onnx', '--to', to]);
-  await assert.rejects(exporting, { code: 'recipe-invalid', message: /no translation for Atan2\. .* or use --format tfjs\.$/ });
+  await assert.rejects(exporting, {
+    code: 'recipe-invalid',
+    message: /no translation for Atan2\. .* or use --format tfjs\.$/,
+  });
   assert.deepEqual(readdirSync(to), []);
 });

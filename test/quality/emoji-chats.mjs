@@ -6,9 +6,16 @@ import { join } from 'node:path';
 
 const [source, folder] = process.argv.slice(2);
 const hashOf = ({ name }) => createHash('sha256').update(name).digest('hex');
-const all = JSON.parse(readFileSync(source, 'utf8')).filter(({ category }) => category !== 'Component');
-const emoji = all.map(({ name, category }) => ({ name: name.toLowerCase(), group: category.split(' ')[0] }));
-const groups = [...new Set(emoji.map(({ group }) => group))].toSorted((left, right) => (left < right ? -1 : 1));
+const all = JSON.parse(readFileSync(source, 'utf8')).filter(
+  ({ category }) => category !== 'Component',
+);
+const emoji = all.map(({ name, category }) => ({
+  name: name.toLowerCase(),
+  group: category.split(' ')[0],
+}));
+const groups = [...new Set(emoji.map(({ group }) => group))].toSorted((left, right) =>
+  left < right ? -1 : 1,
+);
 const system = `Answer with the emoji's group: ${groups.join(', ')}.`;
 const lines = emoji
   .toSorted((left, right) => (hashOf(left) < hashOf(right) ? -1 : 1))

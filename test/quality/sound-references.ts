@@ -1,6 +1,7 @@
 /**
- * Writes what generated sounds are compared with, as WAV in folders by class: `resynthesized` recordings, which went through their
- * spectrograms as generated sounds do, and the `baseline` of `coordinator evaluate`. Arguments: DATA, with train/CLASS/ and test/CLASS/, and OUT.
+ * Writes what generated sounds are compared with, as WAV in folders by class: `resynthesized`
+ * recordings, which went through their spectrograms as generated sounds do, and the `baseline` of
+ * `coordinator evaluate`. Arguments: DATA, with train/CLASS/ and test/CLASS/, and OUT.
  */
 import { join } from 'node:path';
 import { listFiles } from '../../packages/data/src/common/file-list.ts';
@@ -10,7 +11,8 @@ import { writeFiles } from '../../packages/data/src/testing.ts';
 
 const [data, out] = process.argv.slice(2) as [string, string];
 const [reader, { files }] = [await sound.loadReader(), await listFiles(data)];
-const filesOf = (split: string) => files.filter(({ name }) => name.startsWith(`${split}/`) && sound.reads(name));
+const filesOf = (split: string) =>
+  files.filter(({ name }) => name.startsWith(`${split}/`) && sound.reads(name));
 const classOf = ({ name }: { readonly name: string }): string => name.split('/')[1]!;
 const classes = [...new Set(filesOf('train').map(classOf))];
 const { format } = await reader.chooseFormat(filesOf('train'), sound.settings);
@@ -27,7 +29,10 @@ async function read(split: string): Promise<Samples> {
 
 async function write(name: string, { samples, labels }: Samples, every: number): Promise<void> {
   for (let index = 0; index < samples.length; index += every)
-    await writeFiles(join(out, name), { [`${classes[labels[index]!]}/${index}.wav`]: (await sound.encode(samples[index]!, format)).bytes });
+    await writeFiles(join(out, name), {
+      [`${classes[labels[index]!]}/${index}.wav`]: (await sound.encode(samples[index]!, format))
+        .bytes,
+    });
 }
 
 const references = { training: await read('train'), heldOut: await read('test') };

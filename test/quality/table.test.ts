@@ -18,7 +18,11 @@ const run = (recipe: string, seed: number, parzen: number, more: Partial<Scored>
 });
 
 test('a row for each recipe: the mean over its seeds with their deviation, or the one value, or nothing', () => {
-  const table = tableOf([run('gan', 1, 200), run('gan', 2, 204), run('vae', 1, 230.04, { evaluations: { elbo: -105.5 } })]).split('\n');
+  const table = tableOf([
+    run('gan', 1, 200),
+    run('gan', 2, 204),
+    run('vae', 1, 230.04, { evaluations: { elbo: -105.5 } }),
+  ]).split('\n');
   assert.equal(table.length, 4);
   assert.match(table[0]!, /^\| Recipe \| Seeds \| Images \| Parzen, nats \| .* \| test elbo \|$/);
   assert.match(
@@ -29,7 +33,11 @@ test('a row for each recipe: the mean over its seeds with their deviation, or th
 });
 
 test('what is scored again takes the place of what was known, and recipes keep their order', () => {
-  const merged = merge([run('vae', 1, 1), run('gan', 2, 2), run('gan', 1, 3)], [run('gan', 2, 4), run('aae', 1, 5)], ['aae', 'gan', 'vae']);
+  const merged = merge(
+    [run('vae', 1, 1), run('gan', 2, 2), run('gan', 1, 3)],
+    [run('gan', 2, 4), run('aae', 1, 5)],
+    ['aae', 'gan', 'vae'],
+  );
   assert.deepEqual(
     merged.map(({ recipe, seed, scores }) => [recipe, seed, scores['Parzen log-likelihood']]),
     [
@@ -42,7 +50,11 @@ test('what is scored again takes the place of what was known, and recipes keep t
 });
 
 test('the notes name each classifier and each machine once', () => {
-  const other = { judge: { accuracy: 0.99, weightsSha256: 'af01' }, day: '2026-12-17', machine: 'a machine; newer software' };
+  const other = {
+    judge: { accuracy: 0.99, weightsSha256: 'af01' },
+    day: '2026-12-17',
+    machine: 'a machine; newer software',
+  };
   assert.equal(
     notesOf([run('gan', 1, 1), run('gan', 2, 1), run('gan', 3, 1, other)]),
     [

@@ -1,4 +1,7 @@
-/** What test/quality/README.md says of the runs in test/quality/results.json: recipe by score, over seeds. Pure: text from figures. */
+/**
+ * What test/quality/README.md says of the runs in test/quality/results.json: recipe by score, over
+ * seeds. Pure: text from figures.
+ */
 
 /** The classifier that told which digit a picture shows. */
 export interface Judge {
@@ -22,11 +25,18 @@ export interface Scored {
   readonly day: string;
   /** Scores of the drawn pictures, by name, from evaluation.json. */
   readonly scores: Readonly<Record<string, number>>;
-  /** Metrics of the run's last evaluations, by name, from evaluations.jsonl; empty for a recipe without evaluations. */
+  /**
+   * Metrics of the run's last evaluations, by name, from evaluations.jsonl; empty for a recipe
+   * without evaluations.
+   */
   readonly evaluations: Readonly<Record<string, number>>;
 }
 
-const columns: readonly { readonly title: string; readonly digits: number; readonly value: (run: Scored) => number | undefined }[] = [
+const columns: readonly {
+  readonly title: string;
+  readonly digits: number;
+  readonly value: (run: Scored) => number | undefined;
+}[] = [
   { title: 'Parzen, nats', digits: 1, value: ({ scores }) => scores['Parzen log-likelihood'] },
   { title: 'Frechet distance', digits: 2, value: ({ scores }) => scores['Frechet distance'] },
   { title: 'Precision', digits: 3, value: ({ scores }) => scores['Precision'] },
@@ -34,21 +44,39 @@ const columns: readonly { readonly title: string; readonly digits: number; reado
   { title: 'Inception-style', digits: 2, value: ({ scores }) => scores['Inception-style score'] },
   { title: 'Rarest digit, %', digits: 1, value: ({ scores }) => percent(scores, Math.min) },
   { title: 'Commonest digit, %', digits: 1, value: ({ scores }) => percent(scores, Math.max) },
-  { title: 'Closer to training', digits: 2, value: ({ scores }) => scores['Closer to training than to test'] },
-  { title: 'SSIM of pairs', digits: 3, value: ({ scores }) => scores['Similarity of pairs (SSIM)'] },
+  {
+    title: 'Closer to training',
+    digits: 2,
+    value: ({ scores }) => scores['Closer to training than to test'],
+  },
+  {
+    title: 'SSIM of pairs',
+    digits: 3,
+    value: ({ scores }) => scores['Similarity of pairs (SSIM)'],
+  },
 ];
 
-function percent(scores: Scored['scores'], pick: (...values: number[]) => number): number | undefined {
-  const shares = Object.entries(scores).flatMap(([name, share]) => (name.startsWith('Class ') ? [100 * share] : []));
+function percent(
+  scores: Scored['scores'],
+  pick: (...values: number[]) => number,
+): number | undefined {
+  const shares = Object.entries(scores).flatMap(([name, share]) =>
+    name.startsWith('Class ') ? [100 * share] : [],
+  );
   return shares.length === 0 ? undefined : pick(...shares);
 }
 
 /**
- * Merges scored runs: all of `before`, with those of `now` in the place of equal recipes and seeds. In the order of `recipes`, then of
- * seeds.
+ * Merges scored runs: all of `before`, with those of `now` in the place of equal recipes and seeds.
+ * In the order of `recipes`, then of seeds.
  */
-export function merge(before: readonly Scored[], now: readonly Scored[], recipes: readonly string[]): Scored[] {
-  const isNew = ({ recipe, seed }: Scored): boolean => now.some((run) => run.recipe === recipe && run.seed === seed);
+export function merge(
+  before: readonly Scored[],
+  now: readonly Scored[],
+  recipes: readonly string[],
+): Scored[] {
+  const isNew = ({ recipe, seed }: Scored): boolean =>
+    now.some((run) => run.recipe === recipe && run.seed === seed);
   return [...before.filter((run) => !isNew(run)), ...now].toSorted(
     (a, b) => recipes.indexOf(a.recipe) - recipes.indexOf(b.recipe) || a.seed - b.seed,
   );
@@ -58,7 +86,9 @@ export function merge(before: readonly Scored[], now: readonly Scored[], recipes
 export function notesOf(runs: readonly Scored[]): string {
   const judges = new Map(runs.map(({ judge }) => [judge.weightsSha256, judge]));
   // The software, which may be another one for each run, is in quality.json.
-  const places = new Set(runs.map(({ backend, machine }) => `${backend} on ${machine.split(';')[0]}`));
+  const places = new Set(
+    runs.map(({ backend, machine }) => `${backend} on ${machine.split(';')[0]}`),
+  );
   const days = runs.map(({ day }) => day).toSorted();
   const when = days[0] === days.at(-1) ? `on ${days[0]}` : `from ${days[0]} to ${days.at(-1)}`;
   return [
@@ -71,8 +101,8 @@ export function notesOf(runs: readonly Scored[]): string {
 }
 
 /**
- * The table in Markdown, one row for each recipe, in the order of `runs`: means over its seeds, and their standard deviation if there are
- * several.
+ * The table in Markdown, one row for each recipe, in the order of `runs`: means over its seeds, and
+ * their standard deviation if there are several.
  */
 export function tableOf(runs: readonly Scored[]): string {
   const byRecipe = new Map<string, Scored[]>();
@@ -80,7 +110,11 @@ export function tableOf(runs: readonly Scored[]): string {
   const names = [...new Set(runs.flatMap(({ evaluations }) => Object.keys(evaluations)))];
   const all = [
     ...columns,
-    ...names.map((name) => ({ title: `test ${name}`, digits: 4, value: ({ evaluations }: Scored) => evaluations[name] })),
+    ...names.map((name) => ({
+      title: `test ${name}`,
+      digits: 4,
+      value: ({ evaluations }: Scored) => evaluations[name],
+    })),
   ];
   const head = ['Recipe', 'Seeds', 'Images', ...all.map(({ title }) => title)];
   const rows = [...byRecipe].map(([recipe, of]) => [

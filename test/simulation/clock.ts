@@ -1,9 +1,15 @@
-/** Time that moves from one timer to the next, and processes whose share of it can be frozen or ended. */
+/**
+ * Time that moves from one timer to the next, and processes whose share of it can be frozen or
+ * ended.
+ */
 import type { Clock } from '@lockstep/shared';
 import type { Random } from './random.ts';
 
 export interface WorldClock extends Clock {
-  /** Moves time to the earliest timer and runs it; timers of one moment run in seeded order. False: no timer is set. */
+  /**
+   * Moves time to the earliest timer and runs it; timers of one moment run in seeded order. False:
+   * no timer is set.
+   */
   runNext(): boolean;
   /** Number of timers that are set. */
   pending(): number;
@@ -24,7 +30,11 @@ export function createWorldClock(random: Random): WorldClock {
     pending: () => pending,
     after(delayMs, callback) {
       // Whole milliseconds, so that much happens at one moment.
-      const entry: Entry = { atMs: nowMs + Math.ceil(Math.max(0, delayMs)), tie: random.below(2 ** 30), callback };
+      const entry: Entry = {
+        atMs: nowMs + Math.ceil(Math.max(0, delayMs)),
+        tie: random.below(2 ** 30),
+        callback,
+      };
       push(heap, entry);
       pending += 1;
       return {
@@ -82,22 +92,27 @@ function pop(heap: Entry[]): Entry | undefined {
   return first;
 }
 
-/** A simulated process, as far as time is concerned. Whatever reaches it, messages and disks included, comes through its clock. */
+/**
+ * A simulated process, as far as time is concerned. Whatever reaches it, messages and disks
+ * included, comes through its clock.
+ */
 export interface Process {
   readonly name: string;
   readonly clock: Clock;
   isAlive(): boolean;
   isFrozen(): boolean;
   freeze(): void;
-  /** Lets a frozen process go on. What was due meanwhile runs at once, each in a turn of its own. */
+  /**
+   * Lets a frozen process go on. What was due meanwhile runs at once, each in a turn of its own.
+   */
   thaw(): void;
   /** Ends the process as `kill -9` does: nothing of it runs any more. */
   kill(): void;
 }
 
 /**
- * Creates a simulated process. `startMs`: what its clock shows at the world's zero, since monotonic clocks of two processes have nothing to
- * do with each other.
+ * Creates a simulated process. `startMs`: what its clock shows at the world's zero, since monotonic
+ * clocks of two processes have nothing to do with each other.
  */
 export function createProcess(name: string, world: Clock, startMs: number): Process {
   let alive = true;

@@ -1,6 +1,6 @@
 /**
- * A simulated coordinator process, from start to end: the real runtime, recorder and checkpoint writer on a simulated disk, network and
- * clock.
+ * A simulated coordinator process, from start to end: the real runtime, recorder and checkpoint
+ * writer on a simulated disk, network and clock.
  */
 import { createCarriers, LockstepError, type Log, type RunSettings } from '@lockstep/shared';
 import { createResidentBatches } from '../../packages/coordinator/src/training/data/batches.ts';
@@ -14,7 +14,15 @@ import { serve, startOf } from '../../packages/coordinator/src/session/serve.ts'
 import type { Process } from './clock.ts';
 import { type MountedDisk, openDirectory, openStore, readLatest } from './disk.ts';
 import type { SimulatedNetwork } from './network.ts';
-import { dataInputs, dataset, evaluationInputs, datasetInfo, networks, phases, recipe } from './training.ts';
+import {
+  dataInputs,
+  dataset,
+  evaluationInputs,
+  datasetInfo,
+  networks,
+  phases,
+  recipe,
+} from './training.ts';
 
 /** Settings of a simulated run, as a real one gets them from its options. */
 export interface Settings {
@@ -43,7 +51,10 @@ export interface CoordinatorOptions {
   readonly network: SimulatedNetwork;
   /** Called when the coordinator serves workers; `round` is the next one to train. */
   readonly started: (runtime: Runtime, round: number) => void;
-  /** Called when a round was applied to the weights: by the coordinator, whose core does not know yet, or by replicas. */
+  /**
+   * Called when a round was applied to the weights: by the coordinator, whose core does not know
+   * yet, or by replicas.
+   */
   readonly committed: (runtime: Runtime) => void;
   /** Called when the run goes back to this round, since no replica has returned the model. */
   readonly wentBack: (round: number) => void;
@@ -69,14 +80,23 @@ async function run(options: CoordinatorOptions): Promise<End> {
   const checkpoint = await readLatest(disk);
   const directory = await openDirectory(disk, checkpoint?.cursor.step ?? 0, options.recorded);
   const evaluations = settings.evaluateEverySteps === undefined ? 0 : evaluationInputs.length;
-  if (checkpoint !== undefined && checkpoint.cursor.step >= settings.totalSteps && directory.evaluated.length >= evaluations) return 'done';
+  if (
+    checkpoint !== undefined &&
+    checkpoint.cursor.step >= settings.totalSteps &&
+    directory.evaluated.length >= evaluations
+  )
+    return 'done';
   const transport = await network.listen(process);
   try {
     const plan = planOf(settings, await directory.recordStart({}));
     const hasGrid = async (step: number): Promise<boolean> => disk.disk.grids.has(step);
     const start = await startOf(plan, checkpoint, hasGrid, directory);
     const batches = createResidentBatches(dataInputs, dataset, settings.run);
-    const heldOut = createResidentHeldOut(evaluationInputs, [dataset, dataset], settings.run.batchSize);
+    const heldOut = createResidentHeldOut(
+      evaluationInputs,
+      [dataset, dataset],
+      settings.run.batchSize,
+    );
     const parts = {
       plan,
       start,
@@ -95,7 +115,13 @@ async function run(options: CoordinatorOptions): Promise<End> {
       if (fact.do === 'write-off') options.wentBack(fact.cursor.round);
     };
     const told = { metrics, progress: noProgress, sinks: [{ tell }], log: silentLog };
-    const served = serve({ ...parts, ...told, carriers: createCarriers('inline'), computesWith: nothing, clock: process.clock });
+    const served = serve({
+      ...parts,
+      ...told,
+      carriers: createCarriers('inline'),
+      computesWith: nothing,
+      clock: process.clock,
+    });
     options.started(served.runtime, start.cursor.round);
     const { outcome, code } = await served.runtime.ended;
     await served.recorder.settled();
@@ -108,7 +134,10 @@ async function run(options: CoordinatorOptions): Promise<End> {
   }
 }
 
-function planOf({ evaluateEverySteps: everySteps, isMesh, ...settings }: Settings, term: number): Plan {
+function planOf(
+  { evaluateEverySteps: everySteps, isMesh, ...settings }: Settings,
+  term: number,
+): Plan {
   const evaluations = recipe.evaluations!.map(({ name }) => ({ name, samples: dataset.count }));
   return {
     ...settings,

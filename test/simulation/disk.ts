@@ -1,12 +1,23 @@
 /**
- * A run directory that outlives its coordinators, on a disk that can be slow or fail: the interfaces of `run/` and `checkpoint/`, with
- * checkpoints in their real bytes.
+ * A run directory that outlives its coordinators, on a disk that can be slow or fail: the
+ * interfaces of `run/` and `checkpoint/`, with checkpoints in their real bytes.
  */
 import { LockstepError } from '@lockstep/shared';
 import { decodeCheckpoint } from '../../packages/coordinator/src/storage/checkpoint/format.ts';
-import { type Checkpoint, decodeHeader, headerFileName } from '../../packages/coordinator/src/storage/checkpoint/header.ts';
-import { checkpointName, comparePositions, parseCheckpointName } from '../../packages/coordinator/src/storage/checkpoint/name.ts';
-import type { CheckpointStore, Taking } from '../../packages/coordinator/src/storage/checkpoint/store.ts';
+import {
+  type Checkpoint,
+  decodeHeader,
+  headerFileName,
+} from '../../packages/coordinator/src/storage/checkpoint/header.ts';
+import {
+  checkpointName,
+  comparePositions,
+  parseCheckpointName,
+} from '../../packages/coordinator/src/storage/checkpoint/name.ts';
+import type {
+  CheckpointStore,
+  Taking,
+} from '../../packages/coordinator/src/storage/checkpoint/store.ts';
 import { filesOf } from '../../packages/coordinator/src/storage/checkpoint/testing.ts';
 import type { RunDirectory } from '../../packages/coordinator/src/storage/run/run-directory.ts';
 import type { EvaluationLine } from '../../packages/coordinator/src/training/arithmetic/evaluation.ts';
@@ -20,7 +31,9 @@ export interface Disk {
   readonly evaluations: string[];
   readonly checkpoints: Map<string, ReadonlyMap<string, Uint8Array>>;
   readonly grids: Set<number>;
-  /** Number of the run's current term: how often coordinators have started, as events.jsonl says. */
+  /**
+   * Number of the run's current term: how often coordinators have started, as events.jsonl says.
+   */
   term: number;
   readonly wrongWorkers: Set<string>;
   /** The longest time that an access to the disk takes. */
@@ -46,7 +59,10 @@ export function createDisk(): Disk {
   };
 }
 
-/** The simulated disk as one process uses it: an access happens at some moment between asking and answer, or never if the process dies. */
+/**
+ * The simulated disk as one process uses it: an access happens at some moment between asking and
+ * answer, or never if the process dies.
+ */
 export interface MountedDisk {
   readonly disk: Disk;
   access<T>(what: string, work: () => T): Promise<T>;
@@ -74,8 +90,8 @@ function stepOf(line: string): number {
 }
 
 /**
- * Opens the run directory. Keeps the lines of steps 1 to `completedSteps` in losses.jsonl, as `cutLosses` does: none of them may be
- * missing.
+ * Opens the run directory. Keeps the lines of steps 1 to `completedSteps` in losses.jsonl, as
+ * `cutLosses` does: none of them may be missing.
  */
 export async function openDirectory(
   { disk, access }: MountedDisk,
@@ -84,11 +100,15 @@ export async function openDirectory(
 ): Promise<RunDirectory> {
   const evaluated = await access('losses.jsonl', () => {
     if (disk.losses.length < completedSteps)
-      throw new Error(`losses.jsonl ends after step ${disk.losses.length}, the checkpoint is of step ${completedSteps}`);
+      throw new Error(
+        `losses.jsonl ends after step ${disk.losses.length}, the checkpoint is of step ${completedSteps}`,
+      );
     disk.losses.length = completedSteps;
     const kept = disk.evaluations.filter((line) => stepOf(line) <= completedSteps);
     disk.evaluations.splice(0, Infinity, ...kept);
-    return kept.map((line) => JSON.parse(line) as EvaluationLine).filter(({ step }) => step === completedSteps);
+    return kept
+      .map((line) => JSON.parse(line) as EvaluationLine)
+      .filter(({ step }) => step === completedSteps);
   });
   let waiting: string[] = [];
   let evaluations: string[] = [];
@@ -109,7 +129,8 @@ export async function openDirectory(
     logPath: '/run/log',
     rewind: async () => {},
     appendLoss(line) {
-      if (line.step !== lastStep + 1) throw new Error(`losses of step ${line.step} after those of step ${lastStep}`);
+      if (line.step !== lastStep + 1)
+        throw new Error(`losses of step ${line.step} after those of step ${lastStep}`);
       lastStep = line.step;
       waiting.push(JSON.stringify(line));
       // Handed to the operating system at once; what fails is tried again by `flush`.
@@ -122,7 +143,8 @@ export async function openDirectory(
     evaluated,
     wrongWorkers: [...disk.wrongWorkers],
     appendEvent(entry) {
-      if (entry.event === 'worker-wrong' && entry['quarantined'] === true) disk.wrongWorkers.add(entry['worker'] as string);
+      if (entry.event === 'worker-wrong' && entry['quarantined'] === true)
+        disk.wrongWorkers.add(entry['worker'] as string);
       recorded(entry.event);
     },
     recordStart: () => access('events.jsonl', () => (disk.term += 1)),
@@ -143,15 +165,23 @@ export async function openDirectory(
 
 export function openStore({ disk, access }: MountedDisk): CheckpointStore {
   let previous: Promise<unknown> = Promise.resolve();
-  const write = async (checkpoint: Checkpoint, taking?: Taking): Promise<{ path: string; bytes: number }> => {
+  const write = async (
+    checkpoint: Checkpoint,
+    taking?: Taking,
+  ): Promise<{ path: string; bytes: number }> => {
     const { step } = checkpoint.cursor;
     const name = checkpointName({ step, roundsIntoStep: checkpoint.roundsIntoStep });
-    // Hashes of the flats as they are now, bytes as they are when they are written: nobody may change them in between.
+    // Hashes of the flats as they are now, bytes as they are when they are written: nobody may
+    // change them in between.
     const files = filesOf(checkpoint);
     await access(`checkpoint ${name}`, () => {
       taking?.signal.throwIfAborted();
-      disk.checkpoints.set(name, new Map([...files].map(([file, bytes]) => [file, new Uint8Array(bytes)])));
-      for (const old of newestFirst(disk).slice(keptCheckpoints)) if (old !== name) disk.checkpoints.delete(old);
+      disk.checkpoints.set(
+        name,
+        new Map([...files].map(([file, bytes]) => [file, new Uint8Array(bytes)])),
+      );
+      for (const old of newestFirst(disk).slice(keptCheckpoints))
+        if (old !== name) disk.checkpoints.delete(old);
       taking?.taken();
     });
     return { path: name, bytes: 0 };
@@ -173,7 +203,9 @@ export function readLatest({ disk, access }: MountedDisk): Promise<Checkpoint | 
 /** Reads a checkpoint. Throws if it is not whole: on this disk none can be torn. */
 export function readCheckpoint(disk: Disk, name: string): Checkpoint {
   // Copies: what is read is the reader's.
-  const files = new Map([...disk.checkpoints.get(name)!].map(([file, bytes]) => [file, bytes.slice()]));
+  const files = new Map(
+    [...disk.checkpoints.get(name)!].map(([file, bytes]) => [file, bytes.slice()]),
+  );
   return decodeCheckpoint(decodeHeader(files.get(headerFileName)!, name), files, name);
 }
 
@@ -188,5 +220,7 @@ function latestOf(disk: Disk): Checkpoint | undefined {
 }
 
 function newestFirst(disk: Disk): string[] {
-  return [...disk.checkpoints.keys()].toSorted((a, b) => comparePositions(parseCheckpointName(b)!, parseCheckpointName(a)!));
+  return [...disk.checkpoints.keys()].toSorted((a, b) =>
+    comparePositions(parseCheckpointName(b)!, parseCheckpointName(a)!),
+  );
 }

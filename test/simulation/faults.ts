@@ -1,4 +1,7 @@
-/** Faults that happen to a simulated run, at random. Every fault that lasts ends by itself, so that the run can end, too. */
+/**
+ * Faults that happen to a simulated run, at random. Every fault that lasts ends by itself, so that
+ * the run can end, too.
+ */
 import { workerTimeoutMs } from './coordinator.ts';
 import { usualDiskMs } from './disk.ts';
 import { usualDelayMs } from './network.ts';
@@ -45,7 +48,8 @@ const ofPlaces: Readonly<Record<string, (world: World, place: Place) => void>> =
 const ofAll: Readonly<Record<string, Fault>> = {
   'kill the coordinator': killHead,
   'stop the coordinator': ({ head }) => head.runtime?.stop({ reason: 'asked to stop' }),
-  'replace the coordinator': ({ head }) => head.runtime?.stop({ reason: 'asked to stop', isPause: true }),
+  'replace the coordinator': ({ head }) =>
+    head.runtime?.stop({ reason: 'asked to stop', isPause: true }),
   'kill every worker': (world) => world.places.forEach((place) => kill(world, place, 0)),
   'freeze the coordinator': (world) => freeze(world, world.head, false),
   'delay what reaches the coordinator': (world) =>
@@ -68,8 +72,8 @@ const ofDisk: Readonly<Record<string, Fault>> = {
 };
 
 /**
- * Repeats messages of a link. An old WORK that comes again takes the place of the one that its worker computes, which is then let go after
- * the time-out.
+ * Repeats messages of a link. An old WORK that comes again takes the place of the one that its
+ * worker computes, which is then let go after the time-out.
  */
 function repeat(world: World, place: Place): void {
   const repeatsMs = duration(world);
@@ -83,14 +87,24 @@ function repeat(world: World, place: Place): void {
   });
 }
 
-/** Lets a worker compute a wrong gradient. One worker at a time: that two make the same mistake is more than an audit can notice. */
+/**
+ * Lets a worker compute a wrong gradient. One worker at a time: that two make the same mistake is
+ * more than an audit can notice.
+ */
 function lie(world: World, place: Place): void {
   const { random, settings } = world;
   const isNaN = !world.hadNaN && (settings.auditRate < 1 || random.chance(30));
-  if ((settings.auditRate < 1 && !isNaN) || world.places.some(({ troubles }) => troubles.has('lie'))) return;
+  if (
+    (settings.auditRate < 1 && !isNaN) ||
+    world.places.some(({ troubles }) => troubles.has('lie'))
+  )
+    return;
   world.hadNaN ||= isNaN;
   forAWhile(world, place, 'lie', {
-    begin: () => (place.lie = isNaN ? { bit: 'NaN', isOnce: true } : { bit: random.below(1000), isOnce: random.chance(50) }),
+    begin: () =>
+      (place.lie = isNaN
+        ? { bit: 'NaN', isOnce: true }
+        : { bit: random.below(1000), isOnce: random.chance(50) }),
     end: () => (place.lie = undefined),
   });
 }
@@ -114,8 +128,8 @@ export function scheduleFaults(world: World): void {
 }
 
 /**
- * Returns the function, to be called after each event, that aims faults at loans. These last a fraction of a second, and would mostly fall
- * between the faults of `scheduleFaults`.
+ * Returns the function, to be called after each event, that aims faults at loans. These last a
+ * fraction of a second, and would mostly fall between the faults of `scheduleFaults`.
  */
 export function aimAtLoans(world: World): () => void {
   const { random, clock, trace } = world;
@@ -132,22 +146,38 @@ export function aimAtLoans(world: World): () => void {
     // For a moment in each round, some members have reported it and others have not.
     const behind = loan.members.find(({ replica }) => replica?.reports.length === 0);
     const place = world.places.find(({ process }) => process?.name === behind?.peer);
-    if (place !== undefined && loan.members.some(({ replica }) => replica?.reports.length === 1) && random.chance(2)) {
+    if (
+      place !== undefined &&
+      loan.members.some(({ replica }) => replica?.reports.length === 1) &&
+      random.chance(2)
+    ) {
       left -= 1;
       strike(ofLoans(world, place));
     } else if (loan !== aimedAt) {
       aimedAt = loan;
       if (random.chance(40)) return;
       left -= 1;
-      const next = (): void => strike(random.chance(50) ? drawFault(world) : ofLoans(world, random.pick(world.places)));
+      const next = (): void =>
+        strike(random.chance(50) ? drawFault(world) : ofLoans(world, random.pick(world.places)));
       clock.after(random.below(random.pick([20, 100, 500])), next);
     }
   };
 }
 
-/** The faults that loans have most to fear. A firewall keeps other workers' messages from one, which is no excuse for training to stop. */
+/**
+ * The faults that loans have most to fear. A firewall keeps other workers' messages from one, which
+ * is no excuse for training to stop.
+ */
 function ofLoans(world: World, place: Place): [string, Fault] {
-  const name = world.random.pick(['kill', 'kill', 'stop', 'stick', 'cut', 'firewall', 'kill every worker']);
+  const name = world.random.pick([
+    'kill',
+    'kill',
+    'stop',
+    'stick',
+    'cut',
+    'firewall',
+    'kill every worker',
+  ]);
   const firewall = (): void => {
     place.link.hasFirewall = true;
     world.clock.after(duration(world), () => (place.link.hasFirewall = false));
@@ -166,14 +196,20 @@ function drawFault(world: World): [string, Fault] {
 
 /** Draws how long a fault lasts: most are short; some outlast time-outs. */
 function duration({ random }: World): number {
-  return random.below(random.pick([second, 10 * second, 10 * second, 100 * second, 400 * second, 900 * second]));
+  return random.below(
+    random.pick([second, 10 * second, 10 * second, 100 * second, 400 * second, 900 * second]),
+  );
 }
 
 function forAWhile(
   world: World,
   patient: Patient,
   kind: string,
-  { begin, end, durationMs = duration(world) }: { readonly begin: () => void; readonly end: () => void; readonly durationMs?: number },
+  {
+    begin,
+    end,
+    durationMs = duration(world),
+  }: { readonly begin: () => void; readonly end: () => void; readonly durationMs?: number },
 ): void {
   if (patient.troubles.has(kind)) return;
   patient.troubles.add(kind);
@@ -186,7 +222,10 @@ function forAWhile(
   });
 }
 
-/** Ends a worker's process, which is started again later. `noticedMs`: when the network learns of its end. */
+/**
+ * Ends a worker's process, which is started again later. `noticedMs`: when the network learns of
+ * its end.
+ */
 function kill(world: World, place: Place, noticedMs: number): void {
   const { process } = place;
   if (process === undefined) return;
@@ -207,26 +246,38 @@ function freeze(world: World, patient: Patient, isNoticed: boolean): void {
   forAWhile(world, patient, 'frozen', {
     begin() {
       process.freeze();
-      if (isNoticed) world.clock.after(heartbeatMs, () => void (process.isFrozen() && world.network.cut(process.name)));
+      if (isNoticed)
+        world.clock.after(
+          heartbeatMs,
+          () => void (process.isFrozen() && world.network.cut(process.name)),
+        );
     },
     end: process.thaw,
   });
 }
 
-/** Freezes a worker, so that a supervisor takes it for dead and starts another of its name; then the first wakes up. */
+/**
+ * Freezes a worker, so that a supervisor takes it for dead and starts another of its name; then the
+ * first wakes up.
+ */
 function twin(world: World, place: Place): void {
   const { process } = place;
   if (process === undefined || process.isFrozen() || place.troubles.has('twin')) return;
   place.troubles.add('twin');
   process.freeze();
-  if (world.random.chance(50)) world.clock.after(heartbeatMs, () => world.network.cut(process.name));
+  if (world.random.chance(50))
+    world.clock.after(heartbeatMs, () => world.network.cut(process.name));
   world.clock.after(duration(world), process.thaw);
   startPlace(world, place);
 }
 
-/** Loses what is sent over a link, one way or both. The heartbeat ends the connection, and what is tried meanwhile comes to nothing. */
+/**
+ * Loses what is sent over a link, one way or both. The heartbeat ends the connection, and what is
+ * tried meanwhile comes to nothing.
+ */
 function silence(world: World, place: Place): void {
-  const cut = (): void => void (place.process !== undefined && world.network.cut(place.process.name));
+  const cut = (): void =>
+    void (place.process !== undefined && world.network.cut(place.process.name));
   forAWhile(world, place, 'silent', {
     begin() {
       place.link.silent = world.random.pick(['both ways', 'to the worker', 'to the coordinator']);

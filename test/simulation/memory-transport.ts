@@ -1,7 +1,8 @@
 /**
- * The transport within one process: it behaves as ZeroMQ's does, without sockets or real time. Everything arrives through the receiver's
- * clock, so the owner of the clocks (the simulator) decides when. Frames are copied, as if peers shared no memory. Long ones arrive in
- * pieces, so that a connection can break between two of them.
+ * The transport within one process: it behaves as ZeroMQ's does, without sockets or real time.
+ * Everything arrives through the receiver's clock, so the owner of the clocks (the simulator)
+ * decides when. Frames are copied, as if peers shared no memory. Long ones arrive in pieces, so
+ * that a connection can break between two of them.
  */
 import {
   type ClientEvents,
@@ -39,7 +40,10 @@ export function createMemoryNetwork(size = pieceBytes) {
   return {
     async listen(endpoint: string, clock: Clock = systemClock): Promise<ServerTransport> {
       if (servers.has(endpoint))
-        throw new LockstepError('address-in-use', `'${endpoint}' is in use already. Choose another address with --bind.`);
+        throw new LockstepError(
+          'address-in-use',
+          `'${endpoint}' is in use already. Choose another address with --bind.`,
+        );
       const server = createServer(clock, size);
       servers.set(endpoint, server);
       for (const [seek, sought] of waiting) {
@@ -54,7 +58,12 @@ export function createMemoryNetwork(size = pieceBytes) {
       return { endpoint, serve: server.serve, send: server.send, close };
     },
 
-    connect(endpoint: string, identity: PeerId, events: ClientEvents, clock: Clock = systemClock): ClientTransport {
+    connect(
+      endpoint: string,
+      identity: PeerId,
+      events: ClientEvents,
+      clock: Clock = systemClock,
+    ): ClientTransport {
       let connection: Connection | undefined;
       let closed = false;
       const establish = (): void => {
@@ -129,7 +138,9 @@ function createServer(clock: Clock, size: number) {
         before.peer = `${identity}, replaced ${(replaced += 1)}`;
         before.end();
       }
-      const toServer = createPipe(clock, size, (frames) => tell(({ message }) => message(connection.peer, frames)));
+      const toServer = createPipe(clock, size, (frames) =>
+        tell(({ message }) => message(connection.peer, frames)),
+      );
       const connection: Connection = {
         peer: identity,
         toServer,
@@ -151,7 +162,10 @@ function createServer(clock: Clock, size: number) {
 
 type Pipe = ReturnType<typeof createPipe>;
 
-/** Creates one direction of a connection. It delivers messages in the order in which they were sent, through the receiver's clock. */
+/**
+ * Creates one direction of a connection. It delivers messages in the order in which they were sent,
+ * through the receiver's clock.
+ */
 function createPipe(clock: Clock, size: number, message: (frames: Frames) => void) {
   const deliveries: (() => void)[] = [];
   let opened = false;
@@ -175,12 +189,18 @@ function createPipe(clock: Clock, size: number, message: (frames: Frames) => voi
       for (let count = cut(frames, size).length; count > 1; count -= 1) put(() => {});
       put(() => message(copies));
     },
-    /** Ends this direction of the connection: calls `deliver` after the last message, and ignores later ones. */
+    /**
+     * Ends this direction of the connection: calls `deliver` after the last message, and ignores
+     * later ones.
+     */
     end(deliver: () => void): void {
       put(deliver);
       ended = true;
     },
-    /** Loses the messages under way, but does not end the connection. If it has ended, the receiver is still told so. */
+    /**
+     * Loses the messages under way, but does not end the connection. If it has ended, the receiver
+     * is still told so.
+     */
     cut: (): void => void deliveries.splice(0, deliveries.length - (ended ? 1 : 0)),
   };
 }

@@ -1,4 +1,7 @@
-/** The memory transport as a bad network: late, silent, damaging, repeating itself. Cutting is the transport's own. */
+/**
+ * The memory transport as a bad network: late, silent, damaging, repeating itself. Cutting is the
+ * transport's own.
+ */
 import {
   type ClientEvents,
   type ClientTransport,
@@ -18,7 +21,10 @@ import type { Process } from './clock.ts';
 import type { Random } from './random.ts';
 import type { Trace } from './trace.ts';
 
-/** The connection between the coordinator and one worker's place, whatever process is there, with its faults. */
+/**
+ * The connection between the coordinator and one worker's place, whatever process is there, with
+ * its faults.
+ */
 export interface Link {
   /** Whether messages of other workers are lost. */
   hasFirewall?: boolean;
@@ -36,7 +42,10 @@ export interface SimulatedNetwork extends Pick<MemoryNetwork, 'cut'> {
   /** Longest delay of a message to the coordinator. */
   delayMs: number;
   listen(process: Process): Promise<ServerTransport>;
-  /** Breaks all connections as if the coordinator's process were gone: what is under way is lost, and workers learn of it. */
+  /**
+   * Breaks all connections as if the coordinator's process were gone: what is under way is lost,
+   * and workers learn of it.
+   */
   crash(): void;
   connect(process: Process, peer: PeerId, link: Link, events: ClientEvents): ClientTransport;
   /** Opens the address at which a worker of a mesh listens for the others. */
@@ -45,17 +54,26 @@ export interface SimulatedNetwork extends Pick<MemoryNetwork, 'cut'> {
 
 export const endpoint = 'memory://coordinator';
 export const usualDelayMs = 2;
-/** Size of the pieces that messages travel in. A WORK with weights takes several, so that connections break in the middle of one. */
+/**
+ * Size of the pieces that messages travel in. A WORK with weights takes several, so that
+ * connections break in the middle of one.
+ */
 const pieceBytes = 256;
 /** Number of each sender's last messages that may come once more. */
 const remembered = 12;
-/** Longest time until a message is repeated: its receiver may have answered meanwhile, and wait for what comes next. */
+/**
+ * Longest time until a message is repeated: its receiver may have answered meanwhile, and wait for
+ * what comes next.
+ */
 const repeatDelayMs = 200;
 
 export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedNetwork {
   const network = createMemoryNetwork(pieceBytes);
   const links = new Map<PeerId, Link>();
-  const listeners = new Map<PeerId, { readonly process: Process; readonly server: ServerTransport }>();
+  const listeners = new Map<
+    PeerId,
+    { readonly process: Process; readonly server: ServerTransport }
+  >();
   let server: ServerTransport | undefined;
   const linkOf = (peer: PeerId): Link | undefined => links.get(peer.replace(/, replaced \d+$/, ''));
   const late = ({ clock }: Process, delayMs: () => number): Clock => ({
@@ -63,7 +81,10 @@ export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedN
     after: (afterMs, callback) => clock.after(afterMs + random.below(delayMs() + 1), callback),
   });
   /** Wraps a function that sends messages: now and then it repeats an earlier one. */
-  const repeating = ({ clock }: Process, send: (frames: Frames) => void): ((link: Link | undefined, frames: Frames) => void) => {
+  const repeating = (
+    { clock }: Process,
+    send: (frames: Frames) => void,
+  ): ((link: Link | undefined, frames: Frames) => void) => {
     const recent: Frames[] = [];
     return (link, frames) => {
       recent.push(frames.map((frame) => new Uint8Array(frame)));
@@ -75,7 +96,10 @@ export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedN
     };
   };
 
-  /** Flips bits in a message's tensors, whose frames come last. The message is the receiver's own copy. */
+  /**
+   * Flips bits in a message's tensors, whose frames come last. The message is the receiver's own
+   * copy.
+   */
   const damaging = (link: Link | undefined, first: number, frames: Frames): void => {
     const tensors = frames.slice(first).filter(({ length }) => length > 0);
     if (link === undefined || tensors.length === 0 || !random.chance(link.damagePercent)) return;
@@ -122,7 +146,8 @@ export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedN
         send(peer, frames) {
           const link = links.get(peer);
           if (isSilent(link, 'to the worker')) return;
-          const sender = senders.get(peer) ?? repeating(process, (again) => inner.send(peer, again));
+          const sender =
+            senders.get(peer) ?? repeating(process, (again) => inner.send(peer, again));
           senders.set(peer, sender);
           sender(link, frames);
         },
@@ -181,7 +206,10 @@ export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedN
         connect(contact, events) {
           const inner = network.connect(contact.address, process.name, events, clock);
           const send = repeating(process, inner.send);
-          return { ...inner, send: (frames) => void (isSilent(link, 'to the coordinator') || send(link, frames)) };
+          return {
+            ...inner,
+            send: (frames) => void (isSilent(link, 'to the coordinator') || send(link, frames)),
+          };
         },
       };
     },
@@ -196,9 +224,37 @@ function isSilent(link: Link | undefined, way: 'to the worker' | 'to the coordin
 function describe(schema: Parameters<typeof decode>[0], frames: Frames): string {
   const decoded = decode(schema, frames);
   if (!decoded.ok) return decoded.reason;
-  const { type, term, round, workId, task, shards, nodes, sends, loan, stage, segment, cause, absent, reason } =
-    decoded.message as Readonly<Record<string, unknown>>;
-  const fields = { term, round, workId, task, shards, nodes, sends, loan, stage, segment, cause, absent, reason };
+  const {
+    type,
+    term,
+    round,
+    workId,
+    task,
+    shards,
+    nodes,
+    sends,
+    loan,
+    stage,
+    segment,
+    cause,
+    absent,
+    reason,
+  } = decoded.message as Readonly<Record<string, unknown>>;
+  const fields = {
+    term,
+    round,
+    workId,
+    task,
+    shards,
+    nodes,
+    sends,
+    loan,
+    stage,
+    segment,
+    cause,
+    absent,
+    reason,
+  };
   const said = Object.entries(fields).filter(([, value]) => value !== undefined);
   return `${String(type).toUpperCase()} ${said.map(([name, value]) => `${name} ${JSON.stringify(value)}`).join(', ')}`;
 }

@@ -1,6 +1,7 @@
 /**
- * Mistakes that somebody could make, one line each, all over the programs. `npm run test:sim -- --planted` makes them one at a time in a copy
- * of the sources, and a world must notice each.
+ * Mistakes that somebody could make, one line each, all over the programs.
+ * `npm run test:sim -- --planted` makes them one at a time in a copy of the sources, and a world
+ * must notice each.
  */
 export interface PlantedBug {
   readonly name: string;
@@ -9,8 +10,9 @@ export interface PlantedBug {
   readonly find: string;
   readonly replace: string;
   /**
-   * A simulated world that notices the bug, tried first. After a change to the programs it may be another one; the hunt then tells which.
-   * Absent where none of the first 500 does: unit tests of the core find these bugs.
+   * A simulated world that notices the bug, tried first. After a change to the programs it may be
+   * another one; the hunt then tells which. Absent where none of the first 500 does: unit tests of
+   * the core find these bugs.
    */
   readonly world?: number;
 }
@@ -100,7 +102,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'two workers are assigned the same shard at once',
     file: 'packages/shared/src/protocol/shards.ts',
     find: 'const shards = shardsUnder(taken.node, shardCount);',
-    replace: 'const shards = shardsUnder({ level: taken.node.level, index: taken.node.index & ~1 }, shardCount);',
+    replace:
+      'const shards = shardsUnder({ level: taken.node.level, index: taken.node.index & ~1 }, shardCount);',
     world: 2,
   },
   {
@@ -244,8 +247,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a checkpoint is written before the lines of losses.jsonl that it counts on',
     file: 'packages/coordinator/src/session/serve.ts',
-    find: 'directory.flush().then(() => store.write(value, { ...taking, bestStep: best?.found()?.step }))',
-    replace: 'store.write(value, { ...taking, bestStep: best?.found()?.step })',
+    find: 'directory\n        .flush()\n        .then(() => store.write(',
+    replace: '(store.write(',
     world: 19,
   },
   {
@@ -272,8 +275,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the worker never notices that it has looked for long enough',
     file: 'packages/worker/src/runtime.ts',
-    find: "() => take(ready({ type: 'tick' })));",
-    replace: '() => {});',
+    find: "take(ready({ type: 'tick' })),",
+    replace: 'undefined,',
     world: 10,
   },
   {
@@ -281,7 +284,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'packages/worker/src/core/step.ts',
     // Of a WORK that comes again, whose old weights it takes up.
     find: 'if (!isCurrent(state, order) || workId <= state.newestWorkId) return [];',
-    replace: "if (!isCurrent(state, order)) return [];\n  if (workId <= state.newestWorkId) return [{ do: 'compute', order }];",
+    replace:
+      "if (!isCurrent(state, order)) return [];\n  if (workId <= state.newestWorkId) return [{ do: 'compute', order }];",
     world: 6,
   },
   {
@@ -301,8 +305,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a loan runs past an evaluation',
     file: `${core}/loan.ts`,
-    find: ' || firstEvaluation(plan, after) !== undefined',
-    replace: '',
+    find: 'firstEvaluation(plan, after) !== undefined',
+    replace: 'false',
     world: 29,
   },
   {

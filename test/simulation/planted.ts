@@ -11,8 +11,9 @@ const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 /** Within the project, so that the programs find their packages. */
 const cache = join(root, 'node_modules/.cache');
 /**
- * Number of simulated worlds in one process, and the time it has for them. A bug may also make everything stand still, or turn for ever: so
- * many worlds end within this time on any machine, if they end.
+ * Number of simulated worlds in one process, and the time it has for them. A bug may also make
+ * everything stand still, or turn for ever: so many worlds end within this time on any machine, if
+ * they end.
  */
 const [worldsAtATime, limitMs] = [100, 600_000];
 
@@ -32,8 +33,16 @@ export async function huntPlantedBugs({ bugs, worlds, say }: Hunt): Promise<numb
   const hunt = async (): Promise<void> => {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
       const [index, bug] = next;
-      const found = await whatFails(await plant(bug, join(directory, String(index))), bug.world, worlds);
-      say(found === undefined ? `NOT FOUND             ${bug.name}` : `${found.how.padEnd(21)} ${bug.name}\n${' '.repeat(22)}${found.why}`);
+      const found = await whatFails(
+        await plant(bug, join(directory, String(index))),
+        bug.world,
+        worlds,
+      );
+      say(
+        found === undefined
+          ? `NOT FOUND             ${bug.name}`
+          : `${found.how.padEnd(21)} ${bug.name}\n${' '.repeat(22)}${found.why}`,
+      );
       if (found !== undefined) count += 1;
     }
   };
@@ -48,8 +57,13 @@ export async function huntPlantedBugs({ bugs, worlds, say }: Hunt): Promise<numb
 /** Bundles the simulation with this bug in it. Returns the program's path. */
 async function plant({ file, find, replace }: PlantedBug, directory: string): Promise<string> {
   const place = join(root, file);
-  const edit = (path: string, source: string): string => (path === place ? source.replace(find, () => replace) : source);
-  const [program] = await bundleTests({ main: join(root, 'test/simulation/main.ts') }, directory, edit);
+  const edit = (path: string, source: string): string =>
+    path === place ? source.replace(find, () => replace) : source;
+  const [program] = await bundleTests(
+    { main: join(root, 'test/simulation/main.ts') },
+    directory,
+    edit,
+  );
   return program!;
 }
 
@@ -59,7 +73,11 @@ interface Found {
 }
 
 /** Simulates the world that is known to notice the bug, and then the others, until one fails. */
-async function whatFails(program: string, known: number | undefined, worlds: number): Promise<Found | undefined> {
+async function whatFails(
+  program: string,
+  known: number | undefined,
+  worlds: number,
+): Promise<Found | undefined> {
   let found = known === undefined ? undefined : await simulateSome(program, known, 1);
   for (let from = 1; found === undefined && from <= worlds; from += worldsAtATime)
     found = await simulateSome(program, from, Math.min(worldsAtATime, worlds - from + 1));
@@ -67,13 +85,26 @@ async function whatFails(program: string, known: number | undefined, worlds: num
 }
 
 function simulateSome(program: string, from: number, count: number): Promise<Found | undefined> {
-  const args = ['--enable-source-maps', program, '--worlds', String(count), '--from', String(from), '--share', '0/1'];
+  const args = [
+    '--enable-source-maps',
+    program,
+    '--worlds',
+    String(count),
+    '--from',
+    String(from),
+    '--share',
+    '0/1',
+  ];
   return new Promise((resolve, reject) => {
     execFile(process.execPath, args, { timeout: limitMs }, (error, _, stderr) => {
       if (error === null) return resolve(undefined);
-      const why = stderr.split('\n').find((line) => /^\w*Error\b/.test(line) && !line.startsWith('WorldFailure')) ?? '';
+      const why =
+        stderr
+          .split('\n')
+          .find((line) => /^\w*Error\b/.test(line) && !line.startsWith('WorldFailure')) ?? '';
       const world = /World (\d+) fails/.exec(stderr)?.[1];
-      if (world !== undefined) return resolve({ how: `found by world ${world}`, why: why.slice(0, 160) });
+      if (world !== undefined)
+        return resolve({ how: `found by world ${world}`, why: why.slice(0, 160) });
       if (error.killed === true) return resolve({ how: `no end in ${limitMs / 1000} s`, why });
       reject(new Error(`No world begins with this bug:\n${stderr}`));
     });

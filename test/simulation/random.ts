@@ -1,4 +1,7 @@
-/** Seeded choices. One world draws everything from one of these, in the order of its events, so that a seed replays it. */
+/**
+ * Seeded choices. One world draws everything from one of these, in the order of its events, so that
+ * a seed replays it.
+ */
 import { sequence } from '@lockstep/shared';
 
 export interface Random {
@@ -11,7 +14,10 @@ export interface Random {
   pick<T>(choices: readonly T[]): T;
 }
 
-/** Number of the random stream that worlds are drawn from: no other purpose of the run's seed has it (`streams`). */
+/**
+ * Number of the random stream that worlds are drawn from: no other purpose of the run's seed has it
+ * (`streams`).
+ */
 const stream = 0x6000;
 
 export function createRandom(seed: number): Random {

@@ -1,10 +1,19 @@
 /**
- * The run that nothing ever disturbs, computed without cores, runtimes or messages: what every world must give, bit for bit.
+ * The run that nothing ever disturbs, computed without cores, runtimes or messages: what every
+ * world must give, bit for bit.
  *
- * It adds with `Math.fround` along the tree, so that a mistake in the project's own sums is not repeated here. Optimizers and the data
- * order are the project's: suites of their own check them.
+ * It adds with `Math.fround` along the tree, so that a mistake in the project's own sums is not
+ * repeated here. Optimizers and the data order are the project's: suites of their own check them.
  */
-import { clipScale, formatsOf, initialFlat, shardSizes, shardStarts, squaredNorm, streams } from '@lockstep/shared';
+import {
+  clipScale,
+  formatsOf,
+  initialFlat,
+  shardSizes,
+  shardStarts,
+  squaredNorm,
+  streams,
+} from '@lockstep/shared';
 import { createIdStream } from '@lockstep/data';
 import { roundedReference } from '../../packages/shared/src/numbers/kernels/testing/reference.ts';
 import { createTrained } from '../../packages/shared/src/optimizer/testing.ts';
@@ -80,16 +89,28 @@ function createReference(run: Run): Reference {
       const rate = optimizers.get(network)!.rateAt?.(lines.length);
       if (rate !== undefined) rates[network] = rate;
       const own = total.slice(start, (start += manifests[network]!.length));
-      const norm = (norms[updates.length === 1 ? name : `${name}/${network}`] = isSkipped ? NaN : Math.sqrt(squaredNorm(own)));
+      const norm = (norms[updates.length === 1 ? name : `${name}/${network}`] = isSkipped
+        ? NaN
+        : Math.sqrt(squaredNorm(own)));
       if (isSkipped) continue;
-      optimizers.get(network)!.apply(own, { scale: clipScale(norm, recipe.optimizers[network]!.clipNorm), step: lines.length });
+      optimizers.get(network)!.apply(own, {
+        scale: clipScale(norm, recipe.optimizers[network]!.clipNorm),
+        step: lines.length,
+      });
       versions[network]! += 1;
     }
     after.push(snapshot());
     return { loss, norms, score, rates };
   };
   const nextStep = (): void => {
-    const line = { step: lines.length + 1, images: 0, loss: {}, gradientNorm: {}, metrics: {}, learningRate: {} };
+    const line = {
+      step: lines.length + 1,
+      images: 0,
+      loss: {},
+      gradientNorm: {},
+      metrics: {},
+      learningRate: {},
+    };
     for (const phase of rounds) {
       const { loss, norms, score, rates } = nextRound(phase);
       const { name } = phases[phase]!;
@@ -120,7 +141,10 @@ function createReference(run: Run): Reference {
   };
 }
 
-/** Evaluates the weights and returns the lines of evaluations.jsonl: every sample once, in the order of the split, in float64. */
+/**
+ * Evaluates the weights and returns the lines of evaluations.jsonl: every sample once, in the order
+ * of the split, in float64.
+ */
 function evaluationLines(run: Run, step: number, weights: Weights): string[] {
   return recipe.evaluations!.map(({ name, split = 'test' }, evaluation) => {
     let sum = 0;
@@ -139,7 +163,13 @@ function evaluationLines(run: Run, step: number, weights: Weights): string[] {
         first += size;
       }
     }
-    return JSON.stringify({ step, evaluation: name, split, samples: dataset.count, metrics: { score: sum / dataset.count } });
+    return JSON.stringify({
+      step,
+      evaluation: name,
+      split,
+      samples: dataset.count,
+      metrics: { score: sum / dataset.count },
+    });
   });
 }
 
@@ -155,7 +185,10 @@ function batchGradient(
   const { gradient, weight } = formatsOf(run.wire);
   const rounded = (flat: Float32Array, format = gradient): Float32Array =>
     format === undefined ? flat : roundedReference(flat, { format, count: flat.length });
-  const seen = weight === undefined ? weights : new Map([...weights].map(([name, flat]) => [name, rounded(flat, weight)]));
+  const seen =
+    weight === undefined
+      ? weights
+      : new Map([...weights].map(([name, flat]) => [name, rounded(flat, weight)]));
   let loss = 0;
   let score = 0;
   let level = sizes.map((size, shard) => {
@@ -171,7 +204,9 @@ function batchGradient(
     level = level.flatMap((flat, index) => {
       if (index % 2 === 1) return [];
       const sibling = level[index + 1];
-      return [sibling === undefined ? flat : rounded(flat.map((value, at) => value + sibling[at]!))];
+      return [
+        sibling === undefined ? flat : rounded(flat.map((value, at) => value + sibling[at]!)),
+      ];
     });
   }
   return { total: level[0]!, loss: loss / run.batchSize, score: score / run.batchSize };

@@ -1,8 +1,18 @@
-/** Simulates a whole run, event by event, and checks it after each: until the run has ended, and all of its processes. */
+/**
+ * Simulates a whole run, event by event, and checks it after each: until the run has ended, and all
+ * of its processes.
+ */
 import assert from 'node:assert/strict';
 import { stepName } from '../../packages/coordinator/src/storage/checkpoint/name.ts';
 import { nextDeadlineMs } from '../../packages/coordinator/src/training/core/step.ts';
-import { checkCheckpoint, checkEvaluations, checkLosses, checkState, checkWeights, must } from './checks.ts';
+import {
+  checkCheckpoint,
+  checkEvaluations,
+  checkLosses,
+  checkState,
+  checkWeights,
+  must,
+} from './checks.ts';
 import { joinTimeoutMs, workerTimeoutMs } from './coordinator.ts';
 import { aimAtLoans, scheduleFaults } from './faults.ts';
 import { startHead, startPlace } from './supervisor.ts';
@@ -19,14 +29,19 @@ export interface Lived {
 export class WorldFailure extends Error {
   constructor(seed: number, reason: unknown, last: readonly string[]) {
     const why = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason);
-    super(`World ${seed} fails. See it again with: npm run test:sim -- --seed ${seed}\n${last.join('\n')}\n${why}`);
+    super(
+      `World ${seed} fails. See it again with: npm run test:sim -- --seed ${seed}\n${last.join('\n')}\n${why}`,
+    );
   }
 }
 
 /** Number of events after which a world has failed: none takes nearly as many. */
 const maximumEvents = 100_000;
 
-/** Simulates the world of a seed until its run has ended. `tell` gets a line for everything that happens. Throws `WorldFailure`. */
+/**
+ * Simulates the world of a seed until its run has ended. `tell` gets a line for everything that
+ * happens. Throws `WorldFailure`.
+ */
 export async function simulate(seed: number, tell?: (line: string) => void): Promise<Lived> {
   const world = createWorld(seed, tell);
   const unhandled = (error: unknown): void => void (world.failure ??= error);
@@ -47,7 +62,10 @@ async function live(world: World): Promise<Lived> {
   for (const place of world.places) {
     // Some workers start so late that nobody waits for them any more.
     const comesMs = random.below(random.chance(5) ? 1_200_000 : 3000);
-    clock.after(comesMs, () => void (place.process === undefined && !world.isOver && startPlace(world, place)));
+    clock.after(
+      comesMs,
+      () => void (place.process === undefined && !world.isOver && startPlace(world, place)),
+    );
   }
   scheduleFaults(world);
   const aim = aimAtLoans(world);
@@ -67,13 +85,16 @@ async function live(world: World): Promise<Lived> {
   );
   assert.equal(world.disk.losses.length, world.settings.totalSteps, 'lines of losses.jsonl');
   checkEvaluations(world.disk.evaluations, world.settings, world.reference, true);
-  assert.ok(world.disk.checkpoints.has(stepName(world.settings.totalSteps)), 'the run is over without a checkpoint of its end');
+  assert.ok(
+    world.disk.checkpoints.has(stepName(world.settings.totalSteps)),
+    'the run is over without a checkpoint of its end',
+  );
   return { events, seconds: clock.nowMs() / 1000, hash: trace.hash() };
 }
 
 /**
- * Waits until the simulated programs have done all that they can before time moves on: they may wait for turns of the event loop
- * (`compute/jobs.ts`).
+ * Waits until the simulated programs have done all that they can before time moves on: they may
+ * wait for turns of the event loop (`compute/jobs.ts`).
  */
 async function everythingBegun(): Promise<void> {
   do await new Promise((resolve) => void setImmediate(resolve));
@@ -95,43 +116,67 @@ function checkAll(world: World, examined: Examined): void {
   checkModel(world, examined);
   checkLosses(disk.losses, Math.min(examined.losses, disk.losses.length), reference);
   examined.losses = disk.losses.length;
-  if (disk.evaluations.length !== examined.evaluations) checkEvaluations(disk.evaluations, settings, reference, false);
+  if (disk.evaluations.length !== examined.evaluations)
+    checkEvaluations(disk.evaluations, settings, reference, false);
   examined.evaluations = disk.evaluations.length;
   for (const [name, files] of disk.checkpoints) {
     if (examined.checkpoints.get(name) !== files) checkCheckpoint(disk, name, reference);
     examined.checkpoints.set(name, files);
   }
-  must(clock.pending() <= 40 * (2 + working.size + world.places.length), () => `${clock.pending()} things are under way`);
+  must(
+    clock.pending() <= 40 * (2 + working.size + world.places.length),
+    () => `${clock.pending()} things are under way`,
+  );
   checkDeadline(world);
   noteWait(world);
   checkMembers(world);
   checkProgress(world);
 }
 
-/** Checks that the core stands where the reported rounds have led, and that its copy of the model is right, also after a return (I1, I4). */
+/**
+ * Checks that the core stands where the reported rounds have led, and that its copy of the model is
+ * right, also after a return (I1, I4).
+ */
 function checkModel({ head: { runtime, nextRound }, reference }: World, examined: Examined): void {
   const model = runtime?.model();
   if (model === undefined || runtime!.state.stage === 'ended') return;
   const { cursor, loan } = runtime!.state;
-  must(cursor.round === nextRound, () => `the core is in round ${cursor.round}, and ${nextRound} are committed`);
+  must(
+    cursor.round === nextRound,
+    () => `the core is in round ${cursor.round}, and ${nextRound} are committed`,
+  );
   const { round } = loan?.start.cursor ?? cursor;
   if (round !== examined.round) checkWeights(model.values(), round, reference);
   examined.round = round;
 }
 
-/** Checks that every worker that is well soon takes part, if the coordinator is well too: they never wait for each other to speak. */
+/**
+ * Checks that every worker that is well soon takes part, if the coordinator is well too: they never
+ * wait for each other to speak.
+ */
 function checkMembers({ head, places, clock, disk }: World): void {
   const state = head.runtime?.state;
   if (state === undefined || state.stage === 'ended') return;
   for (const { name } of state.workers.values())
-    must(!disk.wrongWorkers.has(name), () => `${name} takes part, although an audit has found it wrong`);
+    must(
+      !disk.wrongWorkers.has(name),
+      () => `${name} takes part, although an audit has found it wrong`,
+    );
   for (const place of places) {
     if (state.wrong.has(place.workerName)) continue;
     const member = place.process === undefined ? undefined : state.workers.get(place.process.name);
-    if (member?.isReady === true && member.work?.shards.length !== 0) place.strangerSinceMs = undefined;
+    if (member?.isReady === true && member.work?.shards.length !== 0)
+      place.strangerSinceMs = undefined;
     else place.strangerSinceMs ??= clock.nowMs();
-    const sinceMs = Math.max(place.strangerSinceMs ?? Infinity, place.healthySinceMs ?? Infinity, head.healthySinceMs ?? Infinity);
-    must(clock.nowMs() - sinceMs <= 30_000, () => `${place.name} has been well for 30 s, and is not a member (${JSON.stringify(member)})`);
+    const sinceMs = Math.max(
+      place.strangerSinceMs ?? Infinity,
+      place.healthySinceMs ?? Infinity,
+      head.healthySinceMs ?? Infinity,
+    );
+    must(
+      clock.nowMs() - sinceMs <= 30_000,
+      () => `${place.name} has been well for 30 s, and is not a member (${JSON.stringify(member)})`,
+    );
   }
 }
 
@@ -140,7 +185,8 @@ function isWrong({ runtime }: World['head'], name: string): boolean {
 }
 
 /**
- * Notes since when the coordinator waits for workers, for `supervisor.ts`, which judges a coordinator that ends because they are missing.
+ * Notes since when the coordinator waits for workers, for `supervisor.ts`, which judges a
+ * coordinator that ends because they are missing.
  */
 function noteWait({ head, places, settings, clock }: World): void {
   const stage = head.runtime?.state.stage;
@@ -149,26 +195,49 @@ function noteWait({ head, places, settings, clock }: World): void {
   head.waiting ??= { sinceMs: clock.nowMs(), hadEnough: false };
   const sinceMs = head.waiting.sinceMs + 20_000;
   const lasting = places.filter(
-    ({ workerName, healthySinceMs }) => !isWrong(head, workerName) && healthySinceMs !== undefined && healthySinceMs < sinceMs,
+    ({ workerName, healthySinceMs }) =>
+      !isWrong(head, workerName) && healthySinceMs !== undefined && healthySinceMs < sinceMs,
   );
-  head.waiting.hadEnough = (head.healthySinceMs ?? Infinity) < sinceMs && lasting.length >= settings.minWorkers;
+  head.waiting.hadEnough =
+    (head.healthySinceMs ?? Infinity) < sinceMs && lasting.length >= settings.minWorkers;
 }
 
 /** Checks that the coordinator's runtime notices each deadline of its core in time. */
 function checkDeadline({ head: { runtime, process, healthySinceMs }, clock }: World): void {
-  if (runtime === undefined || process === undefined || healthySinceMs === undefined || runtime.state.stage === 'ended') return;
-  const lateMs = Math.min(process.clock.nowMs() - nextDeadlineMs(runtime.state)!, clock.nowMs() - healthySinceMs);
+  if (
+    runtime === undefined ||
+    process === undefined ||
+    healthySinceMs === undefined ||
+    runtime.state.stage === 'ended'
+  )
+    return;
+  const lateMs = Math.min(
+    process.clock.nowMs() - nextDeadlineMs(runtime.state)!,
+    clock.nowMs() - healthySinceMs,
+  );
   must(lateMs <= 5, () => `a deadline passed ${lateMs} ms ago, and nobody noticed`);
 }
 
-/** Checks invariant I7: with enough workers that nothing ails, rounds are committed, each within a bounded time. */
+/**
+ * Checks invariant I7: with enough workers that nothing ails, rounds are committed, each within a
+ * bounded time.
+ */
 function checkProgress({ head, places, settings, clock, isOver }: World): void {
   const { runtime, healthySinceMs } = head;
-  if (isOver || runtime === undefined || healthySinceMs === undefined || runtime.state.stage === 'ended') return;
+  if (
+    isOver ||
+    runtime === undefined ||
+    healthySinceMs === undefined ||
+    runtime.state.stage === 'ended'
+  )
+    return;
   const isGathering = runtime.state.stage === 'gathering';
-  if (!isGathering && !head.hasGathered) Object.assign(head, { hasGathered: true, progressMs: clock.nowMs() });
+  if (!isGathering && !head.hasGathered)
+    Object.assign(head, { hasGathered: true, progressMs: clock.nowMs() });
   const healthy = places
-    .flatMap(({ workerName, healthySinceMs }) => (isWrong(head, workerName) ? [] : (healthySinceMs ?? [])))
+    .flatMap(({ workerName, healthySinceMs }) =>
+      isWrong(head, workerName) ? [] : (healthySinceMs ?? []),
+    )
     .toSorted((a, b) => a - b);
   if (healthy.length < settings.minWorkers) return;
   const sinceMs = Math.max(head.progressMs, healthySinceMs, healthy[settings.minWorkers - 1]!);
@@ -177,6 +246,7 @@ function checkProgress({ head, places, settings, clock, isOver }: World): void {
   const waitedMs = clock.nowMs() - sinceMs;
   must(
     waitedMs <= boundMs,
-    () => `round ${head.nextRound} is not committed after ${waitedMs / 1000} s with ${healthy.length} healthy workers`,
+    () =>
+      `round ${head.nextRound} is not committed after ${waitedMs / 1000} s with ${healthy.length} healthy workers`,
   );
 }

@@ -1,4 +1,7 @@
-/** A short form of `npm run test:sim`: some hundred worlds of whole programs, none of which may break its rules (I1, I2, I4, I6, I7, I8). */
+/**
+ * A short form of `npm run test:sim`: some hundred worlds of whole programs, none of which may
+ * break its rules (I1, I2, I4, I6, I7, I8).
+ */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -24,7 +27,10 @@ test('a world replays exactly from its seed, and another seed is another world',
 
 test('a failure tells the seed, the command that replays it, and what happened last', () => {
   const { message } = new WorldFailure(7, new Error('the reason'), ['what happened last']);
-  assert.match(message, /World 7 .*npm run test:sim -- --seed 7\nwhat happened last\nError: the reason/s);
+  assert.match(
+    message,
+    /World 7 .*npm run test:sim -- --seed 7\nwhat happened last\nError: the reason/s,
+  );
 });
 
 test('at least twenty planted bugs each still have their place in the sources', async () => {

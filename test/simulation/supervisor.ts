@@ -1,4 +1,7 @@
-/** Starts a simulated run's coordinator and workers, and starts them again when they end, as a supervisor of processes does. */
+/**
+ * Starts a simulated run's coordinator and workers, and starts them again when they end, as a
+ * supervisor of processes does.
+ */
 import assert from 'node:assert/strict';
 import { checkWeights } from './checks.ts';
 import { createProcess, type Process } from './clock.ts';
@@ -62,28 +65,44 @@ interface Life {
   readonly workerName: string;
 }
 
-function workerEnded(world: World, place: Place, { process, workerName }: Life, code: string | undefined, reason: string): void {
+function workerEnded(
+  world: World,
+  place: Place,
+  { process, workerName }: Life,
+  code: string | undefined,
+  reason: string,
+): void {
   world.trace.note(`${process.name} ends: ${code ?? 'well'}, ${reason}`);
   // HELLOs of two lives may arrive in any order, and the later life stays.
-  const isNamesake = code === 'refused' && place.process !== process && reason.includes('names must be unique');
+  const isNamesake =
+    code === 'refused' && place.process !== process && reason.includes('names must be unique');
   // Too often in a row is no accident.
   const isDamaged = code === 'refused' && reason.includes('Tensors arrived damaged');
   const isFoundOut = code === 'numerics-mismatch' && place.hasLied;
   assert.ok(
-    code === undefined || code === 'coordinator-unreachable' || isNamesake || isFoundOut || isDamaged,
+    code === undefined ||
+      code === 'coordinator-unreachable' ||
+      isNamesake ||
+      isFoundOut ||
+      isDamaged,
     `${process.name} ends with ${code}: ${reason}`,
   );
-  // It is started again as it was. Once that was refused, somebody looks at the machine, and starts it under another name.
+  // It is started again as it was. Once that was refused, somebody looks at the machine, and starts
+  // it under another name.
   const isRefused = isFoundOut && reason.includes('An audit has found');
-  if (isRefused && place.workerName === workerName) place.workerName = `${place.name}-${process.name}`;
+  if (isRefused && place.workerName === workerName)
+    place.workerName = `${place.name}-${process.name}`;
   process.kill();
   world.working.delete(process);
-  const others = [...world.working].filter((other) => other !== place.process && other.name.startsWith(`${place.name}.`));
+  const others = [...world.working].filter(
+    (other) => other !== place.process && other.name.startsWith(`${place.name}.`),
+  );
   if (others.length === 0) place.troubles.delete('twin');
   if (place.process === process) {
     place.process = undefined;
     world.clock.after(world.random.between(1, 10) * second, () => {
-      if (place.process === undefined && !place.troubles.has('dead') && !world.isOver) startPlace(world, place);
+      if (place.process === undefined && !place.troubles.has('dead') && !world.isOver)
+        startPlace(world, place);
     });
   }
   examine(world, place);
@@ -102,7 +121,13 @@ export function startHead(world: World): void {
     network,
     started(runtime, round) {
       trace.note(`${process.name} serves at round ${round}`);
-      Object.assign(head, { runtime, nextRound: round, progressMs: world.clock.nowMs(), hasGathered: false, waiting: undefined });
+      Object.assign(head, {
+        runtime,
+        nextRound: round,
+        progressMs: world.clock.nowMs(),
+        hasGathered: false,
+        waiting: undefined,
+      });
       examine(world, head);
     },
     recorded(event) {
@@ -113,7 +138,8 @@ export function startHead(world: World): void {
     },
     committed: (runtime) => {
       const isLent = runtime.state.loan !== undefined;
-      if (!isLent) assert.equal(runtime.state.cursor.round, head.nextRound, 'rounds commit once, in order');
+      if (!isLent)
+        assert.equal(runtime.state.cursor.round, head.nextRound, 'rounds commit once, in order');
       head.nextRound += 1;
       head.progressMs = world.clock.nowMs();
       trace.note(`round ${head.nextRound - 1} is committed${isLent ? ' by replicas' : ''}`);
@@ -128,9 +154,15 @@ export function startHead(world: World): void {
     .catch((error: unknown) => (world.failure ??= error));
 }
 
-/** Checks a round that the coordinator has left out, and counts it. The coordinator's core has moved on already. */
+/**
+ * Checks a round that the coordinator has left out, and counts it. The coordinator's core has moved
+ * on already.
+ */
 function skipped({ head, clock, reference, settings }: World): void {
-  assert.ok(ailmentOf(settings.run, head.nextRound) !== undefined, `round ${head.nextRound} is left out, and nothing is wrong with it`);
+  assert.ok(
+    ailmentOf(settings.run, head.nextRound) !== undefined,
+    `round ${head.nextRound} is left out, and nothing is wrong with it`,
+  );
   head.nextRound += 1;
   head.progressMs = clock.nowMs();
   assert.equal(head.runtime!.state.cursor.round, head.nextRound, 'one round is left out at a time');
@@ -140,11 +172,20 @@ function skipped({ head, clock, reference, settings }: World): void {
 function headEnded(world: World, process: Process, end: End): void {
   const { head, trace, clock, random } = world;
   trace.note(`${process.name} ends: ${end}`);
-  const expected = ['done', 'stopped', 'disk', 'workers-missing', ...(world.places.some(({ hasLied }) => hasLied) ? ['audit-failed'] : [])];
+  const expected = [
+    'done',
+    'stopped',
+    'disk',
+    'workers-missing',
+    ...(world.places.some(({ hasLied }) => hasLied) ? ['audit-failed'] : []),
+  ];
   assert.ok(expected.includes(end), `the coordinator ends with ${end}`);
   if (end === 'workers-missing') {
     assert.ok(!head.waiting!.hadEnough, 'it misses workers that are here');
-    assert.ok(clock.nowMs() - head.waiting!.sinceMs >= joinTimeoutMs, 'it has not waited for as long as it should');
+    assert.ok(
+      clock.nowMs() - head.waiting!.sinceMs >= joinTimeoutMs,
+      'it has not waited for as long as it should',
+    );
   }
   // The cursor is checkpointed, in the middle of a step too, if there was a model yet.
   if (end === 'stopped' && head.runtime?.model() !== undefined)
@@ -154,7 +195,10 @@ function headEnded(world: World, process: Process, end: End): void {
   examine(world, head);
   if (end === 'done') world.isOver = true;
   else
-    clock.after(random.between(1, 10) * second, () => void (head.process === undefined && !head.troubles.has('dead') && startHead(world)));
+    clock.after(
+      random.between(1, 10) * second,
+      () => void (head.process === undefined && !head.troubles.has('dead') && startHead(world)),
+    );
 }
 
 function newProcess(world: World, name: string): Process {

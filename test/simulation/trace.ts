@@ -2,7 +2,10 @@
 import { createHash } from 'node:crypto';
 
 export interface Trace {
-  /** Adds a line to the trace. A line that is a function is made only if somebody reads it; then `bytes` go into the hash in its place. */
+  /**
+   * Adds a line to the trace. A line that is a function is made only if somebody reads it; then
+   * `bytes` go into the hash in its place.
+   */
   note(what: string): void;
   note(what: () => string, bytes: Uint8Array): void;
   hash(): string;

@@ -1,6 +1,7 @@
 /**
- * What simulated worlds train: two tiny networks, sixteen samples, and gradients that are cheap arithmetic instead of TensorFlow, yet depend
- * on every bit that a real one depends on: all weights, the samples, the seed, the round, the shard.
+ * What simulated worlds train: two tiny networks, sixteen samples, and gradients that are cheap
+ * arithmetic instead of TensorFlow, yet depend on every bit that a real one depends on: all
+ * weights, the samples, the seed, the round, the shard.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -37,12 +38,24 @@ export const recipe: Recipe = {
   inputs: {},
   networks: { generator: neverBuilt, discriminator: neverBuilt },
   phases: [
-    { name: 'discriminate', updates: 'discriminator', repeat: 2, inputs: ['real'], loss: neverBuilt },
+    {
+      name: 'discriminate',
+      updates: 'discriminator',
+      repeat: 2,
+      inputs: ['real'],
+      loss: neverBuilt,
+    },
     { name: 'generate', updates: ['generator', 'discriminator'], inputs: [], loss: neverBuilt },
   ],
-  // Both kinds of state: slots alone, and slots with scalars; and a rate that changes from step to step.
+  // Both kinds of state: slots alone, and slots with scalars; and a rate that changes from step to
+  // step.
   optimizers: {
-    generator: { kind: 'sgd', learningRate: 0.05, momentum: 0.9, schedule: { kind: 'cosine', warmupSteps: 1, steps: 6, to: 0.1 } },
+    generator: {
+      kind: 'sgd',
+      learningRate: 0.05,
+      momentum: 0.9,
+      schedule: { kind: 'cosine', warmupSteps: 1, steps: 6, to: 0.1 },
+    },
     discriminator: { kind: 'adam', learningRate: 0.02, clipNorm: 5 },
   },
   evaluations: [
@@ -56,19 +69,27 @@ function neverBuilt(): never {
   throw new Error('nothing in a simulated world loads TensorFlow');
 }
 
-export const phases: readonly PlannedPhase[] = recipe.phases.map(({ name, updates, repeat = 1, inputs }) => ({
-  name,
-  updates: updatedNetworks({ updates }),
-  repeat,
-  readsData: inputs.includes('real'),
-}));
+export const phases: readonly PlannedPhase[] = recipe.phases.map(
+  ({ name, updates, repeat = 1, inputs }) => ({
+    name,
+    updates: updatedNetworks({ updates }),
+    repeat,
+    readsData: inputs.includes('real'),
+  }),
+);
 export const roundsPerStep = phases.reduce((sum, { repeat }) => sum + repeat, 0);
 export const networks = Object.keys(recipe.networks);
 export const recipeHash = createHash('sha256').update('simulated').digest('hex');
 export const fingerprint = createHash('sha256').update('fingerprint').digest('hex');
 
-/** Parameters of the two networks. They fill several slices of a mesh, and no whole number of the kernels' lanes. */
-export const manifests: Manifests = { generator: manifestOf('generator', 71), discriminator: manifestOf('discriminator', 107) };
+/**
+ * Parameters of the two networks. They fill several slices of a mesh, and no whole number of the
+ * kernels' lanes.
+ */
+export const manifests: Manifests = {
+  generator: manifestOf('generator', 71),
+  discriminator: manifestOf('discriminator', 107),
+};
 
 export const longestGradient = manifests['generator']!.length + manifests['discriminator']!.length;
 
@@ -76,8 +97,18 @@ function manifestOf(name: string, length: number): Manifest {
   const kernel = length - 2;
   return {
     parameters: [
-      { name: `${name}/kernel`, shape: [kernel], offset: 0, initializer: { kind: 'uniform', min: -1, max: 1 } },
-      { name: `${name}/bias`, shape: [2], offset: kernel, initializer: { kind: 'constant', value: 0 } },
+      {
+        name: `${name}/kernel`,
+        shape: [kernel],
+        offset: 0,
+        initializer: { kind: 'uniform', min: -1, max: 1 },
+      },
+      {
+        name: `${name}/bias`,
+        shape: [2],
+        offset: kernel,
+        initializer: { kind: 'constant', value: 0 },
+      },
     ],
     length,
     topology: {},
@@ -99,13 +130,18 @@ export const datasetInfo: DatasetInfo = { ...dataset, sha256: dataset.computeSha
 /** Fields of the data that each phase reads. */
 export const dataInputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
 
-export const evaluationInputs = recipe.evaluations!.map((evaluation) => dataInputsOf(recipe, evaluation));
+export const evaluationInputs = recipe.evaluations!.map((evaluation) =>
+  dataInputsOf(recipe, evaluation),
+);
 
 export interface Run {
   readonly seed: number;
   readonly batchSize: number;
   readonly shardCount: number;
-  /** What the run does about a loss or gradient that is not finite. With `skip`, some rounds have one. */
+  /**
+   * What the run does about a loss or gradient that is not finite. With `skip`, some rounds have
+   * one.
+   */
   readonly onNonfinite?: 'stop' | 'skip';
   readonly wire?: WireFormat;
 }
@@ -119,17 +155,22 @@ export function roundedIn({ wire }: Run, phase: number): Rounded {
 }
 
 /**
- * Decides what is not finite in a round's first shard: its loss, its gradient alone, or nothing (undefined). Only runs that may leave
- * rounds out have such rounds.
+ * Decides what is not finite in a round's first shard: its loss, its gradient alone, or nothing
+ * (undefined). Only runs that may leave rounds out have such rounds.
  */
-export function ailmentOf({ seed, onNonfinite }: Run, round: number): 'loss' | 'gradient' | undefined {
+export function ailmentOf(
+  { seed, onNonfinite }: Run,
+  round: number,
+): 'loss' | 'gradient' | undefined {
   if (onNonfinite !== 'skip' || mix(seed, round) % 3 > 0) return undefined;
   return round % 2 === 0 ? 'loss' : 'gradient';
 }
 
 export type Weights = ReadonlyMap<string, Float32Array>;
 
-/** Computes one shard: its gradient, weighted by its samples, and its mean loss. A pure function. */
+/**
+ * Computes one shard: its gradient, weighted by its samples, and its mean loss. A pure function.
+ */
 export function gradientOfShard(
   run: Run,
   weights: Weights,
@@ -140,7 +181,8 @@ export function gradientOfShard(
   let state = mix(mix(mix(run.seed + 1, at.round), at.shard), at.phase);
   for (const pixel of pixelsOfShard) state = mix(state, pixel);
   let sum = 0;
-  for (const flat of weights.values()) for (const [index, value] of flat.entries()) sum += value * ((index % 7) + 1);
+  for (const flat of weights.values())
+    for (const [index, value] of flat.entries()) sum += value * ((index % 7) + 1);
   const share = size / run.batchSize;
   const updated = phases[at.phase]!.updates.flatMap((name) => [...weights.get(name)!]);
   const flat = Float32Array.from(updated, (value, index) => {
@@ -154,12 +196,23 @@ export function gradientOfShard(
   return { flat, outcome: { shard: at.shard, loss, metrics: { score: mix(state, 2) / 2 ** 32 } } };
 }
 
-/** Computes a worker's shards, and adds their gradients to sums of whole subtrees, as few as can be. */
+/**
+ * Computes a worker's shards, and adds their gradients to sums of whole subtrees, as few as can be.
+ */
 export function gradientOfShards(
   run: Run,
   weights: Weights,
-  job: { readonly phase: number; readonly round: number; readonly shards: readonly number[]; readonly samples: Uint8Array },
-): { readonly nodes: TreeNode[]; readonly flats: Float32Array[]; readonly outcomes: ShardOutcome[] } {
+  job: {
+    readonly phase: number;
+    readonly round: number;
+    readonly shards: readonly number[];
+    readonly samples: Uint8Array;
+  },
+): {
+  readonly nodes: TreeNode[];
+  readonly flats: Float32Array[];
+  readonly outcomes: ShardOutcome[];
+} {
   const sizes = shardSizes(run.batchSize, run.shardCount);
   const rounded = roundedIn(run, job.phase);
   const flats = new Map<number, Float32Array>();
@@ -167,15 +220,25 @@ export function gradientOfShards(
   let start = 0;
   for (const shard of job.shards) {
     const end = start + (phases[job.phase]!.readsData ? sizes[shard]! * pixels : 0);
-    const { flat, outcome } = gradientOfShard(run, weights, { ...job, shard }, job.samples.subarray(start, end));
+    const { flat, outcome } = gradientOfShard(
+      run,
+      weights,
+      { ...job, shard },
+      job.samples.subarray(start, end),
+    );
     start = end;
     atOnce(roundFlat(flat, rounded));
     flats.set(shard, flat);
     outcomes.push(outcome);
   }
-  if (start !== job.samples.length) throw new Error(`${job.samples.length} bytes of samples for the shards ${job.shards.join()}`);
+  if (start !== job.samples.length)
+    throw new Error(`${job.samples.length} bytes of samples for the shards ${job.shards.join()}`);
   const nodes = cover(job.shards, run.shardCount);
-  return { nodes, flats: nodes.map((node) => sumUnder(node, run.shardCount, flats, rounded)), outcomes };
+  return {
+    nodes,
+    flats: nodes.map((node) => sumUnder(node, run.shardCount, flats, rounded)),
+    outcomes,
+  };
 }
 
 function sumUnder(
@@ -194,30 +257,50 @@ function sumUnder(
 }
 
 /** Scores samples from `start` on: a mean, as an evaluation finds it. A pure function. */
-export function scoreOfSamples(weights: Weights, evaluation: number, start: number, pixelsOfShard: Uint8Array): number {
+export function scoreOfSamples(
+  weights: Weights,
+  evaluation: number,
+  start: number,
+  pixelsOfShard: Uint8Array,
+): number {
   let state = mix(evaluation, start);
   for (const pixel of pixelsOfShard) state = mix(state, pixel);
   for (const flat of weights.values())
-    for (const each of new Uint32Array(flat.buffer, flat.byteOffset, flat.length)) state = mix(state, each);
+    for (const each of new Uint32Array(flat.buffer, flat.byteOffset, flat.length))
+      state = mix(state, each);
   return Math.fround(state / 2 ** 32);
 }
 
 /** Computes a worker's part of an evaluation: the score of each of its shards. */
-export function scoresOfShards(run: Run, weights: Weights, { evaluation, rows, shards, samples: bytes }: EvaluationJob): ShardOutcome[] {
+export function scoresOfShards(
+  run: Run,
+  weights: Weights,
+  { evaluation, rows, shards, samples: bytes }: EvaluationJob,
+): ShardOutcome[] {
   const cut = evaluationShards(rows.count, run.shardCount);
   const [sizes, starts] = [shardSizes(rows.count, cut), shardStarts(rows.count, cut)];
   let from = 0;
   const outcomes = shards.map((shard) => {
     const own = bytes.subarray(from, (from += sizes[shard]! * pixels));
-    return { shard, loss: 0, metrics: { score: scoreOfSamples(weights, evaluation, rows.start + starts[shard]!, own) } };
+    return {
+      shard,
+      loss: 0,
+      metrics: { score: scoreOfSamples(weights, evaluation, rows.start + starts[shard]!, own) },
+    };
   });
-  if (from !== bytes.length) throw new Error(`${bytes.length} bytes of samples for the shards ${shards.join()} of an evaluation`);
+  if (from !== bytes.length)
+    throw new Error(
+      `${bytes.length} bytes of samples for the shards ${shards.join()} of an evaluation`,
+    );
   return outcomes;
 }
 
 export function picturesOf(weights: Weights, count: number): Float32Array {
   const generator = weights.get('generator')!;
-  return Float32Array.from({ length: count * pixels }, (_, index) => Math.abs(generator[index % generator.length]!) % 1);
+  return Float32Array.from(
+    { length: count * pixels },
+    (_, index) => Math.abs(generator[index % generator.length]!) % 1,
+  );
 }
 
 /** Mixes two numbers into a uint32 (the finalizer of MurmurHash3). */

@@ -1,4 +1,7 @@
-/** A simulated worker process, from start to end: the real runtime, with arithmetic in place of a backend. */
+/**
+ * A simulated worker process, from start to end: the real runtime, with arithmetic in place of a
+ * backend.
+ */
 import assert from 'node:assert/strict';
 import type { RunSettings } from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute.ts';
@@ -25,7 +28,10 @@ import {
   scoresOfShards,
 } from './training.ts';
 
-/** How long a worker looks for a lost coordinator, as `--reconnect-timeout` is when nothing else is said. */
+/**
+ * How long a worker looks for a lost coordinator, as `--reconnect-timeout` is when nothing else is
+ * said.
+ */
 export const reconnectTimeoutMs = 300_000;
 
 const longestPieceMs = 10_000;
@@ -51,12 +57,21 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
   return runWorker({
     endpoint,
     connect: (events) => network.connect(process, process.name, link, events),
-    identity: { peer: process.name, name, host: 'host', pid: 1, backend: 'simulated', device: 'none', startedMs },
+    identity: {
+      peer: process.name,
+      name,
+      host: 'host',
+      pid: 1,
+      backend: 'simulated',
+      device: 'none',
+      startedMs,
+    },
     reconnectTimeoutMs,
     sharing: noSharing,
     // Every second life takes its answers for long ones.
     longAnswerBytes: life % 2 === 0 ? Infinity : 1,
-    openMesh: async () => createMesh(await network.openListener(process, link), process.clock, false),
+    openMesh: async () =>
+      createMesh(await network.openListener(process, link), process.clock, false),
     dataSha256: () => (hasData ? datasetInfo.sha256 : undefined),
     async createCompute(run) {
       const compute = await createCompute(run, options);
@@ -68,17 +83,27 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
   });
 }
 
-/** Makes one element of a gradient wrong. Of a bfloat16, the lower half does not count; of a byte, only the sign surely does. */
+/**
+ * Makes one element of a gradient wrong. Of a bfloat16, the lower half does not count; of a byte,
+ * only the sign surely does.
+ */
 function spoil(flat: Float32Array, bit: Lie['bit'], { wire }: RunSettings): void {
   if (bit === 'NaN') return void (flat[0] = NaN);
   const words = new Uint32Array(flat.buffer, flat.byteOffset, flat.length);
-  if (wire?.includes('int8') === true) return void (words[flat.findIndex((value) => value !== 0)]! ^= 1 << 31);
+  if (wire?.includes('int8') === true)
+    return void (words[flat.findIndex((value) => value !== 0)]! ^= 1 << 31);
   words[bit % words.length]! ^= 1 << (wire !== undefined ? 16 + (bit % 4) : bit % 20);
 }
 
-async function createCompute(run: RunSettings, { process, random, slowness, wrongBit }: WorkerOptions): Promise<Compute> {
+async function createCompute(
+  run: RunSettings,
+  { process, random, slowness, wrongBit }: WorkerOptions,
+): Promise<Compute> {
   const weights = new Map<string, Float32Array>();
-  /** Waits as long as the worker computes: in pieces, so that what was slow is fast again as soon as it can be. */
+  /**
+   * Waits as long as the worker computes: in pieces, so that what was slow is fast again as soon as
+   * it can be.
+   */
   const busy = async (usualMs: number): Promise<void> => {
     for (let left = random.below(usualMs); left > 0;) {
       const factor = slowness();

@@ -1,10 +1,18 @@
-/** A simulated world: a run, its processes, network, disk and clock. Made from a seed; nothing else decides anything. */
+/**
+ * A simulated world: a run, its processes, network, disk and clock. Made from a seed; nothing else
+ * decides anything.
+ */
 import type { RunSettings } from '@lockstep/shared';
 import type { Runtime } from '../../packages/coordinator/src/training/runtime.ts';
 import { createWorldClock, type Process, type WorldClock } from './clock.ts';
 import type { Settings } from './coordinator.ts';
 import { createDisk, type Disk } from './disk.ts';
-import { createSimulatedNetwork, type Link, type SimulatedNetwork, usualDelayMs } from './network.ts';
+import {
+  createSimulatedNetwork,
+  type Link,
+  type SimulatedNetwork,
+  usualDelayMs,
+} from './network.ts';
 import { createRandom, type Random } from './random.ts';
 import { type Reference, referenceOf } from './reference.ts';
 import { createTrace, type Trace } from './trace.ts';
@@ -19,7 +27,10 @@ export interface Patient {
   healthySinceMs: number | undefined;
 }
 
-/** A mistake that a worker makes in a gradient: a flipped bit, or with 'NaN' an element that is not a number. */
+/**
+ * A mistake that a worker makes in a gradient: a flipped bit, or with 'NaN' an element that is not
+ * a number.
+ */
 export interface Lie {
   readonly bit: number | 'NaN';
   readonly isOnce: boolean;
@@ -54,7 +65,8 @@ export interface Head extends Patient {
   progressMs: number;
   hasGathered: boolean;
   /**
-   * Since when the coordinator has waited for workers, and whether enough were here nearly all that time; undefined while it does not wait.
+   * Since when the coordinator has waited for workers, and whether enough were here nearly all that
+   * time; undefined while it does not wait.
    */
   waiting: { readonly sinceMs: number; hadEnough: boolean } | undefined;
 }
@@ -74,7 +86,10 @@ export interface World {
   born: number;
   /** Number of faults that have happened so far. */
   faults: number;
-  /** Whether a worker has computed a NaN by mistake: twice in one round it could not be told from the round's own. */
+  /**
+   * Whether a worker has computed a NaN by mistake: twice in one round it could not be told from
+   * the round's own.
+   */
   hadNaN: boolean;
   /** Whether the run is complete, and safe on disk. */
   isOver: boolean;
@@ -87,7 +102,13 @@ export function createWorld(seed: number, tell?: (line: string) => void): World 
   const clock = createWorldClock(random);
   const trace = createTrace(clock.nowMs, tell);
   const settings = drawSettings(random);
-  const { seed: runSeed, batchSize, shardCount, onNonfinite = 'stop', wire = 'float32' } = settings.run;
+  const {
+    seed: runSeed,
+    batchSize,
+    shardCount,
+    onNonfinite = 'stop',
+    wire = 'float32',
+  } = settings.run;
   const spares = random.chance(25) ? 1 : 0;
   return {
     settings,
@@ -107,7 +128,9 @@ export function createWorld(seed: number, tell?: (line: string) => void): World 
       hasGathered: false,
       waiting: undefined,
     },
-    places: Array.from({ length: settings.workersWanted + spares }, (_, index) => createPlace(`worker-${index}`)),
+    places: Array.from({ length: settings.workersWanted + spares }, (_, index) =>
+      createPlace(`worker-${index}`),
+    ),
     working: new Set(),
     born: 0,
     faults: 0,
@@ -146,7 +169,13 @@ function drawSettings(random: Random): Settings {
     shardCount,
     execution: 'graph',
     ...(random.chance(30) ? { onNonfinite: 'skip' } : {}),
-    ...(random.chance(30) ? { wire: (['bf16', 'bf16-both', shardCount === 2 ? 'int8-both' : 'fp8-int8'] as const)[shardCount % 3]! } : {}),
+    ...(random.chance(30)
+      ? {
+          wire: (['bf16', 'bf16-both', shardCount === 2 ? 'int8-both' : 'fp8-int8'] as const)[
+            shardCount % 3
+          ]!,
+        }
+      : {}),
   };
   const [totalSteps, minWorkers, checkpointEverySteps] = [
     random.between(1, 4),
@@ -154,7 +183,8 @@ function drawSettings(random: Random): Settings {
     random.between(0, 2),
   ];
   const isMesh = random.chance(50);
-  // Audits keep a star, so half as many of these runs have them. Elsewhere a loan should last some steps.
+  // Audits keep a star, so half as many of these runs have them. Elsewhere a loan should last some
+  // steps.
   const auditRate = isMesh && (drawnAuditRate < 1 || run.seed === 1) ? 0 : drawnAuditRate;
   const stretch = isMesh && auditRate === 0 ? 3 : 1;
   return {
@@ -172,10 +202,15 @@ function drawSettings(random: Random): Settings {
   };
 }
 
-/** Updates since when a coordinator or worker is healthy. To be called whenever something that ails it comes or goes. */
+/**
+ * Updates since when a coordinator or worker is healthy. To be called whenever something that ails
+ * it comes or goes.
+ */
 export function examine(world: World, patient: Patient): void {
   const isWell =
-    patient.troubles.size === 0 && patient.process !== undefined && ('runtime' in patient ? patient.runtime !== undefined : true);
+    patient.troubles.size === 0 &&
+    patient.process !== undefined &&
+    ('runtime' in patient ? patient.runtime !== undefined : true);
   if (!isWell) patient.healthySinceMs = undefined;
   else patient.healthySinceMs ??= world.clock.nowMs();
 }

@@ -1,4 +1,7 @@
-/** Music, sound and video are decoded to the same samples on every system, and written as the same files. */
+/**
+ * Music, sound and video are decoded to the same samples on every system, and written as the same
+ * files.
+ */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { temporaryDirectory } from '../e2e/harness.ts';
@@ -17,8 +20,12 @@ for (const [name, system, form] of [
   ['arm64', arm64, false],
   ['Windows', windows, longOnly],
 ] as const)
-  test(`on ${name}, media have the bits that they have here`, { skip: system.skip || form }, async (t) => {
-    const expected = await hashesOn(t, real);
-    assert.equal(expected.length, 3);
-    assert.deepEqual(await hashesOn(t, system), expected);
-  });
+  test(
+    `on ${name}, media have the bits that they have here`,
+    { skip: system.skip || form },
+    async (t) => {
+      const expected = await hashesOn(t, real);
+      assert.equal(expected.length, 3);
+      assert.deepEqual(await hashesOn(t, system), expected);
+    },
+  );

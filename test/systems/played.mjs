@@ -1,4 +1,7 @@
-/** Makes Lockstep take the ways that it takes on another system. Node and other packages still see the one that they have binaries for. */
+/**
+ * Makes Lockstep take the ways that it takes on another system. Node and other packages still see
+ * the one that they have binaries for.
+ */
 export function play(platform, arch = process.arch) {
   for (const [name, played] of Object.entries({ platform, arch })) {
     const real = process[name];

@@ -1,4 +1,7 @@
-/** Workers on Windows and on arm64 train one run with a coordinator on Linux, and it ends with the hashes that Linux on x64 recorded. */
+/**
+ * Workers on Windows and on arm64 train one run with a coordinator on Linux, and it ends with the
+ * hashes that Linux on x64 recorded.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -10,7 +13,9 @@ import { eventsNamed, waitForLate } from '../e2e/scenarios.ts';
 import { longOnly } from '../form.ts';
 import { arm64, patienceMs, startOn, windows } from './systems.ts';
 
-const reference = JSON.parse(readFileSync(join(root, 'test/fixtures/reference-runs.json'), 'utf8')) as {
+const reference = JSON.parse(
+  readFileSync(join(root, 'test/fixtures/reference-runs.json'), 'utf8'),
+) as {
   readonly arguments: readonly string[];
   readonly runs: Readonly<Record<string, object>>;
 };
@@ -24,28 +29,62 @@ for (const [killed, form] of [
   ['windows', longOnly],
 ] as const) {
   const skip = form || windows.skip || arm64.skip;
-  test(`workers on Windows and arm64 give the reference hashes, and that on ${killed} is killed`, { skip }, async (t) => {
-    const patient = ['--worker-timeout', String(patienceMs / 1000), '--join-timeout', String(patienceMs / 1000)];
-    // Without `waitForLate`, the faster worker would compute the shards of the slower one too.
-    const flags = ['--recipe', 'gan', '--workers', '2', '--grid-every', '0', ...patient, ...waitForLate];
-    const run = await startRun(t, { args: [...settings, ...flags], patienceMs });
-    const connect = ['--connect', await run.endpoint(), '--backend', 'wasm'];
-    const start = (name: keyof typeof systems) => startOn(t, systems[name], [bins.worker, '--name', name, ...connect]);
-    const workers = { windows: await start('windows'), arm64: await start('arm64') };
+  test(
+    `workers on Windows and arm64 give the reference hashes, and that on ${killed} is killed`,
+    { skip },
+    async (t) => {
+      const patient = [
+        '--worker-timeout',
+        String(patienceMs / 1000),
+        '--join-timeout',
+        String(patienceMs / 1000),
+      ];
+      // Without `waitForLate`, the faster worker would compute the shards of the slower one too.
+      const flags = [
+        '--recipe',
+        'gan',
+        '--workers',
+        '2',
+        '--grid-every',
+        '0',
+        ...patient,
+        ...waitForLate,
+      ];
+      const run = await startRun(t, { args: [...settings, ...flags], patienceMs });
+      const connect = ['--connect', await run.endpoint(), '--backend', 'wasm'];
+      const start = (name: keyof typeof systems) =>
+        startOn(t, systems[name], [bins.worker, '--name', name, ...connect]);
+      const workers = { windows: await start('windows'), arm64: await start('arm64') };
 
-    const hasEnded = (): boolean => [run, workers.windows, workers.arm64].some(({ child }) => child.exitCode !== null);
-    await until('two steps', async () => hasEnded() || (await run.losses()).length >= 2, patienceMs);
-    workers[killed].child.kill('SIGKILL');
-    const stepsBeforeKill = (await run.losses()).length;
+      const hasEnded = (): boolean =>
+        [run, workers.windows, workers.arm64].some(({ child }) => child.exitCode !== null);
+      await until(
+        'two steps',
+        async () => hasEnded() || (await run.losses()).length >= 2,
+        patienceMs,
+      );
+      workers[killed].child.kill('SIGKILL');
+      const stepsBeforeKill = (await run.losses()).length;
 
-    const { weightsSha256 } = await run.completed();
-    const losses = readFileSync(join(run.directory, 'losses.jsonl'));
-    assert.deepEqual({ weightsSha256, lossesSha256: createHash('sha256').update(losses).digest('hex') }, reference.runs['gan']);
-    assert.ok(stepsBeforeKill < (await run.losses()).length, 'the kill came before the end');
-    const fingerprints = (await eventsNamed(run, 'worker-joined')).map(({ fingerprint }) => fingerprint);
-    assert.equal(new Set(fingerprints).size, 1, 'both would be admitted without --allow-mixed-numerics');
-    const [ended] = await eventsNamed(run, 'coordinator-ended');
-    const committed = ended!['shardsCommitted'] as Record<string, number>;
-    for (const name of Object.keys(systems)) assert.ok(committed[name]! > 0, `${name} committed nothing`);
-  });
+      const { weightsSha256 } = await run.completed();
+      const losses = readFileSync(join(run.directory, 'losses.jsonl'));
+      assert.deepEqual(
+        { weightsSha256, lossesSha256: createHash('sha256').update(losses).digest('hex') },
+        reference.runs['gan'],
+      );
+      assert.ok(stepsBeforeKill < (await run.losses()).length, 'the kill came before the end');
+      const fingerprints = (await eventsNamed(run, 'worker-joined')).map(
+        ({ fingerprint }) => fingerprint,
+      );
+      assert.equal(
+        new Set(fingerprints).size,
+        1,
+        'both would be admitted without --allow-mixed-numerics',
+      );
+      const [ended] = await eventsNamed(run, 'coordinator-ended');
+      const committed = ended!['shardsCommitted'] as Record<string, number>;
+      for (const name of Object.keys(systems))
+        assert.ok(committed[name]! > 0, `${name} committed nothing`);
+    },
+  );
 }

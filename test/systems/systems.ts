@@ -1,6 +1,7 @@
 /**
- * Other systems, played on Linux: Node for Windows under Wine, Node for arm64 under qemu, and a faked macOS. `npm run systems` unpacks the
- * first two; without it their tests are skipped by name, or fail where LOCKSTEP_REQUIRE_SYSTEMS=1 (CI).
+ * Other systems, played on Linux: Node for Windows under Wine, Node for arm64 under qemu, and a
+ * faked macOS. `npm run systems` unpacks the first two; without it their tests are skipped by name,
+ * or fail where LOCKSTEP_REQUIRE_SYSTEMS=1 (CI).
  */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
@@ -21,8 +22,12 @@ export const patienceMs = 900_000;
 
 function unpacked(name: string): PlayedSystem {
   const folder = join(process.env['LOCKSTEP_SYSTEMS'] ?? join(root, '.native/systems'), name);
-  const isThere = existsSync(join(folder, 'ready')) || process.env['LOCKSTEP_REQUIRE_SYSTEMS'] === '1';
-  return { node: join(folder, 'node'), skip: !isThere && `no Node for ${name}: run npm run systems (Debian on x64)` };
+  const isThere =
+    existsSync(join(folder, 'ready')) || process.env['LOCKSTEP_REQUIRE_SYSTEMS'] === '1';
+  return {
+    node: join(folder, 'node'),
+    skip: !isThere && `no Node for ${name}: run npm run systems (Debian on x64)`,
+  };
 }
 
 export const windows = unpacked('windows');
@@ -35,23 +40,36 @@ export const macos: PlayedSystem = {
 /** The system that the tests run on. */
 export const real: PlayedSystem = { node: process.execPath, skip: false };
 
-/** Starts Node on a system, as `launch` does. Its output goes through a file: under Wine, Node cannot write to a pipe of Linux. */
+/**
+ * Starts Node on a system, as `launch` does. Its output goes through a file: under Wine, Node
+ * cannot write to a pipe of Linux.
+ */
 export async function startOn(
   t: TestContext,
   { node, environment }: PlayedSystem,
   args: readonly string[],
-  { cwd = root, variables = {} }: { readonly cwd?: string; readonly variables?: NodeJS.ProcessEnv } = {},
+  {
+    cwd = root,
+    variables = {},
+  }: { readonly cwd?: string; readonly variables?: NodeJS.ProcessEnv } = {},
 ): Promise<Program> {
   const path = join(await temporaryDirectory(t), 'output');
   const log = openSync(path, 'a');
-  const child = spawn(node, args, { cwd, env: { ...process.env, ...environment, ...variables }, stdio: ['ignore', log, log] });
+  const child = spawn(node, args, {
+    cwd,
+    env: { ...process.env, ...environment, ...variables },
+    stdio: ['ignore', log, log],
+  });
   closeSync(log);
-  const exited = new Promise<Exit>((resolve) => child.once('close', (code, signal) => resolve({ code, signal })));
+  const exited = new Promise<Exit>((resolve) =>
+    child.once('close', (code, signal) => resolve({ code, signal })),
+  );
   const [command, output] = [[node, ...args].join(' '), (): string => readFileSync(path, 'utf8')];
   afterwards(t, async () => {
     child.kill('SIGKILL');
     await exited;
-    if ((t as { passed?: boolean }).passed === false) console.error(`--- ${command}\n${output().split('\n').slice(-50).join('\n')}`);
+    if ((t as { passed?: boolean }).passed === false)
+      console.error(`--- ${command}\n${output().split('\n').slice(-50).join('\n')}`);
   });
   return { command, child, output, exited };
 }

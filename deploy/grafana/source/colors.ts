@@ -1,4 +1,7 @@
-/** The colours of the dashboards. Red means trouble and nothing else, so no panel uses Grafana's palette or default thresholds, which have red. */
+/**
+ * The colours of the dashboards. Red means trouble and nothing else, so no panel uses Grafana's
+ * palette or default thresholds, which have red.
+ */
 import {
   type DynamicConfigValue,
   FieldColorBuilder,
@@ -8,20 +11,40 @@ import {
   ThresholdsMode,
 } from '@grafana/grafana-foundation-sdk/dashboard';
 
-export const colors = { trouble: 'red', healthy: 'green', neutral: 'blue', unknown: 'text' } as const;
+export const colors = {
+  trouble: 'red',
+  healthy: 'green',
+  neutral: 'blue',
+  unknown: 'text',
+} as const;
 
 /** Colours that tell series apart, on a light and on a dark background. */
-const palette = ['blue', 'semi-dark-yellow', 'purple', 'green', '#1fb8c4', '#8c7a3f', 'dark-green', 'super-light-purple', '#8e8e8e'];
+const palette = [
+  'blue',
+  'semi-dark-yellow',
+  'purple',
+  'green',
+  '#1fb8c4',
+  '#8c7a3f',
+  'dark-green',
+  'super-light-purple',
+  '#8e8e8e',
+];
 
-/** Patterns for legends that begin with a worker or a run, such as `slot-2` or `gan-1f0c93ab`: its last digit chooses the colour. */
+/**
+ * Patterns for legends that begin with a worker or a run, such as `slot-2` or `gan-1f0c93ab`: its
+ * last digit chooses the colour.
+ */
 export const numbered: readonly string[] = ['08', '19', '2a', '3b', '4c', '5d', '6e', '7f'].map(
   (digits) => `[^ :]*-[0-9a-f]*[${digits}]([ :].*)?`,
 );
 
-export const fixedColor = (color: string): FieldColorBuilder => new FieldColorBuilder().mode(FieldColorModeId.Fixed).fixedColor(color);
+export const fixedColor = (color: string): FieldColorBuilder =>
+  new FieldColorBuilder().mode(FieldColorModeId.Fixed).fixedColor(color);
 
 /** The colour of series that have none of their own. */
-export const shades = (): FieldColorBuilder => new FieldColorBuilder().mode(FieldColorModeId.Shades).fixedColor(colors.neutral);
+export const shades = (): FieldColorBuilder =>
+  new FieldColorBuilder().mode(FieldColorModeId.Shades).fixedColor(colors.neutral);
 
 /** The colour that the thresholds give a value; for a line, its highest value. */
 export const byThresholds = (): FieldColorBuilder =>
@@ -36,6 +59,8 @@ export const troubleFromOne = (): ThresholdsConfigBuilder =>
   ]);
 
 /** The override that gives a series a colour. */
-export const colored = (color: FieldColorBuilder): DynamicConfigValue[] => [{ id: 'color', value: color.build() }];
+export const colored = (color: FieldColorBuilder): DynamicConfigValue[] => [
+  { id: 'color', value: color.build() },
+];
 
 export const paletteColor = (index: number): FieldColorBuilder => fixedColor(palette[index]!);

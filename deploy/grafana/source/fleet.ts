@@ -1,12 +1,22 @@
 /** The dashboard of all runs that a Prometheus scrapes. */
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { numbered } from './colors.ts';
-import { dashboard, datasourceVariable, labelVariable, type Row, runVariable, uids } from './frame.ts';
+import {
+  dashboard,
+  datasourceVariable,
+  labelVariable,
+  type Row,
+  runVariable,
+  uids,
+} from './frame.ts';
 import { counts, figure, lines, table, troubleFigure } from './panels.ts';
 import { endedAs, firingAlerts } from './runs.ts';
 
 const run = 'job=~"$job", run_id=~"$run"';
-/** Prometheus goes on asking for the processes of a run until its coordinator's address has a new one. */
+/**
+ * Prometheus goes on asking for the processes of a run until its coordinator's address has a new
+ * one.
+ */
 const unfinished = `(last_over_time(lockstep_run_info{${run}}[$__range]) unless on (run_id) ${endedAs(run, 'completed|stopped')})`;
 
 const runs: Row = {
@@ -25,16 +35,21 @@ const runs: Row = {
     troubleFigure(
       {
         title: 'Processes down',
-        description: 'Coordinators and workers that Prometheus cannot scrape, without those of runs that were completed or stopped.',
+        description:
+          'Coordinators and workers that Prometheus cannot scrape, without those of runs that were completed or stopped.',
         width: 6,
       },
       { down: `sum(1 - up{${run}} and on (run_id) ${unfinished})` },
     ),
-    troubleFigure({ title: 'Alerts', description: 'Firing, of all runs.', width: 6 }, { alerts: firingAlerts(run) }),
+    troubleFigure(
+      { title: 'Alerts', description: 'Firing, of all runs.', width: 6 },
+      { alerts: firingAlerts(run) },
+    ),
     table(
       {
         title: 'What runs',
-        description: 'Each run, with its recipe, its seed, the backend of its workers, and its stage.',
+        description:
+          'Each run, with its recipe, its seed, the backend of its workers, and its stage.',
         unit: 'none',
         width: 12,
       },
@@ -44,7 +59,8 @@ const runs: Row = {
     table(
       {
         title: 'Versions',
-        description: 'Of the coordinators, and of the protocol that they speak. Value: how many lives the coordinator of a run has had.',
+        description:
+          'Of the coordinators, and of the protocol that they speak. Value: how many lives the coordinator of a run has had.',
         unit: 'short',
         width: 12,
       },
@@ -52,12 +68,24 @@ const runs: Row = {
       ['job', 'instance', 'role'],
     ),
     lines(
-      { title: 'Progress', description: 'Steps committed out of those planned.', unit: 'percentunit', width: 12 },
-      { '{{run_id}}': `max by (run_id) (lockstep_run_step{${run}} / lockstep_run_planned_steps{${run}})` },
+      {
+        title: 'Progress',
+        description: 'Steps committed out of those planned.',
+        unit: 'percentunit',
+        width: 12,
+      },
+      {
+        '{{run_id}}': `max by (run_id) (lockstep_run_step{${run}} / lockstep_run_planned_steps{${run}})`,
+      },
       { from: 0, series: numbered },
     ),
     lines(
-      { title: 'Images per second', description: 'Training images consumed by committed steps, by run.', unit: 'short', width: 12 },
+      {
+        title: 'Images per second',
+        description: 'Training images consumed by committed steps, by run.',
+        unit: 'short',
+        width: 12,
+      },
       { '{{run_id}}': `sum by (run_id) (rate(lockstep_images_total{${run}}[$__rate_interval]))` },
       { from: 0, series: numbered },
     ),
@@ -75,7 +103,8 @@ const workers: Row = {
     counts(
       {
         title: 'Workers lost',
-        description: 'Since the coordinator started, by run and reason, without those that left by themselves.',
+        description:
+          'Since the coordinator started, by run and reason, without those that left by themselves.',
         width: 8,
       },
       {
@@ -84,7 +113,11 @@ const workers: Row = {
       { troubles: '.+' },
     ),
     counts(
-      { title: 'Stragglers', description: 'Workers that are late again and again, by run and cause.', width: 8 },
+      {
+        title: 'Stragglers',
+        description: 'Workers that are late again and again, by run and cause.',
+        width: 8,
+      },
       { '{{run_id}}: {{cause}}': `sum by (run_id, cause) (lockstep_worker_straggler{${run}})` },
       { troubles: '.+' },
     ),
@@ -99,7 +132,12 @@ const workers: Row = {
       { from: 0, series: numbered },
     ),
     table(
-      { title: 'Worker processes', description: 'What each runs and computes with, as it says itself.', unit: 'none', width: 12 },
+      {
+        title: 'Worker processes',
+        description: 'What each runs and computes with, as it says itself.',
+        unit: 'none',
+        width: 12,
+      },
       `lockstep_process_info{${run}}`,
       ['__name__', 'job', 'role', 'Value'],
     ),
@@ -112,7 +150,8 @@ const gpus: Row = {
     lines(
       {
         title: 'GPU utilisation',
-        description: 'Mean over the GPUs of each run. A GPU that does little is one that another run could use.',
+        description:
+          'Mean over the GPUs of each run. A GPU that does little is one that another run could use.',
         unit: 'percentunit',
         width: 8,
       },
@@ -120,22 +159,31 @@ const gpus: Row = {
       { from: 0, series: numbered },
     ),
     lines(
-      { title: 'GPU memory in use', description: 'Share of the memory of each GPU.', unit: 'percentunit', width: 8 },
-      { '{{run_id}} {{gpu}}': `max by (run_id, gpu) (lockstep_gpu_memory_used_bytes{${run}} / lockstep_gpu_memory_size_bytes{${run}})` },
+      {
+        title: 'GPU memory in use',
+        description: 'Share of the memory of each GPU.',
+        unit: 'percentunit',
+        width: 8,
+      },
+      {
+        '{{run_id}} {{gpu}}': `max by (run_id, gpu) (lockstep_gpu_memory_used_bytes{${run}} / lockstep_gpu_memory_size_bytes{${run}})`,
+      },
       { from: 0, series: numbered },
     ),
-    table({ title: 'Which GPUs', description: 'GPUs that workers may use.', unit: 'none', width: 8 }, `lockstep_gpu_info{${run}}`, [
-      '__name__',
-      'job',
-      'instance',
-      'role',
-      'Value',
-    ]),
+    table(
+      { title: 'Which GPUs', description: 'GPUs that workers may use.', unit: 'none', width: 8 },
+      `lockstep_gpu_info{${run}}`,
+      ['__name__', 'job', 'instance', 'role', 'Value'],
+    ),
   ],
 };
 
 export const fleet: Dashboard = dashboard(
-  { uid: uids.fleet, title: 'Lockstep: fleet', description: 'All runs: how far each is, how fast, on how many workers.' },
+  {
+    uid: uids.fleet,
+    title: 'Lockstep: fleet',
+    description: 'All runs: how far each is, how fast, on how many workers.',
+  },
   [runs, workers, gpus],
   (builder) =>
     builder

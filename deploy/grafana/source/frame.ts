@@ -1,4 +1,7 @@
-/** What every dashboard has around its panels: variables, annotations, links to the others. Panels and their ids are numbered here. */
+/**
+ * What every dashboard has around its panels: variables, annotations, links to the others. Panels
+ * and their ids are numbered here.
+ */
 import type { Builder } from '@grafana/grafana-foundation-sdk/cog';
 import {
   AnnotationQueryBuilder,
@@ -18,7 +21,11 @@ import {
 import { datasource } from './panels.ts';
 import { ranks } from './runs.ts';
 
-export const uids = { training: 'lockstep-training', fleet: 'lockstep-fleet', runbook: 'lockstep-runbook' } as const;
+export const uids = {
+  training: 'lockstep-training',
+  fleet: 'lockstep-fleet',
+  runbook: 'lockstep-runbook',
+} as const;
 
 export interface Row {
   readonly title: string;
@@ -32,7 +39,11 @@ export interface DashboardText {
 }
 
 /** A dashboard of rows. It is not editable: its source is here. */
-export function dashboard(text: DashboardText, rows: readonly Row[], adapt: (builder: DashboardBuilder) => DashboardBuilder): Dashboard {
+export function dashboard(
+  text: DashboardText,
+  rows: readonly Row[],
+  adapt: (builder: DashboardBuilder) => DashboardBuilder,
+): Dashboard {
   const builder = new DashboardBuilder(text.title)
     .id(null)
     .uid(text.uid)
@@ -58,7 +69,12 @@ function linksFrom(uid: string): Builder<NonNullable<Dashboard['links']>[number]
   return Object.entries(titles)
     .filter(([other]) => other !== uid)
     .map(([other, title]) =>
-      new DashboardLinkBuilder(title).type(DashboardLinkType.Link).icon('dashboard').url(`/d/${other}`).keepTime(true).includeVars(true),
+      new DashboardLinkBuilder(title)
+        .type(DashboardLinkType.Link)
+        .icon('dashboard')
+        .url(`/d/${other}`)
+        .keepTime(true)
+        .includeVars(true),
     );
 }
 
@@ -77,7 +93,11 @@ function queryVariable(name: string, label: string, query: string): QueryVariabl
 
 /** Lets the reader choose several values of a variable. All are chosen at first. */
 function withAll(variable: QueryVariableBuilder): QueryVariableBuilder {
-  return variable.multi(true).includeAll(true).allValue('.+').current({ text: 'All', value: '$__all' });
+  return variable
+    .multi(true)
+    .includeAll(true)
+    .allValue('.+')
+    .current({ text: 'All', value: '$__all' });
 }
 
 /** The values of a label. */
@@ -87,7 +107,9 @@ export function labelVariable(name: string, label: string, query: string): Query
 
 /** The runs in the result of an expression, in its order. */
 function runsOf(name: string, label: string, expr: string): QueryVariableBuilder {
-  return queryVariable(name, label, `query_result(${expr})`).regex('/run_id="([^"]+)"/').sort(VariableSort.Disabled);
+  return queryVariable(name, label, `query_result(${expr})`)
+    .regex('/run_id="([^"]+)"/')
+    .sort(VariableSort.Disabled);
 }
 
 /** The runs to choose from, with the newest one that trains at the top. */
@@ -96,18 +118,30 @@ export function runVariable(): QueryVariableBuilder {
 }
 
 /**
- * The first of the chosen runs. Grafana keeps a variable's value for as long as it is listed: this one lists a single run, and is not in the
- * page's address, so that an open dashboard moves on when a new run begins.
+ * The first of the chosen runs. Grafana keeps a variable's value for as long as it is listed: this
+ * one lists a single run, and is not in the page's address, so that an open dashboard moves on when
+ * a new run begins.
  */
 export function shownRunVariable(): Builder<VariableModel> {
-  const variable = runsOf('shown_run', 'Shown', `topk(1, ${ranks('job=~"$job", run_id=~"$run"')})`).description(
-    'Of the chosen runs, the newest that has not ended; or else the newest.',
-  );
+  const variable = runsOf(
+    'shown_run',
+    'Shown',
+    `topk(1, ${ranks('job=~"$job", run_id=~"$run"')})`,
+  ).description('Of the chosen runs, the newest that has not ended; or else the newest.');
   return { build: () => ({ ...variable.build(), skipUrlSync: true }) };
 }
 
-/** A line across the panels wherever the expression has a value. `atValue`: the value is the time, in milliseconds since 1970. */
-export function annotation(name: string, color: string, expr: string, title: string, atValue = false): AnnotationQueryBuilder {
+/**
+ * A line across the panels wherever the expression has a value. `atValue`: the value is the time,
+ * in milliseconds since 1970.
+ */
+export function annotation(
+  name: string,
+  color: string,
+  expr: string,
+  title: string,
+  atValue = false,
+): AnnotationQueryBuilder {
   return new AnnotationQueryBuilder()
     .name(name)
     .enable(true)

@@ -1,4 +1,7 @@
-/** The files of deploy/grafana/dashboards, as they should be. The runbook is a dashboard too, so that links to it work wherever Grafana runs. */
+/**
+ * The files of deploy/grafana/dashboards, as they should be. The runbook is a dashboard too, so
+ * that links to it work wherever Grafana runs.
+ */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
@@ -11,7 +14,9 @@ export function generated(): { readonly path: string; readonly text: string }[] 
   const dashboards = {
     training,
     fleet,
-    runbook: runbook(readFileSync(new URL('../../../docs/reference/runbook.md', import.meta.url), 'utf8')),
+    runbook: runbook(
+      readFileSync(new URL('../../../docs/reference/runbook.md', import.meta.url), 'utf8'),
+    ),
   };
   return Object.entries(dashboards).map(([name, dashboard]) => ({
     path: fileURLToPath(new URL(`../dashboards/${name}.json`, import.meta.url)),
@@ -30,7 +35,13 @@ function runbook(markdown: string): Dashboard {
     .transparent(true)
     .span(24)
     .height(40);
-  return dashboard({ uid: uids.runbook, title: 'Lockstep: runbook', description: 'What each alert means and what to do.' }, [], (builder) =>
-    builder.withPanel(text),
+  return dashboard(
+    {
+      uid: uids.runbook,
+      title: 'Lockstep: runbook',
+      description: 'What each alert means and what to do.',
+    },
+    [],
+    (builder) => builder.withPanel(text),
   );
 }

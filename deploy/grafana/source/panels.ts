@@ -1,4 +1,7 @@
-/** The kinds of panels that the dashboards are made of. Each takes what Grafana's dashboard linter asks for: title, description, unit. */
+/**
+ * The kinds of panels that the dashboards are made of. Each takes what Grafana's dashboard linter
+ * asks for: title, description, unit.
+ */
 import type { Builder } from '@grafana/grafana-foundation-sdk/cog';
 import {
   BigValueGraphMode,
@@ -23,7 +26,15 @@ import { DataqueryBuilder, PromQueryFormat } from '@grafana/grafana-foundation-s
 import { PanelBuilder as StatBuilder } from '@grafana/grafana-foundation-sdk/stat';
 import { PanelBuilder as TableBuilder } from '@grafana/grafana-foundation-sdk/table';
 import { PanelBuilder as TimeseriesBuilder } from '@grafana/grafana-foundation-sdk/timeseries';
-import { byThresholds, colored, colors, fixedColor, paletteColor, shades, troubleFromOne } from './colors.ts';
+import {
+  byThresholds,
+  colored,
+  colors,
+  fixedColor,
+  paletteColor,
+  shades,
+  troubleFromOne,
+} from './colors.ts';
 
 /** Whatever Prometheus the reader chose at the top of the dashboard. */
 export const datasource = { type: 'prometheus', uid: '${datasource}' };
@@ -43,9 +54,18 @@ export type Queries = Readonly<Record<string, string>>;
 
 const refIds = 'ABCDEFGH';
 
-function targets(queries: Queries, adapt: (query: DataqueryBuilder) => DataqueryBuilder): DataqueryBuilder[] {
+function targets(
+  queries: Queries,
+  adapt: (query: DataqueryBuilder) => DataqueryBuilder,
+): DataqueryBuilder[] {
   return Object.entries(queries).map(([legend, expr], index) =>
-    adapt(new DataqueryBuilder().refId(refIds[index]!).datasource(datasource).expr(expr).legendFormat(legend)),
+    adapt(
+      new DataqueryBuilder()
+        .refId(refIds[index]!)
+        .datasource(datasource)
+        .expr(expr)
+        .legendFormat(legend),
+    ),
   );
 }
 
@@ -53,7 +73,10 @@ export interface LineOptions {
   /** Whether the sum of the series means something. */
   readonly stacked?: boolean;
   readonly from?: number;
-  /** A variable, for each of whose values Grafana repeats the panel side by side, so that curves of very different sizes have axes of their own. */
+  /**
+   * A variable, for each of whose values Grafana repeats the panel side by side, so that curves of
+   * very different sizes have axes of their own.
+   */
   readonly forEach?: string;
   /** Patterns of legends that get colours of their own. Other series are shades of blue. */
   readonly series?: readonly string[];
@@ -62,7 +85,11 @@ export interface LineOptions {
 }
 
 /** Lines over time. */
-export function lines(text: PanelText, queries: Queries, options: LineOptions = {}): TimeseriesBuilder {
+export function lines(
+  text: PanelText,
+  queries: Queries,
+  options: LineOptions = {},
+): TimeseriesBuilder {
   const { stacked = false, from, forEach, series = [], scrapedEvery } = options;
   const panel = new TimeseriesBuilder()
     .title(text.title)
@@ -71,24 +98,38 @@ export function lines(text: PanelText, queries: Queries, options: LineOptions = 
     .span(text.width)
     .height(8)
     .datasource(datasource)
-    .targets(targets(queries, (query) => (scrapedEvery === undefined ? query : query.interval(scrapedEvery)).range()))
+    .targets(
+      targets(queries, (query) =>
+        (scrapedEvery === undefined ? query : query.interval(scrapedEvery)).range(),
+      ),
+    )
     .colorScheme(shades())
     .lineWidth(1)
     .fillOpacity(stacked ? 40 : 0)
     .showPoints(VisibilityMode.Never)
     .stacking(new StackingConfigBuilder().mode(stacked ? StackingMode.Normal : StackingMode.None))
-    .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Multi).sort(SortOrder.Descending))
+    .tooltip(
+      new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Multi).sort(SortOrder.Descending),
+    )
     .legend(legendWith(['mean', 'lastNotNull', 'max']));
-  series.forEach((pattern, index) => panel.overrideByRegexp(`/^(${pattern})$/`, colored(paletteColor(index))));
+  series.forEach((pattern, index) =>
+    panel.overrideByRegexp(`/^(${pattern})$/`, colored(paletteColor(index))),
+  );
   if (forEach !== undefined) panel.repeat(forEach).repeatDirection('h').maxPerRow(4);
   return from === undefined ? panel : panel.min(from);
 }
 
 function legendWith(calcs: string[]): VizLegendOptionsBuilder {
-  return new VizLegendOptionsBuilder().displayMode(LegendDisplayMode.Table).showLegend(true).calcs(calcs);
+  return new VizLegendOptionsBuilder()
+    .displayMode(LegendDisplayMode.Table)
+    .showLegend(true)
+    .calcs(calcs);
 }
 
-/** Lines of whole numbers. `troubles`: a pattern of the legends that count troubles, whose lines are red once they have left 0. */
+/**
+ * Lines of whole numbers. `troubles`: a pattern of the legends that count troubles, whose lines are
+ * red once they have left 0.
+ */
 export function counts(
   text: Omit<PanelText, 'unit'>,
   queries: Queries,
@@ -97,10 +138,17 @@ export function counts(
   const panel = lines({ ...text, unit: 'locale' }, queries, { ...options, from: 0 })
     .decimals(0)
     .legend(legendWith(['lastNotNull', 'max']).sortBy('Max').sortDesc(true));
-  return troubles === undefined ? panel : panel.thresholds(troubleFromOne()).overrideByRegexp(`/^(${troubles})$/`, colored(byThresholds()));
+  return troubles === undefined
+    ? panel
+    : panel
+        .thresholds(troubleFromOne())
+        .overrideByRegexp(`/^(${troubles})$/`, colored(byThresholds()));
 }
 
-/** The value of now in large type. It is an instant query: over a range, Grafana would go on showing the last speed of a run that has died. */
+/**
+ * The value of now in large type. It is an instant query: over a range, Grafana would go on showing
+ * the last speed of a run that has died.
+ */
 export function figure(text: PanelText, queries: Queries): StatBuilder {
   return new StatBuilder()
     .title(text.title)
@@ -131,9 +179,13 @@ export interface State {
 
 /** The name of the first state that holds, in its colour. */
 export function state(text: Omit<PanelText, 'unit'>, states: readonly State[]): Builder<Panel> {
-  const options = Object.fromEntries(states.map(({ name, color }, index) => [index + 1, { text: name, color, index }]));
+  const options = Object.fromEntries(
+    states.map(({ name, color }, index) => [index + 1, { text: name, color, index }]),
+  );
   const expr = states.map(({ expr }, index) => `${index + 1} * group(${expr})`).join(' or ');
-  return figure({ ...text, unit: 'none' }, { state: expr }).mappings([{ type: MappingType.ValueToText, options }]);
+  return figure({ ...text, unit: 'none' }, { state: expr }).mappings([
+    { type: MappingType.ValueToText, options },
+  ]);
 }
 
 /** A histogram over time: the expression yields a rate for each `le`. */
@@ -150,7 +202,10 @@ export function heatmap(text: PanelText, expr: string): Builder<Panel> {
     .yAxis(new YAxisConfigBuilder().unit(text.unit));
 }
 
-/** One row for each series of now; a column for each of its labels, and `Value` in the panel's unit. `hidden`: labels without interest. */
+/**
+ * One row for each series of now; a column for each of its labels, and `Value` in the panel's unit.
+ * `hidden`: labels without interest.
+ */
 export function table(text: PanelText, expr: string, hidden: readonly string[]): Builder<Panel> {
   return new TableBuilder()
     .title(text.title)
@@ -162,6 +217,8 @@ export function table(text: PanelText, expr: string, hidden: readonly string[]):
     .targets(targets({ '': expr }, (query) => query.instant().format(PromQueryFormat.Table)))
     .withTransformation({
       id: 'organize',
-      options: { excludeByName: Object.fromEntries(['Time', ...hidden].map((name) => [name, true])) },
+      options: {
+        excludeByName: Object.fromEntries(['Time', ...hidden].map((name) => [name, true])),
+      },
     });
 }

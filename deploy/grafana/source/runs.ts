@@ -1,6 +1,12 @@
-/** PromQL about runs as a whole, for both dashboards. `run` selects their series. Ended runs count while they are in the time range. */
+/**
+ * PromQL about runs as a whole, for both dashboards. `run` selects their series. Ended runs count
+ * while they are in the time range.
+ */
 
-/** A rank for each run: those that have not ended come before all others, and then the one whose coordinator started last. */
+/**
+ * A rank for each run: those that have not ended come before all others, and then the one whose
+ * coordinator started last.
+ */
 export function ranks(run: string): string {
   const started = `max by (run_id) (max_over_time(process_start_time_seconds{${run}, role="coordinator"}[$__range]))`;
   return `(2 * ${started} and on (run_id) lockstep_run_stage{${run}, stage!="ended"}) or ${started}`;

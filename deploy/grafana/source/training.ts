@@ -1,7 +1,15 @@
 /** The dashboard of one run: its rows, variables and annotations. */
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { colors } from './colors.ts';
-import { annotation, dashboard, datasourceVariable, labelVariable, runVariable, shownRunVariable, uids } from './frame.ts';
+import {
+  annotation,
+  dashboard,
+  datasourceVariable,
+  labelVariable,
+  runVariable,
+  shownRunVariable,
+  uids,
+} from './frame.ts';
 import { checkpoints } from './training/checkpoints.ts';
 import { isItTraining } from './training/is-it-training.ts';
 import { lossesAndHealth } from './training/losses-and-health.ts';
@@ -11,8 +19,12 @@ import { stepAnatomy } from './training/step-anatomy.ts';
 import { stragglers } from './training/stragglers.ts';
 import { coordinator, run } from './training/selectors.ts';
 
-/** Where a counter has risen. Scrapes may fail just then, on a host that is busy since a worker starts again: the last value before counts. */
-const rises = (counter: string): string => `${counter} - last_over_time(${counter}[$__rate_interval] offset $__interval) > 0`;
+/**
+ * Where a counter has risen. Scrapes may fail just then, on a host that is busy since a worker
+ * starts again: the last value before counts.
+ */
+const rises = (counter: string): string =>
+  `${counter} - last_over_time(${counter}[$__rate_interval] offset $__interval) > 0`;
 
 export const training: Dashboard = dashboard(
   {
@@ -27,12 +39,36 @@ export const training: Dashboard = dashboard(
       .withVariable(labelVariable('job', 'Job', 'label_values(lockstep_run_info, job)'))
       .withVariable(runVariable())
       .withVariable(shownRunVariable())
-      .withVariable(labelVariable('worker', 'Worker', `label_values(lockstep_worker_info{${run}}, worker)`))
+      .withVariable(
+        labelVariable('worker', 'Worker', `label_values(lockstep_worker_info{${run}}, worker)`),
+      )
       .withVariable(labelVariable('phase', 'Phase', `label_values(lockstep_loss{${run}}, phase)`))
-      .withVariable(labelVariable('metric', 'Metric', `label_values(lockstep_recipe_metric{${run}}, name)`))
-      .withVariable(labelVariable('evaluation_metric', 'Evaluation metric', `label_values(lockstep_evaluation_metric{${run}}, name)`))
-      .annotation(annotation('Workers that joined', 'green', rises(`lockstep_worker_joins_total{${run}}`), 'A worker joined'))
-      .annotation(annotation('Workers that left', 'purple', rises(`lockstep_worker_leaves_total{${run}, reason="left"}`), 'A worker left'))
+      .withVariable(
+        labelVariable('metric', 'Metric', `label_values(lockstep_recipe_metric{${run}}, name)`),
+      )
+      .withVariable(
+        labelVariable(
+          'evaluation_metric',
+          'Evaluation metric',
+          `label_values(lockstep_evaluation_metric{${run}}, name)`,
+        ),
+      )
+      .annotation(
+        annotation(
+          'Workers that joined',
+          'green',
+          rises(`lockstep_worker_joins_total{${run}}`),
+          'A worker joined',
+        ),
+      )
+      .annotation(
+        annotation(
+          'Workers that left',
+          'purple',
+          rises(`lockstep_worker_leaves_total{${run}, reason="left"}`),
+          'A worker left',
+        ),
+      )
       .annotation(
         annotation(
           'Workers that were lost',
@@ -42,7 +78,13 @@ export const training: Dashboard = dashboard(
         ),
       )
       .annotation(
-        annotation('Checkpoints', 'blue', `lockstep_checkpoint_last_success_timestamp_seconds{${run}} * 1000`, 'Checkpoint written', true),
+        annotation(
+          'Checkpoints',
+          'blue',
+          `lockstep_checkpoint_last_success_timestamp_seconds{${run}} * 1000`,
+          'Checkpoint written',
+          true,
+        ),
       )
       .annotation(
         annotation(

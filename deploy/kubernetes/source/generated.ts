@@ -1,4 +1,7 @@
-/** The files of deploy/kubernetes, as they should be. What is meant is explained in docs/guides/clusters.md. */
+/**
+ * The files of deploy/kubernetes, as they should be. What is meant is explained in
+ * docs/guides/clusters.md.
+ */
 import { fileURLToPath } from 'node:url';
 import { PodMonitor } from '@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1/PodMonitor';
 import { Job } from 'kubernetes-models/batch/v1/Job';
@@ -28,7 +31,11 @@ export function generated(): GeneratedFile[] {
     objects,
     text:
       heading +
-      objects.map((each) => stringify(plain(each), { lineWidth: 0, aliasDuplicateObjects: false, singleQuote: true })).join('---\n'),
+      objects
+        .map((each) =>
+          stringify(plain(each), { lineWidth: 0, aliasDuplicateObjects: false, singleQuote: true }),
+        )
+        .join('---\n'),
   }));
 }
 
@@ -39,15 +46,29 @@ function plain(object: object): unknown {
 
 function files(): Record<string, readonly object[]> {
   return {
-    'base/kustomization.yaml': [kustomization(['namespace.yaml', 'storage.yaml', 'coordinator.yaml', 'workers.yaml'])],
+    'base/kustomization.yaml': [
+      kustomization(['namespace.yaml', 'storage.yaml', 'coordinator.yaml', 'workers.yaml']),
+    ],
     'base/namespace.yaml': [namespace],
     'base/storage.yaml': [storage],
-    'base/coordinator.yaml': [service, new Job({ metadata: { name: `${name}-coordinator` }, spec: coordinatorJob(workers) }), budget],
-    'base/workers.yaml': [new Job({ metadata: { name: `${name}-workers` }, spec: workersJob(workerPod(name)) })],
-    'overlays/cpu/kustomization.yaml': [overlay('cpu', { workers: argumentsAdded('--backend', 'tensorflow') })],
+    'base/coordinator.yaml': [
+      service,
+      new Job({ metadata: { name: `${name}-coordinator` }, spec: coordinatorJob(workers) }),
+      budget,
+    ],
+    'base/workers.yaml': [
+      new Job({ metadata: { name: `${name}-workers` }, spec: workersJob(workerPod(name)) }),
+    ],
+    'overlays/cpu/kustomization.yaml': [
+      overlay('cpu', { workers: argumentsAdded('--backend', 'tensorflow') }),
+    ],
     'overlays/gpu/kustomization.yaml': [
       overlay('cuda', {
-        workers: [...argumentsAdded('--backend', 'cuda', '--processes', '0'), ...wholeHost, ...cudaCache],
+        workers: [
+          ...argumentsAdded('--backend', 'cuda', '--processes', '0'),
+          ...wholeHost,
+          ...cudaCache,
+        ],
         coordinator: argumentsAdded('--batch-size', String(workers * gpusOfHost * samplesOfShard)),
       }),
     ],
@@ -65,17 +86,26 @@ function kustomization(resources: readonly string[]): object {
 }
 
 /** The base with another image, and its Jobs changed. */
-function overlay(tag: string, patches: { readonly workers: readonly object[]; readonly coordinator?: readonly object[] }): object {
+function overlay(
+  tag: string,
+  patches: { readonly workers: readonly object[]; readonly coordinator?: readonly object[] },
+): object {
   return {
     ...kustomization(['../../base']),
     images: [{ name, newTag: tag }],
-    patches: Object.entries(patches).map(([job, patch]) => ({ target: { kind: 'Job', name: `${name}-${job}` }, patch: stringify(patch) })),
+    patches: Object.entries(patches).map(([job, patch]) => ({
+      target: { kind: 'Job', name: `${name}-${job}` },
+      patch: stringify(patch),
+    })),
   };
 }
 
 const pod = '/spec/template/spec';
 const container = `${pod}/containers/0`;
-/** One pod has all of them, and is one worker: so the network carries one copy of the tensors to each host. */
+/**
+ * One pod has all of them, and is one worker: so the network carries one copy of the tensors to
+ * each host.
+ */
 const gpusOfHost = 8;
 /** The batch has a shard for each so many. */
 const samplesOfShard = 64;
@@ -88,24 +118,39 @@ const wholeHost = [
   {
     op: 'replace',
     path: `${container}/resources`,
-    value: { requests: { cpu: '16', memory: '32Gi' }, limits: { memory: '128Gi', 'nvidia.com/gpu': gpusOfHost } },
+    value: {
+      requests: { cpu: '16', memory: '32Gi' },
+      limits: { memory: '128Gi', 'nvidia.com/gpu': gpusOfHost },
+    },
   },
 ];
 
-/** Where the image keeps what the driver compiles. An overlay can put a volume there that outlives the pod. */
+/**
+ * Where the image keeps what the driver compiles. An overlay can put a volume there that outlives
+ * the pod.
+ */
 const cudaCache = [
   { op: 'add', path: `${pod}/volumes/-`, value: { name: 'cuda-cache', emptyDir: {} } },
-  { op: 'add', path: `${container}/volumeMounts/-`, value: { name: 'cuda-cache', mountPath: '/cuda-cache' } },
+  {
+    op: 'add',
+    path: `${container}/volumeMounts/-`,
+    value: { name: 'cuda-cache', mountPath: '/cuda-cache' },
+  },
 ];
 
-const namespace = new Namespace({ metadata: { name, labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } } });
+const namespace = new Namespace({
+  metadata: { name, labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } },
+});
 
 const storage = new PersistentVolumeClaim({
   metadata: { name: `${name}-runs` },
   spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '20Gi' } } },
 });
 
-/** The name by which workers find the coordinator, before it is ready: it is ready once they have joined. */
+/**
+ * The name by which workers find the coordinator, before it is ready: it is ready once they have
+ * joined.
+ */
 const service = new Service({
   metadata: { name },
   spec: {
@@ -125,10 +170,16 @@ const budget = new PodDisruptionBudget({
   spec: { minAvailable: 1, selector: { matchLabels: labels('coordinator') } },
 });
 
-/** The labels that the coordinator's /sd gives, on which dashboards and alerts rely. A run is called after its namespace and its Job or set. */
+/**
+ * The labels that the coordinator's /sd gives, on which dashboards and alerts rely. A run is called
+ * after its namespace and its Job or set.
+ */
 const relabelings = [
   { targetLabel: 'job', replacement: name },
-  { sourceLabels: ['__meta_kubernetes_pod_label_app_kubernetes_io_component'], targetLabel: 'role' },
+  {
+    sourceLabels: ['__meta_kubernetes_pod_label_app_kubernetes_io_component'],
+    targetLabel: 'role',
+  },
   {
     sourceLabels: ['__meta_kubernetes_namespace', '__meta_kubernetes_pod_label_job_name'],
     separator: '/',
@@ -136,7 +187,10 @@ const relabelings = [
     targetLabel: 'run_id',
   },
   {
-    sourceLabels: ['role', '__meta_kubernetes_pod_annotation_batch_kubernetes_io_job_completion_index'],
+    sourceLabels: [
+      'role',
+      '__meta_kubernetes_pod_annotation_batch_kubernetes_io_job_completion_index',
+    ],
     regex: String.raw`worker;(\d+)`,
     targetLabel: 'worker',
     replacement: 'worker-$1',
@@ -155,18 +209,36 @@ const podMonitor = new PodMonitor({
 /** In a set, the host of a pod follows from the set's name, which a label says. */
 const coordinatorHost = '$(JOBSET)-coordinator-0-0.$(JOBSET)';
 
-function setOf(count: number, workersName: string, workersLabels: Readonly<Record<string, string>> | undefined): JobSetSpec {
+function setOf(
+  count: number,
+  workersName: string,
+  workersLabels: Readonly<Record<string, string>> | undefined,
+): JobSetSpec {
   const template = workerPod(coordinatorHost, workersName);
   return {
     network: { enableDNSHostnames: true, publishNotReadyAddresses: true },
     successPolicy: { operator: 'All', targetReplicatedJobs: ['coordinator'] },
-    // Pods are replaced one by one, by their Jobs. Only a Job that gives up begins the set anew, which resumes the run.
+    // Pods are replaced one by one, by their Jobs. Only a Job that gives up begins the set anew,
+    // which resumes the run.
     failurePolicy: { maxRestarts: 3 },
     replicatedJobs: [
-      { name: 'coordinator', template: { spec: { completionMode: 'Indexed', completions: 1, parallelism: 1, ...coordinatorJob(count) } } },
+      {
+        name: 'coordinator',
+        template: {
+          spec: {
+            completionMode: 'Indexed',
+            completions: 1,
+            parallelism: 1,
+            ...coordinatorJob(count),
+          },
+        },
+      },
       {
         name: workersName,
-        template: { ...(workersLabels === undefined ? {} : { metadata: { labels: workersLabels } }), spec: workersJob(template) },
+        template: {
+          ...(workersLabels === undefined ? {} : { metadata: { labels: workersLabels } }),
+          spec: workersJob(template),
+        },
       },
     ],
   };
@@ -179,13 +251,18 @@ const jobSet: JobSet = {
   spec: setOf(workers, 'worker', undefined),
 };
 
-/** A TrainJob sets the number of workers, which the coordinator is not told: it begins with the first. */
+/**
+ * A TrainJob sets the number of workers, which the coordinator is not told: it begins with the
+ * first.
+ */
 const runtime: ClusterTrainingRuntime = {
   apiVersion: 'trainer.kubeflow.org/v1alpha1',
   kind: 'ClusterTrainingRuntime',
   metadata: { name, labels: { 'trainer.kubeflow.org/framework': name } },
   spec: {
     mlPolicy: { numNodes: workers },
-    template: { spec: setOf(1, 'node', { 'trainer.kubeflow.org/trainjob-ancestor-step': 'trainer' }) },
+    template: {
+      spec: setOf(1, 'node', { 'trainer.kubeflow.org/trainjob-ancestor-step': 'trainer' }),
+    },
   },
 };

@@ -1,4 +1,7 @@
-/** The pods of a run, the same wherever they are put: by plain Jobs, by a JobSet or by Kubeflow's Trainer. */
+/**
+ * The pods of a run, the same wherever they are put: by plain Jobs, by a JobSet or by Kubeflow's
+ * Trainer.
+ */
 import { type ErrorEntry, errorTable } from '@lockstep/shared';
 import type { IContainer } from 'kubernetes-models/v1/Container';
 import type { IPodSpec } from 'kubernetes-models/v1/PodSpec';
@@ -9,7 +12,9 @@ export const name = 'lockstep';
 export const ports = { workers: 5555, metrics: 9464 } as const;
 export const workers = 4;
 /** Exit codes of docs/reference/exit-codes.md that the same command gives again. */
-const cannotHelp = Object.values<ErrorEntry>(errorTable).flatMap(({ exitCode, passing }) => (passing ? [] : exitCode));
+const cannotHelp = Object.values<ErrorEntry>(errorTable).flatMap(({ exitCode, passing }) =>
+  passing ? [] : exitCode,
+);
 /** More than a checkpoint of a large model takes. */
 const graceSeconds = 120;
 
@@ -17,7 +22,10 @@ export function labels(component: 'coordinator' | 'worker'): Record<string, stri
   return { 'app.kubernetes.io/name': name, 'app.kubernetes.io/component': component };
 }
 
-/** What the Pod Security Standard "restricted" asks for, and no token of the API, which Lockstep never talks to. */
+/**
+ * What the Pod Security Standard "restricted" asks for, and no token of the API, which Lockstep
+ * never talks to.
+ */
 const restrictedPod = {
   automountServiceAccountToken: false,
   securityContext: {
@@ -33,7 +41,11 @@ const restrictedPod = {
 const restrictedContainer: Omit<IContainer, 'name'> = {
   image: `${name}:cpu`,
   imagePullPolicy: 'IfNotPresent',
-  securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: ['ALL'] } },
+  securityContext: {
+    allowPrivilegeEscalation: false,
+    readOnlyRootFilesystem: true,
+    capabilities: { drop: ['ALL'] },
+  },
 };
 
 /** Readable for the group that the pod's volumes belong to. */
@@ -42,7 +54,11 @@ const temporary = { name: 'tmp', mountPath: '/tmp' };
 const keysAt = { name: 'keys', mountPath: '/keys', readOnly: true };
 const secret = (items: readonly string[]) => ({
   name: 'keys',
-  secret: { secretName: `${name}-keys`, defaultMode: secretMode, items: items.map((each) => ({ key: each, path: each })) },
+  secret: {
+    secretName: `${name}-keys`,
+    defaultMode: secretMode,
+    items: items.map((each) => ({ key: each, path: each })),
+  },
 });
 
 /** On every address: pods of an IPv6 cluster have no other. */
@@ -69,9 +85,22 @@ export function coordinatorPod(count: number): IPodTemplateSpec {
             { name: 'metrics', containerPort: ports.metrics },
           ],
           // It lives long before it is ready: it waits for workers.
-          startupProbe: { httpGet: { path: '/healthz', port: 'metrics' }, periodSeconds: 2, failureThreshold: 150 },
-          livenessProbe: { httpGet: { path: '/healthz', port: 'metrics' }, periodSeconds: 20, timeoutSeconds: 10, failureThreshold: 6 },
-          readinessProbe: { httpGet: { path: '/readyz', port: 'metrics' }, periodSeconds: 10, timeoutSeconds: 5 },
+          startupProbe: {
+            httpGet: { path: '/healthz', port: 'metrics' },
+            periodSeconds: 2,
+            failureThreshold: 150,
+          },
+          livenessProbe: {
+            httpGet: { path: '/healthz', port: 'metrics' },
+            periodSeconds: 20,
+            timeoutSeconds: 10,
+            failureThreshold: 6,
+          },
+          readinessProbe: {
+            httpGet: { path: '/readyz', port: 'metrics' },
+            periodSeconds: 10,
+            timeoutSeconds: 5,
+          },
           resources: { requests: { cpu: '1', memory: '1Gi' }, limits: { memory: '4Gi' } },
           volumeMounts: [{ name: 'runs', mountPath: '/runs' }, temporary, keysAt],
         },
@@ -105,8 +134,13 @@ export function workerPod(host: string, containerName = 'worker'): IPodTemplateS
           args: options.split(' '),
           ports: [{ name: 'metrics', containerPort: ports.metrics }],
           env: [
-            { name: 'INDEX', ...field("metadata.annotations['batch.kubernetes.io/job-completion-index']") },
-            ...(host.includes('$(JOBSET)') ? [{ name: 'JOBSET', ...field("metadata.labels['jobset.sigs.k8s.io/jobset-name']") }] : []),
+            {
+              name: 'INDEX',
+              ...field("metadata.annotations['batch.kubernetes.io/job-completion-index']"),
+            },
+            ...(host.includes('$(JOBSET)')
+              ? [{ name: 'JOBSET', ...field("metadata.labels['jobset.sigs.k8s.io/jobset-name']") }]
+              : []),
           ],
           resources: { requests: { cpu: '1', memory: '1Gi' }, limits: { memory: '4Gi' } },
           volumeMounts: [temporary, keysAt],
@@ -117,7 +151,10 @@ export function workerPod(host: string, containerName = 'worker'): IPodTemplateS
   };
 }
 
-/** A pod that is evicted or whose node is lost counts as no failure; one that would fail in the same way again is not replaced. */
+/**
+ * A pod that is evicted or whose node is lost counts as no failure; one that would fail in the same
+ * way again is not replaced.
+ */
 function failures(action: 'FailJob' | 'FailIndex'): NonNullable<IJobSpec['podFailurePolicy']> {
   return {
     rules: [

@@ -1,4 +1,7 @@
-/** What a program or a recipe imports from @lockstep/coordinator. The `coordinator` program itself is `main.ts`. */
+/**
+ * What a program or a recipe imports from @lockstep/coordinator. The `coordinator` program itself
+ * is `main.ts`.
+ */
 export type {
   Apply,
   Augmentation,

@@ -18,7 +18,16 @@ async function train(commandLine: CommandLine, isOneJob = false): Promise<number
   const signalled = stopSignals(console.log);
   const { coordinate } = await import('./session/coordinate.ts');
   const confirm = isOneJob ? undefined : terminalConfirm();
-  const coordinated = await coordinate({ commandLine, origin, resolved, logFile, ...console, confirm, stop: signalled, isOneJob });
+  const coordinated = await coordinate({
+    commandLine,
+    origin,
+    resolved,
+    logFile,
+    ...console,
+    confirm,
+    stop: signalled,
+    isOneJob,
+  });
   if (coordinated?.summary !== undefined) return 0;
   const { code } = await signalled;
   return code === undefined ? 0 : errorTable[code].exitCode;
@@ -41,7 +50,9 @@ const commands: Readonly<Record<keyof typeof commandPurposes, Command>> = {
   chaos: async (argv) => (await import('./commands/chaos/chaos.ts')).chaos(argv),
 };
 
-const main = (): Promise<number> => runCommand({ program: 'coordinator', commands, defaultCommand: 'train' }, process.argv.slice(2));
+const main = (): Promise<number> =>
+  runCommand({ program: 'coordinator', commands, defaultCommand: 'train' }, process.argv.slice(2));
 
-// Exits instead of waiting for the event loop to be empty: nothing that is left is worth waiting for.
+// Exits instead of waiting for the event loop to be empty: nothing that is left is worth waiting
+// for.
 process.exit(await runProgram('coordinator', main, logFile.write));

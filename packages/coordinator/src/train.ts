@@ -1,4 +1,10 @@
-import { checkGiven, defaultsOf, LockstepError, type Settings, type ValuesOf } from '@lockstep/shared';
+import {
+  checkGiven,
+  defaultsOf,
+  LockstepError,
+  type Settings,
+  type ValuesOf,
+} from '@lockstep/shared';
 import type { CommandLine } from './options/command-line.ts';
 import { type Options, optionNames, sourceTable } from './options/option-table.ts';
 import { resolveOptions } from './options/resolve-options.ts';
@@ -13,7 +19,9 @@ import type { Summary } from './storage/run/summary.ts';
 
 /** The flags of `coordinator --help all` in camel case, with the same defaults and checks. */
 export interface TrainOptions extends Partial<Options>, Partial<ValuesOf<typeof sourceTable>> {
-  /** Stops the run: it writes a checkpoint, ends its workers, and rejects with the signal's reason. */
+  /**
+   * Stops the run: it writes a checkpoint, ends its workers, and rejects with the signal's reason.
+   */
   readonly signal?: AbortSignal;
   /** Settings of the recipe, as `--set` changes them. */
   readonly settings?: Settings;
@@ -27,8 +35,9 @@ export interface TrainingResult extends Summary {
 }
 
 /**
- * A run that is under way. Iterate it in one loop for its steps as they complete, with their evaluations; leaving the loop does not stop
- * the run. For a slow loop the newest 1024 steps are kept. The loop ends with the run, and throws what `result` rejects with.
+ * A run that is under way. Iterate it in one loop for its steps as they complete, with their
+ * evaluations; leaving the loop does not stop the run. For a slow loop the newest 1024 steps are
+ * kept. The loop ends with the run, and throws what `result` rejects with.
  */
 export interface Training extends AsyncIterable<TrainingStep> {
   /** Rejects with the LockstepError that would give the program its exit code. */
@@ -36,7 +45,8 @@ export interface Training extends AsyncIterable<TrainingStep> {
 }
 
 /**
- * Trains from within a program, without the terminal, the signals and the exit code of the `coordinator` program.
+ * Trains from within a program, without the terminal, the signals and the exit code of the
+ * `coordinator` program.
  *
  * @example
  * import { train } from 'lockstep';
@@ -51,11 +61,16 @@ export function train(options: TrainOptions = {}): Training {
   return { result, [Symbol.asyncIterator]: () => steps[Symbol.asyncIterator]() };
 }
 
-async function run({ signal, log = () => {}, ...options }: TrainOptions, onStep: (line: TrainingStep) => void): Promise<TrainingResult> {
+async function run(
+  { signal, log = () => {}, ...options }: TrainOptions,
+  onStep: (line: TrainingStep) => void,
+): Promise<TrainingResult> {
   signal?.throwIfAborted();
   const ended = new AbortController();
   const stop = new Promise<{ reason: string }>((resolve) => {
-    signal?.addEventListener('abort', () => resolve({ reason: 'the program aborted it' }), { signal: ended.signal });
+    signal?.addEventListener('abort', () => resolve({ reason: 'the program aborted it' }), {
+      signal: ended.signal,
+    });
   });
   const logFile = createLogFile();
   try {
@@ -63,8 +78,17 @@ async function run({ signal, log = () => {}, ...options }: TrainOptions, onStep:
     const origin = await findOrigin(commandLine);
     const resolved = resolveOptions(commandLine, origin.base);
     const console = createConsole(resolved.logLevel, logFile, streamTo(log));
-    const coordinated = await coordinate({ commandLine, origin, resolved, logFile, ...console, stop, onStep });
-    if (coordinated?.summary !== undefined) return { ...coordinated.summary, directory: coordinated.directory };
+    const coordinated = await coordinate({
+      commandLine,
+      origin,
+      resolved,
+      logFile,
+      ...console,
+      stop,
+      onStep,
+    });
+    if (coordinated?.summary !== undefined)
+      return { ...coordinated.summary, directory: coordinated.directory };
   } finally {
     ended.abort();
     logFile.close();
@@ -78,11 +102,32 @@ function streamTo(log: (line: string) => void): ProgressStream {
   return { isTTY: false, write: (line) => log(line.trimEnd()), on: ignore, off: ignore };
 }
 
-function commandLineOf({ resume, step, config, settings = {}, ...options }: Omit<TrainOptions, 'signal' | 'log'>): CommandLine {
-  const set = [...(options.set ?? []), ...Object.entries(settings).map(([name, value]) => `${name}=${value}`)];
+function commandLineOf({
+  resume,
+  step,
+  config,
+  settings = {},
+  ...options
+}: Omit<TrainOptions, 'signal' | 'log'>): CommandLine {
+  const set = [
+    ...(options.set ?? []),
+    ...Object.entries(settings).map(([name, value]) => `${name}=${value}`),
+  ];
   const given = { ...options, set: set.length === 0 ? undefined : set };
-  const typed = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
-  const unknown = Object.keys(typed).find((name) => !(optionNames as readonly string[]).includes(name));
-  if (unknown !== undefined) throw new LockstepError('usage', `train has no option '${unknown}'. It has ${optionNames.join(', ')}.`);
-  return { typed, ...defaultsOf(sourceTable), ...checkGiven(sourceTable, { resume, step, config }) };
+  const typed = Object.fromEntries(
+    Object.entries(given).filter(([, value]) => value !== undefined),
+  );
+  const unknown = Object.keys(typed).find(
+    (name) => !(optionNames as readonly string[]).includes(name),
+  );
+  if (unknown !== undefined)
+    throw new LockstepError(
+      'usage',
+      `train has no option '${unknown}'. It has ${optionNames.join(', ')}.`,
+    );
+  return {
+    typed,
+    ...defaultsOf(sourceTable),
+    ...checkGiven(sourceTable, { resume, step, config }),
+  };
 }

@@ -1,4 +1,7 @@
-/** What the coordinator and the workers import of this package. Workers load it only if they read data: decoders take time to load. */
+/**
+ * What the coordinator and the workers import of this package. Workers load it only if they read
+ * data: decoders take time to load.
+ */
 export { isCaption } from './images/caption-field.ts';
 export { maximumResidentBytes, residentFile } from './common/data-file.ts';
 export type { Dataset, DatasetInfo, Field, Split } from './common/dataset.ts';
@@ -12,19 +15,36 @@ export { hasTestSplit, openDataset } from './loading/open-dataset.ts';
 export { scaleInto } from './images/resize.ts';
 export { type PictureSpec, readPicture, readPictureSize } from './images/read-picture.ts';
 export { isBlackAndWhite, numbersIn, readAs } from './common/reading.ts';
-export { batchBytes, checkFields, checkValues, createSampleReader, darkPictures, fieldOf } from './common/samples.ts';
+export {
+  batchBytes,
+  checkFields,
+  checkValues,
+  createSampleReader,
+  darkPictures,
+  fieldOf,
+} from './common/samples.ts';
 export { readsIndependently } from './common/private-reading.ts';
 export { cachedSha256 } from './common/cache.ts';
 export { readTokenizer, type StoredTokenizer, tokenizerOf } from './text/stored-tokenizer.ts';
 export { createIdStream } from './common/stream.ts';
 export { formerRulesOf, fromStored, newestReading, toStored } from './common/former-rules.ts';
 export { type Decision, sentenceOf, type Understanding } from './common/understanding.ts';
-export { type NewSample, type NewSamples, type SampleSource, sampleSourceFor } from './loading/new-samples.ts';
+export {
+  type NewSample,
+  type NewSamples,
+  type SampleSource,
+  sampleSourceFor,
+} from './loading/new-samples.ts';
 export type { ModelSample } from './tables/new-rows.ts';
 export { readsPackedRows } from './chats/chat-dataset.ts';
 export { servedChatOf } from './chats/serving.ts';
 export { systemPromptOf } from './chats/rules.ts';
-export { type ChatFormat, chatFormatOf, readTokenizerConfig, tokenizerConfigName } from './chats/chat-format.ts';
+export {
+  type ChatFormat,
+  chatFormatOf,
+  readTokenizerConfig,
+  tokenizerConfigName,
+} from './chats/chat-format.ts';
 export type { ChatFacts } from './common/dataset.ts';
 export { UnfitDataError } from './common/refuse-data.ts';
 export { type ClassOrder, classOrderTopic } from './common/class-order.ts';
@@ -33,5 +53,17 @@ export { createDetector, type DataPlan, type Detector } from './loading/detector
 export { type InputOrigin, originOfInput } from './loading/input-origin.ts';
 export { dateFeatures, featuresOfDate } from './tables/table-dates.ts';
 export { formatTopic } from './media/media-dataset.ts';
-export { type MediaFile, type References, type Sample, type Samples, type Start, UnusableSource } from './media/medium.ts';
-export { generatedMedium, mediumNamed, mediumOf, type RecipeMedium } from './media/recipe-medium.ts';
+export {
+  type MediaFile,
+  type References,
+  type Sample,
+  type Samples,
+  type Start,
+  UnusableSource,
+} from './media/medium.ts';
+export {
+  generatedMedium,
+  mediumNamed,
+  mediumOf,
+  type RecipeMedium,
+} from './media/recipe-medium.ts';

@@ -13,7 +13,12 @@ export function npy(type: string, shape: readonly number[], elements: NodeJS.Typ
   const text = `{'descr': '${type}', 'fortran_order': False, 'shape': (${shape.map((size) => `${size},`).join(' ')}), }`;
   const header = `${text.padEnd(117)}\n`;
   const bytes = Buffer.from(elements.buffer, elements.byteOffset, elements.byteLength);
-  return Buffer.concat([Buffer.from('\x93NUMPY\x01\x00', 'latin1'), Buffer.from([header.length, 0]), Buffer.from(header), bytes]);
+  return Buffer.concat([
+    Buffer.from('\x93NUMPY\x01\x00', 'latin1'),
+    Buffer.from([header.length, 0]),
+    Buffer.from(header),
+    bytes,
+  ]);
 }
 
 /** Creates an IDX file. Its elements are bytes unless `type` says otherwise. */
@@ -24,12 +29,18 @@ export function idx(shape: readonly number[], elements: Uint8Array, type = 0x08)
   return Buffer.concat([header, elements]);
 }
 
-/** Creates a small tokenizer.json like GPT-2's: all bytes, three words, and the token that ends a text. */
+/**
+ * Creates a small tokenizer.json like GPT-2's: all bytes, three words, and the token that ends a
+ * text.
+ */
 export function tokenizerJson(): string {
-  const isShown = (byte: number): boolean => (byte > 32 && byte < 127) || (byte > 160 && byte !== 173);
+  const isShown = (byte: number): boolean =>
+    (byte > 32 && byte < 127) || (byte > 160 && byte !== 173);
   const bytes = Array.from({ length: 256 }, (_, byte) => byte);
   const hidden = bytes.filter((byte) => !isShown(byte));
-  const tokens = bytes.map((byte) => String.fromCodePoint(isShown(byte) ? byte : 256 + hidden.indexOf(byte)));
+  const tokens = bytes.map((byte) =>
+    String.fromCodePoint(isShown(byte) ? byte : 256 + hidden.indexOf(byte)),
+  );
   const all = [...tokens, 'th', 'the', 'Ġthe', '<|endoftext|>'];
   const byteLevel = { type: 'ByteLevel', add_prefix_space: false, trim_offsets: true };
   return JSON.stringify({
@@ -38,11 +49,18 @@ export function tokenizerJson(): string {
     pre_tokenizer: byteLevel,
     post_processor: byteLevel,
     decoder: byteLevel,
-    model: { type: 'BPE', vocab: Object.fromEntries(all.map((token, id) => [token, id])), merges: ['t h', 'th e', 'Ġ the'] },
+    model: {
+      type: 'BPE',
+      vocab: Object.fromEntries(all.map((token, id) => [token, id])),
+      merges: ['t h', 'th e', 'Ġ the'],
+    },
   });
 }
 
-export async function writeFiles(directory: string, files: Readonly<Record<string, Uint8Array | string>>): Promise<void> {
+export async function writeFiles(
+  directory: string,
+  files: Readonly<Record<string, Uint8Array | string>>,
+): Promise<void> {
   for (const [name, content] of Object.entries(files)) {
     await mkdir(dirname(join(directory, name)), { recursive: true });
     await writeFile(join(directory, name), content);
@@ -50,7 +68,10 @@ export async function writeFiles(directory: string, files: Readonly<Record<strin
 }
 
 /** Reads all values of a field in a data set, by default of the first field. */
-export function valuesOf(dataset: Pick<Dataset, 'count' | 'fields' | 'read'>, name = dataset.fields[0]!.name): number[] {
+export function valuesOf(
+  dataset: Pick<Dataset, 'count' | 'fields' | 'read'>,
+  name = dataset.fields[0]!.name,
+): number[] {
   const field = dataset.fields.find((each) => each.name === name)!;
   const out = new Uint8Array(dataset.count * fieldBytes(field));
   const ids = Uint32Array.from({ length: dataset.count }, (_, id) => id);
@@ -59,7 +80,10 @@ export function valuesOf(dataset: Pick<Dataset, 'count' | 'fields' | 'read'>, na
 }
 
 export const textRecipe = (length: number, classes = 256): Recipe =>
-  ({ name: 'r', data: { tokens: { shape: [length], dtype: 'int32', classes } } }) as unknown as Recipe;
+  ({
+    name: 'r',
+    data: { tokens: { shape: [length], dtype: 'int32', classes } },
+  }) as unknown as Recipe;
 
 /** Reads text with `openDataset`, and returns that of both splits together. */
 export async function readText(path: string, more: Partial<DataRequest> = {}): Promise<string> {
@@ -73,7 +97,10 @@ export async function readText(path: string, more: Partial<DataRequest> = {}): P
   return Buffer.from([...values.filter((_, index) => index % 2 === 0), values.at(-1)!]).toString();
 }
 
-/** Checks for `assert.rejects` and `assert.throws` that an error is `data-invalid`, and that its message matches. */
+/**
+ * Checks for `assert.rejects` and `assert.throws` that an error is `data-invalid`, and that its
+ * message matches.
+ */
 export function refused(says: RegExp): (error: unknown) => boolean {
   return (error) => {
     assert.ok(error instanceof LockstepError && error.code === 'data-invalid', String(error));
@@ -83,12 +110,17 @@ export function refused(says: RegExp): (error: unknown) => boolean {
 }
 
 /** What the log says of a data set. */
-export const said = ({ decisions = [], notes = [] }: Dataset): string => [...decisions.map(sentenceOf), ...notes].join('\n');
+export const said = ({ decisions = [], notes = [] }: Dataset): string =>
+  [...decisions.map(sentenceOf), ...notes].join('\n');
 
 /** The warnings among a data set's decisions. */
-export const warnings = ({ decisions = [] }: Dataset): string[] => decisions.filter(({ isWarning }) => isWarning).map(sentenceOf);
+export const warnings = ({ decisions = [] }: Dataset): string[] =>
+  decisions.filter(({ isWarning }) => isWarning).map(sentenceOf);
 
-/** Describes each sample of a data set with a file for each: 'train/1.png: cat: a red cat'. `random` chooses among captions. */
+/**
+ * Describes each sample of a data set with a file for each: 'train/1.png: cat: a red cat'. `random`
+ * chooses among captions.
+ */
 export function samplesOf(dataset: Dataset, random = 0): string[] {
   return Array.from({ length: dataset.count }, (_, id) => {
     const words = dataset.fields

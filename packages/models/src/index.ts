@@ -1,17 +1,39 @@
-/** What the coordinator and the workers import of this package. All of it is internal (docs/reference/upgrading.md). */
+/**
+ * What the coordinator and the workers import of this package. All of it is internal
+ * (docs/reference/upgrading.md).
+ */
 export { type Dtype, dtypes } from './export/dtypes.ts';
-export { type FineTuned, ggufFiles, peftFiles, quantizedBaseOf, transformersFiles } from './export/language-model.ts';
+export {
+  type FineTuned,
+  ggufFiles,
+  peftFiles,
+  quantizedBaseOf,
+  transformersFiles,
+} from './export/language-model.ts';
 export { writeTensorFile } from './export/tensor-file.ts';
 export { gpt } from './families/gpt/gpt.ts';
 export { builtInRecipe, recipeNames } from './families/index.ts';
 export { readLayersModel } from './formats/layers-model.ts';
 export { type Matches, matchNames, parametersOf } from './formats/match-names.ts';
 export type { NamedWeight } from './formats/named-weight.ts';
-export { indexFile, isPublishedModel, readPublishedModel, weightsFile } from './formats/published-model.ts';
+export {
+  indexFile,
+  isPublishedModel,
+  readPublishedModel,
+  weightsFile,
+} from './formats/published-model.ts';
 export { findPeftAdapter, type PeftAdapter } from './formats/peft-adapter.ts';
 export { readPeftWeights } from './bases/peft-weights.ts';
 export { invalid } from './formats/source-file.ts';
-export { fetchAdapter, fetchConfig, fetchFile, fetchModel, fetchTokenizer, listWeightFiles, pinRevision } from './hub/hugging-face.ts';
+export {
+  fetchAdapter,
+  fetchConfig,
+  fetchFile,
+  fetchModel,
+  fetchTokenizer,
+  listWeightFiles,
+  pinRevision,
+} from './hub/hugging-face.ts';
 export { sizeText } from '@lockstep/shared';
 export { asRemote, isRemote } from './hub/source.ts';
 export { copyAdvice, copyOf } from './recipes/built-in-copy.ts';
@@ -27,12 +49,29 @@ export {
 } from './recipes/recipe-file.ts';
 export { type Adapter, adapterOf, mergeAdapter } from './families/llama/adapter.ts';
 export { isLlamaFamily, type LlamaConfig, parseLlamaConfig } from './families/llama/config.ts';
-export { checkBaseConfig, describeBase, findBaseFile, readBaseConfig, tensorsOfBase } from './bases/base-files.ts';
-export { type BaseTensor, quantizationOf, readQuantized, readStoredRows, readValues } from './bases/base-tensors.ts';
+export {
+  checkBaseConfig,
+  describeBase,
+  findBaseFile,
+  readBaseConfig,
+  tensorsOfBase,
+} from './bases/base-files.ts';
+export {
+  type BaseTensor,
+  quantizationOf,
+  readQuantized,
+  readStoredRows,
+  readValues,
+} from './bases/base-tensors.ts';
 export { ggufAt, unpackTokenizer } from './bases/gguf-base.ts';
 export { isGguf } from './formats/gguf.ts';
 export { float32Of, listTensors, readTensor, type StoredTensor } from './formats/safetensors.ts';
-export { type AdaptedLlama, adapterFor, adaptLlama, type LlamaOptions } from './families/llama/adapt-llama.ts';
+export {
+  type AdaptedLlama,
+  adapterFor,
+  adaptLlama,
+  type LlamaOptions,
+} from './families/llama/adapt-llama.ts';
 export { llamaNeeds } from './families/llama/needs.ts';
 export { usualRecipes } from './families/usual-recipes.ts';
 export { impliedNeeds } from './recipes/implied-needs.ts';

@@ -1,7 +1,10 @@
 /** Adam. The rules of kernels.ts hold here too. */
 import { hasTiny, sampleHasTiny, wideProduct, wideQuotient, wideRoot } from './denormals';
 
-/** Adam and AdamW; constants and order of operations as in packages/shared/src/optimizer/update-rules.ts. */
+/**
+ * Adam and AdamW; constants and order of operations as in
+ * packages/shared/src/optimizer/update-rules.ts.
+ */
 export function adam(
   weights: usize,
   gradient: usize,
@@ -32,10 +35,12 @@ export function adam(
   const mayBeTiny = sampleHasTiny(m, v, count);
   let left = count;
   while (left >= 8) {
-    // Ordinary numbers have a loop of their own, which V8 compiles to faster code than one loop for both kinds.
+    // Ordinary numbers have a loop of their own, which V8 compiles to faster code than one loop for
+    // both kinds.
     for (; left >= 8; left -= 8, weights += 32, gradient += 32, m += 32, v += 32) {
       if (mayBeTiny && hasTiny(m, v)) break;
-      // Two vectors at a time: each division waits for the one before it, and the processor fills that time with the other vector's.
+      // Two vectors at a time: each division waits for the one before it, and the processor fills
+      // that time with the other vector's.
       const lowG = f32x4.mul(v128.load(gradient), scales);
       const highG = f32x4.mul(v128.load(gradient, 16), scales);
       const lowV = f32x4.div(decayed(v, b2s, f32x4.mul(lowG, lowG), c2s), r2s);
@@ -50,25 +55,41 @@ export function adam(
       const low = f32x4.div(lowM, f32x4.add(f32x4.sqrt(lowV), es));
       const high = f32x4.div(highM, f32x4.add(f32x4.sqrt(highV), es));
       const lowWeights = f32x4.add(f32x4.mul(low, rates), f32x4.mul(v128.load(weights), keeps));
-      const highWeights = f32x4.add(f32x4.mul(high, rates), f32x4.mul(v128.load(weights, 16), keeps));
+      const highWeights = f32x4.add(
+        f32x4.mul(high, rates),
+        f32x4.mul(v128.load(weights, 16), keeps),
+      );
       v128.store(weights, lowWeights);
       v128.store(weights, highWeights, 16);
     }
     if (left < 8) return;
-    for (let half = 0; half < 2; half += 1, left -= 4, weights += 16, gradient += 16, m += 16, v += 16) {
+    for (
+      let half = 0;
+      half < 2;
+      half += 1, left -= 4, weights += 16, gradient += 16, m += 16, v += 16
+    ) {
       const g = f32x4.mul(v128.load(gradient), scales);
       const newM = f32x4.add(wideProduct(v128.load(m), b1s), f32x4.mul(g, c1s));
       v128.store(m, newM);
       const root = hasTiny(v, v)
         ? tinyRoot(v, b2s, f32x4.mul(f32x4.mul(g, g), c2s), r2s)
         : f32x4.sqrt(f32x4.div(decayed(v, b2s, f32x4.mul(g, g), c2s), r2s));
-      const direction = wideQuotient(r1 === 1 ? newM : wideQuotient(newM, r1s), f32x4.add(root, es));
-      v128.store(weights, f32x4.add(wideProduct(direction, rates), f32x4.mul(v128.load(weights), keeps)));
+      const direction = wideQuotient(
+        r1 === 1 ? newM : wideQuotient(newM, r1s),
+        f32x4.add(root, es),
+      );
+      v128.store(
+        weights,
+        f32x4.add(wideProduct(direction, rates), f32x4.mul(v128.load(weights), keeps)),
+      );
     }
   }
 }
 
-/** Moves one of Adam's moments, and returns it: moment = f(f(moment * decay) + f(value * share)). The compiler inlines it. */
+/**
+ * Moves one of Adam's moments, and returns it: moment = f(f(moment * decay) + f(value * share)).
+ * The compiler inlines it.
+ */
 function decayed(moment: usize, decays: v128, values: v128, shares: v128): v128 {
   const moved = f32x4.add(f32x4.mul(v128.load(moment), decays), f32x4.mul(values, shares));
   v128.store(moment, moved);

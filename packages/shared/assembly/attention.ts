@@ -1,17 +1,20 @@
 /**
- * Causal attention and its gradient (`shared/src/recipe/causal-attention.ts`). The rules of kernels.ts hold here too.
+ * Causal attention and its gradient (`shared/src/recipe/causal-attention.ts`). The rules of
+ * kernels.ts hold here too.
  *
- * `input` has, for each of `samples` sequences of `length` positions, a row of queries, keys and values, each of `heads` times `size` numbers.
- * `size` is a multiple of 8, and `scale` 1 / sqrt(`size`). `shares` are the attention weights, [samples, heads, length, columns], where `columns` is
- * `length` rounded up to a multiple of 8. Weights of later positions are 0.
+ * `input` has, for each of `samples` sequences of `length` positions, a row of queries, keys and
+ * values, each of `heads` times `size` numbers. `size` is a multiple of 8, and `scale` 1 /
+ * sqrt(`size`). `shares` are the attention weights, [samples, heads, length, columns], where
+ * `columns` is `length` rounded up to a multiple of 8. Weights of later positions are 0.
  *
- * Heads are computed one after the other, by products of four rows with eight columns, whose sums stay in registers.
+ * Heads are computed one after the other, by products of four rows with eight columns, whose sums
+ * stay in registers.
  */
 import { exponential } from './exponential';
 
 /**
- * Computes the positions from `start` on; `target` and `shares` hold only these. Their bits do not depend on `start`. `scratch`: `size` times
- * `columns` numbers.
+ * Computes the positions from `start` on; `target` and `shares` hold only these. Their bits do not
+ * depend on `start`. `scratch`: `size` times `columns` numbers.
  */
 export function attend(
   target: usize,
@@ -39,9 +42,32 @@ export function attend(
         const rows = min(length - first, 4);
         const seen = first + rows;
         const place = shares + (first - start) * sharesRow;
-        product(place, sharesRow, query + first * row, row, 4, scratch, sharesRow, rows, (seen + 7) & ~7, size);
-        for (let index: u32 = 0; index < rows; index += 1) softmax(place + index * sharesRow, first + index, columns, scale);
-        product(output + (first - start) * width, width, place, sharesRow, 4, value, row, rows, size, seen);
+        product(
+          place,
+          sharesRow,
+          query + first * row,
+          row,
+          4,
+          scratch,
+          sharesRow,
+          rows,
+          (seen + 7) & ~7,
+          size,
+        );
+        for (let index: u32 = 0; index < rows; index += 1)
+          softmax(place + index * sharesRow, first + index, columns, scale);
+        product(
+          output + (first - start) * width,
+          width,
+          place,
+          sharesRow,
+          4,
+          value,
+          row,
+          rows,
+          size,
+          seen,
+        );
       }
       shares += (length - start) * sharesRow;
     }
@@ -79,19 +105,70 @@ export function attendGradient(
         const rows = min(length - first, 4);
         const seen = first + rows;
         const place = scores + first * sharesRow;
-        product(place, sharesRow, change + first * width, width, 4, scratch, sharesRow, rows, (seen + 7) & ~7, size);
+        product(
+          place,
+          sharesRow,
+          change + first * width,
+          width,
+          4,
+          scratch,
+          sharesRow,
+          rows,
+          (seen + 7) & ~7,
+          size,
+        );
         for (let index: u32 = 0; index < rows; index += 1)
-          softmaxGradient(place + index * sharesRow, shares + (first + index) * sharesRow, first + index, columns, scale);
-        product(target + offset + first * row, row, place, sharesRow, 4, key, row, rows, size, seen);
+          softmaxGradient(
+            place + index * sharesRow,
+            shares + (first + index) * sharesRow,
+            first + index,
+            columns,
+            scale,
+          );
+        product(
+          target + offset + first * row,
+          row,
+          place,
+          sharesRow,
+          4,
+          key,
+          row,
+          rows,
+          size,
+          seen,
+        );
       }
-      // A position's key and value have gradients from itself and those after it: columns of the scores, from the diagonal on.
+      // A position's key and value have gradients from itself and those after it: columns of the
+      // scores, from the diagonal on.
       for (let first: u32 = 0; first < length; first += 4) {
         const rows = min(length - first, 4);
         const later = length - first;
         const diagonal = first * sharesRow + first * 4;
         const place = target + offset + width + first * row;
-        product(place, row, scores + diagonal, 4, sharesRow, query + first * row, row, rows, size, later);
-        product(place + width, row, shares + diagonal, 4, sharesRow, change + first * width, width, rows, size, later);
+        product(
+          place,
+          row,
+          scores + diagonal,
+          4,
+          sharesRow,
+          query + first * row,
+          row,
+          rows,
+          size,
+          later,
+        );
+        product(
+          place + width,
+          row,
+          shares + diagonal,
+          4,
+          sharesRow,
+          change + first * width,
+          width,
+          rows,
+          size,
+          later,
+        );
       }
       shares += length * sharesRow;
     }
@@ -101,8 +178,18 @@ export function attendGradient(
   }
 }
 
-/** Writes [length, size], whose rows are `sourceRow` bytes apart, as [size, columns], with zeros at the end of each row. */
-function transpose(target: usize, source: usize, sourceRow: u32, length: u32, columns: u32, size: u32): void {
+/**
+ * Writes [length, size], whose rows are `sourceRow` bytes apart, as [size, columns], with zeros at
+ * the end of each row.
+ */
+function transpose(
+  target: usize,
+  source: usize,
+  sourceRow: u32,
+  length: u32,
+  columns: u32,
+  size: u32,
+): void {
   for (let index: u32 = 0; index < size; index += 1) {
     let from = source + index * 4;
     for (let column: u32 = 0; column < length; column += 1) {
@@ -118,8 +205,8 @@ function transpose(target: usize, source: usize, sourceRow: u32, length: u32, co
 }
 
 /**
- * target[r][c] = sum over k of a[r][k] b[k][c], in the order of k, for one to four rows and a multiple of eight columns. `aRow` and `aStep`
- * are the bytes from row to row and from k to k.
+ * target[r][c] = sum over k of a[r][k] b[k][c], in the order of k, for one to four rows and a
+ * multiple of eight columns. `aRow` and `aStep` are the bytes from row to row and from k to k.
  */
 function product(
   target: usize,
@@ -137,14 +224,24 @@ function product(
     if (rows === 4) {
       fourRows(target, targetRow, a, aRow, aStep, b, bRow, depth);
     } else {
-      for (let index: u32 = 0; index < rows; index += 1) oneRow(target + index * targetRow, a + index * aRow, aStep, b, bRow, depth);
+      for (let index: u32 = 0; index < rows; index += 1)
+        oneRow(target + index * targetRow, a + index * aRow, aStep, b, bRow, depth);
     }
     target += 32;
     b += 32;
   }
 }
 
-function fourRows(target: usize, targetRow: u32, a: usize, aRow: u32, aStep: u32, b: usize, bRow: u32, depth: u32): void {
+function fourRows(
+  target: usize,
+  targetRow: u32,
+  a: usize,
+  aRow: u32,
+  aStep: u32,
+  b: usize,
+  bRow: u32,
+  depth: u32,
+): void {
   let low0 = f32x4.splat(0);
   let high0 = low0;
   let low1 = low0;
@@ -204,16 +301,23 @@ function oneRow(target: usize, a: usize, aStep: u32, b: usize, bRow: u32, depth:
   v128.store(target, high, 16);
 }
 
-/** Turns the scores of the positions up to `last` into shares, which add up to 1. All others of the row become 0. */
+/**
+ * Turns the scores of the positions up to `last` into shares, which add up to 1. All others of the
+ * row become 0.
+ */
 function softmax(row: usize, last: u32, columns: u32, scale: f32): void {
   let largest: f32 = -Infinity;
-  for (let column: u32 = 0; column <= last; column += 1) largest = max(largest, f32.load(row + column * 4));
+  for (let column: u32 = 0; column <= last; column += 1)
+    largest = max(largest, f32.load(row + column * 4));
   const top = f32x4.splat(largest * scale);
   const factor = f32x4.splat(scale);
   let sums = f32x4.splat(0);
   for (let column: u32 = 0; column < columns; column += 4) {
     const place = row + column * 4;
-    const each = v128.and(exponential(f32x4.sub(f32x4.mul(v128.load(place), factor), top)), upTo(last, column));
+    const each = v128.and(
+      exponential(f32x4.sub(f32x4.mul(v128.load(place), factor), top)),
+      upTo(last, column),
+    );
     sums = f32x4.add(sums, each);
     v128.store(place, each);
   }
@@ -235,7 +339,10 @@ function softmaxGradient(row: usize, shares: usize, last: u32, columns: u32, sca
   const factor = f32x4.splat(scale);
   for (let column: u32 = 0; column < columns; column += 4) {
     const place = row + column * 4;
-    const each = f32x4.mul(f32x4.mul(f32x4.sub(v128.load(place), mean), v128.load(shares + column * 4)), factor);
+    const each = f32x4.mul(
+      f32x4.mul(f32x4.sub(v128.load(place), mean), v128.load(shares + column * 4)),
+      factor,
+    );
     v128.store(place, v128.and(each, upTo(last, column)));
   }
 }
@@ -247,5 +354,9 @@ function upTo(last: u32, column: u32): v128 {
 }
 
 function total(sums: v128): f32 {
-  return f32x4.extract_lane(sums, 0) + f32x4.extract_lane(sums, 1) + (f32x4.extract_lane(sums, 2) + f32x4.extract_lane(sums, 3));
+  return (
+    f32x4.extract_lane(sums, 0) +
+    f32x4.extract_lane(sums, 1) +
+    (f32x4.extract_lane(sums, 2) + f32x4.extract_lane(sums, 3))
+  );
 }

@@ -1,12 +1,24 @@
-/** Distances between rows of numbers. The rules of kernels.ts hold here too: IEEE 754 operations, in a fixed order. */
+/**
+ * Distances between rows of numbers. The rules of kernels.ts hold here too: IEEE 754 operations, in
+ * a fixed order.
+ */
 
 /**
- * target[r * columns + c] = squared Euclidean distance of row r of `from` and row c of `to`, as float64.
+ * target[r * columns + c] = squared Euclidean distance of row r of `from` and row c of `to`, as
+ * float64.
  *
- * Rows are float32, `width` elements long, a multiple of 4; `rows` and `columns` are even: two rows are compared with two at a time, so that
- * what is loaded is used twice. Element i is widened, and its squared difference added to the sum of lane i mod 4; then (0 + 1) + (2 + 3).
+ * Rows are float32, `width` elements long, a multiple of 4; `rows` and `columns` are even: two rows
+ * are compared with two at a time, so that what is loaded is used twice. Element i is widened, and
+ * its squared difference added to the sum of lane i mod 4; then (0 + 1) + (2 + 3).
  */
-export function squaredDistances(target: usize, from: usize, to: usize, rows: u32, columns: u32, width: u32): void {
+export function squaredDistances(
+  target: usize,
+  from: usize,
+  to: usize,
+  rows: u32,
+  columns: u32,
+  width: u32,
+): void {
   const rowBytes = width * 4;
   for (let row: u32 = 0; row < rows; row += 2) {
     let column = to;
@@ -20,7 +32,10 @@ export function squaredDistances(target: usize, from: usize, to: usize, rows: u3
   }
 }
 
-/** The distances of rows a and a + 1 to rows b and b + 1. The results of the second row are `nextRow` bytes after those of the first. */
+/**
+ * The distances of rows a and a + 1 to rows b and b + 1. The results of the second row are
+ * `nextRow` bytes after those of the first.
+ */
 function fourDistances(target: usize, nextRow: usize, a: usize, b: usize, rowBytes: usize): void {
   let sum00 = f64x2.splat(0);
   let high00 = sum00;
@@ -67,5 +82,9 @@ function addSquaredDifference(sums: v128, a: v128, b: v128): v128 {
 }
 
 function total(low: v128, high: v128): f64 {
-  return f64x2.extract_lane(low, 0) + f64x2.extract_lane(low, 1) + (f64x2.extract_lane(high, 0) + f64x2.extract_lane(high, 1));
+  return (
+    f64x2.extract_lane(low, 0) +
+    f64x2.extract_lane(low, 1) +
+    (f64x2.extract_lane(high, 0) + f64x2.extract_lane(high, 1))
+  );
 }

@@ -1,9 +1,14 @@
-/** The exponential function of four float32, for other kernels. The rules of kernels.ts hold here too. */
+/**
+ * The exponential function of four float32, for other kernels. The rules of kernels.ts hold here
+ * too.
+ */
 
 /**
- * e^x, within two units of the last place, for x of at most 88. Below -87 it is that of -87, some 1e-38.
+ * e^x, within two units of the last place, for x of at most 88. Below -87 it is that of -87, some
+ * 1e-38.
  *
- * x = n ln 2 + r with a whole n and |r| up to ln(2) / 2, so e^x = 2^n e^r. Of e^r, Taylor's terms up to r^7: the rest is below 1e-8.
+ * x = n ln 2 + r with a whole n and |r| up to ln(2) / 2, so e^x = 2^n e^r. Of e^r, Taylor's terms
+ * up to r^7: the rest is below 1e-8.
  */
 export function exponential(x: v128): v128 {
   const limited = f32x4.max(x, f32x4.splat(-87));

@@ -1,4 +1,7 @@
-/** GELU in its tanh form, x sigmoid(2u), and its gradient (the worker's `networks/layers.ts`). The rules of kernels.ts hold here too, but `count` is any. */
+/**
+ * GELU in its tanh form, x sigmoid(2u), and its gradient (the worker's `networks/layers.ts`). The
+ * rules of kernels.ts hold here too, but `count` is any.
+ */
 import { exponential } from './exponential';
 
 /** 2u = x (linear + cubic x^2) */
@@ -40,7 +43,10 @@ export function geluGradient(target: usize, source: usize, dy: usize, count: u32
 
 /** sigmoid(2u) */
 function share(x: v128): v128 {
-  const twice = f32x4.mul(x, f32x4.add(f32x4.mul(f32x4.mul(x, x), f32x4.splat(cubic)), f32x4.splat(linear)));
+  const twice = f32x4.mul(
+    x,
+    f32x4.add(f32x4.mul(f32x4.mul(x, x), f32x4.splat(cubic)), f32x4.splat(linear)),
+  );
   const e = exponential(f32x4.min(f32x4.neg(twice), f32x4.splat(87)));
   return f32x4.div(f32x4.splat(1), f32x4.add(f32x4.splat(1), e));
 }

@@ -1,12 +1,14 @@
 /**
- * Arithmetic over flats as float32 SIMD WebAssembly, in AssemblyScript: `npm run kernels` compiles it into
- * src/numbers/kernels/kernels.wasm.ts.
+ * Arithmetic over flats as float32 SIMD WebAssembly, in AssemblyScript: `npm run kernels` compiles
+ * it into src/numbers/kernels/kernels.wasm.ts.
  *
- * Every operation is one IEEE 754 operation rounded to its own width: WebAssembly has no contraction and no flush to zero, and neither the compiler
- * nor the engine may reorder. So the bits are those of a plain loop (src/numbers/kernels/testing/reference.ts). Callers round constants.
+ * Every operation is one IEEE 754 operation rounded to its own width: WebAssembly has no
+ * contraction and no flush to zero, and neither the compiler nor the engine may reorder. So the
+ * bits are those of a plain loop (src/numbers/kernels/testing/reference.ts). Callers round
+ * constants.
  *
- * All addresses are in bytes, multiples of 16; `count` is in elements and a multiple of 8. Loops count down rather than compare
- * addresses, so that a flat may end where the address space does.
+ * All addresses are in bytes, multiples of 16; `count` is in elements and a multiple of 8. Loops
+ * count down rather than compare addresses, so that a flat may end where the address space does.
  */
 import { product, sampleHasTiny } from './denormals';
 
@@ -20,14 +22,18 @@ export function add(target: usize, source: usize, count: u32): void {
   }
 }
 
-/** Eight float64 sums at `lanes`: lanes[i mod 8] += source[i]^2, each square exact, each addition rounded to float64. */
+/**
+ * Eight float64 sums at `lanes`: lanes[i mod 8] += source[i]^2, each square exact, each addition
+ * rounded to float64.
+ */
 export function addSquares(lanes: usize, source: usize, count: u32): void {
   let sum01 = v128.load(lanes);
   let sum23 = v128.load(lanes, 16);
   let sum45 = v128.load(lanes, 32);
   let sum67 = v128.load(lanes, 48);
   for (let left = count; left >= 8; left -= 8) {
-    // Loaded pair by pair: V8 makes one instruction of such a load and its conversion, and several of a shuffle.
+    // Loaded pair by pair: V8 makes one instruction of such a load and its conversion, and several
+    // of a shuffle.
     sum01 = addSquaresOfLowHalf(sum01, v128.load64_zero(source));
     sum23 = addSquaresOfLowHalf(sum23, v128.load64_zero(source, 8));
     sum45 = addSquaresOfLowHalf(sum45, v128.load64_zero(source, 16));
@@ -47,9 +53,11 @@ function addSquaresOfLowHalf(sums: v128, values: v128): v128 {
 }
 
 /**
- * Eight pairs of uint32 sums at `sums`, first a[0] to a[7], then b[0] to b[7], after Fletcher ("An arithmetic checksum for serial
- * transmissions", 1982), modulo 2^32: word i is added to a[i mod 8], which has been rotated left by 5 bits, and that to b[i mod 8]. Without
- * rotating, two changed signs would often cancel. Four pairs would take twice as long: each addition waits for the one before.
+ * Eight pairs of uint32 sums at `sums`, first a[0] to a[7], then b[0] to b[7], after Fletcher ("An
+ * arithmetic checksum for serial transmissions", 1982), modulo 2^32: word i is added to a[i mod 8],
+ * which has been rotated left by 5 bits, and that to b[i mod 8]. Without rotating, two changed
+ * signs would often cancel. Four pairs would take twice as long: each addition waits for the one
+ * before.
  */
 export function checksum(sums: usize, source: usize, count: u32): void {
   let a0123 = v128.load(sums);
@@ -91,14 +99,26 @@ export function moveAverage(average: usize, weights: usize, count: u32, share: f
   const shares = f32x4.splat(share);
   for (let left = count; left >= 4; left -= 4) {
     const before = v128.load(average);
-    v128.store(average, f32x4.add(before, f32x4.mul(shares, f32x4.sub(v128.load(weights), before))));
+    v128.store(
+      average,
+      f32x4.add(before, f32x4.mul(shares, f32x4.sub(v128.load(weights), before))),
+    );
     average += 16;
     weights += 16;
   }
 }
 
-/** Gradient descent, with d = f(gradient[i] * scale): weights[i] = f(f(negativeRate * d) + weights[i]). */
-export function descend(weights: usize, gradient: usize, count: u32, scale: f32, negativeRate: f32): void {
+/**
+ * Gradient descent, with d = f(gradient[i] * scale): weights[i] = f(f(negativeRate * d) +
+ * weights[i]).
+ */
+export function descend(
+  weights: usize,
+  gradient: usize,
+  count: u32,
+  scale: f32,
+  negativeRate: f32,
+): void {
   const scales = f32x4.splat(scale);
   const rates = f32x4.splat(negativeRate);
   for (let left = count; left >= 4; left -= 4) {
@@ -124,7 +144,10 @@ export function descendWithMomentum(
   const rates = f32x4.splat(negativeRate);
   const mayBeTiny = sampleHasTiny(velocity, velocity, count);
   for (let left = count; left >= 4; left -= 4) {
-    const direction = f32x4.add(product(momenta, v128.load(velocity), mayBeTiny), f32x4.mul(v128.load(gradient), scales));
+    const direction = f32x4.add(
+      product(momenta, v128.load(velocity), mayBeTiny),
+      f32x4.mul(v128.load(gradient), scales),
+    );
     v128.store(velocity, direction);
     v128.store(weights, f32x4.add(product(rates, direction, mayBeTiny), v128.load(weights)));
     weights += 16;
@@ -143,8 +166,21 @@ export function clip(target: usize, count: u32, limit: f32): void {
   }
 }
 
-/** RMSProp without momentum; constants and order of operations as in packages/shared/src/optimizer/update-rules.ts. */
-export function rmsprop(weights: usize, gradient: usize, v: usize, count: u32, scale: f32, decay: f32, c: f32, e: f32, rate: f32): void {
+/**
+ * RMSProp without momentum; constants and order of operations as in
+ * packages/shared/src/optimizer/update-rules.ts.
+ */
+export function rmsprop(
+  weights: usize,
+  gradient: usize,
+  v: usize,
+  count: u32,
+  scale: f32,
+  decay: f32,
+  c: f32,
+  e: f32,
+  rate: f32,
+): void {
   const scales = f32x4.splat(scale);
   const decays = f32x4.splat(decay);
   const cs = f32x4.splat(c);
@@ -153,7 +189,10 @@ export function rmsprop(weights: usize, gradient: usize, v: usize, count: u32, s
   const mayBeTiny = sampleHasTiny(v, v, count);
   for (let left = count; left >= 4; left -= 4) {
     const g = f32x4.mul(v128.load(gradient), scales);
-    const newV = f32x4.add(product(v128.load(v), decays, mayBeTiny), f32x4.mul(f32x4.mul(g, g), cs));
+    const newV = f32x4.add(
+      product(v128.load(v), decays, mayBeTiny),
+      f32x4.mul(f32x4.mul(g, g), cs),
+    );
     v128.store(v, newV);
     const change = f32x4.div(f32x4.mul(g, rates), f32x4.sqrt(f32x4.add(newV, es)));
     v128.store(weights, f32x4.sub(v128.load(weights), change));
@@ -186,7 +225,10 @@ export function rmspropWithMomentum(
   const mayBeTiny = sampleHasTiny(v, velocity, count);
   for (let left = count; left >= 4; left -= 4) {
     const g = f32x4.mul(v128.load(gradient), scales);
-    const newV = f32x4.add(product(v128.load(v), decays, mayBeTiny), f32x4.mul(f32x4.mul(g, g), cs));
+    const newV = f32x4.add(
+      product(v128.load(v), decays, mayBeTiny),
+      f32x4.mul(f32x4.mul(g, g), cs),
+    );
     v128.store(v, newV);
     const change = f32x4.div(f32x4.mul(g, rates), f32x4.sqrt(f32x4.add(newV, es)));
     const newVelocity = f32x4.add(product(v128.load(velocity), momenta, mayBeTiny), change);

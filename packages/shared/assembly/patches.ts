@@ -1,11 +1,16 @@
-/** Copies parts of pictures to and from the rows of a matrix, so that a convolution is a product. The rules of product.ts hold here too. */
+/**
+ * Copies parts of pictures to and from the rows of a matrix, so that a convolution is a product.
+ * The rules of product.ts hold here too.
+ */
 
 /**
- * For each of `count` pixels of a convolution's result, from `first` on, a row of `patches` has what its filter covers: [filterHeight,
- * filterWidth, channels]. Pictures and results are numbered one after the other, row by row.
+ * For each of `count` pixels of a convolution's result, from `first` on, a row of `patches` has
+ * what its filter covers: [filterHeight, filterWidth, channels]. Pictures and results are numbered
+ * one after the other, row by row.
  *
- * Copies the pictures into the patches ("im2col"), with zeros for what lies outside the picture. With `isBack`, adds the patches to the pictures
- * instead, each number where it came from ("col2im").
+ * Copies the pictures into the patches ("im2col"), with zeros for what lies outside the picture.
+ * With `isBack`, adds the patches to the pictures instead, each number where it came from
+ * ("col2im").
  */
 export function copyPatches(
   patches: usize,

@@ -1,10 +1,22 @@
 /**
- * Random words and uniforms: Philox4x32-10 (Salmon, Moraes, Dror, Shaw: "Parallel random numbers: as easy as 1, 2, 3", SC 2011).
- * Addresses may be any multiple of 4.
+ * Random words and uniforms: Philox4x32-10 (Salmon, Moraes, Dror, Shaw: "Parallel random numbers:
+ * as easy as 1, 2, 3", SC 2011). Addresses may be any multiple of 4.
  */
 
-/** Blocks c0, c0 + 1, ... of four words each, for counters (c0, c1, c2, c3) under one key. `count` is rounded up to a multiple of 16. */
-export function words(target: usize, count: u32, c0: u32, c1: u32, c2: u32, c3: u32, key0: u32, key1: u32): void {
+/**
+ * Blocks c0, c0 + 1, ... of four words each, for counters (c0, c1, c2, c3) under one key. `count`
+ * is rounded up to a multiple of 16.
+ */
+export function words(
+  target: usize,
+  count: u32,
+  c0: u32,
+  c1: u32,
+  c2: u32,
+  c3: u32,
+  key0: u32,
+  key1: u32,
+): void {
   const multiplier0 = i32x4.splat(0xd2511f53);
   const multiplier1 = i32x4.splat(0xcd9e8d57);
   let counters = i32x4.add(i32x4.splat(c0), i32x4(0, 1, 2, 3));
@@ -46,7 +58,9 @@ function storeTransposed(target: usize, x0: v128, x1: v128, x2: v128, x3: v128):
   v128.store(target, v128.shuffle<u64>(high01, high23, 1, 3), 48);
 }
 
-/** A word's upper 24 bits as a float32 in [0, 1): exact. `count` is rounded up to a multiple of 4. */
+/**
+ * A word's upper 24 bits as a float32 in [0, 1): exact. `count` is rounded up to a multiple of 4.
+ */
 export function uniforms(target: usize, source: usize, count: u32): void {
   for (let done: u32 = 0; done < count; done += 4) {
     const numbers = f32x4.convert_i32x4_s(i32x4.shr_u(v128.load(source), 8));

@@ -1,12 +1,15 @@
 /**
- * Products of matrices. The rules of kernels.ts hold here too, but addresses are any, and so are lengths.
+ * Products of matrices. The rules of kernels.ts hold here too, but addresses are any, and so are
+ * lengths.
  *
- * Each element of the result is the sum of its products in the order of the shared axis, as in XNNPACK, so the bits are those of TF.js's own
- * kernels. The size of tiles changes no bit.
+ * Each element of the result is the sum of its products in the order of the shared axis, as in
+ * XNNPACK, so the bits are those of TF.js's own kernels. The size of tiles changes no bit.
  */
 import { addTimesVector } from './vector';
 
-/** A tile of the result fits into a processor's 16 vector registers, with the factors of one step. */
+/**
+ * A tile of the result fits into a processor's 16 vector registers, with the factors of one step.
+ */
 const tileRows: u32 = 4;
 const tileColumns: u32 = 8;
 
@@ -14,7 +17,10 @@ const tileColumns: u32 = 8;
 const depthAtOnce: u32 = 256;
 const rowsAtOnce: u32 = 160;
 const columnsAtOnce: u32 = 64;
-/** Bytes from one packed group to the next. The cache line between them keeps groups from competing for the same sets of the cache. */
+/**
+ * Bytes from one packed group to the next. The cache line between them keeps groups from competing
+ * for the same sets of the cache.
+ */
 const groupBytes: u32 = depthAtOnce * 16 + 64;
 
 const partialBytes: u32 = tileRows * tileColumns * 4;
@@ -26,8 +32,10 @@ export function productScratchBytes(): u32 {
 }
 
 /**
- * target[i][j] = start[j] + sum over k of a[i][k] b[k][j]. The target is dense, `start` is 0 for zeros.
- * No length is 0. a[i][k] lies `i * aRow + k * aStep` bytes behind `a`, b[k][j] `k * bStep + j * bColumn` behind `b`.
+ * target[i][j] = start[j] + sum over k of a[i][k] b[k][j]. The target is dense, `start` is 0 for
+ * zeros.
+ * No length is 0. a[i][k] lies `i * aRow + k * aStep` bytes behind `a`, b[k][j]
+ * `k * bStep + j * bColumn` behind `b`.
  */
 export function multiply(
   target: usize,
@@ -70,14 +78,30 @@ export function multiply(
             const tile = target + (top + i) * row + (left + j) * 4;
             const first = start === 0 ? zeros : start + (left + j) * 4;
             // Inlined, since V8 unrolls the innermost loop only if it lies in others.
-            inline.always(addTile(tile, row, k === 0 ? first : tile, k === 0 ? 0 : row, scratch, i, j, steps, height - i, width - j));
+            inline.always(
+              addTile(
+                tile,
+                row,
+                k === 0 ? first : tile,
+                k === 0 ? 0 : row,
+                scratch,
+                i,
+                j,
+                steps,
+                height - i,
+                width - j,
+              ),
+            );
           }
       }
     }
   }
 }
 
-/** Writes groups of four neighbours, each step by step. The last group is filled up with repeated neighbours, whose products are not used. */
+/**
+ * Writes groups of four neighbours, each step by step. The last group is filled up with repeated
+ * neighbours, whose products are not used.
+ */
 function pack(target: usize, from: usize, step: u32, neighbour: u32, steps: u32, count: u32): void {
   let left = count;
   if (neighbour === 4)
@@ -107,7 +131,14 @@ function packSixteen(target: usize, from: usize, step: u32, steps: u32): void {
 }
 
 /** Packs one group. Where rows lie along the shared axis, it transposes four steps at a time. */
-function packFour(target: usize, from: usize, step: u32, neighbour: u32, steps: u32, count: u32): void {
+function packFour(
+  target: usize,
+  from: usize,
+  step: u32,
+  neighbour: u32,
+  steps: u32,
+  count: u32,
+): void {
   const second = count > 1 ? from + neighbour : from;
   const third = count > 2 ? second + neighbour : from;
   const fourth = count > 3 ? third + neighbour : from;
@@ -137,7 +168,10 @@ function packFour(target: usize, from: usize, step: u32, neighbour: u32, steps: 
   }
 }
 
-/** Computes one tile from a packed group of A and two of B, in scratch memory if fewer rows or columns are left than a tile has. */
+/**
+ * Computes one tile from a packed group of A and two of B, in scratch memory if fewer rows or
+ * columns are left than a tile has.
+ */
 function addTile(
   target: usize,
   row: u32,
@@ -150,16 +184,33 @@ function addTile(
   rows: u32,
   columns: u32,
 ): void {
-  if (rows >= tileRows && columns >= tileColumns) return inline.always(addProducts(target, row, from, fromRow, scratch, i, j, steps));
+  if (rows >= tileRows && columns >= tileColumns)
+    return inline.always(addProducts(target, row, from, fromRow, scratch, i, j, steps));
   const width = min(columns, tileColumns) * 4;
   const height = min(rows, tileRows);
-  for (let each: u32 = 0; each < height; each += 1) memory.copy(scratch + each * tileColumns * 4, from + each * fromRow, width);
-  inline.always(addProducts(scratch, tileColumns * 4, scratch, tileColumns * 4, scratch, i, j, steps));
-  for (let each: u32 = 0; each < height; each += 1) memory.copy(target + each * row, scratch + each * tileColumns * 4, width);
+  for (let each: u32 = 0; each < height; each += 1)
+    memory.copy(scratch + each * tileColumns * 4, from + each * fromRow, width);
+  inline.always(
+    addProducts(scratch, tileColumns * 4, scratch, tileColumns * 4, scratch, i, j, steps),
+  );
+  for (let each: u32 = 0; each < height; each += 1)
+    memory.copy(target + each * row, scratch + each * tileColumns * 4, width);
 }
 
-/** target[i][j] = from[i][j] + sum over k of a[k][i] b[k][j], for the packed groups of A and B that begin with row i and column j. */
-function addProducts(target: usize, row: u32, from: usize, fromRow: u32, scratch: usize, i: u32, j: u32, steps: u32): void {
+/**
+ * target[i][j] = from[i][j] + sum over k of a[k][i] b[k][j], for the packed groups of A and B that
+ * begin with row i and column j.
+ */
+function addProducts(
+  target: usize,
+  row: u32,
+  from: usize,
+  fromRow: u32,
+  scratch: usize,
+  i: u32,
+  j: u32,
+  steps: u32,
+): void {
   let a = scratch + partialBytes + zerosBytes + i * (groupBytes / 4);
   let b = scratch + partialBytes + zerosBytes + rowsBytes + j * (groupBytes / 4);
   let low0 = v128.load(from);

@@ -1,4 +1,7 @@
-/** Quantizes the weights of a frozen base, in groups of 32: a byte for each code, and a scale for each group. A NaN makes its scale NaN. */
+/**
+ * Quantizes the weights of a frozen base, in groups of 32: a byte for each code, and a scale for
+ * each group. A NaN makes its scale NaN.
+ */
 
 const groupBytes: usize = 128;
 
@@ -31,7 +34,8 @@ export function quantizeSymmetric(codes: usize, scales: usize, values: usize, gr
   for (let group: usize = 0; group < groups; group += 1) {
     const start = values + group * groupBytes;
     let most = f32x4.splat(0);
-    for (let at = start; at < start + groupBytes; at += 16) most = f32x4.max(most, f32x4.abs(v128.load(at)));
+    for (let at = start; at < start + groupBytes; at += 16)
+      most = f32x4.max(most, f32x4.abs(v128.load(at)));
     const scale = f32x4.div(largest(most), f32x4.splat(127));
     for (let at = start; at < start + groupBytes; at += 16)
       storeCodes(codes + (at - values) / 4, f32x4.nearest(quotient(v128.load(at), scale)));
@@ -40,10 +44,17 @@ export function quantizeSymmetric(codes: usize, scales: usize, values: usize, gr
 }
 
 /**
- * 4 bits: a value is code * scale - offset, with codes from 0 to 15. The least and greatest value of a group lie a quarter of a step outside
- * of the first and last code, since few values are near them. Scale and offset are then fitted to the codes by least squares.
+ * 4 bits: a value is code * scale - offset, with codes from 0 to 15. The least and greatest value
+ * of a group lie a quarter of a step outside of the first and last code, since few values are near
+ * them. Scale and offset are then fitted to the codes by least squares.
  */
-export function quantizeAffine(codes: usize, scales: usize, offsets: usize, values: usize, groups: usize): void {
+export function quantizeAffine(
+  codes: usize,
+  scales: usize,
+  offsets: usize,
+  values: usize,
+  groups: usize,
+): void {
   const length = f32x4.splat(32);
   for (let group: usize = 0; group < groups; group += 1) {
     const start = values + group * groupBytes;
@@ -61,7 +72,10 @@ export function quantizeAffine(codes: usize, scales: usize, offsets: usize, valu
     let productSum = codeSum;
     for (let at = start; at < start + groupBytes; at += 16) {
       const value = f32x4.sub(v128.load(at), least);
-      const code = f32x4.pmin(f32x4.floor(f32x4.add(quotient(value, step), f32x4.splat(0.25))), f32x4.splat(15));
+      const code = f32x4.pmin(
+        f32x4.floor(f32x4.add(quotient(value, step), f32x4.splat(0.25))),
+        f32x4.splat(15),
+      );
       storeCodes(codes + (at - values) / 4, code);
       codeSum = f32x4.add(codeSum, code);
       squareSum = f32x4.add(squareSum, f32x4.mul(code, code));
@@ -70,9 +84,19 @@ export function quantizeAffine(codes: usize, scales: usize, offsets: usize, valu
     }
     codeSum = summed(codeSum);
     valueSum = summed(valueSum);
-    const covariance = f32x4.sub(f32x4.mul(length, summed(productSum)), f32x4.mul(codeSum, valueSum));
-    const scale = quotient(covariance, f32x4.sub(f32x4.mul(length, summed(squareSum)), f32x4.mul(codeSum, codeSum)));
+    const covariance = f32x4.sub(
+      f32x4.mul(length, summed(productSum)),
+      f32x4.mul(codeSum, valueSum),
+    );
+    const scale = quotient(
+      covariance,
+      f32x4.sub(f32x4.mul(length, summed(squareSum)), f32x4.mul(codeSum, codeSum)),
+    );
     v128.store32_lane(scales + 4 * group, scale, 0);
-    v128.store32_lane(offsets + 4 * group, f32x4.sub(f32x4.div(f32x4.sub(f32x4.mul(scale, codeSum), valueSum), length), least), 0);
+    v128.store32_lane(
+      offsets + 4 * group,
+      f32x4.sub(f32x4.div(f32x4.sub(f32x4.mul(scale, codeSum), valueSum), length), least),
+      0,
+    );
   }
 }

@@ -1,17 +1,32 @@
-/** A matrix times a vector, without tiles and packing, which would take longer than the product. The rules of product.ts hold here too. */
+/**
+ * A matrix times a vector, without tiles and packing, which would take longer than the product. The
+ * rules of product.ts hold here too.
+ */
 
 /**
- * target[i] += sum over k of matrix[i][k] vector[k], in the order of k. matrix[i][k] lies `i * neighbour + k * step` bytes behind `matrix`; the
- * others are dense.
+ * target[i] += sum over k of matrix[i][k] vector[k], in the order of k. matrix[i][k] lies
+ * `i * neighbour + k * step` bytes behind `matrix`; the others are dense.
  */
-export function addTimesVector(target: usize, matrix: usize, neighbour: u32, step: u32, vector: usize, count: u32, depth: u32): void {
+export function addTimesVector(
+  target: usize,
+  matrix: usize,
+  neighbour: u32,
+  step: u32,
+  vector: usize,
+  count: u32,
+  depth: u32,
+): void {
   let i: u32 = 0;
-  if (neighbour === 4) for (; i + 16 <= count; i += 16) addSixteen(target + 4 * i, matrix + 4 * i, step, vector, depth);
+  if (neighbour === 4)
+    for (; i + 16 <= count; i += 16)
+      addSixteen(target + 4 * i, matrix + 4 * i, step, vector, depth);
   else if (step === 4 && depth % 4 === 0)
-    for (; i + 8 <= count; i += 8) addEight(target + 4 * i, matrix + i * neighbour, neighbour, vector, depth);
+    for (; i + 8 <= count; i += 8)
+      addEight(target + 4 * i, matrix + i * neighbour, neighbour, vector, depth);
   for (; i < count; i += 1) {
     let sum = f32.load(target + 4 * i);
-    for (let k: u32 = 0; k < depth; k += 1) sum += f32.load(matrix + i * neighbour + k * step) * f32.load(vector + 4 * k);
+    for (let k: u32 = 0; k < depth; k += 1)
+      sum += f32.load(matrix + i * neighbour + k * step) * f32.load(vector + 4 * k);
     f32.store(target + 4 * i, sum);
   }
 }
@@ -62,8 +77,32 @@ function addFour(sums: v128, from: usize, row: u32, factors: v128): v128 {
   const low23 = v128.shuffle<u32>(row2, row3, 0, 4, 1, 5);
   const high01 = v128.shuffle<u32>(row0, row1, 2, 6, 3, 7);
   const high23 = v128.shuffle<u32>(row2, row3, 2, 6, 3, 7);
-  sums = f32x4.add(sums, f32x4.mul(v128.shuffle<u64>(low01, low23, 0, 2), v128.shuffle<u32>(factors, factors, 0, 0, 0, 0)));
-  sums = f32x4.add(sums, f32x4.mul(v128.shuffle<u64>(low01, low23, 1, 3), v128.shuffle<u32>(factors, factors, 1, 1, 1, 1)));
-  sums = f32x4.add(sums, f32x4.mul(v128.shuffle<u64>(high01, high23, 0, 2), v128.shuffle<u32>(factors, factors, 2, 2, 2, 2)));
-  return f32x4.add(sums, f32x4.mul(v128.shuffle<u64>(high01, high23, 1, 3), v128.shuffle<u32>(factors, factors, 3, 3, 3, 3)));
+  sums = f32x4.add(
+    sums,
+    f32x4.mul(
+      v128.shuffle<u64>(low01, low23, 0, 2),
+      v128.shuffle<u32>(factors, factors, 0, 0, 0, 0),
+    ),
+  );
+  sums = f32x4.add(
+    sums,
+    f32x4.mul(
+      v128.shuffle<u64>(low01, low23, 1, 3),
+      v128.shuffle<u32>(factors, factors, 1, 1, 1, 1),
+    ),
+  );
+  sums = f32x4.add(
+    sums,
+    f32x4.mul(
+      v128.shuffle<u64>(high01, high23, 0, 2),
+      v128.shuffle<u32>(factors, factors, 2, 2, 2, 2),
+    ),
+  );
+  return f32x4.add(
+    sums,
+    f32x4.mul(
+      v128.shuffle<u64>(high01, high23, 1, 3),
+      v128.shuffle<u32>(factors, factors, 3, 3, 3, 3),
+    ),
+  );
 }

@@ -1,6 +1,7 @@
 /**
- * What the coordinator and the workers import of this package. `defineRecipe` and the types of recipes are public (docs/reference/upgrading.md); all other
- * names are internal, and stay for as long as what they name.
+ * What the coordinator and the workers import of this package. `defineRecipe` and the types of
+ * recipes are public (docs/reference/upgrading.md); all other names are internal, and stay for as
+ * long as what they name.
  */
 export type { BackendChoice, BackendName, BackendOn, BackendTraits } from './machine/backends.ts';
 export {
@@ -19,15 +20,33 @@ export type { Carriers } from './protocol/carrier/carriers.ts';
 export { carrierBetween, createCarriers } from './protocol/carrier/carriers.ts';
 export { inlineCarrier, packedPart, unpackInPlace } from './protocol/carrier/inline.ts';
 export type { CarrierChoice, CarrierName, Payload } from './protocol/carrier/payload.ts';
-export { carrierChoices, carrierNames, carrierWords, isConsistent, lengthsOf, sharedBytes } from './protocol/carrier/payload.ts';
-export type { RegionOffer, RegionReader, RegionWriter, SharedFlat, SlotReference } from './protocol/carrier/shared-memory.ts';
+export {
+  carrierChoices,
+  carrierNames,
+  carrierWords,
+  isConsistent,
+  lengthsOf,
+  sharedBytes,
+} from './protocol/carrier/payload.ts';
+export type {
+  RegionOffer,
+  RegionReader,
+  RegionWriter,
+  SharedFlat,
+  SlotReference,
+} from './protocol/carrier/shared-memory.ts';
 export { isSharedMemory } from './protocol/carrier/memory-file.ts';
 export { createRegion, openRegion } from './protocol/carrier/shared-memory.ts';
 export type { Clock, Timer } from './program/clock.ts';
 export { systemClock } from './program/clock.ts';
 export type { ErrorCode, ErrorEntry } from './program/errors.ts';
 export type { ExportedRun } from './protocol/exported-run.ts';
-export type { Execution, NonfinitePolicy, Precision, RunSettings } from './protocol/run-settings.ts';
+export type {
+  Execution,
+  NonfinitePolicy,
+  Precision,
+  RunSettings,
+} from './protocol/run-settings.ts';
 export {
   arithmeticVariable,
   executions,
@@ -68,13 +87,28 @@ export {
 } from './protocol/keys/key-file.ts';
 export { createArena, createArenaFor } from './numbers/kernels/workspace.ts';
 export { checksumOf, copyWithChecksum } from './numbers/kernels/checksum.ts';
-export { quantizedGroupLength, type QuantizedRow, quantizeRow } from './numbers/kernels/quantize.ts';
+export {
+  quantizedGroupLength,
+  type QuantizedRow,
+  quantizeRow,
+} from './numbers/kernels/quantize.ts';
 export { roundFlat } from './numbers/kernels/rounding.ts';
 export { createDistanceBlocks } from './numbers/kernels/distances.ts';
 export { type Kernels, kernelsOver } from './numbers/kernels/module.ts';
 export type { UpdateKernel } from './numbers/kernels/resident.ts';
-export { normBlockLength, squaredNorm, squaredNormInBlocks, squaredNormInParts, sumOfLanes } from './numbers/kernels/sums.ts';
-export { applyGradients, type ApplyOptions, type TrainedNetwork, type UpdatedNetwork } from './optimizer/apply-gradients.ts';
+export {
+  normBlockLength,
+  squaredNorm,
+  squaredNormInBlocks,
+  squaredNormInParts,
+  sumOfLanes,
+} from './numbers/kernels/sums.ts';
+export {
+  applyGradients,
+  type ApplyOptions,
+  type TrainedNetwork,
+  type UpdatedNetwork,
+} from './optimizer/apply-gradients.ts';
 export { type BatchStats, batchStats } from './optimizer/batch-stats.ts';
 export { clipScale, type Optimizer, type OptimizerState } from './optimizer/optimizer.ts';
 export { spansRun, stepsUntilZero, withScheduleSteps } from './optimizer/schedule.ts';
@@ -83,13 +117,30 @@ export { createOptimizer } from './optimizer/update-rules.ts';
 export { hostAndPort, isLoopback, listenHttp, reachableAddress } from './program/http/listen.ts';
 export { isSame, showsToken } from './program/http/token.ts';
 export { createRateLimit } from './program/http/rate-limit.ts';
-export type { Instruments, LabelValues, MetricDeclaration, MetricTable, RecipeNames } from './program/metrics/instruments.ts';
+export type {
+  Instruments,
+  LabelValues,
+  MetricDeclaration,
+  MetricTable,
+  RecipeNames,
+} from './program/metrics/instruments.ts';
 export { counter, createInstruments, gauge, histogram } from './program/metrics/instruments.ts';
-export { addProcessMetrics, createMetricsText, onScrape, scrapesPerSecond } from './program/metrics/scrape.ts';
+export {
+  addProcessMetrics,
+  createMetricsText,
+  onScrape,
+  scrapesPerSecond,
+} from './program/metrics/scrape.ts';
 export { parseCommandLine, readOptions } from './program/command-line.ts';
 export { type Command, runCommand } from './program/run-command.ts';
 export type { HelpGroup, ProgramUsage } from './program/help.ts';
-export type { Duration, GivenOptions, OptionSpec, OptionTable, ValuesOf } from './program/option-table.ts';
+export type {
+  Duration,
+  GivenOptions,
+  OptionSpec,
+  OptionTable,
+  ValuesOf,
+} from './program/option-table.ts';
 export {
   address,
   checkGiven,
@@ -119,7 +170,14 @@ export type { Log, LogDestination, LogLevel } from './program/log.ts';
 export { bothLogs, createLog, logLevels } from './program/log.ts';
 export type { Draft } from './protocol/codec.ts';
 export { decode, encode, manifestsBytes, maximumManifestsBytes } from './protocol/codec.ts';
-export { cudaCacheEnvironment, cudnnFits, isOlder, newerDriverNeeded, oldestForNewCudnn, tensorflowFit } from './machine/cuda-support.ts';
+export {
+  cudaCacheEnvironment,
+  cudnnFits,
+  isOlder,
+  newerDriverNeeded,
+  oldestForNewCudnn,
+  tensorflowFit,
+} from './machine/cuda-support.ts';
 export type { Gpu, GpuDetails } from './machine/gpus.ts';
 export {
   askDriver,
@@ -135,10 +193,24 @@ export { internalErrorExitCode, runProgram } from './program/program.ts';
 export { nameFirst } from './program/name-first.ts';
 export { tableOptions } from './program/table-options.ts';
 export { shellWord } from './program/shell-word.ts';
-export { killWithChildren, portablePath, renamePatiently, system, systemTarget, unixAdvice } from './program/system.ts';
+export {
+  killWithChildren,
+  portablePath,
+  renamePatiently,
+  system,
+  systemTarget,
+  unixAdvice,
+} from './program/system.ts';
 export { stackOf } from './program/stack.ts';
 export { cacheFolderOfUser, homeFolder } from './program/user-folders.ts';
-export type { Loan, Recall, RoundMessage, RoundReport, StopCause, Stopped } from './protocol/loan-messages.ts';
+export type {
+  Loan,
+  Recall,
+  RoundMessage,
+  RoundReport,
+  StopCause,
+  Stopped,
+} from './protocol/loan-messages.ts';
 export type { Contact, ExchangeStage, Member, Slices } from './protocol/mesh-messages.ts';
 export { maximumMembers, slices } from './protocol/mesh-messages.ts';
 export type { Fence } from './protocol/message-fields.ts';
@@ -197,7 +269,16 @@ export type {
   TextSpec,
   Tf,
 } from './recipe/recipe.ts';
-export type { Base, BaseFile, BaseSpec, BaseWeight, BaseWeights, GivenBase, RunBase, RunBases } from './recipe/base.ts';
+export type {
+  Base,
+  BaseFile,
+  BaseSpec,
+  BaseWeight,
+  BaseWeights,
+  GivenBase,
+  RunBase,
+  RunBases,
+} from './recipe/base.ts';
 export { maximumBaseFiles, runBasesSchema } from './recipe/base.ts';
 export { largestWholeMatrix } from './recipe/needs.ts';
 export type { Arrangement, Blend, Styling } from './recipe/styles.ts';
@@ -247,8 +328,20 @@ export {
 } from './recipe/data-inputs.ts';
 export { closestNames } from './program/closest-names.ts';
 export { manualPage } from './program/manual.ts';
-export { type JudgedMetric, judgedMetric, judgedValue, metricPattern, orderedMetric, orderOfMetric } from './recipe/metric-order.ts';
-export type { OptimizerKind, OptimizerSpec, ReduceOnPlateau, Schedule } from './recipe/optimizers.ts';
+export {
+  type JudgedMetric,
+  judgedMetric,
+  judgedValue,
+  metricPattern,
+  orderedMetric,
+  orderOfMetric,
+} from './recipe/metric-order.ts';
+export type {
+  OptimizerKind,
+  OptimizerSpec,
+  ReduceOnPlateau,
+  Schedule,
+} from './recipe/optimizers.ts';
 export { checkRecipe, givenSchema, maximumFields, maximumNetworks } from './recipe/recipe-rules.ts';
 export type { Given } from './recipe/recipe.ts';
 export type { Give } from './recipe/given.ts';
@@ -257,7 +350,14 @@ export { checkNeeds } from './recipe/check-needs.ts';
 export { givenMnist, hashWith, isRecipeFunction, recipeFor, settingsOf } from './recipe/given.ts';
 export { captionOf, exampleCount, mostWords, tokensOf, wordsOf } from './recipe/captions.ts';
 export { conditionOf, conditionRows, rowNames, type Wanted } from './recipe/conditioning.ts';
-export { coordinatesOf, inputRows, permutation, sequence, streams, uniform } from './numbers/rng.ts';
+export {
+  coordinatesOf,
+  inputRows,
+  permutation,
+  sequence,
+  streams,
+  uniform,
+} from './numbers/rng.ts';
 export { replaceProcess } from './program/replace-process.ts';
 export { type Stop, stopSignals } from './program/signals.ts';
 export type { Failure } from './program/spawned.ts';
@@ -296,7 +396,14 @@ export type {
   Parameter,
   StateParameter,
 } from './numbers/tensor/manifest.ts';
-export { answerLength, movedLength, manifestFault, manifestSchema, maximumParameters, roundedPart } from './numbers/tensor/manifest.ts';
+export {
+  answerLength,
+  movedLength,
+  manifestFault,
+  manifestSchema,
+  maximumParameters,
+  roundedPart,
+} from './numbers/tensor/manifest.ts';
 export { hashOfAnswer } from './protocol/hash-of-answer.ts';
 export {
   type Bounds,
@@ -310,7 +417,16 @@ export {
 export { flushTiny, smallestAddend, sumInParts, sumInto } from './numbers/tensor/sum.ts';
 export { canBeOrthogonal } from './numbers/tensor/orthogonal.ts';
 export type { TreeNode } from './numbers/tensor/tree.ts';
-export { childrenOf, cover, foldSums, foldTree, isNode, nodeKey, rootOf, shardsUnder } from './numbers/tensor/tree.ts';
+export {
+  childrenOf,
+  cover,
+  foldSums,
+  foldTree,
+  isNode,
+  nodeKey,
+  rootOf,
+  shardsUnder,
+} from './numbers/tensor/tree.ts';
 export type { NodeSum, TreeSum } from './numbers/tensor/tree-sum.ts';
 export { createTreeSum } from './numbers/tensor/tree-sum.ts';
 export type {
@@ -323,10 +439,19 @@ export type {
   ServerTransport,
 } from './protocol/transport/transport.ts';
 export { copyTo, cut, framesOf, join, pieceBytes } from './protocol/transport/pieces.ts';
-export type { ClientKeys, HandshakeRefusal, KeyPair, ServerKeys } from './protocol/transport/curve.ts';
+export type {
+  ClientKeys,
+  HandshakeRefusal,
+  KeyPair,
+  ServerKeys,
+} from './protocol/transport/curve.ts';
 export { createKeyPair, handshakeRefusals } from './protocol/transport/curve.ts';
 export type { Encryption, KeyedClient } from './protocol/transport/channels.ts';
-export { connectWithKey, encryptionChoices, listenWithKeys } from './protocol/transport/channels.ts';
+export {
+  connectWithKey,
+  encryptionChoices,
+  listenWithKeys,
+} from './protocol/transport/channels.ts';
 export type { ListenOptions, ZmqServer } from './protocol/transport/zmq.ts';
 export { connect, listen } from './protocol/transport/zmq.ts';
 export { version } from './program/version.ts';
@@ -334,7 +459,12 @@ export type { TextFormat, TextRequest, Writing } from './text/texts.ts';
 export { textFormat, usualTexts } from './text/texts.ts';
 export type { Tokenizer } from './text/tokenizer.ts';
 export { byteTokenizer } from './text/tokenizer.ts';
-export { parseTokenizer, textEndings, tokenizerName, tokenizerOfParts } from './text/tokenizer-file.ts';
+export {
+  parseTokenizer,
+  textEndings,
+  tokenizerName,
+  tokenizerOfParts,
+} from './text/tokenizer-file.ts';
 export { flatFromLittleEndian, littleEndianBytes } from './disk/bytes.ts';
 export {
   diskError,

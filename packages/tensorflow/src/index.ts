@@ -1,4 +1,7 @@
-/** What computes with tensors, for the worker and for programs: TensorFlow.js on the devices that it knows, with its kernels repaired. */
+/**
+ * What computes with tensors, for the worker and for programs: TensorFlow.js on the devices that it
+ * knows, with its kernels repaired.
+ */
 export { type DeviceFlat, type Gpu, sliceOnDevice } from './backends/accelerator/gpu.ts';
 export { createRestart } from './backends/arithmetic.ts';
 export type {
@@ -22,7 +25,12 @@ export { explainRefusal } from './backends/refused-on-gpu.ts';
 export { useArithmetic } from './backends/use-arithmetic.ts';
 export { repairKernels } from './wasm-kernels/index.ts';
 export { dequantize, frozenTensor, keepsPacked, staysPacked, widen } from './backends/frozen.ts';
-export { isNativeInstalled, nativeCommand, type NativeKind, readRecord } from './store/installation.ts';
+export {
+  isNativeInstalled,
+  nativeCommand,
+  type NativeKind,
+  readRecord,
+} from './store/installation.ts';
 export type { Graph, Value } from './onnx/graph.ts';
 export type { Port } from './onnx/model-file.ts';
 export { type AxisSizes, tracedSizes } from './onnx/sizes.ts';

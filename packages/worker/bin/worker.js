@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// npm links only files that exist at install time, so this one is committed; the program is compiled into dist/.
+// npm links only files that exist at install time, so this one is committed; the program is
+// compiled into dist/.
 import { existsSync } from 'node:fs';
 
 const program = new URL('../dist/bundle/main.js', import.meta.url);

@@ -48,7 +48,16 @@ async function main(): Promise<number> {
         ? connect(options.connect, peer, events)
         : (keyed = connectWithKey(options.connect, peer, events, key, log.warn));
     },
-    identity: { peer, name, host: hostname(), pid: process.pid, backend, device, startedMs, ...metrics?.identity },
+    identity: {
+      peer,
+      name,
+      host: hostname(),
+      pid: process.pid,
+      backend,
+      device,
+      startedMs,
+      ...metrics?.identity,
+    },
     reconnectTimeoutMs: options.reconnectTimeout * 1000,
     sharing: createSharing(),
     async createCompute(run) {
@@ -56,13 +65,15 @@ async function main(): Promise<number> {
       return createCompute(run);
     },
     dataSha256,
-    openMesh: async () => createMesh(await openListener(options.connect, peer, key, keyed?.encryption()), systemClock),
+    openMesh: async () =>
+      createMesh(await openListener(options.connect, peer, key, keyed?.encryption()), systemClock),
     clock: systemClock,
     log,
     ...(metrics === undefined ? {} : { observer: metrics.observer }),
     stopRequested,
   });
-  if (outcome.code !== undefined && outcome.code !== 'stopped') throw new LockstepError(outcome.code, outcome.reason);
+  if (outcome.code !== undefined && outcome.code !== 'stopped')
+    throw new LockstepError(outcome.code, outcome.reason);
   log.info(`Worker ends: ${outcome.reason}`);
   restart.after(outcome.reason);
   return outcome.code === undefined ? 0 : errorTable[outcome.code].exitCode;
@@ -77,10 +88,18 @@ function cutOffBy({ connect }: Pick<Options, 'connect'>, hasKey: boolean): strin
 }
 
 /** Measures this worker and serves the metrics, if there is a --metrics-port. */
-async function startMetrics({ metricsHost: host, metricsPort: port, metricsToken }: Options, backend: string, device: string) {
+async function startMetrics(
+  { metricsHost: host, metricsPort: port, metricsToken }: Options,
+  backend: string,
+  device: string,
+) {
   if (port === undefined) return undefined;
-  const [{ createMetrics }, { serveMetrics }] = await Promise.all([import('./metrics/metrics.ts'), import('./metrics/server.ts')]);
-  const gpuEnvironment = backendTable[backend as BackendName].runsOn === 'cpu' ? undefined : process.env;
+  const [{ createMetrics }, { serveMetrics }] = await Promise.all([
+    import('./metrics/metrics.ts'),
+    import('./metrics/server.ts'),
+  ]);
+  const gpuEnvironment =
+    backendTable[backend as BackendName].runsOn === 'cpu' ? undefined : process.env;
   const { nowMs } = systemClock;
   const { registry, ...observer } = createMetrics({ backend, device, gpuEnvironment, nowMs });
   const token = metricsToken === undefined ? undefined : await readToken(metricsToken);
@@ -88,7 +107,10 @@ async function startMetrics({ metricsHost: host, metricsPort: port, metricsToken
   return { observer, identity: { metricsAddress } };
 }
 
-/** Resolves when the coordinator that spawned this worker has ended: the kernel then closes their IPC channel. */
+/**
+ * Resolves when the coordinator that spawned this worker has ended: the kernel then closes their
+ * IPC channel.
+ */
 function coordinatorProcessGone(): Promise<Stop> {
   const stop = { reason: 'the coordinator that started this worker is gone' };
   return new Promise((resolve) => {
@@ -98,7 +120,8 @@ function coordinatorProcessGone(): Promise<Stop> {
   });
 }
 
-// Exits instead of waiting for the event loop to be empty: native libraries keep threads and handles of their own.
+// Exits instead of waiting for the event loop to be empty: native libraries keep threads and
+// handles of their own.
 process.exit(
   await runProgram('worker', () =>
     main().catch(async (error: unknown) => {

@@ -22,13 +22,25 @@ import type { Compute } from './compute/compute.ts';
 import { runWorker } from './runtime.ts';
 import { noSharing } from './wire/sharing.ts';
 
-const run: RunSettings = { recipe: { name: 'r', hash: 'a'.repeat(64) }, seed: 1, batchSize: 1, shardCount: 1, execution: 'graph' };
+const run: RunSettings = {
+  recipe: { name: 'r', hash: 'a'.repeat(64) },
+  seed: 1,
+  batchSize: 1,
+  shardCount: 1,
+  execution: 'graph',
+};
 
 /** Computes a gradient of ones of this length, and notes which weights it was given. */
 function computeOnes(length: number, note: (what: string) => void): Compute {
   const initializer = { kind: 'constant', value: 1 } as const;
   return {
-    manifests: { only: { parameters: [{ name: 'only/kernel', shape: [length], offset: 0, initializer }], length, topology: {} } },
+    manifests: {
+      only: {
+        parameters: [{ name: 'only/kernel', shape: [length], offset: 0, initializer }],
+        length,
+        topology: {},
+      },
+    },
     longestGradient: length,
     rounded: [notRounded],
     setWeights: (_, version, flat) => note(`weights ${version}: ${flat[0]} to ${flat.at(-1)}`),
@@ -63,7 +75,9 @@ test('a WORK of long tensors is read, and its answer made, in parts: others get 
     };
     const work = (): void => {
       const flat = Float32Array.from({ length }, (_, index) => index / length);
-      const packed = atOnce(inlineCarrier.pack([{ key: 'only', version: 1, live: flat, snapshot: () => ready(flat) }]));
+      const packed = atOnce(
+        inlineCarrier.pack([{ key: 'only', version: 1, live: flat, snapshot: () => ready(flat) }]),
+      );
       const order = {
         workId: 1,
         task: 'gradient',

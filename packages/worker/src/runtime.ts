@@ -1,4 +1,7 @@
-/** Carries out what the worker's core decides: one event at a time, its effects in order, and the timer. */
+/**
+ * Carries out what the worker's core decides: one event at a time, its effects in order, and the
+ * timer.
+ */
 import {
   type ClientEvents,
   type ClientTransport,
@@ -24,13 +27,20 @@ import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { receive } from './wire/inbound.ts';
 import type { Sharing } from './wire/sharing.ts';
 
-/** Settings of a worker, and the functions with which it connects and computes. `endpoint` is only for messages to people. */
-export interface RuntimeOptions extends Options, Omit<JobsOptions, 'observer' | 'tell' | 'answerMemory'> {
+/**
+ * Settings of a worker, and the functions with which it connects and computes. `endpoint` is only
+ * for messages to people.
+ */
+export interface RuntimeOptions
+  extends Options, Omit<JobsOptions, 'observer' | 'tell' | 'answerMemory'> {
   readonly connect: (events: ClientEvents) => ClientTransport;
   readonly identity: Omit<Hello, 'type' | 'region'>;
   readonly sharing: Sharing;
   readonly observer?: Observer;
-  /** Size from which an answer that is sent in messages waits until the coordinator fetches it. Default: 64 MiB. */
+  /**
+   * Size from which an answer that is sent in messages waits until the coordinator fetches it.
+   * Default: 64 MiB.
+   */
   readonly longAnswerBytes?: number;
   readonly stopRequested: Promise<Stop>;
 }
@@ -41,7 +51,15 @@ const lingerMs = 500;
 
 /** Takes part in runs until the coordinator, a request to stop or an error ends it. */
 export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
-  const { endpoint, identity, sharing, clock, log, observer = noObserver, longAnswerBytes = 64 * 2 ** 20 } = options;
+  const {
+    endpoint,
+    identity,
+    sharing,
+    clock,
+    log,
+    observer = noObserver,
+    longAnswerBytes = 64 * 2 ** 20,
+  } = options;
   const send = (frames: Frames): void => transport.send(frames);
   const answers = createAnswers({ sharing, send, longAnswerBytes, clock, observer });
   const { take, close } = createLoop(createState(options, clock.nowMs()), clock, perform);
@@ -55,7 +73,13 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
     createCompute: async (run) => options.createCompute(await withBases(run, basePieces, log)),
   });
   const ignore = (reason: string): void => log.warn(`Ignored ${reason} from the coordinator.`);
-  const receiver = { peer: identity.peer, sharing, sendSegment: answers.sendSegment, basePieces, ignore };
+  const receiver = {
+    peer: identity.peer,
+    sharing,
+    sendSegment: answers.sendSegment,
+    basePieces,
+    ignore,
+  };
   const transport = options.connect({
     up() {
       observer.connected(true);
@@ -66,7 +90,12 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
       observer.connected(false);
       tell({ type: 'down' });
     },
-    refused: (reason) => tell({ type: 'failed', code: 'refused', reason: `The coordinator refused this worker: ${reason}` }),
+    refused: (reason) =>
+      tell({
+        type: 'failed',
+        code: 'refused',
+        reason: `The coordinator refused this worker: ${reason}`,
+      }),
     message: (pieces) => take(receive(pieces, receiver)),
   });
   let end: (outcome: Outcome) => void;
@@ -103,16 +132,24 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   return outcome;
 }
 
-/** Returns a run with the paths that the files of its bases have on this machine, after fetching those that it lacks. */
+/**
+ * Returns a run with the paths that the files of its bases have on this machine, after fetching
+ * those that it lacks.
+ */
 async function withBases(run: Run, { read }: BasePieces, log: Log): Promise<Run> {
   if (run.bases === undefined) return run;
   return {
     ...run,
-    bases: await obtainBases(run.bases, read, (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence)),
+    bases: await obtainBases(run.bases, read, (sentence, isWarning) =>
+      log[isWarning === true ? 'warn' : 'info'](sentence),
+    ),
   };
 }
 
-/** Handles a worker's events one at a time. Long messages and answers pause between their parts, so that the process stays responsive. */
+/**
+ * Handles a worker's events one at a time. Long messages and answers pause between their parts, so
+ * that the process stays responsive.
+ */
 function createLoop(state: State, clock: Clock, perform: (effect: Effect) => Chunked<void>) {
   const queue: Chunked<Event | undefined>[] = [];
   let draining = false;
@@ -127,12 +164,16 @@ function createLoop(state: State, clock: Clock, perform: (effect: Effect) => Chu
     draining = true;
     for (let arrived = queue.shift(); arrived !== undefined; arrived = queue.shift()) {
       const event = yield* arrived;
-      if (event !== undefined) for (const effect of step(state, event, clock.nowMs())) yield* perform(effect);
+      if (event !== undefined)
+        for (const effect of step(state, event, clock.nowMs())) yield* perform(effect);
     }
     draining = false;
     timer?.cancel();
     const deadlineMs = nextDeadlineMs(state);
-    if (deadlineMs !== undefined) timer = clock.after(Math.max(0, deadlineMs - clock.nowMs()), () => take(ready({ type: 'tick' })));
+    if (deadlineMs !== undefined)
+      timer = clock.after(Math.max(0, deadlineMs - clock.nowMs()), () =>
+        take(ready({ type: 'tick' })),
+      );
   }
 
   return { take, close: () => timer?.cancel() };

@@ -1,9 +1,9 @@
 /**
- * NVIDIA's driver as far as Lockstep's own kernels use it, on the host's memory: with TensorFlow's CPU device as the GPU, a replica computes
- * real numbers with the committed PTX.
+ * NVIDIA's driver as far as Lockstep's own kernels use it, on the host's memory: with TensorFlow's
+ * CPU device as the GPU, a replica computes real numbers with the committed PTX.
  *
- * Streams are as late as a driver may be: nothing runs before somebody waits for it. So a wait that is missing gives wrong numbers. It shows
- * nothing of how a GPU or its compiler treats the PTX.
+ * Streams are as late as a driver may be: nothing runs before somebody waits for it. So a wait that
+ * is missing gives wrong numbers. It shows nothing of how a GPU or its compiler treats the PTX.
  */
 import assert from 'node:assert/strict';
 import { loadKoffi } from '@lockstep/shared';
@@ -30,17 +30,27 @@ function runUpTo(stream: Stream, count = stream.done + stream.queue.length): voi
 
 export function emulatedGpu(ptx?: string): GpuMeans & { readonly pinned: ReadonlySet<bigint> } {
   const { address, view } = loadKoffi()!;
-  const bytesAt = (at: number | bigint, bytes: number): Uint8Array => new Uint8Array(view(BigInt(at), bytes));
-  const bytesOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array => new Uint8Array(buffer, byteOffset, byteLength);
+  const bytesAt = (at: number | bigint, bytes: number): Uint8Array =>
+    new Uint8Array(view(BigInt(at), bytes));
+  const bytesOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array =>
+    new Uint8Array(buffer, byteOffset, byteLength);
   const pinned = new Set<bigint>();
   const functions = {
     cuDevicePrimaryCtxRetain() {},
     cuCtxSetCurrent() {},
     cuModuleLoadData: (made: unknown[], text: string) => void (made[0] = compilePtx(text)),
-    cuModuleGetFunction: (made: unknown[], module: ReadonlyMap<string, Kernel>, name: string) => void (made[0] = module.get(name)),
+    cuModuleGetFunction: (made: unknown[], module: ReadonlyMap<string, Kernel>, name: string) =>
+      void (made[0] = module.get(name)),
     cuStreamCreate: (made: Stream[]) => void (made[0] = { queue: [], done: 0 }),
     cuEventCreate: (made: Event[]) => void (made[0] = { count: 0, isAsked: false }),
-    cuLaunchKernel(kernel: Kernel, blocks: number, _y: 1, _z: 1, threads: number, ...rest: [1, 1, 0, Stream, BigUint64Array]) {
+    cuLaunchKernel(
+      kernel: Kernel,
+      blocks: number,
+      _y: 1,
+      _z: 1,
+      threads: number,
+      ...rest: [1, 1, 0, Stream, BigUint64Array]
+    ) {
       const [stream, [argument]] = [rest[3], rest[4]];
       const call = new DataView(bytesAt(argument!, 104).slice().buffer);
       stream.queue.push(() => {
@@ -53,8 +63,13 @@ export function emulatedGpu(ptx?: string): GpuMeans & { readonly pinned: Readonl
     cuMemcpyDtoHAsync_v2: (into: ArrayBufferView, from: number, bytes: number, { queue }: Stream) =>
       void queue.push(() => bytesOf(into).set(bytesAt(from, bytes))),
     cuEventRecord: (event: Event, stream: Stream) =>
-      void Object.assign(event, { stream, count: stream.done + stream.queue.length, isAsked: false }),
-    cuStreamWaitEvent: ({ queue }: Stream, { stream, count }: Event) => void queue.push(() => runUpTo(stream!, count)),
+      void Object.assign(event, {
+        stream,
+        count: stream.done + stream.queue.length,
+        isAsked: false,
+      }),
+    cuStreamWaitEvent: ({ queue }: Stream, { stream, count }: Event) =>
+      void queue.push(() => runUpTo(stream!, count)),
     cuStreamSynchronize: (stream: Stream) => runUpTo(stream),
     cuEventQuery(event: Event) {
       if (event.isAsked) return runUpTo(event.stream!, event.count);
@@ -65,7 +80,8 @@ export function emulatedGpu(ptx?: string): GpuMeans & { readonly pinned: Readonl
       assert.ok(!pinned.has(address(memory)), 'memory is registered twice');
       pinned.add(address(memory));
     },
-    cuMemHostUnregister: (memory: ArrayBufferView) => assert.ok(pinned.delete(address(memory)), 'memory that is not registered'),
+    cuMemHostUnregister: (memory: ArrayBufferView) =>
+      assert.ok(pinned.delete(address(memory)), 'memory that is not registered'),
   } as unknown as Readonly<Record<string, (...given: unknown[]) => number | undefined>>;
   return {
     driver:

@@ -1,8 +1,18 @@
-/** A frozen base on the stand-in: it goes to the GPU once, in its 16 bits, for the fingerprint and all steps together. */
+/**
+ * A frozen base on the stand-in: it goes to the GPU once, in its 16 bits, for the fingerprint and
+ * all steps together.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { endless, eventually, root, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
+import {
+  endless,
+  eventually,
+  root,
+  start,
+  startRun,
+  temporaryDirectory,
+} from '../../e2e/harness.ts';
 import { writeBase } from '../../e2e/made-up-base.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
 
@@ -13,12 +23,25 @@ test('a base is uploaded once', { skip: withoutCuda }, async (t) => {
   const baseBytes = 2 * width * (784 + (layers - 1) * width);
   const base = writeBase(join(directory, 'base'), { width, layers });
   const recipe = ['--recipe', join(root, 'test/fixtures/on-base.mjs')];
-  const run = await startRun(t, { args: [...recipe, ...endless, '--init-from', base, '--workers', '1'], environment: cache });
+  const run = await startRun(t, {
+    args: [...recipe, ...endless, '--init-from', base, '--workers', '1'],
+    environment: cache,
+  });
   const environment = { ...(await standIn(directory)), ...cache };
-  const { child } = start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'cuda', ...recipe], environment);
+  const { child } = start(
+    t,
+    'worker',
+    ['--connect', await run.endpoint(), '--backend', 'cuda', ...recipe],
+    environment,
+  );
   await eventually(run, 'three steps', async () => (await run.losses()).length >= 3, 600_000);
   const { uploadedBytes, downloadedBytes } = countsOf(directory, child.pid!);
   const counts = `${uploadedBytes} bytes up and ${downloadedBytes} down in ${(await run.losses()).length} steps; the base has ${baseBytes}`;
   t.diagnostic(counts);
-  assert.ok(uploadedBytes >= baseBytes && uploadedBytes < 1.5 * baseBytes && downloadedBytes < baseBytes / 2, counts);
+  assert.ok(
+    uploadedBytes >= baseBytes &&
+      uploadedBytes < 1.5 * baseBytes &&
+      downloadedBytes < baseBytes / 2,
+    counts,
+  );
 });

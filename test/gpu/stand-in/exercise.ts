@@ -1,6 +1,7 @@
 /**
- * A program for the stand-in: runs recipes on `cuda` as a worker does, and prints a line of JSON for each, with what a step, an evaluation
- * and samples ask of the GPU. Arguments: recipes, as NAME or NAME:EXECUTION:PRECISION.
+ * A program for the stand-in: runs recipes on `cuda` as a worker does, and prints a line of JSON
+ * for each, with what a step, an evaluation and samples ask of the GPU. Arguments: recipes, as NAME
+ * or NAME:EXECUTION:PRECISION.
  */
 import { join } from 'node:path';
 import { builtInRecipe, describeBase } from '@lockstep/models';
@@ -52,11 +53,17 @@ async function counted(work: () => Promise<unknown>): Promise<Counts> {
   return countsBetween(before, now());
 }
 
-async function exercise(name: string, recipe: Recipe, execution: Execution, precision: Precision): Promise<Exercised> {
+async function exercise(
+  name: string,
+  recipe: Recipe,
+  execution: Execution,
+  precision: Precision,
+): Promise<Exercised> {
   const [base] = Object.keys(recipe.bases ?? {});
   const write = base === 'resnet' ? writeTinyResNet : writeTinyLlama;
   const tiny = base && (await write(join(process.env['STAND_IN_DIRECTORY']!, base)));
-  const bases = tiny === undefined ? {} : { bases: { [base!]: await describeBase(tiny, () => {}) } };
+  const bases =
+    tiny === undefined ? {} : { bases: { [base!]: await describeBase(tiny, () => {}) } };
   const compute = await createCompute({
     backend: backendFor({ ...run, execution, precision }, backend),
     recipe,
@@ -65,16 +72,28 @@ async function exercise(name: string, recipe: Recipe, execution: Execution, prec
   await compute.fingerprint();
   const renew = (network: string): void => {
     const manifest = compute.manifests[network]!;
-    compute.setWeights(network, 0, initialFlat(manifest, 1, 0), manifest.state && initialFlat(manifest.state, 1, streams.initialState));
+    compute.setWeights(
+      network,
+      0,
+      initialFlat(manifest, 1, 0),
+      manifest.state && initialFlat(manifest.state, 1, streams.initialState),
+    );
   };
   const samplesFor = (reader: Pick<Phase, 'inputs'>, count: number): Uint8Array =>
     new Uint8Array(sampleBytes(sampleBlocks(dataInputsOf(recipe, reader), count)));
-  const rounds = recipe.phases.flatMap((spec, phase) => Array.from({ length: spec.repeat ?? 1 }, () => ({ spec, phase })));
+  const rounds = recipe.phases.flatMap((spec, phase) =>
+    Array.from({ length: spec.repeat ?? 1 }, () => ({ spec, phase })),
+  );
   let gradientBytes = 0;
   const oneStep = async (): Promise<void> => {
     gradientBytes = 0;
     for (const [round, { spec, phase }] of rounds.entries()) {
-      const { flats } = await compute.gradient({ phase, round, shards, samples: samplesFor(spec, run.batchSize) });
+      const { flats } = await compute.gradient({
+        phase,
+        round,
+        shards,
+        samples: samplesFor(spec, run.batchSize),
+      });
       gradientBytes += flats[0]!.byteLength;
       updatedNetworks(spec).forEach(renew);
     }
@@ -105,7 +124,15 @@ async function exercise(name: string, recipe: Recipe, execution: Execution, prec
   const ofReplica = (shardDone?: () => void): Promise<Counts> =>
     counted(async () => {
       for (const [round, { spec, phase }] of rounds.entries())
-        (await lent.gradient({ phase, round, shards, samples: samplesFor(spec, run.batchSize), shardDone })).close(false);
+        (
+          await lent.gradient({
+            phase,
+            round,
+            shards,
+            samples: samplesFor(spec, run.batchSize),
+            shardDone,
+          })
+        ).close(false);
     });
   const replica = { apart: await ofReplica(() => {}), together: await ofReplica() };
   lent.dispose();
@@ -123,12 +150,26 @@ function llama(): Recipe {
 
 /** `resnet-classifier` on a tiny base. */
 const resnetClassifier = (): Recipe =>
-  builtInRecipe('resnet-classifier', { ...givenMnist({ flip: true }), base: { config: { num_features: 64 } } });
-const onBases: Readonly<Record<string, () => Recipe>> = { llama, 'resnet-classifier': resnetClassifier };
+  builtInRecipe('resnet-classifier', {
+    ...givenMnist({ flip: true }),
+    base: { config: { num_features: 64 } },
+  });
+const onBases: Readonly<Record<string, () => Recipe>> = {
+  llama,
+  'resnet-classifier': resnetClassifier,
+};
 
 for (const argument of process.argv.slice(2)) {
-  const [name, execution = 'graph', precision = 'tf32'] = argument.split(':') as [string, Execution?, Precision?];
-  console.log(JSON.stringify(await exercise(argument, onBases[name]?.() ?? builtInRecipe(name), execution, precision)));
+  const [name, execution = 'graph', precision = 'tf32'] = argument.split(':') as [
+    string,
+    Execution?,
+    Precision?,
+  ];
+  console.log(
+    JSON.stringify(
+      await exercise(argument, onBases[name]?.() ?? builtInRecipe(name), execution, precision),
+    ),
+  );
 }
 // Native libraries keep threads of their own.
 process.exit();

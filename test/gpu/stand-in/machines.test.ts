@@ -1,4 +1,7 @@
-/** The programs, with TensorFlow's CUDA build, on machines that the stand-in plays: what takes its GPU, and what is said where nothing can. */
+/**
+ * The programs, with TensorFlow's CUDA build, on machines that the stand-in plays: what takes its
+ * GPU, and what is said where nothing can.
+ */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, realpath, symlink, writeFile } from 'node:fs/promises';
@@ -13,7 +16,10 @@ import { isLong } from '../../form.ts';
 import { skipWithoutPrometheus, startPrometheus } from '../../monitoring/prometheus.ts';
 import { breakGpu, type Machine, standIn, withoutCuda } from './stand-in.ts';
 
-/** TensorFlow's CUDA build takes a core some seconds to load, and four workers share the cores with other tests. */
+/**
+ * TensorFlow's CUDA build takes a core some seconds to load, and four workers share the cores with
+ * other tests.
+ */
 const patienceMs = 600_000;
 const waiting = ['--join-timeout', '600', '--worker-timeout', '600'];
 
@@ -22,10 +28,27 @@ async function machine(t: TestContext, differences: Partial<Machine> = {}) {
   return { directory, environment: await standIn(directory, differences) };
 }
 
-/** Starts a worker for GPU 0 that finds no coordinator, and waits until it has its backend or has ended. */
-async function loadedWorker(t: TestContext, environment: NodeJS.ProcessEnv, flags = ['--gpu', '0']) {
-  const worker = start(t, 'worker', [...flags, '--connect', `ipc://${await temporaryDirectory(t)}/nobody`], environment);
-  const isLoaded = eventually(worker, 'a backend', () => /Backend \w+ on /.test(worker.output()), patienceMs);
+/**
+ * Starts a worker for GPU 0 that finds no coordinator, and waits until it has its backend or has
+ * ended.
+ */
+async function loadedWorker(
+  t: TestContext,
+  environment: NodeJS.ProcessEnv,
+  flags = ['--gpu', '0'],
+) {
+  const worker = start(
+    t,
+    'worker',
+    [...flags, '--connect', `ipc://${await temporaryDirectory(t)}/nobody`],
+    environment,
+  );
+  const isLoaded = eventually(
+    worker,
+    'a backend',
+    () => /Backend \w+ on /.test(worker.output()),
+    patienceMs,
+  );
   await isLoaded.catch(() => worker.exited);
   return worker;
 }
@@ -42,20 +65,43 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         const { directory, environment } = await machine(t, { gpus: 4 });
         // The coordinator has no GPU, and plans for CPUs until its first worker joins.
         const run = await startRun(t, {
-          args: ['--recipe', usualRecipes.mnist, '--workers', '4', '--topology', topology, '--steps', '100000', ...waiting],
+          args: [
+            '--recipe',
+            usualRecipes.mnist,
+            '--workers',
+            '4',
+            '--topology',
+            topology,
+            '--steps',
+            '100000',
+            ...waiting,
+          ],
           patienceMs,
         });
         const [endpoint, metricsUrl] = [await run.endpoint(), await run.metricsUrl()];
-        const flags = (gpu: number) => ['--gpu', String(gpu), '--name', `gpu-${gpu}`, '--connect', endpoint, '--reconnect-timeout', '600'];
+        const flags = (gpu: number) => [
+          '--gpu',
+          String(gpu),
+          '--name',
+          `gpu-${gpu}`,
+          '--connect',
+          endpoint,
+          '--reconnect-timeout',
+          '600',
+        ];
         const workers = [0, 1, 2, 3].map((gpu) => start(t, 'worker', flags(gpu), environment));
         await eventually(run, 'a step', async () => (await run.losses()).length > 0, patienceMs);
         assert.match(
           run.output(),
           /computes with cuda, so the run takes the defaults for GPUs\.[^]*steps of batch 8192 in 4 shards.* --set width=32 depth=1,/,
         );
-        const config = JSON.parse(await readFile(join(run.directory, 'config.json'), 'utf8')) as Record<string, unknown>;
+        const config = JSON.parse(
+          await readFile(join(run.directory, 'config.json'), 'utf8'),
+        ) as Record<string, unknown>;
         assert.deepEqual([config['batchSize'], config['set']], [8192, ['width=32', 'depth=1']]);
-        const joined = (await eventsNamed(run, 'worker-joined')).map(({ backend, device }) => `${String(backend)} ${String(device)}`);
+        const joined = (await eventsNamed(run, 'worker-joined')).map(
+          ({ backend, device }) => `${String(backend)} ${String(device)}`,
+        );
         assert.deepEqual(
           joined.toSorted(),
           [0, 1, 2, 3].map((gpu) => `cuda Stand-in A100 (GPU ${gpu})`),
@@ -65,7 +111,8 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         assert.deepEqual(await eventsNamed(run, 'replica-fault'), []);
 
         const prometheus = await startPrometheus(t, new URL('/sd', metricsUrl).href);
-        const valuesOf = async (query: string) => (await prometheus.instant(query)).map(({ points }) => points[0]![1]);
+        const valuesOf = async (query: string) =>
+          (await prometheus.instant(query)).map(({ points }) => points[0]![1]);
         await eventually(
           run,
           'throughput in Prometheus',
@@ -73,15 +120,34 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
           patienceMs,
         );
         // A scrape that times out on a busy machine leaves a gap.
-        await eventually(run, 'four workers in Prometheus', async () => (await valuesOf('sum(lockstep_workers)'))[0] === 4, patienceMs);
-        const phases = async () => (await prometheus.instant('lockstep_loss')).map(({ labels }) => labels['phase']!).toSorted();
-        await eventually(run, 'both losses in Prometheus', async () => (await phases()).join() === 'discriminator,generator', patienceMs);
+        await eventually(
+          run,
+          'four workers in Prometheus',
+          async () => (await valuesOf('sum(lockstep_workers)'))[0] === 4,
+          patienceMs,
+        );
+        const phases = async () =>
+          (await prometheus.instant('lockstep_loss'))
+            .map(({ labels }) => labels['phase']!)
+            .toSorted();
+        await eventually(
+          run,
+          'both losses in Prometheus',
+          async () => (await phases()).join() === 'discriminator,generator',
+          patienceMs,
+        );
 
         breakGpu(directory, (await workerPid(run, 'gpu-2'))!);
-        // What it says depends on the call that meets the fault first, and in some TensorFlow aborts the process (gpu-failure.test.ts).
+        // What it says depends on the call that meets the fault first, and in some TensorFlow
+        // aborts the process (gpu-failure.test.ts).
         assert.notEqual((await workers[2]!.exited).code, 0);
         const steps = (await run.losses()).length;
-        await eventually(run, 'steps on three GPUs', async () => (await run.losses()).length > steps + 5, patienceMs);
+        await eventually(
+          run,
+          'steps on three GPUs',
+          async () => (await run.losses()).length > steps + 5,
+          patienceMs,
+        );
         run.child.kill('SIGTERM');
         await run.exited;
         assert.match(run.output(), /Stopped after step \d+/);
@@ -92,14 +158,29 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     const { directory, environment } = await machine(t);
     const system = join(directory, 'system');
     await mkdir(system);
-    for (const name of ['libcusolver.so.11', 'libcufft.so.11', 'libcusparse.so.12']) await writeFile(join(system, name), 'of another CUDA');
-    await writeFile(join(system, 'ptxas'), `#!/bin/sh\n: > '${system}/used'\nexit 1\n`, { mode: 0o755 });
-    const first = (variable: string) => ({ [variable]: `${system}${delimiter}${environment[variable]}` });
-    const worker = await loadedWorker(t, { ...environment, ...first('PATH'), ...first('LD_LIBRARY_PATH'), CUDA_HOME: system });
+    for (const name of ['libcusolver.so.11', 'libcufft.so.11', 'libcusparse.so.12'])
+      await writeFile(join(system, name), 'of another CUDA');
+    await writeFile(join(system, 'ptxas'), `#!/bin/sh\n: > '${system}/used'\nexit 1\n`, {
+      mode: 0o755,
+    });
+    const first = (variable: string) => ({
+      [variable]: `${system}${delimiter}${environment[variable]}`,
+    });
+    const worker = await loadedWorker(t, {
+      ...environment,
+      ...first('PATH'),
+      ...first('LD_LIBRARY_PATH'),
+      CUDA_HOME: system,
+    });
     assert.match(worker.output(), /Backend cuda on Stand-in A100 \(GPU 0\)/);
     assert.doesNotMatch(worker.output(), /WARN/);
-    const solver = /\S+libcusolver\.so\.11/.exec(await readFile(`/proc/${worker.child.pid}/maps`, 'utf8'))![0];
-    assert.equal(solver, await realpath(join(storeDirectory(), 'cuda/nvidia/cusolver/lib/libcusolver.so.11')));
+    const solver = /\S+libcusolver\.so\.11/.exec(
+      await readFile(`/proc/${worker.child.pid}/maps`, 'utf8'),
+    )![0];
+    assert.equal(
+      solver,
+      await realpath(join(storeDirectory(), 'cuda/nvidia/cusolver/lib/libcusolver.so.11')),
+    );
     assert.equal(existsSync(join(system, 'used')), false);
   });
 
@@ -113,11 +194,23 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     const { directory, environment } = await machine(t);
     const [whole, damaged] = [join(storeDirectory(), 'cuda'), join(directory, 'native/cuda')];
     await mkdir(join(damaged, 'nvidia'), { recursive: true });
-    for (const name of await readdir(whole)) if (!['nvidia', 'tensorflow'].includes(name)) await cp(join(whole, name), join(damaged, name));
-    const folders = (await readdir(join(whole, 'nvidia'))).filter((name) => name !== 'cusolver').map((name) => join('nvidia', name));
-    for (const name of ['tensorflow', ...folders]) await symlink(join(whole, name), join(damaged, name));
-    const worker = await loadedWorker(t, { ...environment, LOCKSTEP_NATIVE_DIR: join(directory, 'native') }, []);
-    assert.match(worker.output(), /WARN Backend cuda was skipped: .*libcusolver\.so\.11.*lockstep-native --cuda[^]*Backend wasm on/);
+    for (const name of await readdir(whole))
+      if (!['nvidia', 'tensorflow'].includes(name))
+        await cp(join(whole, name), join(damaged, name));
+    const folders = (await readdir(join(whole, 'nvidia')))
+      .filter((name) => name !== 'cusolver')
+      .map((name) => join('nvidia', name));
+    for (const name of ['tensorflow', ...folders])
+      await symlink(join(whole, name), join(damaged, name));
+    const worker = await loadedWorker(
+      t,
+      { ...environment, LOCKSTEP_NATIVE_DIR: join(directory, 'native') },
+      [],
+    );
+    assert.match(
+      worker.output(),
+      /WARN Backend cuda was skipped: .*libcusolver\.so\.11.*lockstep-native --cuda[^]*Backend wasm on/,
+    );
   });
 
   const generations = {
@@ -129,7 +222,9 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     '10.0': '570.86.10',
     '12.0': '575.57.08',
   };
-  for (const [computeCapability, driver] of Object.entries(generations).filter(([each]) => isLong || each === '7.5' || each === '12.0'))
+  for (const [computeCapability, driver] of Object.entries(generations).filter(
+    ([each]) => isLong || each === '7.5' || each === '12.0',
+  ))
     test(`compute capability ${computeCapability} trains with driver ${driver}`, async (t) => {
       const { environment } = await machine(t, { computeCapability, driver });
       const run = await startRun(t, {
@@ -149,8 +244,16 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     ['9.0', '535.183.01', '555'],
   ] as const)
     test(`driver ${driver} is too old for compute capability ${computeCapability}, and the worker says which is not`, async (t) => {
-      const worker = await loadedWorker(t, (await machine(t, { computeCapability, driver })).environment);
-      assert.ok(worker.output().includes(`It needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}`), worker.output());
+      const worker = await loadedWorker(
+        t,
+        (await machine(t, { computeCapability, driver })).environment,
+      );
+      assert.ok(
+        worker
+          .output()
+          .includes(`It needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}`),
+        worker.output(),
+      );
       assert.equal((await worker.exited).code, 12);
     });
 
@@ -158,14 +261,38 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     const { directory, environment } = await machine(t);
     const recipe = join(directory, 'recipe.mjs');
     // losses.jsonl has the rates that follow a schedule.
-    const classifier = { kind: 'adam', learningRate: 1e-3, schedule: { kind: 'constant', warmupSteps: 1 } };
-    const changes = { optimizers: { classifier }, onGpu: { batchSize: 64, mostShards: 16, learningRate: 2e-3 } };
-    await cp(new URL('../../fixtures/tiny-classifier.mjs', import.meta.url), join(directory, 'tiny.mjs'));
-    await writeFile(recipe, `import tiny from './tiny.mjs';\nexport default { ...tiny, ...${JSON.stringify(changes)} };\n`);
-    const run = await startRun(t, { args: ['--recipe', recipe, '--spawn', '--steps', '2', ...waiting], environment, patienceMs });
+    const classifier = {
+      kind: 'adam',
+      learningRate: 1e-3,
+      schedule: { kind: 'constant', warmupSteps: 1 },
+    };
+    const changes = {
+      optimizers: { classifier },
+      onGpu: { batchSize: 64, mostShards: 16, learningRate: 2e-3 },
+    };
+    await cp(
+      new URL('../../fixtures/tiny-classifier.mjs', import.meta.url),
+      join(directory, 'tiny.mjs'),
+    );
+    await writeFile(
+      recipe,
+      `import tiny from './tiny.mjs';\nexport default { ...tiny, ...${JSON.stringify(changes)} };\n`,
+    );
+    const run = await startRun(t, {
+      args: ['--recipe', recipe, '--spawn', '--steps', '2', ...waiting],
+      environment,
+      patienceMs,
+    });
     await run.completed();
     assert.match(run.output(), /batch 256 in 16 shards, 60000 samples, learning rate 0\.004,/);
-    await (await startRun(t, { args: ['--resume', '--steps', '3'], directory: run.directory, environment, patienceMs })).completed();
+    await (
+      await startRun(t, {
+        args: ['--resume', '--steps', '3'],
+        directory: run.directory,
+        environment,
+        patienceMs,
+      })
+    ).completed();
     const rates = (await run.losses()).map(({ learningRate }) => learningRate);
     assert.deepEqual(rates.slice(1), [{ classifier: 0.004 }, { classifier: 0.004 }]);
   });

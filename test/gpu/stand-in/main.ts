@@ -1,6 +1,6 @@
 /**
- * `npm run stand-in -- [--gpus N] [--compute-capability 8.0] [--memory-mebibytes 40960] [--driver 575.57] -- COMMAND...`: runs a command on
- * GPUs that are not there.
+ * `npm run stand-in -- [--gpus N] [--compute-capability 8.0] [--memory-mebibytes 40960] [--driver
+ * 575.57] -- COMMAND...`: runs a command on GPUs that are not there.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -21,14 +21,30 @@ async function main(): Promise<number> {
     },
   });
   const [command, ...args] = positionals;
-  if (command === undefined) throw new LockstepError('usage', 'Name a command: npm run stand-in -- --gpus 4 -- coordinator doctor');
-  if (withoutCuda !== false) throw new LockstepError('backend-unavailable', `There is ${withoutCuda}.`);
+  if (command === undefined)
+    throw new LockstepError(
+      'usage',
+      'Name a command: npm run stand-in -- --gpus 4 -- coordinator doctor',
+    );
+  if (withoutCuda !== false)
+    throw new LockstepError('backend-unavailable', `There is ${withoutCuda}.`);
   const directory = await mkdtemp(join(tmpdir(), 'lockstep-stand-in-'));
   try {
-    const machine = { gpus: Number(values.gpus), computeCapability: values['compute-capability'], driver: values.driver };
-    const env = { ...process.env, ...(await standIn(directory, { ...machine, memoryMebibytes: Number(values['memory-mebibytes']) })) };
+    const machine = {
+      gpus: Number(values.gpus),
+      computeCapability: values['compute-capability'],
+      driver: values.driver,
+    };
+    const env = {
+      ...process.env,
+      ...(await standIn(directory, {
+        ...machine,
+        memoryMebibytes: Number(values['memory-mebibytes']),
+      })),
+    };
     const { status, error } = spawnSync(command, args, { env, stdio: 'inherit' });
-    if (error !== undefined) throw new LockstepError('usage', `${command} could not be started: ${error.message}.`);
+    if (error !== undefined)
+      throw new LockstepError('usage', `${command} could not be started: ${error.message}.`);
     return status ?? 1;
   } finally {
     await rm(directory, { recursive: true });

@@ -1,4 +1,7 @@
-/** What the built-in recipes ask of a GPU, by TensorFlow's CUDA build on the stand-in: nothing that it refuses, and few copies. */
+/**
+ * What the built-in recipes ask of a GPU, by TensorFlow's CUDA build on the stand-in: nothing that
+ * it refuses, and few copies.
+ */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -12,9 +15,10 @@ import { standIn, withoutCuda } from './stand-in.ts';
 const program = fileURLToPath(new URL('exercise.ts', import.meta.url));
 
 /**
- * Numbers that a kernel reads back from the GPU, and waits for, by recipe: in a step of four shards, and in a shard of an evaluation. Any
- * other download shows an operation that fell to the CPU. `classifier` moves its images by CropAndResize, which asks whether its indices are
- * valid. Accuracies compare int32, which TensorFlow does on the host.
+ * Numbers that a kernel reads back from the GPU, and waits for, by recipe: in a step of four
+ * shards, and in a shard of an evaluation. Any other download shows an operation that fell to the
+ * CPU. `classifier` moves its images by CropAndResize, which asks whether its indices are valid.
+ * Accuracies compare int32, which TensorFlow does on the host.
  */
 const readBack: Record<string, { step?: number; evaluation?: number }> = {
   classifier: { step: 8, evaluation: 1 },
@@ -25,17 +29,26 @@ const readBack: Record<string, { step?: number; evaluation?: number }> = {
   distilgpt2: { evaluation: 1 },
   gpt2: { evaluation: 1 },
 };
-/** Recipes without whole numbers among their inputs. Those stay on the host, and each operation that reads some uploads them. */
+/**
+ * Recipes without whole numbers among their inputs. Those stay on the host, and each operation that
+ * reads some uploads them.
+ */
 const onlyFloats = ['gan', 'conv-gan', 'gan-seed', 'dcgan', 'wgan-gp', 'vae'];
 
 async function exercise(t: TestContext, recipes: readonly string[]) {
   const environment = await standIn(await temporaryDirectory(t));
-  const run = launch(t, [process.execPath, '--conditions=source', '--import', 'tsx', program, ...recipes], environment);
+  const run = launch(
+    t,
+    [process.execPath, '--conditions=source', '--import', 'tsx', program, ...recipes],
+    environment,
+  );
   assert.equal((await run.exited).code, 0, run.output());
   const lines = run.output().match(/^\{.*/gm)!;
   assert.equal(lines.length, recipes.length);
   for (const line of lines) {
-    const { name, rounds, gradientBytes, step, replica, evaluations, samples } = JSON.parse(line) as Exercised;
+    const { name, rounds, gradientBytes, step, replica, evaluations, samples } = JSON.parse(
+      line,
+    ) as Exercised;
     const extra = { step: 0, evaluation: 0, ...readBack[name.split(':')[0]!] };
     await t.test(name, () => {
       assert.ok(step.launches > 0, line);
@@ -46,7 +59,8 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
       assert.ok(step.pageableBytes < (name === 'gpt:xla' ? 5000 : 1000), line);
       if (onlyFloats.includes(name)) assert.equal(step.uploads, rounds, line);
       // One graph for all shards launches the same kernels, and copies nothing more.
-      for (const count of ['launches', 'downloads'] as const) assert.equal(replica.together[count], replica.apart[count], line);
+      for (const count of ['launches', 'downloads'] as const)
+        assert.equal(replica.together[count], replica.apart[count], line);
       assert.ok(replica.together.uploads <= replica.apart.uploads, line);
       for (const { downloads } of evaluations) assert.ok(downloads <= 1 + extra.evaluation, line);
       if (samples !== undefined) assert.equal(samples.downloads, 1, line);
@@ -57,34 +71,70 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
 /** Between them they have every kind of layer, and of sampling, that the others have. */
 const representatives = ['gan', 'conv-gan', 'dcgan', 'classifier', 'pictures', 'stylegan', 'gpt'];
 
-test('phases, evaluations and samples run on the GPU, and each downloads its result once', { skip: withoutCuda }, (t) =>
-  exercise(
-    t,
-    isLong
-      ? recipeNames.filter((name) => !largeRecipes.includes(name) || ['distilgpt2', 'stylegan', 'resnet-classifier'].includes(name))
-      : representatives,
-  ),
+test(
+  'phases, evaluations and samples run on the GPU, and each downloads its result once',
+  { skip: withoutCuda },
+  (t) =>
+    exercise(
+      t,
+      isLong
+        ? recipeNames.filter(
+            (name) =>
+              !largeRecipes.includes(name) ||
+              ['distilgpt2', 'stylegan', 'resnet-classifier'].includes(name),
+          )
+        : representatives,
+    ),
 );
 
 test('so they do with XLA, and in every precision', { skip: withoutCuda || longOnly }, (t) =>
-  exercise(t, ['gan:xla', 'dcgan:xla', 'gan:graph:bf16', 'dcgan:graph:bf16', 'gan:graph:float32', 'gpt:xla']),
+  exercise(t, [
+    'gan:xla',
+    'dcgan:xla',
+    'gan:graph:bf16',
+    'dcgan:graph:bf16',
+    'gan:graph:float32',
+    'gpt:xla',
+  ]),
 );
 
-test('a step of LoRA moves the adapter, its gradient and tokens, and each generated token its logits', { skip: withoutCuda }, async (t) => {
-  const environment = await standIn(await temporaryDirectory(t));
-  const run = launch(t, [process.execPath, '--conditions=source', '--import', 'tsx', program, 'llama'], environment);
-  assert.equal((await run.exited).code, 0, run.output());
-  const [line] = run.output().match(/^\{.*/m)!;
-  const { gradientBytes, step, samples } = JSON.parse(line) as Exercised;
-  // The base has 54 kB.
-  assert.ok(step.uploadedBytes - gradientBytes < 12_000 && step.downloadedBytes - gradientBytes < 200, line);
-  assert.deepEqual([step.downloads, samples!.downloads], [1, 3], line);
-});
+test(
+  'a step of LoRA moves the adapter, its gradient and tokens, and each generated token its logits',
+  { skip: withoutCuda },
+  async (t) => {
+    const environment = await standIn(await temporaryDirectory(t));
+    const run = launch(
+      t,
+      [process.execPath, '--conditions=source', '--import', 'tsx', program, 'llama'],
+      environment,
+    );
+    assert.equal((await run.exited).code, 0, run.output());
+    const [line] = run.output().match(/^\{.*/m)!;
+    const { gradientBytes, step, samples } = JSON.parse(line) as Exercised;
+    // The base has 54 kB.
+    assert.ok(
+      step.uploadedBytes - gradientBytes < 12_000 && step.downloadedBytes - gradientBytes < 200,
+      line,
+    );
+    assert.deepEqual([step.downloads, samples!.downloads], [1, 3], line);
+  },
+);
 
-test('with --precision half, every product of LoRA has 16 bits, and nothing falls to the CPU', { skip: withoutCuda }, async (t) => {
-  const environment = await standIn(await temporaryDirectory(t));
-  const run = launch(t, [process.execPath, '--conditions=source', '--import', 'tsx', program, 'llama:graph:half'], environment);
-  assert.equal((await run.exited).code, 0, run.output());
-  const { step } = JSON.parse(run.output().match(/^\{.*/m)![0]) as Exercised;
-  assert.ok(step.products > 0 && step.products16 === step.products && step.downloads === 1, JSON.stringify(step));
-});
+test(
+  'with --precision half, every product of LoRA has 16 bits, and nothing falls to the CPU',
+  { skip: withoutCuda },
+  async (t) => {
+    const environment = await standIn(await temporaryDirectory(t));
+    const run = launch(
+      t,
+      [process.execPath, '--conditions=source', '--import', 'tsx', program, 'llama:graph:half'],
+      environment,
+    );
+    assert.equal((await run.exited).code, 0, run.output());
+    const { step } = JSON.parse(run.output().match(/^\{.*/m)![0]) as Exercised;
+    assert.ok(
+      step.products > 0 && step.products16 === step.products && step.downloads === 1,
+      JSON.stringify(step),
+    );
+  },
+);

@@ -1,6 +1,7 @@
 /**
- * Draws a row of a dashboard as SVG from its JSON and from what Prometheus answered. It is not Grafana's own rendering: it shows what the
- * panels say, at their places, with the texts and colours that Grafana's library computes.
+ * Draws a row of a dashboard as SVG from its JSON and from what Prometheus answered. It is not
+ * Grafana's own rendering: it shows what the panels say, at their places, with the texts and
+ * colours that Grafana's library computes.
  */
 import type { Named } from '../grafana-data.ts';
 import type { Window } from '../prometheus.ts';
@@ -45,11 +46,17 @@ export function drawRow(title: string, panels: readonly PanelView[], window: Win
 function drawPanel(view: PanelView, window: Window, box: Box): string {
   const { panel, data } = view;
   const inner = { x: box.x + 10, y: box.y + 26, w: box.w - 20, h: box.h - 32 };
-  const draw = { stat: drawFigure, table: drawTable, heatmap: drawHeatmap, timeseries: drawLines }[panel.type];
+  const draw = { stat: drawFigure, table: drawTable, heatmap: drawHeatmap, timeseries: drawLines }[
+    panel.type
+  ];
   if (draw === undefined) throw new Error(`No way to draw a panel of type ${panel.type}.`);
   const body =
     data.length === 0
-      ? text(inner.x + inner.w / 2, inner.y + inner.h / 2, 'No data', { anchor: 'middle', fill: faint, size: 13 })
+      ? text(inner.x + inner.w / 2, inner.y + inner.h / 2, 'No data', {
+          anchor: 'middle',
+          fill: faint,
+          size: 13,
+        })
       : draw(view, inner, window);
   return [
     `<rect x="${box.x}" y="${box.y}" width="${box.w}" height="${box.h}" rx="3" fill="#fff" stroke="#d8dbdd"/>`,
@@ -60,37 +67,51 @@ function drawPanel(view: PanelView, window: Window, box: Box): string {
 
 function drawFigure({ displayed }: PanelView, box: Box): string {
   const { text: value, color } = displayed[0]!;
-  return text(box.x + box.w / 2, box.y + box.h / 2 + 8, value, { anchor: 'middle', size: 24, weight: 'bold', fill: color });
+  return text(box.x + box.w / 2, box.y + box.h / 2 + 8, value, {
+    anchor: 'middle',
+    size: 24,
+    weight: 'bold',
+    fill: color,
+  });
 }
 
 function drawTable({ panel, data, format }: PanelView, box: Box): string {
   const organize = panel.transformations?.[0]?.options.excludeByName ?? {};
-  const columns = [...new Set(data.flatMap(({ series }) => Object.keys(series.labels)))].filter((label) => organize[label] !== true);
+  const columns = [...new Set(data.flatMap(({ series }) => Object.keys(series.labels)))].filter(
+    (label) => organize[label] !== true,
+  );
   const rows = data.map(({ series }) => [
     ...columns.map((column) => series.labels[column] ?? ''),
     ...(organize['Value'] === true ? [] : [format(series.points.at(-1)![1])]),
   ]);
   const heads = organize['Value'] === true ? columns : [...columns, 'Value'];
-  const widths = heads.map((head, index) => Math.max(head.length, ...rows.map((row) => row[index]!.length)) + 2);
+  const widths = heads.map(
+    (head, index) => Math.max(head.length, ...rows.map((row) => row[index]!.length)) + 2,
+  );
   const all = widths.reduce((sum, width) => sum + width, 0);
   let at = box.x;
   const parts: string[] = [];
   for (const [index, head] of heads.entries()) {
     const width = (box.w * widths[index]!) / all;
     parts.push(text(at, box.y + 14, cut(head, width / 6), { fill: faint, weight: 'bold' }));
-    rows.forEach((row, line) => parts.push(text(at, box.y + 34 + line * 18, cut(row[index]!, width / 6.2))));
+    rows.forEach((row, line) =>
+      parts.push(text(at, box.y + 34 + line * 18, cut(row[index]!, width / 6.2))),
+    );
     at += width;
   }
   return parts.join('\n');
 }
 
 function drawHeatmap({ data, format }: PanelView, box: Box, window: Window): string {
-  const bound = ({ series }: Named): number => Number(series.labels['le']!.replace('Inf', 'Infinity'));
+  const bound = ({ series }: Named): number =>
+    Number(series.labels['le']!.replace('Inf', 'Infinity'));
   const sorted = data.toSorted((a, b) => bound(a) - bound(b));
   // Buckets are cumulative: what is in one is what it has more than the one below.
   const cells = sorted.map(({ series }, index) => {
     const below = new Map(sorted[index - 1]?.series.points ?? []);
-    return series.points.map(([time, value]) => [time, Math.max(0, value - (below.get(time) ?? 0))] as const);
+    return series.points.map(
+      ([time, value]) => [time, Math.max(0, value - (below.get(time) ?? 0))] as const,
+    );
   });
   const used = cells
     .map((points, index) => ({ points, label: bound(sorted[index]!) }))
@@ -116,11 +137,17 @@ function drawHeatmap({ data, format }: PanelView, box: Box, window: Window): str
   ].join('\n');
 }
 
-function drawLines({ panel, data, displayed, format }: PanelView, box: Box, window: Window): string {
+function drawLines(
+  { panel, data, displayed, format }: PanelView,
+  box: Box,
+  window: Window,
+): string {
   const { unit, decimals } = panel.fieldConfig!.defaults;
   const stacked = panel.fieldConfig?.defaults.custom?.stacking?.mode === 'normal';
   // Grafana's legend scrolls. Here a long one leaves out the series that stay at 0.
-  const entries = [...data.entries()].filter(([, { series }]) => data.length <= 8 || series.points.some(([, value]) => value !== 0));
+  const entries = [...data.entries()].filter(
+    ([, { series }]) => data.length <= 8 || series.points.some(([, value]) => value !== 0),
+  );
   const legendLines = Math.min(entries.length, 4);
   const area = { x: box.x + 52, y: box.y + 2, w: box.w - 56, h: box.h - 22 - legendLines * 15 };
   const drawn = stacked ? stack(data) : data;
@@ -155,7 +182,9 @@ function drawLines({ panel, data, displayed, format }: PanelView, box: Box, wind
     const y = box.y + box.h - (legendLines - 1 - Math.floor(place / columns)) * 15;
     const { text: last, color } = displayed[index]!;
     parts.push(`<rect x="${fixed(x)}" y="${fixed(y - 8)}" width="12" height="4" fill="${color}"/>`);
-    parts.push(text(x + 17, y - 2, `${cut(name.trim(), box.w / columns / 6.4 - last.length - 5)}  ${last}`));
+    parts.push(
+      text(x + 17, y - 2, `${cut(name.trim(), box.w / columns / 6.4 - last.length - 5)}  ${last}`),
+    );
   });
   return [...parts, timeAxis(area, window)].join('\n');
 }
@@ -177,7 +206,9 @@ function stack(data: readonly Named[]): Named[] {
 }
 
 function scales(box: Box, { from, to }: Window, data: readonly Named[], min?: number) {
-  const values = data.flatMap(({ series }) => series.points.map(([, value]) => value)).filter(Number.isFinite);
+  const values = data
+    .flatMap(({ series }) => series.points.map(([, value]) => value))
+    .filter(Number.isFinite);
   let low = min ?? Math.min(...values);
   let high = Math.max(...values, low);
   if (high === low) [low, high] = [min ?? low - 1, high + 1];
@@ -190,13 +221,19 @@ function scales(box: Box, { from, to }: Window, data: readonly Named[], min?: nu
   };
 }
 
-/** Values for the labels of an axis: some between two that are round in the base that their unit is printed in. */
+/**
+ * Values for the labels of an axis: some between two that are round in the base that their unit is
+ * printed in.
+ */
 function ticks(low: number, high: number, base: 2 | 10): number[] {
   const rough = (high - low) / 4;
   const power = base ** Math.floor(Math.log(rough) / Math.log(base));
   const step = [1, 2, 5, 10].map((factor) => factor * power).find((size) => size >= rough)!;
   const first = Math.ceil(low / step);
-  return Array.from({ length: Math.floor(high / step) - first + 1 }, (_, index) => (first + index) * step);
+  return Array.from(
+    { length: Math.floor(high / step) - first + 1 },
+    (_, index) => (first + index) * step,
+  );
 }
 
 /** Width of an axis label: what '120 s' takes, with room around it. */
@@ -205,15 +242,26 @@ const labelWidth = 48;
 function timeAxis(area: Box, { from, to }: Window): string {
   const most = Math.min(6, area.w / labelWidth);
   const step = [15, 30, 60, 120, 300].find((seconds) => (to - from) / seconds <= most) ?? 600;
-  const times = Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => index * step);
+  const times = Array.from(
+    { length: Math.floor((to - from) / step) + 1 },
+    (_, index) => index * step,
+  );
   return times
     .map((time) =>
-      text(area.x + (time / (to - from)) * area.w, area.y + area.h + 14, `${time} s`, { anchor: 'middle', fill: faint, size: 10 }),
+      text(area.x + (time / (to - from)) * area.w, area.y + area.h + 14, `${time} s`, {
+        anchor: 'middle',
+        fill: faint,
+        size: 10,
+      }),
     )
     .join('\n');
 }
 
-function path(points: readonly (readonly [number, number])[], colour: string, width: number): string {
+function path(
+  points: readonly (readonly [number, number])[],
+  colour: string,
+  width: number,
+): string {
   if (points.length === 0) return '';
   const steps = points.map(([x, y]) => `${fixed(x)},${fixed(y)}`).join('L');
   return `<path d="M${steps}" fill="none" stroke="${colour}" stroke-width="${width}" stroke-linejoin="round"/>`;
@@ -226,13 +274,20 @@ interface Style {
   readonly anchor?: string;
 }
 
-function text(x: number, y: number, content: string, { size = 11, weight = 'normal', fill = ink, anchor = 'start' }: Style = {}): string {
+function text(
+  x: number,
+  y: number,
+  content: string,
+  { size = 11, weight = 'normal', fill = ink, anchor = 'start' }: Style = {},
+): string {
   const escaped = content.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
   return `<text x="${fixed(x)}" y="${fixed(y)}" font-size="${size}" font-weight="${weight}" fill="${fill}" text-anchor="${anchor}">${escaped}</text>`;
 }
 
 function cut(content: string, most: number): string {
-  return content.length <= most ? content : `${content.slice(0, Math.max(1, Math.floor(most) - 1))}…`;
+  return content.length <= most
+    ? content
+    : `${content.slice(0, Math.max(1, Math.floor(most) - 1))}…`;
 }
 
 function fixed(value: number): string {

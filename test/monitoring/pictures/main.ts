@@ -1,7 +1,8 @@
 /**
- * Draws every row of the dashboards into docs/images, with data that a real Prometheus scraped from a real run: `npm run dashboards:pictures`.
- * In the run, one of four workers is slow for a while (it is stopped four fifths of the time) and another is killed. Texts and colours are
- * Grafana's, so it needs `npm run grafana`.
+ * Draws every row of the dashboards into docs/images, with data that a real Prometheus scraped from
+ * a real run: `npm run dashboards:pictures`. In the run, one of four workers is slow for a while
+ * (it is stopped four fifths of the time) and another is killed. Texts and colours are Grafana's,
+ * so it needs `npm run grafana`.
  */
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,17 +15,34 @@ import { type PanelView, viewOf } from '../view.ts';
 import { drawRow } from './draw.ts';
 
 /**
- * Steps at which a worker becomes slow and recovers, another is killed, and the run ends: fixed, so that the pictures of two machines look
- * alike.
+ * Steps at which a worker becomes slow and recovers, another is killed, and the run ends: fixed, so
+ * that the pictures of two machines look alike.
  */
 const [slowFrom, slowTo, killAt, end] = [80, 180, 240, 320];
 
 test('pictures', async (t) => {
-  const settings = ['--recipe', 'gan', '--steps', '5000', '--checkpoint-every', '50', '--grid-every', '0', '--batch-size', '32'];
-  const run = await startRun(t, { args: [...settings, '--workers', '4', '--spawn', '--backend', 'wasm'], patienceMs: 600_000 });
+  const settings = [
+    '--recipe',
+    'gan',
+    '--steps',
+    '5000',
+    '--checkpoint-every',
+    '50',
+    '--grid-every',
+    '0',
+    '--batch-size',
+    '32',
+  ];
+  const run = await startRun(t, {
+    args: [...settings, '--workers', '4', '--spawn', '--backend', 'wasm'],
+    patienceMs: 600_000,
+  });
   const prometheus = await startPrometheus(t, `${await run.metricsUrl()}/sd`);
   await stepsDone(run, 1);
-  await prometheus.until('scrapes of all workers', async () => (await prometheus.instant('lockstep_connected')).length === 4);
+  await prometheus.until(
+    'scrapes of all workers',
+    async () => (await prometheus.instant('lockstep_connected')).length === 4,
+  );
   const from = Date.now() / 1000;
   const joined = await eventsNamed(run, 'worker-joined');
   const { step } = await status(run);
@@ -57,7 +75,11 @@ async function slowed(pid: number, until: Promise<void>): Promise<void> {
   await until;
 }
 
-async function drawDashboard(dashboard: Dashboard, prometheus: Prometheus, window: Window): Promise<void> {
+async function drawDashboard(
+  dashboard: Dashboard,
+  prometheus: Prometheus,
+  window: Window,
+): Promise<void> {
   const rows: { readonly title: string; readonly views: PanelView[] }[] = [];
   for (const view of await viewOf(dashboard, prometheus, window)) {
     if (view.panel.type === 'row') rows.push({ title: view.panel.title, views: [] });

@@ -5,8 +5,12 @@ import { endedAs, firingAlerts } from '../runs.ts';
 import { coordinator, run } from './selectors.ts';
 
 const inStage = (stages: string): string => `lockstep_run_stage{${run}, stage=~"${stages}"}`;
-/** The last value of a gauge, also after the run has ended. On resuming, a run may have had other addresses: the present one counts. */
-const latest = (gauge: string): string => `(max(${gauge}{${run}}) or max(last_over_time(${gauge}{${run}}[$__range])))`;
+/**
+ * The last value of a gauge, also after the run has ended. On resuming, a run may have had other
+ * addresses: the present one counts.
+ */
+const latest = (gauge: string): string =>
+  `(max(${gauge}{${run}}) or max(last_over_time(${gauge}{${run}}[$__range])))`;
 const missing = `clamp_min(sum(lockstep_workers_wanted{${run}}) - sum(lockstep_workers{${run}}), 0)`;
 const perSecond = (counter: string): string => `sum(rate(${counter}{${run}}[$__rate_interval]))`;
 const whileRunning = `and on () ${inStage('gathering|training|starved')}`;
@@ -30,7 +34,11 @@ export const isItTraining: Row = {
         { name: 'failed', color: colors.trouble, expr: endedAs(run, 'failed') },
         { name: 'ending', color: colors.neutral, expr: inStage('ended') },
         { name: 'no answer', color: colors.trouble, expr: `up{${coordinator}} == 0` },
-        { name: 'gone', color: colors.unknown, expr: `last_over_time(lockstep_run_info{${run}}[$__range])` },
+        {
+          name: 'gone',
+          color: colors.unknown,
+          expr: `last_over_time(lockstep_run_info{${run}}[$__range])`,
+        },
       ],
     ),
     figure(
@@ -41,7 +49,9 @@ export const isItTraining: Row = {
         width: 3,
       },
       // It is rounded down, so that only a complete run has 100%.
-      { progress: `floor(1000 * ${latest('lockstep_run_step')} / ${latest('lockstep_run_planned_steps')}) / 1000` },
+      {
+        progress: `floor(1000 * ${latest('lockstep_run_step')} / ${latest('lockstep_run_planned_steps')}) / 1000`,
+      },
     ).decimals(1),
     figure(
       {
@@ -53,13 +63,19 @@ export const isItTraining: Row = {
       { 'steps/s': `${perSecond('lockstep_steps_total')} ${whileRunning}` },
     ),
     figure(
-      { title: 'Images per second', description: 'Training images consumed by committed steps.', unit: 'short', width: 4 },
+      {
+        title: 'Images per second',
+        description: 'Training images consumed by committed steps.',
+        unit: 'short',
+        width: 4,
+      },
       { 'images/s': `${perSecond('lockstep_images_total')} ${whileRunning}` },
     ),
     figure(
       {
         title: 'Time left',
-        description: 'Hours, minutes and seconds until the run is complete, if it goes on as in the last half minute.',
+        description:
+          'Hours, minutes and seconds until the run is complete, if it goes on as in the last half minute.',
         unit: 'dthms',
         width: 4,
       },
@@ -68,22 +84,39 @@ export const isItTraining: Row = {
     troubleFigure(
       {
         title: 'Workers missing',
-        description: 'How many fewer are connected than the run was asked to train with. Blue while it waits for its first workers.',
+        description:
+          'How many fewer are connected than the run was asked to train with. Blue while it waits for its first workers.',
         width: 3,
       },
-      { missing: `${missing} and on () ${inStage('training|starved')}`, awaited: `${missing} and on () ${inStage('gathering')}` },
+      {
+        missing: `${missing} and on () ${inStage('training|starved')}`,
+        awaited: `${missing} and on () ${inStage('gathering')}`,
+      },
     ).overrideByName('awaited', colored(fixedColor(colors.neutral))),
     troubleFigure(
-      { title: 'Alerts', description: 'Alerts of this run that are firing. The runbook has a section on each.', width: 3 },
+      {
+        title: 'Alerts',
+        description: 'Alerts of this run that are firing. The runbook has a section on each.',
+        width: 3,
+      },
       { alerts: firingAlerts(run) },
     ),
     lines(
-      { title: 'Speed', description: 'Training images consumed by committed steps, a second.', unit: 'short', width: 12 },
+      {
+        title: 'Speed',
+        description: 'Training images consumed by committed steps, a second.',
+        unit: 'short',
+        width: 12,
+      },
       { 'images/s': perSecond('lockstep_images_total') },
       { from: 0 },
     ),
     counts(
-      { title: 'Workers by state', description: 'Connected workers. A spare one is ready, but has no shard in this round.', width: 12 },
+      {
+        title: 'Workers by state',
+        description: 'Connected workers. A spare one is ready, but has no shard in this round.',
+        width: 12,
+      },
       { '{{state}}': `sum by (state) (lockstep_workers{${run}})` },
       { stacked: true, series: ['ready', 'joining', 'spare', 'computing'] },
     ),

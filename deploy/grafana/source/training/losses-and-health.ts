@@ -31,7 +31,8 @@ export const lossesAndHealth: Row = {
     lines(
       {
         title: 'Evaluation: $evaluation_metric',
-        description: 'A metric over a split that is not trained on, such as the test accuracy of a classifier (--evaluate-every).',
+        description:
+          'A metric over a split that is not trained on, such as the test accuracy of a classifier (--evaluate-every).',
         unit: 'short',
         width: 24,
       },
@@ -60,7 +61,12 @@ export const lossesAndHealth: Row = {
       { from: 0, series: networks },
     ),
     lines(
-      { title: 'Update norms', description: 'How far a commit moved the weights of its network.', unit: 'short', width: 8 },
+      {
+        title: 'Update norms',
+        description: 'How far a commit moved the weights of its network.',
+        unit: 'short',
+        width: 8,
+      },
       { '{{phase}}': `lockstep_update_norm{${run}}` },
       { from: 0, series: networks },
     ),
@@ -77,7 +83,8 @@ export const lossesAndHealth: Row = {
     lines(
       {
         title: 'Privacy budget',
-        description: 'Of a run with --epsilon: the epsilon that it has spent so far, and its budget. Other runs have none.',
+        description:
+          'Of a run with --epsilon: the epsilon that it has spent so far, and its budget. Other runs have none.',
         unit: 'short',
         width: 24,
       },

@@ -8,11 +8,14 @@ export const network: Row = {
     lines(
       {
         title: 'Bytes per second',
-        description: 'Exchanged with workers: inline, whole messages; shm, tensors in shared memory, which cost the network nothing.',
+        description:
+          'Exchanged with workers: inline, whole messages; shm, tensors in shared memory, which cost the network nothing.',
         unit: 'Bps',
         width: 12,
       },
-      { '{{carrier}} {{direction}}': `sum by (carrier, direction) (rate(lockstep_transferred_bytes_total{${run}}[$__rate_interval]))` },
+      {
+        '{{carrier}} {{direction}}': `sum by (carrier, direction) (rate(lockstep_transferred_bytes_total{${run}}[$__rate_interval]))`,
+      },
       { from: 0, series: ['inline sent', 'inline received', 'shm sent', 'shm received'] },
     ),
     counts(

@@ -16,17 +16,41 @@ export const stepAnatomy: Row = {
       {
         '{{part}}': `sum by (part) (rate(lockstep_phase_time_seconds_total{${run}}[$__rate_interval])) / ignoring (part) group_left () (sum(rate(lockstep_steps_total{${run}}[$__rate_interval])) > 0)`,
       },
-      { stacked: true, from: 0, series: ['compute', 'wait', 'reduce', 'apply', 'send', 'serialise', 'idle', 'data', 'checkpoint'] },
+      {
+        stacked: true,
+        from: 0,
+        series: [
+          'compute',
+          'wait',
+          'reduce',
+          'apply',
+          'send',
+          'serialise',
+          'idle',
+          'data',
+          'checkpoint',
+        ],
+      },
     ),
     lines(
-      { title: 'Time of each phase', description: 'Mean seconds a step, all parts together.', unit: 's', width: 12 },
+      {
+        title: 'Time of each phase',
+        description: 'Mean seconds a step, all parts together.',
+        unit: 's',
+        width: 12,
+      },
       {
         '{{phase}}': `sum by (phase) (rate(lockstep_phase_time_seconds_total{${run}}[$__rate_interval])) / ignoring (phase) group_left () (sum(rate(lockstep_steps_total{${run}}[$__rate_interval])) > 0)`,
       },
       { stacked: true, from: 0, series: ['discriminator', 'generator'] },
     ),
     lines(
-      { title: 'Step duration', description: 'From the first order of a step to its last commit.', unit: 's', width: 12 },
+      {
+        title: 'Step duration',
+        description: 'From the first order of a step to its last commit.',
+        unit: 's',
+        width: 12,
+      },
       {
         median: quantile(0.5),
         'slowest 5 %': quantile(0.95),

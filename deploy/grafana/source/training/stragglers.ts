@@ -39,7 +39,8 @@ export const stragglers: Row = {
     lines(
       {
         title: 'Answer time by worker',
-        description: 'Mean seconds from an order to its answer: what it computed, and what its link took.',
+        description:
+          'Mean seconds from an order to its answer: what it computed, and what its link took.',
         unit: 's',
         width: 8,
       },
@@ -106,7 +107,8 @@ export const stragglers: Row = {
     table(
       {
         title: 'Who is here',
-        description: 'Workers that have joined, with their device and how their tensors are carried.',
+        description:
+          'Workers that have joined, with their device and how their tensors are carried.',
         unit: 'none',
         width: 12,
       },

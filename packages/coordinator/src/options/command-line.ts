@@ -1,5 +1,15 @@
-/** The coordinator's command line, and its help. `resolve-options.ts` combines what was typed with files and defaults. */
-import { checkGiven, defaultsOf, type GivenOptions, type HelpGroup, parseCommandLine as parse, type ValuesOf } from '@lockstep/shared';
+/**
+ * The coordinator's command line, and its help. `resolve-options.ts` combines what was typed with
+ * files and defaults.
+ */
+import {
+  checkGiven,
+  defaultsOf,
+  type GivenOptions,
+  type HelpGroup,
+  parseCommandLine as parse,
+  type ValuesOf,
+} from '@lockstep/shared';
 import { commandPurposes } from './commands.ts';
 import { formerNamesIn, formerTable, withPresentNames } from './former-names.ts';
 import { type Options, optionTable, sourceTable } from './option-table.ts';
@@ -48,14 +58,36 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable>[] = [
   {
     title: 'Progress',
     common: ['evaluateEvery', 'keepBest'],
-    others: ['patience', 'gridEvery', 'tensorboard', 'trace', 'logLevel', 'metricsPort', 'metricsHost', 'metricsUrl', 'metricsToken'],
+    others: [
+      'patience',
+      'gridEvery',
+      'tensorboard',
+      'trace',
+      'logLevel',
+      'metricsPort',
+      'metricsHost',
+      'metricsUrl',
+      'metricsToken',
+    ],
   },
   {
     title: 'Arithmetic',
     common: [],
-    others: ['shards', 'execution', 'precision', 'arithmetic', 'onNonfinite', 'audit', 'allowMixedNumerics'],
+    others: [
+      'shards',
+      'execution',
+      'precision',
+      'arithmetic',
+      'onNonfinite',
+      'audit',
+      'allowMixedNumerics',
+    ],
   },
-  { title: 'Differential privacy', common: [], others: ['epsilon', 'delta', 'maxGradNorm', 'privacySecret'] },
+  {
+    title: 'Differential privacy',
+    common: [],
+    others: ['epsilon', 'delta', 'maxGradNorm', 'privacySecret'],
+  },
   { title: 'Speed', common: [], others: ['topology', 'wire', 'carrier', 'threads'] },
 ];
 
@@ -69,14 +101,21 @@ const usage = {
   examples: [
     ['coordinator --workers 4 --spawn', 'train on this machine with four workers'],
     ['coordinator --data photos --spawn', 'train a model of a folder of images, on every GPU'],
-    ['coordinator --workers 4 --bind tcp://0.0.0.0:5555 --keys keys', 'wait for four workers from any machine that has a key'],
+    [
+      'coordinator --workers 4 --bind tcp://0.0.0.0:5555 --keys keys',
+      'wait for four workers from any machine that has a key',
+    ],
     ['coordinator --resume --epochs 20', 'continue the newest run, to 20 epochs in total'],
     ['coordinator --config runs/mine/config.json --spawn', 'repeat a run, with the same weights'],
   ],
 } as const;
 
 export async function parseCommandLine(argv: readonly string[]): Promise<CommandLine> {
-  const { resume, step, config, ...given } = await parse(argv, { ...sourceTable, ...optionTable, ...formerTable }, usage);
+  const { resume, step, config, ...given } = await parse(
+    argv,
+    { ...sourceTable, ...optionTable, ...formerTable },
+    usage,
+  );
   return {
     typed: withPresentNames(given),
     warnings: formerNamesIn(given),

@@ -1,14 +1,32 @@
 /** Former names and meanings of options, in flags and in config.json. */
-import { flagOf, formerPrecision, type GivenOptions, metricPattern, type OptionTable, orderOfMetric, truth, whole } from '@lockstep/shared';
+import {
+  flagOf,
+  formerPrecision,
+  type GivenOptions,
+  metricPattern,
+  type OptionTable,
+  orderOfMetric,
+  truth,
+  whole,
+} from '@lockstep/shared';
 
 export const formerTable = {
   sampleEvery: { isHidden: true, describe: '--grid-every', check: whole(0, 2 ** 31) },
-  compile: { isHidden: true, describe: '--execution graph; --no-compile: --execution eager', check: truth },
+  compile: {
+    isHidden: true,
+    describe: '--execution graph; --no-compile: --execution eager',
+    check: truth,
+  },
   xla: { isHidden: true, describe: '--execution xla', check: truth },
 } as const satisfies OptionTable;
 
-/** Renames options from former names to present ones, which win where both are given. Does not check values. */
-export function withPresentNames(given: Readonly<Record<string, unknown>>): Record<string, unknown> {
+/**
+ * Renames options from former names to present ones, which win where both are given. Does not check
+ * values.
+ */
+export function withPresentNames(
+  given: Readonly<Record<string, unknown>>,
+): Record<string, unknown> {
   const { sampleEvery, compile, xla, ...rest } = given;
   // Only files that Lockstep wrote have `about`. The first ones had no arithmetic and no precision.
   const isOfRun = given['about'] !== undefined;
@@ -21,10 +39,14 @@ export function withPresentNames(given: Readonly<Record<string, unknown>>): Reco
   };
 }
 
-/** In older config files, the highest value of `keepBest` is the best: adds `:max`, unless the metric's name says which values are better. */
+/**
+ * In older config files, the highest value of `keepBest` is the best: adds `:max`, unless the
+ * metric's name says which values are better.
+ */
 function formerOrder(metric: unknown): { readonly keepBest?: string } {
   const name = typeof metric === 'string' ? metricPattern.exec(metric)?.[2] : undefined;
-  const hasNoOrder = name !== undefined && !/:m(in|ax)$/.test(metric as string) && orderOfMetric(name) === undefined;
+  const hasNoOrder =
+    name !== undefined && !/:m(in|ax)$/.test(metric as string) && orderOfMetric(name) === undefined;
   return hasNoOrder ? { keepBest: `${metric as string}:max` } : {};
 }
 
@@ -34,11 +56,23 @@ function executionOf(compile: unknown, xla: unknown): string {
 }
 
 /** A warning for each option that was given under a former name. */
-export function formerNamesIn({ sampleEvery, compile, xla }: GivenOptions<typeof formerTable>): string[] {
+export function formerNamesIn({
+  sampleEvery,
+  compile,
+  xla,
+}: GivenOptions<typeof formerTable>): string[] {
   const pairs = [
     [sampleEvery === undefined ? undefined : flagOf('sampleEvery'), flagOf('gridEvery')],
-    [compile === undefined ? undefined : compile === false ? '--no-compile' : '--compile', `--execution ${executionOf(compile, false)}`],
-    [xla === undefined ? undefined : xla === false ? '--no-xla' : '--xla', `--execution ${executionOf(true, xla)}`],
+    [
+      compile === undefined ? undefined : compile === false ? '--no-compile' : '--compile',
+      `--execution ${executionOf(compile, false)}`,
+    ],
+    [
+      xla === undefined ? undefined : xla === false ? '--no-xla' : '--xla',
+      `--execution ${executionOf(true, xla)}`,
+    ],
   ] as const;
-  return pairs.flatMap(([was, is]) => (was === undefined ? [] : [`${was} is now ${is}. The former name still works.`]));
+  return pairs.flatMap(([was, is]) =>
+    was === undefined ? [] : [`${was} is now ${is}. The former name still works.`],
+  );
 }

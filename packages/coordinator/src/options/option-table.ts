@@ -1,4 +1,7 @@
-/** Every option of the coordinator. config.json has the same names. `resolve-options.ts` finds contradictions between options. */
+/**
+ * Every option of the coordinator. config.json has the same names. `resolve-options.ts` finds
+ * contradictions between options.
+ */
 import {
   address,
   backendChoices,
@@ -31,18 +34,40 @@ import { recipeNames, usualRecipes } from '@lockstep/models';
 
 /** Options that name a source of other options: a resumed run, or a config file. */
 export const sourceTable = {
-  resume: { describe: 'Continue the run in --run-dir, or the newest in runs/. If there is none, a new run starts', check: truth },
-  step: { describe: 'With --resume: go back to the checkpoint of this step, and delete later ones', check: whole(1, 2 ** 31) },
-  config: { describe: 'Take options from the config.json of a run. Other flags override it', placeholder: 'FILE', check: filePath },
+  resume: {
+    describe:
+      'Continue the run in --run-dir, or the newest in runs/. If there is none, a new run starts',
+    check: truth,
+  },
+  step: {
+    describe: 'With --resume: go back to the checkpoint of this step, and delete later ones',
+    check: whole(1, 2 ** 31),
+  },
+  config: {
+    describe: 'Take options from the config.json of a run. Other flags override it',
+    placeholder: 'FILE',
+    check: filePath,
+  },
 } as const satisfies OptionTable;
 
-/** When the model draws a grid of pictures, without --grid-every. The early ones come within seconds, while somebody watches. */
+/**
+ * When the model draws a grid of pictures, without --grid-every. The early ones come within
+ * seconds, while somebody watches.
+ */
 export const usualGrids = { gridEverySteps: 250, earlyGrids: [10, 50] } as const;
 
 /** Options on which the numbers of a run depend. */
 const fixedTable = {
-  set: { describe: 'Settings of the recipe, such as --set width=64 dropout=0.1', placeholder: 'NAME=VALUE ...', check: listOf(text) },
-  scheduleSteps: { describe: "Steps that the recipe's schedules span: the run's first length", isHidden: true, check: whole(1, 2 ** 31) },
+  set: {
+    describe: 'Settings of the recipe, such as --set width=64 dropout=0.1',
+    placeholder: 'NAME=VALUE ...',
+    check: listOf(text),
+  },
+  scheduleSteps: {
+    describe: "Steps that the recipe's schedules span: the run's first length",
+    isHidden: true,
+    check: whole(1, 2 ** 31),
+  },
   batchSize: {
     defaultDescription: "the recipe's, which may be larger on GPUs",
     describe: 'Global batch size: the samples of a step, which all workers share',
@@ -50,11 +75,20 @@ const fixedTable = {
   },
   shards: {
     defaultDescription: 'one for each 64 samples of the batch, from 4 to 64',
-    describe: 'Number of micro-batches in a batch. One worker may compute several; workers beyond this number are spares',
+    describe:
+      'Number of micro-batches in a batch. One worker may compute several; workers beyond this number are spares',
     check: whole(1, 1024),
   },
-  seed: { default: 1, describe: 'Random seed. Equal seeds give equal weights, bit for bit', check: whole(0, Number.MAX_SAFE_INTEGER) },
-  initOptimizer: { describe: "With --init-from RUN: also take over the state of its optimizers, such as Adam's moments", check: truth },
+  seed: {
+    default: 1,
+    describe: 'Random seed. Equal seeds give equal weights, bit for bit',
+    check: whole(0, Number.MAX_SAFE_INTEGER),
+  },
+  initOptimizer: {
+    describe:
+      "With --init-from RUN: also take over the state of its optimizers, such as Adam's moments",
+    check: truth,
+  },
   learningRate: {
     defaultDescription: "the recipe's, which may be higher on GPUs",
     describe: 'Learning rate of all networks',
@@ -62,15 +96,23 @@ const fixedTable = {
   },
   pictureSize: {
     defaultDescription: "the recipe's, or one that fits the images",
-    describe: 'Size to scale the images of a folder to: 64 crops the middle of each to a square, 64x48 keeps all of it',
+    describe:
+      'Size to scale the images of a folder to: 64 crops the middle of each to a square, 64x48 keeps all of it',
     placeholder: 'SIZE',
-    check: matching(/^[1-9]\d{0,3}(x[1-9]\d{0,3})?$/, 'the side of a square, such as 64, or WIDTHxHEIGHT, such as 64x48'),
+    check: matching(
+      /^[1-9]\d{0,3}(x[1-9]\d{0,3})?$/,
+      'the side of a square, such as 64, or WIDTHxHEIGHT, such as 64x48',
+    ),
   },
   fields: {
     defaultDescription: 'fields of the same name',
-    describe: "Fields of the data for the recipe's inputs: image=x,label=y reads x as image and y as label",
+    describe:
+      "Fields of the data for the recipe's inputs: image=x,label=y reads x as image and y as label",
     placeholder: 'INPUT=FIELD,...',
-    check: matching(/^[^=,]+=[^=,]+(,[^=,]+=[^=,]+)*$/, 'NAME=FIELD, or several with commas between them, such as image=x,label=y'),
+    check: matching(
+      /^[^=,]+=[^=,]+(,[^=,]+=[^=,]+)*$/,
+      'NAME=FIELD, or several with commas between them, such as image=x,label=y',
+    ),
   },
   target: {
     defaultDescription: 'one with a usual name, or the last',
@@ -81,7 +123,8 @@ const fixedTable = {
   ...tableOptions,
   tokenizer: {
     defaultDescription: 'each byte is a token',
-    describe: 'Tokenizer for text: a tokenizer.json of Hugging Face, a folder with one, or a model there (hf:distilbert/distilgpt2)',
+    describe:
+      'Tokenizer for text: a tokenizer.json of Hugging Face, a folder with one, or a model there (hf:distilbert/distilgpt2)',
     check: filePath,
   },
   include: {
@@ -90,28 +133,36 @@ const fixedTable = {
     placeholder: 'PATTERN,...',
     check: text,
   },
-  exclude: { describe: "Files or folders below --data that are not read, such as 'masks,*.gif'", placeholder: 'PATTERN,...', check: text },
+  exclude: {
+    describe: "Files or folders below --data that are not read, such as 'masks,*.gif'",
+    placeholder: 'PATTERN,...',
+    check: text,
+  },
   splits: {
     defaultDescription: 'by the names of folders, lists and columns',
-    describe: 'Which images are held out: train=A,test=B with folders or lists of names, [FILE:]COLUMN, or none',
+    describe:
+      'Which images are held out: train=A,test=B with folders or lists of names, [FILE:]COLUMN, or none',
     placeholder: 'SOURCE',
     check: text,
   },
   labels: {
     defaultDescription: 'what is found',
-    describe: 'Where the classes of images come from: folders, subfolders, names, [FILE:]COLUMN, or none',
+    describe:
+      'Where the classes of images come from: folders, subfolders, names, [FILE:]COLUMN, or none',
     placeholder: 'SOURCE',
     check: text,
   },
   captions: {
     defaultDescription: 'what is found',
-    describe: "Where the captions of images come from: [FILE:]COLUMN, files such as '*.txt', names, or none",
+    describe:
+      "Where the captions of images come from: [FILE:]COLUMN, files such as '*.txt', names, or none",
     placeholder: 'SOURCE',
     check: text,
   },
   holdOut: {
     defaultDescription: "the data's own test split, or the last tenth of a text",
-    describe: 'Validation split: the share of the samples that is kept for evaluations and not trained on, such as 0.1',
+    describe:
+      'Validation split: the share of the samples that is kept for evaluations and not trained on, such as 0.1',
     check: real(1e-6, 0.999999),
   },
   execution: {
@@ -121,7 +172,8 @@ const fixedTable = {
   },
   onNonfinite: {
     default: 'stop',
-    describe: 'If a loss or gradient is NaN or infinite, and still is when computed again: stop the run, or skip this update',
+    describe:
+      'If a loss or gradient is NaN or infinite, and still is when computed again: stop the run, or skip this update',
     check: choice(nonfinitePolicies),
   },
   arithmetic: {
@@ -136,7 +188,10 @@ const fixedTable = {
       'Precision of products of tensors: tf32 (TF32 on GPUs that have it, otherwise float32), float32, bf16 (mixed precision: faster on recent GPUs, less exact), or half (activations in bfloat16 too; on a T4, products with a base in float16). Weights and sums stay float32',
     check: choice(precisions),
   },
-  allowMixedNumerics: { describe: 'Let workers join whose last bits differ. Then the same seed may give other weights', check: truth },
+  allowMixedNumerics: {
+    describe: 'Let workers join whose last bits differ. Then the same seed may give other weights',
+    check: truth,
+  },
   wire: {
     default: 'float32',
     describe:
@@ -145,12 +200,14 @@ const fixedTable = {
   },
   epsilon: {
     defaultDescription: 'no privacy',
-    describe: 'Train with differential privacy (DP-SGD), and spend this budget in the whole run, such as 3. Less is more private',
+    describe:
+      'Train with differential privacy (DP-SGD), and spend this budget in the whole run, such as 3. Less is more private',
     check: real(0.01, 50),
   },
   delta: {
     defaultDescription: '1e-5, or less from 100,000 samples on',
-    describe: 'With --epsilon: the delta of differential privacy. It must be below one over the number of samples',
+    describe:
+      'With --epsilon: the delta of differential privacy. It must be below one over the number of samples',
     check: real(1e-15, 0.1),
   },
   maxGradNorm: {
@@ -160,15 +217,27 @@ const fixedTable = {
   },
 } as const satisfies OptionTable;
 
-/** Options that a resumed run can change. Recipe, data and weights may have moved, but must have the same hashes. */
+/**
+ * Options that a resumed run can change. Recipe, data and weights may have moved, but must have the
+ * same hashes.
+ */
 const changeableTable = {
   workers: {
-    defaultDescription: '1; with --spawn, one for each NVIDIA GPU, or for each CPU core if there is none',
+    defaultDescription:
+      '1; with --spawn, one for each NVIDIA GPU, or for each CPU core if there is none',
     describe: 'Start training when this many workers have joined',
     check: whole(1, 1024),
   },
-  spawn: { describe: 'Also start the workers here: one for each NVIDIA GPU, or for each CPU core if there is none', check: truth },
-  minWorkers: { default: 1, describe: 'Fewest workers to train with. A resumed run starts 10 s after they joined', check: whole(1, 1024) },
+  spawn: {
+    describe:
+      'Also start the workers here: one for each NVIDIA GPU, or for each CPU core if there is none',
+    check: truth,
+  },
+  minWorkers: {
+    default: 1,
+    describe: 'Fewest workers to train with. A resumed run starts 10 s after they joined',
+    check: whole(1, 1024),
+  },
   recipe: {
     defaultDescription: `${usualRecipes.mnist}, or one that suits --data`,
     describe: `What to train: a recipe file, or a built-in recipe (${recipeNames.join(', ')})`,
@@ -176,42 +245,74 @@ const changeableTable = {
     check: filePath,
   },
   steps: { describe: 'Length of the run in steps', check: whole(1, 2 ** 31) },
-  epochs: { defaultDescription: "the recipe's", describe: 'Length of the run in epochs (passes over the data)', check: real(1e-6, 1e6) },
+  epochs: {
+    defaultDescription: "the recipe's",
+    describe: 'Length of the run in epochs (passes over the data)',
+    check: real(1e-6, 1e6),
+  },
   initFrom: {
     defaultDescription: 'random weights',
     describe:
       'Fine-tune from trained weights: a run directory, a model.json, a folder with model.safetensors, or hf:OWNER/NAME[@REVISION] at huggingface.co. NAME=PATH if the recipe has several networks or bases. A recipe with a base keeps the model frozen',
     check: filePath,
   },
-  bind: { default: 'tcp://127.0.0.1:5555', describe: 'Where workers connect: tcp://HOST:PORT (0: any free) or ipc://PATH', check: address },
+  bind: {
+    default: 'tcp://127.0.0.1:5555',
+    describe: 'Where workers connect: tcp://HOST:PORT (0: any free) or ipc://PATH',
+    check: address,
+  },
   keys: {
     defaultDescription: 'none: whoever reaches --bind can join',
-    describe: 'Folder of keys made by `coordinator keys`. Only workers with one of them can join, and messages are encrypted',
+    describe:
+      'Folder of keys made by `coordinator keys`. Only workers with one of them can join, and messages are encrypted',
     check: filePath,
   },
   encrypt: {
     default: 'all',
-    describe: 'What --keys encrypts. control: all but tensors. These take the next port, where others can read but not change them',
+    describe:
+      'What --keys encrypts. control: all but tensors. These take the next port, where others can read but not change them',
     check: choice(encryptionChoices),
   },
   privacySecret: {
     defaultDescription: 'a new one in the run directory',
-    describe: 'With --epsilon: file with the secret from which batches and noise follow. It is made if it does not exist',
+    describe:
+      'With --epsilon: file with the secret from which batches and noise follow. It is made if it does not exist',
     check: filePath,
   },
-  insecure: { describe: 'Let other hosts connect to --bind without keys. Any of them can join the run', check: truth },
-  metricsPort: { default: 9464, describe: 'HTTP port of the live page, metrics and health checks (0: any free)', check: whole(0, 65535) },
-  metricsHost: { default: '127.0.0.1', describe: 'Address of the HTTP port', placeholder: 'HOST', check: text },
+  insecure: {
+    describe: 'Let other hosts connect to --bind without keys. Any of them can join the run',
+    check: truth,
+  },
+  metricsPort: {
+    default: 9464,
+    describe: 'HTTP port of the live page, metrics and health checks (0: any free)',
+    check: whole(0, 65535),
+  },
+  metricsHost: {
+    default: '127.0.0.1',
+    describe: 'Address of the HTTP port',
+    placeholder: 'HOST',
+    check: text,
+  },
   metricsUrl: {
     defaultDescription: 'that of --metrics-host',
     describe: 'Where browsers find the live page if a reverse proxy or a notebook server shows it',
     placeholder: 'URL',
     check: matching(/^https?:\/\/[\w.[\]:-]+(\/[^?#\s]*)?$/, 'https://HOST/PATH/'),
   },
-  metricsToken: { describe: 'Token file for the HTTP port, except /healthz and /readyz. `coordinator keys` makes one', check: filePath },
-  runDir: { defaultDescription: 'a new one in runs/', describe: 'Directory for checkpoints, logs and the trained model', check: filePath },
+  metricsToken: {
+    describe:
+      'Token file for the HTTP port, except /healthz and /readyz. `coordinator keys` makes one',
+    check: filePath,
+  },
+  runDir: {
+    defaultDescription: 'a new one in runs/',
+    describe: 'Directory for checkpoints, logs and the trained model',
+    check: filePath,
+  },
   mirrorTo: {
-    describe: 'Keep a copy of the run directory at s3://BUCKET/PREFIX. --resume fetches it if the directory is gone',
+    describe:
+      'Keep a copy of the run directory at s3://BUCKET/PREFIX. --resume fetches it if the directory is gone',
     placeholder: 'URL',
     check: matching(/^s3:\/\/[^/]+(\/.*)?$/, 's3://BUCKET/PREFIX'),
   },
@@ -223,7 +324,8 @@ const changeableTable = {
   keep: { default: 3, describe: 'Number of checkpoints to keep', check: whole(1, 1e6) },
   gridEvery: {
     defaultDescription: `${usualGrids.gridEverySteps}, and after steps ${usualGrids.earlyGrids.join(' and ')}`,
-    describe: 'Steps between images or texts that show what the model has learned (0: only at the end)',
+    describe:
+      'Steps between images or texts that show what the model has learned (0: only at the end)',
     check: whole(0, 2 ** 31),
   },
   evaluateEvery: {
@@ -232,16 +334,26 @@ const changeableTable = {
     check: stepsOrEpoch,
   },
   keepBest: {
-    describe: 'Also keep the checkpoint with the best evaluation METRIC, such as accuracy. METRIC:min or METRIC:max says what is better',
+    describe:
+      'Also keep the checkpoint with the best evaluation METRIC, such as accuracy. METRIC:min or METRIC:max says what is better',
     placeholder: 'METRIC',
     check: orderedMetric,
   },
   patience: {
-    describe: 'Early stopping: end the run after this many evaluations without a better --keep-best metric',
+    describe:
+      'Early stopping: end the run after this many evaluations without a better --keep-best metric',
     check: whole(1, 1e6),
   },
-  tensorboard: { describe: 'Also write losses, metrics and images for TensorBoard, to tensorboard/ in the run directory', check: truth },
-  trace: { describe: 'Write a timeline of the coordinator and all workers to trace.json in the run directory', check: truth },
+  tensorboard: {
+    describe:
+      'Also write losses, metrics and images for TensorBoard, to tensorboard/ in the run directory',
+    check: truth,
+  },
+  trace: {
+    describe:
+      'Write a timeline of the coordinator and all workers to trace.json in the run directory',
+    check: truth,
+  },
   data: {
     defaultDescription: 'MNIST, which is included',
     describe:
@@ -254,12 +366,24 @@ const changeableTable = {
       'What folders called train, test and the like are: splits of the data, or classes. auto decides by the folders beside them. none: no folder is either, and all images below --data are read together',
     check: choice(['auto', 'splits', 'classes', 'none'] as const),
   },
-  verifyData: { describe: 'Compute the SHA-256 of large data again, even if its files seem unchanged', check: truth },
-  backend: { default: 'auto', describe: 'What the workers of --spawn compute with', check: choice(backendChoices) },
-  audit: { default: 0, describe: 'Share of the shards (0 to 1) that two workers compute, to compare their results', check: real(0, 1) },
+  verifyData: {
+    describe: 'Compute the SHA-256 of large data again, even if its files seem unchanged',
+    check: truth,
+  },
+  backend: {
+    default: 'auto',
+    describe: 'What the workers of --spawn compute with',
+    check: choice(backendChoices),
+  },
+  audit: {
+    default: 0,
+    describe: 'Share of the shards (0 to 1) that two workers compute, to compare their results',
+    check: real(0, 1),
+  },
   carrier: {
     default: 'auto',
-    describe: 'How tensors reach workers on this machine: through shared memory where it works (auto), or in messages (inline)',
+    describe:
+      'How tensors reach workers on this machine: through shared memory where it works (auto), or in messages (inline)',
     check: choice(carrierChoices),
   },
   topology: {
@@ -270,17 +394,20 @@ const changeableTable = {
   },
   threads: {
     defaultDescription: 'one for each core, at most 16',
-    describe: 'Threads of the coordinator, for networks of more than a million parameters. Any number gives the same weights',
+    describe:
+      'Threads of the coordinator, for networks of more than a million parameters. Any number gives the same weights',
     check: whole(1, 64),
   },
   joinTimeout: {
     default: 600,
-    describe: 'Seconds to wait for missing workers before the run ends; tenfold with a base of over 500 MB',
+    describe:
+      'Seconds to wait for missing workers before the run ends; tenfold with a base of over 500 MB',
     check: seconds,
   },
   workerTimeout: {
     default: 120,
-    describe: "Seconds until others compute a late worker's shards; tenfold for texts, and with a base of over 500 MB",
+    describe:
+      "Seconds until others compute a late worker's shards; tenfold for texts, and with a base of over 500 MB",
     check: seconds,
   },
   logLevel: { default: 'info', describe: 'Least important lines to log', check: choice(logLevels) },
@@ -288,7 +415,10 @@ const changeableTable = {
 
 export const optionTable = { ...fixedTable, ...changeableTable };
 
-/** Values of all options. Undefined: the recipe's value applies, or `defaultDescription` says what. At most one of `steps` and `epochs` is set. */
+/**
+ * Values of all options. Undefined: the recipe's value applies, or `defaultDescription` says what.
+ * At most one of `steps` and `epochs` is set.
+ */
 export type Options = ValuesOf<typeof optionTable>;
 
 export const optionNames = Object.keys(optionTable) as (keyof Options)[];

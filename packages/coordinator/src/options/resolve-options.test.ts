@@ -2,11 +2,20 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { defaultsOf, durationMs, flagOf, LockstepError } from '@lockstep/shared';
 import { parseCommandLine } from './command-line.ts';
-import { checkBatch, checkWorkers, type ConfigFile, leavesHost, resolveOptions } from './resolve-options.ts';
+import {
+  checkBatch,
+  checkWorkers,
+  type ConfigFile,
+  leavesHost,
+  resolveOptions,
+} from './resolve-options.ts';
 import { type Options, optionNames, optionTable } from './option-table.ts';
 
 const parse = async (line: string, file?: ConfigFile): Promise<Options> =>
-  resolveOptions(await parseCommandLine(line.split(' ').filter(Boolean)), file === undefined ? undefined : { path: 'config.json', file });
+  resolveOptions(
+    await parseCommandLine(line.split(' ').filter(Boolean)),
+    file === undefined ? undefined : { path: 'config.json', file },
+  );
 
 const refused = (line: string, code: string, pattern: RegExp, file?: ConfigFile): Promise<void> =>
   assert.rejects(parse(line, file), (error: unknown) => {
@@ -20,7 +29,8 @@ const refused = (line: string, code: string, pattern: RegExp, file?: ConfigFile)
 describe('coordinator options', () => {
   test('defaults are the documented ones', async () => {
     const options = await parse('');
-    for (const name of optionNames) assert.equal(options[name], defaultsOf(optionTable)[name], name);
+    for (const name of optionNames)
+      assert.equal(options[name], defaultsOf(optionTable)[name], name);
   });
 
   test('flags are understood', async () => {
@@ -30,7 +40,16 @@ describe('coordinator options', () => {
     const { workers, spawn, shards, seed, learningRate, epochs, bind, backend } = options;
     assert.deepEqual(
       { workers, spawn, shards, seed, learningRate, epochs, bind, backend },
-      { workers: 4, spawn: true, shards: 8, seed: 7, learningRate: 0.001, epochs: 0.5, bind: 'ipc:///tmp/x.sock', backend: 'wasm' },
+      {
+        workers: 4,
+        spawn: true,
+        shards: 8,
+        seed: 7,
+        learningRate: 0.001,
+        epochs: 0.5,
+        bind: 'ipc:///tmp/x.sock',
+        backend: 'wasm',
+      },
     );
   });
 
@@ -42,9 +61,15 @@ describe('coordinator options', () => {
     ['--workers 1.5', /--workers takes/],
     ['--shards -1', /--shards takes/],
     ['--seed 1e300', /--seed takes/],
-    ['--evaluate-every epochs', /--evaluate-every takes a number of steps up to 2147483648, or epoch, not 'epochs'/],
+    [
+      '--evaluate-every epochs',
+      /--evaluate-every takes a number of steps up to 2147483648, or epoch, not 'epochs'/,
+    ],
     ['--learning-rate 0', /--learning-rate takes a number/],
-    ['--checkpoint-every 0s', /--checkpoint-every takes a number of steps up to 2147483648, or a time from 1s to 168h .*, not '0s'/],
+    [
+      '--checkpoint-every 0s',
+      /--checkpoint-every takes a number of steps up to 2147483648, or a time from 1s to 168h .*, not '0s'/,
+    ],
     ['--checkpoint-every 169h', /--checkpoint-every takes/],
     ['--checkpoint-every 5min', /--checkpoint-every takes/],
     ['--checkpoint-every -5m', /checkpoint-every/],
@@ -54,7 +79,10 @@ describe('coordinator options', () => {
     ['--metrics-port 70000', /--metrics-port takes/],
     ['--bind 5555', /--bind takes tcp:\/\/HOST:PORT/],
     ['--bind tcp://127.0.0.1:99999', /--bind takes/],
-    ['--backend metal --spawn', /--backend takes one of auto, cuda, tensorflow, wasm, webgpu, not 'metal'/],
+    [
+      '--backend metal --spawn',
+      /--backend takes one of auto, cuda, tensorflow, wasm, webgpu, not 'metal'/,
+    ],
     ['--log-level loud', /--log-level takes one of/],
     ['--steps 3 --epochs 2', /--steps contradicts --epochs/],
     ['--workers 2 --min-workers 3', /--min-workers 3 is more than --workers 2/],
@@ -65,17 +93,36 @@ describe('coordinator options', () => {
     ['--step 5', /--step requires --resume: add it/],
     ['--audit 1', /--audit needs a second worker/],
     ['--audit 2 --workers 2', /--audit/],
-    ['--audit 0.5 --workers 2 --allow-mixed-numerics', /--audit contradicts --allow-mixed-numerics/],
+    [
+      '--audit 0.5 --workers 2 --allow-mixed-numerics',
+      /--audit contradicts --allow-mixed-numerics/,
+    ],
     ['--workers 2 4', /Unknown argument: 4/],
   ] as const) {
     test(`refuses '${line}' by name`, () => refused(line, 'usage', pattern));
   }
 
   for (const [line, expected, present] of [
-    ['--sample-every 3', { gridEvery: 3, execution: 'graph' }, ['--sample-every is now --grid-every']],
-    ['--sample-every 3 --grid-every 4', { gridEvery: 4, execution: 'graph' }, ['--sample-every is now --grid-every']],
-    ['--no-compile', { gridEvery: undefined, execution: 'eager' }, ['--no-compile is now --execution eager']],
-    ['--xla --compile', { gridEvery: undefined, execution: 'xla' }, ['--compile is now --execution graph', '--xla is now --execution xla']],
+    [
+      '--sample-every 3',
+      { gridEvery: 3, execution: 'graph' },
+      ['--sample-every is now --grid-every'],
+    ],
+    [
+      '--sample-every 3 --grid-every 4',
+      { gridEvery: 4, execution: 'graph' },
+      ['--sample-every is now --grid-every'],
+    ],
+    [
+      '--no-compile',
+      { gridEvery: undefined, execution: 'eager' },
+      ['--no-compile is now --execution eager'],
+    ],
+    [
+      '--xla --compile',
+      { gridEvery: undefined, execution: 'xla' },
+      ['--compile is now --execution graph', '--xla is now --execution xla'],
+    ],
   ] as const) {
     test(`takes the former names in '${line}', and names the present ones`, async () => {
       const { gridEvery, execution } = await parse(line);
@@ -99,13 +146,27 @@ describe('coordinator options', () => {
       assert.equal((await parse(`--checkpoint-every ${typed}`)).checkpointEvery, value);
       assert.equal((await parse('', { checkpointEvery: value })).checkpointEvery, value);
     }
-    assert.deepEqual((['90s', '5m', '1.5h'] as const).map(durationMs), [90_000, 300_000, 5_400_000]);
-    await refused('', 'config-invalid', /config\.json: 'checkpointEvery' takes a number of steps/, { checkpointEvery: '5 minutes' });
+    assert.deepEqual(
+      (['90s', '5m', '1.5h'] as const).map(durationMs),
+      [90_000, 300_000, 5_400_000],
+    );
+    await refused('', 'config-invalid', /config\.json: 'checkpointEvery' takes a number of steps/, {
+      checkpointEvery: '5 minutes',
+    });
   });
 
   test('a config file sets options, and flags win over it', async () => {
-    const options = await parse('--shards 2 --epochs 3', { shards: 8, seed: 9, steps: 100, about: { anything: 1 }, runDir: 'elsewhere' });
-    assert.deepEqual([options.shards, options.seed, options.steps, options.epochs, options.runDir], [2, 9, undefined, 3, undefined]);
+    const options = await parse('--shards 2 --epochs 3', {
+      shards: 8,
+      seed: 9,
+      steps: 100,
+      about: { anything: 1 },
+      runDir: 'elsewhere',
+    });
+    assert.deepEqual(
+      [options.shards, options.seed, options.steps, options.epochs, options.runDir],
+      [2, 9, undefined, 3, undefined],
+    );
   });
 
   test('the file of a run that does not say its shards means four, as all runs had; any other file leaves them to the batch', async () => {
@@ -125,8 +186,12 @@ describe('coordinator options', () => {
   });
 
   test('a config file is checked like flags, by key', async () => {
-    await refused('', 'config-invalid', /config\.json: 'shrads' is not an option/, { shrads: 8 } as ConfigFile);
-    await refused('', 'config-invalid', /config\.json: 'shards' takes a whole number/, { shards: 'eight' });
+    await refused('', 'config-invalid', /config\.json: 'shrads' is not an option/, {
+      shrads: 8,
+    } as ConfigFile);
+    await refused('', 'config-invalid', /config\.json: 'shards' takes a whole number/, {
+      shards: 'eight',
+    });
     await refused('', 'config-invalid', /not the text "2": leave out the quotes/, { shards: '2' });
     await refused('', 'config-invalid', /config\.json: 'spawn' is on or off/, { spawn: 'yes' });
   });
@@ -149,18 +214,32 @@ describe('coordinator options', () => {
       ['--wire bf16', '--wire'],
       ['--allow-mixed-numerics', '--allow-mixed-numerics'],
     ] as const) {
-      await refused(`--resume ${line}`, 'resume-invalid', new RegExp(`^${flag} cannot change`), run);
+      await refused(
+        `--resume ${line}`,
+        'resume-invalid',
+        new RegExp(`^${flag} cannot change`),
+        run,
+      );
     }
     const change = await parseCommandLine(['--resume', '--seed', '4']);
-    const advice = (isUntrained: boolean) => () => resolveOptions(change, { path: 'run/config.json', file: run, isUntrained });
-    assert.throws(advice(false), /or continue from its weights in a new run: '.* --init-from run --init-optimizer --seed 4'\.$/);
+    const advice = (isUntrained: boolean) => () =>
+      resolveOptions(change, { path: 'run/config.json', file: run, isUntrained });
+    assert.throws(
+      advice(false),
+      /or continue from its weights in a new run: '.* --init-from run --init-optimizer --seed 4'\.$/,
+    );
     assert.throws(advice(true), /Drop the flag, or start a new run\.$/, 'there are no weights yet');
   });
 
   test('a run keeps its arithmetic, and one whose file names none began with the first; a file that a person wrote is no run', async () => {
-    const arithmeticOf = async (file: ConfigFile): Promise<number> => (await parse('', file)).arithmetic;
+    const arithmeticOf = async (file: ConfigFile): Promise<number> =>
+      (await parse('', file)).arithmetic;
     assert.deepEqual(
-      [await arithmeticOf({ about: {} }), await arithmeticOf({ about: {}, arithmetic: 2 }), await arithmeticOf({})],
+      [
+        await arithmeticOf({ about: {} }),
+        await arithmeticOf({ about: {}, arithmetic: 2 }),
+        await arithmeticOf({}),
+      ],
       [1, 2, 6],
     );
   });
@@ -169,15 +248,31 @@ describe('coordinator options', () => {
     const bestOf = async (line: string, keepBest: string): Promise<string | undefined> =>
       (await parse(line, { evaluateEvery: 5, keepBest, about: {} })).keepBest;
     assert.equal(await bestOf('--resume', 'reconstruction'), 'reconstruction:max');
-    assert.equal(await bestOf('--resume --keep-best reconstruction', 'reconstruction'), 'reconstruction:max');
-    assert.equal(await bestOf('--resume --keep-best reconstruction:min', 'reconstruction'), 'reconstruction:min');
+    assert.equal(
+      await bestOf('--resume --keep-best reconstruction', 'reconstruction'),
+      'reconstruction:max',
+    );
+    assert.equal(
+      await bestOf('--resume --keep-best reconstruction:min', 'reconstruction'),
+      'reconstruction:min',
+    );
     assert.equal(await bestOf('--resume', 'val_mae'), 'val_mae:min', 'it was wrong before');
-    await refused('--evaluate-every 5 --keep-best reconstruction', 'usage', /Give reconstruction:min or reconstruction:max/);
-    await refused('', 'config-invalid', /Give foo:min or foo:max/, { evaluateEvery: 5, keepBest: 'foo' });
+    await refused(
+      '--evaluate-every 5 --keep-best reconstruction',
+      'usage',
+      /Give reconstruction:min or reconstruction:max/,
+    );
+    await refused('', 'config-invalid', /Give foo:min or foo:max/, {
+      evaluateEvery: 5,
+      keepBest: 'foo',
+    });
   });
 
   test('a recipe and data may have moved when a run is resumed, and a run that was never begun has no options yet', async () => {
-    const { recipe, data } = await parse('--resume --recipe ./r.mjs --data d', { recipe: '/old/r.mjs', data: '/old/d' });
+    const { recipe, data } = await parse('--resume --recipe ./r.mjs --data d', {
+      recipe: '/old/r.mjs',
+      data: '/old/d',
+    });
     assert.deepEqual([recipe, data], ['./r.mjs', 'd']);
     assert.equal((await parse('--resume --seed 4 --shards 2')).seed, 4);
   });
@@ -195,7 +290,11 @@ describe('coordinator options', () => {
 
   test('workers of a mesh need an address that all of them know', async () => {
     const everywhere = '--topology mesh --bind tcp://0.0.0.0:1 --insecure';
-    await refused(`${everywhere} --spawn`, 'usage', /--topology mesh with --spawn needs an address.*--bind tcp:\/\/ADDRESS:PORT/);
+    await refused(
+      `${everywhere} --spawn`,
+      'usage',
+      /--topology mesh with --spawn needs an address.*--bind tcp:\/\/ADDRESS:PORT/,
+    );
     assert.equal((await parse(everywhere)).topology, 'mesh');
   });
 
@@ -208,9 +307,21 @@ describe('coordinator options', () => {
   });
 
   test('knows which addresses other hosts can reach', () => {
-    for (const address of ['tcp://127.0.0.1:1', 'tcp://127.9.9.9:1', 'tcp://localhost:1', 'tcp://[::1]:1', 'ipc:///tmp/x'])
+    for (const address of [
+      'tcp://127.0.0.1:1',
+      'tcp://127.9.9.9:1',
+      'tcp://localhost:1',
+      'tcp://[::1]:1',
+      'ipc:///tmp/x',
+    ])
       assert.equal(leavesHost(address), false, address);
-    for (const address of ['tcp://0.0.0.0:1', 'tcp://*:1', 'tcp://10.0.0.1:1', 'tcp://[::]:1', 'tcp://trainer:1'])
+    for (const address of [
+      'tcp://0.0.0.0:1',
+      'tcp://*:1',
+      'tcp://10.0.0.1:1',
+      'tcp://[::]:1',
+      'tcp://trainer:1',
+    ])
       assert.equal(leavesHost(address), true, address);
   });
 });

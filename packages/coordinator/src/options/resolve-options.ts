@@ -1,4 +1,7 @@
-/** Combines the options of a run: defaults, then a config file or that of the resumed run, then flags. Refuses contradictions. */
+/**
+ * Combines the options of a run: defaults, then a config file or that of the resumed run, then
+ * flags. Refuses contradictions.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { dirname } from 'node:path';
 import {
@@ -16,7 +19,10 @@ import type { CommandLine } from './command-line.ts';
 import { withPresentNames } from './former-names.ts';
 import { fixedOptions, type Options, optionTable } from './option-table.ts';
 
-/** The content of a config.json, unchecked. `about` says what the run was made with (`setup/config-file.ts`). */
+/**
+ * The content of a config.json, unchecked. `about` says what the run was made with
+ * (`setup/config-file.ts`).
+ */
 export type ConfigFile = { readonly [K in keyof Options]?: unknown } & { readonly about?: unknown };
 type Values = Partial<Record<keyof Options, unknown>>;
 
@@ -30,14 +36,25 @@ export interface Base {
 
 export function resolveOptions(commandLine: CommandLine, base: Base | undefined): Options {
   const { resume, step, config } = commandLine;
-  refuseIf(resume && config !== undefined, '--resume contradicts --config: a resumed run has its own config.json. Drop one of them.');
-  refuseIf(step !== undefined && !resume, '--step requires --resume: add it, or use --steps for the length of a run.');
+  refuseIf(
+    resume && config !== undefined,
+    '--resume contradicts --config: a resumed run has its own config.json. Drop one of them.',
+  );
+  refuseIf(
+    step !== undefined && !resume,
+    '--step requires --resume: add it, or use --steps for the length of a run.',
+  );
   const fromFile = base === undefined ? {} : checkFile(base, resume);
   const given: Values = { ...commandLine.typed };
   if (resume) {
-    // Supervisors repeat the first command of a run. Its file says more: the metric's order, the copy of the tokenizer, and the
-    // recipe's settings for GPUs, which stand before those that were typed.
-    if (Array.isArray(given.set) && Array.isArray(fromFile.set) && isDeepStrictEqual(fromFile.set.slice(-given.set.length), given.set))
+    // Supervisors repeat the first command of a run. Its file says more: the metric's order, the
+    // copy of the tokenizer, and the recipe's settings for GPUs, which stand before those that were
+    // typed.
+    if (
+      Array.isArray(given.set) &&
+      Array.isArray(fromFile.set) &&
+      isDeepStrictEqual(fromFile.set.slice(-given.set.length), given.set)
+    )
       delete given.set;
     if (fromFile.keepBest === `${String(given.keepBest)}:max`) delete given.keepBest;
     if (fromFile.tokenizer !== undefined) delete given.tokenizer;
@@ -45,7 +62,10 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   // A mirror belongs to one run.
   else delete fromFile.mirrorTo;
   const typed = checkGiven(optionTable, given);
-  refuseIf(typed.steps !== undefined && typed.epochs !== undefined, '--steps contradicts --epochs. Drop one of them.');
+  refuseIf(
+    typed.steps !== undefined && typed.epochs !== undefined,
+    '--steps contradicts --epochs. Drop one of them.',
+  );
   if (resume && base !== undefined) refuseChanges(typed, fromFile, base);
   if (typed.steps !== undefined || typed.epochs !== undefined) {
     fromFile.steps = fromFile.epochs = undefined;
@@ -62,7 +82,10 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   return Object.freeze(options);
 }
 
-/** The options of a config file, without flags. Contradictions are not checked: flags may correct them. */
+/**
+ * The options of a config file, without flags. Contradictions are not checked: flags may correct
+ * them.
+ */
 export function fileOptions(base: Base): Options {
   return { ...defaultsOf(optionTable), ...checkFile(base) } as Options;
 }
@@ -79,18 +102,26 @@ function checkFile({ path, file }: { path: string; file: ConfigFile }, isResumed
   for (const [name, value] of Object.entries(withPresentNames(file))) {
     if (name === 'about' || name === 'runDir') continue;
     if (!Object.hasOwn(optionTable, name))
-      throw new LockstepError('config-invalid', `${path}: '${name}' is not an option of this version of Lockstep. Remove it.`);
+      throw new LockstepError(
+        'config-invalid',
+        `${path}: '${name}' is not an option of this version of Lockstep. Remove it.`,
+      );
     try {
       values[name as keyof Options] = optionTable[name as keyof Options].check(`'${name}'`, value);
     } catch (error) {
-      throw new LockstepError('config-invalid', `${path}: ${(error as Error).message}`, { cause: error });
+      throw new LockstepError('config-invalid', `${path}: ${(error as Error).message}`, {
+        cause: error,
+      });
     }
   }
   if (isResumed || file.about !== undefined) values.shards ??= formerShards;
   return values;
 }
 
-/** Fixed options with which the weights of a run may no longer fit: a new run cannot start from them. */
+/**
+ * Fixed options with which the weights of a run may no longer fit: a new run cannot start from
+ * them.
+ */
 const shapingOptions: (keyof Options)[] = [
   'pictureSize',
   'fields',
@@ -112,7 +143,9 @@ const shapingOptions: (keyof Options)[] = [
 
 function refuseChanges(typed: Partial<Options>, run: Values, { path, isUntrained }: Base): void {
   const before = { ...defaultsOf(optionTable), ...run };
-  const name = fixedOptions.find((each) => typed[each] !== undefined && !isDeepStrictEqual(typed[each], before[each]));
+  const name = fixedOptions.find(
+    (each) => typed[each] !== undefined && !isDeepStrictEqual(typed[each], before[each]),
+  );
   if (name === undefined) return;
   const [flag, value, directory] = [flagOf(name), before[name], dirname(path)];
   const change = typed[name] === true ? flag : `${flag} ${String(typed[name])}`;
@@ -132,24 +165,58 @@ export const usualWorkers = 1;
 
 /** Throws `usage` if there are fewer workers than --min-workers or --audit needs. */
 export function checkWorkers({ minWorkers, audit }: Options, workers: number): void {
-  refuseIf(minWorkers > workers, `--min-workers ${minWorkers} is more than --workers ${workers}: lower it, or raise --workers.`);
-  refuseIf(audit > 0 && workers < 2, '--audit needs a second worker to compare with: raise --workers, or drop --audit.');
+  refuseIf(
+    minWorkers > workers,
+    `--min-workers ${minWorkers} is more than --workers ${workers}: lower it, or raise --workers.`,
+  );
+  refuseIf(
+    audit > 0 && workers < 2,
+    '--audit needs a second worker to compare with: raise --workers, or drop --audit.',
+  );
 }
 
 function checkTogether(options: Options): void {
-  const { workers, spawn, keepBest, audit, execution, precision, backend, topology, bind, keys, encrypt, insecure } = options;
+  const {
+    workers,
+    spawn,
+    keepBest,
+    audit,
+    execution,
+    precision,
+    backend,
+    topology,
+    bind,
+    keys,
+    encrypt,
+    insecure,
+  } = options;
   // With --spawn alone, the number of workers depends on the GPUs, which are not known yet.
   if (workers !== undefined || !spawn) checkWorkers(options, workers ?? usualWorkers);
-  refuseIf(keepBest !== undefined && options.evaluateEvery === undefined, '--keep-best requires --evaluate-every STEPS.');
-  refuseIf(options.patience !== undefined && keepBest === undefined, '--patience requires --keep-best METRIC.');
-  refuseIf(options.initOptimizer && options.initFrom === undefined, '--init-optimizer requires --init-from RUN.');
-  refuseIf(audit > 0 && options.allowMixedNumerics, '--audit contradicts --allow-mixed-numerics. Drop one of them.');
+  refuseIf(
+    keepBest !== undefined && options.evaluateEvery === undefined,
+    '--keep-best requires --evaluate-every STEPS.',
+  );
+  refuseIf(
+    options.patience !== undefined && keepBest === undefined,
+    '--patience requires --keep-best METRIC.',
+  );
+  refuseIf(
+    options.initOptimizer && options.initFrom === undefined,
+    '--init-optimizer requires --init-from RUN.',
+  );
+  refuseIf(
+    audit > 0 && options.allowMixedNumerics,
+    '--audit contradicts --allow-mixed-numerics. Drop one of them.',
+  );
   const traits = spawn && backend !== 'auto' ? backendTable[backend] : undefined;
   refuseIf(
     execution === 'xla' && traits?.hasXla === false,
     `--execution xla contradicts --backend ${backend}, which has no XLA: use --backend ${backendsWhere(({ hasXla }) => hasXla)}, or drop --execution.`,
   );
-  refuseIf(precision === 'bf16' && execution === 'eager', '--precision bf16 contradicts --execution eager. Drop one of them.');
+  refuseIf(
+    precision === 'bf16' && execution === 'eager',
+    '--precision bf16 contradicts --execution eager. Drop one of them.',
+  );
   // It may be a default that the file of --config has stored, and no flag.
   refuseIf(
     precision === 'half' && (execution === 'eager' || options.epsilon !== undefined),
@@ -181,15 +248,30 @@ function checkPrivacy(options: Options): void {
   const { epsilon, wire, precision, allowMixedNumerics, keepBest } = options;
   if (epsilon === undefined) {
     for (const name of ['delta', 'maxGradNorm', 'privacySecret'] as const)
-      refuseIf(options[name] !== undefined, `${flagOf(name)} requires --epsilon, without which a run is not private.`);
+      refuseIf(
+        options[name] !== undefined,
+        `${flagOf(name)} requires --epsilon, without which a run is not private.`,
+      );
     return;
   }
   const contradicts = (isWrong: boolean, flag: string, why: string): void =>
     refuseIf(isWrong, `--epsilon contradicts ${flag}: ${why}. Drop one of them.`);
-  contradicts(wire !== 'float32', `--wire ${wire}`, 'one sample can change a rounded sum by more than its clipped gradient');
+  contradicts(
+    wire !== 'float32',
+    `--wire ${wire}`,
+    'one sample can change a rounded sum by more than its clipped gradient',
+  );
   contradicts(precision === 'bf16', '--precision bf16', 'rounded norms do not bound gradients');
-  contradicts(allowMixedNumerics, '--allow-mixed-numerics', 'a repeated round would give other bits, and spend the budget again');
-  contradicts(keepBest !== undefined, '--keep-best', 'evaluations have no noise, so the choice of a checkpoint is not private');
+  contradicts(
+    allowMixedNumerics,
+    '--allow-mixed-numerics',
+    'a repeated round would give other bits, and spend the budget again',
+  );
+  contradicts(
+    keepBest !== undefined,
+    '--keep-best',
+    'evaluations have no noise, so the choice of a checkpoint is not private',
+  );
 }
 
 /** Throws `usage` if a batch has fewer samples than shards. Both numbers may be the recipe's. */

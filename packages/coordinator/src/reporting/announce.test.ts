@@ -3,21 +3,48 @@ import { test } from 'node:test';
 import { createLog } from '@lockstep/shared';
 import { type Announcement, announce } from './announce.ts';
 
-const usual = { bind: 'tcp://127.0.0.1:5555', metricsPort: 9464, data: undefined, learningRate: undefined, spawn: true };
+const usual = {
+  bind: 'tcp://127.0.0.1:5555',
+  metricsPort: 9464,
+  data: undefined,
+  learningRate: undefined,
+  spawn: true,
+};
 
-function linesOf(options: Partial<Announcement['options']>, others: Partial<Announcement> = {}, set?: readonly string[]): string[] {
+function linesOf(
+  options: Partial<Announcement['options']>,
+  others: Partial<Announcement> = {},
+  set?: readonly string[],
+): string[] {
   let text = '';
   const log = createLog({ level: 'info', destination: { write: (line) => void (text += line) } });
   const prepared = {
     recipe: { name: 'digits' },
     run: { batchSize: 64, shardCount: 4, seed: 1 },
-    dataset: { count: 60_000, source: 'MNIST', fields: [{ name: 'image', shape: [28, 28], dtype: 'uint8' }] },
+    dataset: {
+      count: 60_000,
+      source: 'MNIST',
+      fields: [{ name: 'image', shape: [28, 28], dtype: 'uint8' }],
+    },
     totalSteps: 937,
     options: { set },
   } as unknown as Announcement['prepared'];
-  const links = { endpoint: 'tcp://127.0.0.1:5555', url: 'http://127.0.0.1:9464', link: 'http://127.0.0.1:9464/' };
+  const links = {
+    endpoint: 'tcp://127.0.0.1:5555',
+    url: 'http://127.0.0.1:9464',
+    link: 'http://127.0.0.1:9464/',
+  };
   const run = { checkpoint: undefined };
-  announce({ ...links, isOpenToRead: false, hasKeys: false, options: { ...usual, ...options }, prepared, run, log, ...others });
+  announce({
+    ...links,
+    isOpenToRead: false,
+    hasKeys: false,
+    options: { ...usual, ...options },
+    prepared,
+    run,
+    log,
+    ...others,
+  });
   return text
     .trimEnd()
     .split('\n')
@@ -32,15 +59,22 @@ test('a run with everything as usual begins with what is trained, and where to s
 });
 
 test('a learning rate that replaces those of the recipe is shown', () => {
-  assert.match(linesOf({ learningRate: 1.41e-4 })[0]!, /60000 samples, learning rate 0\.000141, seed 1\.$/);
+  assert.match(
+    linesOf({ learningRate: 1.41e-4 })[0]!,
+    /60000 samples, learning rate 0\.000141, seed 1\.$/,
+  );
 });
 
 test('settings are shown, since some may be those for GPUs, which nobody has typed', () => {
-  assert.match(linesOf({}, {}, ['width=32', 'depth=1'])[0]!, /60000 samples, --set width=32 depth=1, seed 1\.$/);
+  assert.match(
+    linesOf({}, {}, ['width=32', 'depth=1'])[0]!,
+    /60000 samples, --set width=32 depth=1, seed 1\.$/,
+  );
 });
 
 test('what is not as usual has its line', () => {
-  const listening = 'INFO Listening at tcp://127.0.0.1:5555. Metrics at http://127.0.0.1:9464/metrics';
+  const listening =
+    'INFO Listening at tcp://127.0.0.1:5555. Metrics at http://127.0.0.1:9464/metrics';
   for (const [options, line] of [
     [{ spawn: false }, listening],
     [{ metricsPort: 0 }, listening],

@@ -1,4 +1,7 @@
-/** The first log lines of a coordinator: what it trains, and where to see it. Default addresses get no line. */
+/**
+ * The first log lines of a coordinator: what it trains, and where to see it. Default addresses get
+ * no line.
+ */
 import { usualRecipes } from '@lockstep/models';
 import type { Log } from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data';
@@ -22,25 +25,42 @@ export interface Announcement {
   readonly log: Log;
 }
 
-export function announce({ endpoint, url, link, isOpenToRead, hasKeys, options, prepared, run: opened, log }: Announcement): void {
+export function announce({
+  endpoint,
+  url,
+  link,
+  isOpenToRead,
+  hasKeys,
+  options,
+  prepared,
+  run: opened,
+  log,
+}: Announcement): void {
   const { bind, data, metricsPort, spawn, learningRate } = options;
   const { recipe, run, dataset, totalSteps } = prepared;
   const { checkpoint } = opened;
-  const resuming = checkpoint === undefined ? '' : ` Resuming after step ${checkpoint.cursor.step}.`;
+  const resuming =
+    checkpoint === undefined ? '' : ` Resuming after step ${checkpoint.cursor.step}.`;
   const length = `${totalSteps} steps of batch ${run.batchSize} in ${run.shardCount} shards, ${dataset.count} samples`;
   const rate = learningRate === undefined ? '' : `, learning rate ${learningRate}`;
   // They may be the recipe's own for GPUs, which nobody has typed.
-  const settings = prepared.options.set === undefined ? '' : `, --set ${prepared.options.set.join(' ')}`;
+  const settings =
+    prepared.options.set === undefined ? '' : `, --set ${prepared.options.set.join(' ')}`;
   log.info(`Recipe ${recipe.name}: ${length}${rate}${settings}, seed ${run.seed}.${resuming}`);
-  if (data !== undefined) log.info(`Data: ${describeData(dataset, prepared.recipeFile !== undefined)}`);
+  if (data !== undefined)
+    log.info(`Data: ${describeData(dataset, prepared.recipeFile !== undefined)}`);
   if (checkpoint === undefined && run.privacy === undefined && hasFewImages(prepared))
     log.info(
       `With only ${dataset.count} images, --recipe ${usualRecipes.fewImages} is likely to give cleaner and larger ones, and sooner (docs/guides/images.md).`,
     );
-  const isDefault = spawn && bind === optionTable.bind.default && metricsPort === optionTable.metricsPort.default;
+  const isDefault =
+    spawn && bind === optionTable.bind.default && metricsPort === optionTable.metricsPort.default;
   if (!isDefault) log.info(`Listening at ${endpoint}. Metrics at ${url}/metrics`);
   log.info(`Live page at ${link}`);
-  if (isOpenToRead) log.warn(`${url} can be reached from other hosts, and any of them can read how the run goes (--metrics-token).`);
+  if (isOpenToRead)
+    log.warn(
+      `${url} can be reached from other hosts, and any of them can read how the run goes (--metrics-token).`,
+    );
   if (hasKeys) log.info('Only workers with a key can join (--key), and messages are encrypted.');
   else if (leavesHost(endpoint))
     log.warn(
@@ -48,17 +68,36 @@ export function announce({ endpoint, url, link, isOpenToRead, hasKeys, options, 
     );
 }
 
-/** The most images for which a GAN is advised. With more, a diffusion model has enough to learn from. */
+/**
+ * The most images for which a GAN is advised. With more, a diffusion model has enough to learn
+ * from.
+ */
 const fewImages = 1000;
 
-/** Whether a run of the usual recipe for images has few, and no captions, which that for few images does not read. */
+/**
+ * Whether a run of the usual recipe for images has few, and no captions, which that for few images
+ * does not read.
+ */
 function hasFewImages({ recipe, recipeFile, dataset }: Prepared): boolean {
-  return recipeFile === undefined && recipe.name === usualRecipes.images && recipe.conditionedOn === 'label' && dataset.count <= fewImages;
+  return (
+    recipeFile === undefined &&
+    recipe.name === usualRecipes.images &&
+    recipe.conditionedOn === 'label' &&
+    dataset.count <= fewImages
+  );
 }
 
-/** Describes a data set: 'IDX files in /data: image 28 x 28'. Whoever wrote the recipe needs every field with its type: 'label uint8'. */
-function describeData({ source, fields }: Pick<DatasetInfo, 'source' | 'fields'>, isOwnRecipe: boolean): string {
+/**
+ * Describes a data set: 'IDX files in /data: image 28 x 28'. Whoever wrote the recipe needs every
+ * field with its type: 'label uint8'.
+ */
+function describeData(
+  { source, fields }: Pick<DatasetInfo, 'source' | 'fields'>,
+  isOwnRecipe: boolean,
+): string {
   const shown = fields.filter(({ shape }) => isOwnRecipe || shape.length > 1);
-  const described = shown.map(({ name, shape, dtype }) => [name, shape.join(' x '), isOwnRecipe ? dtype : ''].filter(Boolean).join(' '));
+  const described = shown.map(({ name, shape, dtype }) =>
+    [name, shape.join(' x '), isOwnRecipe ? dtype : ''].filter(Boolean).join(' '),
+  );
   return described.length === 0 ? source : `${source}: ${described.join(', ')}`;
 }

@@ -11,5 +11,6 @@ for (const [prompt, answer, wanted] of [
 ] as const)
   test(`${JSON.stringify(prompt + answer)} is shown as ${JSON.stringify(wanted)}, and only grows while it comes`, () => {
     assert.equal(shownAnswer(prompt, answer), wanted);
-    for (let length = 0; length < answer.length; length += 1) assert.ok(wanted.startsWith(shownAnswer(prompt, answer.slice(0, length))));
+    for (let length = 0; length < answer.length; length += 1)
+      assert.ok(wanted.startsWith(shownAnswer(prompt, answer.slice(0, length))));
   });

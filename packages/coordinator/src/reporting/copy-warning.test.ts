@@ -9,7 +9,8 @@ import { PNG } from 'pngjs';
 import { writeFiles } from '../../../data/src/testing.ts';
 import { countCopies, createCopyWarning } from './copy-warning.ts';
 
-const points = (...values: number[]): Float32Array[] => splitRows(Float32Array.from(values), values.length);
+const points = (...values: number[]): Float32Array[] =>
+  splitRows(Float32Array.from(values), values.length);
 
 test('a copy is much nearer to a training image than any other training image is', async () => {
   // More than a block, with one image twice.
@@ -32,14 +33,24 @@ test('warns once, at the first grid with enough copies', async (t) => {
   const recipe = builtInRecipe('stylegan');
   const warnings: string[] = [];
   const request = { path, split: 'train', recipe } as never;
-  const sink = createCopyWarning({ recipe, request, samples: 3, pictures: 4, log: { warn: (line) => void warnings.push(line) } });
+  const sink = createCopyWarning({
+    recipe,
+    request,
+    samples: 3,
+    pictures: 4,
+    log: { warn: (line) => void warnings.push(line) },
+  });
   const grids = [
     [200, 200, 200, 200],
     [200, 21, 200, 200],
     [0, 20, 40, 40],
   ];
   for (const [step, levels] of grids.entries())
-    sink.tell({ do: 'save-grid', step, generated: joinRows(levels.map((level) => realRows(pictureInput(recipe)!.spec, grey(level)))) });
+    sink.tell({
+      do: 'save-grid',
+      step,
+      generated: joinRows(levels.map((level) => realRows(pictureInput(recipe)!.spec, grey(level)))),
+    });
   await sink.close!();
   assert.equal(warnings.length, 1);
   assert.match(warnings[0]!, /begun to copy: 1 of the 4 images of step 1 /);

@@ -1,14 +1,34 @@
-/** Warns when a model begins to copy its training images, for a recipe with `warnsOfCopies`. It compares the images of each grid with them. */
+/**
+ * Warns when a model begins to copy its training images, for a recipe with `warnsOfCopies`. It
+ * compares the images of each grid with them.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { createSampleReader, type DataRequest, openDataset } from '@lockstep/data';
-import { createDistanceBlocks, joinRows, type Log, pictureInput, realRows, type Recipe, splitRows } from '@lockstep/shared';
+import {
+  createDistanceBlocks,
+  joinRows,
+  type Log,
+  pictureInput,
+  realRows,
+  type Recipe,
+  splitRows,
+} from '@lockstep/shared';
 import { type RunSink, sinkOf } from './fact.ts';
 
-/** With more training images, none are compared: that would take long, and so many are not learned by heart. */
+/**
+ * With more training images, none are compared: that would take long, and so many are not learned
+ * by heart.
+ */
 const mostImages = 5000;
-/** Images are compared as thumbnails with sides up to this, which also hides that a copy is a little blurred. */
+/**
+ * Images are compared as thumbnails with sides up to this, which also hides that a copy is a little
+ * blurred.
+ */
 const thumbnailSide = 32;
-/** A generated image is a copy if the nearest training image is this many times as far from every other one as from it. */
+/**
+ * A generated image is a copy if the nearest training image is this many times as far from every
+ * other one as from it.
+ */
 const copyRatio = 2;
 /** The share of copies in a grid from which there is a warning. */
 const warnedShare = 0.125;
@@ -24,14 +44,25 @@ export interface CopyWarningOptions {
   readonly log: Pick<Log, 'warn'>;
 }
 
-export function createCopyWarning({ recipe, request, samples, pictures, log }: CopyWarningOptions): RunSink {
+export function createCopyWarning({
+  recipe,
+  request,
+  samples,
+  pictures,
+  log,
+}: CopyWarningOptions): RunSink {
   let isDone = recipe.warnsOfCopies !== true || samples > mostImages;
   let training: Promise<Float32Array[]> | undefined;
   let checked = Promise.resolve();
   const check = async (step: number, grid: Float32Array): Promise<void> => {
     if (isDone) return;
-    const generated = splitRows(grid, pictures).map((image) => thumbnailOf(image, pictureInput(recipe)!.spec.shape));
-    const copies = await countCopies(generated, await (training ??= readThumbnails(recipe, request)));
+    const generated = splitRows(grid, pictures).map((image) =>
+      thumbnailOf(image, pictureInput(recipe)!.spec.shape),
+    );
+    const copies = await countCopies(
+      generated,
+      await (training ??= readThumbnails(recipe, request)),
+    );
     if (copies < warnedShare * pictures) return;
     isDone = true;
     log.warn(
@@ -40,40 +71,57 @@ export function createCopyWarning({ recipe, request, samples, pictures, log }: C
   };
   const giveUp = (error: Error): void => {
     isDone = true;
-    log.warn(`Generated images are no longer checked for copies of training images: ${error.message}`);
+    log.warn(
+      `Generated images are no longer checked for copies of training images: ${error.message}`,
+    );
   };
   return {
     ...sinkOf({
-      'save-grid': ({ step, generated: grid }) => void (checked = checked.then(() => check(step, grid as Float32Array)).catch(giveUp)),
+      'save-grid': ({ step, generated: grid }) =>
+        void (checked = checked.then(() => check(step, grid as Float32Array)).catch(giveUp)),
     }),
     close: () => checked,
   };
 }
 
 /** Counts the generated images that are copies. Training images that are equal count as one. */
-export async function countCopies(generated: readonly Float32Array[], training: readonly Float32Array[]): Promise<number> {
+export async function countCopies(
+  generated: readonly Float32Array[],
+  training: readonly Float32Array[],
+): Promise<number> {
   const nearest = await nearestOf(generated, training, -1);
   const copied = nearest.map(({ index }) => training[index]!);
   const others = await nearestOf(copied, training, 0);
   // If all training images are equal, nothing says how near is near.
   if (others[0]!.distance === Infinity) return 0;
-  return nearest.filter(({ distance }, image) => copyRatio * distance < others[image]!.distance).length;
+  return nearest.filter(({ distance }, image) => copyRatio * distance < others[image]!.distance)
+    .length;
 }
 
 /** For each row, the nearest of the candidates that are farther away than `beyond`. */
-async function nearestOf(rows: readonly Float32Array[], candidates: readonly Float32Array[], beyond: number) {
+async function nearestOf(
+  rows: readonly Float32Array[],
+  candidates: readonly Float32Array[],
+  beyond: number,
+) {
   const blocks = createDistanceBlocks(rows[0]!.length, blockRows);
   const found = rows.map(() => ({ index: 0, distance: Infinity }));
-  const blockOf = (all: readonly Float32Array[], first: number): Float32Array => joinRows(all.slice(first, first + blockRows));
+  const blockOf = (all: readonly Float32Array[], first: number): Float32Array =>
+    joinRows(all.slice(first, first + blockRows));
   for (let first = 0; first < candidates.length; first += blockRows) {
     // Lets the event loop go on with training.
     await setImmediate();
     for (let start = 0; start < rows.length; start += blockRows) {
       const squares = blocks.between(blockOf(rows, start), blockOf(candidates, first));
       for (const [row, best] of found.slice(start, start + blockRows).entries())
-        for (let index = first; index < Math.min(first + blockRows, candidates.length); index += 1) {
+        for (
+          let index = first;
+          index < Math.min(first + blockRows, candidates.length);
+          index += 1
+        ) {
           const distance = Math.sqrt(squares[row * blockRows + index - first]!);
-          if (distance > beyond && distance < best.distance) Object.assign(best, { index, distance });
+          if (distance > beyond && distance < best.distance)
+            Object.assign(best, { index, distance });
         }
     }
   }
@@ -107,8 +155,12 @@ function thumbnailOf(image: Float32Array, shape: readonly number[]): Float32Arra
   const sums = new Float32Array(Math.ceil(height / pool) * columns * channels);
   for (let y = 0; y < height; y += 1)
     for (let x = 0; x < width; x += 1) {
-      const [from, to] = [(y * width + x) * channels, (Math.floor(y / pool) * columns + Math.floor(x / pool)) * channels];
-      for (let channel = 0; channel < channels; channel += 1) sums[to + channel]! += image[from + channel]!;
+      const [from, to] = [
+        (y * width + x) * channels,
+        (Math.floor(y / pool) * columns + Math.floor(x / pool)) * channels,
+      ];
+      for (let channel = 0; channel < channels; channel += 1)
+        sums[to + channel]! += image[from + channel]!;
     }
   return sums;
 }

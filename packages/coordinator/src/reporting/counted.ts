@@ -1,4 +1,7 @@
-/** The unit in which the speed of a recipe is shown. Public fields that are called `images` count samples, whatever the unit. */
+/**
+ * The unit in which the speed of a recipe is shown. Public fields that are called `images` count
+ * samples, whatever the unit.
+ */
 import { elementCount, pictureInput, type Recipe, textGenerator } from '@lockstep/shared';
 
 export interface Counted {
@@ -9,7 +12,14 @@ export interface Counted {
 export function countedIn(recipe: Pick<Recipe, 'data' | 'real' | 'generate'>): Counted {
   const text = textGenerator(recipe);
   // A sample has one token more, which is only predicted.
-  if (text !== undefined) return { unit: 'tokens', perSample: Math.min(text.context, elementCount(recipe.data![text.continues]!.shape)) };
+  if (text !== undefined)
+    return {
+      unit: 'tokens',
+      perSample: Math.min(text.context, elementCount(recipe.data![text.continues]!.shape)),
+    };
   const picture = pictureInput(recipe as Recipe);
-  return { unit: picture === undefined || picture.spec.medium !== undefined ? 'samples' : 'images', perSample: 1 };
+  return {
+    unit: picture === undefined || picture.spec.medium !== undefined ? 'samples' : 'images',
+    perSample: 1,
+  };
 }

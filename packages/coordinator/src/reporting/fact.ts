@@ -33,11 +33,19 @@ export type Fact =
       readonly seconds: number;
       readonly rate: Rate;
     }
-  | { readonly do: 'written-checkpoint'; readonly path: string; readonly bytes: number; readonly seconds: number }
+  | {
+      readonly do: 'written-checkpoint';
+      readonly path: string;
+      readonly bytes: number;
+      readonly seconds: number;
+    }
   | { readonly do: 'show-grid'; readonly step: number; readonly png: Buffer }
   | { readonly do: 'show-texts'; readonly step: number; readonly texts: string };
 
-/** Reports what happens in a run, such as to the log or the live page. It never throws, and the run never waits for it. */
+/**
+ * Reports what happens in a run, such as to the log or the live page. It never throws, and the run
+ * never waits for it.
+ */
 export interface RunSink {
   tell(fact: Fact): void;
   close?(): Promise<void>;
@@ -45,7 +53,9 @@ export interface RunSink {
 
 type Handlers = { readonly [Kind in Fact['do']]?: (fact: Fact & { readonly do: Kind }) => void };
 
-/** Makes a reporter from one function for each kind of fact that it reports. It ignores the others. */
+/**
+ * Makes a reporter from one function for each kind of fact that it reports. It ignores the others.
+ */
 export function sinkOf(handlers: Handlers): RunSink {
   return { tell: (fact) => (handlers[fact.do] as ((fact: Fact) => void) | undefined)?.(fact) };
 }

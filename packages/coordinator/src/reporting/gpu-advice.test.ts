@@ -5,20 +5,41 @@ import { createGpuAdvice } from './gpu-advice.ts';
 
 function adviceFor(backend: string, workerCount: number, compute: number) {
   const lines: string[] = [];
-  const sink = createGpuAdvice({ batchSize: 1024, shardCount: 4 }, { info: (line) => void lines.push(line) });
-  const workers = new Map(Array.from({ length: workerCount }, (_, index) => [String(index), { isReady: true, backend }]));
+  const sink = createGpuAdvice(
+    { batchSize: 1024, shardCount: 4 },
+    { info: (line) => void lines.push(line) },
+  );
+  const workers = new Map(
+    Array.from({ length: workerCount }, (_, index) => [String(index), { isReady: true, backend }]),
+  );
   sink.tell({ do: 'change-state', state: { workers } } as unknown as Fact);
-  const seconds = { compute, wait: 1, serialise: 0, send: 0, reduce: 1, apply: 1, idle: 100, data: 0, checkpoint: 100 };
+  const seconds = {
+    compute,
+    wait: 1,
+    serialise: 0,
+    send: 0,
+    reduce: 1,
+    apply: 1,
+    idle: 100,
+    data: 0,
+    checkpoint: 100,
+  };
   for (let round = 0; round < 500; round += 1) sink.tell({ do: 'time-round', seconds } as Fact);
   return lines;
 }
 
 test('GPUs that mostly wait are named once, with the batch at which they would compute two thirds of the time', () => {
   const [line, ...others] = adviceFor('cuda', 4, 1);
-  assert.match(line!, /4 GPUs: they compute 25 % of the time, and are at most 1\.8 times as fast as one.*--batch-size 8192 --shards 4/);
+  assert.match(
+    line!,
+    /4 GPUs: they compute 25 % of the time, and are at most 1\.8 times as fast as one.*--batch-size 8192 --shards 4/,
+  );
   assert.deepEqual(others, []);
 });
 
 test('busy GPUs, a single one, and CPUs get no advice', () => {
-  assert.deepEqual([adviceFor('cuda', 4, 7), adviceFor('cuda', 1, 1), adviceFor('tensorflow', 4, 1)], [[], [], []]);
+  assert.deepEqual(
+    [adviceFor('cuda', 4, 7), adviceFor('cuda', 1, 1), adviceFor('tensorflow', 4, 1)],
+    [[], [], []],
+  );
 });

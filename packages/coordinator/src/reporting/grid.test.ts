@@ -4,9 +4,32 @@ import { PNG } from 'pngjs';
 import { encodeGrid, pictureShape } from './grid.ts';
 
 const options = { count: 3, shape: [2, 3], range: [-1, 1], columns: 2 } as const;
-const pictures = Float32Array.of(-1, 0, 1, 1, 0, -1, 0.5, 0.5, 0.5, -0.5, -0.5, -0.5, 2, -2, Number.NaN, Infinity, -Infinity, 1);
+const pictures = Float32Array.of(
+  -1,
+  0,
+  1,
+  1,
+  0,
+  -1,
+  0.5,
+  0.5,
+  0.5,
+  -0.5,
+  -0.5,
+  -0.5,
+  2,
+  -2,
+  Number.NaN,
+  Infinity,
+  -Infinity,
+  1,
+);
 
-function decode(bytes: Buffer): { width: number; height: number; at: (x: number, y: number) => number } {
+function decode(bytes: Buffer): {
+  width: number;
+  height: number;
+  at: (x: number, y: number) => number;
+} {
   const { width, height, data } = PNG.sync.read(bytes);
   return { width, height, at: (x, y) => data[(y * width + x) * 4]! };
 }
@@ -67,18 +90,30 @@ test('pictures lie in rows, doubled, with a gutter between them', async () => {
 
 test('any range works, even one that is upside down', async () => {
   const grey = async (value: number, range: readonly [number, number]): Promise<number> =>
-    decode(await encodeGrid(Float32Array.of(value), { count: 1, shape: [1, 1], range, columns: 8 })).at(2, 2);
+    decode(
+      await encodeGrid(Float32Array.of(value), { count: 1, shape: [1, 1], range, columns: 8 }),
+    ).at(2, 2);
   assert.deepEqual(
-    await Promise.all([grey(0, [0, 1]), grey(1, [0, 1]), grey(51, [0, 255]), grey(0, [1, 0]), grey(1, [1, 0])]),
+    await Promise.all([
+      grey(0, [0, 1]),
+      grey(1, [0, 1]),
+      grey(51, [0, 255]),
+      grey(0, [1, 0]),
+      grey(1, [1, 0]),
+    ]),
     [0, 255, 51, 255, 0],
   );
 });
 
 test('a third dimension of three is red, green and blue', async () => {
   const colours = Float32Array.of(-1, 0, 1, 1, -1, -1);
-  const { width, height, data } = PNG.sync.read(await encodeGrid(colours, { count: 1, shape: [1, 2, 3], range: [-1, 1], columns: 1 }));
+  const { width, height, data } = PNG.sync.read(
+    await encodeGrid(colours, { count: 1, shape: [1, 2, 3], range: [-1, 1], columns: 1 }),
+  );
   assert.deepEqual([width, height], [2 + 6, 2 + 4]);
-  const at = (x: number, y: number): number[] => [...data.subarray((y * width + x) * 4, (y * width + x) * 4 + 3)];
+  const at = (x: number, y: number): number[] => [
+    ...data.subarray((y * width + x) * 4, (y * width + x) * 4 + 3),
+  ];
   assert.deepEqual(
     [at(2, 2), at(3, 3), at(4, 2), at(5, 3)],
     [0, 0, 2, 2].map((first) => (first === 0 ? [0, 128, 255] : [255, 0, 0])),
@@ -95,7 +130,10 @@ test("pictures have the recipe's shape if it has colours, otherwise the data's",
 });
 
 test('the same pictures give the same bytes', async () => {
-  assert.deepEqual(await encodeGrid(pictures, options), await encodeGrid(pictures.slice(), options));
+  assert.deepEqual(
+    await encodeGrid(pictures, options),
+    await encodeGrid(pictures.slice(), options),
+  );
 });
 
 test('a large grid gives others their turn, and shows the same', async () => {
@@ -103,7 +141,9 @@ test('a large grid gives others their turn, and shows the same', async () => {
   const values = Float32Array.from({ length: count * size * size }, (_, index) => Math.sin(index));
   let turns = 0;
   const counting = setInterval(() => (turns += 1), 0);
-  const { width, height, at } = decode(await encodeGrid(values, { count, shape: [size, size], range: [-1, 1], columns: 8 }));
+  const { width, height, at } = decode(
+    await encodeGrid(values, { count, shape: [size, size], range: [-1, 1], columns: 8 }),
+  );
   clearInterval(counting);
   assert.ok(turns > 0);
   assert.deepEqual([width, height], [8 * 258 + 2, 8 * 258 + 2]);
@@ -115,6 +155,9 @@ test('a large grid gives others their turn, and shows the same', async () => {
 });
 
 test('pictures that do not match the options are a mistake', async () => {
-  await assert.rejects(encodeGrid(pictures, { ...options, count: 4 }), /18 values are not 4 images of 2 x 3$/);
+  await assert.rejects(
+    encodeGrid(pictures, { ...options, count: 4 }),
+    /18 values are not 4 images of 2 x 3$/,
+  );
   await assert.rejects(encodeGrid(new Float32Array(0), { ...options, count: 0 }), /0 images/);
 });

@@ -1,4 +1,7 @@
-/** Generated pictures as one PNG: a grid on grey, with enlarged pixels. One build of zlib gives equal bytes for equal pictures. */
+/**
+ * Generated pictures as one PNG: a grid on grey, with enlarged pixels. One build of zlib gives
+ * equal bytes for equal pictures.
+ */
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { elementCount } from '@lockstep/shared';
@@ -29,10 +32,16 @@ const encoding = {
   deflateLevel: 9,
   deflateStrategy: 0,
 } as const;
-/** Size up to which a grid of pictures is drawn and compressed at once, which takes about ten milliseconds. */
+/**
+ * Size up to which a grid of pictures is drawn and compressed at once, which takes about ten
+ * milliseconds.
+ */
 const smallBytes = 2 ** 19;
 
-/** Shape in which samples are drawn. If the recipe's is flat, such as [784], it is that of the data, or else one row. */
+/**
+ * Shape in which samples are drawn. If the recipe's is flat, such as [784], it is that of the data,
+ * or else one row.
+ */
 export function pictureShape(real: readonly number[], data: readonly number[]): PictureShape {
   return colours(real) ?? colours(data) ?? greys(data) ?? greys(real) ?? [1, elementCount(real)];
 }
@@ -44,10 +53,15 @@ function colours(shape: readonly number[]): PictureShape | undefined {
 
 function greys(shape: readonly number[]): PictureShape | undefined {
   const [height, width, channels = 1] = shape;
-  return (shape.length === 2 || shape.length === 3) && channels === 1 ? [height!, width!] : undefined;
+  return (shape.length === 2 || shape.length === 3) && channels === 1
+    ? [height!, width!]
+    : undefined;
 }
 
-/** Encodes pictures, [count, ...shape]. Large grids are drawn in pieces and compressed on another thread, to free the event loop. */
+/**
+ * Encodes pictures, [count, ...shape]. Large grids are drawn in pieces and compressed on another
+ * thread, to free the event loop.
+ */
 export async function encodeGrid(pictures: Float32Array, options: GridOptions): Promise<Buffer> {
   const { count, shape, columns, scale = 2, gutter = 2 } = options;
   const [height, width, channels = 1] = shape;
@@ -70,7 +84,12 @@ export async function encodeGrid(pictures: Float32Array, options: GridOptions): 
     const top = gutter + Math.floor(picture / columns) * (height * scale + gutter);
     const left = gutter + (picture % columns) * (width * scale + gutter);
     const target = image.data.subarray((top * image.width + left) * channels);
-    draw(pictures.subarray(picture * values, (picture + 1) * values), { ...options, scale }, target, image.width);
+    draw(
+      pictures.subarray(picture * values, (picture + 1) * values),
+      { ...options, scale },
+      target,
+      image.width,
+    );
     drawnBytes += values * scale * scale;
     if (drawnBytes <= smallBytes) continue;
     drawnBytes = 0;
@@ -83,14 +102,23 @@ export async function encodeGrid(pictures: Float32Array, options: GridOptions): 
   return Buffer.concat(parts);
 }
 
-/** Draws one picture into the pixels of a grid. `target` begins with the picture's first pixel, and its rows are `stride` pixels apart. */
-function draw(picture: Float32Array, { shape, range, scale }: GridOptions & { scale: number }, target: Uint8Array, stride: number): void {
+/**
+ * Draws one picture into the pixels of a grid. `target` begins with the picture's first pixel, and
+ * its rows are `stride` pixels apart.
+ */
+function draw(
+  picture: Float32Array,
+  { shape, range, scale }: GridOptions & { scale: number },
+  target: Uint8Array,
+  stride: number,
+): void {
   const [height, width, channels = 1] = shape;
   const [black, white] = range;
   for (let y = 0; y < height * scale; y += 1) {
     for (let x = 0; x < width * scale; x += 1) {
       for (let channel = 0; channel < channels; channel += 1) {
-        const value = picture[(Math.floor(y / scale) * width + Math.floor(x / scale)) * channels + channel]!;
+        const value =
+          picture[(Math.floor(y / scale) * width + Math.floor(x / scale)) * channels + channel]!;
         target[(y * stride + x) * channels + channel] = level((value - black) / (white - black));
       }
     }

@@ -20,7 +20,11 @@ test('lines from before it was opened come first, and a later process appends to
     log.write(`${life} late\n`);
   }
   assert.deepEqual(linesOf(path), ['first early', 'first late', 'second early', 'second late', '']);
-  assert.equal(readFileSync(path, 'utf8').match(/^# \d{4}-\d\d-\d\dT\S+ coordinator \S+, process \d+$/gm)!.length, 2);
+  assert.equal(
+    readFileSync(path, 'utf8').match(/^# \d{4}-\d\d-\d\dT\S+ coordinator \S+, process \d+$/gm)!
+      .length,
+    2,
+  );
 });
 
 test('the number of lines that wait for the file is bounded', (t) => {
@@ -56,6 +60,11 @@ test(
     log.write('lost\n');
     rmdirSync(path);
     log.write('there\n');
-    assert.deepEqual(linesOf(path), ['', '(2 lines are missing here: they could not be written.)', 'there', '']);
+    assert.deepEqual(linesOf(path), [
+      '',
+      '(2 lines are missing here: they could not be written.)',
+      'there',
+      '',
+    ]);
   },
 );

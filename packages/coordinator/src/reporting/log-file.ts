@@ -1,6 +1,7 @@
 /**
- * `coordinator.log` in the run directory has every log line. At `maximumBytes` it is renamed to `coordinator.log.1`, and a new file begins.
- * If the disk fails, lines are lost, and the next line says how many.
+ * `coordinator.log` in the run directory has every log line. At `maximumBytes` it is renamed to
+ * `coordinator.log.1`, and a new file begins. If the disk fails, lines are lost, and the next line
+ * says how many.
  */
 import { closeSync, fstatSync, openSync, renameSync, writeFileSync } from 'node:fs';
 import { version } from '@lockstep/shared';
@@ -29,7 +30,10 @@ export function createLogFile(maximumBytes = 8 * 1024 * 1024) {
       file = open(path);
     }
     // The last line may have been written in part.
-    const missing = linesLost === 0 ? '' : `\n(${linesLost} lines are missing here: they could not be written.)\n`;
+    const missing =
+      linesLost === 0
+        ? ''
+        : `\n(${linesLost} lines are missing here: they could not be written.)\n`;
     writeFileSync(file.descriptor, missing + text);
     file.bytes += Buffer.byteLength(missing + text);
     linesLost = 0;

@@ -5,7 +5,9 @@ import { createLogSink } from './log-sink.ts';
 
 test('warns of a phase that learns nothing, in the first step alone', () => {
   const warnings: string[] = [];
-  const sink = createLogSink({ warn: (sentence: string) => warnings.push(sentence) } as unknown as Log);
+  const sink = createLogSink({
+    warn: (sentence: string) => warnings.push(sentence),
+  } as unknown as Log);
   const report = (step: number, gradientNorm: Record<string, number>): void =>
     sink.tell({
       do: 'report-step',

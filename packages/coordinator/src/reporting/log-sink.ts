@@ -4,7 +4,9 @@ import type { RecordEntry } from '../training/core/reports.ts';
 import { type RunSink, sinkOf } from './fact.ts';
 import { sentenceOf } from './live/event-text.ts';
 
-/** The log level for each kind of event in events.jsonl. Kinds that are missing here are warnings. */
+/**
+ * The log level for each kind of event in events.jsonl. Kinds that are missing here are warnings.
+ */
 const levels: Partial<Record<RecordEntry['event'], keyof Log>> = {
   'worker-wrong': 'error',
   'shards-reassigned': 'info',
@@ -18,13 +20,18 @@ export function createLogSink(log: Log): RunSink {
     record({ entry }) {
       // The progress sink logs each wait once.
       if (entry.event === 'waiting') return;
-      if (entry.event !== 'worker-joined') return log[levels[entry.event] ?? 'warn'](sentenceOf(entry));
+      if (entry.event !== 'worker-joined')
+        return log[levels[entry.event] ?? 'warn'](sentenceOf(entry));
       const { worker, backend, device, host, carrier } = entry;
-      log.info(`Worker ${worker} joined: ${backend} on ${device}, host ${host}, tensors ${carrierWords[carrier]}.`);
+      log.info(
+        `Worker ${worker} joined: ${backend} on ${device}, host ${host}, tensors ${carrierWords[carrier]}.`,
+      );
     },
-    // TF.js itself refuses to differentiate most of these operations. In a part of a loss they are useful.
+    // TF.js itself refuses to differentiate most of these operations. In a part of a loss they are
+    // useful.
     'report-step'({ line: { step, gradientNorm } }) {
-      const still = step === 1 ? Object.keys(gradientNorm).filter((phase) => gradientNorm[phase] === 0) : [];
+      const still =
+        step === 1 ? Object.keys(gradientNorm).filter((phase) => gradientNorm[phase] === 0) : [];
       if (still.length > 0)
         log.warn(
           `The gradient of ${still.join(', ')} is 0 in the first step. Unless the recipe means it, nothing is learned: comparisons, argMax and rounding have no gradient.`,
@@ -34,10 +41,16 @@ export function createLogSink(log: Log): RunSink {
     'complete-evaluation'({ line: { step, evaluation, metrics } }) {
       const about = `Evaluation ${evaluation} after step ${step}`;
       const stats = Object.entries(metrics);
-      const shown = stats.map(([name, value]) => `${name} ${Number.isFinite(value) ? Number(value.toPrecision(5)) : value}`);
+      const shown = stats.map(
+        ([name, value]) =>
+          `${name} ${Number.isFinite(value) ? Number(value.toPrecision(5)) : value}`,
+      );
       log.info(`${about}: ${shown.join(', ')}.`);
       for (const [name, value] of stats)
-        if (!Number.isFinite(value)) log.warn(`${about}: ${name} is ${value}, and null in evaluations.jsonl. Check the recipe's metrics.`);
+        if (!Number.isFinite(value))
+          log.warn(
+            `${about}: ${name} is ${value}, and null in evaluations.jsonl. Check the recipe's metrics.`,
+          );
     },
   });
 }

@@ -19,27 +19,54 @@ test('a star on slow links is told what a mesh and bfloat16 gain, alone and toge
 
 test('options are named only where they help', () => {
   assert.doesNotMatch(adviceFor(star, ['a'], slow)!, /mesh|--processes|--data|together/);
-  assert.match(adviceFor(best, ['a', 'a', 'b', 'b'], slow)!, /speed: 1\.7 times with one worker a host[^;]*$/);
-  assert.match(adviceFor(best, hosts, { ...slow, receivedBytes: 1e6 })!, /speed: 4\.\d times with a copy of the data[^;]*$/);
-  assert.doesNotMatch(adviceFor({ ...star, auditRate: 1 }, hosts, slow)!, /mesh/, 'audits need a star');
+  assert.match(
+    adviceFor(best, ['a', 'a', 'b', 'b'], slow)!,
+    /speed: 1\.7 times with one worker a host[^;]*$/,
+  );
+  assert.match(
+    adviceFor(best, hosts, { ...slow, receivedBytes: 1e6 })!,
+    /speed: 4\.\d times with a copy of the data[^;]*$/,
+  );
+  assert.doesNotMatch(
+    adviceFor({ ...star, auditRate: 1 }, hosts, slow)!,
+    /mesh/,
+    'audits need a star',
+  );
   assert.equal(adviceFor(best, hosts, slow), undefined, 'nothing is left to choose');
-  assert.equal(adviceFor(star, hosts, { ...slow, networkSeconds: 4 }), undefined, 'it mostly computes');
-  assert.equal(adviceFor(star, hosts, { ...slow, sentBytes: 1e5, receivedBytes: 1e5 }), undefined, 'latency, not bytes');
+  assert.equal(
+    adviceFor(star, hosts, { ...slow, networkSeconds: 4 }),
+    undefined,
+    'it mostly computes',
+  );
+  assert.equal(
+    adviceFor(star, hosts, { ...slow, sentBytes: 1e5, receivedBytes: 1e5 }),
+    undefined,
+    'latency, not bytes',
+  );
 });
 
 test('a mesh is not advised where its messages take as long as the bytes that it saves', () => {
   // Two workers at 1 Gbit/s with fp8-int8, where a star is faster.
-  const quick = { rounds: 720, seconds: 20, networkSeconds: 15, sentBytes: 8.5e8, receivedBytes: 8.5e8 };
+  const quick = {
+    rounds: 720,
+    seconds: 20,
+    networkSeconds: 15,
+    sentBytes: 8.5e8,
+    receivedBytes: 8.5e8,
+  };
   assert.equal(adviceFor({ ...best, isMesh: false }, ['a', 'b'], quick), undefined);
 });
 
 test('the log says it once, and not of workers on the same host', () => {
   const linesWith = (host: string): string[] => {
     const lines: string[] = [];
-    const sink = createNetworkAdvice(star, 'own', { info: (line: string) => void lines.push(line) } as Log);
+    const sink = createNetworkAdvice(star, 'own', {
+      info: (line: string) => void lines.push(line),
+    } as Log);
     sink.tell({ do: 'record', entry: { event: 'worker-joined', worker: 'w', host } } as Fact);
     for (let step = 0; step < 100; step += 1) {
-      for (const direction of ['sent', 'received'] as const) sink.tell({ do: 'move-bytes', carrier: 'inline', direction, bytes: 1e6 });
+      for (const direction of ['sent', 'received'] as const)
+        sink.tell({ do: 'move-bytes', carrier: 'inline', direction, bytes: 1e6 });
       sink.tell({ do: 'time-round', seconds: { idle: 5, compute: 0.5, wait: 0.5 } } as Fact);
       sink.tell({ do: 'report-step' } as Fact);
     }

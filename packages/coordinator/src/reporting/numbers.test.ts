@@ -12,7 +12,9 @@ test('a table has the fewest digits that give the same numbers again', () => {
 });
 
 test('two numbers are a point, the second one upwards; others are a curve; what has no place is left out', async () => {
-  const points = PNG.sync.read(await encodePlot(Float32Array.of(1, 1, Number.NaN, 1, -1, Infinity, -1, -1), 4));
+  const points = PNG.sync.read(
+    await encodePlot(Float32Array.of(1, 1, Number.NaN, 1, -1, Infinity, -1, -1), 4),
+  );
   const levelAt = (x: number, y: number): number => points.data[(y * points.width + x) * 4]!;
   const [first, last] = [3, points.width - 4];
   // The corners: a point in two of them, and none in the others.

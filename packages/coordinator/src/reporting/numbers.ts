@@ -1,9 +1,18 @@
 /** Samples of numbers, as a table (CSV) and as a plot. */
-import { elementCount, gridColumns, type NumberFormat, type Recipe, sampleInput } from '@lockstep/shared';
+import {
+  elementCount,
+  gridColumns,
+  type NumberFormat,
+  type Recipe,
+  sampleInput,
+} from '@lockstep/shared';
 import { csvLine } from './csv-lines.ts';
 import { encodeGrid } from './grid.ts';
 
-/** Names of the columns in a table of samples: `size`, or `size_0`, `size_1` and so on for a field of several numbers. */
+/**
+ * Names of the columns in a table of samples: `size`, or `size_0`, `size_1` and so on for a field
+ * of several numbers.
+ */
 export function columnsOf(recipe: Recipe): string[] {
   if (recipe.columns !== undefined) return recipe.columns.map(({ name }) => name);
   const { name, spec } = sampleInput(recipe)!;
@@ -11,20 +20,36 @@ export function columnsOf(recipe: Recipe): string[] {
   return count === 1 ? [name] : Array.from({ length: count }, (_, index) => `${name}_${index}`);
 }
 
-/** `generated`: the recipe's `columns`, if it has them. Categories are then written as their names, and NaN as an empty cell. */
-export function encodeCsv(values: Float32Array, columns: readonly string[], generated?: Recipe['columns']): Buffer {
+/**
+ * `generated`: the recipe's `columns`, if it has them. Categories are then written as their names,
+ * and NaN as an empty cell.
+ */
+export function encodeCsv(
+  values: Float32Array,
+  columns: readonly string[],
+  generated?: Recipe['columns'],
+): Buffer {
   const lines = [Buffer.from(csvLine(columns, ','))];
   const cellOf = (value: number, column: number): string => {
     if (generated === undefined) return shortest(value);
     const { names, format } = generated[column]!;
-    return Number.isNaN(value) ? '' : names === undefined ? formatted(value, format) : (names[value] ?? '');
+    return Number.isNaN(value)
+      ? ''
+      : names === undefined
+        ? formatted(value, format)
+        : (names[value] ?? '');
   };
   for (let start = 0; start < values.length; start += columns.length)
-    lines.push(Buffer.from(csvLine(Array.from(values.subarray(start, start + columns.length), cellOf), ',')));
+    lines.push(
+      Buffer.from(csvLine(Array.from(values.subarray(start, start + columns.length), cellOf), ',')),
+    );
   return Buffer.concat(lines);
 }
 
-/** For each format of dates, the seconds to which it rounds, and the part of 2021-04-13 15:30:59 that it writes. */
+/**
+ * For each format of dates, the seconds to which it rounds, and the part of 2021-04-13 15:30:59
+ * that it writes.
+ */
 export const dateFormats = {
   day: [60, 0, 10],
   hour: [3600, 0, 16],
@@ -33,7 +58,10 @@ export const dateFormats = {
   seconds: [1, 11, 19],
 } as const;
 
-export function formatted(value: number, { digits = 0, decimals, date }: NumberFormat = {}): string {
+export function formatted(
+  value: number,
+  { digits = 0, decimals, date }: NumberFormat = {},
+): string {
   if (date !== undefined) {
     const [seconds, start, end] = dateFormats[date];
     const rounded = new Date(Math.round(value * (86_400 / seconds)) * seconds * 1000);
@@ -52,19 +80,25 @@ function shortest(value: number): string {
   return String(Number(value.toPrecision(9)));
 }
 
-/** Width and height in pixels, before the grid enlarges them, of a plot of points; below, of a plot of one curve. */
+/**
+ * Width and height in pixels, before the grid enlarges them, of a plot of points; below, of a plot
+ * of one curve.
+ */
 const plotSize = 240;
 const curveSize = 40;
 /** Most samples that are drawn as curves; the CSV table has all of them. */
 const mostCurves = 1024;
 const paper = 1;
 const axis = 0.8;
-/** Share of a pixel's brightness that each point or curve takes: where many are, the plot is darker. */
+/**
+ * Share of a pixel's brightness that each point or curve takes: where many are, the plot is darker.
+ */
 const ink = 0.4;
 
 /**
- * Draws samples of numbers as a PNG. Samples of two numbers are points in one plot; longer ones are curves, each in its own plot, on one
- * scale. Grey lines mark 0. The edges are round numbers, so that they seldom change during training.
+ * Draws samples of numbers as a PNG. Samples of two numbers are points in one plot; longer ones are
+ * curves, each in its own plot, on one scale. Grey lines mark 0. The edges are round numbers, so
+ * that they seldom change during training.
  */
 export async function encodePlot(values: Float32Array, count: number): Promise<Buffer> {
   const length = values.length / count;
@@ -79,7 +113,9 @@ async function encodePoints(values: Float32Array): Promise<Buffer> {
   const plot = emptyPlot(plotSize, y, x);
   for (let index = 0; index < values.length; index += 2)
     // A point has two by two pixels.
-    for (const right of [0, 1]) for (const up of [0, 1]) mark(plot, plotSize, x(values[index]!) + right, y(values[index + 1]!) + up);
+    for (const right of [0, 1])
+      for (const up of [0, 1])
+        mark(plot, plotSize, x(values[index]!) + right, y(values[index + 1]!) + up);
   return encodeGrid(plot, { count: 1, shape: [plotSize, plotSize], range: [0, paper], columns: 1 });
 }
 
@@ -92,7 +128,8 @@ async function encodeCurves(values: Float32Array, count: number, length: number)
     const curve = values.subarray(sample * length, (sample + 1) * length);
     for (let x = 0; x < size; x += 1) {
       const [from, to] = [y(valueAt(curve, x / size)), y(valueAt(curve, (x + 1) / size))];
-      for (let row = Math.min(from, to); row <= Math.max(from, to); row += 1) mark(plot, size, x, row);
+      for (let row = Math.min(from, to); row <= Math.max(from, to); row += 1)
+        mark(plot, size, x, row);
     }
     plots.set(plot, sample * size ** 2);
   }
@@ -102,19 +139,28 @@ async function encodeCurves(values: Float32Array, count: number, length: number)
 /** Maps a number to its pixel along an axis of a plot; to NaN if the number is not finite. */
 type Scale = (value: number) => number;
 
-/** Makes the axis of a plot for these values, from a round number below all of them to one above them. */
+/**
+ * Makes the axis of a plot for these values, from a round number below all of them to one above
+ * them.
+ */
 function scaleOf(values: Float32Array, size: number): Scale {
   const finite = values.filter(Number.isFinite);
-  const [least, most] = finite.length === 0 ? [0, 1] : [finite.reduce((a, b) => Math.min(a, b)), finite.reduce((a, b) => Math.max(a, b))];
+  const [least, most] =
+    finite.length === 0
+      ? [0, 1]
+      : [finite.reduce((a, b) => Math.min(a, b)), finite.reduce((a, b) => Math.max(a, b))];
   const unit = 10 ** Math.floor(Math.log10(most - least || Math.abs(most) || 1)) / 2;
   const low = Math.floor(least / unit) * unit;
   const high = Math.max(Math.ceil(most / unit) * unit, low + unit);
-  return (value) => (Number.isFinite(value) ? Math.round(((value - low) / (high - low)) * (size - 1)) : Number.NaN);
+  return (value) =>
+    Number.isFinite(value) ? Math.round(((value - low) / (high - low)) * (size - 1)) : Number.NaN;
 }
 
 function emptyPlot(size: number, y: Scale, x: Scale = () => -1): Float32Array {
   const [column, row] = [x(0), size - 1 - y(0)];
-  return new Float32Array(size ** 2).map((_, place) => (place % size === column || Math.floor(place / size) === row ? axis : paper));
+  return new Float32Array(size ** 2).map((_, place) =>
+    place % size === column || Math.floor(place / size) === row ? axis : paper,
+  );
 }
 
 function mark(plot: Float32Array, size: number, x: number, y: number): void {

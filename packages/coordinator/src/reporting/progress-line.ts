@@ -33,14 +33,49 @@ const rates = {
 
 /** Forms of the progress line, the widest first. The third shows everything within 80 columns. */
 const styles = [
-  { gap: '  ', step: 'step ', rate: 'long', workers: 'workers ', epoch: 'of-all', losses: 'named', duration: formatDuration },
-  { gap: '  ', step: 'step ', rate: 'short', workers: 'workers ', epoch: 'of-all', losses: 'initials', duration: compactDuration },
-  { gap: ' ', step: 'step ', rate: 'short', workers: 'w ', epoch: 'alone', losses: 'initials', duration: compactDuration },
-  { gap: ' ', step: '', rate: 'short', workers: 'w ', epoch: 'none', losses: 'none', duration: compactDuration },
+  {
+    gap: '  ',
+    step: 'step ',
+    rate: 'long',
+    workers: 'workers ',
+    epoch: 'of-all',
+    losses: 'named',
+    duration: formatDuration,
+  },
+  {
+    gap: '  ',
+    step: 'step ',
+    rate: 'short',
+    workers: 'workers ',
+    epoch: 'of-all',
+    losses: 'initials',
+    duration: compactDuration,
+  },
+  {
+    gap: ' ',
+    step: 'step ',
+    rate: 'short',
+    workers: 'w ',
+    epoch: 'alone',
+    losses: 'initials',
+    duration: compactDuration,
+  },
+  {
+    gap: ' ',
+    step: '',
+    rate: 'short',
+    workers: 'w ',
+    epoch: 'none',
+    losses: 'none',
+    duration: compactDuration,
+  },
 ] as const;
 type Style = (typeof styles)[number];
 
-/** Writes the progress line in the widest style that fits `width` columns, or in the narrowest, cut. Its characters are printable ASCII. */
+/**
+ * Writes the progress line in the widest style that fits `width` columns, or in the narrowest, cut.
+ * Its characters are printable ASCII.
+ */
 export function formatProgress(view: ProgressView, width = Infinity): string {
   const lines = styles.map((style) => parts(view, style).join(style.gap));
   const line = lines.find(({ length }) => length <= width) ?? lines.at(-1) ?? '';
@@ -65,36 +100,71 @@ function compactDuration(seconds: number): string {
   return formatDuration(seconds).replaceAll(' ', '').replace('min', 'm');
 }
 
-/** Steps before the first log line about progress. The first ones are slow, and give no good estimate. */
+/**
+ * Steps before the first log line about progress. The first ones are slow, and give no good
+ * estimate.
+ */
 const firstLogAfterSteps = 5;
 const minQuietMs = 10_000;
 const maxQuietMs = 60_000;
 const quietFraction = 0.05;
 
-/** Whether to log the progress: first after five steps, later after ten seconds and a twentieth of the run, and after each minute. */
-export function isLogDue(last: Point | undefined, start: Point, view: ProgressView, nowMs: number): boolean {
-  if (last === undefined) return view.step - start.step >= firstLogAfterSteps || nowMs - start.nowMs >= maxQuietMs;
+/**
+ * Whether to log the progress: first after five steps, later after ten seconds and a twentieth of
+ * the run, and after each minute.
+ */
+export function isLogDue(
+  last: Point | undefined,
+  start: Point,
+  view: ProgressView,
+  nowMs: number,
+): boolean {
+  if (last === undefined)
+    return view.step - start.step >= firstLogAfterSteps || nowMs - start.nowMs >= maxQuietMs;
   const quietMs = nowMs - last.nowMs;
-  return quietMs >= maxQuietMs || (quietMs >= minQuietMs && view.step - last.step >= view.steps * quietFraction);
+  return (
+    quietMs >= maxQuietMs ||
+    (quietMs >= minQuietMs && view.step - last.step >= view.steps * quietFraction)
+  );
 }
 
 function parts(view: ProgressView, style: Style): string[] {
-  const { step, steps, epoch, epochs, imagesPerSecond, remainingSeconds, workersLive, workersWanted, waiting } = view;
+  const {
+    step,
+    steps,
+    epoch,
+    epochs,
+    imagesPerSecond,
+    remainingSeconds,
+    workersLive,
+    workersWanted,
+    waiting,
+  } = view;
   const { unit, perSample } = view.counted ?? { unit: 'images', perSample: 1 };
   const shown: string[] = [];
   if (waiting !== undefined) shown.push(printable(waiting));
   shown.push(`${style.step}${step}/${steps}`);
-  if (style.epoch !== 'none') shown.push(`epoch ${epoch.toFixed(1)}${style.epoch === 'of-all' ? `/${formatEpochs(epochs)}` : ''}`);
+  if (style.epoch !== 'none')
+    shown.push(
+      `epoch ${epoch.toFixed(1)}${style.epoch === 'of-all' ? `/${formatEpochs(epochs)}` : ''}`,
+    );
   shown.push(`${percent(step, steps)}%`);
-  if (imagesPerSecond !== undefined) shown.push(formatRate(imagesPerSecond * perSample, rates[unit][style.rate]));
+  if (imagesPerSecond !== undefined)
+    shown.push(formatRate(imagesPerSecond * perSample, rates[unit][style.rate]));
   const losses = style.losses === 'none' ? '' : formatLosses(view.losses, style.losses);
   if (losses !== '') shown.push(losses);
   if (style.losses === 'named')
-    shown.push(...formatRates(view.learningRates), ...Object.entries(view.evaluations ?? {}).map(formatEvaluation));
+    shown.push(
+      ...formatRates(view.learningRates),
+      ...Object.entries(view.evaluations ?? {}).map(formatEvaluation),
+    );
   if (view.epsilon !== undefined)
-    shown.push(`${style.losses === 'named' ? 'epsilon' : 'eps'} ${(Math.ceil(view.epsilon * 100) / 100).toFixed(2)}`);
+    shown.push(
+      `${style.losses === 'named' ? 'epsilon' : 'eps'} ${(Math.ceil(view.epsilon * 100) / 100).toFixed(2)}`,
+    );
   shown.push(`${style.workers}${workersLive}/${workersWanted}`);
-  if (remainingSeconds !== undefined && step < steps) shown.push(`ETA ${style.duration(remainingSeconds)}`);
+  if (remainingSeconds !== undefined && step < steps)
+    shown.push(`ETA ${style.duration(remainingSeconds)}`);
   return shown;
 }
 
@@ -103,17 +173,27 @@ function percent(step: number, steps: number): number {
   return steps > 0 ? Math.floor((100 * step) / steps) : 100;
 }
 
-function formatLosses(losses: Readonly<Record<string, number>>, style: 'named' | 'initials'): string {
+function formatLosses(
+  losses: Readonly<Record<string, number>>,
+  style: 'named' | 'initials',
+): string {
   const names = Object.keys(losses);
   const shown = style === 'named' ? names : shortestPrefixes(names);
-  const values = names.map((name, index) => `${printable(shown[index] ?? name)} ${formatLoss(losses[name] ?? NaN)}`);
+  const values = names.map(
+    (name, index) => `${printable(shown[index] ?? name)} ${formatLoss(losses[name] ?? NaN)}`,
+  );
   return style === 'named' && values.length > 0 ? `loss ${values.join(', ')}` : values.join(' ');
 }
 
-/** The learning rate for the progress line, or the range of several. losses.jsonl has each network's. */
+/**
+ * The learning rate for the progress line, or the range of several. losses.jsonl has each
+ * network's.
+ */
 function formatRates(rates: Readonly<Record<string, number>> = {}): string[] {
   const known = Object.values(rates).map((rate) => Number(rate.toPrecision(2)));
-  return known.length === 0 ? [] : [`learning rate ${[...new Set([Math.min(...known), Math.max(...known)])].join(' to ')}`];
+  return known.length === 0
+    ? []
+    : [`learning rate ${[...new Set([Math.min(...known), Math.max(...known)])].join(' to ')}`];
 }
 
 function formatEvaluation([name, metrics]: [string, Readonly<Record<string, number>>]): string {
@@ -127,7 +207,8 @@ function shortestPrefixes(names: readonly string[]): string[] {
   return names.map((name) => {
     const others = names.filter((other) => other !== name);
     let length = 1;
-    while (length < name.length && others.some((other) => other.startsWith(name.slice(0, length)))) length += 1;
+    while (length < name.length && others.some((other) => other.startsWith(name.slice(0, length))))
+      length += 1;
     return name.slice(0, length);
   });
 }

@@ -21,10 +21,16 @@ export interface ProgressSinkOptions {
   readonly clock: Clock;
 }
 
-/** Time after which the log names workers that still prepare. On a GPU whose driver compiles, this takes a minute and looks like a fault. */
+/**
+ * Time after which the log names workers that still prepare. On a GPU whose driver compiles, this
+ * takes a minute and looks like a fault.
+ */
 const preparingMs = 5000;
 
-export function createProgressSink({ plan, recipe, dataset, progress, log, clock }: ProgressSinkOptions, throughput: Throughput): RunSink {
+export function createProgressSink(
+  { plan, recipe, dataset, progress, log, clock }: ProgressSinkOptions,
+  throughput: Throughput,
+): RunSink {
   let state: State | undefined;
   // The core changes the state in place.
   let stage: State['stage'] | undefined;
@@ -38,11 +44,13 @@ export function createProgressSink({ plan, recipe, dataset, progress, log, clock
   const computeMs = new Map<number, number>();
   const logWait = createWaitLog(plan, log, clock);
   const stall = createStallWatch(clock, show);
-  const epochs = (steps: number): number => (steps * imagesPerStep(plan.phases, plan.run.batchSize)) / dataset.count;
+  const epochs = (steps: number): number =>
+    (steps * imagesPerStep(plan.phases, plan.run.batchSize)) / dataset.count;
   function view(): ProgressView {
     const { step } = state!.cursor;
     const stalledMs = stall.stalledMs();
-    const usualMs = computeMs.size < plan.phases.length ? undefined : Math.max(0, ...computeMs.values());
+    const usualMs =
+      computeMs.size < plan.phases.length ? undefined : Math.max(0, ...computeMs.values());
     return {
       step,
       steps: plan.totalSteps,
@@ -57,7 +65,8 @@ export function createProgressSink({ plan, recipe, dataset, progress, log, clock
     };
   }
   function show(): void {
-    if (state?.stage === 'training' || state?.stage === 'starved') progress.update(view, clock.nowMs());
+    if (state?.stage === 'training' || state?.stage === 'starved')
+      progress.update(view, clock.nowMs());
   }
   const moved = (): void => {
     // Late answers come after the end too.
@@ -71,7 +80,8 @@ export function createProgressSink({ plan, recipe, dataset, progress, log, clock
     },
     'time-round'({ round: { phase, loss, networks } }) {
       stats.losses[phase] = loss;
-      for (const { name, learningRate } of networks) if (learningRate !== undefined) stats.learningRates[name] = learningRate;
+      for (const { name, learningRate } of networks)
+        if (learningRate !== undefined) stats.learningRates[name] = learningRate;
     },
     'report-step': ({ line }) => void (stats.epsilon = line.privacy?.epsilon),
     'complete-evaluation'({ line }) {
@@ -94,7 +104,10 @@ function createWaitLog({ workerCommand }: Plan, log: Log, clock: Clock): (state:
     const namePreparing = (): void => {
       const preparing = preparingWorkers(state);
       if (preparing.length === 0) timer = clock.after(preparingMs, namePreparing);
-      else log.info(`Preparing: ${nameFirst(preparing)}. Each worker computes every phase twice, to see that its bits repeat.`);
+      else
+        log.info(
+          `Preparing: ${nameFirst(preparing)}. Each worker computes every phase twice, to see that its bits repeat.`,
+        );
     };
     timer?.cancel();
     if (state.stage !== 'gathering' && state.stage !== 'starved') return;

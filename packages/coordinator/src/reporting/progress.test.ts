@@ -22,8 +22,9 @@ const at = (step: number) => (): ProgressView => ({ ...view, step });
 const tokens = /\p{Cc}\[\d*[A-Za-z]|[^]/gu;
 
 /**
- * A terminal as far as progress uses one: text that wraps at the last column, CR, LF, cursor up, erase below, and rows that are wrapped
- * anew when the width changes, as VTE, kitty, iTerm and Windows Terminal do. Anything else that is written fails the test.
+ * A terminal as far as progress uses one: text that wraps at the last column, CR, LF, cursor up,
+ * erase below, and rows that are wrapped anew when the width changes, as VTE, kitty, iTerm and
+ * Windows Terminal do. Anything else that is written fails the test.
  */
 function createTerminal(columns: number) {
   const emitter = new EventEmitter();
@@ -38,7 +39,10 @@ function createTerminal(columns: number) {
       rows.splice(row, rows.length, { text: '', continued: true });
     }
     const { text, continued } = rows[row]!;
-    rows[row] = { text: text.slice(0, column).padEnd(column) + character + text.slice(column + 1), continued };
+    rows[row] = {
+      text: text.slice(0, column).padEnd(column) + character + text.slice(column + 1),
+      continued,
+    };
     column += 1;
   };
   const controls: Record<string, (count: number) => void> = {
@@ -98,14 +102,19 @@ function createTerminal(columns: number) {
 
 function interactive(columns: number) {
   const terminal = createTerminal(columns);
-  return { terminal, progress: createProgress({ terminal: terminal.stream, log: () => {}, start }) };
+  return {
+    terminal,
+    progress: createProgress({ terminal: terminal.stream, log: () => {}, start }),
+  };
 }
 
 test('on a terminal one line is redrawn in place, at most ten times a second', () => {
   const { terminal, progress } = interactive(100);
   for (let nowMs = 0; nowMs < 1000; nowMs += 1) progress.update(at(nowMs), nowMs);
   assert.equal(terminal.writes(), 10);
-  assert.deepEqual(terminal.screen(), ['step 900/1000  epoch 0.0/2  90%  500 img/s  d 0.700 g 0.800  workers 4/4  ETA 1m00s']);
+  assert.deepEqual(terminal.screen(), [
+    'step 900/1000  epoch 0.0/2  90%  500 img/s  d 0.700 g 0.800  workers 4/4  ETA 1m00s',
+  ]);
 });
 
 test('log lines appear above the line, each once and whole', () => {
@@ -149,12 +158,20 @@ test('a resize leaves one line, clipped to the new width, and nothing of the old
 
 test('a width that is unknown counts as 80 columns', () => {
   const terminal = createTerminal(80);
-  const stream: ProgressStream = { isTTY: true, write: terminal.stream.write, on: terminal.stream.on, off: terminal.stream.off };
+  const stream: ProgressStream = {
+    isTTY: true,
+    write: terminal.stream.write,
+    on: terminal.stream.on,
+    off: terminal.stream.off,
+  };
   createProgress({ terminal: stream, log: () => {}, start }).update(at(10), 0);
   const line = ['step 10/1000 epoch 0.0 1% 500 img/s d 0.700 g 0.800 w 4/4 ETA 1m00s'];
   assert.deepEqual(terminal.screen(), line);
   const other = createTerminal(80);
-  createProgress({ terminal: { ...other.stream, columns: 0 }, log: () => {}, start }).update(at(10), 0);
+  createProgress({ terminal: { ...other.stream, columns: 0 }, log: () => {}, start }).update(
+    at(10),
+    0,
+  );
   assert.deepEqual(other.screen(), line);
 });
 

@@ -1,6 +1,7 @@
 /**
- * Progress on a terminal and in the log. On a terminal one line is redrawn in place, and log lines appear above it; the log gets a line now
- * and then. The cursor is never hidden, so a killed process leaves the terminal as it was.
+ * Progress on a terminal and in the log. On a terminal one line is redrawn in place, and log lines
+ * appear above it; the log gets a line now and then. The cursor is never hidden, so a killed
+ * process leaves the terminal as it was.
  */
 import { formatProgress, isLogDue, type ProgressView } from './progress-line.ts';
 import type { Point } from './throughput.ts';
@@ -37,7 +38,10 @@ export function createProgress({ terminal, log, start }: ProgressOptions) {
 
   // Some terminals give their width as 0.
   const columns = (): number => terminal?.columns || defaultColumns;
-  /** Control codes that erase the progress line, also where a terminal that has become narrower has wrapped it over several rows. */
+  /**
+   * Control codes that erase the progress line, also where a terminal that has become narrower has
+   * wrapped it over several rows.
+   */
   const erase = (): string => {
     if (drawnLength === 0) return '';
     const wrappedRows = Math.ceil(drawnLength / columns()) - 1;
@@ -53,7 +57,10 @@ export function createProgress({ terminal, log, start }: ProgressOptions) {
   terminal?.on('resize', draw);
 
   return {
-    /** Redraws the progress line, and now and then logs it. Calls `next` for that, at most ten times a second. */
+    /**
+     * Redraws the progress line, and now and then logs it. Calls `next` for that, at most ten times
+     * a second.
+     */
     update(next: () => ProgressView, nowMs: number): void {
       if (isStopped) return;
       view = next;
@@ -65,7 +72,10 @@ export function createProgress({ terminal, log, start }: ProgressOptions) {
       log(formatProgress(now));
       logged = { step: now.step, nowMs };
     },
-    /** Wraps the output of a logger that writes to the same terminal: its whole lines go above the progress line. */
+    /**
+     * Wraps the output of a logger that writes to the same terminal: its whole lines go above the
+     * progress line.
+     */
     wrap: (write: (text: string) => void) => (text: string) => {
       if (isStopped || drawnLength === 0) return write(text);
       terminal!.write(erase());
@@ -87,6 +97,9 @@ export function createProgress({ terminal, log, start }: ProgressOptions) {
 }
 
 /** Whether a stream is a terminal that understands control codes. */
-export function isInteractive(stream: ProgressStream, environment: Readonly<Record<string, string | undefined>>): boolean {
+export function isInteractive(
+  stream: ProgressStream,
+  environment: Readonly<Record<string, string | undefined>>,
+): boolean {
   return stream.isTTY === true && environment['TERM'] !== 'dumb';
 }

@@ -1,4 +1,7 @@
-/** Turns the facts of training into metrics of rounds and steps, writes them to the run's files, and passes them on to every reporter. */
+/**
+ * Turns the facts of training into metrics of rounds and steps, writes them to the run's files, and
+ * passes them on to every reporter.
+ */
 import type { Clock } from '@lockstep/shared';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { CheckpointWriter } from '../storage/checkpoint/writer.ts';
@@ -25,9 +28,15 @@ export interface RecorderOptions extends SampleWriterOptions {
   readonly progress: Progress;
   /** Further reporters: the live page, TensorBoard, a program that trains. */
   readonly sinks: readonly RunSink[];
-  /** What a resumed run takes from its checkpoint: the metrics of an incomplete step, and the backend. Undefined for a new run. */
+  /**
+   * What a resumed run takes from its checkpoint: the metrics of an incomplete step, and the
+   * backend. Undefined for a new run.
+   */
   readonly resumed: Pick<Checkpoint, 'partial' | 'backend'> | undefined;
-  /** Called once, by a run without a checkpoint, with the backend of its first worker and the fingerprint of that worker's arithmetic. */
+  /**
+   * Called once, by a run without a checkpoint, with the backend of its first worker and the
+   * fingerprint of that worker's arithmetic.
+   */
   readonly computesWith: (numerics: Numerics) => void;
   /** The fields that all checkpoints of the run have in common. */
   readonly identity: Pick<Checkpoint, 'lockstepVersion' | 'run' | 'datasetSha256'>;
@@ -68,8 +77,19 @@ export function createRecorder(options: RecorderOptions) {
       if (step <= reportedStep) return;
       reportedStep = step;
       throughput.advance(step);
-      const line = { step, images: step * images, ...record, ...(spent && { privacy: { epsilon: spent(step) } }) };
-      tell({ do: 'report-step', line, images, seconds, rate: throughput.estimate(plan.totalSteps) });
+      const line = {
+        step,
+        images: step * images,
+        ...record,
+        ...(spent && { privacy: { epsilon: spent(step) } }),
+      };
+      tell({
+        do: 'report-step',
+        line,
+        images,
+        seconds,
+        rate: throughput.estimate(plan.totalSteps),
+      });
     },
     'save-grid': ({ step, generated }) => samples.write(step, generated as Float32Array),
     'write-checkpoint': (fact) => writeCheckpoint(fact, options, stats.record(), roster.backend()),
@@ -85,9 +105,18 @@ export function createRecorder(options: RecorderOptions) {
     tell,
     standing: times.standing,
     means: times.means,
-    /** The metrics for summary.json. `shardsCommitted`: how many shards each worker computed for weight updates in this process. */
-    totals: (state: State) => ({ ...throughput.totals(), backend: roster.backend(), shardsCommitted: roster.shardsCommitted(state) }),
-    /** Resolves when every grid of pictures is written, or has failed, and every reporter is closed. */
+    /**
+     * The metrics for summary.json. `shardsCommitted`: how many shards each worker computed for
+     * weight updates in this process.
+     */
+    totals: (state: State) => ({
+      ...throughput.totals(),
+      backend: roster.backend(),
+      shardsCommitted: roster.shardsCommitted(state),
+    }),
+    /**
+     * Resolves when every grid of pictures is written, or has failed, and every reporter is closed.
+     */
     async settled(): Promise<void> {
       await samples.settled();
       await Promise.all(sinks.map(async (sink) => sink.close?.()));
@@ -95,7 +124,10 @@ export function createRecorder(options: RecorderOptions) {
   };
 }
 
-/** Keeps the backend of the run, and how many shards each worker has computed for weight updates in this process. */
+/**
+ * Keeps the backend of the run, and how many shards each worker has computed for weight updates in
+ * this process.
+ */
 function createRoster({ resumed, metrics, computesWith }: RecorderOptions) {
   let backend = resumed?.backend ?? '';
   if (backend !== '') metrics.runsOn(backend);
@@ -107,13 +139,15 @@ function createRoster({ resumed, metrics, computesWith }: RecorderOptions) {
           metrics.runsOn((backend = entry.backend));
           computesWith(entry);
         }
-        if (entry.event === 'worker-left') departed[entry.worker] = (departed[entry.worker] ?? 0) + entry.shardsCommitted;
+        if (entry.event === 'worker-left')
+          departed[entry.worker] = (departed[entry.worker] ?? 0) + entry.shardsCommitted;
       },
     }),
     backend: () => backend,
     shardsCommitted(state: State): Record<string, number> {
       const counts = { ...departed };
-      for (const { name, shardsCommitted } of state.workers.values()) counts[name] = (counts[name] ?? 0) + shardsCommitted;
+      for (const { name, shardsCommitted } of state.workers.values())
+        counts[name] = (counts[name] ?? 0) + shardsCommitted;
       return counts;
     },
   };

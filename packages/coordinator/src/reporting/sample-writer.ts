@@ -1,5 +1,15 @@
-/** Writes the pictures, numbers, texts or media that the model makes during training, in order. A failure is logged, and training goes on. */
-import { gridColumns, type Log, pictureInput, type Recipe, type TextFormat, type Writing } from '@lockstep/shared';
+/**
+ * Writes the pictures, numbers, texts or media that the model makes during training, in order. A
+ * failure is logged, and training goes on.
+ */
+import {
+  gridColumns,
+  type Log,
+  pictureInput,
+  type Recipe,
+  type TextFormat,
+  type Writing,
+} from '@lockstep/shared';
 import { type DatasetInfo, fieldOf, generatedMedium } from '@lockstep/data';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { Fact } from './fact.ts';
@@ -19,7 +29,14 @@ export interface SampleWriterOptions {
 }
 
 export function createSampleWriter(
-  { plan: { gridSamples: count, writing }, recipe, dataset, textFormat, directory, log }: SampleWriterOptions,
+  {
+    plan: { gridSamples: count, writing },
+    recipe,
+    dataset,
+    textFormat,
+    directory,
+    log,
+  }: SampleWriterOptions,
   tell: (fact: Fact) => void,
 ) {
   const [input, media] = [pictureInput(recipe), generatedMedium(recipe)];
@@ -27,12 +44,20 @@ export function createSampleWriter(
     if (input === undefined) {
       const png = await encodePlot(samples, count);
       tell({ do: 'show-grid', step, png });
-      const path = await directory.writeGrid(step, png, { ending: 'csv', bytes: encodeCsv(samples, columnsOf(recipe), recipe.columns) });
+      const path = await directory.writeGrid(step, png, {
+        ending: 'csv',
+        bytes: encodeCsv(samples, columnsOf(recipe), recipe.columns),
+      });
       return `Plot of step ${step}: ${path}, and its numbers beside it, as .csv`;
     }
     const { shape, range } = input.spec;
     const dataShape = fieldOf(input, dataset)?.shape ?? shape;
-    const png = await encodeGrid(samples, { count, shape: pictureShape(shape, dataShape), range, columns: gridColumns });
+    const png = await encodeGrid(samples, {
+      count,
+      shape: pictureShape(shape, dataShape),
+      range,
+      columns: gridColumns,
+    });
     tell({ do: 'show-grid', step, png });
     return `Images of step ${step}: ${await directory.writeGrid(step, png)}`;
   }
@@ -43,7 +68,10 @@ export function createSampleWriter(
   }
   async function writeMedia(step: number, generated: Float32Array): Promise<string> {
     const samples = media!.samplesIn(generated, count, writing?.prompt);
-    const [png, preview] = [await encodeDrawings(media!, samples), await previewOf(media!, samples)];
+    const [png, preview] = [
+      await encodeDrawings(media!, samples),
+      await previewOf(media!, samples),
+    ];
     tell({ do: 'show-grid', step, png });
     return `Samples of step ${step}: ${await directory.writeGrid(step, png, preview)}, and beside it to play, as .${preview.ending}`;
   }
@@ -58,7 +86,9 @@ export function createSampleWriter(
     write(step: number, samples: Float32Array): void {
       written = written
         .then(() => write(step, samples))
-        .then(log.info, (error: Error) => log.error(`The ${what} of step ${step} could not be written: ${error.message}`));
+        .then(log.info, (error: Error) =>
+          log.error(`The ${what} of step ${step} could not be written: ${error.message}`),
+        );
     },
     settled: () => written,
   };

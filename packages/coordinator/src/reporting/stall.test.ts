@@ -28,7 +28,9 @@ function createClock() {
     advance(byMs: number) {
       const untilMs = nowMs + byMs;
       for (;;) {
-        const next = timers.filter(({ atMs }) => atMs <= untilMs).toSorted((a, b) => a.atMs - b.atMs)[0];
+        const next = timers
+          .filter(({ atMs }) => atMs <= untilMs)
+          .toSorted((a, b) => a.atMs - b.atMs)[0];
         if (next === undefined) break;
         timers = timers.filter((each) => each !== next);
         nowMs = next.atMs;
@@ -41,13 +43,28 @@ function createClock() {
 
 const workersOf = (stages: Readonly<Record<string, string>>) =>
   new Map(
-    Object.entries(stages).map(([name, stage]) => [name, { name, isReady: true, work: stage === 'working' ? { shards: [0] } : undefined }]),
+    Object.entries(stages).map(([name, stage]) => [
+      name,
+      { name, isReady: true, work: stage === 'working' ? { shards: [0] } : undefined },
+    ]),
   ) as unknown as State['workers'];
 const stateOf = (stage: State['stage'], stages: Readonly<Record<string, string>>) =>
-  ({ stage, workers: workersOf(stages), cursor: { step: 7 }, plan: { run: { shardCount: 2 }, workersWanted: 2 } }) as unknown as State;
+  ({
+    stage,
+    workers: workersOf(stages),
+    cursor: { step: 7 },
+    plan: { run: { shardCount: 2 }, workersWanted: 2 },
+  }) as unknown as State;
 const recorderOf = (parts: Partial<RecorderOptions>) =>
   createRecorder({
-    plan: { phases: [], run: { batchSize: 4 }, totalSteps: 100, workersWanted: 2, minWorkers: 1, workerCommand: 'worker' },
+    plan: {
+      phases: [],
+      run: { batchSize: 4 },
+      totalSteps: 100,
+      workersWanted: 2,
+      minWorkers: 1,
+      workerCommand: 'worker',
+    },
     recipe: { real: { shape: [1], range: [0, 1] } },
     dataset: { count: 100, fields: [] },
     metrics: {
@@ -63,7 +80,13 @@ const recorderOf = (parts: Partial<RecorderOptions>) =>
 test('the line of a run that stands still says for whom it waits, and counts the seconds', () => {
   const time = createClock();
   const written: string[] = [];
-  const terminal = { isTTY: true, columns: 80, write: (text: string) => written.push(text), on: () => {}, off: () => {} };
+  const terminal = {
+    isTTY: true,
+    columns: 80,
+    write: (text: string) => written.push(text),
+    on: () => {},
+    off: () => {},
+  };
   const progress = createProgress({ terminal, log: () => {}, start: { step: 0, nowMs: 0 } });
   const state = stateOf('training', { 'local-0': 'idle', 'local-1': 'working' });
   const recorder = recorderOf({ progress, clock: time.clock });
@@ -96,10 +119,21 @@ test('the line of a run that stands still says for whom it waits, and counts the
 
 test('answers that come after the end start no timer', () => {
   const time = createClock();
-  const recorder = recorderOf({ progress: { update: () => {} } as unknown as Progress, clock: time.clock });
+  const recorder = recorderOf({
+    progress: { update: () => {} } as unknown as Progress,
+    clock: time.clock,
+  });
   // As the core does, which changes its state in place.
   const state = stateOf('gathering', { 'local-0': 'working' });
-  const answer = { do: 'measure', worker: 'local-0', task: 'gradient', phase: 0, shards: 1, answerSeconds: 1, computeSeconds: 1 } as const;
+  const answer = {
+    do: 'measure',
+    worker: 'local-0',
+    task: 'gradient',
+    phase: 0,
+    shards: 1,
+    answerSeconds: 1,
+    computeSeconds: 1,
+  } as const;
   for (const stage of ['gathering', 'training', 'ended', 'ended'] as const) {
     recorder.tell({ ...answer, counts: false });
     state.stage = stage;
@@ -112,12 +146,17 @@ test('who prepares for long is named, once', () => {
   const time = createClock();
   const lines: string[] = [];
   const log = { info: (line: string) => void lines.push(line) } as unknown as Log;
-  const recorder = recorderOf({ clock: time.clock, log, progress: { update: () => {} } as unknown as Progress });
+  const recorder = recorderOf({
+    clock: time.clock,
+    log,
+    progress: { update: () => {} } as unknown as Progress,
+  });
   const gathering = stateOf('gathering', {});
   recorder.tell({ do: 'change-state', state: gathering });
   time.advance(60_000);
   assert.equal(lines.length, 1);
-  for (const name of ['a', 'b']) gathering.workers.set(name, { name, isReady: false } as unknown as Worker);
+  for (const name of ['a', 'b'])
+    gathering.workers.set(name, { name, isReady: false } as unknown as Worker);
   time.advance(60_000);
   assert.match(lines[1]!, /^Preparing: a, b\. /);
   assert.equal(lines.length, 2);
@@ -151,8 +190,13 @@ test('a closed watch draws no more, even if drawing closed it', () => {
 });
 
 test('names are few, and a run with too few workers waits for workers', () => {
-  const busy = Object.fromEntries(Array.from({ length: 8 }, (_, index) => [`w${index}`, 'working']));
-  assert.equal(describeStall(stateOf('training', busy), 61_000, 100), 'waiting for w0, w1, w2 and 5 more (1 min 01 s)');
+  const busy = Object.fromEntries(
+    Array.from({ length: 8 }, (_, index) => [`w${index}`, 'working']),
+  );
+  assert.equal(
+    describeStall(stateOf('training', busy), 61_000, 100),
+    'waiting for w0, w1, w2 and 5 more (1 min 01 s)',
+  );
   assert.equal(describeStall(stateOf('starved', {}), 3000, 100), 'waiting for workers (3 s)');
   assert.equal(describeStall(stateOf('training', { a: 'idle' }), 3000, 100), undefined);
 });
@@ -162,5 +206,8 @@ test('a healthy run with long rounds waits for nobody, and says what else takes 
   assert.equal(describeStall(state, 9000, 5000), undefined);
   assert.equal(describeStall(state, 15_000, 5000), 'waiting for a (15 s)');
   assert.equal(describeStall(state, 9000, undefined), 'first step on a (9 s)');
-  assert.equal(describeStall(Object.assign(state, { task: { kind: 'generate' } }), 40_000, 5000), 'generating on a (40 s)');
+  assert.equal(
+    describeStall(Object.assign(state, { task: { kind: 'generate' } }), 40_000, 5000),
+    'generating on a (40 s)',
+  );
 });

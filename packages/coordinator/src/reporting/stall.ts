@@ -1,4 +1,7 @@
-/** Detects a stall: two seconds without work. While it lasts, the progress line is redrawn every second. */
+/**
+ * Detects a stall: two seconds without work. While it lasts, the progress line is redrawn every
+ * second.
+ */
 import { type Clock, nameFirst, type Timer } from '@lockstep/shared';
 import { awaitedWorkers } from '../training/core/describe.ts';
 import type { State } from '../training/core/state.ts';
@@ -17,7 +20,10 @@ export function createStallWatch(clock: Clock, redraw: () => void) {
     if (quietMs >= stallMs) redraw();
   }
   return {
-    /** Restarts the time after which the run counts as stalled. Call it when work was assigned or computed. */
+    /**
+     * Restarts the time after which the run counts as stalled. Call it when work was assigned or
+     * computed.
+     */
     moved(): void {
       movedMs = clock.nowMs();
       timer ??= clock.after(stallMs, check);
@@ -37,13 +43,22 @@ export function createStallWatch(clock: Clock, redraw: () => void) {
 /** How many times as long as usual a round may take before it counts as late. */
 const patience = 3;
 
-const activities = { evaluate: 'evaluating on', generate: 'generating on', return: 'fetching the model from' } as const;
+const activities = {
+  evaluate: 'evaluating on',
+  generate: 'generating on',
+  return: 'fetching the model from',
+} as const;
 
 /**
- * Says why the steps stand still: 'waiting for local-1 (12 s)', 'evaluating on local-0 (3 s)'. Undefined if the run waits for nobody, or if
- * rounds always take that long. `usualMs`: the longest time that a worker usually computes for one; undefined before the first.
+ * Says why the steps stand still: 'waiting for local-1 (12 s)', 'evaluating on local-0 (3 s)'.
+ * Undefined if the run waits for nobody, or if rounds always take that long. `usualMs`: the longest
+ * time that a worker usually computes for one; undefined before the first.
  */
-export function describeStall(state: State, stalledMs: number, usualMs: number | undefined): string | undefined {
+export function describeStall(
+  state: State,
+  stalledMs: number,
+  usualMs: number | undefined,
+): string | undefined {
   const since = `(${formatDuration(stalledMs / 1000)})`;
   if (state.stage === 'starved') return `waiting for workers ${since}`;
   const names = awaitedWorkers(state);

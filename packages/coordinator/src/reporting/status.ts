@@ -2,7 +2,12 @@
 import type { Clock } from '@lockstep/shared';
 import type { Plan } from '../training/core/plan.ts';
 import { readyWorkers, type State } from '../training/core/state.ts';
-import { countWorkers, describe, statesOfWorkers, type WorkerState } from '../training/core/describe.ts';
+import {
+  countWorkers,
+  describe,
+  statesOfWorkers,
+  type WorkerState,
+} from '../training/core/describe.ts';
 import type { StragglerCause } from '../training/core/stragglers.ts';
 import type { Metrics } from './metrics/metrics.ts';
 import type { WorkerTimes } from './worker-times.ts';
@@ -43,16 +48,38 @@ export interface WorkerStatus {
   readonly quarantined: boolean;
 }
 
-const states = { gathering: 'waiting', training: 'training', starved: 'waiting', ended: 'done' } as const;
+const states = {
+  gathering: 'waiting',
+  training: 'training',
+  starved: 'waiting',
+  ended: 'done',
+} as const;
 
-type WorkerSources = Pick<WorkerTimes, 'standing'> & Pick<Metrics, 'workerLabel'> & Pick<Clock, 'nowMs'>;
+type WorkerSources = Pick<WorkerTimes, 'standing'> &
+  Pick<Metrics, 'workerLabel'> &
+  Pick<Clock, 'nowMs'>;
 
-/** Describes a run and its workers, for `/status` and the live page. `state` is undefined while the coordinator starts. */
-export function statusOf(plan: Plan, recipe: string, state: State | undefined, sources: WorkerSources): Status {
+/**
+ * Describes a run and its workers, for `/status` and the live page. `state` is undefined while the
+ * coordinator starts.
+ */
+export function statusOf(
+  plan: Plan,
+  recipe: string,
+  state: State | undefined,
+  sources: WorkerSources,
+): Status {
   const common = { runId: plan.runId, recipe, steps: plan.totalSteps };
   const none = { wanted: plan.workersWanted, live: 0, states: {}, each: [] };
   if (state === undefined)
-    return { ...common, state: 'starting', reason: 'The coordinator is starting.', ready: false, step: 0, workers: none };
+    return {
+      ...common,
+      state: 'starting',
+      reason: 'The coordinator is starting.',
+      ready: false,
+      step: 0,
+      workers: none,
+    };
   const { stage } = state;
   return {
     ...common,
@@ -71,10 +98,21 @@ export function statusOf(plan: Plan, recipe: string, state: State | undefined, s
 
 function workersOf(state: State, { standing, workerLabel, nowMs }: WorkerSources): WorkerStatus[] {
   const states = statesOfWorkers(state);
-  return [...state.workers.values()].map(({ peer, name, host, pid, backend, device, shardsCommitted, reliability }) => {
-    const { lateSeconds = null, cause = null } = standing(name) ?? {};
-    const quarantined = reliability.quarantinedUntilMs > nowMs();
-    const fields = { host, pid, backend, device, shardsCommitted, lateSeconds, lateBecause: cause, quarantined };
-    return { name, label: workerLabel(name), state: states.get(peer)!, ...fields };
-  });
+  return [...state.workers.values()].map(
+    ({ peer, name, host, pid, backend, device, shardsCommitted, reliability }) => {
+      const { lateSeconds = null, cause = null } = standing(name) ?? {};
+      const quarantined = reliability.quarantinedUntilMs > nowMs();
+      const fields = {
+        host,
+        pid,
+        backend,
+        device,
+        shardsCommitted,
+        lateSeconds,
+        lateBecause: cause,
+        quarantined,
+      };
+      return { name, label: workerLabel(name), state: states.get(peer)!, ...fields };
+    },
+  );
 }

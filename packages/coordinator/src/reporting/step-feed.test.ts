@@ -43,7 +43,11 @@ test('if nobody reads, only the newest steps are kept', async () => {
 });
 
 /** Promise.withResolvers is newer than Node 20. */
-function withResolvers(): { promise: Promise<void>; resolve: () => void; reject: (reason: Error) => void } {
+function withResolvers(): {
+  promise: Promise<void>;
+  resolve: () => void;
+  reject: (reason: Error) => void;
+} {
   let [resolve, reject] = [(): void => {}, (_reason: Error): void => {}];
   const promise = new Promise<void>((yes, no) => ([resolve, reject] = [yes, no]));
   return { promise, resolve: () => resolve(), reject: (reason) => reject(reason) };

@@ -1,9 +1,14 @@
 /** The steps of a run for one reader in the same program. */
 
-/** Most steps that wait for a slow reader. Older ones are dropped, so that training does not wait. */
+/**
+ * Most steps that wait for a slow reader. Older ones are dropped, so that training does not wait.
+ */
 export const maximumWaiting = 1024;
 
-/** Makes the iterator that a program reads the steps of its run from. After the last step it returns or throws, as `ended` does. */
+/**
+ * Makes the iterator that a program reads the steps of its run from. After the last step it returns
+ * or throws, as `ended` does.
+ */
 export function createStepFeed<T>(ended: Promise<unknown>) {
   const waiting: T[] = [];
   let wake = (): void => {};

@@ -12,7 +12,9 @@ const committed: Committed = {
   applySeconds: 0.003,
 };
 const milliseconds = (seconds: RoundSeconds): Record<string, number> =>
-  Object.fromEntries(Object.entries(seconds).map(([part, value]) => [part, Math.round(value * 1000)]));
+  Object.fromEntries(
+    Object.entries(seconds).map(([part, value]) => [part, Math.round(value * 1000)]),
+  );
 
 test('the parts of a round add up to the time from the commit before it to its own', () => {
   let nowMs = 0;
@@ -27,7 +29,17 @@ test('the parts of a round add up to the time from the commit before it to its o
   stats.workerComputed(0.04);
   stats.workerComputed(0.03);
   nowMs += 5;
-  const first = { idle: 0, checkpoint: 0, data: 10, serialise: 0, send: 0, compute: 40, wait: 10, reduce: 2, apply: 3 };
+  const first = {
+    idle: 0,
+    checkpoint: 0,
+    data: 10,
+    serialise: 0,
+    send: 0,
+    compute: 40,
+    wait: 10,
+    reduce: 2,
+    apply: 3,
+  };
   assert.deepEqual(milliseconds(stats.commit(committed)), first);
 
   // Between rounds: a grid whose sending is nobody's round.
@@ -43,7 +55,17 @@ test('the parts of a round add up to the time from the commit before it to its o
   // The commit waits for a checkpoint.
   spend('checkpoint', 7);
   const second = milliseconds(stats.commit(committed));
-  assert.deepEqual(second, { idle: 33, checkpoint: 7, data: 1, serialise: 2, send: 3, compute: 100, wait: 0, reduce: 2, apply: 3 });
+  assert.deepEqual(second, {
+    idle: 33,
+    checkpoint: 7,
+    data: 1,
+    serialise: 2,
+    send: 3,
+    compute: 100,
+    wait: 0,
+    reduce: 2,
+    apply: 3,
+  });
   assert.equal(
     Object.values(second).reduce((sum, ms) => sum + ms, 0),
     7 + 20 + 13 + 6 + 105,
@@ -63,7 +85,11 @@ test('two phases of one network, with a metric of the same name, have metrics of
     { phase: 'a', loss: 2, metrics: { score: 20, only: 21 } },
     { phase: 'b', loss: 3, metrics: { score: 30, constructor: 31 } },
     { phase: 'b', loss: 4, metrics: { score: 40, constructor: 41 } },
-  ].map((round, index) => ({ ...committed, ...round, networks: [{ name: 'n', gradientNorm: index, updateNorm: undefined }] }));
+  ].map((round, index) => ({
+    ...committed,
+    ...round,
+    networks: [{ name: 'n', gradientNorm: index, updateNorm: undefined }],
+  }));
   const expected = {
     loss: { a: 2, b: 4 },
     gradientNorm: { a: 1, b: 3 },
@@ -81,13 +107,24 @@ test('two phases of one network, with a metric of the same name, have metrics of
 
 test('a phase that updates several networks has one loss, and a norm for each network', () => {
   const stats = createStepStats(undefined, () => 0);
-  const networks = ['encoder', 'decoder'].map((name, index) => ({ name, gradientNorm: index + 1, updateNorm: undefined }));
+  const networks = ['encoder', 'decoder'].map((name, index) => ({
+    name,
+    gradientNorm: index + 1,
+    updateNorm: undefined,
+  }));
   stats.commit({ ...committed, networks });
-  assert.deepEqual(stats.completeStep().record, { loss: { p: 1 }, gradientNorm: { 'p/encoder': 1, 'p/decoder': 2 }, metrics: {} });
+  assert.deepEqual(stats.completeStep().record, {
+    loss: { p: 1 },
+    gradientNorm: { 'p/encoder': 1, 'p/decoder': 2 },
+    metrics: {},
+  });
 });
 
 test('a checkpoint of an earlier version, which does not say whose metrics it holds, is taken up', () => {
-  const stats = createStepStats({ loss: { n: 5 }, gradientNorm: {}, metrics: { score: 1 } }, () => 0);
+  const stats = createStepStats(
+    { loss: { n: 5 }, gradientNorm: {}, metrics: { score: 1 } },
+    () => 0,
+  );
   stats.commit({ ...committed, metrics: { score: 2 } });
   assert.deepEqual(stats.completeStep().record.metrics, { score: 2 });
 });

@@ -1,15 +1,25 @@
-/** The metrics of the step under way: its line of losses.jsonl, and the time of each part of its rounds. */
+/**
+ * The metrics of the step under way: its line of losses.jsonl, and the time of each part of its
+ * rounds.
+ */
 import type { PhasePart } from './metrics/table.ts';
 import type { Committed, NotFinite } from '../training/arithmetic/round.ts';
 import type { TimedPart } from '../training/observers.ts';
 
-/** A step's line of losses.jsonl. If a phase is repeated, it has the values of the last repetition. */
+/**
+ * A step's line of losses.jsonl. If a phase is repeated, it has the values of the last repetition.
+ */
 export interface StepRecord {
   /** Loss of each phase. */
   readonly loss: Readonly<Record<string, number>>;
-  /** Norm of the gradient, by phase or, if the phase updates several networks, by `phase/network`. */
+  /**
+   * Norm of the gradient, by phase or, if the phase updates several networks, by `phase/network`.
+   */
   readonly gradientNorm: Readonly<Record<string, number>>;
-  /** Metrics that the recipe reports, by name; a name that an earlier phase of the step has reported is `phase/name`. */
+  /**
+   * Metrics that the recipe reports, by name; a name that an earlier phase of the step has reported
+   * is `phase/name`.
+   */
   readonly metrics: Readonly<Record<string, number>>;
   /** Learning rate of each network that has a schedule. */
   readonly learningRate?: Readonly<Record<string, number>>;
@@ -32,7 +42,12 @@ export function createStepStats(partial: PartialRecord | undefined, nowMs: () =>
   let roundStartMs = 0;
   let lastCommitMs: number | undefined;
   let slowestSeconds = 0;
-  const noTime: Readonly<Record<TimedPart, number>> = { checkpoint: 0, data: 0, serialise: 0, send: 0 };
+  const noTime: Readonly<Record<TimedPart, number>> = {
+    checkpoint: 0,
+    data: 0,
+    serialise: 0,
+    send: 0,
+  };
   let timed = { ...noTime };
   return {
     beginRound(): void {
@@ -53,14 +68,28 @@ export function createStepStats(partial: PartialRecord | undefined, nowMs: () =>
       record = withRound(record, round);
       const now = nowMs();
       const betweenSeconds = (roundStartMs - (lastCommitMs ?? roundStartMs)) / 1000;
-      const busySeconds = Object.values(timed).reduce((sum, seconds) => sum + seconds, reduceSeconds + applySeconds);
-      // The rest was spent waiting for workers: the slowest one computed, or its messages were under way.
+      const busySeconds = Object.values(timed).reduce(
+        (sum, seconds) => sum + seconds,
+        reduceSeconds + applySeconds,
+      );
+      // The rest was spent waiting for workers: the slowest one computed, or its messages were
+      // under way.
       const leftSeconds = Math.max(0, (now - roundStartMs) / 1000 - busySeconds);
       const compute = Math.min(slowestSeconds, leftSeconds);
       lastCommitMs = now;
-      return { idle: betweenSeconds, ...timed, compute, wait: leftSeconds - compute, reduce: reduceSeconds, apply: applySeconds };
+      return {
+        idle: betweenSeconds,
+        ...timed,
+        compute,
+        wait: leftSeconds - compute,
+        reduce: reduceSeconds,
+        apply: applySeconds,
+      };
     },
-    /** Adds the losses and metrics of a skipped round to the step's line of losses.jsonl: values that are not finite are null there. */
+    /**
+     * Adds the losses and metrics of a skipped round to the step's line of losses.jsonl: values
+     * that are not finite are null there.
+     */
     skip: (round: NotFinite): void => void (record = withRound(record, round)),
     /** Forgets the rounds of the step under way: the run goes back to the beginning of a step. */
     abandonStep: (): void => void (record = emptyRecord),
@@ -76,12 +105,22 @@ export function createStepStats(partial: PartialRecord | undefined, nowMs: () =>
   };
 }
 
-function withRound(record: PartialRecord, { phase, loss, networks, metrics }: Committed | NotFinite): PartialRecord {
+function withRound(
+  record: PartialRecord,
+  { phase, loss, networks, metrics }: Committed | NotFinite,
+): PartialRecord {
   const owners = new Map(Object.entries(record.metricPhases ?? {}));
   for (const name of Object.keys(metrics)) if (!owners.has(name)) owners.set(name, phase);
-  const norms = networks.map(({ name, gradientNorm }) => [networks.length === 1 ? phase : `${phase}/${name}`, gradientNorm] as const);
-  const named = Object.entries(metrics).map(([name, value]) => [owners.get(name) === phase ? name : `${phase}/${name}`, value] as const);
-  const rates = networks.flatMap(({ name, learningRate }) => (learningRate === undefined ? [] : [[name, learningRate] as const]));
+  const norms = networks.map(
+    ({ name, gradientNorm }) =>
+      [networks.length === 1 ? phase : `${phase}/${name}`, gradientNorm] as const,
+  );
+  const named = Object.entries(metrics).map(
+    ([name, value]) => [owners.get(name) === phase ? name : `${phase}/${name}`, value] as const,
+  );
+  const rates = networks.flatMap(({ name, learningRate }) =>
+    learningRate === undefined ? [] : [[name, learningRate] as const],
+  );
   const learningRate = { ...record.learningRate, ...Object.fromEntries(rates) };
   return {
     loss: { ...record.loss, [phase]: loss },

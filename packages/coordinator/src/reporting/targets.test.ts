@@ -14,12 +14,18 @@ function listed(host: string, asked?: string): readonly string[] {
     step(state, { ...hello(name), metricsAddress } as never, 0);
     step(state, ready(state, name), 0);
   }
-  return targetsOf({ runId: 'r' }, { host, port: 9464 }, state, (name) => name, asked).flatMap(({ targets }) => targets);
+  return targetsOf({ runId: 'r' }, { host, port: 9464 }, state, (name) => name, asked).flatMap(
+    ({ targets }) => targets,
+  );
 }
 
 test('a coordinator that listens everywhere is listed as it was asked, and so are the workers of its host', () => {
   const others = ['node7:7002', '10.0.0.7:7003'];
-  assert.deepEqual(listed('0.0.0.0', 'host.docker.internal:9464'), ['host.docker.internal:9464', 'host.docker.internal:7001', ...others]);
+  assert.deepEqual(listed('0.0.0.0', 'host.docker.internal:9464'), [
+    'host.docker.internal:9464',
+    'host.docker.internal:7001',
+    ...others,
+  ]);
   // Its port is published under another number.
   assert.deepEqual(listed('::', '[fd00::1]:80').slice(0, 2), ['[fd00::1]:80', '[fd00::1]:7001']);
   assert.deepEqual(listed('0.0.0.0'), [`${hostname()}:9464`, workers.near, ...others]);

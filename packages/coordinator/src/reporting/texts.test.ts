@@ -15,5 +15,8 @@ test('tokens are bytes, unless the run has a tokenizer', async (t) => {
   t.after(() => rm(directory, { recursive: true }));
   assert.equal(await tokenizerOfRun(directory), byteTokenizer);
   await writeFile(join(directory, 'tokenizer.json'), '{}');
-  await assert.rejects(tokenizerOfRun(directory), /tokenizer\.json: this is not a readable tokenizer/);
+  await assert.rejects(
+    tokenizerOfRun(directory),
+    /tokenizer\.json: this is not a readable tokenizer/,
+  );
 });

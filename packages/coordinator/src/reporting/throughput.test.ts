@@ -3,7 +3,10 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { addPoint, burnInSteps, createThroughput, type Point } from './throughput.ts';
 
-/** A run of `steps` steps of 100 images; step n takes `stepMs(n)`, from step `first` on. `at`: asks some time after the last commit. */
+/**
+ * A run of `steps` steps of 100 images; step n takes `stepMs(n)`, from step `first` on. `at`: asks
+ * some time after the last commit.
+ */
 function runFor(steps: number, stepMs: (step: number) => number, first = 0) {
   let nowMs = 5_000;
   const throughput = createThroughput(100, () => nowMs);
@@ -41,10 +44,16 @@ test('a steady run has its exact rate and remaining time, also after a resume', 
 
 test('how much time remains is told once it can be known, by steps that are no longer slow from the start', () => {
   const stepMs = (step: number): number => (step <= 33 ? 90 : 30);
-  const remaining = (steps: number): number | undefined => runFor(steps, stepMs).at(0, 1500).remainingSeconds;
-  for (const steps of [1, 10, 40, 90]) assert.equal(remaining(steps), undefined, `after ${steps} steps`);
+  const remaining = (steps: number): number | undefined =>
+    runFor(steps, stepMs).at(0, 1500).remainingSeconds;
+  for (const steps of [1, 10, 40, 90])
+    assert.equal(remaining(steps), undefined, `after ${steps} steps`);
   assert.ok(Math.abs(remaining(110)! - 1390 * 0.03) < 1, String(remaining(110)));
-  assert.equal(runFor(2, () => 60_000).at(0, 3).remainingSeconds, 60, 'slow steps: after the second one');
+  assert.equal(
+    runFor(2, () => 60_000).at(0, 3).remainingSeconds,
+    60,
+    'slow steps: after the second one',
+  );
 });
 
 test('the rate ignores what is older than half a minute', () => {
@@ -63,7 +72,9 @@ test('a stalled run slows down, continuously, once a step is overdue', () => {
   assert.equal(rateAt(500), 200);
   assert.ok(rateAt(501) < 200 && rateAt(501) > 199);
   assert.ok(rateAt(60_000) < 70);
-  assert.ok((run.at(60_000, 200).remainingSeconds ?? 0) > (run.at(0, 200).remainingSeconds ?? Infinity));
+  assert.ok(
+    (run.at(60_000, 200).remainingSeconds ?? 0) > (run.at(0, 200).remainingSeconds ?? Infinity),
+  );
 });
 
 test('the summary leaves out the first ten steps, unless there are no more', () => {
@@ -80,10 +91,16 @@ test('the summary leaves out the first ten steps, unless there are no more', () 
 
 test('in any run the rates are finite and within those of its steps', () => {
   fc.assert(
-    fc.property(fc.array(fc.integer({ min: 1, max: 5000 }), { minLength: 1, maxLength: 300 }), (times) => {
-      const rate = (runFor(times.length, (step) => times[step - 1] ?? 1).at(0).imagesPerSecond ?? NaN) / 100;
-      assert.ok(rate >= 1000 / Math.max(...times) - 1e-9 && rate <= 1000 / Math.min(...times) + 1e-9);
-    }),
+    fc.property(
+      fc.array(fc.integer({ min: 1, max: 5000 }), { minLength: 1, maxLength: 300 }),
+      (times) => {
+        const rate =
+          (runFor(times.length, (step) => times[step - 1] ?? 1).at(0).imagesPerSecond ?? NaN) / 100;
+        assert.ok(
+          rate >= 1000 / Math.max(...times) - 1e-9 && rate <= 1000 / Math.min(...times) + 1e-9,
+        );
+      },
+    ),
     { numRuns: 100 },
   );
 });
@@ -97,7 +114,8 @@ test('few points are kept, however fast a run is', () => {
       (times, divisor) => {
         let recent: readonly Point[] = [];
         let nowMs = 0;
-        for (const [step, ms] of times.entries()) recent = addPoint(recent, { step, nowMs: (nowMs += ms / divisor) });
+        for (const [step, ms] of times.entries())
+          recent = addPoint(recent, { step, nowMs: (nowMs += ms / divisor) });
         assert.ok(recent.length <= 63, `${recent.length} points are kept`);
       },
     ),

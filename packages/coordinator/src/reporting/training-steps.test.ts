@@ -17,8 +17,15 @@ const evaluated = (step: number, evaluation: string): Fact => ({
 
 test('each step comes once, with its evaluations, the epoch that it ended, and a checkpoint written since the one before', async () => {
   const told: TrainingStep[] = [];
-  const evaluate = { everySteps: 2, evaluations: ['test', 'train'].map((name) => ({ name, samples: 9 })) };
-  const sink = createTrainingSteps({ plan: { totalSteps: 5, evaluate }, samples: 100, tell: (step) => told.push(step) });
+  const evaluate = {
+    everySteps: 2,
+    evaluations: ['test', 'train'].map((name) => ({ name, samples: 9 })),
+  };
+  const sink = createTrainingSteps({
+    plan: { totalSteps: 5, evaluate },
+    samples: 100,
+    tell: (step) => told.push(step),
+  });
   // Of the step that a resumed run goes on from.
   sink.tell(evaluated(0, 'train'));
   sink.tell(stepped(1));

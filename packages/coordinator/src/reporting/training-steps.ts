@@ -3,7 +3,10 @@ import type { EvaluationLine } from '../training/arithmetic/evaluation.ts';
 import type { Plan } from '../training/core/plan.ts';
 import { type RunSink, sinkOf, type StepLine } from './fact.ts';
 
-/** A completed step, as a program that calls `train` gets it: its line of losses.jsonl, with its evaluations and checkpoint. */
+/**
+ * A completed step, as a program that calls `train` gets it: its line of losses.jsonl, with its
+ * evaluations and checkpoint.
+ */
 export interface TrainingStep extends StepLine {
   /** Number of steps of the whole run. */
   readonly steps: number;
@@ -11,7 +14,9 @@ export interface TrainingStep extends StepLine {
   readonly epoch: number;
   /** The number of an epoch that ended with this step, from 1. */
   readonly endedEpoch?: number;
-  /** Evaluations that were made after this step; after a resume, also those that were due before it. */
+  /**
+   * Evaluations that were made after this step; after a resume, also those that were due before it.
+   */
   readonly evaluations?: readonly EvaluationLine[];
   /** Path of a checkpoint that was written since the last step. */
   readonly checkpoint?: string;
@@ -24,7 +29,10 @@ export interface TrainingStepsOptions {
   readonly tell: (step: TrainingStep) => void;
 }
 
-/** Reports each completed step to a program that calls `train`. A step with evaluations waits until they are complete, or the run ends. */
+/**
+ * Reports each completed step to a program that calls `train`. A step with evaluations waits until
+ * they are complete, or the run ends.
+ */
 export function createTrainingSteps({ plan, samples, tell }: TrainingStepsOptions): RunSink {
   let held: TrainingStep | undefined;
   let evaluations: EvaluationLine[] = [];
@@ -54,7 +62,11 @@ export function createTrainingSteps({ plan, samples, tell }: TrainingStepsOption
           ...(checkpoint === undefined ? {} : { checkpoint }),
         };
         checkpoint = undefined;
-        if (plan.evaluate === undefined || !isDue(plan, { ...startOfRun, step: line.step }, plan.evaluate.everySteps)) release();
+        if (
+          plan.evaluate === undefined ||
+          !isDue(plan, { ...startOfRun, step: line.step }, plan.evaluate.everySteps)
+        )
+          release();
       },
       'complete-evaluation'({ line }) {
         evaluations.push(line);

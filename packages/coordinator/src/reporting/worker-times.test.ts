@@ -10,7 +10,8 @@ test('what is measured is counted once a second, and at once where somebody asks
   const metrics = {
     registry: new Registry(),
     workerAnswered: (worker: string) => told.push(`${worker} answered`),
-    workerTook: (worker: string, { waiting }: { waiting: number }) => told.push(`${worker} waited ${waiting.toFixed(1)} s`),
+    workerTook: (worker: string, { waiting }: { waiting: number }) =>
+      told.push(`${worker} waited ${waiting.toFixed(1)} s`),
   } as unknown as Metrics;
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
   let ms = 0;
@@ -24,7 +25,17 @@ test('what is measured is counted once a second, and at once where somebody asks
     ]) {
       ms += 100;
       const shards = 1;
-      tell({ do: 'measure', peer: worker, worker, task: 'gradient', phase: 0, shards, answerSeconds, computeSeconds: 0.1, counts: true });
+      tell({
+        do: 'measure',
+        peer: worker,
+        worker,
+        task: 'gradient',
+        phase: 0,
+        shards,
+        answerSeconds,
+        computeSeconds: 0.1,
+        counts: true,
+      });
     }
     tell({ do: 'time-round' });
   };
@@ -43,10 +54,18 @@ test('what is measured is counted once a second, and at once where somebody asks
 
 test('the log tells of a worker that stays late, not of one that is so for seconds', () => {
   const lines: string[] = [];
-  const metrics = { registry: new Registry(), workerAnswered: () => {}, workerTook: () => {} } as unknown as Metrics;
+  const metrics = {
+    registry: new Registry(),
+    workerAnswered: () => {},
+    workerTook: () => {},
+  } as unknown as Metrics;
   const write = (line: string): void => void lines.push(line);
   let ms = 0;
-  const times = createWorkerTimes(metrics, { debug: write, info: write, warn: write, error: write }, () => ms);
+  const times = createWorkerTimes(
+    metrics,
+    { debug: write, info: write, warn: write, error: write },
+    () => ms,
+  );
   const tell = (fact: object): void => times.tell(fact as Fact);
   const rounds = (count: number, lateMs: number): void => {
     for (let round = 0; round < count; round += 1) {
@@ -56,7 +75,16 @@ test('the log tells of a worker that stays late, not of one that is so for secon
         ms += extraMs;
         const seconds = (100 + extraMs) / 1000;
         const times = { answerSeconds: seconds, computeSeconds: seconds };
-        tell({ do: 'measure', peer: worker, worker, task: 'gradient', phase: 0, shards: 1, ...times, counts: true });
+        tell({
+          do: 'measure',
+          peer: worker,
+          worker,
+          task: 'gradient',
+          phase: 0,
+          shards: 1,
+          ...times,
+          counts: true,
+        });
       }
       ms += 100;
       tell({ do: 'time-round' });
@@ -74,12 +102,25 @@ test('the log tells of a worker that stays late, not of one that is so for secon
 });
 
 test('whoever works on while rounds are committed is compared with them, and nobody else is', () => {
-  const metrics = { registry: new Registry(), workerAnswered: () => {}, workerTook: () => {} } as unknown as Metrics;
+  const metrics = {
+    registry: new Registry(),
+    workerAnswered: () => {},
+    workerTook: () => {},
+  } as unknown as Metrics;
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
   const times = createWorkerTimes(metrics, log, () => 0);
   const tell = (fact: object): void => times.tell(fact as Fact);
   const measured = (worker: string, seconds: number, counts: boolean): void =>
-    tell({ do: 'measure', worker, task: 'gradient', phase: 0, shards: 1, answerSeconds: seconds, computeSeconds: seconds, counts });
+    tell({
+      do: 'measure',
+      worker,
+      task: 'gradient',
+      phase: 0,
+      shards: 1,
+      answerSeconds: seconds,
+      computeSeconds: seconds,
+      counts,
+    });
   const round = (): void => {
     tell({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
     for (const worker of ['a', 'b']) measured(worker, 0.1, true);
@@ -87,14 +128,23 @@ test('whoever works on while rounds are committed is compared with them, and nob
   };
   round();
   for (const worker of ['idle', 'working']) for (const _ of [1, 2]) measured(worker, 0.5, false);
-  const workers = ['idle', 'working'].map((name) => [name, { name, work: name === 'idle' ? undefined : {} }] as const);
+  const workers = ['idle', 'working'].map(
+    (name) => [name, { name, work: name === 'idle' ? undefined : {} }] as const,
+  );
   tell({ do: 'change-state', state: { workers: new Map(workers) } });
   for (let rounds = 0; rounds < 8; rounds += 1) round();
-  assert.deepEqual([times.standing('working')?.cause, times.standing('idle')], ['compute', undefined]);
+  assert.deepEqual(
+    [times.standing('working')?.cause, times.standing('idle')],
+    ['compute', undefined],
+  );
 });
 
 test('the live page has means of the last rounds: the time that each worker computes, and who answers last', () => {
-  const metrics = { registry: new Registry(), workerAnswered: () => {}, workerTook: () => {} } as unknown as Metrics;
+  const metrics = {
+    registry: new Registry(),
+    workerAnswered: () => {},
+    workerTook: () => {},
+  } as unknown as Metrics;
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
   let ms = 0;
   const times = createWorkerTimes(metrics, log, () => ms);
@@ -102,7 +152,16 @@ test('the live page has means of the last rounds: the time that each worker comp
   for (let rounds = 0; rounds < 2; rounds += 1) {
     tell({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
     for (const [worker, seconds] of Object.entries({ early: 0.1, last: 0.3 }))
-      tell({ do: 'measure', worker, task: 'gradient', phase: 0, shards: 1, answerSeconds: seconds, computeSeconds: seconds, counts: true });
+      tell({
+        do: 'measure',
+        worker,
+        task: 'gradient',
+        phase: 0,
+        shards: 1,
+        answerSeconds: seconds,
+        computeSeconds: seconds,
+        counts: true,
+      });
     ms += 1000;
     tell({ do: 'time-round' });
   }

@@ -1,12 +1,18 @@
 /**
- * Each worker's time, round by round: for metrics, for the live page, and for a warning in the log about a worker that stays late.
+ * Each worker's time, round by round: for metrics, for the live page, and for a warning in the log
+ * about a worker that stays late.
  *
- * Rounds are counted together, once a second: after training has read the weights, this data is in no processor cache, and one round then
- * costs as much as several in a row.
+ * Rounds are counted together, once a second: after training has read the weights, this data is in
+ * no processor cache, and one round then costs as much as several in a row.
  */
 import { type Log, onScrape } from '@lockstep/shared';
 import type { State } from '../training/core/state.ts';
-import { type Answered, createStragglers, type Standing, type StragglerCause } from '../training/core/stragglers.ts';
+import {
+  type Answered,
+  createStragglers,
+  type Standing,
+  type StragglerCause,
+} from '../training/core/stragglers.ts';
 import type { Metrics } from './metrics/metrics.ts';
 import { sinkOf } from './fact.ts';
 import type { WorkerRow } from './live/messages.ts';
@@ -15,7 +21,10 @@ type WorkerMeans = Pick<WorkerRow, 'computeSeconds' | 'lastShare'>;
 export type WorkerTimes = ReturnType<typeof createWorkerTimes>;
 
 const countEveryMs = 1000;
-/** How long a worker is late before the log warns of it. For some seconds this is normal, while a run warms up or workers share cores. */
+/**
+ * How long a worker is late before the log warns of it. For some seconds this is normal, while a
+ * run warms up or workers share cores.
+ */
 const warnAfterMs = 10_000;
 /** Number of rounds over which running means are taken, roughly. */
 const meanRounds = 30;
@@ -66,7 +75,9 @@ export function createWorkerTimes(metrics: Metrics, log: Log, nowMs: () => numbe
       'time-round'() {
         const { phase, startMs, answers } = round;
         const seconds = (nowMs() - startMs) / 1000;
-        const busy = [...workers.values()].flatMap(({ name, work }) => (work === undefined ? [] : [name]));
+        const busy = [...workers.values()].flatMap(({ name, work }) =>
+          work === undefined ? [] : [name],
+        );
         countLater(() => counts.round(phase, seconds, answers, busy));
       },
       record({ entry }) {
@@ -75,12 +86,18 @@ export function createWorkerTimes(metrics: Metrics, log: Log, nowMs: () => numbe
         counts.forget(entry.worker);
       },
     }),
-    /** Whether a worker is repeatedly late, by how much and why. Undefined until enough of its results were compared. */
+    /**
+     * Whether a worker is repeatedly late, by how much and why. Undefined until enough of its
+     * results were compared.
+     */
     standing(worker: string): Standing | undefined {
       countAll();
       return counts.standing(worker);
     },
-    /** How long a worker computes for a weight update, and how often it is the last to finish. Undefined until it has sent a result. */
+    /**
+     * How long a worker computes for a weight update, and how often it is the last to finish.
+     * Undefined until it has sent a result.
+     */
     means: counts.means,
   };
 }
@@ -90,13 +107,20 @@ function createCounts(metrics: Metrics, log: Log, nowMs: () => number) {
   const means = new Map<string, WorkerMeans>();
   const warnings = new Map<string, { readonly sinceMs: number; cause?: StragglerCause }>();
 
-  function count({ worker, answerSeconds, computeSeconds }: Answered, waiting: number, isLast?: boolean): void {
+  function count(
+    { worker, answerSeconds, computeSeconds }: Answered,
+    waiting: number,
+    isLast?: boolean,
+  ): void {
     const compute = Math.min(computeSeconds, answerSeconds);
     metrics.workerTook(worker, { compute, link: answerSeconds - compute, waiting });
     const before = means.get(worker);
     means.set(worker, {
       computeSeconds: runningMean(before?.computeSeconds, computeSeconds),
-      lastShare: isLast === undefined ? before?.lastShare : runningMean(before?.lastShare ?? 0, isLast ? 1 : 0),
+      lastShare:
+        isLast === undefined
+          ? before?.lastShare
+          : runningMean(before?.lastShare ?? 0, isLast ? 1 : 0),
     });
     warnIfLate(worker);
   }
@@ -112,23 +136,38 @@ function createCounts(metrics: Metrics, log: Log, nowMs: () => number) {
     if (cause === warning.cause || nowMs() - warning.sinceMs < warnAfterMs) return;
     warning.cause = cause;
     const seconds = stragglers.standing(worker)!.lateSeconds.toFixed(2);
-    log.warn(`Worker ${worker} is late again and again: its answers take ${seconds} s longer, because ${causeWords[cause]}.`);
+    log.warn(
+      `Worker ${worker} is late again and again: its answers take ${seconds} s longer, because ${causeWords[cause]}.`,
+    );
   }
   return {
-    /** Counts each worker's time for a weight update (a round). `busy` workers still compute for this round or an earlier one. */
-    round(phase: number, seconds: number, answers: readonly Answered[], busy: readonly string[]): void {
+    /**
+     * Counts each worker's time for a weight update (a round). `busy` workers still compute for
+     * this round or an earlier one.
+     */
+    round(
+      phase: number,
+      seconds: number,
+      answers: readonly Answered[],
+      busy: readonly string[],
+    ): void {
       const last = answers.at(-1)?.worker;
       const sums = byWorker(answers);
       stragglers.round(phase, sums, busy);
       for (const answer of sums)
-        count(answer, Math.max(0, seconds - answer.answerSeconds), sums.length > 1 ? answer.worker === last : undefined);
+        count(
+          answer,
+          Math.max(0, seconds - answer.answerSeconds),
+          sums.length > 1 ? answer.worker === last : undefined,
+        );
       busy.forEach(warnIfLate);
     },
     late(phase: number, answer: Answered): void {
       stragglers.late(phase, answer);
       count(answer, 0);
     },
-    show: () => stragglers.standings.forEach((standing, worker) => metrics.workerStands(worker, standing)),
+    show: () =>
+      stragglers.standings.forEach((standing, worker) => metrics.workerStands(worker, standing)),
     standing: stragglers.standing,
     means: (worker: string): WorkerMeans | undefined => means.get(worker),
     forget(worker: string): void {
@@ -143,7 +182,10 @@ export function runningMean(before: number | undefined, value: number): number {
   return before === undefined ? value : before + (value - before) / meanRounds;
 }
 
-/** Adds up the results of each worker in a round: it may have computed the shards of a lost or late worker as well. */
+/**
+ * Adds up the results of each worker in a round: it may have computed the shards of a lost or late
+ * worker as well.
+ */
 function byWorker(answers: readonly Answered[]): Answered[] {
   const sums = new Map<string, Answered>();
   for (const { worker, shards, answerSeconds, computeSeconds } of answers) {

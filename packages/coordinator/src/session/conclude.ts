@@ -1,5 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
-import { commandFor, LockstepError, type Log, persistently, shellWord, version } from '@lockstep/shared';
+import {
+  commandFor,
+  LockstepError,
+  type Log,
+  persistently,
+  shellWord,
+  version,
+} from '@lockstep/shared';
 import { hasTestSplit } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
 import { countedIn } from '../reporting/counted.ts';
@@ -7,7 +14,14 @@ import { formatDuration } from '../reporting/progress-line.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { Best } from '../storage/run/best.ts';
 import type { Prepared } from '../setup/prepare.ts';
-import { areExported, type FinishedRun, resultsOf, tellResults, trainedNetworks, writeResults } from '../storage/run/results.ts';
+import {
+  areExported,
+  type FinishedRun,
+  resultsOf,
+  tellResults,
+  trainedNetworks,
+  writeResults,
+} from '../storage/run/results.ts';
 import { readSummary, type RunDirectory } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import type { Ending } from '../training/runtime.ts';
@@ -23,27 +37,48 @@ export interface Conclusion extends Served {
   readonly log: Log;
 }
 
-/** Completes the checkpoints of a run that has ended, and its exports if all steps are done. Throws the error of a run that failed. */
+/**
+ * Completes the checkpoints of a run that has ended, and its exports if all steps are done. Throws
+ * the error of a run that failed.
+ */
 export async function conclude(conclusion: Conclusion): Promise<Summary | undefined> {
   const { ending, runtime, recorder, checkpoints, prepared, directory, log } = conclusion;
   const { step } = runtime.state.cursor;
-  const reason = ending.code === 'diverged' ? `${ending.reason} ${divergenceAdvice(prepared.dataset.flaw())}` : ending.reason;
+  const reason =
+    ending.code === 'diverged'
+      ? `${ending.reason} ${divergenceAdvice(prepared.dataset.flaw())}`
+      : ending.reason;
   const { shardsCommitted } = recorder.totals(runtime.state);
   await recorder.settled();
-  const checkpointError: unknown = await persistently(checkpoints.retry, log.warn).catch((error: unknown) => error);
-  directory.appendEvent({ event: 'coordinator-ended', outcome: ending.outcome, reason, step, shardsCommitted });
+  const checkpointError: unknown = await persistently(checkpoints.retry, log.warn).catch(
+    (error: unknown) => error,
+  );
+  directory.appendEvent({
+    event: 'coordinator-ended',
+    outcome: ending.outcome,
+    reason,
+    step,
+    shardsCommitted,
+  });
   if (checkpointError === undefined) await persistently(directory.flush, log.warn);
-  const resumeHint = step === 0 ? '' : ` Resume with: ${commandFor('coordinator')} --resume --run-dir ${shellWord(directory.path)}`;
+  const resumeHint =
+    step === 0
+      ? ''
+      : ` Resume with: ${commandFor('coordinator')} --resume --run-dir ${shellWord(directory.path)}`;
   const resumable = (error: unknown): unknown =>
     error instanceof LockstepError && error.code === 'disk'
       ? new LockstepError('disk', `${error.message}${resumeHint}`, { cause: error })
       : error;
   if (ending.outcome === 'failed') {
-    if (checkpointError !== undefined) log.error(`The last checkpoint is not written: ${(checkpointError as Error).message}`);
+    if (checkpointError !== undefined)
+      log.error(`The last checkpoint is not written: ${(checkpointError as Error).message}`);
     if (ending.bug !== undefined) throw ending.bug;
     // Resumed with the same seed and recipe, it would fail at the same step again.
     const isRepeated = ending.code === 'diverged' || ending.code === 'recipe-invalid';
-    throw new LockstepError(ending.code ?? 'compute-failed', isRepeated ? reason : `${reason}${resumeHint}`);
+    throw new LockstepError(
+      ending.code ?? 'compute-failed',
+      isRepeated ? reason : `${reason}${resumeHint}`,
+    );
   }
   if (checkpointError !== undefined) throw resumable(checkpointError);
   if (ending.outcome === 'completed')
@@ -54,9 +89,14 @@ export async function conclude(conclusion: Conclusion): Promise<Summary | undefi
   return undefined;
 }
 
-/** Advice for a run whose losses are no longer finite. `flaw`: what in the data is not finite, in a sentence. */
+/**
+ * Advice for a run whose losses are no longer finite. `flaw`: what in the data is not finite, in a
+ * sentence.
+ */
 function divergenceAdvice(flaw: string | undefined): string {
-  return flaw === undefined ? "Lower --learning-rate or check the recipe's loss." : `The data is not finite itself: ${flaw}`;
+  return flaw === undefined
+    ? "Lower --learning-rate or check the recipe's loss."
+    : `The data is not finite itself: ${flaw}`;
 }
 
 async function complete(conclusion: Conclusion): Promise<Summary> {
@@ -65,7 +105,10 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
   // --patience may have ended it earlier than planned.
   const prepared = { ...conclusion.prepared, totalSteps: plan.totalSteps };
   const { recipe } = prepared;
-  const networks = [...runtime.model()!.values()].map((network) => ({ ...network, average: network.optimizer.average }));
+  const networks = [...runtime.model()!.values()].map((network) => ({
+    ...network,
+    average: network.optimizer.average,
+  }));
   const { seconds, imagesPerSecond, backend, shardsCommitted } = recorder.totals(runtime.state);
   const { unit, perSample } = countedIn(recipe);
   const rate = imagesPerSecond * perSample;
@@ -79,7 +122,9 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
   };
   const { exports, summary } = await resultsOf({ ...conclusion, prepared, networks }, measured);
   await persistently(() => writeResults(directory, exports, summary), log.warn);
-  log.info(`Done: ${plan.totalSteps} steps in ${formatDuration(seconds)}, ${Math.round(rate)} ${unit}/s.`);
+  log.info(
+    `Done: ${plan.totalSteps} steps in ${formatDuration(seconds)}, ${Math.round(rate)} ${unit}/s.`,
+  );
   tellResults(summary, directory, log);
   if (plan.evaluate === undefined && (recipe.evaluations ?? []).length > 0)
     log.info(
@@ -91,15 +136,26 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
   return summary;
 }
 
-/** Writes the results of a resumed run whose steps are all done, if a crash or a full disk prevented that. Needs no workers. */
-export async function finishRun(run: Omit<FinishedRun, 'networks'>, checkpoint: Checkpoint): Promise<Summary> {
+/**
+ * Writes the results of a resumed run whose steps are all done, if a crash or a full disk prevented
+ * that. Needs no workers.
+ */
+export async function finishRun(
+  run: Omit<FinishedRun, 'networks'>,
+  checkpoint: Checkpoint,
+): Promise<Summary> {
   const { directory, log } = run;
   const { totalSteps } = run.prepared;
   const { runId, cursor, backend } = checkpoint;
   const unmeasured = { runId, seconds: null, imagesPerSecond: null, backend, workers: null };
-  const { exports, summary: found } = await resultsOf({ ...run, networks: trainedNetworks(checkpoint) }, unmeasured);
+  const { exports, summary: found } = await resultsOf(
+    { ...run, networks: trainedNetworks(checkpoint) },
+    unmeasured,
+  );
   const before = ((await readSummary(directory.path)) ?? {}) as Partial<Summary>;
-  const isSame = (['runId', 'steps', 'weightsSha256'] as const).every((name) => isDeepStrictEqual(before[name], found[name]));
+  const isSame = (['runId', 'steps', 'weightsSha256'] as const).every((name) =>
+    isDeepStrictEqual(before[name], found[name]),
+  );
   // The process that did the training measured it.
   const summary = isSame ? { ...(before as Summary), best: found.best } : found;
   if (isSame && (await areExported(exports))) {
@@ -108,12 +164,19 @@ export async function finishRun(run: Omit<FinishedRun, 'networks'>, checkpoint: 
     await directory.recordStart({ version, pid: process.pid, step: cursor.step, runId });
     await writeResults(directory, exports, summary);
     const reason = `All ${totalSteps} steps were done already: exported from the checkpoint.`;
-    directory.appendEvent({ event: 'coordinator-ended', outcome: 'completed', reason, step: cursor.step, shardsCommitted: {} });
+    directory.appendEvent({
+      event: 'coordinator-ended',
+      outcome: 'completed',
+      reason,
+      step: cursor.step,
+      shardsCommitted: {},
+    });
     await directory.flush();
     log.info(reason);
   }
   tellResults(summary, directory, log);
-  for (const line of nextCommands(run.prepared.recipe, checkpoint.networks, directory.path)) log.info(line);
+  for (const line of nextCommands(run.prepared.recipe, checkpoint.networks, directory.path))
+    log.info(line);
   return summary;
 }
 

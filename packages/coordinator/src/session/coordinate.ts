@@ -1,4 +1,7 @@
-/** One run from its options to its end, for `main.ts` and `train`. What can be refused is refused before a port is opened. */
+/**
+ * One run from its options to its end, for `main.ts` and `train`. What can be refused is refused
+ * before a port is opened.
+ */
 import { LockstepError, type Log, readToken, type Logger } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import type { Options } from '../options/option-table.ts';
@@ -21,11 +24,20 @@ import { expectDevices, type ExpectedDevices, OtherDevices } from './expected-de
 import { openRunKeys } from './keys/run-keys.ts';
 import { chooseBackend } from './local-workers/backend-check.ts';
 import { type Confirm, createNativeOffer } from './local-workers/offer-native.ts';
-import { type Devices, findDevices, planLocalWorkers, sharingNote, workersOnCpu } from './local-workers/plan-local-workers.ts';
+import {
+  type Devices,
+  findDevices,
+  planLocalWorkers,
+  sharingNote,
+  workersOnCpu,
+} from './local-workers/plan-local-workers.ts';
 import { runSession, type SessionOptions } from './session.ts';
 import { unsuitableSchedules, workNote } from './warnings.ts';
 
-export interface Coordination extends Pick<SessionOptions, 'log' | 'startProgress' | 'stop' | 'isOneJob' | 'onStep'> {
+export interface Coordination extends Pick<
+  SessionOptions,
+  'log' | 'startProgress' | 'stop' | 'isOneJob' | 'onStep'
+> {
   readonly commandLine: CommandLine;
   readonly origin: Origin;
   readonly resolved: Options;
@@ -39,11 +51,15 @@ export interface Coordinated {
   readonly summary: Summary | undefined;
 }
 
-/** Prepares a run and trains it to its end. Resolves with undefined if it was stopped before it began. */
+/**
+ * Prepares a run and trains it to its end. Resolves with undefined if it was stopped before it
+ * began.
+ */
 export async function coordinate(asked: Coordination): Promise<Coordinated | undefined> {
   const { commandLine, origin, log } = asked;
   const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
-  const resolved = origin.resumes === undefined ? await inheritOptions(asked.resolved, say) : asked.resolved;
+  const resolved =
+    origin.resumes === undefined ? await inheritOptions(asked.resolved, say) : asked.resolved;
   const coordination = { ...asked, resolved };
   if (origin.choice !== undefined) log.info(origin.choice);
   if (commandLine.resume && origin.resumes === undefined) log.warn(await describeMissing(resolved));
@@ -52,8 +68,8 @@ export async function coordinate(asked: Coordination): Promise<Coordinated | und
   await offer.atStart();
   const expected = await expectDevices(resolved, origin, log);
   const secret = await openSecret(resolved, origin.resumes);
-  const preparing = prepare(resolved, about, say, { devices: expected.kind, secret }).then((prepared) =>
-    about === undefined ? withDownload(prepared, resolved, say) : prepared,
+  const preparing = prepare(resolved, about, say, { devices: expected.kind, secret }).then(
+    (prepared) => (about === undefined ? withDownload(prepared, resolved, say) : prepared),
   );
   // It may take minutes to read the data and to download a model.
   const prepared = await Promise.race([preparing, coordination.stop.then(() => undefined)]);
@@ -69,8 +85,15 @@ export async function coordinate(asked: Coordination): Promise<Coordinated | und
   }
 }
 
-/** Downloads the model of --init-from, once all else is known to be fine, and while a signal still ends the program at once. */
-async function withDownload(prepared: Prepared, { initFrom }: Options, say: Logger): Promise<Prepared> {
+/**
+ * Downloads the model of --init-from, once all else is known to be fine, and while a signal still
+ * ends the program at once.
+ */
+async function withDownload(
+  prepared: Prepared,
+  { initFrom }: Options,
+  say: Logger,
+): Promise<Prepared> {
   try {
     if (initFrom !== undefined) await localPath(initFrom, say);
     return prepared;
@@ -80,7 +103,10 @@ async function withDownload(prepared: Prepared, { initFrom }: Options, say: Logg
   }
 }
 
-/** Says that --resume starts a new run, as supervisors expect, and lists runs with similar names: one may have been mistyped. */
+/**
+ * Says that --resume starts a new run, as supervisors expect, and lists runs with similar names:
+ * one may have been mistyped.
+ */
 async function describeMissing({ runDir, recipe, data }: Options): Promise<string> {
   const near = runDir === undefined ? [] : await runsNear(runDir);
   const meant = near.length === 0 ? '' : ` Runs with names like it: ${near.join(', ')}.`;
@@ -90,12 +116,18 @@ async function describeMissing({ runDir, recipe, data }: Options): Promise<strin
 
 type Access = Pick<SessionOptions, 'keys' | 'metricsToken'>;
 
-async function trainIn(coordination: Coordination, prepared: Prepared, expected: ExpectedDevices, secret?: Secret): Promise<Coordinated> {
+async function trainIn(
+  coordination: Coordination,
+  prepared: Prepared,
+  expected: ExpectedDevices,
+  secret?: Secret,
+): Promise<Coordinated> {
   checkEvaluated(prepared);
   const { origin, resolved, logFile, log } = coordination;
   const openAccess = async (): Promise<Access> => ({
     keys: resolved.keys === undefined ? undefined : await openRunKeys(resolved.keys, log),
-    metricsToken: resolved.metricsToken === undefined ? undefined : await readToken(resolved.metricsToken),
+    metricsToken:
+      resolved.metricsToken === undefined ? undefined : await readToken(resolved.metricsToken),
   });
   const access = await openAccess();
   const run = await openRun(origin, resolved, prepared, log);
@@ -103,9 +135,18 @@ async function trainIn(coordination: Coordination, prepared: Prepared, expected:
   let endedWell = false;
   try {
     await secret?.save(run.directory.path);
-    const mirror = resolved.mirrorTo === undefined ? undefined : await openMirror(resolved.mirrorTo, run, log, prepared.run.bases);
+    const mirror =
+      resolved.mirrorTo === undefined
+        ? undefined
+        : await openMirror(resolved.mirrorTo, run, log, prepared.run.bases);
     const store = mirror?.follow(run.store) ?? run.store;
-    const summary = await trainOrFinish(coordination, prepared, { ...run, store }, access, expected).catch(async (error: unknown) => {
+    const summary = await trainOrFinish(
+      coordination,
+      prepared,
+      { ...run, store },
+      access,
+      expected,
+    ).catch(async (error: unknown) => {
       if (!(error instanceof OtherDevices)) throw error;
       log.info(error.message);
       // What there is to say of the data was said.
@@ -113,7 +154,10 @@ async function trainIn(coordination: Coordination, prepared: Prepared, expected:
       try {
         await run.replan(other);
         const again = { ...coordination, resolved: { ...resolved, ...error.addresses } };
-        return await trainOrFinish(again, other, { ...run, store }, await openAccess(), { kind: error.kind, isGuess: false });
+        return await trainOrFinish(again, other, { ...run, store }, await openAccess(), {
+          kind: error.kind,
+          isGuess: false,
+        });
       } finally {
         await release(other);
       }
@@ -142,7 +186,9 @@ async function trainOrFinish(
   const isEnough = step < wanted.totalSteps && best?.endedWith(step) === true;
   const prepared = isEnough ? { ...wanted, totalSteps: step } : wanted;
   if (isEnough)
-    log.info(`--patience ${resolved.patience} has ended this run before step ${wanted.totalSteps}: with a higher one it trains on.`);
+    log.info(
+      `--patience ${resolved.patience} has ended this run before step ${wanted.totalSteps}: with a higher one it trains on.`,
+    );
   const isEvaluated = (prepared.heldOut?.counts.length ?? 0) <= directory.evaluated.length;
   if (checkpoint !== undefined && step === prepared.totalSteps && isEvaluated) {
     await run.begun();
@@ -150,9 +196,16 @@ async function trainOrFinish(
     return finishRun({ directory, best, prepared, log }, checkpoint);
   }
   if (prepared.key !== undefined) announcePrivacy(prepared, resolved, step, log);
-  const known = { checkpoint: checkpoint?.backend, config: origin.base && aboutOf(origin.base.file).backend };
+  const known = {
+    checkpoint: checkpoint?.backend,
+    config: origin.base && aboutOf(origin.base.file).backend,
+  };
   const { learningRate } = prepared.options;
-  const options = { ...resolved, learningRate, backend: await chooseBackend(resolved, known, log.info) };
+  const options = {
+    ...resolved,
+    learningRate,
+    backend: await chooseBackend(resolved, known, log.info),
+  };
   const devices = await devicesFor(options, prepared, run, expected, log);
   const notes = [
     sharingNote(options, devices),
@@ -161,10 +214,26 @@ async function trainOrFinish(
   ];
   for (const note of notes) if (note !== undefined) log.warn(note);
   const guessedDevices = expected.isGuess && prepared.dependsOnDevices ? expected.kind : undefined;
-  return runSession({ options, prepared, run, devices, guessedDevices, best, ...access, log, startProgress, stop, isOneJob, onStep });
+  return runSession({
+    options,
+    prepared,
+    run,
+    devices,
+    guessedDevices,
+    best,
+    ...access,
+    log,
+    startProgress,
+    stop,
+    isOneJob,
+    onStep,
+  });
 }
 
-/** Says what a private run guarantees. Throws `resume-invalid` if it has steps to train, and its secret is gone. */
+/**
+ * Says what a private run guarantees. Throws `resume-invalid` if it has steps to train, and its
+ * secret is gone.
+ */
 function announcePrivacy(prepared: Prepared, options: Options, step: number, log: Log): void {
   if (prepared.key?.sampler === undefined && step < prepared.totalSteps)
     throw new LockstepError(
@@ -183,16 +252,30 @@ async function openBest(
   log: Log,
 ): Promise<Best | undefined> {
   if (metric === undefined) return undefined;
-  const record = (found: BestEvaluation): void => directory.appendEvent({ event: 'best-evaluation', ...found });
-  const options = { metric, patience, totalSteps, lastEvaluation: recipe.evaluations!.at(-1)!.name, better: record, log };
-  const evaluations = (await readEvaluations(directory.path)).filter(({ step }) => step <= (checkpoint?.cursor.step ?? 0));
+  const record = (found: BestEvaluation): void =>
+    directory.appendEvent({ event: 'best-evaluation', ...found });
+  const options = {
+    metric,
+    patience,
+    totalSteps,
+    lastEvaluation: recipe.evaluations!.at(-1)!.name,
+    better: record,
+    log,
+  };
+  const evaluations = (await readEvaluations(directory.path)).filter(
+    ({ step }) => step <= (checkpoint?.cursor.step ?? 0),
+  );
   const best = createBest(options, evaluations);
-  // --step may remove the best evaluation: the event of the one that is the best then is written again.
+  // --step may remove the best evaluation: the event of the one that is the best then is written
+  // again.
   void goneBack?.then(() => best.found() && record(best.found()!));
   return best;
 }
 
-/** Decides how many workers there are and where the local ones run. Throws for options that cannot work. */
+/**
+ * Decides how many workers there are and where the local ones run. Throws for options that cannot
+ * work.
+ */
 async function devicesFor(
   options: Options,
   { recipeFile, workerBytes, run: { shardCount: shards } }: Prepared,
@@ -204,7 +287,13 @@ async function devicesFor(
   const given = [...(initialWeights?.networks.values() ?? [])].flat().map(({ values }) => values);
   const weights = checkpoint?.networks.map((network) => network.weights) ?? given;
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
-  const devices = await findDevices(options, process.env, log, workersOnCpu(options, { shards, weightBytes, workerBytes }), gpus);
+  const devices = await findDevices(
+    options,
+    process.env,
+    log,
+    workersOnCpu(options, { shards, weightBytes, workerBytes }),
+    gpus,
+  );
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
   return devices;

@@ -1,8 +1,10 @@
 /**
- * Which kind of device a new run is planned for, since GPUs get larger batches and images by default.
+ * Which kind of device a new run is planned for, since GPUs get larger batches and images by
+ * default.
  *
- * Workers that the coordinator starts are known. Others are not, when the run is planned: the guess is that they are like this machine, and
- * the first that joins decides. So the defaults follow the workers' backend, however they were started.
+ * Workers that the coordinator starts are known. Others are not, when the run is planned: the guess
+ * is that they are like this machine, and the first that joins decides. So the defaults follow the
+ * workers' backend, however they were started.
  */
 import { type DeviceKind, type Gpu, type Log, visibleGpus } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
@@ -16,9 +18,14 @@ export interface ExpectedDevices {
   readonly gpus?: readonly Gpu[];
 }
 
-export async function expectDevices(options: Options, { resumes, base }: Origin, log: Log): Promise<ExpectedDevices> {
+export async function expectDevices(
+  options: Options,
+  { resumes, base }: Origin,
+  log: Log,
+): Promise<ExpectedDevices> {
   // The config.json of a run has its batch, shards and size of images.
-  if (resumes !== undefined || base?.file.about !== undefined) return { kind: 'cpu', isGuess: false };
+  if (resumes !== undefined || base?.file.about !== undefined)
+    return { kind: 'cpu', isGuess: false };
   if (!options.spawn) return { kind: await kindOfThisMachine(), isGuess: true };
   const gpus = await gpusForWorkers(options, process.env, log);
   return { kind: kindOf(gpus), isGuess: false, gpus };
@@ -30,7 +37,10 @@ export async function kindOfThisMachine(): Promise<DeviceKind> {
 
 const kindOf = (gpus: readonly Gpu[]): DeviceKind => (gpus.length > 0 ? 'gpu' : 'cpu');
 
-/** Ends a session whose first worker has another kind of device than was guessed. The next one listens at the same addresses. */
+/**
+ * Ends a session whose first worker has another kind of device than was guessed. The next one
+ * listens at the same addresses.
+ */
 export class OtherDevices extends Error {
   readonly kind: DeviceKind;
   readonly addresses: Pick<Options, 'bind' | 'metricsPort'>;

@@ -1,4 +1,7 @@
-/** Puts a run's runtime together from files, sockets and a clock, which are real in a session and simulated in tests. */
+/**
+ * Puts a run's runtime together from files, sockets and a clock, which are real in a session and
+ * simulated in tests.
+ */
 import { atOnce, free, type Manifests, type Chunked, version } from '@lockstep/shared';
 import { createRecorder, type RecorderOptions } from '../reporting/recorder.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
@@ -19,7 +22,10 @@ import { unsuitableShards } from './warnings.ts';
 
 type MadeHere = 'restored' | 'createModel' | 'recorder' | 'giveUpCheckpoint';
 
-export interface ServeOptions extends Omit<RuntimeOptions, MadeHere>, Omit<RecorderOptions, 'checkpoints' | 'resumed' | 'identity'> {
+export interface ServeOptions
+  extends
+    Omit<RuntimeOptions, MadeHere>,
+    Omit<RecorderOptions, 'checkpoints' | 'resumed' | 'identity'> {
   /** The learning rate that replaces those of the recipe, if one does. */
   readonly learningRate: number | undefined;
   readonly checkpoint: Checkpoint | undefined;
@@ -39,42 +45,81 @@ export function serve(options: ServeOptions) {
   const restored = checkpoint === undefined ? undefined : atOnce(modelOf(manifestsOf(checkpoint)));
   // Learning rates that follow from evaluations after the checkpoint's last step are not in it yet.
   if (restored !== undefined && checkpoint?.roundsIntoStep === 0)
-    for (const line of options.directory.evaluated) lowerRates(restored, options.recipe, plan.run, line);
-  // The model has copied these arrays, which are as large as itself. The rest of the checkpoint is still needed.
-  for (const { weights, optimizer } of checkpoint?.networks ?? []) [weights, ...Object.values(optimizer.slots)].forEach(free);
-  const runtime = new Runtime({ ...options, restored, createModel: modelOf, recorder, giveUpCheckpoint: checkpoints.giveUp });
+    for (const line of options.directory.evaluated)
+      lowerRates(restored, options.recipe, plan.run, line);
+  // The model has copied these arrays, which are as large as itself. The rest of the checkpoint is
+  // still needed.
+  for (const { weights, optimizer } of checkpoint?.networks ?? [])
+    [weights, ...Object.values(optimizer.slots)].forEach(free);
+  const runtime = new Runtime({
+    ...options,
+    restored,
+    createModel: modelOf,
+    recorder,
+    giveUpCheckpoint: checkpoints.giveUp,
+  });
   return { runtime, recorder, checkpoints };
 }
 
 function* modelAtStart(
-  { plan, recipe, checkpoint, initialWeights, directory, log, learningRate, carriers }: ServeOptions,
+  {
+    plan,
+    recipe,
+    checkpoint,
+    initialWeights,
+    directory,
+    log,
+    learningRate,
+    carriers,
+  }: ServeOptions,
   manifests: Manifests,
 ): Chunked<Model> {
   const taken = initialWeights && takeWeights(initialWeights, manifests);
   for (const sentence of unsuitableShards(manifests, plan.run)) log.warn(sentence);
   const { seed } = plan.run;
-  const model = yield* createModel(recipe, manifests, seed, learningRate, checkpoint?.networks, taken?.fill, carriers.share);
+  const model = yield* createModel(
+    recipe,
+    manifests,
+    seed,
+    learningRate,
+    checkpoint?.networks,
+    taken?.fill,
+    carriers.share,
+  );
   if (taken === undefined) return model;
   for (const { name, optimizer } of model.values()) taken.restore(name, optimizer);
   taken.release();
   log[taken.isWhole ? 'info' : 'warn'](taken.sentence);
-  directory.appendEvent({ event: 'weights-taken', reason: taken.sentence, sha256: initialWeights!.sha256 });
+  directory.appendEvent({
+    event: 'weights-taken',
+    reason: taken.sentence,
+    sha256: initialWeights!.sha256,
+  });
   return model;
 }
 
-function createCheckpoints({ directory, store, metrics, best, sinks, log, clock }: ServeOptions, runtime: () => Runtime): CheckpointWriter {
+function createCheckpoints(
+  { directory, store, metrics, best, sinks, log, clock }: ServeOptions,
+  runtime: () => Runtime,
+): CheckpointWriter {
   return createCheckpointWriter({
     // A resume needs every line of losses.jsonl up to the checkpoint: lines first.
-    write: (value, taking) => directory.flush().then(() => store.write(value, { ...taking, bestStep: best?.found()?.step })),
+    write: (value, taking) =>
+      directory
+        .flush()
+        .then(() => store.write(value, { ...taking, bestStep: best?.found()?.step })),
     written: ({ path, bytes }, seconds) => {
       directory.appendEvent({ event: 'checkpoint', path });
-      for (const sink of [metrics, ...sinks]) sink.tell({ do: 'written-checkpoint', path, bytes, seconds });
+      for (const sink of [metrics, ...sinks])
+        sink.tell({ do: 'written-checkpoint', path, bytes, seconds });
       log.debug(`Checkpoint: ${path}`);
     },
     failed: (error, isLast) => {
       metrics.instruments.checkpointFailures.inc({});
       if (isLast) return;
-      log.error(`A checkpoint could not be written; training continues: ${error instanceof Error ? error.message : String(error)}`);
+      log.error(
+        `A checkpoint could not be written; training continues: ${error instanceof Error ? error.message : String(error)}`,
+      );
     },
     taken: () => runtime().tell({ type: 'checkpoint-taken' }),
     settled: () => runtime().tell({ type: 'checkpoint-settled' }),
@@ -82,20 +127,32 @@ function createCheckpoints({ directory, store, metrics, best, sinks, log, clock 
   });
 }
 
-/** Where training begins, and which evaluation or grid of the last step is still due. `hasGrid`: whether a step has its grid already. */
+/**
+ * Where training begins, and which evaluation or grid of the last step is still due. `hasGrid`:
+ * whether a step has its grid already.
+ */
 export async function startOf(
   plan: Plan,
   checkpoint: Checkpoint | undefined,
   hasGrid: (step: number) => Promise<boolean>,
-  { evaluated, wrongWorkers }: Pick<RunDirectory, 'evaluated' | 'wrongWorkers'> = { evaluated: [], wrongWorkers: [] },
+  { evaluated, wrongWorkers }: Pick<RunDirectory, 'evaluated' | 'wrongWorkers'> = {
+    evaluated: [],
+    wrongWorkers: [],
+  },
 ): Promise<Start> {
   if (checkpoint === undefined)
-    return { cursor: startOfRun, versions: Object.fromEntries(plan.networks.map((name) => [name, 0])), gridDue: false, wrongWorkers };
+    return {
+      cursor: startOfRun,
+      versions: Object.fromEntries(plan.networks.map((name) => [name, 0])),
+      gridDue: false,
+      wrongWorkers,
+    };
   const { cursor, fingerprint, skippedRounds = 0, networks } = checkpoint;
   return {
     cursor,
     versions: Object.fromEntries(networks.map(({ name, version }) => [name, version])),
-    // If the run was stopped between the end of a step and its evaluations or its grid, these come first.
+    // If the run was stopped between the end of a step and its evaluations or its grid, these come
+    // first.
     evaluation: firstEvaluation(plan, cursor, evaluated.length),
     gridDue: isGridDue(plan, cursor) && !(await hasGrid(cursor.step)),
     manifestKey: manifestKeyOf(manifestsOf(checkpoint)),

@@ -1,4 +1,7 @@
-/** One life of a coordinator: starts everything around the runtime, waits for the end of the run, and stops everything again. */
+/**
+ * One life of a coordinator: starts everything around the runtime, waits for the end of the run,
+ * and stops everything again.
+ */
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -54,7 +57,11 @@ import type { Runtime } from '../training/runtime.ts';
 import { conclude } from './conclude.ts';
 import { OtherDevices } from './expected-devices.ts';
 import type { RunKeys } from './keys/run-keys.ts';
-import { type Devices, planLocalWorkers, reachableLocally } from './local-workers/plan-local-workers.ts';
+import {
+  type Devices,
+  planLocalWorkers,
+  reachableLocally,
+} from './local-workers/plan-local-workers.ts';
 import { type LocalWorkers, startLocalWorkers } from './local-workers/processes.ts';
 import { serve, type Served, startOf } from './serve.ts';
 import { timeoutsOf } from './timeouts.ts';
@@ -67,7 +74,10 @@ export interface SessionOptions extends Console {
   readonly best?: Best | undefined;
   /** Keys that say which workers may connect; undefined if workers need none. */
   readonly keys: RunKeys | undefined;
-  /** The token that readers of the HTTP port need (live page, metrics); undefined if everybody may read it. */
+  /**
+   * The token that readers of the HTTP port need (live page, metrics); undefined if everybody may
+   * read it.
+   */
   readonly metricsToken: string | undefined;
   /** Resolves when a person or a scheduler asks to stop the run. */
   readonly stop: Promise<Omit<Stop, 'code'>>;
@@ -81,7 +91,10 @@ const workerGraceMs = 800;
 /** Functions that stop the servers, locks and local workers of a run, the last one first. */
 type Ends = (() => unknown)[];
 
-/** Trains a run until it ends. Resolves with its summary, or with undefined if it was stopped. Throws `OtherDevices`. */
+/**
+ * Trains a run until it ends. Resolves with its summary, or with undefined if it was stopped.
+ * Throws `OtherDevices`.
+ */
 export async function runSession(session: SessionOptions): Promise<Summary | undefined> {
   const { options, prepared, run, keys, best, log } = session;
   const { directory } = run;
@@ -91,7 +104,9 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
   let served: Served | undefined;
   let localWorkers: LocalWorkers | undefined;
   try {
-    const transport = await bind(session, (reason) => reporting?.metrics.instruments.handshakeRefusals.inc({ reason }));
+    const transport = await bind(session, (reason) =>
+      reporting?.metrics.instruments.handshakeRefusals.inc({ reason }),
+    );
     ends.push(
       async () => transport.close(0),
       async () => keys?.close(),
@@ -102,11 +117,38 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
     const { http, metrics, progress, sinks } = reporting;
     const { recipe, dataset, heldOut } = prepared;
     const batches = dataset.batches(plan, prepared.key?.sampler);
-    await Promise.all([batches.until(start.cursor), start.evaluation && heldOut!.until(start.evaluation)]);
+    await Promise.all([
+      batches.until(start.cursor),
+      start.evaluation && heldOut!.until(start.evaluation),
+    ]);
     const isOpenToRead = session.metricsToken === undefined && !isLoopback(http.host);
-    announce({ endpoint, url: http.url, link: http.link(), isOpenToRead, hasKeys: keys !== undefined, options, prepared, run, log });
+    announce({
+      endpoint,
+      url: http.url,
+      link: http.link(),
+      isOpenToRead,
+      hasKeys: keys !== undefined,
+      options,
+      prepared,
+      run,
+      log,
+    });
     await run.begun();
-    const parts = { plan, start, recipe, dataset, heldOut, batches, best, transport, textFormat, metrics, progress, sinks, log };
+    const parts = {
+      plan,
+      start,
+      recipe,
+      dataset,
+      heldOut,
+      batches,
+      best,
+      transport,
+      textFormat,
+      metrics,
+      progress,
+      sinks,
+      log,
+    };
     served = serve({
       ...run,
       ...parts,
@@ -115,16 +157,25 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
       threads: createThreads({ count: () => options.threads ?? threadsBeside(0), warn: log.warn }),
       clock: systemClock,
       learningRate: options.learningRate,
-      trace: options.trace ? createTrace({ plan, directory: directory.path, clock: systemClock, log }) : undefined,
+      trace: options.trace
+        ? createTrace({ plan, directory: directory.path, clock: systemClock, log })
+        : undefined,
       participants: (workers) => localWorkers?.watch(workers.values()),
     });
     const { runtime } = served;
     localWorkers = await startWorkers(session, endpoint, runtime);
     ends.push(async () => localWorkers?.stop(0));
     void session.stop.then(runtime.stop);
-    const ending = await Promise.race([runtime.ended, run.lost.then((error) => Promise.reject(error))]);
+    const ending = await Promise.race([
+      runtime.ended,
+      run.lost.then((error) => Promise.reject(error)),
+    ]);
     progress.stop();
-    if (ending.replanFor !== undefined) throw new OtherDevices(ending.reason, ending.replanFor, { bind: endpoint, metricsPort: http.port });
+    if (ending.replanFor !== undefined)
+      throw new OtherDevices(ending.reason, ending.replanFor, {
+        bind: endpoint,
+        metricsPort: http.port,
+      });
     await localWorkers?.stop(workerGraceMs);
     const summary = await conclude({ ending, ...served, best, directory, prepared, options, log });
     metrics.endsAs(summary === undefined ? 'stopped' : 'completed');
@@ -139,15 +190,39 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
 
 type Reporting = Awaited<ReturnType<typeof startReporting>>;
 
-/** Starts what shows people and programs how the run is going: live page, metrics, progress and TensorBoard's files. */
-async function startReporting(session: SessionOptions, plan: Plan, step: number, served: () => Served | undefined, ends: Ends) {
+/**
+ * Starts what shows people and programs how the run is going: live page, metrics, progress and
+ * TensorBoard's files.
+ */
+async function startReporting(
+  session: SessionOptions,
+  plan: Plan,
+  step: number,
+  served: () => Served | undefined,
+  ends: Ends,
+) {
   const { options, prepared, run, onStep, log } = session;
   const { directory } = run;
   const { recipe, dataset } = prepared;
   const { nowMs } = systemClock;
-  const about = { name: recipe.name, networks: plan.networks, phases: plan.phases.map(({ name }) => name) };
-  const metrics = createMetrics({ recipe: about, runId: plan.runId, version, seed: options.seed, nowMs });
-  metrics.planned({ term: plan.term, step, steps: plan.totalSteps, workersWanted: plan.workersWanted });
+  const about = {
+    name: recipe.name,
+    networks: plan.networks,
+    phases: plan.phases.map(({ name }) => name),
+  };
+  const metrics = createMetrics({
+    recipe: about,
+    runId: plan.runId,
+    version,
+    seed: options.seed,
+    nowMs,
+  });
+  metrics.planned({
+    term: plan.term,
+    step,
+    steps: plan.totalSteps,
+    workersWanted: plan.workersWanted,
+  });
   if (plan.run.privacy !== undefined) {
     metrics.instruments.privacyEpsilon.set({ kind: 'budget' }, plan.run.privacy.epsilon);
     metrics.instruments.privacyEpsilon.set({ kind: 'spent' }, epsilonAfter(plan)!(step));
@@ -156,10 +231,20 @@ async function startReporting(session: SessionOptions, plan: Plan, step: number,
   ends.push(() => progress.stop());
   const { registry, workerLabel } = metrics;
   const state = (): State | undefined => served()?.runtime.state;
-  const workerSources = { standing: (worker: string) => served()?.recorder.standing(worker), workerLabel, nowMs };
+  const workerSources = {
+    standing: (worker: string) => served()?.recorder.standing(worker),
+    workerLabel,
+    nowMs,
+  };
   const status = () => statusOf(plan, recipe.name, state(), workerSources);
   const targets = (asked: string | undefined) => targetsOf(plan, http, state(), workerLabel, asked);
-  const live = createLivePage({ directory, recipe, status, workerTimes: () => served()?.recorder, log });
+  const live = createLivePage({
+    directory,
+    recipe,
+    status,
+    workerTimes: () => served()?.recorder,
+    log,
+  });
   const lastScrape = createLastScrape();
   const http: HttpServer = await startHttpServer({
     host: options.metricsHost,
@@ -167,46 +252,89 @@ async function startReporting(session: SessionOptions, plan: Plan, step: number,
     publicUrl: options.metricsUrl,
     token: session.metricsToken,
     linkUsed: (link) => log.info(`Live page for another browser at ${link}`),
-    routes: { ...createRoutes({ runId: plan.runId, registry, lastScrape, status, targets, nowMs }), ...live.routes },
+    routes: {
+      ...createRoutes({ runId: plan.runId, registry, lastScrape, status, targets, nowMs }),
+      ...live.routes,
+    },
     warn: log.warn,
   });
   ends.push(http.close, lastScrape.wait, live.end);
-  const tensorboard = { directory: join(directory.path, 'tensorboard'), term: plan.term, step, log };
+  const tensorboard = {
+    directory: join(directory.path, 'tensorboard'),
+    term: plan.term,
+    step,
+    log,
+  };
   const sinks = [
     live.stats,
     createGpuAdvice(plan.run, log),
     createNetworkAdvice(plan, hostname(), log),
-    createCopyWarning({ recipe, request: prepared.request, samples: dataset.count, pictures: plan.gridSamples, log }),
+    createCopyWarning({
+      recipe,
+      request: prepared.request,
+      samples: dataset.count,
+      pictures: plan.gridSamples,
+      log,
+    }),
     ...(options.tensorboard ? [createTensorBoardWriter(tensorboard)] : []),
-    ...(onStep === undefined ? [] : [createTrainingSteps({ plan, samples: dataset.count, tell: onStep })]),
+    ...(onStep === undefined
+      ? []
+      : [createTrainingSteps({ plan, samples: dataset.count, tell: onStep })]),
   ];
   return { metrics, progress, http, sinks };
 }
 
-async function bind({ options, keys, log }: SessionOptions, refused: NonNullable<ListenOptions['refused']>): Promise<ZmqServer> {
+async function bind(
+  { options, keys, log }: SessionOptions,
+  refused: NonNullable<ListenOptions['refused']>,
+): Promise<ZmqServer> {
   if (keys === undefined) return listen(options.bind, { refused });
-  const transport = await listenWithKeys(options.bind, { keys: keys.server, encryption: options.encrypt, refused });
+  const transport = await listenWithKeys(options.bind, {
+    keys: keys.server,
+    encryption: options.encrypt,
+    refused,
+  });
   // ZeroMQ cannot break one connection alone. If this fails, no worker can join any more.
-  const dropAll = () => transport.dropAll().catch((error: Error) => log.error(`Workers cannot connect any more: ${error.message}`));
+  const dropAll = () =>
+    transport
+      .dropAll()
+      .catch((error: Error) => log.error(`Workers cannot connect any more: ${error.message}`));
   keys.watch(() => void dropAll());
   return transport;
 }
 
-/** The plan of the run, and where training starts in it. Writes the new term to disk, since no worker may see it before. */
-async function planOf({ options, prepared, run, devices, guessedDevices, isOneJob = false }: SessionOptions, endpoint: string) {
+/**
+ * The plan of the run, and where training starts in it. Writes the new term to disk, since no
+ * worker may see it before.
+ */
+async function planOf(
+  { options, prepared, run, devices, guessedDevices, isOneJob = false }: SessionOptions,
+  endpoint: string,
+) {
   const { recipe, recipeFile, heldOut, evaluateEvery } = prepared;
   const { directory, checkpoint, runId } = run;
   const { checkpointEvery } = options;
   const tokens = shownTokens(recipe);
-  const format = tokens === undefined ? await shownFormat(recipe, prepared.dataset.chats, directory.path) : undefined;
+  const format =
+    tokens === undefined
+      ? await shownFormat(recipe, prepared.dataset.chats, directory.path)
+      : undefined;
   const written = tokens ?? format;
   const pictures = pictureGenerator(recipe) === undefined ? 0 : gridPictures(recipe);
-  const evaluations = heldOut?.counts.map((samples, index) => ({ name: recipe.evaluations![index]!.name, samples }));
+  const evaluations = heldOut?.counts.map((samples, index) => ({
+    name: recipe.evaluations![index]!.name,
+    samples,
+  }));
   const reachable = endpoint.replace(/^tcp:\/\/(\*|0\.0\.0\.0|\[::\])(?=:)/, 'tcp://THIS-HOST');
   const flags = `${options.keys === undefined ? '' : ' --key FILE'}${recipeFile === undefined ? '' : ` --recipe ${shellWord(recipeFile)}`}`;
   const plan: Plan = {
     runId,
-    term: await directory.recordStart({ version, pid: process.pid, step: checkpoint?.cursor.step ?? 0, runId }),
+    term: await directory.recordStart({
+      version,
+      pid: process.pid,
+      step: checkpoint?.cursor.step ?? 0,
+      runId,
+    }),
     run: prepared.run,
     dataSha256: prepared.dataset.filesSha256,
     phases: prepared.phases,
@@ -217,9 +345,12 @@ async function planOf({ options, prepared, run, devices, guessedDevices, isOneJo
     minWorkers: Math.max(options.minWorkers, options.audit > 0 ? 2 : 1),
     ...timeoutsOf(options, prepared.run),
     checkpointEverySteps: typeof checkpointEvery === 'number' ? checkpointEvery : 0,
-    checkpointEveryMs: typeof checkpointEvery === 'number' ? undefined : durationMs(checkpointEvery),
+    checkpointEveryMs:
+      typeof checkpointEvery === 'number' ? undefined : durationMs(checkpointEvery),
     ...(options.gridEvery === undefined ? usualGrids : { gridEverySteps: options.gridEvery }),
-    ...(written === undefined ? { gridSamples: pictures } : { gridSamples: written.count, writing: written.writing }),
+    ...(written === undefined
+      ? { gridSamples: pictures }
+      : { gridSamples: written.count, writing: written.writing }),
     ...(evaluations === undefined ? {} : { evaluate: { everySteps: evaluateEvery, evaluations } }),
     lending: {
       topology: options.topology,
@@ -230,20 +361,36 @@ async function planOf({ options, prepared, run, devices, guessedDevices, isOneJo
     guessedDevices,
     allowMixedNumerics: options.allowMixedNumerics,
     auditRate: options.audit,
-    workerCommand: options.spawn ? undefined : `${commandFor('worker')} --connect ${reachable}${flags}`,
+    workerCommand: options.spawn
+      ? undefined
+      : `${commandFor('worker')} --connect ${reachable}${flags}`,
     isOneJob,
   };
   const hasGrid = (step: number): Promise<boolean> =>
-    exists(join(directory.path, format === undefined ? `grids/${stepName(step)}.png` : `texts/${stepName(step)}.txt`));
+    exists(
+      join(
+        directory.path,
+        format === undefined ? `grids/${stepName(step)}.png` : `texts/${stepName(step)}.txt`,
+      ),
+    );
   return { plan, start: await startOf(plan, checkpoint, hasGrid, directory), textFormat: format };
 }
 
-async function startWorkers(session: SessionOptions, endpoint: string, runtime: Runtime): Promise<LocalWorkers | undefined> {
+async function startWorkers(
+  session: SessionOptions,
+  endpoint: string,
+  runtime: Runtime,
+): Promise<LocalWorkers | undefined> {
   const { options, prepared, run, devices, keys, log } = session;
   if (!options.spawn) return undefined;
   const logDirectory = join(run.directory.path, 'workers');
   await makeDirectory(logDirectory);
-  const spawning = { ...options, endpoint: reachableLocally(endpoint), recipeFile: prepared.recipeFile, key: keys?.spawned };
+  const spawning = {
+    ...options,
+    endpoint: reachableLocally(endpoint),
+    recipeFile: prepared.recipeFile,
+    key: keys?.spawned,
+  };
   return startLocalWorkers({
     workers: planLocalWorkers(spawning, devices),
     launcher: await findLauncher(),

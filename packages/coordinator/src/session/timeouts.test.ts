@@ -4,7 +4,11 @@ import { timeoutsOf } from './timeouts.ts';
 
 test('workers with a large base, in however many files, get ten times as long', () => {
   const file = { name: '', sha256: '', path: '', bytes: 3e8 };
-  const of = (files: (typeof file)[]) => timeoutsOf({ joinTimeout: 600, workerTimeout: 120 }, { bases: { base: { sha256: '', files } } });
+  const of = (files: (typeof file)[]) =>
+    timeoutsOf(
+      { joinTimeout: 600, workerTimeout: 120 },
+      { bases: { base: { sha256: '', files } } },
+    );
   assert.deepEqual(of([file]), { joinTimeoutMs: 600_000, workerTimeoutMs: 120_000 });
   assert.deepEqual(of([file, file]), { joinTimeoutMs: 6_000_000, workerTimeoutMs: 1_200_000 });
 });

@@ -5,7 +5,13 @@ import type { Prepared } from '../setup/prepare.ts';
 import { unsuitableSchedules, unsuitableShards, workNote } from './warnings.ts';
 
 const initializer = { kind: 'constant', value: 0 } as const;
-const mean: StateParameter = { name: 'norm/moving_mean', shape: [1], offset: 0, initializer, momentum: 0.9 };
+const mean: StateParameter = {
+  name: 'norm/moving_mean',
+  shape: [1],
+  offset: 0,
+  initializer,
+  momentum: 0.9,
+};
 const withState = (...parameters: StateParameter[]): Manifest => ({
   parameters: [],
   length: 0,
@@ -26,14 +32,22 @@ test('batch normalization over shards of one or two samples is warned of, and no
     sentence!,
     /^Batch normalization \(normal\) .* shards of 2 samples are too small .*lower --shards 4, or raise --batch-size 11/,
   );
-  assert.match(unsuitableShards(manifests, { batchSize: 4, shardCount: 4 })[0]!, /shards of one sample/);
+  assert.match(
+    unsuitableShards(manifests, { batchSize: 4, shardCount: 4 })[0]!,
+    /shards of one sample/,
+  );
   assert.deepEqual(unsuitableShards(manifests, { batchSize: 12, shardCount: 4 }), []);
-  assert.deepEqual(unsuitableShards({ ...manifests, normal: withState() }, { batchSize: 4, shardCount: 4 }), []);
+  assert.deepEqual(
+    unsuitableShards({ ...manifests, normal: withState() }, { batchSize: 4, shardCount: 4 }),
+    [],
+  );
 });
 
 test('a learning rate that is 0 before the run ends is warned of, whatever made it so', () => {
   const warningsOf = (schedule: Schedule, totalSteps: number, run = {}): string[] => {
-    const recipe = { optimizers: { net: { kind: 'sgd', learningRate: 0.1, schedule } } } as unknown as Recipe;
+    const recipe = {
+      optimizers: { net: { kind: 'sgd', learningRate: 0.1, schedule } },
+    } as unknown as Recipe;
     return unsuitableSchedules({ recipe, run: run as Prepared['run'], totalSteps }, undefined);
   };
   for (const schedule of [
@@ -44,28 +58,57 @@ test('a learning rate that is 0 before the run ends is warned of, whatever made 
       warningsOf(schedule, 1200).join(),
       /^The learning rate of net is 0 after 200 steps, and the other 1000 train nothing\. Leave/,
     );
-    assert.match(warningsOf(schedule, 1200, { scheduleSteps: 200 }).join(), /They were planned when the run began/);
+    assert.match(
+      warningsOf(schedule, 1200, { scheduleSteps: 200 }).join(),
+      /They were planned when the run began/,
+    );
     assert.deepEqual(warningsOf(schedule, 200), []);
     assert.deepEqual(warningsOf({ ...schedule, to: 0.01 }, 1200), []);
   }
   // 0.1 to the power of 45 times 0.1 is less than float32 has.
-  assert.match(warningsOf({ kind: 'step', every: 10, factor: 0.1 }, 1200).join(), /is 0 after 4[45]0 steps/);
-  assert.match(warningsOf({ kind: 'constant', warmupSteps: 50 }, 50).join(), /still rises when the run ends/);
+  assert.match(
+    warningsOf({ kind: 'step', every: 10, factor: 0.1 }, 1200).join(),
+    /is 0 after 4[45]0 steps/,
+  );
+  assert.match(
+    warningsOf({ kind: 'constant', warmupSteps: 50 }, 50).join(),
+    /still rises when the run ends/,
+  );
   assert.deepEqual(warningsOf({ kind: 'constant' }, 50), []);
 });
 
 test('networks with the same problem of their learning rate share one warning', () => {
-  const warmingUp = (warmupSteps: number) => ({ kind: 'sgd', learningRate: 0.1, schedule: { kind: 'constant', warmupSteps } });
-  const recipe = { optimizers: { a: warmingUp(20), b: warmingUp(30), c: warmingUp(20), d: warmingUp(2) } } as unknown as Recipe;
-  assert.deepEqual(unsuitableSchedules({ recipe, run: {} as Prepared['run'], totalSteps: 5 }, undefined), [
-    'The learning rate of a, c still rises when the run ends: its warm-up has 20 steps, and the run 5.',
-    'The learning rate of b still rises when the run ends: its warm-up has 30 steps, and the run 5.',
-  ]);
+  const warmingUp = (warmupSteps: number) => ({
+    kind: 'sgd',
+    learningRate: 0.1,
+    schedule: { kind: 'constant', warmupSteps },
+  });
+  const recipe = {
+    optimizers: { a: warmingUp(20), b: warmingUp(30), c: warmingUp(20), d: warmingUp(2) },
+  } as unknown as Recipe;
+  assert.deepEqual(
+    unsuitableSchedules({ recipe, run: {} as Prepared['run'], totalSteps: 5 }, undefined),
+    [
+      'The learning rate of a, c still rises when the run ends: its warm-up has 20 steps, and the run 5.',
+      'The learning rate of b still rises when the run ends: its warm-up has 30 steps, and the run 5.',
+    ],
+  );
 });
 
 test('a row of a pretrained language model is enough for a GPU, and each GPU needs one', () => {
   const gpus = [{ index: 0, uuid: 'GPU-0', name: 'A' }];
-  const sharing = { batchSize: 4, shardCount: 4, shards: undefined, spawn: true, backend: 'auto', gpus, bases: {} } as const;
+  const sharing = {
+    batchSize: 4,
+    shardCount: 4,
+    shards: undefined,
+    spawn: true,
+    backend: 'auto',
+    gpus,
+    bases: {},
+  } as const;
   assert.equal(workNote({ ...sharing, workers: 4 }, false), undefined);
-  assert.match(workNote({ ...sharing, workers: 8 }, false)!, /--batch-size 8 --shards 8 would use all/);
+  assert.match(
+    workNote({ ...sharing, workers: 8 }, false)!,
+    /--batch-size 8 --shards 8 would use all/,
+  );
 });

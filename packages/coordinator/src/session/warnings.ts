@@ -1,18 +1,32 @@
 /** Warnings about options and recipes that work, but hardly as intended. Pure. */
-import { type Manifests, type RunSettings, shardSizes, stepsUntilZero, usualShardCount, usualShardSamples } from '@lockstep/shared';
+import {
+  type Manifests,
+  type RunSettings,
+  shardSizes,
+  stepsUntilZero,
+  usualShardCount,
+  usualShardSamples,
+} from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import type { Prepared } from '../setup/prepare.ts';
 import type { Devices } from './local-workers/plan-local-workers.ts';
 
-/** Warnings about learning rates that are 0 before the run ends, or whose warm-up is longer than the run. Networks with the same problem share one. */
+/**
+ * Warnings about learning rates that are 0 before the run ends, or whose warm-up is longer than the
+ * run. Networks with the same problem share one.
+ */
 export function unsuitableSchedules(
   { recipe, run, totalSteps }: Pick<Prepared, 'recipe' | 'run' | 'totalSteps'>,
   learningRate: number | undefined,
 ): string[] {
-  const problemOf = ({ schedule, learningRate: own }: Prepared['recipe']['optimizers'][string]): string | undefined => {
+  const problemOf = ({
+    schedule,
+    learningRate: own,
+  }: Prepared['recipe']['optimizers'][string]): string | undefined => {
     if (schedule === undefined) return undefined;
     const { warmupSteps = 0 } = schedule;
-    if (warmupSteps >= totalSteps) return `still rises when the run ends: its warm-up has ${warmupSteps} steps, and the run ${totalSteps}.`;
+    if (warmupSteps >= totalSteps)
+      return `still rises when the run ends: its warm-up has ${warmupSteps} steps, and the run ${totalSteps}.`;
     const steps = stepsUntilZero(schedule, learningRate ?? own, totalSteps);
     if (steps === undefined) return undefined;
     const remedy =
@@ -24,18 +38,31 @@ export function unsuitableSchedules(
   const networksWith = new Map<string, string[]>();
   for (const [name, spec] of Object.entries(recipe.optimizers)) {
     const problem = problemOf(spec);
-    if (problem !== undefined) networksWith.set(problem, [...(networksWith.get(problem) ?? []), name]);
+    if (problem !== undefined)
+      networksWith.set(problem, [...(networksWith.get(problem) ?? []), name]);
   }
-  return [...networksWith].map(([problem, names]) => `The learning rate of ${names.join(', ')} ${problem}`);
+  return [...networksWith].map(
+    ([problem, names]) => `The learning rate of ${names.join(', ')} ${problem}`,
+  );
 }
 
-/** The fewest samples that a shard needs for batch normalization: the mean and variance of fewer are too noisy. */
+/**
+ * The fewest samples that a shard needs for batch normalization: the mean and variance of fewer are
+ * too noisy.
+ */
 const fewestSamples = 3;
 
-export function unsuitableShards(manifests: Manifests, { batchSize, shardCount }: Pick<RunSettings, 'batchSize' | 'shardCount'>): string[] {
+export function unsuitableShards(
+  manifests: Manifests,
+  { batchSize, shardCount }: Pick<RunSettings, 'batchSize' | 'shardCount'>,
+): string[] {
   const samples = Math.min(...shardSizes(batchSize, shardCount));
   const networks = Object.entries(manifests)
-    .filter(([, { state }]) => state?.parameters.some(({ frozen, normalizes }) => frozen === undefined && normalizes === undefined))
+    .filter(([, { state }]) =>
+      state?.parameters.some(
+        ({ frozen, normalizes }) => frozen === undefined && normalizes === undefined,
+      ),
+    )
     .map(([name]) => name);
   if (samples >= fewestSamples || networks.length === 0) return [];
   const size = samples === 1 ? 'one sample' : `${samples} samples`;
@@ -44,17 +71,26 @@ export function unsuitableShards(manifests: Manifests, { batchSize, shardCount }
   ];
 }
 
-interface Sharing extends Pick<RunSettings, 'batchSize' | 'shardCount'>, Pick<Options, 'spawn' | 'backend' | 'shards'> {
+interface Sharing
+  extends
+    Pick<RunSettings, 'batchSize' | 'shardCount'>,
+    Pick<Options, 'spawn' | 'backend' | 'shards'> {
   readonly workers: number;
   readonly gpus: Devices['gpus'];
   /** With a pretrained base, one sample can keep a GPU busy. */
   readonly bases?: RunSettings['bases'] | undefined;
 }
 
-/** The fewest samples that keep a GPU busy: a shard with fewer takes it about as long as a larger one. */
+/**
+ * The fewest samples that keep a GPU busy: a shard with fewer takes it about as long as a larger
+ * one.
+ */
 const fewestGpuSamples = usualShardSamples / 2;
 
-/** Warns if workers would have no shards, or GPUs too small ones. `isResumed`: the run keeps its batch and its shards. */
+/**
+ * Warns if workers would have no shards, or GPUs too small ones. `isResumed`: the run keeps its
+ * batch and its shards.
+ */
 export function workNote(sharing: Sharing, isResumed: boolean): string | undefined {
   const { workers, batchSize, shardCount, gpus } = sharing;
   const idle = workers - shardCount;
@@ -65,14 +101,19 @@ export function workNote(sharing: Sharing, isResumed: boolean): string | undefin
     idle > 0
       ? `${idle} of ${workers} workers will have nothing to do, since a batch of ${batchSize} has ${shardCount} shards.`
       : `Shards of ${samples} samples are too small to keep a GPU busy.`;
-  if (!isResumed) return `${problem} ${remedy(sharing)} would use all of them, for a new run with other weights.`;
-  return idle > 0 ? `${problem} A resumed run keeps its shards: --workers ${shardCount} is enough.` : undefined;
+  if (!isResumed)
+    return `${problem} ${remedy(sharing)} would use all of them, for a new run with other weights.`;
+  return idle > 0
+    ? `${problem} A resumed run keeps its shards: --workers ${shardCount} is enough.`
+    : undefined;
 }
 
 function remedy({ workers, batchSize, shards, spawn, backend, gpus, bases }: Sharing): string {
-  if (bases !== undefined && batchSize < workers) return `--batch-size ${workers} --shards ${workers}`;
+  if (bases !== undefined && batchSize < workers)
+    return `--batch-size ${workers} --shards ${workers}`;
   const isOnCpu = spawn && gpus.length === 0 && backend !== 'webgpu';
-  if (batchSize / workers >= (isOnCpu || bases !== undefined ? 1 : fewestGpuSamples)) return `--shards ${workers}`;
+  if (batchSize / workers >= (isOnCpu || bases !== undefined ? 1 : fewestGpuSamples))
+    return `--shards ${workers}`;
   const larger = workers * usualShardSamples;
   const usual = usualShardCount(larger);
   const isEnough = shards === undefined && usual >= workers && larger / usual >= fewestGpuSamples;

@@ -41,12 +41,18 @@ test('workers without a shard: what gives each of them one, large enough for wha
 });
 
 test('shards too small for a GPU: fewer, or a larger batch', () => {
-  assert.match(note(1, 64, { gpus: 1 })!, /^Shards of 16 samples are too small to keep a GPU busy\. --shards 1 would/);
+  assert.match(
+    note(1, 64, { gpus: 1 })!,
+    /^Shards of 16 samples are too small to keep a GPU busy\. --shards 1 would/,
+  );
   assert.match(note(4, 64, { gpus: 4 })!, / --batch-size 256 would/);
 });
 
 test('a resumed run keeps its shards: fewer workers do', () => {
-  assert.match(note(8, 256, { resumed: true })!, /A resumed run keeps its shards: --workers 4 is enough\.$/);
+  assert.match(
+    note(8, 256, { resumed: true })!,
+    /A resumed run keeps its shards: --workers 4 is enough\.$/,
+  );
   assert.equal(note(4, 64, { gpus: 4, resumed: true }), undefined);
 });
 
@@ -55,7 +61,15 @@ test('whoever follows it is told nothing more', () => {
     for (const batchSize of [16, 64, 128, 256, 1000]) {
       const told = note(gpus, batchSize, { gpus });
       if (told === undefined) continue;
-      const [, batch = batchSize, shards] = /(?:--batch-size (\d+))? ?(?:--shards (\d+))? would/.exec(told)!;
-      assert.equal(note(gpus, Number(batch), { gpus, shards: shards === undefined ? undefined : Number(shards) }), undefined, told);
+      const [, batch = batchSize, shards] =
+        /(?:--batch-size (\d+))? ?(?:--shards (\d+))? would/.exec(told)!;
+      assert.equal(
+        note(gpus, Number(batch), {
+          gpus,
+          shards: shards === undefined ? undefined : Number(shards),
+        }),
+        undefined,
+        told,
+      );
     }
 });

@@ -12,5 +12,8 @@ test('a batch that memory cannot hold twice is refused, with the options that de
     () => checkBatchMemory(recipe, 1001, { pictureSize: undefined }, 2 * batch),
     refused(/--batch-size 1001 takes .*smaller samples/),
   );
-  assert.throws(() => checkBatchMemory(recipe, 1001, { pictureSize: '28x28' }, 2 * batch), refused(/--picture-size 28x28/));
+  assert.throws(
+    () => checkBatchMemory(recipe, 1001, { pictureSize: '28x28' }, 2 * batch),
+    refused(/--picture-size 28x28/),
+  );
 });

@@ -6,7 +6,12 @@ import { batchOf } from './batch.ts';
 
 const recipe = { batchSize: 8, onGpu: { batchSize: 32, mostShards: 32 } } as Recipe;
 
-function batchFor(samples: number, options: Partial<Options> = {}, devices: 'cpu' | 'gpu' = 'gpu', given = recipe) {
+function batchFor(
+  samples: number,
+  options: Partial<Options> = {},
+  devices: 'cpu' | 'gpu' = 'gpu',
+  given = recipe,
+) {
   const { batchSize, shardCount } = batchOf(options as Options, given, devices, samples);
   return [batchSize, shardCount];
 }
@@ -28,9 +33,16 @@ test('but not on CPUs, against a flag, or without `mostShards`', () => {
 
 test('the learning rate for GPUs grows with the square root of the batch, unless a flag gives the rate or the batch', () => {
   const scaling = { ...recipe, onGpu: { ...recipe.onGpu!, learningRate: 1e-4 } };
-  const rateFor = (samples: number, options: Partial<Options> = {}, devices: 'cpu' | 'gpu' = 'gpu', given: Recipe = scaling) =>
-    batchOf(options as Options, given, devices, samples).learningRate;
-  assert.deepEqual([rateFor(100), rateFor(8192), rateFor(16_384), rateFor(1e9)], [1e-4, 1.41e-4, 2e-4, 2.83e-4]);
+  const rateFor = (
+    samples: number,
+    options: Partial<Options> = {},
+    devices: 'cpu' | 'gpu' = 'gpu',
+    given: Recipe = scaling,
+  ) => batchOf(options as Options, given, devices, samples).learningRate;
+  assert.deepEqual(
+    [rateFor(100), rateFor(8192), rateFor(16_384), rateFor(1e9)],
+    [1e-4, 1.41e-4, 2e-4, 2.83e-4],
+  );
   assert.equal(rateFor(1e9, { learningRate: 3e-5 }), 3e-5);
   assert.equal(rateFor(1e9, { batchSize: 256 }), undefined);
   assert.equal(rateFor(1e9, {}, 'cpu'), undefined);

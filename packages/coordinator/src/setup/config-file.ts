@@ -1,4 +1,7 @@
-/** config.json: every option as it was resolved, so that --config gives the same run, and `about`: what the run was made with. Pure. */
+/**
+ * config.json: every option as it was resolved, so that --config gives the same run, and `about`:
+ * what the run was made with. Pure.
+ */
 import { resolve } from 'node:path';
 import {
   givenSchema,
@@ -18,22 +21,33 @@ import { absoluteSource } from './initial-weights/read.ts';
 import type { Prepared } from './prepare.ts';
 import type { KeyFacts } from './privacy.ts';
 
-/** What computes a run: results of other backends and devices have other last bits, and so another fingerprint. */
+/**
+ * What computes a run: results of other backends and devices have other last bits, and so another
+ * fingerprint.
+ */
 export interface Numerics {
   readonly backend: string;
   readonly fingerprint: string;
 }
 
-/** What config.json says about a run besides its options. The backend is unknown until the first worker is ready. */
+/**
+ * What config.json says about a run besides its options. The backend is unknown until the first
+ * worker is ready.
+ */
 interface Known extends Partial<Numerics> {
   readonly runId: string;
   readonly initialSha256: string | undefined;
 }
 
-export function configOf(options: Options, prepared: Prepared, { runId, initialSha256, backend, fingerprint }: Known): object {
+export function configOf(
+  options: Options,
+  prepared: Prepared,
+  { runId, initialSha256, backend, fingerprint }: Known,
+): object {
   const { recipe, recipeFile, run, dataset, tokenizer, totalSteps } = prepared;
   const { set, pictureSize, target, columns, precision, learningRate } = prepared.options;
-  const absolute = (path: string | undefined): string | undefined => (path === undefined ? undefined : resolve(path));
+  const absolute = (path: string | undefined): string | undefined =>
+    path === undefined ? undefined : resolve(path);
   // JSON leaves out what is undefined.
   return {
     ...options,
@@ -75,9 +89,18 @@ export function configOf(options: Options, prepared: Prepared, { runId, initialS
   };
 }
 
-const facts = ['runId', 'recipeHash', 'datasetSha256', 'initialSha256', 'backend', 'fingerprint'] as const;
+const facts = [
+  'runId',
+  'recipeHash',
+  'datasetSha256',
+  'initialSha256',
+  'backend',
+  'fingerprint',
+] as const;
 export interface About extends Partial<Readonly<Record<(typeof facts)[number], string>>> {
-  /** What a recipe that is a function of the data was called with: the data's fields, and settings. */
+  /**
+   * What a recipe that is a function of the data was called with: the data's fields, and settings.
+   */
   readonly given?: RecipeGiven;
   /** What the run understood of its data. */
   readonly data?: Understanding;
@@ -97,33 +120,54 @@ export function aboutOf({ about }: ConfigFile): About {
   const given = givenSchema.safeParse(values['given']);
   const bases = runBasesSchema.safeParse(values['bases']);
   const fileMarks = z.array(z.string()).safeParse(values['fileMarks']);
-  const [privacy, privacyKey] = [privacySchema.safeParse(values['privacy']), keyFactsSchema.safeParse(values['privacyKey'])];
+  const [privacy, privacyKey] = [
+    privacySchema.safeParse(values['privacy']),
+    keyFactsSchema.safeParse(values['privacyKey']),
+  ];
   return {
-    ...Object.fromEntries(facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : []))),
+    ...Object.fromEntries(
+      facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : [])),
+    ),
     ...(given.success ? { given: given.data } : {}),
     data: fromStored(values),
     ...(bases.success ? { bases: bases.data } : {}),
     ...(fileMarks.success ? { fileMarks: fileMarks.data } : {}),
-    ...(privacy.success && privacyKey.success ? { privacy: privacy.data, privacyKey: privacyKey.data } : {}),
+    ...(privacy.success && privacyKey.success
+      ? { privacy: privacy.data, privacyKey: privacyKey.data }
+      : {}),
   };
 }
 
-/** Warns of another recipe, data or start than the config file's run had. No errors, since such a file is also a template. */
-export function changedSources({ path, file }: Base, { run, dataset, formerRecipe }: Prepared, initialSha256?: string): string[] {
+/**
+ * Warns of another recipe, data or start than the config file's run had. No errors, since such a
+ * file is also a template.
+ */
+export function changedSources(
+  { path, file }: Base,
+  { run, dataset, formerRecipe }: Prepared,
+  initialSha256?: string,
+): string[] {
   const about = aboutOf(file);
   const { recipeHash = run.recipe.hash, datasetSha256 = dataset.sha256 } = about;
   const changes = {
     recipe: ![run.recipe.hash, ...(formerRecipe.formerHashes ?? [])].includes(recipeHash),
     'data set': datasetSha256 !== dataset.sha256,
-    base: Object.entries(about.bases ?? {}).some(([name, { sha256 }]) => run.bases?.[name]?.sha256 !== sha256),
+    base: Object.entries(about.bases ?? {}).some(
+      ([name, { sha256 }]) => run.bases?.[name]?.sha256 !== sha256,
+    ),
     'start (--init-from)': about.initialSha256 !== initialSha256,
   };
   return Object.entries(changes).flatMap(([what, hasChanged]) =>
-    hasChanged ? [`The ${what} is not the one of the run that wrote ${path}, so the weights will differ.`] : [],
+    hasChanged
+      ? [`The ${what} is not the one of the run that wrote ${path}, so the weights will differ.`]
+      : [],
   );
 }
 
-/** A warning if workers compute other last bits than in the run that wrote the config file, although everything else is the same. */
+/**
+ * A warning if workers compute other last bits than in the run that wrote the config file, although
+ * everything else is the same.
+ */
 export function changedNumerics(
   base: Base,
   options: Options,

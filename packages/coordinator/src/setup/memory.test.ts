@@ -4,24 +4,47 @@ import { llamaNeeds } from '@lockstep/models';
 import { givenMnist } from '@lockstep/shared';
 import { checkFits, chooseFit } from './memory.ts';
 
-const sizes = { vocab_size: 128_256, hidden_size: 4096, intermediate_size: 14_336, num_hidden_layers: 32, num_attention_heads: 32 };
+const sizes = {
+  vocab_size: 128_256,
+  hidden_size: 4096,
+  intermediate_size: 14_336,
+  num_hidden_layers: 32,
+  num_attention_heads: 32,
+};
 const base = { config: { model_type: 'llama', num_key_value_heads: 8, ...sizes } };
 
 function givenFor({ length = 2048, recompute = 'true', bits = 16 } = {}) {
   const mnist = givenMnist({ recompute, bits });
-  const data = { ...mnist.data, tokens: { shape: [length], dtype: 'int32' }, targets: { shape: [length / 2], dtype: 'int32' } } as const;
+  const data = {
+    ...mnist.data,
+    tokens: { shape: [length], dtype: 'int32' },
+    targets: { shape: [length / 2], dtype: 'int32' },
+  } as const;
   return { ...mnist, data, base };
 }
 
-const budgetOf = (gigabytes: number, sharers = 1) => ({ name: 'it', bytes: gigabytes * 1e9, sharers, advice: 'more' });
+const budgetOf = (gigabytes: number, sharers = 1) => ({
+  name: 'it',
+  bytes: gigabytes * 1e9,
+  sharers,
+  advice: 'more',
+});
 
 function check(gigabytes: number, changes = {}, sharers = 1): void {
-  checkFits(llamaNeeds.memory!, givenFor(changes), { rows: 1, frozenBytes: 2 }, budgetOf(gigabytes, sharers));
+  checkFits(
+    llamaNeeds.memory!,
+    givenFor(changes),
+    { rows: 1, frozenBytes: 2 },
+    budgetOf(gigabytes, sharers),
+  );
 }
 
 test('what does not fit is refused with the smallest change that fits', () => {
   check(40);
-  assert.throws(() => check(40, { recompute: 'false' }), /needs about \d\d\.\d GB of memory, and it has 40\.0 GB\. .*--set recompute=true/);
+  assert.throws(
+    () => check(40, { recompute: 'false' }),
+    /needs about \d\d\.\d GB of memory, and it has 40\.0 GB\. .*--set recompute=true/,
+  );
   assert.throws(() => check(22), /would fit with --set bits=8, or with more/);
   check(22, { bits: 8 });
   assert.throws(() => check(18), /would fit with --set bits=4,/);
@@ -32,16 +55,27 @@ test('what does not fit is refused with the smallest change that fits', () => {
 });
 
 test('a GPU takes smaller shards before it recomputes, and a CPU after; the number of workers never changes the shards', () => {
-  const choose = (gigabytes: number, { isOnGpu = true, sharers = 1, wish = 'auto', keepsRows = false } = {}) => {
+  const choose = (
+    gigabytes: number,
+    { isOnGpu = true, sharers = 1, wish = 'auto', keepsRows = false } = {},
+  ) => {
     const freedom = { budget: budgetOf(gigabytes, sharers), wish, keepsRows };
-    const { rows, recomputes } = chooseFit(llamaNeeds.memory!, givenFor({ length: 512 }), { rows: 4, frozenBytes: 2, isOnGpu }, freedom);
+    const { rows, recomputes } = chooseFit(
+      llamaNeeds.memory!,
+      givenFor({ length: 512 }),
+      { rows: 4, frozenBytes: 2, isOnGpu },
+      freedom,
+    );
     return `${rows}${recomputes ? ' recomputed' : ''}`;
   };
   assert.deepEqual(
     [80, 40, 28, 23.5, 20, 10].map((each) => choose(each)),
     ['4', '2', '1', '2 recomputed', '1 recomputed', '1 recomputed'],
   );
-  assert.deepEqual([choose(40, { keepsRows: true }), choose(40, { wish: 'true' })], ['4 recomputed', '4 recomputed']);
+  assert.deepEqual(
+    [choose(40, { keepsRows: true }), choose(40, { wish: 'true' })],
+    ['4 recomputed', '4 recomputed'],
+  );
   assert.deepEqual(
     [1, 2, 8].map((sharers) => choose(80, { isOnGpu: false, sharers })),
     ['4', '4 recomputed', '4 recomputed'],

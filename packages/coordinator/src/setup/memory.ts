@@ -1,4 +1,7 @@
-/** Fits a recipe that estimates its memory (`needs.memory`) to this machine, before any weights are downloaded. */
+/**
+ * Fits a recipe that estimates its memory (`needs.memory`) to this machine, before any weights are
+ * downloaded.
+ */
 import {
   commandFor,
   type Given,
@@ -15,7 +18,9 @@ import {
 import type { Options } from '../options/option-table.ts';
 import { memoryBytes } from './resources.ts';
 
-/** What workers on other hosts are assumed to have for activations, before these are computed again. */
+/**
+ * What workers on other hosts are assumed to have for activations, before these are computed again.
+ */
 const usualActivationBytes = 4e9;
 
 /** How a run fits: what its recipe is given, and the most samples in a shard. */
@@ -24,19 +29,37 @@ export interface Fit {
   readonly rows: number;
 }
 
-/** Decides whether activations are computed again, and whether shards need fewer samples than `rows`. Throws `usage` if nothing fits. */
-export async function fitToMemory(need: MemoryNeed, asked: Given, rows: number, options: Options, say: Logger): Promise<Fit> {
+/**
+ * Decides whether activations are computed again, and whether shards need fewer samples than
+ * `rows`. Throws `usage` if nothing fits.
+ */
+export async function fitToMemory(
+  need: MemoryNeed,
+  asked: Given,
+  rows: number,
+  options: Options,
+  say: Logger,
+): Promise<Fit> {
   const budget = await budgetFor(options);
   const wish = need.recompute === undefined ? 'false' : String(asked.settings[need.recompute]);
   if (!['auto', 'true', 'false'].includes(wish))
-    throw new LockstepError('usage', `--set ${need.recompute} is auto, true or false, not ${wish}.`);
+    throw new LockstepError(
+      'usage',
+      `--set ${need.recompute} is auto, true or false, not ${wish}.`,
+    );
   const shard = shardOf(asked, rows, budget);
-  const { recomputes, ...fit } = chooseFit(need, asked, shard, { budget, wish, keepsRows: options.shards !== undefined });
+  const { recomputes, ...fit } = chooseFit(need, asked, shard, {
+    budget,
+    wish,
+    keepsRows: options.shards !== undefined,
+  });
   const fitted = { ...shard, rows: fit.rows };
   if (budget !== undefined) checkFits(need, fit.given, fitted, budget);
   const savings = [
     ...(fit.rows < rows ? [`shards of ${fit.rows} instead of ${rows} samples (--shards)`] : []),
-    ...(recomputes ? [`activations computed again to save some (--set ${need.recompute}=false keeps them)`] : []),
+    ...(recomputes
+      ? [`activations computed again to save some (--set ${need.recompute}=false keeps them)`]
+      : []),
   ];
   const memory = `${sizeText(need.bytes(fit.given, fitted))} of ${shard.isOnGpu === true ? "its GPU's " : ''}memory`;
   const how = savings.length === 0 ? '' : `, with ${savings.join(', and ')}`;
@@ -54,20 +77,38 @@ interface Freedom {
 }
 
 /**
- * The fastest way that fits, or else the leanest. Recomputing takes 40 % longer and keeps the bits. Smaller shards cost a GPU little; on a CPU
- * they come last, so that the weights depend on a machine's memory as seldom as possible. They never depend on the number of workers.
+ * The fastest way that fits, or else the leanest. Recomputing takes 40 % longer and keeps the bits.
+ * Smaller shards cost a GPU little; on a CPU they come last, so that the weights depend on a
+ * machine's memory as seldom as possible. They never depend on the number of workers.
  */
-export function chooseFit(need: MemoryNeed, asked: Given, shard: ShardShape, freedom: Freedom): Fit & { readonly recomputes: boolean } {
+export function chooseFit(
+  need: MemoryNeed,
+  asked: Given,
+  shard: ShardShape,
+  freedom: Freedom,
+): Fit & { readonly recomputes: boolean } {
   const { budget, wish, keepsRows } = freedom;
-  const bytesOf = (rows: number, recomputes: boolean): number => need.bytes(recomputing(need, asked, recomputes), { ...shard, rows });
-  const fit = (rows: number, recomputes: boolean) => ({ given: recomputing(need, asked, recomputes), rows, recomputes });
+  const bytesOf = (rows: number, recomputes: boolean): number =>
+    need.bytes(recomputing(need, asked, recomputes), { ...shard, rows });
+  const fit = (rows: number, recomputes: boolean) => ({
+    given: recomputing(need, asked, recomputes),
+    rows,
+    recomputes,
+  });
   const decided = wish === 'auto' ? undefined : wish === 'true';
   if (budget === undefined)
-    return fit(shard.rows, decided ?? bytesOf(shard.rows, false) - bytesOf(shard.rows, true) > usualActivationBytes);
+    return fit(
+      shard.rows,
+      decided ?? bytesOf(shard.rows, false) - bytesOf(shard.rows, true) > usualActivationBytes,
+    );
   const sizes = [shard.rows];
   if (!keepsRows) while (sizes.at(-1)! > 1) sizes.push(Math.ceil(sizes.at(-1)! / 2));
-  const largest = (recomputes: boolean): number | undefined => sizes.find((rows) => bytesOf(rows, recomputes) <= budget.bytes);
-  const rows = (shard.isOnGpu === true ? largest(decided ?? false) : undefined) ?? largest(decided ?? true) ?? sizes.at(-1)!;
+  const largest = (recomputes: boolean): number | undefined =>
+    sizes.find((rows) => bytesOf(rows, recomputes) <= budget.bytes);
+  const rows =
+    (shard.isOnGpu === true ? largest(decided ?? false) : undefined) ??
+    largest(decided ?? true) ??
+    sizes.at(-1)!;
   return fit(rows, decided ?? bytesOf(rows, false) > budget.bytes / budget.sharers);
 }
 
@@ -75,11 +116,18 @@ export function chooseFit(need: MemoryNeed, asked: Given, shard: ShardShape, fre
 export function shardOf({ base }: Given, rows: number, budget?: MemoryBudget): ShardShape {
   const isWidened = budget === wasmBudget;
   const isFloat32 = (base?.config['dtype'] ?? base?.config['torch_dtype']) === 'float32';
-  return { rows, frozenBytes: isWidened || isFloat32 ? 4 : 2, isWidened, isOnGpu: budget?.isGpu === true };
+  return {
+    rows,
+    frozenBytes: isWidened || isFloat32 ? 4 : 2,
+    isWidened,
+    isOnGpu: budget?.isGpu === true,
+  };
 }
 
 function recomputing({ recompute }: MemoryNeed, given: Given, recomputes: boolean): Given {
-  return recompute === undefined ? given : { ...given, settings: { ...given.settings, [recompute]: String(recomputes) } };
+  return recompute === undefined
+    ? given
+    : { ...given, settings: { ...given.settings, [recompute]: String(recomputes) } };
 }
 
 export interface MemoryBudget {
@@ -102,36 +150,72 @@ const wasmBudget: MemoryBudget = {
     : '--backend tensorflow, on a system for which TensorFlow has a library (docs/start/install.md)',
 };
 
-/** The memory for workers that the coordinator starts. Undefined if it starts none, or cannot tell. */
-async function budgetFor({ spawn, backend, workers = 1 }: Options): Promise<MemoryBudget | undefined> {
+/**
+ * The memory for workers that the coordinator starts. Undefined if it starts none, or cannot tell.
+ */
+async function budgetFor({
+  spawn,
+  backend,
+  workers = 1,
+}: Options): Promise<MemoryBudget | undefined> {
   if (!spawn || backend === 'webgpu') return undefined;
   const mayUseGpu = backend === 'auto' || runsOn(backend, 'nvidia-gpu');
   const [gpu] = mayUseGpu ? await visibleGpus(process.env).catch(() => []) : [];
-  const isWasm = backend === 'auto' && gpu === undefined ? !(await import('@lockstep/tensorflow')).isNativeInstalled() : backend === 'wasm';
+  const isWasm =
+    backend === 'auto' && gpu === undefined
+      ? !(await import('@lockstep/tensorflow')).isNativeInstalled()
+      : backend === 'wasm';
   if (isWasm) return wasmBudget;
-  if (gpu === undefined) return { name: 'this machine', bytes: memoryBytes(), sharers: workers, advice: 'a machine with more memory' };
+  if (gpu === undefined)
+    return {
+      name: 'this machine',
+      bytes: memoryBytes(),
+      sharers: workers,
+      advice: 'a machine with more memory',
+    };
   const { memoryBytes: all, computeCapability } =
     (await installedGpus(process.env).catch(() => [])).find(({ uuid }) => uuid === gpu.uuid) ?? {};
   if (all === undefined) return undefined;
   // CUDA's context, and what TensorFlow leaves to cuBLAS and cuDNN.
   const bytes = all - (Number(computeCapability) < 8 ? 1.5e9 : 2.3e9);
-  return { name: `TensorFlow on the GPU ${gpu.name}`, bytes, sharers: 1, isGpu: true, advice: 'a GPU with more memory' };
+  return {
+    name: `TensorFlow on the GPU ${gpu.name}`,
+    bytes,
+    sharers: 1,
+    isGpu: true,
+    advice: 'a GPU with more memory',
+  };
 }
 
-/** Throws `usage` if training needs more memory than there is, and names the smallest change with which it would fit. */
-export function checkFits(need: MemoryNeed, given: Given, shard: ShardShape, { name, bytes, sharers, advice }: MemoryBudget): void {
+/**
+ * Throws `usage` if training needs more memory than there is, and names the smallest change with
+ * which it would fit.
+ */
+export function checkFits(
+  need: MemoryNeed,
+  given: Given,
+  shard: ShardShape,
+  { name, bytes, sharers, advice }: MemoryBudget,
+): void {
   const needed = need.bytes(given, shard);
   if (sharers * needed <= bytes) return;
   const lean = recomputing(need, given, true);
   // Where recomputation is off by now, it was turned off by hand, and would stay so.
-  const alsoLean = need.recompute !== undefined && given.settings[need.recompute] === 'false' ? ` --set ${need.recompute}=true` : '';
+  const alsoLean =
+    need.recompute !== undefined && given.settings[need.recompute] === 'false'
+      ? ` --set ${need.recompute}=true`
+      : '';
   const changes: readonly (readonly [flags: string, bytes: number])[] = [
     [`--set ${need.recompute}=true`, need.bytes(lean, shard)],
     ['as many --shards as --batch-size', need.bytes(lean, { ...shard, rows: 1 })],
-    ...(need.savings?.(lean) ?? []).map(([flags, other]) => [`${flags}${alsoLean}`, need.bytes(other, shard)] as const),
+    ...(need.savings?.(lean) ?? []).map(
+      ([flags, other]) => [`${flags}${alsoLean}`, need.bytes(other, shard)] as const,
+    ),
   ];
   const [remedy] =
-    needed <= bytes ? [`--workers ${Math.floor(bytes / needed)}`] : (changes.find(([, each]) => sharers * each <= bytes) ?? []);
+    needed <= bytes
+      ? [`--workers ${Math.floor(bytes / needed)}`]
+      : (changes.find(([, each]) => sharers * each <= bytes) ?? []);
   const smaller =
     given.base === undefined
       ? 'a smaller model'

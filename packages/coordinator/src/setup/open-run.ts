@@ -1,12 +1,24 @@
 /** Opens a run on disk, new or resumed: locks its directory, and reads or makes what is in it. */
 import { randomBytes } from 'node:crypto';
 import { join, resolve } from 'node:path';
-import { flagOf, type Given, LockstepError, type Log, makeDirectory, type Logger, systemClock } from '@lockstep/shared';
+import {
+  flagOf,
+  type Given,
+  LockstepError,
+  type Log,
+  makeDirectory,
+  type Logger,
+  systemClock,
+} from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import type { Options } from '../options/option-table.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import { checkpointOfStep, latestCheckpoint } from '../storage/checkpoint/read.ts';
-import { type CheckpointStore, openCheckpointStore, removeNewer } from '../storage/checkpoint/store.ts';
+import {
+  type CheckpointStore,
+  openCheckpointStore,
+  removeNewer,
+} from '../storage/checkpoint/store.ts';
 import { acquireLease } from '../storage/disk/lease.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
 import { baseNamedBy } from './initial-weights/bases.ts';
@@ -15,7 +27,13 @@ import { changedAxes } from './initial-weights/recipe-axes.ts';
 import { inheritedTopic, readEarlierRun } from './second-stage/earlier-stage.ts';
 import type { GivenWeights } from './initial-weights/given-weights.ts';
 import { absoluteSource, pinnedSource, readWeights } from './initial-weights/read.ts';
-import { aboutOf, changedNumerics, changedSources, configOf, type Numerics } from './config-file.ts';
+import {
+  aboutOf,
+  changedNumerics,
+  changedSources,
+  configOf,
+  type Numerics,
+} from './config-file.ts';
 import { hadCheckpoint } from '../storage/run/line-files.ts';
 import type { Origin } from './origin.ts';
 import { checkCheckpoint, checkSources, type Prepared } from './prepare.ts';
@@ -36,7 +54,10 @@ interface Opened {
   readonly initialWeights: GivenWeights | undefined;
   /** Writes the options of a resumed run to config.json. */
   readonly noteOptions?: () => Promise<void>;
-  /** Resolves when `--step` has removed the later checkpoints: once the run has something new to record. */
+  /**
+   * Resolves when `--step` has removed the later checkpoints: once the run has something new to
+   * record.
+   */
   readonly goneBack?: Promise<void>;
 }
 
@@ -48,11 +69,18 @@ interface Opening extends Pick<Origin, 'resumes' | 'step' | 'base'> {
   readonly log: Log;
 }
 
-export async function openRun({ resumes, step, base }: Origin, asked: Options, prepared: Prepared, log: Log): Promise<OpenRun> {
+export async function openRun(
+  { resumes, step, base }: Origin,
+  asked: Options,
+  prepared: Prepared,
+  log: Log,
+): Promise<OpenRun> {
   const recorded = resumes === undefined ? undefined : base!.file.initFrom;
   const options = {
     ...asked,
-    initFrom: asked.initFrom && (await pinnedSource(asked.initFrom, recorded, (sentence) => log.info(sentence))),
+    initFrom:
+      asked.initFrom &&
+      (await pinnedSource(asked.initFrom, recorded, (sentence) => log.info(sentence))),
   };
   const opening = { resumes, base, step, options, prepared, log };
   if (resumes !== undefined) {
@@ -72,14 +100,19 @@ export async function openRun({ resumes, step, base }: Origin, asked: Options, p
     for (const sentence of changedSources(base, prepared, start)) log.warn(sentence);
   }
   const claimed =
-    options.runDir === undefined ? await claimRunDirectory(prepared.recipeFile ?? prepared.recipe.name, new Date()) : undefined;
+    options.runDir === undefined
+      ? await claimRunDirectory(prepared.recipeFile ?? prepared.recipe.name, new Date())
+      : undefined;
   const path = claimed?.path ?? resolve(options.runDir!);
   return openLocked(path, opening, initialWeights?.sha256, (firstMade) =>
     openNew(path, claimed?.firstMade ?? firstMade, opening, initialWeights),
   );
 }
 
-/** Opens a run that no other coordinator uses, on this host (lock) or another (lease). `open` gets the outermost directory made. */
+/**
+ * Opens a run that no other coordinator uses, on this host (lock) or another (lease). `open` gets
+ * the outermost directory made.
+ */
 async function openLocked(
   path: string,
   { resumes, base, options, prepared: first, log }: Opening,
@@ -102,9 +135,15 @@ async function openLocked(
     let noting: Promise<void> | undefined;
     return {
       ...run,
-      /** Resolves when a coordinator on another host has taken the run directory over: this one must end. */
+      /**
+       * Resolves when a coordinator on another host has taken the run directory over: this one must
+       * end.
+       */
       lost: lease.lost,
-      /** To be called once the run's ports are open. Without that, a new run's directory is removed again, and a resumed run keeps its options. */
+      /**
+       * To be called once the run's ports are open. Without that, a new run's directory is removed
+       * again, and a resumed run keeps its options.
+       */
       async begun(): Promise<void> {
         hasBegun = true;
         await run.noteOptions?.();
@@ -114,21 +153,37 @@ async function openLocked(
         prepared = other;
         await directory.writeConfig(configOf(options, prepared, { runId, initialSha256 }));
       },
-      /** Records in config.json which backend computes the run. Call it once the first worker of a run without a checkpoint is ready. */
+      /**
+       * Records in config.json which backend computes the run. Call it once the first worker of a
+       * run without a checkpoint is ready.
+       */
       computesWith(numerics: Numerics): void {
         const before = resumes === undefined ? undefined : aboutOf(base!.file);
-        if (prepared.run.privacy !== undefined && (before?.fingerprint ?? numerics.fingerprint) !== numerics.fingerprint)
+        if (
+          prepared.run.privacy !== undefined &&
+          (before?.fingerprint ?? numerics.fingerprint) !== numerics.fingerprint
+        )
           throw new LockstepError(
             'numerics-mismatch',
             `This private run began with --backend ${before!.backend}, and its worker computes other bits: repeated steps would spend the budget again. Give it workers like the first ones.`,
           );
-        const change = base === undefined ? undefined : changedNumerics(base, options, prepared, { ...numerics, initialSha256 });
+        const change =
+          base === undefined
+            ? undefined
+            : changedNumerics(base, options, prepared, { ...numerics, initialSha256 });
         if (change !== undefined) log.warn(change);
-        noting ??= directory.writeConfig(configOf(options, prepared, { runId, initialSha256, ...numerics })).catch((error: Error) => {
-          log.error(`The backend of this run could not be noted in config.json; training continues: ${error.message}`);
-        });
+        noting ??= directory
+          .writeConfig(configOf(options, prepared, { runId, initialSha256, ...numerics }))
+          .catch((error: Error) => {
+            log.error(
+              `The backend of this run could not be noted in config.json; training continues: ${error.message}`,
+            );
+          });
       },
-      /** Writes the lines that wait for the run's files, and releases the run directory for other coordinators. */
+      /**
+       * Writes the lines that wait for the run's files, and releases the run directory for other
+       * coordinators.
+       */
       async close(): Promise<void> {
         await noting;
         await directory.close();
@@ -150,7 +205,10 @@ async function openNew(
 ): Promise<Opened> {
   const runId = `${prepared.recipe.name}-${randomBytes(4).toString('hex')}`;
   const config = configOf(options, prepared, { runId, initialSha256: initialWeights?.sha256 });
-  const directory = await createRunDirectory(path, config, { firstMade, ...directoryOptions(prepared, log) });
+  const directory = await createRunDirectory(path, config, {
+    firstMade,
+    ...directoryOptions(prepared, log),
+  });
   const store = await openCheckpointStore(directory.checkpointsPath, options.keep);
   return { runId, directory, store, checkpoint: undefined, initialWeights };
 }
@@ -161,7 +219,9 @@ async function openResumed(path: string, opening: Opening): Promise<Opened> {
   const { initialSha256, ...about } = aboutOf(file);
   const store = await openCheckpointStore(join(path, 'checkpoints'), options.keep);
   const { latest, skipped } =
-    step === undefined ? await latestCheckpoint(store.directory) : { latest: await checkpointOfStep(store.directory, step), skipped: [] };
+    step === undefined
+      ? await latestCheckpoint(store.directory)
+      : { latest: await checkpointOfStep(store.directory, step), skipped: [] };
   for (const reason of skipped) log.warn(reason);
   if (latest !== undefined) checkCheckpoint(latest.checkpoint, latest.path, prepared);
   else if (skipped.length > 0) {
@@ -170,27 +230,44 @@ async function openResumed(path: string, opening: Opening): Promise<Opened> {
       `No checkpoint in ${store.directory} can be used. ${skipped[0]!} Restore a good copy, or start a new run.`,
     );
   } else if (await hadCheckpoint(path)) {
-    const advice = 'Restore them, or start a new run. This one would begin at step 1 again, and lose its losses.jsonl.';
+    const advice =
+      'Restore them, or start a new run. This one would begin at step 1 again, and lose its losses.jsonl.';
     throw new LockstepError('resume-invalid', `The checkpoints of ${path} are gone. ${advice}`);
-  } else log.info(`${path} has no checkpoint yet: starting from the beginning, which gives the same weights.`);
+  } else
+    log.info(
+      `${path} has no checkpoint yet: starting from the beginning, which gives the same weights.`,
+    );
   const checkpoint = latest?.checkpoint;
-  // With a checkpoint the source of --init-from is not needed, and may be gone, unless a flag names it again.
-  const isAsBefore = options.initFrom === undefined || absoluteSource(options.initFrom) === file.initFrom;
-  const initialWeights = checkpoint !== undefined && isAsBefore ? undefined : await weightsOf(opening);
-  if ((checkpoint === undefined || initialWeights !== undefined) && initialWeights?.sha256 !== initialSha256) {
+  // With a checkpoint the source of --init-from is not needed, and may be gone, unless a flag names
+  // it again.
+  const isAsBefore =
+    options.initFrom === undefined || absoluteSource(options.initFrom) === file.initFrom;
+  const initialWeights =
+    checkpoint !== undefined && isAsBefore ? undefined : await weightsOf(opening);
+  if (
+    (checkpoint === undefined || initialWeights !== undefined) &&
+    initialWeights?.sha256 !== initialSha256
+  ) {
     const remedy =
       initialSha256 === undefined
         ? 'began without --init-from: drop it'
         : `began with other weights than those of ${initialWeights?.place ?? options.initFrom}: restore them, give their location with --init-from`;
-    throw new LockstepError('resume-invalid', `${path} cannot be resumed: it ${remedy}, or start a new run.`);
+    throw new LockstepError(
+      'resume-invalid',
+      `${path} cannot be resumed: it ${remedy}, or start a new run.`,
+    );
   }
   const runId = checkpoint?.runId ?? about.runId;
   if (runId === undefined)
-    throw new LockstepError('config-invalid', `${configPath} has no about.runId. Start a new run with ${flagOf('config')} instead.`);
+    throw new LockstepError(
+      'config-invalid',
+      `${configPath} has no about.runId. Start a new run with ${flagOf('config')} instead.`,
+    );
   let noteGoneBack!: () => void;
   const goneBack = new Promise<void>((resolve) => (noteGoneBack = resolve));
   const removeLater = async (): Promise<void> => {
-    for (const name of await removeNewer(latest!.path)) log.warn(`Went back to step ${step}: checkpoint ${name} is removed.`);
+    for (const name of await removeNewer(latest!.path))
+      log.warn(`Went back to step ${step}: checkpoint ${name} is removed.`);
     noteGoneBack();
   };
   const directory = await resumeRunDirectory(path, checkpoint?.cursor.step ?? 0, {
@@ -202,31 +279,78 @@ async function openResumed(path: string, opening: Opening): Promise<Opened> {
     if (next.cursor.round !== checkpoint?.cursor.round) await directory.rewind();
     return store.write(next, taking);
   };
-  const noteOptions = () => directory.writeConfig(configOf(options, prepared, { ...(checkpoint ?? about), runId, initialSha256 }));
-  return { runId, directory, store: { ...store, write }, checkpoint, initialWeights, noteOptions, goneBack };
+  const noteOptions = () =>
+    directory.writeConfig(
+      configOf(options, prepared, { ...(checkpoint ?? about), runId, initialSha256 }),
+    );
+  return {
+    runId,
+    directory,
+    store: { ...store, write },
+    checkpoint,
+    initialWeights,
+    noteOptions,
+    goneBack,
+  };
 }
 
-function directoryOptions({ heldOut, tokenizer, tokenizerConfig }: Prepared, log: Log): RunDirectoryOptions {
-  return { evaluates: heldOut !== undefined, tokenizer: tokenizer?.json, tokenizerConfig, warn: log.warn };
+function directoryOptions(
+  { heldOut, tokenizer, tokenizerConfig }: Prepared,
+  log: Log,
+): RunDirectoryOptions {
+  return {
+    evaluates: heldOut !== undefined,
+    tokenizer: tokenizer?.json,
+    tokenizerConfig,
+    warn: log.warn,
+  };
 }
 
-async function weightsOf({ options: { initFrom, initOptimizer }, prepared, log }: Opening): Promise<GivenWeights | undefined> {
-  if (initFrom === undefined || (await baseNamedBy({ ...prepared, initFrom })) !== undefined) return undefined;
+async function weightsOf({
+  options: { initFrom, initOptimizer },
+  prepared,
+  log,
+}: Opening): Promise<GivenWeights | undefined> {
+  if (initFrom === undefined || (await baseNamedBy({ ...prepared, initFrom })) !== undefined)
+    return undefined;
   const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
-  const basePaths = Object.values(prepared.run.bases ?? {}).flatMap(({ files }) => files.map(({ path }) => path));
-  const weights = await readWeights(initFrom, Object.keys(prepared.recipe.networks), say, initOptimizer, basePaths);
+  const basePaths = Object.values(prepared.run.bases ?? {}).flatMap(({ files }) =>
+    files.map(({ path }) => path),
+  );
+  const weights = await readWeights(
+    initFrom,
+    Object.keys(prepared.recipe.networks),
+    say,
+    initOptimizer,
+    basePaths,
+  );
   return { ...weights, axes: await axesOf(initFrom, prepared) };
 }
 
-/** The classes, words and features that differ between the run whose weights are taken and the new one. */
-async function axesOf(initFrom: string, { recipe, recipeFile, run, understood }: Prepared): Promise<Axis[]> {
+/**
+ * The classes, words and features that differ between the run whose weights are taken and the new
+ * one.
+ */
+async function axesOf(
+  initFrom: string,
+  { recipe, recipeFile, run, understood }: Prepared,
+): Promise<Axis[]> {
   const [before, given] = [(await readEarlierRun(initFrom))?.about.given, run.recipe.given];
   if (before === undefined || given === undefined) return [];
-  // Runs of earlier versions lack some fields. A missing epsilon means that the run was not private.
+  // Runs of earlier versions lack some fields. A missing epsilon means that the run was not
+  // private.
   const { epsilon: _, ...fallback } = given;
-  const asBefore: Given = { ...fallback, ...before, settings: { ...given.settings, ...before.settings } };
-  const earlier = await loadRecipe(recipeFile ?? recipe.name, () => asBefore).catch(() => undefined);
+  const asBefore: Given = {
+    ...fallback,
+    ...before,
+    settings: { ...given.settings, ...before.settings },
+  };
+  const earlier = await loadRecipe(recipeFile ?? recipe.name, () => asBefore).catch(
+    () => undefined,
+  );
   const axes = changedAxes({ recipe: earlier?.recipe, given: before }, { recipe, given });
   // A stored run that inherited nothing begins as it did then.
-  return understood.decisions.some(({ topic }) => topic === inheritedTopic) ? axes : axes.filter(({ kind }) => kind === 'condition');
+  return understood.decisions.some(({ topic }) => topic === inheritedTopic)
+    ? axes
+    : axes.filter(({ kind }) => kind === 'condition');
 }

@@ -1,11 +1,18 @@
 /**
- * Finds what a command line starts from: the run of --resume, the file of --config, or nothing. `--resume` starts a run if there is none
- * yet, so that a supervisor can always pass it.
+ * Finds what a command line starts from: the run of --resume, the file of --config, or nothing.
+ * `--resume` starts a run if there is none yet, so that a supervisor can always pass it.
  */
 import { existsSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
-import { closestNames, decodeText, flagOf, LockstepError, shellWord, tokenizerName } from '@lockstep/shared';
+import {
+  closestNames,
+  decodeText,
+  flagOf,
+  LockstepError,
+  shellWord,
+  tokenizerName,
+} from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import { optionTable } from '../options/option-table.ts';
 import type { Base, ConfigFile } from '../options/resolve-options.ts';
@@ -28,7 +35,10 @@ export interface Origin {
 
 const sources = { recipe: 'recipe-invalid', data: 'data-invalid' } as const;
 
-/** Finds the run or the file that a command line starts from. `needed`: what must still be where that file says, unless a flag names it. */
+/**
+ * Finds the run or the file that a command line starts from. `needed`: what must still be where
+ * that file says, unless a flag names it.
+ */
 export async function findOrigin(
   commandLine: CommandLine,
   needed: readonly (keyof typeof sources)[] = ['recipe', 'data'],
@@ -36,24 +46,40 @@ export async function findOrigin(
   const { resume, config, step, typed } = commandLine;
   const { resumes, choice } = resume ? await resumedDirectory(commandLine) : noRun;
   if (resumes === undefined && step !== undefined)
-    throw new LockstepError('resume-invalid', `There is no run to take back to step ${step}. Name its directory with --run-dir.`);
+    throw new LockstepError(
+      'resume-invalid',
+      `There is no run to take back to step ${step}. Name its directory with --run-dir.`,
+    );
   const path = resumes === undefined ? config : join(resumes, 'config.json');
-  if (path === undefined || (resume && resumes === undefined)) return { resumes, step, base: undefined, choice };
+  if (path === undefined || (resume && resumes === undefined))
+    return { resumes, step, base: undefined, choice };
   const file = resumes === undefined ? await readConfigOption(path) : await readRunConfig(resumes);
   if (typeof file !== 'object' || file === null || Array.isArray(file))
     throw new LockstepError('config-invalid', `${path} is not a JSON object of options.`);
   const base = withOwnTokenizer(path, await withOwnBases(path, file));
   for (const name of needed) {
     const place = base.file[name];
-    if (typed[name] !== undefined || typeof place !== 'string' || !isAbsolute(place) || existsSync(place)) continue;
+    if (
+      typed[name] !== undefined ||
+      typeof place !== 'string' ||
+      !isAbsolute(place) ||
+      existsSync(place)
+    )
+      continue;
     const flag = flagOf(name);
-    throw new LockstepError(sources[name], `${path} has ${flag} ${place}, which no longer exists: give its new location with ${flag}.`);
+    throw new LockstepError(
+      sources[name],
+      `${path} has ${flag} ${place}, which no longer exists: give its new location with ${flag}.`,
+    );
   }
-  const isUntrained = resumes !== undefined && (await checkpointNames(join(resumes, 'checkpoints'))).length === 0;
+  const isUntrained =
+    resumes !== undefined && (await checkpointNames(join(resumes, 'checkpoints'))).length === 0;
   return { resumes, step, base: { ...base, isUntrained }, choice };
 }
 
-/** Has a run use its own copy of its tokenizer, whatever has become of the file that it began with. */
+/**
+ * Has a run use its own copy of its tokenizer, whatever has become of the file that it began with.
+ */
 function withOwnTokenizer(path: string, file: ConfigFile): Base {
   const own = join(dirname(path), tokenizerName);
   const hasOwn = file.about !== undefined && file.tokenizer !== undefined && existsSync(own);
@@ -63,43 +89,67 @@ function withOwnTokenizer(path: string, file: ConfigFile): Base {
 /** Has a run that was restored from its mirror use the bases that came with it. */
 async function withOwnBases(path: string, file: ConfigFile): Promise<ConfigFile> {
   const { bases } = aboutOf(file);
-  return bases === undefined ? file : { ...file, about: { ...(file.about as object), bases: await withOwnCopies(bases, dirname(path)) } };
+  return bases === undefined
+    ? file
+    : {
+        ...file,
+        about: { ...(file.about as object), bases: await withOwnCopies(bases, dirname(path)) },
+      };
 }
 
 async function readConfigOption(path: string): Promise<unknown> {
   const bytes = await readFile(path).catch((error: Error) => {
-    throw new LockstepError('config-invalid', `--config ${path} cannot be read: ${error.message}.`, { cause: error });
+    throw new LockstepError(
+      'config-invalid',
+      `--config ${path} cannot be read: ${error.message}.`,
+      { cause: error },
+    );
   });
   try {
     return JSON.parse(decodeText(bytes));
   } catch (error) {
-    throw new LockstepError('config-invalid', `--config ${path} is not JSON: ${(error as Error).message}.`, { cause: error });
+    throw new LockstepError(
+      'config-invalid',
+      `--config ${path} is not JSON: ${(error as Error).message}.`,
+      { cause: error },
+    );
   }
 }
 
 type Found = Pick<Origin, 'resumes' | 'choice'>;
 const noRun: Found = { resumes: undefined };
 
-/** The run to resume: `--run-dir`, from its mirror if it is gone, or the newest in runs/, preferably one with a checkpoint. */
+/**
+ * The run to resume: `--run-dir`, from its mirror if it is gone, or the newest in runs/, preferably
+ * one with a checkpoint.
+ */
 async function resumedDirectory({ typed: { runDir, mirrorTo } }: CommandLine): Promise<Found> {
   if (runDir !== undefined) {
     const directory = resolve(optionTable.runDir.check(flagOf('runDir'), runDir));
     const isThere =
-      (await holdsRun(directory)) || (typeof mirrorTo === 'string' && (await restoreRun(directory, await openBucket(mirrorTo))));
+      (await holdsRun(directory)) ||
+      (typeof mirrorTo === 'string' && (await restoreRun(directory, await openBucket(mirrorTo))));
     return isThere ? { resumes: directory } : noRun;
   }
   const dated = (await readdir('runs').catch(() => [])).map(async (name) => {
     const config = await stat(join('runs', name, 'config.json')).catch(() => undefined);
     return { name: join('runs', name), time: config?.mtimeMs ?? 0 };
   });
-  const newestFirst = (await Promise.all(dated)).filter(({ time }) => time > 0).toSorted((a, b) => b.time - a.time);
+  const newestFirst = (await Promise.all(dated))
+    .filter(({ time }) => time > 0)
+    .toSorted((a, b) => b.time - a.time);
   const [newest] = newestFirst;
   if (newest === undefined) return noRun;
   for (const { name } of newestFirst) {
     if ((await checkpointNames(join(name, 'checkpoints'))).length === 0) continue;
     const newer =
-      name === newest.name ? '' : ` ${newest.name} is newer, but has none: to use that, give --run-dir ${shellWord(newest.name)}.`;
-    return { resumes: resolve(name), choice: `Taking ${name}, the newest run with a checkpoint.${newer}` };
+      name === newest.name
+        ? ''
+        : ` ${newest.name} is newer, but has none: to use that, give --run-dir ${shellWord(newest.name)}.`;
+    return {
+      resumes: resolve(name),
+      choice: `Taking ${name}, the newest run with a checkpoint.${newer}`,
+    };
   }
   return { resumes: resolve(newest.name), choice: `Taking ${newest.name}, the newest run.` };
 }
@@ -110,7 +160,10 @@ const maximumNear = 3;
 export async function runsNear(directory: string): Promise<string[]> {
   const runs: string[] = [];
   for (const place of new Set([dirname(resolve(directory)), resolve('runs')]))
-    for (const name of closestNames(basename(resolve(directory)), await readdir(place).catch(() => []))) {
+    for (const name of closestNames(
+      basename(resolve(directory)),
+      await readdir(place).catch(() => []),
+    )) {
       const path = relative('', join(place, name)) || '.';
       if (runs.length < maximumNear && (await holdsRun(path).catch(() => false))) runs.push(path);
     }

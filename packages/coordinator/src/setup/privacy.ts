@@ -1,6 +1,16 @@
-/** Plans a private run (`--epsilon`): refuses what cannot be private, chooses the noise, and says what the guarantee does not cover. */
+/**
+ * Plans a private run (`--epsilon`): refuses what cannot be private, chooses the noise, and says
+ * what the guarantee does not cover.
+ */
 import { join, resolve } from 'node:path';
-import { LockstepError, manualPage, type Privacy, type Recipe, type RunSettings, sha256 } from '@lockstep/shared';
+import {
+  LockstepError,
+  manualPage,
+  type Privacy,
+  type Recipe,
+  type RunSettings,
+  sha256,
+} from '@lockstep/shared';
 import { readsIndependently, type Understanding } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
 import type { ConfigFile } from '../options/resolve-options.ts';
@@ -25,7 +35,10 @@ interface Planned {
 
 /** How the key of a run follows from its secret. Neither field tells anything of the secret. */
 export interface KeyFacts {
-  /** A hash of the run's settings: runs that share a secret and differ in anything have independent batches and noise. */
+  /**
+   * A hash of the run's settings: runs that share a secret and differ in anything have independent
+   * batches and noise.
+   */
   readonly salt: string;
   /** Tells whether a resumed run has the secret and the options that it began with. */
   readonly check: string;
@@ -45,8 +58,14 @@ export function deltaOf({ delta }: Pick<Options, 'delta'>, samples: number): num
   return delta;
 }
 
-/** The settings of privacy of a new run, with the least noise that keeps its budget. Throws `usage`. */
-async function planPrivacy(options: Options, planned: Planned, statisticsNoise: number | undefined): Promise<Privacy | undefined> {
+/**
+ * The settings of privacy of a new run, with the least noise that keeps its budget. Throws `usage`.
+ */
+async function planPrivacy(
+  options: Options,
+  planned: Planned,
+  statisticsNoise: number | undefined,
+): Promise<Privacy | undefined> {
   const { run, phases, totalSteps, dataset } = planned;
   const { batchSize } = run;
   const { epsilon, maxGradNorm = 1 } = options;
@@ -55,40 +74,71 @@ async function planPrivacy(options: Options, planned: Planned, statisticsNoise: 
   await checkInitialWeights(options, planned);
   const samples = dataset.expectedCount ?? dataset.count;
   if (batchSize > samples)
-    refuse(`--epsilon needs a batch of at most the ${samples} samples of the data, not of ${batchSize}. Lower --batch-size.`);
-  const budget = { epsilon, delta: deltaOf(options, samples), samples, ...(statisticsNoise && { statisticsNoise }) };
+    refuse(
+      `--epsilon needs a batch of at most the ${samples} samples of the data, not of ${batchSize}. Lower --batch-size.`,
+    );
+  const budget = {
+    epsilon,
+    delta: deltaOf(options, samples),
+    samples,
+    ...(statisticsNoise && { statisticsNoise }),
+  };
   const noiseMultiplier =
     noiseMultiplierFor({ ...budget, batchSize, rounds: totalSteps * privateRounds(phases) }) ??
-    refuse(`No noise is enough for --epsilon ${epsilon} in ${totalSteps} steps. Raise --epsilon, or lower --steps or --epochs.`);
+    refuse(
+      `No noise is enough for --epsilon ${epsilon} in ${totalSteps} steps. Raise --epsilon, or lower --steps or --epochs.`,
+    );
   return { ...budget, maxGradNorm, noiseMultiplier };
 }
 
 function checkRecipe({ recipe, phases }: Planned): void {
-  const cannot = (why: string): never => refuse(`The recipe '${recipe.name}' cannot be trained with --epsilon: ${why}.`);
+  const cannot = (why: string): never =>
+    refuse(`The recipe '${recipe.name}' cannot be trained with --epsilon: ${why}.`);
   if (privateRounds(phases) === 0) cannot('none of its phases reads data');
-  const reduced = Object.entries(recipe.optimizers).find(([, { reduceOnPlateau }]) => reduceOnPlateau !== undefined);
+  const reduced = Object.entries(recipe.optimizers).find(
+    ([, { reduceOnPlateau }]) => reduceOnPlateau !== undefined,
+  );
   if (reduced !== undefined)
-    cannot(`the learning rate of '${reduced[0]}' follows evaluations, which have no noise. Take reduceOnPlateau out`);
+    cannot(
+      `the learning rate of '${reduced[0]}' follows evaluations, which have no noise. Take reduceOnPlateau out`,
+    );
 }
 
 /** The most runs through which `--init-from` is followed back. */
 const longestAncestry = 32;
 
-/** Weights that have seen the same data, in their own run or in one that it began from, have spent what the new budget does not count. */
-async function checkInitialWeights({ initFrom, data }: Options, { dataset }: Planned): Promise<void> {
+/**
+ * Weights that have seen the same data, in their own run or in one that it began from, have spent
+ * what the new budget does not count.
+ */
+async function checkInitialWeights(
+  { initFrom, data }: Options,
+  { dataset }: Planned,
+): Promise<void> {
   let source: unknown = initFrom;
-  for (let generation = 0; typeof source === 'string' && generation < longestAncestry; generation += 1) {
+  for (
+    let generation = 0;
+    typeof source === 'string' && generation < longestAncestry;
+    generation += 1
+  ) {
     const config = await configAbove(partsOf(source).place);
     if (config === undefined) return;
     const about = aboutOf(config);
-    const hasSameFiles = about.fileMarks?.some((mark) => dataset.fileMarks?.includes(mark)) === true;
-    // Data at the same place may have grown, and still holds the earlier samples. Without a place, both are MNIST.
+    const hasSameFiles =
+      about.fileMarks?.some((mark) => dataset.fileMarks?.includes(mark)) === true;
+    // Data at the same place may have grown, and still holds the earlier samples. Without a place,
+    // both are MNIST.
     const isSamePlace = config.data === (data && resolve(data));
     if (hasSameFiles || isSamePlace || about.datasetSha256 === dataset.sha256) {
-      const isOnlyPlace = data !== undefined && !hasSameFiles && about.datasetSha256 !== dataset.sha256;
-      const remark = isOnlyPlace ? ` If ${data} now holds none of the earlier samples, give it another name.` : '';
+      const isOnlyPlace =
+        data !== undefined && !hasSameFiles && about.datasetSha256 !== dataset.sha256;
+      const remark = isOnlyPlace
+        ? ` If ${data} now holds none of the earlier samples, give it another name.`
+        : '';
       const spent =
-        about.privacy === undefined ? 'without privacy' : `with epsilon ${about.privacy.epsilon}, which the new run would add to`;
+        about.privacy === undefined
+          ? 'without privacy'
+          : `with epsilon ${about.privacy.epsilon}, which the new run would add to`;
       const subject = generation === 0 ? initFrom : `${initFrom} goes back to ${source}, which`;
       const advice = `Start from weights of other data, or drop --init-from.${remark}`;
       refuse(`--init-from ${subject} was trained on the same data, ${spent}. ${advice}`);
@@ -107,16 +157,36 @@ async function configAbove(place: string): Promise<ConfigFile | undefined> {
 }
 
 /** The settings of privacy of a run, new or resumed (`about`); undefined if it has none. */
-export async function privacyOf(options: Options, about: About | undefined, planned: Planned, statisticsNoise: number | undefined) {
-  return about === undefined ? planPrivacy(options, planned, statisticsNoise) : resumedPrivacy(options, about, planned);
+export async function privacyOf(
+  options: Options,
+  about: About | undefined,
+  planned: Planned,
+  statisticsNoise: number | undefined,
+) {
+  return about === undefined
+    ? planPrivacy(options, planned, statisticsNoise)
+    : resumedPrivacy(options, about, planned);
 }
 
-/** The settings of a resumed run. Throws `resume-invalid` if it would spend more than its budget. */
-function resumedPrivacy({ epsilon }: Options, { privacy }: About, { run, phases, totalSteps }: Planned): Privacy | undefined {
+/**
+ * The settings of a resumed run. Throws `resume-invalid` if it would spend more than its budget.
+ */
+function resumedPrivacy(
+  { epsilon }: Options,
+  { privacy }: About,
+  { run, phases, totalSteps }: Planned,
+): Privacy | undefined {
   if (privacy?.epsilon !== epsilon)
-    throw new LockstepError('resume-invalid', "The run's config.json has another epsilon than the run began with. Restore the file.");
+    throw new LockstepError(
+      'resume-invalid',
+      "The run's config.json has another epsilon than the run began with. Restore the file.",
+    );
   if (privacy === undefined) return undefined;
-  const spent = createAccountant({ ...privacy, batchSize: run.batchSize, rounds: totalSteps * privateRounds(phases) })();
+  const spent = createAccountant({
+    ...privacy,
+    batchSize: run.batchSize,
+    rounds: totalSteps * privateRounds(phases),
+  })();
   if (spent <= privacy.epsilon) return privacy;
   throw new LockstepError(
     'resume-invalid',
@@ -124,14 +194,38 @@ function resumedPrivacy({ epsilon }: Options, { privacy }: About, { run, phases,
   );
 }
 
-/** The facts of a run's key, and its sampler. Throws `resume-invalid` if the secret or the options are not those of `stored`. */
-export function keyOf(secret: Secret, stored: KeyFacts | undefined, { learningRate, initFrom }: Options, { run, dataset }: Planned) {
+/**
+ * The facts of a run's key, and its sampler. Throws `resume-invalid` if the secret or the options
+ * are not those of `stored`.
+ */
+export function keyOf(
+  secret: Secret,
+  stored: KeyFacts | undefined,
+  { learningRate, initFrom }: Options,
+  { run, dataset }: Planned,
+) {
   const { recipe, bases = {}, privacy, seed, batchSize, shardCount, ...others } = run;
-  const sources = [recipe.hash, dataset.sha256, initFrom, Object.values(bases).map((base) => base.sha256)];
+  const sources = [
+    recipe.hash,
+    dataset.sha256,
+    initFrom,
+    Object.values(bases).map((base) => base.sha256),
+  ];
   const salt = stored?.salt ?? sha256(JSON.stringify([sources, others]));
   if (secret.bytes === undefined) return { facts: stored, sampler: undefined };
   const { epsilon, delta, maxGradNorm, noiseMultiplier, samples } = privacy!;
-  const numbers = [seed, batchSize, shardCount, learningRate, others.scheduleSteps, epsilon, delta, maxGradNorm, noiseMultiplier, samples];
+  const numbers = [
+    seed,
+    batchSize,
+    shardCount,
+    learningRate,
+    others.scheduleSteps,
+    epsilon,
+    delta,
+    maxGradNorm,
+    noiseMultiplier,
+    samples,
+  ];
   const key = deriveKey(secret.bytes, salt, numbers);
   const check = deriveKey(key, 'check').toString('hex', 0, 8);
   if (stored !== undefined && stored.check !== check)
@@ -139,7 +233,10 @@ export function keyOf(secret: Secret, stored: KeyFacts | undefined, { learningRa
       'resume-invalid',
       'The privacy secret, or an option in config.json, is not the one that the run began with. Repeating its steps in another way would spend the budget again. Restore both; --privacy-secret FILE says where the secret is.',
     );
-  return { facts: { salt, check }, sampler: createPoissonSampler(key, batchSize, privacy!, dataset.count) };
+  return {
+    facts: { salt, check },
+    sampler: createPoissonSampler(key, batchSize, privacy!, dataset.count),
+  };
 }
 
 /** What the log says at the start of a private run: its guarantee, and what that does not cover. */
@@ -162,7 +259,9 @@ export function describePrivacy(
   };
 }
 
-/** A run that began before each sample was read independently keeps its reading, and so these gaps. */
+/**
+ * A run that began before each sample was read independently keeps its reading, and so these gaps.
+ */
 const gapsOfFormerRuns = [
   'since an earlier version began this run: which samples are held out, so that with any held out, as chats usually are, epsilon does not hold at all',
   'the types, units, decimal marks and order of categories in a table, and the exact statistics of a column called image in an export',
@@ -178,17 +277,28 @@ function derivedFacts({
   recipe,
   dataset,
 }: Planned): string[] {
-  const facts = ['the number of samples, the format of their files, and the names and shapes of their fields'];
+  const facts = [
+    'the number of samples, the format of their files, and the names and shapes of their fields',
+  ];
   if (dataset.chats !== undefined) return facts;
   if (privacy!.statisticsNoise === undefined) facts.push('the types of the fields');
   if (given?.target !== undefined)
-    facts.push('which column is the target and whether its numbers are classes, unless --target and --columns say so');
+    facts.push(
+      'which column is the target and whether its numbers are classes, unless --target and --columns say so',
+    );
   for (const [name, spec] of Object.entries(given?.data ?? recipe.data ?? {})) {
     if ('range' in spec) continue;
     const isNamed = spec.names !== undefined && spec.missing !== undefined;
     // Statistics have noise, or else stand in the recipe's own file.
-    if ((given === undefined || privacy!.statisticsNoise !== undefined) && (isNamed || spec.mean !== undefined)) continue;
-    if (spec.examples !== undefined) facts.push(`the words of the captions, and the ${spec.examples.length} captions that grids show`);
+    if (
+      (given === undefined || privacy!.statisticsNoise !== undefined) &&
+      (isNamed || spec.mean !== undefined)
+    )
+      continue;
+    if (spec.examples !== undefined)
+      facts.push(
+        `the words of the captions, and the ${spec.examples.length} captions that grids show`,
+      );
     else if (spec.mean !== undefined) facts.push(`the mean and deviation of ${name}`);
     else if ((spec.classes ?? 1) > 1) facts.push(`the classes of ${name}`);
   }

@@ -7,8 +7,12 @@ import type { Options } from '../options/option-table.ts';
 import { tokenizerBeside } from './initial-weights/read.ts';
 
 /** The tokenizer of `--tokenizer`, or else the one that comes with the model of `--init-from`. */
-export async function findTokenizer({ tokenizer, initFrom }: Options, say: Logger): Promise<StoredTokenizer | undefined> {
-  if (tokenizer !== undefined) return readTokenizer(isRemote(tokenizer) ? await fetchTokenizer(tokenizer, say) : tokenizer);
+export async function findTokenizer(
+  { tokenizer, initFrom }: Options,
+  say: Logger,
+): Promise<StoredTokenizer | undefined> {
+  if (tokenizer !== undefined)
+    return readTokenizer(isRemote(tokenizer) ? await fetchTokenizer(tokenizer, say) : tokenizer);
   const beside = initFrom === undefined ? undefined : await tokenizerBeside(initFrom, say);
   if (beside === undefined) return undefined;
   say(`Text becomes tokens by ${beside}, which came with the weights of --init-from.`);

@@ -1,11 +1,30 @@
-/** Opens the training split before there is a recipe: to choose one, and to describe the data to it. */
-import { type DeviceKind, LockstepError, type Needs, type Logger, type Settings } from '@lockstep/shared';
-import { choicesAsIn, type DataRequest, type Dataset, type Detector, mediumNamed, mediumOf, openDataset } from '@lockstep/data';
+/**
+ * Opens the training split before there is a recipe: to choose one, and to describe the data to it.
+ */
+import {
+  type DeviceKind,
+  LockstepError,
+  type Needs,
+  type Logger,
+  type Settings,
+} from '@lockstep/shared';
+import {
+  choicesAsIn,
+  type DataRequest,
+  type Dataset,
+  type Detector,
+  mediumNamed,
+  mediumOf,
+  openDataset,
+} from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
 import { requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import { describeInherited, type EarlierRun, namesSet } from './second-stage/earlier-stage.ts';
 
-/** The longest side, in pixels, of images whose size is chosen. Twice the side takes a network four times as long. */
+/**
+ * The longest side, in pixels, of images whose size is chosen. Twice the side takes a network four
+ * times as long.
+ */
 const usualLargestSide = { gpu: 64, cpu: 32 } as const;
 
 interface Wanted {
@@ -18,13 +37,23 @@ export interface TrainingSplit {
   readonly detector: Detector;
   /** Opens the data as a recipe gets it that predicts a column. Later calls return the same. */
   open(options: Options): Promise<Dataset>;
-  /** Opens it for a recipe function, in the form that an earlier run gave to its data. Returns the options that were decided on the way. */
-  openFor(wanted: Wanted, earlier: EarlierRun | undefined): Promise<{ readonly dataset: Dataset; readonly options: Options }>;
+  /**
+   * Opens it for a recipe function, in the form that an earlier run gave to its data. Returns the
+   * options that were decided on the way.
+   */
+  openFor(
+    wanted: Wanted,
+    earlier: EarlierRun | undefined,
+  ): Promise<{ readonly dataset: Dataset; readonly options: Options }>;
   unusable(): NonNullable<Dataset['unusable']>;
   close(): void;
 }
 
-export function createTrainingSplit(detector: Detector, devices: DeviceKind, say: Logger): TrainingSplit {
+export function createTrainingSplit(
+  detector: Detector,
+  devices: DeviceKind,
+  say: Logger,
+): TrainingSplit {
   let dataset: Dataset | undefined;
   const open = async (
     options: Options,
@@ -37,7 +66,12 @@ export function createTrainingSplit(detector: Detector, devices: DeviceKind, say
         `The recipe learns ${sizes.medium.kind}: give --data a folder of ${mediumNamed(sizes.medium.kind!).nouns.source}s.`,
       );
     const largestPicture = sizes.largestPicture ?? usualLargestSide[devices];
-    const request = { ...requestOf(options, 'train'), table: tableChoicesOf(options, hasTarget), ...sizes, largestPicture };
+    const request = {
+      ...requestOf(options, 'train'),
+      table: tableChoicesOf(options, hasTarget),
+      ...sizes,
+      largestPicture,
+    };
     return (dataset ??= await openDataset(await detector.plan(request), { say }));
   };
   const close = (): void => {
@@ -48,7 +82,8 @@ export function createTrainingSplit(detector: Detector, devices: DeviceKind, say
     detector,
     open,
     async openFor({ options: asked, needs, settings }, earlier) {
-      const isResized = typeof needs.largestSide === 'string' && namesSet(asked).includes(needs.largestSide);
+      const isResized =
+        typeof needs.largestSide === 'string' && namesSet(asked).includes(needs.largestSide);
       const before = isResized ? undefined : earlier;
       const sized = { ...asked, pictureSize: asked.pictureSize ?? before?.options.pictureSize };
       const sizes = {
@@ -69,23 +104,44 @@ export function createTrainingSplit(detector: Detector, devices: DeviceKind, say
   };
 }
 
-/** The options that give a table the target and the types that an earlier run's had, except those that flags give. */
-function tableOptionsAsIn({ about }: EarlierRun, table: Dataset, options: Options): { target?: string; columns?: string } {
-  if (tableChoicesOf(options).target !== undefined && table.fields.find(({ isTarget }) => isTarget)?.name !== about.given?.target?.field)
+/**
+ * The options that give a table the target and the types that an earlier run's had, except those
+ * that flags give.
+ */
+function tableOptionsAsIn(
+  { about }: EarlierRun,
+  table: Dataset,
+  options: Options,
+): { target?: string; columns?: string } {
+  if (
+    tableChoicesOf(options).target !== undefined &&
+    table.fields.find(({ isTarget }) => isTarget)?.name !== about.given?.target?.field
+  )
     return {};
   const { target, columns } = choicesAsIn(about.data ?? {}, table);
   // In a private run, how a row is read may not depend on the other rows.
-  const keepsTypes = columns !== undefined && options.columns === undefined && options.epsilon === undefined;
+  const keepsTypes =
+    columns !== undefined && options.columns === undefined && options.epsilon === undefined;
   return { ...(target !== undefined && { target }), ...(keepsTypes && { columns }) };
 }
 
-/** The medium that a recipe needs. It keeps the format of an earlier run, unless a setting that decides it has changed. */
-function mediumFor({ medium: kind }: Needs, settings: Settings, earlier: EarlierRun | undefined): DataRequest['medium'] {
+/**
+ * The medium that a recipe needs. It keeps the format of an earlier run, unless a setting that
+ * decides it has changed.
+ */
+function mediumFor(
+  { medium: kind }: Needs,
+  settings: Settings,
+  earlier: EarlierRun | undefined,
+): DataRequest['medium'] {
   if (kind === undefined) return undefined;
   const before = earlier?.about.given;
   const format = before && mediumOf(before)?.format;
   const isKept =
-    format?.kind === kind && Object.keys(mediumNamed(kind).settings).every((name) => settings[name] === before!.settings[name]);
+    format?.kind === kind &&
+    Object.keys(mediumNamed(kind).settings).every(
+      (name) => settings[name] === before!.settings[name],
+    );
   return { kind, settings, format: isKept ? format : undefined };
 }
 
@@ -93,5 +149,8 @@ function largestSideOf({ largestSide }: Needs, settings: Settings): number | und
   if (typeof largestSide !== 'string') return largestSide;
   const side = settings[largestSide] as number;
   if (Number.isInteger(side) && side >= 8) return side;
-  throw new LockstepError('usage', `--set ${largestSide}=${side}: this setting takes a whole number of pixels, at least 8.`);
+  throw new LockstepError(
+    'usage',
+    `--set ${largestSide}=${side}: this setting takes a whole number of pixels, at least 8.`,
+  );
 }

@@ -1,5 +1,14 @@
-/** Chooses the recipe of a run without `--recipe`: the one that its pretrained model or its data calls for. */
-import { elementCount, type GivenBase, LockstepError, maximumFields, type Logger } from '@lockstep/shared';
+/**
+ * Chooses the recipe of a run without `--recipe`: the one that its pretrained model or its data
+ * calls for.
+ */
+import {
+  elementCount,
+  type GivenBase,
+  LockstepError,
+  maximumFields,
+  type Logger,
+} from '@lockstep/shared';
 import { isLlamaFamily, isRemote, usualRecipes } from '@lockstep/models';
 import { type Dataset, describeData } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
@@ -7,34 +16,66 @@ import { requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import { partsOf, readWeights } from './initial-weights/read.ts';
 import type { TrainingSplit } from './training-split.ts';
 
-export async function usualRecipe(options: Options, base: GivenBase | undefined, split: TrainingSplit, say: Logger): Promise<string> {
+export async function usualRecipe(
+  options: Options,
+  base: GivenBase | undefined,
+  split: TrainingSplit,
+  say: Logger,
+): Promise<string> {
   const { initFrom, data } = options;
   const chosen = (name: string, why: string): string => {
     say(`${why}: training the recipe ${name} (--recipe takes another).`);
     return name;
   };
-  if (isLlamaFamily(base?.config)) return chosen(usualRecipes.languageModel, `${initFrom} is a language model of the Llama family`);
+  if (isLlamaFamily(base?.config))
+    return chosen(
+      usualRecipes.languageModel,
+      `${initFrom} is a language model of the Llama family`,
+    );
   // A language model that is not implemented is refused by that recipe.
-  if (String(base?.config['architectures']).endsWith('ForCausalLM')) return usualRecipes.languageModel;
+  if (String(base?.config['architectures']).endsWith('ForCausalLM'))
+    return usualRecipes.languageModel;
   const forMnist = async (): Promise<string> =>
-    options.epsilon !== undefined || (await startsDense(initFrom)) ? usualRecipes.denseMnist : usualRecipes.mnist;
+    options.epsilon !== undefined || (await startsDense(initFrom))
+      ? usualRecipes.denseMnist
+      : usualRecipes.mnist;
   if (data === undefined) return forMnist();
   const choices = tableChoicesOf(options, true);
   const table = { ...choices, isPreferred: choices.target !== undefined };
-  const { kind, why, usualRecipe: ofMedium } = await describeData(data, { ...requestOf(options, 'train'), table }, split.detector);
-  const name = kind === 'media' ? ofMedium! : kind === 'text' ? usualRecipes.text : recipeForFields(await split.open(options), kind);
+  const {
+    kind,
+    why,
+    usualRecipe: ofMedium,
+  } = await describeData(data, { ...requestOf(options, 'train'), table }, split.detector);
+  const name =
+    kind === 'media'
+      ? ofMedium!
+      : kind === 'text'
+        ? usualRecipes.text
+        : recipeForFields(await split.open(options), kind);
   return chosen(name === usualRecipes.mnist ? await forMnist() : name, `${data} holds ${why}`);
 }
 
-/** Whether `--init-from` names weights without a convolution, such as a generator that `gan` has exported. */
+/**
+ * Whether `--init-from` names weights without a convolution, such as a generator that `gan` has
+ * exported.
+ */
 async function startsDense(initFrom: string | undefined): Promise<boolean> {
   if (initFrom === undefined || isRemote(partsOf(initFrom).place)) return false;
   // Weights that cannot be read are refused later, in the terms of the chosen recipe.
-  const given = await readWeights(initFrom, [partsOf(initFrom).named ?? ''], () => {}).catch(() => undefined);
-  return given !== undefined && [...given.networks.values()].flat().every(({ shape }) => shape.length <= 2);
+  const given = await readWeights(initFrom, [partsOf(initFrom).named ?? ''], () => {}).catch(
+    () => undefined,
+  );
+  return (
+    given !== undefined &&
+    [...given.networks.values()].flat().every(({ shape }) => shape.length <= 2)
+  );
 }
 
-function recipeForFields({ source, fields, unusable = [] }: Dataset, kind: 'pictures' | 'numbers'): string {
+function recipeForFields(
+  { source, fields, unusable = [] }: Dataset,
+  kind: 'pictures' | 'numbers',
+): string {
   const refuse = (problem: string): never => {
     throw new LockstepError('data-invalid', `${source} has ${problem}`);
   };
@@ -47,15 +88,32 @@ function recipeForFields({ source, fields, unusable = [] }: Dataset, kind: 'pict
     refuse(
       `${fields.length} columns, and a recipe reads at most ${maximumFields} fields. Save the numbers as one field: numpy.savez('data.npz', x=NUMBERS.astype('float32'), label=CLASSES.astype('int32')).`,
     );
-  const largest = fields.toSorted((one, other) => elementCount(other.shape) - elementCount(one.shape))[0]!;
+  const largest = fields.toSorted(
+    (one, other) => elementCount(other.shape) - elementCount(one.shape),
+  )[0]!;
   const asNumbers = `If they are no images, give --recipe ${fields.some(({ shape }) => shape.length === 0) ? usualRecipes.table : usualRecipes.arrays}.`;
-  if (kind === 'pictures' && !fields.some(({ dtype, shape }) => dtype === 'uint8' && shape.length > 0))
+  if (
+    kind === 'pictures' &&
+    !fields.some(({ dtype, shape }) => dtype === 'uint8' && shape.length > 0)
+  )
     refuse(
       `${largest.dtype} in '${largest.name}', and images are bytes from 0 to 255. Save those from 0 to 1 as (255 * x).round().astype('uint8'), and others without the factor. ${asNumbers}`,
     );
-  if (kind === 'numbers' && largest.dtype === 'uint8' && largest.shape.length === 3 && largest.shape[0]! <= 4)
-    refuse(`images with their channels first in '${largest.name}'. Save numpy.moveaxis(x, 1, -1), which puts them last.`);
+  if (
+    kind === 'numbers' &&
+    largest.dtype === 'uint8' &&
+    largest.shape.length === 3 &&
+    largest.shape[0]! <= 4
+  )
+    refuse(
+      `images with their channels first in '${largest.name}'. Save numpy.moveaxis(x, 1, -1), which puts them last.`,
+    );
   // One of several columns can be predicted from the others.
-  if (kind === 'numbers') return fields.some(({ shape }) => shape.length === 0) ? usualRecipes.table : usualRecipes.arrays;
-  return fields.some(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) === 28 * 28) ? usualRecipes.mnist : usualRecipes.images;
+  if (kind === 'numbers')
+    return fields.some(({ shape }) => shape.length === 0)
+      ? usualRecipes.table
+      : usualRecipes.arrays;
+  return fields.some(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) === 28 * 28)
+    ? usualRecipes.mnist
+    : usualRecipes.images;
 }

@@ -10,16 +10,30 @@ import type { State } from './core/state.ts';
 /** Work that the coordinator does itself, and whose time is measured. */
 export type TimedPart = 'checkpoint' | 'data' | 'serialise' | 'send';
 
-/** What observers are told of training: effects of the core, as they are carried out, and what the runtime finds out on the way. */
+/**
+ * What observers are told of training: effects of the core, as they are carried out, and what the
+ * runtime finds out on the way.
+ */
 export type TrainingFact =
   | Report
   | Do<'begin' | 'skip' | 'complete-step' | 'save-grid' | 'write-off'>
   | { readonly do: 'refuse'; readonly code: RefusalCode }
   | { readonly do: 'apply-round'; readonly round: Committed }
-  /** The coordinator has spent time on a part of its own work, in the round under way or before the next. */
+  /**
+   * The coordinator has spent time on a part of its own work, in the round under way or before the
+   * next.
+   */
   | { readonly do: 'spend-time'; readonly part: TimedPart; readonly seconds: number }
-  | { readonly do: 'move-bytes'; readonly carrier: CarrierName; readonly direction: 'sent' | 'received'; readonly bytes: number }
-  /** In a round of a loan, the member with the most traffic has sent so many bytes to the others in messages. */
+  | {
+      readonly do: 'move-bytes';
+      readonly carrier: CarrierName;
+      readonly direction: 'sent' | 'received';
+      readonly bytes: number;
+    }
+  /**
+   * In a round of a loan, the member with the most traffic has sent so many bytes to the others in
+   * messages.
+   */
   | { readonly do: 'exchange-bytes'; readonly bytes: number }
   | { readonly do: 'complete-evaluation'; readonly line: EvaluationLine }
   | {
@@ -37,12 +51,20 @@ export interface TrainingObserver {
 
 /** The timeline of a run, for `--trace`. */
 export interface Trace {
-  /** Whether the timeline shows the present part of the run: then workers are asked to say when they did what. */
+  /**
+   * Whether the timeline shows the present part of the run: then workers are asked to say when they
+   * did what.
+   */
   readonly isShowing: boolean;
   event(event: Event, atMs: number): void;
-  /** Notes for the timeline that a message is about to leave: when `effect` is called, its receiver may have read it. */
+  /**
+   * Notes for the timeline that a message is about to leave: when `effect` is called, its receiver
+   * may have read it.
+   */
   sending(atMs: number): void;
-  /** Whether the timeline needs the times of this effect, an action that the core has decided on. */
+  /**
+   * Whether the timeline needs the times of this effect, an action that the core has decided on.
+   */
   wants(effect: Effect): boolean;
   effect(effect: Effect, startMs: number, endMs: number): void;
   close(): Promise<void>;

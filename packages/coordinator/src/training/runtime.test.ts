@@ -1,4 +1,7 @@
-/** The order of a runtime's effects, as `core/events.ts` promises it: one worker, played by frames, and a recorder that takes notes. */
+/**
+ * The order of a runtime's effects, as `core/events.ts` promises it: one worker, played by frames,
+ * and a recorder that takes notes.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -38,7 +41,13 @@ const recipe = {
 const plan: Plan = {
   runId: 'r',
   term: 1,
-  run: { recipe: { name: 'r', hash: 'a'.repeat(64) }, seed: 1, batchSize: 1, shardCount: 1, execution: 'graph' },
+  run: {
+    recipe: { name: 'r', hash: 'a'.repeat(64) },
+    seed: 1,
+    batchSize: 1,
+    shardCount: 1,
+    execution: 'graph',
+  },
   phases: [{ name: 'p', updates: ['only'], repeat: 1, readsData: true }],
   networks: ['only'],
   totalSteps: 3,
@@ -56,28 +65,40 @@ const plan: Plan = {
 };
 
 /**
- * A run with one worker, played by frames, up to its end. `recorder` hears every fact, `answered` when an answer
- * has been handed over. `size`: of the network.
+ * A run with one worker, played by frames, up to its end. `recorder` hears every fact, `answered`
+ * when an answer has been handed over. `size`: of the network.
  */
 async function played(
   recorder: (fact: Fact) => void,
   sent: (type: string) => void,
   until: Batches['until'] = () => undefined,
-  { size = length, answered = () => {} }: { readonly size?: number; readonly answered?: (stop: (reason: string) => void) => void } = {},
+  {
+    size = length,
+    answered = () => {},
+  }: { readonly size?: number; readonly answered?: (stop: (reason: string) => void) => void } = {},
 ): Promise<Ending> {
   let serve!: ServerEvents;
   const send = (header: Record<string, unknown>, flats: Float32Array[] = []): void => {
     const { payload, frames } = atOnce(
-      inlineCarrier.pack(flats.map((flat) => ({ key: '', version: 0, live: flat, snapshot: () => ready(flat) }))),
+      inlineCarrier.pack(
+        flats.map((flat) => ({ key: '', version: 0, live: flat, snapshot: () => ready(flat) })),
+      ),
     );
     const fence = { runId: 'r', term: 1, peer: 'w', round: 0 };
-    serve.message('w', cut(encode({ ...fence, payload, ...header } as unknown as Parameters<typeof encode>[0], frames)));
+    serve.message(
+      'w',
+      cut(
+        encode({ ...fence, payload, ...header } as unknown as Parameters<typeof encode>[0], frames),
+      ),
+    );
   };
   const answer = ({ round, workId, task, shards }: Work): void => {
     const gradient = task === 'gradient';
     const outcomes = gradient ? shards.map((shard) => ({ shard, loss: 1, metrics: {} })) : [];
     const nodes = gradient ? [{ level: 0, index: 0 }] : [];
-    send({ type: 'result', round, workId, task, nodes, outcomes, computeSeconds: 0 }, [new Float32Array(gradient ? size : length).fill(1)]);
+    send({ type: 'result', round, workId, task, nodes, outcomes, computeSeconds: 0 }, [
+      new Float32Array(gradient ? size : length).fill(1),
+    ]);
     answered((reason) => runtime.stop({ reason }));
   };
   const tell = (fact: Fact): void => {
@@ -122,14 +143,26 @@ test('a round is committed, its step recorded and its weights checkpointed befor
   const notes: string[] = [];
   const copies: { step: number; networks: readonly SavedNetwork[] }[] = [];
   const recorder = (fact: Fact): void => {
-    if (fact.do === 'write-checkpoint') copies.push({ step: fact.checkpoint.cursor.step, networks: structuredClone(fact.networks) });
+    if (fact.do === 'write-checkpoint')
+      copies.push({ step: fact.checkpoint.cursor.step, networks: structuredClone(fact.networks) });
     if (['apply-round', 'complete-step', 'write-checkpoint'].includes(fact.do)) notes.push(fact.do);
   };
   assert.equal((await played(recorder, (type) => notes.push(type))).outcome, 'completed');
 
   const round = ['work', 'apply-round', 'complete-step'];
   const saved = 'write-checkpoint';
-  const expected = ['welcome', ...round, saved, ...round, saved, ...round, 'work', saved, 'bye', 'closed'];
+  const expected = [
+    'welcome',
+    ...round,
+    saved,
+    ...round,
+    saved,
+    ...round,
+    'work',
+    saved,
+    'bye',
+    'closed',
+  ];
   assert.deepEqual(notes, expected);
   // Each gradient of ones takes one from weights that began at one.
   assert.deepEqual(
@@ -148,7 +181,8 @@ test('a large network gives others their turn within its effects, and what comes
     [partLength * 2 + 1, true],
   ] as const) {
     const notes: string[] = [];
-    const recorder = ({ do: kind }: Fact): void => void (kind === 'apply-round' && notes.push(kind));
+    const recorder = ({ do: kind }: Fact): void =>
+      void (kind === 'apply-round' && notes.push(kind));
     const answered = (stop: (reason: string) => void): void => {
       if (notes.includes('answered')) return;
       notes.push('answered');
@@ -158,7 +192,10 @@ test('a large network gives others their turn within its effects, and what comes
     };
     const { outcome } = await played(recorder, () => {}, undefined, { size, answered });
     assert.equal(outcome, 'stopped');
-    assert.deepEqual(notes, isLarge ? ['answered', 'turn', 'apply-round'] : ['apply-round', 'answered']);
+    assert.deepEqual(
+      notes,
+      isLarge ? ['answered', 'turn', 'apply-round'] : ['apply-round', 'answered'],
+    );
   }
 });
 
@@ -177,13 +214,24 @@ async function playedWith(error: Error) {
 test('an effect that fails ends the run in order, with its own code and sentence', async () => {
   const { ending, notes } = await playedWith(new LockstepError('compute-failed', 'No memory.'));
   assert.deepEqual(ending, { outcome: 'failed', code: 'compute-failed', reason: 'No memory.' });
-  assert.deepEqual(notes, ['welcome', 'work', 'apply-round', 'work', 'apply-round', 'bye', 'closed']);
+  assert.deepEqual(notes, [
+    'welcome',
+    'work',
+    'apply-round',
+    'work',
+    'apply-round',
+    'bye',
+    'closed',
+  ]);
 });
 
 test('memory that the machine does not give has a code; what else is thrown is a bug, told as such after the orderly end', async () => {
   const { ending } = await playedWith(new RangeError('Array buffer allocation failed'));
   assert.equal(ending.code, 'compute-failed');
-  assert.match(ending.reason, /^This machine does not give the memory that is needed \(Array buffer allocation failed\)\. Free/);
+  assert.match(
+    ending.reason,
+    /^This machine does not give the memory that is needed \(Array buffer allocation failed\)\. Free/,
+  );
   const bug = new TypeError('x is not a function');
   const second = await playedWith(bug);
   assert.deepEqual(second.ending, { outcome: 'failed', reason: 'x is not a function', bug });
@@ -223,12 +271,24 @@ test('a committed round waits for the samples of the next, and so does all that 
     if (fact.do === 'apply-round' || fact.do === 'complete-step' || isWait) notes.push(fact.do);
   };
   assert.equal((await played(recorder, (type) => notes.push(type), until)).outcome, 'completed');
-  assert.deepEqual(notes.slice(0, 8), ['welcome', 'work', 'apply-round', 'waiting', 'there', 'spend-time', 'complete-step', 'work']);
+  assert.deepEqual(notes.slice(0, 8), [
+    'welcome',
+    'work',
+    'apply-round',
+    'waiting',
+    'there',
+    'spend-time',
+    'complete-step',
+    'work',
+  ]);
 });
 
 test('samples that cannot be read end the run, with their sentence, and the round is not counted as committed', async () => {
   const notes: string[] = [];
-  const error = new LockstepError('data-invalid', 'images.bin: the disk reports an input/output error.');
+  const error = new LockstepError(
+    'data-invalid',
+    'images.bin: the disk reports an input/output error.',
+  );
   const ending = await played(
     (fact) => void (fact.do === 'complete-step' && notes.push(fact.do)),
     (type) => notes.push(type),

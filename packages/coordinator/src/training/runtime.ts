@@ -1,6 +1,7 @@
 /**
- * The loop of a run. It asks the core what follows from each event, and carries that out: the only part of training with side effects.
- * Long work pauses between its parts, so that the process answers requests; events that arrive meanwhile wait.
+ * The loop of a run. It asks the core what follows from each event, and carries that out: the only
+ * part of training with side effects. Long work pauses between its parts, so that the process
+ * answers requests; events that arrive meanwhile wait.
  */
 import {
   type CarrierName,
@@ -48,7 +49,10 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly giveUpCheckpoint?: () => void;
   readonly participants?: ((workers: State['workers']) => void) | undefined;
   readonly trace?: Trace | undefined;
-  /** Judges evaluations with `--keep-best`: whether a step is the best so far, and whether the run may end. */
+  /**
+   * Judges evaluations with `--keep-best`: whether a step is the best so far, and whether the run
+   * may end.
+   */
   readonly best?: EvaluationJudge | undefined;
 }
 
@@ -63,7 +67,10 @@ type Turns<T = void> = Generator<Promise<void> | undefined, T, undefined>;
 /** How long the last messages of a run may take to leave, before its connections are closed. */
 const lingerMs = 300;
 
-/** Bytes of one worker's messages that may wait besides its answers: twice an answer that is sent whole (`fetches.ts`). */
+/**
+ * Bytes of one worker's messages that may wait besides its answers: twice an answer that is sent
+ * whole (`fetches.ts`).
+ */
 const spareBacklogBytes = 128 * 2 ** 20;
 
 export class Runtime {
@@ -74,7 +81,10 @@ export class Runtime {
   private readonly trainer: Trainer;
   private readonly fetches: Fetches;
   private readonly basePieces: BasePieces;
-  /** Events that wait to be handled. Messages are read when their turn comes: they are checked against the state that they will change. */
+  /**
+   * Events that wait to be handled. Messages are read when their turn comes: they are checked
+   * against the state that they will change.
+   */
   private readonly queue: Chunked<Event | undefined>[] = [];
   private readonly backlog = createBacklog(() => this.backlogBytes());
   /** Workers that have sent more than may wait, and are about to be refused. */
@@ -92,7 +102,9 @@ export class Runtime {
     this.trainer = createTrainer(options);
     this.fetches = createFetches({ send: transport.send, release: this.trainer.release });
     this.basePieces = createBasePieces(plan.run.bases, (frames, to) => this.send(frames, to));
-    this.ended = new Promise<Ending>((resolve) => (this.end = resolve)).then((ending) => this.close(ending));
+    this.ended = new Promise<Ending>((resolve) => (this.end = resolve)).then((ending) =>
+      this.close(ending),
+    );
     transport.serve({
       message: (peer, pieces) => this.receive(peer, pieces),
       down: (peer) => this.tell({ type: 'down', peer }),
@@ -105,7 +117,8 @@ export class Runtime {
   readonly model = (): Model | undefined => this.trainer.model();
   readonly stop = ({ reason, isPause }: Omit<Stop, 'code'>): void =>
     this.tell({ type: 'stop', reason, ...(isPause === undefined ? {} : { isPause }) });
-  readonly spawnGaveUp = (failure: Failure): void => this.tell({ type: 'spawn-gave-up', ...failure });
+  readonly spawnGaveUp = (failure: Failure): void =>
+    this.tell({ type: 'spawn-gave-up', ...failure });
 
   /** Hands an event to the core. */
   tell(event: Event): void {
@@ -122,7 +135,10 @@ export class Runtime {
     return this.failure ?? ending;
   }
 
-  /** Most bytes of one worker's messages that may wait. One that leaves sends its last answer unasked, and whole. */
+  /**
+   * Most bytes of one worker's messages that may wait. One that leaves sends its last answer
+   * unasked, and whole.
+   */
   private backlogBytes(): number {
     const networks = [...(this.trainer.model()?.values() ?? [])];
     return networks.reduce((sum, { weights }) => sum + 2 * weights.byteLength, spareBacklogBytes);
@@ -176,7 +192,10 @@ export class Runtime {
     this.settle();
   }
 
-  /** Has the core decide what follows from an event, and carries it out. Returns the event that answers an effect, if there is one. */
+  /**
+   * Has the core decide what follows from an event, and carries it out. Returns the event that
+   * answers an effect, if there is one.
+   */
   private *handle(event: Event): Turns<Event | undefined> {
     const { clock, trace } = this.options;
     const nowMs = clock.nowMs();
@@ -192,7 +211,10 @@ export class Runtime {
     return next && (yield* this.orFailure(this.withSamples(next)));
   }
 
-  /** Turns an error into the event that ends the run in order. While the run ends, the remaining effects are carried out all the same. */
+  /**
+   * Turns an error into the event that ends the run in order. While the run ends, the remaining
+   * effects are carried out all the same.
+   */
   private *orFailure(work: Turns<Event | undefined>): Turns<Event | undefined> {
     try {
       return yield* work;
@@ -203,14 +225,19 @@ export class Runtime {
     }
   }
 
-  /** Sets the timer for the core's next deadline, and tells observers the core's state: between events. */
+  /**
+   * Sets the timer for the core's next deadline, and tells observers the core's state: between
+   * events.
+   */
   private settle(): void {
     const { state, fetches } = this;
     const { carriers, participants, recorder, clock } = this.options;
     this.timer?.cancel();
     const deadlineMs = nextDeadlineMs(state);
     if (deadlineMs !== undefined && state.stage !== 'ended')
-      this.timer = clock.after(Math.max(1, deadlineMs - clock.nowMs()), () => this.tell({ type: 'tick' }));
+      this.timer = clock.after(Math.max(1, deadlineMs - clock.nowMs()), () =>
+        this.tell({ type: 'tick' }),
+      );
     carriers.retain(state.workers);
     if (fetches.underWay.size > 0) fetches.retain(state.workers);
     participants?.(state.workers);
@@ -225,8 +252,14 @@ export class Runtime {
     if (event.type === 'tallied') {
       const reading = this.trainer.untilAfter(evaluation!);
       if (reading !== undefined) yield reading;
-    } else if (event.type === 'loan-ended' || event.type === 'committed' || (event.type === 'diverged' && repeatedRound === cursor.round)) {
-      const reading = this.trainer.until(event.type === 'loan-ended' ? cursor : advance(plan, cursor));
+    } else if (
+      event.type === 'loan-ended' ||
+      event.type === 'committed' ||
+      (event.type === 'diverged' && repeatedRound === cursor.round)
+    ) {
+      const reading = this.trainer.until(
+        event.type === 'loan-ended' ? cursor : advance(plan, cursor),
+      );
       if (reading === undefined) return event;
       yield reading;
       this.spent('data', nowMs() - startMs);
@@ -246,10 +279,14 @@ export class Runtime {
         yield* this.assign(effect);
         break;
       case 'welcome':
-        this.send(encode({ ...effect.message, region: carriers.greet(effect.message.peer, effect.region) }), effect.message.peer);
+        this.send(
+          encode({ ...effect.message, region: carriers.greet(effect.message.peer, effect.region) }),
+          effect.message.peer,
+        );
         break;
       case 'send':
-        if (effect.message.type === 'refuse') recorder.tell({ do: 'refuse', code: effect.message.code });
+        if (effect.message.type === 'refuse')
+          recorder.tell({ do: 'refuse', code: effect.message.code });
         this.send(encode(effect.message), effect.message.peer);
         break;
       case 'lend':
@@ -275,7 +312,11 @@ export class Runtime {
         yield* trainer.accept(effect);
         break;
       case 'checkpoint':
-        recorder.tell({ do: 'write-checkpoint', checkpoint: effect, networks: savedModel(trainer.model()!) });
+        recorder.tell({
+          do: 'write-checkpoint',
+          checkpoint: effect,
+          networks: savedModel(trainer.model()!),
+        });
         break;
       case 'give-up-checkpoint':
         giveUpCheckpoint?.();
@@ -303,7 +344,8 @@ export class Runtime {
     if (line === undefined) return { type: 'tallied' };
     recorder.tell({ do: 'complete-evaluation', line });
     const { sentences, refusal } = lowerRates(this.trainer.model()!, recipe, plan.run, line);
-    for (const reason of sentences) recorder.tell({ do: 'record', entry: { event: 'rate-lowered', reason, step: line.step } });
+    for (const reason of sentences)
+      recorder.tell({ do: 'record', entry: { event: 'rate-lowered', reason, step: line.step } });
     return { type: 'tallied', ...best?.take(line), ...(refusal === undefined ? {} : { refusal }) };
   }
 
@@ -314,7 +356,10 @@ export class Runtime {
     const loadedMs = clock.nowMs();
     const { payload, frames } = yield* carriers.of(effect.to).pack(flats);
     this.moved('shm', 'sent', sharedBytes(payload));
-    const message = encode(workMessage(effect, plan, { ...described, payload }, trace?.isShowing ?? false), frames);
+    const message = encode(
+      workMessage(effect, plan, { ...described, payload }, trace?.isShowing ?? false),
+      frames,
+    );
     const framedMs = clock.nowMs();
     trace?.sending(framedMs);
     this.send(message, effect.to);
@@ -323,24 +368,37 @@ export class Runtime {
     this.spent('send', clock.nowMs() - framedMs);
   }
 
-  /** Hands out a round of a loan. This happens beside the members' work, so its time is no part of a round's. */
+  /**
+   * Hands out a round of a loan. This happens beside the members' work, so its time is no part of a
+   * round's.
+   */
   private *feed(effect: Do<'feed'>): Turns {
     const { plan, batches, carriers, trace, clock } = this.options;
     const reading = batches.until(effect.cursor);
     if (reading !== undefined) yield reading;
     trace?.sending(clock.nowMs());
     for (const share of effect.shares) {
-      const parts = { plan, trainer: this.trainer, carrier: carriers.of(share.to), timed: trace?.isShowing ?? false };
+      const parts = {
+        plan,
+        trainer: this.trainer,
+        carrier: carriers.of(share.to),
+        timed: trace?.isShowing ?? false,
+      };
       this.sendFramed(yield* roundMessage(effect, share, parts), share.to);
     }
   }
 
-  private *performInLoan(effect: Do<'lend' | 'feed' | 'commit-lent' | 'take-back' | 'write-off'>): Turns<Event | undefined> {
+  private *performInLoan(
+    effect: Do<'lend' | 'feed' | 'commit-lent' | 'take-back' | 'write-off'>,
+  ): Turns<Event | undefined> {
     const { trainer } = this;
     const { plan, threads, carriers, recorder } = this.options;
     switch (effect.do) {
       case 'lend':
-        this.sendFramed(yield* loanMessage(effect, plan, trainer.model()!, carriers.of(effect.to), threads), effect.to);
+        this.sendFramed(
+          yield* loanMessage(effect, plan, trainer.model()!, carriers.of(effect.to), threads),
+          effect.to,
+        );
         break;
       case 'feed':
         yield* this.feed(effect);
@@ -362,8 +420,14 @@ export class Runtime {
     const { plan, recorder } = this.options;
     // Members that all had nothing to do waited for their samples.
     this.spent('data', 1000 * Math.min(...reports.map(({ seconds }) => seconds.idle)));
-    recorder.tell({ do: 'exchange-bytes', bytes: Math.max(...reports.map(({ sentBytes }) => sentBytes)) });
-    recorder.tell({ do: 'apply-round', round: committedOf(plan.phases[cursor.phase]!.name, reports) });
+    recorder.tell({
+      do: 'exchange-bytes',
+      bytes: Math.max(...reports.map(({ sentBytes }) => sentBytes)),
+    });
+    recorder.tell({
+      do: 'apply-round',
+      round: committedOf(plan.phases[cursor.phase]!.name, reports),
+    });
   }
 
   private sendFramed({ frames, sharedBytes }: Framed, to: PeerId): void {
@@ -385,8 +449,15 @@ export class Runtime {
   }
 }
 
-/** Runs a generator to its end, with a pause wherever it yields. Without a `yield`, all its work is done when this returns. */
-function proceed(work: Turns, clock: Clock, resume: () => IteratorResult<Promise<void> | undefined, void> = () => work.next()): void {
+/**
+ * Runs a generator to its end, with a pause wherever it yields. Without a `yield`, all its work is
+ * done when this returns.
+ */
+function proceed(
+  work: Turns,
+  clock: Clock,
+  resume: () => IteratorResult<Promise<void> | undefined, void> = () => work.next(),
+): void {
   const { done, value } = resume();
   if (done === true) return;
   if (value === undefined) clock.after(0, () => proceed(work, clock));
@@ -400,7 +471,11 @@ function proceed(work: Turns, clock: Clock, resume: () => IteratorResult<Promise
 function endingAfter(error: unknown): Ending {
   const known = error instanceof LockstepError ? error : memoryError(error);
   if (known !== undefined) return { outcome: 'failed', code: known.code, reason: known.message };
-  return { outcome: 'failed', reason: error instanceof Error ? error.message : String(error), bug: error };
+  return {
+    outcome: 'failed',
+    reason: error instanceof Error ? error.message : String(error),
+    bug: error,
+  };
 }
 
 function byteLength(frames: Frames): number {

@@ -22,9 +22,15 @@ afterEach(() => rm(directory, { recursive: true, force: true }));
 
 type Files = Readonly<Record<string, Uint8Array | string>>;
 const png = PNG.sync.write(new PNG({ width: 1, height: 1 }));
-const open = (name = '.', more: Partial<DataRequest> = {}) => openDataset({ path: join(directory, name), split: 'train', ...more });
+const open = (name = '.', more: Partial<DataRequest> = {}) =>
+  openDataset({ path: join(directory, name), split: 'train', ...more });
 const zip = (files: Files): Uint8Array =>
-  zipSync(Object.fromEntries(Object.entries(files).map(([name, content]) => [name, Buffer.from(content)])), { level: 0 });
+  zipSync(
+    Object.fromEntries(
+      Object.entries(files).map(([name, content]) => [name, Buffer.from(content)]),
+    ),
+    { level: 0 },
+  );
 
 function header(data: HeaderData): Buffer {
   const block = Buffer.alloc(512);
@@ -41,36 +47,61 @@ function tar(files: Files, ...more: Buffer[]): Buffer {
   return Buffer.concat([...entries, ...more, Buffer.alloc(1024)]);
 }
 
-const pets = { 'pets/train/cats/1.png': png, 'pets/train/dogs/1.png': png, 'pets/test/dogs/2.png': png, '__MACOSX/pets/._1.png': 'x' };
+const pets = {
+  'pets/train/cats/1.png': png,
+  'pets/train/dogs/1.png': png,
+  'pets/test/dogs/2.png': png,
+  '__MACOSX/pets/._1.png': 'x',
+};
 
-for (const [name, archive] of Object.entries({ 'a.zip': zip(pets), 'a.tar': tar(pets), 'a.tar.gz': gzipSync(tar(pets)) }))
+for (const [name, archive] of Object.entries({
+  'a.zip': zip(pets),
+  'a.tar': tar(pets),
+  'a.tar.gz': gzipSync(tar(pets)),
+}))
   test(`${name} is the same data as its folder, and is passed over beside it`, async () => {
     await writeFiles(directory, { [name]: archive });
     const packed = await open(name);
-    assert.deepEqual(samplesOf(packed), ['pets/train/cats/1.png: cats', 'pets/train/dogs/1.png: dogs']);
-    assert.deepEqual(samplesOf(await open('.', { split: 'test' })), [`${name}/pets/test/dogs/2.png: dogs`]);
+    assert.deepEqual(samplesOf(packed), [
+      'pets/train/cats/1.png: cats',
+      'pets/train/dogs/1.png: dogs',
+    ]);
+    assert.deepEqual(samplesOf(await open('.', { split: 'test' })), [
+      `${name}/pets/test/dogs/2.png: dogs`,
+    ]);
     await writeFiles(directory, { ...pets, 'pets/test/cats/3.png': png });
     assert.equal((await open()).computeSha256(), packed.computeSha256());
   });
 
 test('WebDataset: shards of images with classes, captions and further images', async () => {
-  const shard = (cls: string, txt: string) => tar({ '0.png': png, '0.seg.png': png, '0.cls': cls, '0.txt': txt });
+  const shard = (cls: string, txt: string) =>
+    tar({ '0.png': png, '0.seg.png': png, '0.cls': cls, '0.txt': txt });
   await writeFiles(directory, {
     'train-00.tar': shard('7', 'a cat'),
     'train-01.tar': shard('3', 'a dog'),
     'val-00.tar': shard('3', 'cat'),
     'train-00_stats.json': '{}',
   });
-  assert.deepEqual(samplesOf(await open()), ['train-00.tar/0.png: 7: a cat', 'train-01.tar/0.png: 3: a dog']);
+  assert.deepEqual(samplesOf(await open()), [
+    'train-00.tar/0.png: 7: a cat',
+    'train-01.tar/0.png: 3: a dog',
+  ]);
   assert.deepEqual(samplesOf(await open('.', { split: 'test' })), ['val-00.tar/0.png: 3: cat']);
 });
 
 test("a contest's download: archives in an archive, with a table beside them", async () => {
   const train = zip({ 'train/a.png': png, 'train/b.png': png });
   await writeFiles(directory, {
-    'all.zip': zip({ 'train.zip': train, 'test.zip': zip({ 'test/c.png': png }), 'labels.csv': 'id,breed\na,pug\nb,husky\n' }),
+    'all.zip': zip({
+      'train.zip': train,
+      'test.zip': zip({ 'test/c.png': png }),
+      'labels.csv': 'id,breed\na,pug\nb,husky\n',
+    }),
   });
-  assert.deepEqual(samplesOf(await open('all.zip')), ['train.zip/train/a.png: pug', 'train.zip/train/b.png: husky']);
+  assert.deepEqual(samplesOf(await open('all.zip')), [
+    'train.zip/train/a.png: pug',
+    'train.zip/train/b.png: husky',
+  ]);
 });
 
 test('tables and texts in archives', async () => {
@@ -78,7 +109,10 @@ test('tables and texts in archives', async () => {
     'a/homes.zip': zip({ 'homes/train.csv': 'a,b\n1,2\n3,4\n', 'homes/test.csv': 'a,b\n5,6\n' }),
     'a/README.md': 'Homes',
   });
-  assert.deepEqual([(await open('a')).count, (await open('a/homes.zip', { split: 'test' })).count], [2, 1]);
+  assert.deepEqual(
+    [(await open('a')).count, (await open('a/homes.zip', { split: 'test' })).count],
+    [2, 1],
+  );
   await writeFiles(directory, { 'book.tgz': gzipSync(tar({ 'book.txt': 'Once upon a time\n' })) });
   assert.equal(await readText(join(directory, 'book.tgz')), 'Once upon a time\n');
 });
@@ -105,7 +139,9 @@ test('Parquet files of images, as Hugging Face serves them', async () => {
   const dataset = await open();
   assert.deepEqual(samplesOf(dataset).map((each) => each.replace(/.*\//, '')), ['1.png: cat: pet b', '2.png: dog: pet a']); // prettier-ignore
   assert.deepEqual(warnings(dataset), []);
-  assert.deepEqual(samplesOf(await open('.', { split: 'test' })), ['data/validation-00000-of-00001.parquet/1.png: dog: pet a']);
+  assert.deepEqual(samplesOf(await open('.', { split: 'test' })), [
+    'data/validation-00000-of-00001.parquet/1.png: dog: pet a',
+  ]);
 });
 
 const changed = (bytes: Uint8Array, change: (copy: Buffer) => unknown): Buffer => {
@@ -114,19 +150,29 @@ const changed = (bytes: Uint8Array, change: (copy: Buffer) => unknown): Buffer =
   return copy;
 };
 /** A zip archive whose directory says that its file has 4 GB. */
-const huge = changed(zipSync({ 'a.txt': new Uint8Array(999) }), (bytes) => bytes.writeUInt32LE(4e9, bytes.lastIndexOf('PK\x01\x02') + 24));
+const huge = changed(zipSync({ 'a.txt': new Uint8Array(999) }), (bytes) =>
+  bytes.writeUInt32LE(4e9, bytes.lastIndexOf('PK\x01\x02') + 24),
+);
 
 for (const [name, archive, says] of [
   ['above.zip', zip({ '../a.png': png }), /names a path outside itself, "\.\.\/a\.png"/],
   ['above.tar', tar({ 'a/../../a.png': png }), /names a path outside itself/],
   ['absolute.tar', tar({ '/a.png': png }), /names a path outside itself/],
-  ['link.tar', tar({}, header({ path: 'a.png', type: 'SymbolicLink', linkpath: '../b.png' })), /names a path outside itself/],
+  [
+    'link.tar',
+    tar({}, header({ path: 'a.png', type: 'SymbolicLink', linkpath: '../b.png' })),
+    /names a path outside itself/,
+  ],
   ['huge.zip', huge, /holds more than 268 MB, and archives may hold 100 times their size/],
   ['huge.tgz', gzipSync(tar({}, header({ path: 'a.txt', size: 4e9 }))), /holds more than 268 MB/],
   ['cut.tar', tar(pets).subarray(0, 2048), /cannot be unpacked: it is truncated/],
   ['cut.tgz', gzipSync(tar(pets)).subarray(0, 100), /cannot be unpacked: unexpected end/],
   ['cut.zip', zip(pets).subarray(0, 100), /cannot be unpacked/],
-  ['damaged.zip', changed(zip({ 'a.txt': 'some text' }), (bytes) => bytes.write('S', bytes.indexOf('some'))), /a\.txt in it is damaged/],
+  [
+    'damaged.zip',
+    changed(zip({ 'a.txt': 'some text' }), (bytes) => bytes.write('S', bytes.indexOf('some'))),
+    /a\.txt in it is damaged/,
+  ],
 ] as const)
   test(`${name} is refused, and leaves nothing behind`, async () => {
     await writeFiles(directory, { [name]: archive });

@@ -1,29 +1,59 @@
 /** Decides whether the archives in a folder are its data, and lists their files in their place. */
-import { archiveEnding, isAbout, isJson, isPicture, isTable, isText } from '../common/file-kinds.ts';
-import { baseOf, bytesOf, type FileList, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import {
+  archiveEnding,
+  isAbout,
+  isJson,
+  isPicture,
+  isTable,
+  isText,
+} from '../common/file-kinds.ts';
+import {
+  baseOf,
+  bytesOf,
+  type FileList,
+  type ListedFile,
+  withoutEnding,
+} from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
 import type { DataKind } from '../common/data-kind.ts';
 import { isArchive, type Unpack } from './unpack.ts';
 
-/** The archives that hold the data. None if the files beside them do: people keep an archive after they have unpacked it. */
-export async function archivesToOpen(files: readonly ListedFile[], wanted: DataKind | undefined): Promise<ListedFile[]> {
+/**
+ * The archives that hold the data. None if the files beside them do: people keep an archive after
+ * they have unpacked it.
+ */
+export async function archivesToOpen(
+  files: readonly ListedFile[],
+  wanted: DataKind | undefined,
+): Promise<ListedFile[]> {
   const mayBePictures = wanted === undefined || wanted === 'pictures';
   const archives = new Set<ListedFile>();
-  for (const file of files) if (mayBePictures ? await isArchive(file) : archiveEnding.test(file.name)) archives.add(file);
+  for (const file of files)
+    if (mayBePictures ? await isArchive(file) : archiveEnding.test(file.name)) archives.add(file);
   if (archives.size === 0) return [];
   const stems = new Set([...archives].map(({ name }) => withoutEnding(name)));
   const describesPictures = ({ name }: ListedFile): boolean =>
-    mayBePictures && !isPicture(name) && (stems.has(withoutEnding(name)) || isJson(name) || (isRecords(name) && describing.test(name)));
-  const loose = files.filter((file) => !archives.has(file) && !isAbout(baseOf(file.name)) && !describesPictures(file));
+    mayBePictures &&
+    !isPicture(name) &&
+    (stems.has(withoutEnding(name)) || isJson(name) || (isRecords(name) && describing.test(name)));
+  const loose = files.filter(
+    (file) => !archives.has(file) && !isAbout(baseOf(file.name)) && !describesPictures(file),
+  );
   if (wanted !== 'pictures' && loose.some(({ name }) => isRecords(name))) return [];
   // In a tar archive, a small file takes up to 2 KB.
-  return 4 * (bytesOf(loose) + (loose.length > 3 ? 2048 * loose.length : 0)) < bytesOf([...archives]) ? [...archives] : [];
+  return 4 * (bytesOf(loose) + (loose.length > 3 ? 2048 * loose.length : 0)) <
+    bytesOf([...archives])
+    ? [...archives]
+    : [];
 }
 
 const isRecords = (name: string): boolean => isTable(name) || isText(name);
 const describing = /meta|caption|prompt|label|annot|class|attr|train|test|val|submission/i;
 
-/** The list with the files of `archives` in their place, and with those of the archives in them, as a contest's download has them. */
+/**
+ * The list with the files of `archives` in their place, and with those of the archives in them, as
+ * a contest's download has them.
+ */
 export async function withArchives(
   list: FileList,
   archives: readonly ListedFile[],
@@ -38,7 +68,16 @@ export async function withArchives(
       continue;
     }
     const outer = await listings.files(await unpack(file));
-    const inner = depth > 1 ? await withArchives(outer, await archivesToOpen(outer.files, 'pictures'), unpack, listings, depth - 1) : outer;
+    const inner =
+      depth > 1
+        ? await withArchives(
+            outer,
+            await archivesToOpen(outer.files, 'pictures'),
+            unpack,
+            listings,
+            depth - 1,
+          )
+        : outer;
     for (const each of inner.files) files.push({ ...each, name: `${file.name}/${each.name}` });
   }
   return { ...list, files };

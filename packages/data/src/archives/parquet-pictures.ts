@@ -1,4 +1,7 @@
-/** A Parquet file with images as an archive: a file for each image, and the other columns in metadata.jsonl. */
+/**
+ * A Parquet file with images as an archive: a file for each image, and the other columns in
+ * metadata.jsonl.
+ */
 import { refuseData } from '../common/refuse-data.ts';
 import { formatOf } from '../images/pictures.ts';
 import { openParquet, type ParquetColumn } from '../tables/parquet.ts';
@@ -6,21 +9,28 @@ import type { Target } from './target.ts';
 
 /** The bytes of a binary cell, or of Hugging Face's `{ bytes, path }`. */
 function bytesIn(cell: unknown): Uint8Array | undefined {
-  const bytes = cell instanceof Uint8Array ? cell : (cell as { bytes?: unknown } | null | undefined)?.bytes;
+  const bytes =
+    cell instanceof Uint8Array ? cell : (cell as { bytes?: unknown } | null | undefined)?.bytes;
   return bytes instanceof Uint8Array ? bytes : undefined;
 }
 
 const isBinary = ({ kind }: ParquetColumn): boolean => kind === 'picture' || kind === 'bytes';
 
-/** The columns that hold images, the one to learn first. Sound is stored in the same way, so the first row group decides. */
+/**
+ * The columns that hold images, the one to learn first. Sound is stored in the same way, so the
+ * first row group decides.
+ */
 export async function pictureColumns(path: string): Promise<string[]> {
   const file = await openParquet(path);
   const names = file.columns.filter(isBinary).map(({ name }) => name);
   if (names.length === 0) return [];
   for await (const group of file.groups(names)) {
     const rows = [...group];
-    const found = names.filter((_, column) => rows.some((row) => formatOf(bytesIn(row[column]) ?? new Uint8Array()) !== undefined));
-    const isMain = (name: string): number => Number(/^(image|img|jpg|png|picture|photo)$/i.test(name));
+    const found = names.filter((_, column) =>
+      rows.some((row) => formatOf(bytesIn(row[column]) ?? new Uint8Array()) !== undefined),
+    );
+    const isMain = (name: string): number =>
+      Number(/^(image|img|jpg|png|picture|photo)$/i.test(name));
     if (rows.length > 0) return found.toSorted((one, other) => isMain(other) - isMain(one));
   }
   return [];
@@ -55,8 +65,13 @@ export async function unpackParquet(path: string, target: Target): Promise<void>
   target.begin('metadata.jsonl');
   let index = 0;
   for await (const row of file.rows(others.map(({ name }) => name))) {
-    const cells = others.map(({ name, classes }) => [name, classes === undefined ? row[name] : classes[row[name] as number]]);
-    const line = Buffer.from(`${JSON.stringify({ ...Object.fromEntries(cells), file_name: names[index++] }, withoutBytes)}\n`);
+    const cells = others.map(({ name, classes }) => [
+      name,
+      classes === undefined ? row[name] : classes[row[name] as number],
+    ]);
+    const line = Buffer.from(
+      `${JSON.stringify({ ...Object.fromEntries(cells), file_name: names[index++] }, withoutBytes)}\n`,
+    );
     target.reserve(line.length);
     target.write(line);
   }

@@ -23,7 +23,12 @@ export async function unpackTar(path: string, target: Target): Promise<void> {
     target.pathOf(name);
     target.reserve(entry.size);
     if (type === 'Link' || type === 'SymbolicLink')
-      links.push([name, type === 'Link' || posix.isAbsolute(linkpath) ? linkpath : posix.join(posix.dirname(name), linkpath)]);
+      links.push([
+        name,
+        type === 'Link' || posix.isAbsolute(linkpath)
+          ? linkpath
+          : posix.join(posix.dirname(name), linkpath),
+      ]);
     if (!type.endsWith('File')) return;
     target.begin(name);
     entry.on('data', (bytes) => guarded(() => target.write(bytes)));
@@ -45,9 +50,11 @@ export async function unpackTar(path: string, target: Target): Promise<void> {
     }
   };
   const file = createReadStream(path, { highWaterMark: 2 ** 20 });
-  await (/gz$/i.test(path) ? pipeline(file, createGunzip({ chunkSize: 2 ** 18 }), parse) : pipeline(file, parse)).catch(
-    (error: Error) => (failure ??= error),
-  );
+  await (
+    /gz$/i.test(path)
+      ? pipeline(file, createGunzip({ chunkSize: 2 ** 18 }), parse)
+      : pipeline(file, parse)
+  ).catch((error: Error) => (failure ??= error));
   if (failure !== undefined) throw failure;
   if (!hasEnded) throw new Error('it is truncated');
   for (const [name, to] of links) copyLinked(target, name, to);
@@ -56,7 +63,8 @@ export async function unpackTar(path: string, target: Target): Promise<void> {
 /** Links become copies, so that nothing in the cache leads outside of it. */
 function copyLinked(target: Target, name: string, to: string): void {
   const facts = statSync(target.pathOf(to), { throwIfNoEntry: false });
-  if (facts?.isFile() !== true) throw new Error(`${name} is a link to ${to}, which is not a file in it`);
+  if (facts?.isFile() !== true)
+    throw new Error(`${name} is a link to ${to}, which is not a file in it`);
   target.reserve(facts.size);
   mkdirSync(dirname(target.pathOf(name)), { recursive: true });
   copyFileSync(target.pathOf(to), target.pathOf(name));

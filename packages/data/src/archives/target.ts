@@ -1,4 +1,6 @@
-/** Where the reader of an archive writes its files. Each function throws `data-invalid` or `disk`. */
+/**
+ * Where the reader of an archive writes its files. Each function throws `data-invalid` or `disk`.
+ */
 export interface Target {
   /** The place of a file on the disk. Refuses names that lead outside of the archive. */
   pathOf(name: string): string;

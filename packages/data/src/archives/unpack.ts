@@ -1,8 +1,20 @@
 /**
- * Unpacks archives into the user's cache folder, once. Training reads samples in random order, which compressed streams and row groups do
- * not allow; and the readers of all formats need to know plain files only.
+ * Unpacks archives into the user's cache folder, once. Training reads samples in random order,
+ * which compressed streams and row groups do not allow; and the readers of all formats need to know
+ * plain files only.
  */
-import { closeSync, existsSync, mkdirSync, openSync, readdirSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { LockstepError, sha256 } from '@lockstep/shared';
@@ -17,9 +29,14 @@ import { unpackTar } from './tar.ts';
 import type { Target } from './target.ts';
 import { unpackZip } from './zip.ts';
 
-/** What each file counts towards the limit beside its content, so that the number of files is bounded too. */
+/**
+ * What each file counts towards the limit beside its content, so that the number of files is
+ * bounded too.
+ */
 const entryBytes = 512;
-/** Version of what is unpacked: to be raised when the same archive gives other files than before. */
+/**
+ * Version of what is unpacked: to be raised when the same archive gives other files than before.
+ */
 const unpacking = 'unpacked 1';
 const dayMs = 24 * 60 * 60 * 1000;
 
@@ -32,7 +49,10 @@ export async function isArchive(file: ListedFile): Promise<boolean> {
 /** Returns the folder with the files of an archive. Throws `data-invalid` or `disk`. */
 export type Unpack = (archive: ListedFile) => Promise<string>;
 
-/** Creates the function that unpacks the archives of one data set. Archives within archives share the limit of the outer ones. */
+/**
+ * Creates the function that unpacks the archives of one data set. Archives within archives share
+ * the limit of the outer ones.
+ */
 export function createUnpack(say?: (sentence: string) => void): Unpack {
   const [cache, budget] = [cacheFolder('unpacked'), { packed: 0, unpacked: 0 }];
   let hasSaid = false;
@@ -54,7 +74,10 @@ export function createUnpack(say?: (sentence: string) => void): Unpack {
 }
 
 const placeOf = ({ path, size, mtimeMs }: ListedFile): string =>
-  join(cacheFolder('unpacked'), sha256([unpacking, resolve(path), size, mtimeMs].join('\n')).slice(0, 16));
+  join(
+    cacheFolder('unpacked'),
+    sha256([unpacking, resolve(path), size, mtimeMs].join('\n')).slice(0, 16),
+  );
 
 interface Budget {
   readonly packed: number;
@@ -71,7 +94,10 @@ async function unpackTo(place: string, { path }: ListedFile, budget: Budget): Pr
       rmSync(unfinished, { recursive: true, force: true });
       mkdirSync(join(unfinished, basename(path)), { recursive: true });
     });
-    await (isParquet(path) ? unpackParquet : /\.zip$/i.test(path) ? unpackZip : unpackTar)(path, target);
+    await (isParquet(path) ? unpackParquet : /\.zip$/i.test(path) ? unpackZip : unpackTar)(
+      path,
+      target,
+    );
     target.close();
     inCache(path, () => renameSync(unfinished, place));
   } catch (cause) {
@@ -127,7 +153,10 @@ function inCache(archive: string, work: () => void): void {
   writingToCache(`${archive} cannot be unpacked into ${cacheFolder('unpacked')}`, work);
 }
 
-/** Removes what no run has opened for a month, and what was left unfinished: those folders have a dot in their names. */
+/**
+ * Removes what no run has opened for a month, and what was left unfinished: those folders have a
+ * dot in their names.
+ */
 function removeOld(cache: string): void {
   for (const name of readdirSync(cache)) {
     const path = join(cache, name);

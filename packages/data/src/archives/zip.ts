@@ -8,7 +8,11 @@ const namesInUtf8 = 0x800;
 
 export async function unpackZip(path: string, target: Target): Promise<void> {
   const { openPromise, getFileNameLowLevel } = await import('yauzl');
-  const zip = await openPromise(path, { lazyEntries: true, autoClose: false, decodeStrings: false });
+  const zip = await openPromise(path, {
+    lazyEntries: true,
+    autoClose: false,
+    decodeStrings: false,
+  });
   try {
     // The directory tells all names and sizes before anything is written.
     const files: [string, Entry][] = [];

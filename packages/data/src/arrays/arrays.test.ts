@@ -1,4 +1,7 @@
-/** Arrays as people name and save them: which are of which split, which matter, and what of them a recipe can read. */
+/**
+ * Arrays as people name and save them: which are of which split, which matter, and what of them a
+ * recipe can read.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -24,27 +27,51 @@ const bytes = (count: number, first = 0): Buffer =>
     [count],
     Uint8Array.from({ length: count }, (_, index) => first + index),
   );
-const pictures = (count: number): Buffer => npy('|u1', [count, 2, 2], new Uint8Array(4 * count).fill(200));
+const pictures = (count: number): Buffer =>
+  npy('|u1', [count, 2, 2], new Uint8Array(4 * count).fill(200));
 const names = npy('<U4', [2], new Uint8Array(32));
 
 type Arrays = Readonly<Record<string, Uint8Array>>;
 
 /** The same arrays as files and as an archive. */
 async function both(arrays: Arrays, request: Partial<DataRequest> = {}): Promise<Dataset[]> {
-  const files = Object.fromEntries(Object.entries(arrays).map(([name, content]) => [`${name}.npy`, content]));
+  const files = Object.fromEntries(
+    Object.entries(arrays).map(([name, content]) => [`${name}.npy`, content]),
+  );
   await rm(join(directory, 'folder'), { recursive: true, force: true });
   await writeFiles(join(directory, 'folder'), files);
   await writeFiles(directory, { 'archive.npz': zipSync(files, { level: 0 }) });
-  return Promise.all(['folder', 'archive.npz'].map((path) => openDataset({ path: join(directory, path), split: 'train', ...request })));
+  return Promise.all(
+    ['folder', 'archive.npz'].map((path) =>
+      openDataset({ path: join(directory, path), split: 'train', ...request }),
+    ),
+  );
 }
 
-const reading = (data: Recipe['data'], real?: Recipe['real']): Recipe => ({ name: 'r', data, real, phases: [] }) as unknown as Recipe;
+const reading = (data: Recipe['data'], real?: Recipe['real']): Recipe =>
+  ({ name: 'r', data, real, phases: [] }) as unknown as Recipe;
 
 describe('names', () => {
   for (const [form, arrays] of Object.entries({
-    'x_train and x_test': { x_train: bytes(3), y_train: bytes(3, 10), x_test: bytes(2, 50), y_test: bytes(2, 60) },
-    'train_x, val_x and test_x': { train_x: bytes(3), train_y: bytes(3, 10), val_x: bytes(4), test_x: bytes(2, 50), test_y: bytes(2, 60) },
-    'x_Training and x_val': { x_Training: bytes(3), y_Training: bytes(3, 10), x_val: bytes(2, 50), y_val: bytes(2, 60) },
+    'x_train and x_test': {
+      x_train: bytes(3),
+      y_train: bytes(3, 10),
+      x_test: bytes(2, 50),
+      y_test: bytes(2, 60),
+    },
+    'train_x, val_x and test_x': {
+      train_x: bytes(3),
+      train_y: bytes(3, 10),
+      val_x: bytes(4),
+      test_x: bytes(2, 50),
+      test_y: bytes(2, 60),
+    },
+    'x_Training and x_val': {
+      x_Training: bytes(3),
+      y_Training: bytes(3, 10),
+      x_val: bytes(2, 50),
+      y_val: bytes(2, 60),
+    },
   })) {
     test(`${form} are x of two splits`, async () => {
       for (const dataset of await both(arrays))
@@ -76,16 +103,25 @@ describe('names', () => {
   });
 
   test('--fields says which array is which', async () => {
-    for (const dataset of await both({ a: pictures(3), x: pictures(3), y: bytes(3) }, { fields: 'image=x,label=y' })) {
+    for (const dataset of await both(
+      { a: pictures(3), x: pictures(3), y: bytes(3) },
+      { fields: 'image=x,label=y' },
+    )) {
       assert.deepEqual(
         dataset.fields.map(({ name }) => name),
         ['image', 'label', 'a'],
       );
       assert.deepEqual(valuesOf(dataset, 'label'), [0, 1, 2]);
-      const [other] = await both({ a: pictures(3), x: pictures(3), y: bytes(3) }, { fields: 'image=a,label=y' });
+      const [other] = await both(
+        { a: pictures(3), x: pictures(3), y: bytes(3) },
+        { fields: 'image=a,label=y' },
+      );
       assert.notEqual(dataset.computeSha256(), other!.computeSha256());
     }
-    await assert.rejects(both({ x: pictures(3), names }, { fields: 'image=z' }), refused(/has no field 'z', but x\./));
+    await assert.rejects(
+      both({ x: pictures(3), names }, { fields: 'image=z' }),
+      refused(/has no field 'z', but x\./),
+    );
   });
 });
 
@@ -101,7 +137,10 @@ describe('arrays that a recipe does not read', () => {
   test('may be anything', async () => {
     for (const dataset of await both(arrays)) {
       assert.equal(dataset.count, 9);
-      checkFields(reading({ label: { shape: [], dtype: 'int32' } }, { shape: [4], range: [0, 1] }), dataset);
+      checkFields(
+        reading({ label: { shape: [], dtype: 'int32' } }, { shape: [4], range: [0, 1] }),
+        dataset,
+      );
     }
   });
 
@@ -112,7 +151,10 @@ describe('arrays that a recipe does not read', () => {
   ] as const) {
     test(`are refused where one does: ${name}`, async () => {
       for (const dataset of await both(arrays))
-        assert.throws(() => checkFields(reading({ [name]: { shape: [], dtype: 'float32' } }), dataset), refused(says));
+        assert.throws(
+          () => checkFields(reading({ [name]: { shape: [], dtype: 'float32' } }), dataset),
+          refused(says),
+        );
     });
   }
 
@@ -128,20 +170,36 @@ describe('arrays that a recipe does not read', () => {
 describe('values', () => {
   const image = { image: { shape: [2], range: [0, 1] } } as const;
   const label = { label: { shape: [], dtype: 'int32', classes: 3 } } as const;
-  const read = async (name: string, content: Uint8Array, data: Recipe['data']): Promise<number[]> => {
+  const read = async (
+    name: string,
+    content: Uint8Array,
+    data: Recipe['data'],
+  ): Promise<number[]> => {
     const [dataset] = await both({ [name]: content });
     const recipe = reading(data);
     const inputs = dataInputs(recipe);
     checkFields(recipe, dataset!);
     checkValues('r', inputs, dataset!);
-    const samples = createSampleReader(inputs, dataset!).read([Uint32Array.of(0, 1)], new Uint8Array(2 * inputs[0]!.rowBytes));
+    const samples = createSampleReader(inputs, dataset!).read(
+      [Uint32Array.of(0, 1)],
+      new Uint8Array(2 * inputs[0]!.rowBytes),
+    );
     return [...(inputs[0]!.dtype === 'uint8' ? samples : new Int32Array(samples.buffer))];
   };
 
   test('pixels are whole numbers of any type, and true is white', async () => {
-    assert.deepEqual(await read('image', npy('<i8', [2, 2], BigInt64Array.of(0n, 9n, 255n, 1n)), image), [0, 9, 255, 1]);
-    assert.deepEqual(await read('image', npy('<f8', [2, 2], Float64Array.of(0, 9, 255, 1)), image), [0, 9, 255, 1]);
-    assert.deepEqual(await read('image', npy('|b1', [2, 2], Uint8Array.of(0, 1, 1, 0)), image), [0, 255, 255, 0]);
+    assert.deepEqual(
+      await read('image', npy('<i8', [2, 2], BigInt64Array.of(0n, 9n, 255n, 1n)), image),
+      [0, 9, 255, 1],
+    );
+    assert.deepEqual(
+      await read('image', npy('<f8', [2, 2], Float64Array.of(0, 9, 255, 1)), image),
+      [0, 9, 255, 1],
+    );
+    assert.deepEqual(
+      await read('image', npy('|b1', [2, 2], Uint8Array.of(0, 1, 1, 0)), image),
+      [0, 255, 255, 0],
+    );
     assert.deepEqual(await read('label', npy('|b1', [2], Uint8Array.of(0, 1)), label), [0, 1]);
   });
 
@@ -169,8 +227,20 @@ describe('values', () => {
       image,
       /sample 0 holds 4095, and pixels are whole numbers from 0 to 255/,
     ],
-    ['fractions as labels', 'label', npy('<f4', [2], Float32Array.of(1, 0.5)), label, /sample 1 holds 0\.5, .*x\.astype\('int32'\)/],
-    ['NaN as a label', 'label', npy('<f4', [2], Float32Array.of(1, NaN)), label, /sample 1 holds NaN/],
+    [
+      'fractions as labels',
+      'label',
+      npy('<f4', [2], Float32Array.of(1, 0.5)),
+      label,
+      /sample 1 holds 0\.5, .*x\.astype\('int32'\)/,
+    ],
+    [
+      'NaN as a label',
+      'label',
+      npy('<f4', [2], Float32Array.of(1, NaN)),
+      label,
+      /sample 1 holds NaN/,
+    ],
     [
       'rows that are not one-hot',
       'label',
@@ -186,14 +256,24 @@ describe('values', () => {
       /sample 1 has the value 3, and the recipe 'r' has 3 classes/,
     ],
   ] as const) {
-    test(`${what} are refused, with how to save them`, () => assert.rejects(read(name, content, data), refused(says)));
+    test(`${what} are refused, with how to save them`, () =>
+      assert.rejects(read(name, content, data), refused(says)));
   }
 
   test('numbers that are not finite are told of, by file and sample', async () => {
-    const [dataset] = await both({ x: npy('<f4', [3, 2], Float32Array.of(0, 1, 2, 3, 4, Infinity)) });
+    const [dataset] = await both({
+      x: npy('<f4', [3, 2], Float32Array.of(0, 1, 2, 3, 4, Infinity)),
+    });
     const told: string[] = [];
-    checkValues('r', dataInputs(reading({ x: { shape: [2], dtype: 'float32' } })), dataset!, (flaw) => told.push(flaw));
-    assert.deepEqual(told, [`${join(directory, 'folder/x.npy')}, field 'x': sample 2 holds Infinity.`]);
+    checkValues(
+      'r',
+      dataInputs(reading({ x: { shape: [2], dtype: 'float32' } })),
+      dataset!,
+      (flaw) => told.push(flaw),
+    );
+    assert.deepEqual(told, [
+      `${join(directory, 'folder/x.npy')}, field 'x': sample 2 holds Infinity.`,
+    ]);
   });
 
   test('pictures that would be nearly black are told of', async () => {
@@ -203,7 +283,9 @@ describe('values', () => {
       [0, undefined],
       [99, undefined],
     ] as const) {
-      const [dataset] = await both({ image: npy('|u1', [2, 2], Uint8Array.of(0, 0, brightest, 0)) });
+      const [dataset] = await both({
+        image: npy('|u1', [2, 2], Uint8Array.of(0, 0, brightest, 0)),
+      });
       const warning = darkPictures(inputs, dataset!);
       if (says === undefined) assert.equal(warning, undefined);
       else assert.match(warning!, says);
@@ -213,7 +295,13 @@ describe('values', () => {
 
 describe('shapes', () => {
   const check = async (found: readonly number[], wanted: readonly number[]): Promise<void> => {
-    const [dataset] = await both({ image: npy('|u1', [1, ...found], new Uint8Array(found.reduce((product, size) => product * size, 1))) });
+    const [dataset] = await both({
+      image: npy(
+        '|u1',
+        [1, ...found],
+        new Uint8Array(found.reduce((product, size) => product * size, 1)),
+      ),
+    });
     checkFields(reading({ image: { shape: wanted, range: [0, 1] } }), dataset!);
   };
   for (const [found, wanted] of [
@@ -231,12 +319,21 @@ describe('shapes', () => {
     test(`${found.join(' x ')} is read as ${wanted.join(' x ')}`, () => check(found, wanted));
   }
   for (const [found, wanted, says] of [
-    [[3, 4, 6], [4, 6, 3], /expects samples of 4 x 6 x 3 .* has 3 x 4 x 6 there.*numpy\.moveaxis\(x, 1, -1\)/],
-    [[4, 6, 3], [6, 4, 3], /expects samples of 6 x 4 x 3 .* has 4 x 6 x 3 there.*--picture-size \(WIDTHxHEIGHT\)/],
+    [
+      [3, 4, 6],
+      [4, 6, 3],
+      /expects samples of 4 x 6 x 3 .* has 3 x 4 x 6 there.*numpy\.moveaxis\(x, 1, -1\)/,
+    ],
+    [
+      [4, 6, 3],
+      [6, 4, 3],
+      /expects samples of 6 x 4 x 3 .* has 4 x 6 x 3 there.*--picture-size \(WIDTHxHEIGHT\)/,
+    ],
     [[4, 6], [8, 3], /in another order/],
     [[5], [4], /expects samples of 4 pixels as data\.image, but .* has 5 there/],
   ] as const) {
-    test(`${found.join(' x ')} is not read as ${wanted.join(' x ')}`, () => assert.rejects(check(found, wanted), refused(says)));
+    test(`${found.join(' x ')} is not read as ${wanted.join(' x ')}`, () =>
+      assert.rejects(check(found, wanted), refused(says)));
   }
 });
 
@@ -252,7 +349,10 @@ test('a share that is held out is the test split: drawn once for all seeds, each
     assert.notDeepEqual(valuesOf(heldOut, 'x'), all.slice(0, 10));
     assert.notEqual(train.computeSha256(), (await both({ x: bytes(50) }))[index]!.computeSha256());
   }
-  await assert.rejects(both({ x: bytes(3) }, { holdOut: 0.1 }), refused(/--hold-out 0\.1 of 3 samples leaves a split without any/));
+  await assert.rejects(
+    both({ x: bytes(3) }, { holdOut: 0.1 }),
+    refused(/--hold-out 0\.1 of 3 samples leaves a split without any/),
+  );
 });
 
 test('archives with the names of splits are one data set, also with an array each, as KMNIST has them', async () => {
@@ -267,5 +367,8 @@ test('archives with the names of splits are one data set, also with an array eac
     await openDataset({ path: directory, split: 'train' }),
     await openDataset({ path: directory, split: 'test' }),
   ];
-  assert.deepEqual([valuesOf(training, 'image').length, valuesOf(training, 'label'), valuesOf(heldOut, 'label')], [12, [2, 0, 1], [1]]);
+  assert.deepEqual(
+    [valuesOf(training, 'image').length, valuesOf(training, 'label'), valuesOf(heldOut, 'label')],
+    [12, [2, 0, 1], [1]],
+  );
 });

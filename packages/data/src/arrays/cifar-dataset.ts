@@ -1,4 +1,7 @@
-/** CIFAR-10 and CIFAR-100 in their binary versions (Krizhevsky 2009, https://www.cs.toronto.edu/~kriz/cifar.html) as data sets. */
+/**
+ * CIFAR-10 and CIFAR-100 in their binary versions (Krizhevsky 2009,
+ * https://www.cs.toronto.edu/~kriz/cifar.html) as data sets.
+ */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Dataset, Field, Split } from '../common/dataset.ts';
@@ -12,13 +15,24 @@ const pixelBytes = channels * plane;
 interface Cifar {
   readonly name: string;
   readonly files: Readonly<Record<Split, RegExp>>;
-  /** Names of the labels that each image has. The 20 superclasses of CIFAR-100 have five classes each. */
+  /**
+   * Names of the labels that each image has. The 20 superclasses of CIFAR-100 have five classes
+   * each.
+   */
   readonly labels: readonly string[];
 }
 
 const versions: readonly Cifar[] = [
-  { name: 'CIFAR-10', files: { train: /^data_batch_\d+\.bin$/i, test: /^test_batch\.bin$/i }, labels: ['label'] },
-  { name: 'CIFAR-100', files: { train: /^train\.bin$/i, test: /^test\.bin$/i }, labels: ['superclass', 'label'] },
+  {
+    name: 'CIFAR-10',
+    files: { train: /^data_batch_\d+\.bin$/i, test: /^test_batch\.bin$/i },
+    labels: ['label'],
+  },
+  {
+    name: 'CIFAR-100',
+    files: { train: /^train\.bin$/i, test: /^test\.bin$/i },
+    labels: ['superclass', 'label'],
+  },
 ];
 /** For each label, the files that can hold the names of its classes, one in each line. */
 const nameFiles: Readonly<Record<string, readonly string[]>> = {
@@ -27,7 +41,9 @@ const nameFiles: Readonly<Record<string, readonly string[]>> = {
 };
 
 export function cifarAmong(names: readonly string[]): Cifar | undefined {
-  return versions.find(({ files }) => names.some((name) => files.train.test(name) || files.test.test(name)));
+  return versions.find(({ files }) =>
+    names.some((name) => files.train.test(name) || files.test.test(name)),
+  );
 }
 
 /** The files of a CIFAR split, in the order of the numbers in their names. */
@@ -36,7 +52,11 @@ export function cifarFiles({ files }: Cifar, names: readonly string[], split: Sp
   return own.toSorted((a, b) => Number(/\d+/.exec(a)?.[0]) - Number(/\d+/.exec(b)?.[0]));
 }
 
-export async function openCifar({ name: version, labels }: Cifar, directory: string, names: readonly string[]): Promise<Dataset> {
+export async function openCifar(
+  { name: version, labels }: Cifar,
+  directory: string,
+  names: readonly string[],
+): Promise<Dataset> {
   const recordBytes = labels.length + pixelBytes;
   const paths = names.map((name) => join(directory, name));
   return withFiles(paths, async (files) => {
@@ -61,10 +81,27 @@ export async function openCifar({ name: version, labels }: Cifar, directory: str
             pixels[to + pixel * channels + channel] = bytes[from + channel * plane + pixel]!;
       }
     }
-    const columns = [columnInMemory({ name: 'image', shape: [side, side, channels], dtype: 'uint8' }, directory, pixels)];
+    const columns = [
+      columnInMemory(
+        { name: 'image', shape: [side, side, channels], dtype: 'uint8' },
+        directory,
+        pixels,
+      ),
+    ];
     for (const [index, name] of labels.entries())
-      columns.push(columnInMemory({ name, shape: [], dtype: 'uint8', ...(await classNames(name, directory)) }, directory, values[index]!));
-    return fileDataset({ source: `${version}'s binary files in ${directory}`, count, files, columns });
+      columns.push(
+        columnInMemory(
+          { name, shape: [], dtype: 'uint8', ...(await classNames(name, directory)) },
+          directory,
+          values[index]!,
+        ),
+      );
+    return fileDataset({
+      source: `${version}'s binary files in ${directory}`,
+      count,
+      files,
+      columns,
+    });
   });
 }
 

@@ -16,7 +16,9 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-const images = Buffer.from([0, 0, 8, 3, 0, 0, 0, 3, 0, 0, 0, 2, 0, 0, 0, 2, 10, 11, 12, 13, 20, 21, 22, 23, 30, 31, 32, 33]);
+const images = Buffer.from([
+  0, 0, 8, 3, 0, 0, 0, 3, 0, 0, 0, 2, 0, 0, 0, 2, 10, 11, 12, 13, 20, 21, 22, 23, 30, 31, 32, 33,
+]);
 const labels = Buffer.from([0, 0, 8, 1, 0, 0, 0, 3, 7, 8, 9]);
 
 async function write(files: Readonly<Record<string, Uint8Array>>): Promise<void> {
@@ -60,7 +62,10 @@ test('the embedded default is MNIST as published', async () => {
 test('every spelling of the file name is found, plain or compressed, and gives the same data', async () => {
   const spellings = [
     { 'train-images-idx3-ubyte': images, 'train-labels-idx1-ubyte': labels },
-    { 'train-images-idx3-ubyte.gz': gzipSync(images), 'train-labels-idx1-ubyte.gz': gzipSync(labels) },
+    {
+      'train-images-idx3-ubyte.gz': gzipSync(images),
+      'train-labels-idx1-ubyte.gz': gzipSync(labels),
+    },
     { 'train-images.idx3-ubyte': images, 'train-labels.idx1-ubyte': labels },
     { 'train-images.idx3-ubyte.gz': gzipSync(images), 'train-labels-idx1-ubyte': labels },
   ];
@@ -72,7 +77,10 @@ test('every spelling of the file name is found, plain or compressed, and gives t
     assert.equal(dataset.count, 3);
     assert.deepEqual(shapesOf(dataset), { image: [2, 2], label: [] });
     assert.deepEqual([...all(dataset, 'label')], [7, 8, 9]);
-    assert.equal(dataset.computeSha256(), createHash('sha256').update(images).update(labels).digest('hex'));
+    assert.equal(
+      dataset.computeSha256(),
+      createHash('sha256').update(images).update(labels).digest('hex'),
+    );
   }
 });
 
@@ -92,8 +100,14 @@ test('samples are gathered in the order asked for, repeats included', async () =
   dataset.read('image', Uint32Array.of(2, 0, 2), out);
   assert.deepEqual([...out], [30, 31, 32, 33, 10, 11, 12, 13, 30, 31, 32, 33]);
   assert.throws(() => dataset.read('image', Uint32Array.of(3), new Uint8Array(4)), /no sample 3/);
-  assert.throws(() => dataset.read('image', Uint32Array.of(0), new Uint8Array(5)), /1 rows of 4 bytes do not fit 5/);
-  assert.throws(() => dataset.read('depth', Uint32Array.of(0), new Uint8Array(4)), /no field depth/);
+  assert.throws(
+    () => dataset.read('image', Uint32Array.of(0), new Uint8Array(5)),
+    /1 rows of 4 bytes do not fit 5/,
+  );
+  assert.throws(
+    () => dataset.read('depth', Uint32Array.of(0), new Uint8Array(4)),
+    /no field depth/,
+  );
 });
 
 test('images without labels are a dataset', async () => {
@@ -107,7 +121,14 @@ test('files of one to four dimensions are datasets: numbers, rows, grey pictures
   for (const shape of [[], [5], [1, 2], [1, 2, 3]]) {
     const dimensions = [2, ...shape].flatMap((each) => [0, 0, 0, each]);
     const length = elementCount(shape);
-    const bytes = Buffer.from([0, 0, 8, 1 + shape.length, ...dimensions, ...Array(2 * length).keys()]);
+    const bytes = Buffer.from([
+      0,
+      0,
+      8,
+      1 + shape.length,
+      ...dimensions,
+      ...Array(2 * length).keys(),
+    ]);
     const name = `train-images-idx${1 + shape.length}-ubyte`;
     await write({ [name]: bytes });
     const dataset = await openIdx('train', directory);
@@ -120,31 +141,57 @@ test('files of one to four dimensions are datasets: numbers, rows, grey pictures
 });
 
 test('the test split is found under both of its names', async () => {
-  await write({ 'train-images-idx3-ubyte': images, 't10k-images-idx3-ubyte': Buffer.from(images).fill(7, 16, 17) });
+  await write({
+    'train-images-idx3-ubyte': images,
+    't10k-images-idx3-ubyte': Buffer.from(images).fill(7, 16, 17),
+  });
   const published = await openIdx('test', directory);
   assert.deepEqual([published.count, all(published, 'image')[0]], [3, 7]);
   await rm(join(directory, 't10k-images-idx3-ubyte'));
-  await assert.rejects(openIdx('test', directory), refused(/the test images file is missing\. Looked for t10k-images-idx3-ubyte/));
+  await assert.rejects(
+    openIdx('test', directory),
+    refused(/the test images file is missing\. Looked for t10k-images-idx3-ubyte/),
+  );
   await write({ 'test-images-idx3-ubyte': Buffer.from(images).fill(7, 16, 17) });
   assert.equal((await openIdx('test', directory)).computeSha256(), published.computeSha256());
 });
 
 test('missing images are refused with the names that were looked for', async () => {
-  await assert.rejects(openIdx('train', directory), refused(/the images file is missing\. Looked for train-images-idx3-ubyte, .*--data/));
-  await assert.rejects(openIdx('train', join(directory, 'nowhere')), refused(/nowhere: the images file is missing/));
+  await assert.rejects(
+    openIdx('train', directory),
+    refused(/the images file is missing\. Looked for train-images-idx3-ubyte, .*--data/),
+  );
+  await assert.rejects(
+    openIdx('train', join(directory, 'nowhere')),
+    refused(/nowhere: the images file is missing/),
+  );
 });
 
 test('counts that disagree are refused, and both files and counts are named', async () => {
-  await write({ 'train-images-idx3-ubyte': images, 'train-labels-idx1-ubyte': Buffer.from([0, 0, 8, 1, 0, 0, 0, 2, 7, 8]) });
+  await write({
+    'train-images-idx3-ubyte': images,
+    'train-labels-idx1-ubyte': Buffer.from([0, 0, 8, 1, 0, 0, 0, 2, 7, 8]),
+  });
   await assert.rejects(
     openIdx('train', directory),
-    refused(/train-images-idx3-ubyte counts 3 images \(offset 4\), but .*train-labels-idx1-ubyte counts 2 labels \(offset 4\)/),
+    refused(
+      /train-images-idx3-ubyte counts 3 images \(offset 4\), but .*train-labels-idx1-ubyte counts 2 labels \(offset 4\)/,
+    ),
   );
 });
 
 test('malformed labels are refused, even if no loss reads them', async () => {
-  await write({ 'train-images-idx3-ubyte': images, 'train-labels-idx1-ubyte': labels.subarray(0, 10) });
-  await assert.rejects(openIdx('train', directory), refused(/train-labels-idx1-ubyte, offset 10: the file is truncated/));
+  await write({
+    'train-images-idx3-ubyte': images,
+    'train-labels-idx1-ubyte': labels.subarray(0, 10),
+  });
+  await assert.rejects(
+    openIdx('train', directory),
+    refused(/train-labels-idx1-ubyte, offset 10: the file is truncated/),
+  );
   await write({ 'train-labels-idx1-ubyte': images });
-  await assert.rejects(openIdx('train', directory), refused(/train-labels-idx1-ubyte, offset 0: wrong magic number, expected 0x00000801/));
+  await assert.rejects(
+    openIdx('train', directory),
+    refused(/train-labels-idx1-ubyte, offset 0: wrong magic number, expected 0x00000801/),
+  );
 });

@@ -1,4 +1,7 @@
-/** NumPy's arrays as data sets. Each is a field; `x_train` and `train_x` are the field x of the training split. */
+/**
+ * NumPy's arrays as data sets. Each is a field; `x_train` and `train_x` are the field x of the
+ * training split.
+ */
 import { basename, extname, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import type { Entry, ZipFile } from 'yauzl';
@@ -21,11 +24,14 @@ interface NamedArray {
   readonly part?: Part | undefined;
 }
 
-const hasSplitEndings = (names: readonly string[]): boolean => names.some((name) => /_(train|test)$/.test(name));
+const hasSplitEndings = (names: readonly string[]): boolean =>
+  names.some((name) => /_(train|test)$/.test(name));
 
 export function openNpy(path: string, understood?: Understanding): Promise<Dataset> {
   const name = nameOf(path);
-  return withFiles([path], (files) => datasetOf(`NumPy file ${path}`, [[{ name, storedName: name }, files[0]!]], files, understood));
+  return withFiles([path], (files) =>
+    datasetOf(`NumPy file ${path}`, [[{ name, storedName: name }, files[0]!]], files, understood),
+  );
 }
 
 /** Opens a split of the .npy files in a folder. `isOfSplit`: the folder holds this split alone. */
@@ -35,14 +41,28 @@ export async function openNpyFolder(
   isOfSplit: boolean,
   understood?: Understanding,
 ): Promise<Dataset> {
-  const arrays = new Map(names.filter((name) => /\.npy$/i.test(name)).map((name) => [nameOf(name), name]));
-  const chosen = arraysOf(split, [...arrays.keys()], isOfSplit, keeps(understood, 'knowsOnlyTrainAndTest'));
+  const arrays = new Map(
+    names.filter((name) => /\.npy$/i.test(name)).map((name) => [nameOf(name), name]),
+  );
+  const chosen = arraysOf(
+    split,
+    [...arrays.keys()],
+    isOfSplit,
+    keeps(understood, 'knowsOnlyTrainAndTest'),
+  );
   if (chosen.length === 0)
-    noSplit(path, split, [...arrays.values()], `Name files such as image_${split}.npy, or put them into ${join(path, split)}`);
+    noSplit(
+      path,
+      split,
+      [...arrays.values()],
+      `Name files such as image_${split}.npy, or put them into ${join(path, split)}`,
+    );
   const own = [...arrays].filter(([name]) => chosen.some(({ storedName }) => storedName === name));
   const paths = own.map(([, file]) => join(path, file));
   return withFiles(paths, (files) => {
-    const named = chosen.map((array) => [array, files.find((file) => nameOf(file.path) === array.storedName)!] as const);
+    const named = chosen.map(
+      (array) => [array, files.find((file) => nameOf(file.path) === array.storedName)!] as const,
+    );
     return datasetOf(`NumPy files in ${path}`, named, files, understood);
   });
 }
@@ -51,11 +71,17 @@ export function openNpz(path: string, split: Split, understood?: Understanding):
   return withFiles([path], async (files) => {
     const arrays = await openArchive(files[0]!);
     const names = [...arrays.keys()];
-    const chosen = arraysOf(split, names, false, keeps(understood, 'knowsOnlyTrainAndTest') && !hasSplitEndings(names));
+    const chosen = arraysOf(
+      split,
+      names,
+      false,
+      keeps(understood, 'knowsOnlyTrainAndTest') && !hasSplitEndings(names),
+    );
     if (chosen.length === 0) noSplit(path, split, names, `Name arrays such as image_${split}`);
     const own = chosen.map((array) => [array, arrays.get(array.storedName)!] as const);
     const dataset = datasetOf(`NumPy archive ${path}`, own, files, understood);
-    // 0.1.0 read such archives as one split, and could train on the arrays of the test split: that was other data.
+    // 0.1.0 read such archives as one split, and could train on the arrays of the test split: that
+    // was other data.
     const wasOneSplit = chosen.length < names.length && !hasSplitEndings(names);
     return wasOneSplit ? distinguished(dataset, `the ${split} split`) : dataset;
   });
@@ -68,18 +94,29 @@ function fieldOfArchive(path: string): string {
   return /^(imgs|images)$/i.test(word) ? 'image' : word.replace(/^labels$/i, 'label');
 }
 
-/** Opens a split of archives that have its name: `train.npz`, or one for each field, `kmnist-train-imgs.npz` and `kmnist-train-labels.npz`. */
-export function openNpzFiles(folder: string, names: readonly string[], split: Split): Promise<Dataset> {
+/**
+ * Opens a split of archives that have its name: `train.npz`, or one for each field,
+ * `kmnist-train-imgs.npz` and `kmnist-train-labels.npz`.
+ */
+export function openNpzFiles(
+  folder: string,
+  names: readonly string[],
+  split: Split,
+): Promise<Dataset> {
   const part = partFor(split, names.map(partIn));
   const own = names.filter((name) => partIn(name) === part);
-  if (own.length === 0) noSplit(folder, split, names, 'Hold out a share of the samples: --hold-out 0.1');
+  if (own.length === 0)
+    noSplit(folder, split, names, 'Hold out a share of the samples: --hold-out 0.1');
   const paths = own.map((name) => join(folder, name));
   return withFiles(paths, async (files) => {
     const arrays = new Map<string, readonly [NamedArray, DataFile]>();
     for (const file of files)
       for (const [storedName, array] of await openArchive(file)) {
         // NumPy calls an array without a name arr_0.
-        const name = storedName === 'arr_0' ? fieldOfArchive(file.path) : (partOfArray(storedName)?.field ?? storedName);
+        const name =
+          storedName === 'arr_0'
+            ? fieldOfArchive(file.path)
+            : (partOfArray(storedName)?.field ?? storedName);
         if (arrays.has(name))
           refuseData(
             `${folder} has several .npz files with '${name}' for one split: ${shortList(own)}. Give ${adviceToRead(file.path)}, or join them with numpy.savez.`,
@@ -92,24 +129,41 @@ export function openNpzFiles(folder: string, names: readonly string[], split: Sp
 
 const nameOf = (path: string): string => basename(path).replace(/\.npy$/i, '');
 
-/** Chooses the arrays of a split by their names. Arrays without the name of a split belong to the training split, after its own. */
-function arraysOf(split: Split, names: readonly string[], isOfSplit: boolean, ignoresNames: boolean): NamedArray[] {
+/**
+ * Chooses the arrays of a split by their names. Arrays without the name of a split belong to the
+ * training split, after its own.
+ */
+function arraysOf(
+  split: Split,
+  names: readonly string[],
+  isOfSplit: boolean,
+  ignoresNames: boolean,
+): NamedArray[] {
   const arrays = names.map((storedName): NamedArray => {
-    const { part, field: name } = (ignoresNames ? undefined : partOfArray(storedName)) ?? { part: undefined, field: storedName };
+    const { part, field: name } = (ignoresNames ? undefined : partOfArray(storedName)) ?? {
+      part: undefined,
+      field: storedName,
+    };
     return { name, storedName, part };
   });
   const parts = arrays.map(({ part }) => part);
   const chosen = partFor(split, parts);
   const own = arrays.filter(({ part }) => part !== undefined && part === chosen);
-  const common = split === 'train' || isOfSplit ? arrays.filter(({ part }) => part === undefined) : [];
+  const common =
+    split === 'train' || isOfSplit ? arrays.filter(({ part }) => part === undefined) : [];
   return [...own, ...common.filter(({ name }) => own.every((array) => array.name !== name))];
 }
 
 function noSplit(path: string, split: Split, names: readonly string[], advice: string): never {
-  refuseData(`${path} has no ${split} split: its arrays are ${names.join(', ') || 'none'}. ${advice}.`);
+  refuseData(
+    `${path} has no ${split} split: its arrays are ${names.join(', ') || 'none'}. ${advice}.`,
+  );
 }
 
-/** Makes a data set of arrays. The largest one gives the number of samples, and arrays with another number are unusable. */
+/**
+ * Makes a data set of arrays. The largest one gives the number of samples, and arrays with another
+ * number are unusable.
+ */
 function datasetOf(
   source: string,
   arrays: readonly (readonly [NamedArray, DataFile])[],
@@ -126,7 +180,9 @@ function datasetOf(
       return [];
     }
   });
-  const largest = read.toSorted((left, right) => elementCount(right.shape) - elementCount(left.shape))[0];
+  const largest = read.toSorted(
+    (left, right) => elementCount(right.shape) - elementCount(left.shape),
+  )[0];
   if (largest === undefined) refuseData(unusable[0]!.reason);
   const count = largest.shape[0];
   const columns: Column[] = [];
@@ -137,24 +193,43 @@ function datasetOf(
       unusable.push({ name, reason, mayBePictures: false });
       continue;
     }
-    const more = { ...(isBoolean && !keeps(understood, 'readsTrueAsOne') && { isBoolean }), ...(storedName !== name && { storedName }) };
-    columns.push({ field: { name, shape, dtype, path: file.path, ...more }, file, offset, storedAs });
+    const more = {
+      ...(isBoolean && !keeps(understood, 'readsTrueAsOne') && { isBoolean }),
+      ...(storedName !== name && { storedName }),
+    };
+    columns.push({
+      field: { name, shape, dtype, path: file.path, ...more },
+      file,
+      offset,
+      storedAs,
+    });
   }
   // Such arrays are samples too, with other counts: often each is a class.
   const alike = read.filter(
-    ({ shape }) => shape[0] !== count && shape.length > 1 && shape.slice(1).join() === largest.shape.slice(1).join(),
+    ({ shape }) =>
+      shape[0] !== count &&
+      shape.length > 1 &&
+      shape.slice(1).join() === largest.shape.slice(1).join(),
   );
   const summary = `Only the ${count} samples of ${largest.storedName} are read, and not those of ${shortList(alike.map(({ storedName }) => storedName))}. If each array is a class, join them: numpy.savez('data.npz', ${largest.dtype === 'uint8' ? 'image' : 'x'}=numpy.concatenate(ARRAYS), label=numpy.repeat(range(len(ARRAYS)), [len(x) for x in ARRAYS])).`;
   const decisions = alike.length === 0 ? [] : [{ topic: 'arrays', isWarning: true, summary }];
   const isDark = keeps(understood, 'readsTrueAsOne') && read.some(({ isBoolean }) => isBoolean);
-  return { ...fileDataset({ source, count, files, columns }), unusable, decisions, ...(isDark && { formerReading: 'true as 1' }) };
+  return {
+    ...fileDataset({ source, count, files, columns }),
+    unusable,
+    decisions,
+    ...(isDark && { formerReading: 'true as 1' }),
+  };
 }
 
 const maximumArrays = 64;
 /** The number by which a zip archive marks entries without compression. */
 const stored = 0;
 
-/** Opens the arrays of an archive: a map by their names, without .npy, in the order of the archive. Throws `data-invalid`. */
+/**
+ * Opens the arrays of an archive: a map by their names, without .npy, in the order of the archive.
+ * Throws `data-invalid`.
+ */
 async function openArchive(archive: DataFile): Promise<Map<string, DataFile>> {
   const arrays = new Map<string, DataFile>();
   let zip: ZipFile | undefined;
@@ -163,7 +238,8 @@ async function openArchive(archive: DataFile): Promise<Map<string, DataFile>> {
     const { openPromise } = await import('yauzl');
     zip = await openPromise(archive.path, { lazyEntries: true, autoClose: false });
     for await (const entry of zip.eachEntry()) {
-      if (arrays.size === maximumArrays) throw new Error(`it has more than ${maximumArrays} arrays`);
+      if (arrays.size === maximumArrays)
+        throw new Error(`it has more than ${maximumArrays} arrays`);
       arrays.set(entry.fileName.replace(/\.npy$/i, ''), await arrayIn(archive, zip, entry));
     }
     return arrays;

@@ -1,4 +1,7 @@
-/** Files that NumPy wrote (numpy 2.4.6, with `numpy.save`, `savez` and `lib.format.write_array`), and files that are damaged. */
+/**
+ * Files that NumPy wrote (numpy 2.4.6, with `numpy.save`, `savez` and `lib.format.write_array`),
+ * and files that are damaged.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -12,7 +15,8 @@ import { openDataset } from '../loading/open-dataset.ts';
 import { refused, valuesOf } from '../testing.ts';
 
 const fixtures = fileURLToPath(new URL('../../../../test/fixtures/data', import.meta.url));
-const open = (name: string): Promise<Dataset> => openDataset({ path: join(fixtures, name), split: 'train' });
+const open = (name: string): Promise<Dataset> =>
+  openDataset({ path: join(fixtures, name), split: 'train' });
 
 const good: readonly [file: string, dtype: string, shape: number[], values: number[]][] = [
   ['f8-version1.npy', 'float32', [2], [0.1, -2.5, 1e30, 3].map(Math.fround)],
@@ -27,13 +31,19 @@ for (const [file, dtype, shape, values] of good) {
   test(`${file} is ${dtype} of shape [${shape.join(', ')}]`, async () => {
     const dataset = await open(file);
     const [field] = dataset.fields;
-    assert.deepEqual([field!.name, field!.shape, field!.dtype], [file.replace('.npy', ''), shape, dtype]);
+    assert.deepEqual(
+      [field!.name, field!.shape, field!.dtype],
+      [file.replace('.npy', ''), shape, dtype],
+    );
     assert.deepEqual(valuesOf(dataset), values);
   });
 }
 
 const bad: readonly [file: string, says: RegExp][] = [
-  ['fortran.npy', /fortran\.npy cannot be used: it is in Fortran order\. Save numpy\.ascontiguousarray\(x\)/],
+  [
+    'fortran.npy',
+    /fortran\.npy cannot be used: it is in Fortran order\. Save numpy\.ascontiguousarray\(x\)/,
+  ],
   ['f2.npy', /its type is '<f2'; b1, u1, .* can be read\. Save x\.astype\('float32'\)/],
   ['structured.npy', /its header names no plain type of numbers \(structured arrays/],
   ['scalar.npy', /it is a single number, without a first dimension/],
@@ -47,7 +57,9 @@ for (const [file, says] of bad) {
 test('Python 2 wrote long numbers with an L', () => {
   const text = "{'descr': '<i4', 'fortran_order': False, 'shape': (2L, 1L), }\n";
   const start = Buffer.from([0x93, ...Buffer.from('NUMPY'), 1, 0, text.length, 0]);
-  const { shape } = readNpyHeader(residentFile('a.npy', Buffer.concat([start, Buffer.from(text), Buffer.alloc(8)])));
+  const { shape } = readNpyHeader(
+    residentFile('a.npy', Buffer.concat([start, Buffer.from(text), Buffer.alloc(8)])),
+  );
   assert.deepEqual(shape, [2, 1]);
 });
 
@@ -57,7 +69,9 @@ test('an int64 that int32 cannot hold is refused where it is read, by its sample
     () => valuesOf(dataset),
     (error) =>
       error instanceof LockstepError &&
-      /i8-too-large\.npy, field 'i8-too-large': sample 1 holds 2147483648, which is not an int32/.test(error.message),
+      /i8-too-large\.npy, field 'i8-too-large': sample 1 holds 2147483648, which is not an int32/.test(
+        error.message,
+      ),
   );
 });
 
@@ -99,7 +113,9 @@ test('any bytes after the magic are a header or are refused with a sentence', ()
     fc.boolean(),
     (tail, version, header, honest) => {
       const length = Buffer.from([header.length, 0]);
-      const start = honest ? Buffer.concat([Buffer.from([version, 0]), length, Buffer.from(header)]) : Buffer.alloc(0);
+      const start = honest
+        ? Buffer.concat([Buffer.from([version, 0]), length, Buffer.from(header)])
+        : Buffer.alloc(0);
       try {
         const file = residentFile('any.npy', Buffer.concat([magic, start, tail]));
         const { shape, offset } = readNpyHeader(file);

@@ -1,4 +1,7 @@
-/** Reads headers of NumPy's array files, versions 1 to 3: https://numpy.org/doc/stable/reference/generated/numpy.lib.format.html */
+/**
+ * Reads headers of NumPy's array files, versions 1 to 3:
+ * https://numpy.org/doc/stable/reference/generated/numpy.lib.format.html
+ */
 import { type DataType, elementCount, LockstepError } from '@lockstep/shared';
 import type { DataFile } from '../common/data-file.ts';
 import type { StoredAs } from '../common/file-dataset.ts';
@@ -15,7 +18,10 @@ interface NpyHeader {
   readonly offset: number;
 }
 
-/** The error for an array that holds something else than numbers for each sample, such as names of classes. */
+/**
+ * The error for an array that holds something else than numbers for each sample, such as names of
+ * classes.
+ */
 export class NoSamples extends LockstepError {}
 
 const maximumHeaderBytes = 65_536;
@@ -28,7 +34,10 @@ interface ElementType {
   readonly isNative?: true;
 }
 
-/** How NumPy's types are read, by letter and size. Wide integers are refused if int32 cannot hold them; float64 is rounded to float32. */
+/**
+ * How NumPy's types are read, by letter and size. Wide integers are refused if int32 cannot hold
+ * them; float64 is rounded to float32.
+ */
 const types: Readonly<Record<string, ElementType>> = {
   b1: { bytes: 1, dtype: 'uint8', get: (view, at) => view.getUint8(at), isNative: true },
   u1: { bytes: 1, dtype: 'uint8', get: (view, at) => view.getUint8(at), isNative: true },
@@ -36,17 +45,34 @@ const types: Readonly<Record<string, ElementType>> = {
   u2: { bytes: 2, dtype: 'int32', get: (view, at, little) => view.getUint16(at, little) },
   i2: { bytes: 2, dtype: 'int32', get: (view, at, little) => view.getInt16(at, little) },
   u4: { bytes: 4, dtype: 'int32', get: (view, at, little) => view.getUint32(at, little) },
-  i4: { bytes: 4, dtype: 'int32', get: (view, at, little) => view.getInt32(at, little), isNative: true },
-  u8: { bytes: 8, dtype: 'int32', get: (view, at, little) => Number(view.getBigUint64(at, little)) },
+  i4: {
+    bytes: 4,
+    dtype: 'int32',
+    get: (view, at, little) => view.getInt32(at, little),
+    isNative: true,
+  },
+  u8: {
+    bytes: 8,
+    dtype: 'int32',
+    get: (view, at, little) => Number(view.getBigUint64(at, little)),
+  },
   i8: { bytes: 8, dtype: 'int32', get: (view, at, little) => Number(view.getBigInt64(at, little)) },
-  f4: { bytes: 4, dtype: 'float32', get: (view, at, little) => view.getFloat32(at, little), isNative: true },
+  f4: {
+    bytes: 4,
+    dtype: 'float32',
+    get: (view, at, little) => view.getFloat32(at, little),
+    isNative: true,
+  },
   f8: { bytes: 8, dtype: 'float32', get: (view, at, little) => view.getFloat64(at, little) },
 };
 
 export function readNpyHeader(file: DataFile): NpyHeader {
   const { path, size } = file;
   const fail = (problem: string, Refusal = LockstepError): never => {
-    throw new Refusal('data-invalid', `${path} cannot be used: ${problem}. Save it again, or point --data elsewhere.`);
+    throw new Refusal(
+      'data-invalid',
+      `${path} cannot be used: ${problem}. Save it again, or point --data elsewhere.`,
+    );
   };
   const { text, offset } = headerText(file, fail);
   // A Python dictionary, of which NumPy writes these three entries.
@@ -54,18 +80,28 @@ export function readNpyHeader(file: DataFile): NpyHeader {
   const order = /'fortran_order'\s*:\s*(True|False)/.exec(text)?.[1];
   // Python 2 wrote long numbers as 60000L.
   const dimensions = /'shape'\s*:\s*\(([\d\s,L]*)\)/.exec(text)?.[1]?.replaceAll('L', '');
-  if (descr === undefined) return fail('its header names no plain type of numbers (structured arrays cannot be used)', NoSamples);
-  if (order === undefined || dimensions === undefined) return fail('its header does not say shape and order');
+  if (descr === undefined)
+    return fail(
+      'its header names no plain type of numbers (structured arrays cannot be used)',
+      NoSamples,
+    );
+  if (order === undefined || dimensions === undefined)
+    return fail('its header does not say shape and order');
   if (order === 'True') fail('it is in Fortran order. Save numpy.ascontiguousarray(x)');
 
   const shape = dimensions.split(',').flatMap((each) => (each.trim() === '' ? [] : [Number(each)]));
   const shown = `its shape ${shape.join(' x ')}`;
   const [count, ...rest] = shape;
-  if (count === undefined) return fail('it is a single number, without a first dimension that counts samples', NoSamples);
+  if (count === undefined)
+    return fail('it is a single number, without a first dimension that counts samples', NoSamples);
   if (shape.includes(0)) fail(`${shown} is empty`);
-  if (count >= 2 ** 32 || !Number.isSafeInteger(8 * elementCount(shape))) fail(`${shown} is larger than any disk`);
+  if (count >= 2 ** 32 || !Number.isSafeInteger(8 * elementCount(shape)))
+    fail(`${shown} is larger than any disk`);
 
-  const type = /^[<>|=]/.test(descr) && Object.hasOwn(types, descr.slice(1)) ? types[descr.slice(1)] : undefined;
+  const type =
+    /^[<>|=]/.test(descr) && Object.hasOwn(types, descr.slice(1))
+      ? types[descr.slice(1)]
+      : undefined;
   if (type === undefined)
     return fail(
       `its type is '${descr}'; ${Object.keys(types).join(', ')} can be read. ${descr === '|O' ? raggedAdvice : "Save x.astype('float32') or 'int32'"}`,
@@ -73,23 +109,41 @@ export function readNpyHeader(file: DataFile): NpyHeader {
     );
   const { bytes, dtype, get, isNative } = type;
   const [wanted, found] = [elementCount(shape) * bytes, size - offset];
-  if (found !== wanted) fail(`${shown} needs ${wanted} bytes after the header, found ${found}${found < wanted ? ': it is truncated' : ''}`);
+  if (found !== wanted)
+    fail(
+      `${shown} needs ${wanted} bytes after the header, found ${found}${found < wanted ? ': it is truncated' : ''}`,
+    );
   const isLittle = !descr.startsWith('>');
   const needsNoConversion = isNative === true && (isLittle || bytes === 1);
-  const storedAs = needsNoConversion ? undefined : { bytes, get: (view: DataView, at: number) => get(view, at, isLittle) };
-  return { shape: [count, ...rest], dtype, isBoolean: descr.endsWith('b1') || undefined, storedAs, offset };
+  const storedAs = needsNoConversion
+    ? undefined
+    : { bytes, get: (view: DataView, at: number) => get(view, at, isLittle) };
+  return {
+    shape: [count, ...rest],
+    dtype,
+    isBoolean: descr.endsWith('b1') || undefined,
+    storedAs,
+    offset,
+  };
 }
 
 /** Reads the text of a .npy file's header, and the offset of the elements after it. */
-function headerText(file: DataFile, fail: (problem: string) => never): { readonly text: string; readonly offset: number } {
+function headerText(
+  file: DataFile,
+  fail: (problem: string) => never,
+): { readonly text: string; readonly offset: number } {
   const start = new Uint8Array(Math.min(file.size, 12));
   file.read(0, start);
-  if (String.fromCharCode(...start.subarray(0, 6)) !== '\x93NUMPY') fail('it does not begin as a .npy file does');
+  if (String.fromCharCode(...start.subarray(0, 6)) !== '\x93NUMPY')
+    fail('it does not begin as a .npy file does');
   const version = start[6]!;
-  if (file.size < 12 || version < 1 || version > 3) fail(`its format version is ${version ?? 'missing'}; 1 to 3 can be read`);
+  if (file.size < 12 || version < 1 || version > 3)
+    fail(`its format version is ${version ?? 'missing'}; 1 to 3 can be read`);
   const view = new DataView(start.buffer);
-  const [from, length] = version === 1 ? [10, view.getUint16(8, true)] : [12, view.getUint32(8, true)];
-  if (length > maximumHeaderBytes || from + length > file.size) fail(`its header of ${length} bytes does not fit`);
+  const [from, length] =
+    version === 1 ? [10, view.getUint16(8, true)] : [12, view.getUint32(8, true)];
+  if (length > maximumHeaderBytes || from + length > file.size)
+    fail(`its header of ${length} bytes does not fit`);
   const text = new Uint8Array(length);
   file.read(from, text);
   return { text: Buffer.from(text).toString('utf8'), offset: from + length };

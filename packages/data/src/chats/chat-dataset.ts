@@ -1,10 +1,17 @@
-/** Chats and plain texts as a data set of packed rows, for fine-tuning a pretrained language model. */
+/**
+ * Chats and plain texts as a data set of packed rows, for fine-tuning a pretrained language model.
+ */
 import { createHash } from 'node:crypto';
 import { type DataSpecs, nameFirst, permutation, streams } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import type { ChatFacts, Dataset, Field } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
-import { expectedTrainingCount, hashOfContent, heldOutByContent, readsIndependently } from '../common/private-reading.ts';
+import {
+  expectedTrainingCount,
+  hashOfContent,
+  heldOutByContent,
+  readsIndependently,
+} from '../common/private-reading.ts';
 import { numbersIn } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
@@ -29,9 +36,14 @@ import { decisionsOf } from './remarks.ts';
 import type { StoredChats } from './rules.ts';
 import { marked, type Sequence } from './sequences.ts';
 
-/** The test split, if it has no files of its own: this part of the chats, at most so many, and none of very few. */
+/**
+ * The test split, if it has no files of its own: this part of the chats, at most so many, and none
+ * of very few.
+ */
 const usualTestSplit = { part: 0.1, most: 500, from: 10 };
-/** The longest rows that are chosen, for chats and for plain text, which loses nothing by being cut. */
+/**
+ * The longest rows that are chosen, for chats and for plain text, which loses nothing by being cut.
+ */
 const longestChosen = { chats: 2048, text: 512 };
 /** The length of a private run's rows, which may not follow from its chats. */
 const privateLength = 512;
@@ -43,31 +55,60 @@ export function readsPackedRows(recipe: DataSpecs | undefined): boolean {
 }
 
 const readsPairs = ({ recipe, packing }: DataRequest): boolean =>
-  recipe === undefined ? packing?.hasPairs === true : pairFields.every((name) => recipe.data?.[name] !== undefined);
+  recipe === undefined
+    ? packing?.hasPairs === true
+    : pairFields.every((name) => recipe.data?.[name] !== undefined);
 
-/** Opens a split, in rows of the recipe's size, or else of `request.packing`. Throws `data-invalid`. */
-export async function openChats(files: TextFiles, request: DataRequest, { say }: OpenOptions): Promise<Dataset> {
+/**
+ * Opens a split, in rows of the recipe's size, or else of `request.packing`. Throws `data-invalid`.
+ */
+export async function openChats(
+  files: TextFiles,
+  request: DataRequest,
+  { say }: OpenOptions,
+): Promise<Dataset> {
   const { recipe, tokenizer, split } = request;
   const source = files.source.replace(/^(the text( in)?|\d+ texts in) /, '');
   if (tokenizer === undefined)
-    refuseData(`The model of --init-from has no tokenizer.json, which ${source} needs. Give one with --tokenizer.`);
-  const examples = await readExamples(files.paths, tokenizer, { ...request, hasPairs: readsPairs(request) }, say);
+    refuseData(
+      `The model of --init-from has no tokenizer.json, which ${source} needs. Give one with --tokenizer.`,
+    );
+  const examples = await readExamples(
+    files.paths,
+    tokenizer,
+    { ...request, hasPairs: readsPairs(request) },
+    say,
+  );
   const hasChats = examples.chats.length > 0;
   if (!hasChats && examples.texts.length === 0)
     refuseData(
       `${source} has nothing to learn: no text, and no chat in which the assistant answers. Give each chat a message with the role assistant.`,
     );
   if (request.isPrivate === true && examples.texts.length > 0)
-    refuseData(`--epsilon protects single chats, and ${source} has plain text, which would be cut into many samples. Give chats alone.`);
+    refuseData(
+      `--epsilon protects single chats, and ${source} has plain text, which would be cut into many samples. Give chats alone.`,
+    );
   const predictsAll = recipe === undefined ? !hasChats : recipe.data!['indices'] === undefined;
   const isIndependent = readsIndependently(request);
-  const length = recipe?.data!['tokens']!.shape[0] ?? lengthFor(examples, request.packing!, isIndependent);
+  const length =
+    recipe?.data!['tokens']!.shape[0] ?? lengthFor(examples, request.packing!, isIndependent);
   const all = [...examples.chats, ...windowsOf(examples.texts, length, source)];
   const room = (): number =>
-    isIndependent ? length : predictionsFor(fitted(all, { length, predictions: length }).chats.flatMap(sequencesIn), length);
-  const size = { length, predictions: predictsAll ? length : (recipe?.data!['targets']!.shape[0] ?? room()) };
+    isIndependent
+      ? length
+      : predictionsFor(
+          fitted(all, { length, predictions: length }).chats.flatMap(sequencesIn),
+          length,
+        );
+  const size = {
+    length,
+    predictions: predictsAll ? length : (recipe?.data!['targets']!.shape[0] ?? room()),
+  };
   const { chats, warning } = fitted(all, size);
-  if (chats.length === 0) refuseData(`${source} has no answer that begins within ${length} tokens. Raise --set context=${longestOf(all)}.`);
+  if (chats.length === 0)
+    refuseData(
+      `${source} has no answer that begins within ${length} tokens. Raise --set context=${longestOf(all)}.`,
+    );
   const isSplit = files.isOfSplit && request.holdOut === undefined;
   const share = isSplit ? 0 : (request.holdOut ?? usualTestSplit.part);
   const [training, heldOut] = isSplit
@@ -76,8 +117,12 @@ export async function openChats(files: TextFiles, request: DataRequest, { say }:
       ? splitsByContent(chats, share)
       : splitsOf(chats, request.holdOut);
   const own = split === 'train' ? training : (heldOut ?? chats);
-  if (own.length === 0) refuseData(`${source} is too small for a test split. Give --hold-out 0.2, or leave out --evaluate-every.`);
-  const packed = request.isPrivate === true ? unpacked(own, size) : pack(own.flatMap(sequencesIn), size);
+  if (own.length === 0)
+    refuseData(
+      `${source} is too small for a test split. Give --hold-out 0.2, or leave out --evaluate-every.`,
+    );
+  const packed =
+    request.isPrivate === true ? unpacked(own, size) : pack(own.flatMap(sequencesIn), size);
   const summary = summaryOf(examples, own, heldOut?.length ?? 0, packed, length);
   const system = commonSystemPrompt(own);
   const unpublished = isIndependent && system !== undefined ? [unpublishedSystemPrompt] : [];
@@ -94,14 +139,28 @@ export async function openChats(files: TextFiles, request: DataRequest, { say }:
   const unread =
     examples.unread.length === 0
       ? []
-      : [`Fields that are not learned: ${nameFirst(examples.unread, 8)} (--fields prompt=NAME,completion=NAME reads others).`];
+      : [
+          `Fields that are not learned: ${nameFirst(examples.unread, 8)} (--fields prompt=NAME,completion=NAME reads others).`,
+        ];
   return {
     ...rowsOf(packed, size, predictsAll, examples.format.tokenizer.vocabulary),
     source: `the ${hasChats ? 'chats' : 'text'} in ${source}`,
-    ...(isIndependent && split === 'train' && { expectedCount: expectedTrainingCount(all.length, share) }),
-    chats: { hasTestSplit: heldOut?.length !== 0, prompts: promptsOf(examples, heldOut?.length ? heldOut : own) },
+    ...(isIndependent &&
+      split === 'train' && { expectedCount: expectedTrainingCount(all.length, share) }),
+    chats: {
+      hasTestSplit: heldOut?.length !== 0,
+      prompts: promptsOf(examples, heldOut?.length ? heldOut : own),
+    },
     ...(split === 'train'
-      ? { decisions, notes: [...files.notes, ...unread, ...unpublished, ...shown(examples, own[0]!.sequences[0]!)] }
+      ? {
+          decisions,
+          notes: [
+            ...files.notes,
+            ...unread,
+            ...unpublished,
+            ...shown(examples, own[0]!.sequences[0]!),
+          ],
+        }
       : { notes: files.isOfSplit ? warning.map((each) => each.summary) : [] }),
   };
 }
@@ -110,8 +169,13 @@ function shown({ format }: Examples, sequence: Sequence): string[] {
   const { rejected } = sequence;
   const first = `The model gets this, and learns ⟦what is marked⟧: ${marked(format, sequence)}`;
   const start = rejected?.counts.indexOf(1);
-  const answer = rejected && { tokens: rejected.tokens.subarray(start), counts: rejected.counts.subarray(start) };
-  return answer === undefined ? [first] : [first, `It learns to prefer that to ${marked(format, answer)}`];
+  const answer = rejected && {
+    tokens: rejected.tokens.subarray(start),
+    counts: rejected.counts.subarray(start),
+  };
+  return answer === undefined
+    ? [first]
+    : [first, `It learns to prefer that to ${marked(format, answer)}`];
 }
 
 const unpublishedSystemPrompt =
@@ -119,34 +183,57 @@ const unpublishedSystemPrompt =
 
 function commonSystemPrompt(chats: readonly Chat[]): { readonly system: string } | undefined {
   const { system } = chats[0]!;
-  return system !== undefined && chats.every((chat) => chat.system === system) ? { system } : undefined;
+  return system !== undefined && chats.every((chat) => chat.system === system)
+    ? { system }
+    : undefined;
 }
 
-/** A row for each chat. Of one whose answers each have a prompt of their own, it holds the last answers, as far as they fit. */
+/**
+ * A row for each chat. Of one whose answers each have a prompt of their own, it holds the last
+ * answers, as far as they fit.
+ */
 function unpacked(chats: readonly Chat[], { length, predictions }: RowSize): Packed {
   const rows = chats.map(({ sequences }) => {
     let [tokens, counted] = [0, 0];
-    const fits = (sequence: Sequence): boolean => (tokens += roomOf(sequence)) <= length && (counted += countOf(sequence)) <= predictions;
+    const fits = (sequence: Sequence): boolean =>
+      (tokens += roomOf(sequence)) <= length && (counted += countOf(sequence)) <= predictions;
     return sequences.toReversed().filter(fits).toReversed();
   });
   return { shared: 0, rows };
 }
 
 const sequencesIn = ({ sequences }: Chat): readonly Sequence[] => sequences;
-const longestOf = (chats: readonly Chat[]): number => chats.flatMap(sequencesIn).reduce((most, each) => Math.max(most, roomOf(each)), 1);
+const longestOf = (chats: readonly Chat[]): number =>
+  chats.flatMap(sequencesIn).reduce((most, each) => Math.max(most, roomOf(each)), 1);
 
-/** Rows are as long as the longest chat. Short rows compute less efficiently, but give little data enough steps. */
-function lengthFor({ chats, texts }: Examples, { length, maximum }: NonNullable<DataRequest['packing']>, isIndependent: boolean): number {
+/**
+ * Rows are as long as the longest chat. Short rows compute less efficiently, but give little data
+ * enough steps.
+ */
+function lengthFor(
+  { chats, texts }: Examples,
+  { length, maximum }: NonNullable<DataRequest['packing']>,
+  isIndependent: boolean,
+): number {
   if (length !== undefined) return length;
   if (isIndependent) return Math.min(maximum, privateLength);
-  const lengths = [...chats.flatMap(sequencesIn).map((each) => roomOf(each) + 1), ...texts.map((tokens) => tokens.length)];
+  const lengths = [
+    ...chats.flatMap(sequencesIn).map((each) => roomOf(each) + 1),
+    ...texts.map((tokens) => tokens.length),
+  ];
   const total = lengths.reduce((sum, each) => sum + each, 0);
   const shortest = total > 2 ** 16 ? 256 : 128;
   const forText = texts.length > 0 && total > 2 ** 18 ? longestChosen.text : 0;
-  return Math.min(maximum, longestChosen.chats, Math.max(shortest, forText, Math.ceil(longestOf(chats) / 64) * 64));
+  return Math.min(
+    maximum,
+    longestChosen.chats,
+    Math.max(shortest, forText, Math.ceil(longestOf(chats) / 64) * 64),
+  );
 }
 
-/** Cuts texts into windows that share one token, since the first token of a window is not predicted. */
+/**
+ * Cuts texts into windows that share one token, since the first token of a window is not predicted.
+ */
 function windowsOf(texts: readonly Int32Array[], length: number, place: string): Chat[] {
   const counts = new Uint8Array(length + 1).fill(1, 1);
   return texts.flatMap((text) =>
@@ -158,7 +245,10 @@ function windowsOf(texts: readonly Int32Array[], length: number, place: string):
 }
 
 /** Cuts the end off chats that are too long, and leaves out those of which nothing would count. */
-function fitted(all: readonly Chat[], size: RowSize): { readonly chats: Chat[]; readonly warning: Decision[] } {
+function fitted(
+  all: readonly Chat[],
+  size: RowSize,
+): { readonly chats: Chat[]; readonly warning: Decision[] } {
   const [chats, tooLong]: [Chat[], Chat[]] = [[], []];
   for (const chat of all) {
     const cut = chat.sequences.map((sequence) => cutToFit(sequence, size));
@@ -176,22 +266,38 @@ function fitted(all: readonly Chat[], size: RowSize): { readonly chats: Chat[]; 
 }
 
 /** Chooses whole chats for the test split, independently of the run's seed. */
-function splitsOf(chats: readonly Chat[], holdOut: number | undefined): [training: Chat[], heldOut: Chat[]] {
+function splitsOf(
+  chats: readonly Chat[],
+  holdOut: number | undefined,
+): [training: Chat[], heldOut: Chat[]] {
   const { part, most, from } = usualTestSplit;
   const usual = chats.length < from ? 0 : Math.min(most, Math.round(part * chats.length));
-  const count = holdOut === undefined ? usual : Math.min(chats.length - 1, Math.max(1, Math.round(holdOut * chats.length)));
+  const count =
+    holdOut === undefined
+      ? usual
+      : Math.min(chats.length - 1, Math.max(1, Math.round(holdOut * chats.length)));
   // In this order, a file that is sorted by its answers does not give rows of equal answers.
-  const shuffled = Array.from(permutation(0, streams.permutation, 0, chats.length), (index) => chats[index]!);
+  const shuffled = Array.from(
+    permutation(0, streams.permutation, 0, chats.length),
+    (index) => chats[index]!,
+  );
   return [shuffled.slice(count), shuffled.slice(0, count)];
 }
 
-function splitsByContent(chats: readonly Chat[], share: number): [training: Chat[], heldOut: Chat[]] {
-  // All that tells samples apart: those with one hash are numbered by their order, which one more of them would shift.
+function splitsByContent(
+  chats: readonly Chat[],
+  share: number,
+): [training: Chat[], heldOut: Chat[]] {
+  // All that tells samples apart: those with one hash are numbered by their order, which one more
+  // of them would shift.
   const contentOf = ({ tokens, counts, rejected }: Sequence): string =>
     `${tokens.join()} ${counts.join('')} ${rejected ? contentOf(rejected) : ''}`;
   const hashes = chats.map(({ sequences }) => hashOfContent(sequences.map(contentOf).join(';')));
   const isHeldOut = heldOutByContent(hashes, share);
-  return [chats.filter((_, index) => !isHeldOut[index]), chats.filter((_, index) => isHeldOut[index])];
+  return [
+    chats.filter((_, index) => !isHeldOut[index]),
+    chats.filter((_, index) => isHeldOut[index]),
+  ];
 }
 
 function promptsOf({ format }: Examples, chats: readonly Chat[]): ChatFacts['prompts'] {
@@ -208,18 +314,30 @@ function promptsOf({ format }: Examples, chats: readonly Chat[]): ChatFacts['pro
   });
 }
 
-function summaryOf({ chats }: Examples, own: readonly Chat[], heldOut: number, { rows, shared }: Packed, length: number): string {
+function summaryOf(
+  { chats }: Examples,
+  own: readonly Chat[],
+  heldOut: number,
+  { rows, shared }: Packed,
+  length: number,
+): string {
   const sequences = own.flatMap(sequencesIn);
   const [tokens, counted] = [
     sequences.reduce((sum, each) => sum + roomOf(each) + 1, 0),
     sequences.reduce((sum, each) => sum + countOf(each), 0),
   ];
   const what = `${own.length} ${chats.length === 0 ? 'pieces of text' : sequences[0]!.rejected ? 'pairs' : 'chats'}${heldOut > 0 ? ` (${heldOut} more are held out)` : ''}`;
-  const sharing = shared > 1 ? `, each with one copy of the ${shared} tokens that all begin with` : '';
+  const sharing =
+    shared > 1 ? `, each with one copy of the ${shared} tokens that all begin with` : '';
   return `${what} have ${tokens} tokens, of which ${counted} count. They are packed into ${rows.length} rows of ${length} tokens${sharing}.`;
 }
 
-function rowsOf({ rows, shared }: Packed, size: RowSize, predictsAll: boolean, vocabulary: number): Omit<Dataset, 'source'> {
+function rowsOf(
+  { rows, shared }: Packed,
+  size: RowSize,
+  predictsAll: boolean,
+  vocabulary: number,
+): Omit<Dataset, 'source'> {
   const { length, predictions } = size;
   const classes = {
     tokens: vocabulary,
@@ -232,9 +350,15 @@ function rowsOf({ rows, shared }: Packed, size: RowSize, predictsAll: boolean, v
     answers: length,
   };
   const fields = [...packedFields, ...(rows[0]![0]?.rejected === undefined ? [] : pairFields)]
-    .map((name): Field => ({ name, dtype: 'int32', shape: [isOfTokens(name) ? length : predictions], vocabulary: classes[name] }))
+    .map((name): Field => ({
+      name,
+      dtype: 'int32',
+      shape: [isOfTokens(name) ? length : predictions],
+      vocabulary: classes[name],
+    }))
     .filter(({ name }) => name !== 'indices' || !predictsAll);
-  const rowAt = (id: number): Record<PackedField, Int32Array> => fieldsOfRow(rows[id]!, shared, size, predictsAll);
+  const rowAt = (id: number): Record<PackedField, Int32Array> =>
+    fieldsOfRow(rows[id]!, shared, size, predictsAll);
   return {
     count: rows.length,
     fields,
@@ -242,12 +366,15 @@ function rowsOf({ rows, shared }: Packed, size: RowSize, predictsAll: boolean, v
     stamp: undefined,
     computeSha256() {
       const hash = createHash('sha256').update(`packed rows ${length} ${predictions}\n`);
-      for (const id of rows.keys()) for (const values of Object.values(rowAt(id))) hash.update(values);
+      for (const id of rows.keys())
+        for (const values of Object.values(rowAt(id))) hash.update(values);
       return hash.digest('hex');
     },
     read(name, ids, out) {
       const [width] = checkedField({ fields, count: rows.length }, name, ids, out).shape;
-      ids.forEach((id, row) => numbersIn('int32', out).set(rowAt(id)[name as PackedField], row * width!));
+      ids.forEach((id, row) =>
+        numbersIn('int32', out).set(rowAt(id)[name as PackedField], row * width!),
+      );
     },
     close() {},
   };

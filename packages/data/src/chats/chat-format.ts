@@ -1,4 +1,7 @@
-/** How a model wants chats written: its chat template, and the tokens that begin a text and end a turn. */
+/**
+ * How a model wants chats written: its chat template, and the tokens that begin a text and end a
+ * turn.
+ */
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { decodeText, exists, textEndings, type Tokenizer } from '@lockstep/shared';
@@ -13,24 +16,43 @@ export const tokenizerConfigName = 'tokenizer_config.json';
 type Token = string | { readonly content: string } | null | undefined;
 
 export interface TokenizerConfig {
-  readonly chat_template?: string | readonly { readonly name: string; readonly template: string }[] | null;
+  readonly chat_template?:
+    | string
+    | readonly { readonly name: string; readonly template: string }[]
+    | null;
   readonly bos_token?: Token;
   readonly eos_token?: Token;
 }
 
-/** Reads the tokenizer_config.json beside a tokenizer, with the template of chat_template.jinja if there is one. Throws `data-invalid`. */
-export async function readTokenizerConfig({ path }: Pick<StoredTokenizer, 'path'>): Promise<TokenizerConfig> {
+/**
+ * Reads the tokenizer_config.json beside a tokenizer, with the template of chat_template.jinja if
+ * there is one. Throws `data-invalid`.
+ */
+export async function readTokenizerConfig({
+  path,
+}: Pick<StoredTokenizer, 'path'>): Promise<TokenizerConfig> {
   const read = async (name: string): Promise<string | undefined> => {
     const file = join(dirname(path), name);
     return (await exists(file))
-      ? decodeText(await readFile(file).catch((cause: unknown) => unreadable(file, cause, '--init-from')))
+      ? decodeText(
+          await readFile(file).catch((cause: unknown) => unreadable(file, cause, '--init-from')),
+        )
       : undefined;
   };
-  const [json = '{}', template] = [await read(tokenizerConfigName), await read('chat_template.jinja')];
+  const [json = '{}', template] = [
+    await read(tokenizerConfigName),
+    await read('chat_template.jinja'),
+  ];
   try {
-    return { ...(JSON.parse(json) as object), ...(template === undefined ? {} : { chat_template: template }) };
+    return {
+      ...(JSON.parse(json) as object),
+      ...(template === undefined ? {} : { chat_template: template }),
+    };
   } catch (cause) {
-    return refuseData(`${join(dirname(path), tokenizerConfigName)} is not JSON: ${(cause as Error).message}. Download it again.`, cause);
+    return refuseData(
+      `${join(dirname(path), tokenizerConfigName)} is not JSON: ${(cause as Error).message}. Download it again.`,
+      cause,
+    );
   }
 }
 
@@ -38,56 +60,107 @@ export interface ChatFormat {
   readonly tokenizer: Tokenizer;
   /** The texts of the special tokens, by their ids. */
   readonly special: ReadonlyMap<number, string>;
-  /** The tokens before a plain text. Templates write theirs themselves: adding these too would double the first token. */
+  /**
+   * The tokens before a plain text. Templates write theirs themselves: adding these too would
+   * double the first token.
+   */
   readonly textStart: readonly number[];
   readonly textEnd: number | undefined;
-  /** The token that ends a turn of the assistant. Undefined without a template, or if it has none. */
+  /**
+   * The token that ends a turn of the assistant. Undefined without a template, or if it has none.
+   */
   readonly end: number | undefined;
-  /** What the template writes after that token in the last turn, if it ends the chat with a token of its own, as Phi's does. Else empty. */
+  /**
+   * What the template writes after that token in the last turn, if it ends the chat with a token of
+   * its own, as Phi's does. Else empty.
+   */
   readonly chatEnding: string;
   /** All tokens at which generation stops. */
   readonly stops: readonly number[];
   readonly rules: ChatRules;
-  /** The ids of the tokens that were added to the tokenizer, and of those among them that the template writes. */
+  /**
+   * The ids of the tokens that were added to the tokenizer, and of those among them that the
+   * template writes.
+   */
   readonly added: readonly number[];
   readonly used: readonly number[];
   /** The words in the source of the template, among which are the fields that it reads. */
   readonly templateWords: ReadonlySet<string>;
-  /** The token that the template begins every chat with, as text; empty if it is not the tokenizer's first token. */
+  /**
+   * The token that the template begins every chat with, as text; empty if it is not the tokenizer's
+   * first token.
+   */
   readonly firstText: string;
-  /** The text between a question and its answer. Undefined without a template, or if ordinary text could contain it. */
+  /**
+   * The text between a question and its answer. Undefined without a template, or if ordinary text
+   * could contain it.
+   */
   readonly beforeAnswer: string | undefined;
-  /** Undefined for a template that knows nothing of reasoning. `field`: where it takes it, if not between `tags` in the content. */
-  readonly reasoning: { readonly field: string | undefined; readonly tags: ThoughtTags } | undefined;
+  /**
+   * Undefined for a template that knows nothing of reasoning. `field`: where it takes it, if not
+   * between `tags` in the content.
+   */
+  readonly reasoning:
+    | { readonly field: string | undefined; readonly tags: ThoughtTags }
+    | undefined;
   /** Whether the template has a role for the results of tools. */
   readonly writesResults: boolean;
-  /** Writes a conversation; with `asks`, followed by the beginning of an answer. Throws `data-invalid`, naming `place`. */
+  /**
+   * Writes a conversation; with `asks`, followed by the beginning of an answer. Throws
+   * `data-invalid`, naming `place`.
+   */
   render(conversation: Conversation, asks: boolean, place: string): string;
 }
 
 /** Reads the format from the files beside a tokenizer. Throws `data-invalid`. */
-export async function chatFormatOf(stored: StoredTokenizer, rules: ChatRules = newRules): Promise<ChatFormat> {
+export async function chatFormatOf(
+  stored: StoredTokenizer,
+  rules: ChatRules = newRules,
+): Promise<ChatFormat> {
   const [tokenizer, config] = [await tokenizerOf(stored), await readTokenizerConfig(stored)];
   type Added = { readonly id: number; readonly content: string; readonly special?: boolean };
   const { added_tokens: added = [], post_processor: adding } = JSON.parse(stored.json) as {
     added_tokens?: Added[];
     post_processor?: unknown;
   };
-  const [bos, eos] = [config.bos_token, config.eos_token].map((token) => (typeof token === 'string' ? token : token?.content));
-  const special = new Map(added.filter((token) => token.special === true || token.content === eos).map(({ id, content }) => [id, content]));
-  const idOf = (text: string | undefined): number | undefined => added.find(({ content }) => content === text)?.id;
+  const [bos, eos] = [config.bos_token, config.eos_token].map((token) =>
+    typeof token === 'string' ? token : token?.content,
+  );
+  const special = new Map(
+    added
+      .filter((token) => token.special === true || token.content === eos)
+      .map(({ id, content }) => [id, content]),
+  );
+  const idOf = (text: string | undefined): number | undefined =>
+    added.find(({ content }) => content === text)?.id;
   const templates = templatesOf(config);
-  const render = await rendererOf(templates, { bos_token: bos ?? '', eos_token: eos ?? '' }, dirname(stored.path), rules);
-  const written = config.chat_template ? render({ messages: [question, answer] }, false, 'A question with its answer') : '';
+  const render = await rendererOf(
+    templates,
+    { bos_token: bos ?? '', eos_token: eos ?? '' },
+    dirname(stored.path),
+    rules,
+  );
+  const written = config.chat_template
+    ? render({ messages: [question, answer] }, false, 'A question with its answer')
+    : '';
   const after = written.split(answer.content).at(-1)!;
   const end = tokenizer.encode(after).find((token) => special.has(token));
-  const isBosAdded = idOf(bos) !== undefined && JSON.stringify(adding ?? null).includes(JSON.stringify(bos));
+  const isBosAdded =
+    idOf(bos) !== undefined && JSON.stringify(adding ?? null).includes(JSON.stringify(bos));
   // To Gemma, </s> is a tag of HTML.
-  const isOrdinary = rules.findsEndings && tokenizer.endOfText !== undefined && !special.has(tokenizer.endOfText);
-  const endOfText = (isOrdinary ? textEndings.map(idOf).find((id) => special.has(id!)) : undefined) ?? tokenizer.endOfText;
-  const afterEnd = end === undefined ? '' : after.slice(after.indexOf(special.get(end)!) + special.get(end)!.length);
+  const isOrdinary =
+    rules.findsEndings && tokenizer.endOfText !== undefined && !special.has(tokenizer.endOfText);
+  const endOfText =
+    (isOrdinary ? textEndings.map(idOf).find((id) => special.has(id!)) : undefined) ??
+    tokenizer.endOfText;
+  const afterEnd =
+    end === undefined
+      ? ''
+      : after.slice(after.indexOf(special.get(end)!) + special.get(end)!.length);
   // Llama 3.1 ends tool calls with a token of their own.
-  const stops = [end, idOf(eos), endOfText, idOf('<|eom_id|>')].filter((token) => token !== undefined);
+  const stops = [end, idOf(eos), endOfText, idOf('<|eom_id|>')].filter(
+    (token) => token !== undefined,
+  );
   const textStart = isBosAdded ? [idOf(bos)!] : [];
   const between = written
     .split(question.content)
@@ -106,7 +179,9 @@ export async function chatFormatOf(stored: StoredTokenizer, rules: ChatRules = n
     stops: [...new Set(stops)],
     rules,
     added: added.map(({ id }) => id),
-    used: added.filter(({ content }) => sources.includes(content) || written.includes(content)).map(({ id }) => id),
+    used: added
+      .filter(({ content }) => sources.includes(content) || written.includes(content))
+      .map(({ id }) => id),
     templateWords: new Set(sources.replaceAll(/\\[nt]/g, ' ').match(/\w+/g)),
     firstText: bos && textStart.length > 0 && written.startsWith(bos) ? bos : '',
     beforeAnswer: isMarked ? between : undefined,
@@ -128,11 +203,19 @@ export function attempt(write: () => string): string | undefined {
   }
 }
 
-function reasoningIn(render: ChatFormat['render'], source: string, { reasoningTags }: ChatRules): ChatFormat['reasoning'] {
+function reasoningIn(
+  render: ChatFormat['render'],
+  source: string,
+  { reasoningTags }: ChatRules,
+): ChatFormat['reasoning'] {
   const writes = (name: string): boolean =>
-    attempt(() => render({ messages: [question, { ...answer, [name]: 'the thought' }] }, false, ''))?.includes('the thought') === true;
+    attempt(() =>
+      render({ messages: [question, { ...answer, [name]: 'the thought' }] }, false, ''),
+    )?.includes('the thought') === true;
   const field = newRules.reasoningFields.find((name) => source.includes(name) && writes(name));
-  const tags = [usualTags, ...reasoningTags].find((pair) => pair.some((tag) => source.includes(tag)));
+  const tags = [usualTags, ...reasoningTags].find((pair) =>
+    pair.some((tag) => source.includes(tag)),
+  );
   return field !== undefined || tags !== undefined ? { field, tags: tags ?? usualTags } : undefined;
 }
 
@@ -147,7 +230,12 @@ function templatesOf({ chat_template: given }: TokenizerConfig): Templates {
   return typeof given === 'string' ? [{ name: 'default', template: given }] : (given ?? []);
 }
 
-async function rendererOf(templates: Templates, tokens: object, folder: string, rules: ChatRules): Promise<ChatFormat['render']> {
+async function rendererOf(
+  templates: Templates,
+  tokens: object,
+  folder: string,
+  rules: ChatRules,
+): Promise<ChatFormat['render']> {
   const { Template } = await import('@huggingface/jinja');
   const compiled = (wanted: string): CompiledTemplate | undefined => {
     const source = templates.find(({ name }) => name === wanted)?.template;
@@ -167,7 +255,12 @@ async function rendererOf(templates: Templates, tokens: object, folder: string, 
         `${place} is a chat, and the model in ${folder} has no chat template. Give --init-from a model for chats, whose name usually ends in -Instruct, or put a chat_template.jinja beside its tokenizer.json.`,
       );
     try {
-      return ((tools && forTools) ?? usual)({ messages, tools: tools ?? null, add_generation_prompt: asks, ...tokens });
+      return ((tools && forTools) ?? usual)({
+        messages,
+        tools: tools ?? null,
+        add_generation_prompt: asks,
+        ...tokens,
+      });
     } catch (cause) {
       return refuseData(
         `${place}: the model's chat template refuses it: ${(cause as Error).message.replace(/\.$/, '')}. Change the chat.`,

@@ -4,7 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
-import { chatMlTemplate, tinyChats, tinyTokenizer } from '../../../models/src/families/llama/testing.ts';
+import {
+  chatMlTemplate,
+  tinyChats,
+  tinyTokenizer,
+} from '../../../models/src/families/llama/testing.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { openDataset } from '../loading/open-dataset.ts';
@@ -25,20 +29,44 @@ async function folderOf(files: Record<string, string>) {
 const modelWith = (chat_template: string | null, tokenizer = tinyTokenizer(), more = {}) =>
   folderOf({
     'tokenizer.json': JSON.stringify(tokenizer),
-    'tokenizer_config.json': JSON.stringify({ chat_template, bos_token: '<|endoftext|>', eos_token: { content: '<|im_end|>' } }),
+    'tokenizer_config.json': JSON.stringify({
+      chat_template,
+      bos_token: '<|endoftext|>',
+      eos_token: { content: '<|im_end|>' },
+    }),
     ...more,
   });
 
-/** The sequences of a record as text, with ^ for <|endoftext|>, < and > around turns, and what counts in brackets. */
-async function learned(record: unknown, template = chatMlTemplate, remarks: string[] = [], tokenizer = tinyTokenizer()) {
+/**
+ * The sequences of a record as text, with ^ for <|endoftext|>, < and > around turns, and what
+ * counts in brackets.
+ */
+async function learned(
+  record: unknown,
+  template = chatMlTemplate,
+  remarks: string[] = [],
+  tokenizer = tinyTokenizer(),
+) {
   const format = await chatFormatOf(await readTokenizer(await modelWith(template, tokenizer)));
-  const sequences = sequencesOf(format, exampleOf(record, 'line 1') as Conversation, 'line 1', (kind) => remarks.push(kind));
+  const sequences = sequencesOf(
+    format,
+    exampleOf(record, 'line 1') as Conversation,
+    'line 1',
+    (kind) => remarks.push(kind),
+  );
   const short = { '<|im_start|>': '<', '<|im_end|>': '>', '<|endoftext|>': '^', '\\n': '/' };
-  return sequences.map((each) => Object.entries(short).reduce((text, [from, to]) => text.replaceAll(from, to), marked(format, each)));
+  return sequences.map((each) =>
+    Object.entries(short).reduce(
+      (text, [from, to]) => text.replaceAll(from, to),
+      marked(format, each),
+    ),
+  );
 }
 
-const turns = (...texts: string[]) => texts.map((content, index) => ({ role: index % 2 === 0 ? 'user' : 'assistant', content }));
-const shareGpt = (...texts: string[]) => texts.map((value, index) => ({ from: index % 2 === 0 ? 'human' : 'gpt', value }));
+const turns = (...texts: string[]) =>
+  texts.map((content, index) => ({ role: index % 2 === 0 ? 'user' : 'assistant', content }));
+const shareGpt = (...texts: string[]) =>
+  texts.map((value, index) => ({ from: index % 2 === 0 ? 'human' : 'gpt', value }));
 const system = { role: 'system', content: 'S' };
 const one = '<user/Q>/<assistant/⟦A>⟧';
 const two = `${one}/<user/R>/<assistant/⟦B>⟧`;
@@ -49,17 +77,38 @@ for (const [form, record, wanted] of [
   ['a last question without an answer', { messages: turns('Q', 'A', 'R') }, one],
   [
     'a turn of weight 0',
-    { messages: turns('Q', 'A', 'R', 'B').map((turn, index) => ({ ...turn, weight: index === 1 ? 0 : 1 })) },
+    {
+      messages: turns('Q', 'A', 'R', 'B').map((turn, index) => ({
+        ...turn,
+        weight: index === 1 ? 0 : 1,
+      })),
+    },
     secondOnly,
   ],
-  ['parts of content', { messages: [{ role: 'user', content: [{ type: 'text', text: 'Q' }] }, turns('Q', 'A')[1]] }, one],
+  [
+    'parts of content',
+    { messages: [{ role: 'user', content: [{ type: 'text', text: 'Q' }] }, turns('Q', 'A')[1]] },
+    one,
+  ],
   ['messages in the cell of a table', { Messages: JSON.stringify(turns('Q', 'A')) }, one],
   ['ShareGPT', { system: 'S', conversations: shareGpt('Q', 'A') }, `<system/S>/${one}`],
-  ['Alpaca with history', { instruction: 'R', input: '', output: 'B', history: [['Q', 'A']], text: 'ignored' }, two],
-  ['Alpaca with input', { instruction: 'Q', input: 'I', output: 'A', system: null }, '<user/Q//I>/<assistant/⟦A>⟧'],
+  [
+    'Alpaca with history',
+    { instruction: 'R', input: '', output: 'B', history: [['Q', 'A']], text: 'ignored' },
+    two,
+  ],
+  [
+    'Alpaca with input',
+    { instruction: 'Q', input: 'I', output: 'A', system: null },
+    '<user/Q//I>/<assistant/⟦A>⟧',
+  ],
   ['prompt and completion', { prompt: 'Q', completion: 'A' }, one],
   ['an answer that is a number', { question: 'Q', answer: 4 }, '<user/Q>/<assistant/⟦4>⟧'],
-  ['prompt and completion as messages', { prompt: turns('Q', 'A', 'R'), completion: turns('R', 'B').slice(1) }, secondOnly],
+  [
+    'prompt and completion as messages',
+    { prompt: turns('Q', 'A', 'R'), completion: turns('R', 'B').slice(1) },
+    secondOnly,
+  ],
   ['texts by turns', { conversations: ['Q', 'A', 'R', 'B'] }, two],
   [
     'pairs of input and output',
@@ -71,12 +120,29 @@ for (const [form, record, wanted] of [
     },
     two,
   ],
-  ['parts with a value', { messages: [{ role: 'user', content: [{ type: 'text', value: 'Q' }] }, turns('Q', 'A')[1]] }, one],
+  [
+    'parts with a value',
+    { messages: [{ role: 'user', content: [{ type: 'text', value: 'Q' }] }, turns('Q', 'A')[1]] },
+    one,
+  ],
   ['a preference', { prompt: 'Q', chosen: 'A', rejected: 'no' }, one],
-  ['a preference of whole chats', { prompt: 'Q', chosen: turns('Q', 'A'), rejected: turns('Q', 'no') }, one],
-  ['a preference in ShareGPT', { conversations: shareGpt('Q'), chosen: shareGpt('Q', 'A')[1], rejected: shareGpt('Q', 'no')[1] }, one],
+  [
+    'a preference of whole chats',
+    { prompt: 'Q', chosen: turns('Q', 'A'), rejected: turns('Q', 'no') },
+    one,
+  ],
+  [
+    'a preference in ShareGPT',
+    {
+      conversations: shareGpt('Q'),
+      chosen: shareGpt('Q', 'A')[1],
+      rejected: shareGpt('Q', 'no')[1],
+    },
+    one,
+  ],
 ] as const)
-  test(`${form}: only the answers count, with the end of their turn`, async () => assert.deepEqual(await learned(record), [wanted]));
+  test(`${form}: only the answers count, with the end of their turn`, async () =>
+    assert.deepEqual(await learned(record), [wanted]));
 
 for (const [record, message] of [
   [{ review: 'Good', stars: '5' }, /--fields prompt=review,completion=stars/],
@@ -85,16 +151,24 @@ for (const [record, message] of [
   [{ messages: [{ role: 'user', content: [{ type: 'image_url' }] }] }, /image_url/],
   [{ id: 1, summary: 'A', Dialogue: 'Q' }, /--fields prompt=dialogue,completion=summary/],
   [{ kind: 'K', input: 'Q', target: 'A' }, /--fields prompt=input,completion=target/],
-  [{ rejected_chat: turns('Q', 'no'), chosen_chat: turns('Q', 'A') }, /--fields messages=chosen_chat/],
+  [
+    { rejected_chat: turns('Q', 'no'), chosen_chat: turns('Q', 'A') },
+    /--fields messages=chosen_chat/,
+  ],
   [{ prompt: 'Q', output: 'A', response: 'B' }, /several answers/],
 ] as const)
-  test(`${JSON.stringify(record)} is refused`, () => assert.throws(() => exampleOf(record, 'line 1'), { code: 'data-invalid', message }));
+  test(`${JSON.stringify(record)} is refused`, () =>
+    assert.throws(() => exampleOf(record, 'line 1'), { code: 'data-invalid', message }));
 
 const calling = {
   tools: [{ type: 'function', function: { name: 'f' } }],
   messages: [
     { role: 'user', content: 'Q' },
-    { role: 'assistant', content: null, tool_calls: [{ function: { name: 'f', arguments: '{"x":1}' } }] },
+    {
+      role: 'assistant',
+      content: null,
+      tool_calls: [{ function: { name: 'f', arguments: '{"x":1}' } }],
+    },
     { role: 'tool', content: '2' },
     { role: 'assistant', content: 'A' },
   ],
@@ -102,12 +176,16 @@ const calling = {
 
 test('tool calls go through the template, or are text if it would drop them', async () => {
   const remarks: string[] = [];
-  const asText = '<user/Q>/<assistant/⟦<tool_call>/{"name":"f","arguments":{"x":1}}/</tool_call>>⟧/<tool/2>/<assistant/⟦A>⟧';
+  const asText =
+    '<user/Q>/<assistant/⟦<tool_call>/{"name":"f","arguments":{"x":1}}/</tool_call>>⟧/<tool/2>/<assistant/⟦A>⟧';
   assert.deepEqual(await learned(calling, chatMlTemplate, remarks), [asText]);
   assert.deepEqual(remarks.splice(0), ['tools left out', 'tool calls as text']);
-  const content = '(message.tool_calls[0].function.arguments | tojson if message.tool_calls else message.content)';
+  const content =
+    '(message.tool_calls[0].function.arguments | tojson if message.tool_calls else message.content)';
   const template = `{% if tools %}{{ tools[0].function.name }}{% endif %}${chatMlTemplate.replace('message.content', content)}`;
-  assert.deepEqual(await learned(calling, template, remarks), ['f<user/Q>/<assistant/⟦{"x": 1}>⟧/<tool/2>/<assistant/⟦A>⟧']);
+  assert.deepEqual(await learned(calling, template, remarks), [
+    'f<user/Q>/<assistant/⟦{"x": 1}>⟧/<tool/2>/<assistant/⟦A>⟧',
+  ]);
   // This template writes the arguments without the name.
   assert.deepEqual(remarks, ['call lost']);
 });
@@ -115,12 +193,19 @@ test('tool calls go through the template, or are text if it would drop them', as
 test('the first token is not doubled, and the date in a prompt is not that of today', async () => {
   const post_processor = {
     type: 'TemplateProcessing',
-    single: [{ SpecialToken: { id: '<|endoftext|>', type_id: 0 } }, { Sequence: { id: 'A', type_id: 0 } }],
+    single: [
+      { SpecialToken: { id: '<|endoftext|>', type_id: 0 } },
+      { Sequence: { id: 'A', type_id: 0 } },
+    ],
   };
   const template = `{{ bos_token }}{% if strftime_now is defined %}{{ strftime_now('%d %b %Y') }}{% endif %}${chatMlTemplate}`;
-  assert.deepEqual(await learned({ messages: turns('Q', 'A') }, template, [], { ...tinyTokenizer(), post_processor }), [
-    `^26 Jul 2024${one}`,
-  ]);
+  assert.deepEqual(
+    await learned({ messages: turns('Q', 'A') }, template, [], {
+      ...tinyTokenizer(),
+      post_processor,
+    }),
+    [`^26 Jul 2024${one}`],
+  );
 });
 
 test('if the template writes only the last answer with its reasoning, each answer gets a sequence', async () => {
@@ -138,56 +223,94 @@ test('a system prompt that the template moves to the last question is there for 
   const template =
     "{% for message in messages %}{% if message.role == 'user' %}[{% if loop.last and messages[0].role == 'system' %}S {% endif %}" +
     "{{ message.content }}]{% elif message.role == 'assistant' %}{{ ' ' + message.content + eos_token }}{% endif %}{% endfor %}";
-  assert.deepEqual(await learned({ messages: [system, ...turns('Q', 'A', 'R', 'B')] }, template), ['[S Q]⟦ A>⟧', '[Q] A>[S R]⟦ B>⟧']);
+  assert.deepEqual(await learned({ messages: [system, ...turns('Q', 'A', 'R', 'B')] }, template), [
+    '[S Q]⟦ A>⟧',
+    '[Q] A>[S R]⟦ B>⟧',
+  ]);
 });
 
 test('prompt and answer share no token, as when the model is used', async () =>
-  assert.deepEqual(await learned({ messages: turns('Q', '\n\nA') }), ['<user/Q>/<assistant/⟦//A>⟧']));
+  assert.deepEqual(await learned({ messages: turns('Q', '\n\nA') }), [
+    '<user/Q>/<assistant/⟦//A>⟧',
+  ]));
 
 test('a template that ends no turn, or refuses a chat, is an error that names the line', async () => {
   const chat = { messages: [system, ...turns('Q', 'A')] };
-  await assert.rejects(learned(chat, chatMlTemplate.replace('<|im_end|>', '')), /line 1: .* could not learn to stop/);
+  await assert.rejects(
+    learned(chat, chatMlTemplate.replace('<|im_end|>', '')),
+    /line 1: .* could not learn to stop/,
+  );
   const strict = `{% if messages[0].role == 'system' %}{{ raise_exception('No system role') }}{% endif %}${chatMlTemplate}`;
   await assert.rejects(learned(chat, strict), /line 1: .* No system role/);
 });
 
 test('every target of a packed row follows the tokens of its own sequence, and each is there once', () => {
-  const tail = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.boolean()), { minLength: 1, maxLength: 14 });
-  const property = fc.property(fc.array(tail, { minLength: 1, maxLength: 20 }), fc.boolean(), (tails, predictsAll) => {
-    const size = { length: 12, predictions: predictsAll ? 12 : 5 };
-    const sequences = tails.flatMap((pairs) => {
-      const tokens = Int32Array.from([7, 8, 9, ...pairs.map(([token]) => token)]);
-      return cutToFit({ tokens, counts: Uint8Array.from([0, 0, 0, ...pairs.map(([, counts]) => Number(counts))]) }, size) ?? [];
-    });
-    const wanted = sequences.flatMap(({ tokens, counts }) =>
-      [...counts].flatMap((each, index) => (each ? tokens.slice(0, index + 1).join() : [])),
-    );
-    const { rows, shared } = pack(sequences, size);
-    const found = rows.flatMap((row) => {
-      const { tokens, positions, segments, indices, targets, mask } = fieldsOfRow(row, shared, size, predictsAll);
-      return [...mask].flatMap((counts, place) => {
-        if (counts === 0) return [];
-        const index = predictsAll ? place : indices[place]!;
-        const seen = [...tokens.keys()].filter((each) => each <= index && [0, segments[index]].includes(segments[each]));
-        assert.deepEqual(
-          seen.map((each) => positions[each]),
-          [...seen.keys()],
-        );
-        return [...seen.map((each) => tokens[each]), targets[place]].join();
-      });
-    });
-    assert.deepEqual(found.toSorted(), wanted.toSorted());
+  const tail = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.boolean()), {
+    minLength: 1,
+    maxLength: 14,
   });
+  const property = fc.property(
+    fc.array(tail, { minLength: 1, maxLength: 20 }),
+    fc.boolean(),
+    (tails, predictsAll) => {
+      const size = { length: 12, predictions: predictsAll ? 12 : 5 };
+      const sequences = tails.flatMap((pairs) => {
+        const tokens = Int32Array.from([7, 8, 9, ...pairs.map(([token]) => token)]);
+        return (
+          cutToFit(
+            {
+              tokens,
+              counts: Uint8Array.from([0, 0, 0, ...pairs.map(([, counts]) => Number(counts))]),
+            },
+            size,
+          ) ?? []
+        );
+      });
+      const wanted = sequences.flatMap(({ tokens, counts }) =>
+        [...counts].flatMap((each, index) => (each ? tokens.slice(0, index + 1).join() : [])),
+      );
+      const { rows, shared } = pack(sequences, size);
+      const found = rows.flatMap((row) => {
+        const { tokens, positions, segments, indices, targets, mask } = fieldsOfRow(
+          row,
+          shared,
+          size,
+          predictsAll,
+        );
+        return [...mask].flatMap((counts, place) => {
+          if (counts === 0) return [];
+          const index = predictsAll ? place : indices[place]!;
+          const seen = [...tokens.keys()].filter(
+            (each) => each <= index && [0, segments[index]].includes(segments[each]),
+          );
+          assert.deepEqual(
+            seen.map((each) => positions[each]),
+            [...seen.keys()],
+          );
+          return [...seen.map((each) => tokens[each]), targets[place]].join();
+        });
+      });
+      assert.deepEqual(found.toSorted(), wanted.toSorted());
+    },
+  );
   fc.assert(property, { numRuns: 200 });
 });
 
 const model = await modelWith(null, tinyTokenizer(), { 'chat_template.jinja': chatMlTemplate });
-const lines = (...records: unknown[]) => records.map((each) => `${JSON.stringify(each)}\n`).join('');
+const lines = (...records: unknown[]) =>
+  records.map((each) => `${JSON.stringify(each)}\n`).join('');
 async function open(name: string, content: string, request: Partial<DataRequest> = {}) {
   const path = join(await folderOf({ [name]: content }), name);
-  return openDataset({ path, split: 'train', tokenizer: model, packing: { length: undefined, maximum: 512 }, ...request });
+  return openDataset({
+    path,
+    split: 'train',
+    tokenizer: model,
+    packing: { length: undefined, maximum: 512 },
+    ...request,
+  });
 }
-const said = ({ decisions = [], notes = [] }: Dataset) => [...decisions.map(({ summary }) => summary), ...notes].join('\n');
+const said = ({ decisions = [], notes = [] }: Dataset) =>
+  [...decisions.map(({ summary }) => summary), ...notes].join('\n');
 function counted(dataset: Dataset) {
   const mask = new Int32Array(dataset.count * dataset.fields.at(-1)!.shape[0]!);
   dataset.read(
@@ -199,8 +322,14 @@ function counted(dataset: Dataset) {
 }
 
 test('whole chats are held out, and the log shows one with what counts', async () => {
-  const [train, held] = [await open('a.jsonl', tinyChats(40)), await open('a.jsonl', tinyChats(40), { split: 'test' })];
-  assert.match(said(train), /^36 chats \(4 more are held out\) .* rows of 128 tokens, each with one copy of the 3 tokens/);
+  const [train, held] = [
+    await open('a.jsonl', tinyChats(40)),
+    await open('a.jsonl', tinyChats(40), { split: 'test' }),
+  ];
+  assert.match(
+    said(train),
+    /^36 chats \(4 more are held out\) .* rows of 128 tokens, each with one copy of the 3 tokens/,
+  );
   assert.match(said(train), /<\|im_start\|>assistant\\n⟦\w+<\|im_end\|>⟧/);
   const answers = [...tinyChats(40).matchAll(/"assistant","content":"(\w+)"/g)];
   assert.equal(
@@ -212,38 +341,69 @@ test('whole chats are held out, and the log shows one with what counts', async (
 
 test('chats that are too long, have no answer or are rejected are counted in the log', async () => {
   const long = 'x'.repeat(100);
-  const chats = [turns('Q', 'A'), turns('Q', long), turns(long, 'A'), turns('Q')].map((messages) => ({ messages }));
+  const chats = [turns('Q', 'A'), turns('Q', long), turns(long, 'A'), turns('Q')].map(
+    (messages) => ({ messages }),
+  );
   const others = [
     { prompt: 'Q', chosen: 'A', rejected: 'no' },
     { prompt: 'Q', completion: 'no', label: false },
   ];
-  const log = said(await open('a.jsonl', lines(...chats, ...others), { packing: { length: 32, maximum: 512 } }));
-  assert.match(log, /Too long for rows of 32 tokens: 2 of 4 chats, first .*line 2\. 1 lose their end, and 1 are left out/);
-  for (const sentence of [/no answer .* left out \(.*line 4\)/, /only `chosen` is learned.*line 5/, /label false .*line 6/])
+  const log = said(
+    await open('a.jsonl', lines(...chats, ...others), { packing: { length: 32, maximum: 512 } }),
+  );
+  assert.match(
+    log,
+    /Too long for rows of 32 tokens: 2 of 4 chats, first .*line 2\. 1 lose their end, and 1 are left out/,
+  );
+  for (const sentence of [
+    /no answer .* left out \(.*line 4\)/,
+    /only `chosen` is learned.*line 5/,
+    /label false .*line 6/,
+  ])
     assert.match(log, sentence);
-  await assert.rejects(open('a.jsonl', lines(chats[2]), { packing: { length: 32, maximum: 512 } }), /Raise --set context=1\d\d\./);
+  await assert.rejects(
+    open('a.jsonl', lines(chats[2]), { packing: { length: 32, maximum: 512 } }),
+    /Raise --set context=1\d\d\./,
+  );
 });
 
 test('all of a plain text counts, also across rows, and chats need a template', async () => {
   const tokenizer = await modelWith(null);
   const text = await open('a.txt', 'x'.repeat(300), { tokenizer });
-  assert.deepEqual([text.fields.map(({ name }) => name).join(), counted(text)], ['tokens,positions,segments,targets,mask', 301]);
-  await assert.rejects(open('a.jsonl', tinyChats(2), { tokenizer }), /line 1 is a chat, and .* has no chat template/);
+  assert.deepEqual(
+    [text.fields.map(({ name }) => name).join(), counted(text)],
+    ['tokens,positions,segments,targets,mask', 301],
+  );
+  await assert.rejects(
+    open('a.jsonl', tinyChats(2), { tokenizer }),
+    /line 1 is a chat, and .* has no chat template/,
+  );
 });
 
 test('--fields says which columns of a table are prompt and answer', async () => {
-  const table = await open('a.csv', 'id,review,stars\n1,Good,5\n2,Good,5\n', { fields: 'prompt=review,completion=stars' });
+  const table = await open('a.csv', 'id,review,stars\n1,Good,5\n2,Good,5\n', {
+    fields: 'prompt=review,completion=stars',
+  });
   assert.match(said(table), /user\\nGood<.*⟦5</);
 });
 
 test('as text for gpt, tool calls and chosen answers are read, and the log names a history that is not', async () => {
-  const records = [calling, { prompt: 'Q', chosen: 'A', rejected: 'no' }, { instruction: 'R', output: 'B', history: [['Q', 'A']] }];
-  const log = said(await open('a.jsonl', lines(...records), { packing: undefined, tokenizer: undefined }));
-  for (const sentence of [/assistant: \{\\"name\\":\\"f/, /not learned: tools, rejected, history/]) assert.match(log, sentence);
+  const records = [
+    calling,
+    { prompt: 'Q', chosen: 'A', rejected: 'no' },
+    { instruction: 'R', output: 'B', history: [['Q', 'A']] },
+  ];
+  const log = said(
+    await open('a.jsonl', lines(...records), { packing: undefined, tokenizer: undefined }),
+  );
+  for (const sentence of [/assistant: \{\\"name\\":\\"f/, /not learned: tools, rejected, history/])
+    assert.match(log, sentence);
 });
 
 test('fields that are not learned are named', () => {
-  assert.deepEqual(unreadFields({ question: 'Q', choices: ['A', 'B'], answer: 1, input: '' }), ['choices']);
+  assert.deepEqual(unreadFields({ question: 'Q', choices: ['A', 'B'], answer: 1, input: '' }), [
+    'choices',
+  ]);
 });
 
 test('a chat with the label false is not learned, but by a run of 0.7.0', () => {

@@ -1,4 +1,7 @@
-/** Reads the forms in which data for fine-tuning is published, and gives messages as chat templates take them. */
+/**
+ * Reads the forms in which data for fine-tuning is published, and gives messages as chat templates
+ * take them.
+ */
 import { shellWord } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 import { isObject, type Json, jsonText, presentIn } from './exact-json.ts';
@@ -27,8 +30,13 @@ export interface Conversation {
   readonly tools?: readonly unknown[] | undefined;
 }
 
-/** What a record holds. `preference`: it has a rejected answer too, which is not read. `disliked`: its only answer is marked as bad. */
-export type Example = ({ readonly text: string } | Conversation) & { readonly remark?: 'preference' | 'disliked' };
+/**
+ * What a record holds. `preference`: it has a rejected answer too, which is not read. `disliked`:
+ * its only answer is marked as bad.
+ */
+export type Example = ({ readonly text: string } | Conversation) & {
+  readonly remark?: 'preference' | 'disliked';
+};
 
 export interface Reading {
   /** `--fields`, such as `prompt=review,completion=stars`. */
@@ -50,16 +58,26 @@ const speakers: Readonly<Record<Message['role'], readonly string[]>> = {
 const isTurn = (value: unknown): boolean => isObject(value) && ('role' in value || 'from' in value);
 
 /** The fields of a record by their usual names, in lower case, without those that have no value. */
-function fieldsOf(value: Json, place: string, { renames, rules = newRules, takesRejected = false }: Reading): Json {
+function fieldsOf(
+  value: Json,
+  place: string,
+  { renames, rules = newRules, takesRejected = false }: Reading,
+): Json {
   const named = renames === undefined ? value : renamed(value, renames, place);
   const lowered = Object.fromEntries(
-    Object.entries(rules.translatesForms ? named : presentIn(named)).map(([name, each]) => [name.toLowerCase(), each]),
+    Object.entries(rules.translatesForms ? named : presentIn(named)).map(([name, each]) => [
+      name.toLowerCase(),
+      each,
+    ]),
   );
   const record = rules.translatesForms ? presentIn(usualRecord(lowered)) : lowered;
   if (!takesRejected) return record;
   // Some data sets repeat the chosen chat under another name.
-  const isAnswered = (turns: unknown): boolean => Array.isArray(turns) && isObject(turns.at(-1)) && turns.at(-1).role === 'assistant';
-  const others = Object.entries(record).filter(([name, each]) => !conversationNames.includes(name) || !isAnswered(each));
+  const isAnswered = (turns: unknown): boolean =>
+    Array.isArray(turns) && isObject(turns.at(-1)) && turns.at(-1).role === 'assistant';
+  const others = Object.entries(record).filter(
+    ([name, each]) => !conversationNames.includes(name) || !isAnswered(each),
+  );
   return { ...Object.fromEntries(others), chosen: record['rejected'] };
 }
 
@@ -67,26 +85,41 @@ function fieldsOf(value: Json, place: string, { renames, rules = newRules, takes
 export function exampleOf(value: unknown, place: string, reading: Reading = {}): Example {
   const { rules = newRules, learnsDisliked = false } = reading;
   if (Array.isArray(value)) return exampleOf({ messages: value }, place, { rules });
-  if (!isObject(value)) refuseData(`${place} is not a JSON object with a chat, as in ${usualChat}.`);
+  if (!isObject(value))
+    refuseData(`${place} is not a JSON object with a chat, as in ${usualChat}.`);
   const record = fieldsOf(value, place, reading);
   const remark = 'rejected' in record ? { remark: 'preference' as const } : {};
-  const isRated = 'completion' in record || (conversationNames.some((name) => name in record) && !learnsDisliked);
+  const isRated =
+    'completion' in record || (conversationNames.some((name) => name in record) && !learnsDisliked);
   const disliked = record['label'] === false && isRated ? { remark: 'disliked' as const } : {};
   const turns = turnsOf(record, place);
   if (turns === undefined) {
     const text = record['text'] ?? record['tokens'] ?? record['chosen'];
-    return typeof text === 'string' ? { text, ...remark } : refuseData(`${place} has no chat. ${adviceFor(value)}`);
+    return typeof text === 'string'
+      ? { text, ...remark }
+      : refuseData(`${place} has no chat. ${adviceFor(value)}`);
   }
   const system = record['system'] ?? record['system_prompt'];
   const first =
-    typeof system === 'string' && system !== '' && turns[0]?.role !== 'system' ? [{ role: 'system', content: system } as const] : [];
+    typeof system === 'string' && system !== '' && turns[0]?.role !== 'system'
+      ? [{ role: 'system', content: system } as const]
+      : [];
   const tools = parsedIfJson(record['tools'] ?? record['functions']);
   // A column of reasoning belongs to the last answer.
-  const thought = rules.reasoningColumns.map((name) => record[name]).find((each) => typeof each === 'string' && each.trim() !== '');
+  const thought = rules.reasoningColumns
+    .map((name) => record[name])
+    .find((each) => typeof each === 'string' && each.trim() !== '');
   const last = turns.at(-1);
   const all =
-    thought !== undefined && last?.role === 'assistant' ? [...turns.slice(0, -1), { reasoning_content: thought, ...last }] : turns;
-  return { messages: [...first, ...all], ...(Array.isArray(tools) && tools.length > 0 ? { tools } : {}), ...remark, ...disliked };
+    thought !== undefined && last?.role === 'assistant'
+      ? [...turns.slice(0, -1), { reasoning_content: thought, ...last }]
+      : turns;
+  return {
+    messages: [...first, ...all],
+    ...(Array.isArray(tools) && tools.length > 0 ? { tools } : {}),
+    ...remark,
+    ...disliked,
+  };
 }
 
 /** The fields of a record that `exampleOf` does not read: it gives the same without them. */
@@ -99,47 +132,72 @@ export function unreadFields(value: unknown, reading?: Reading): string[] {
     }
   };
   const entries = isObject(value) ? Object.entries(presentIn(value)) : [];
-  const isUnread = (name: string): boolean => read(Object.fromEntries(entries.filter(([other]) => other !== name))) === read(value);
-  return entries.flatMap(([name, each]) => (!/^(""|\[\]|true)$/.test(JSON.stringify(each)) && isUnread(name) ? [name] : []));
+  const isUnread = (name: string): boolean =>
+    read(Object.fromEntries(entries.filter(([other]) => other !== name))) === read(value);
+  return entries.flatMap(([name, each]) =>
+    !/^(""|\[\]|true)$/.test(JSON.stringify(each)) && isUnread(name) ? [name] : [],
+  );
 }
 
-const usualChat = '{"messages": [{"role": "user", "content": "..."}, {"role": "assistant", "content": "..."}]}';
+const usualChat =
+  '{"messages": [{"role": "user", "content": "..."}, {"role": "assistant", "content": "..."}]}';
 
 function adviceFor(record: Json): string {
   const names = Object.keys(record).filter((name) => !/(^|_)id$|rejected/i.test(name));
   const chat = names.find((name) => Array.isArray(record[name]) && record[name].some(isTurn));
-  if (chat !== undefined) return `Say which it is, as in --fields ${shellWord(`messages=${chat}`)}.`;
+  if (chat !== undefined)
+    return `Say which it is, as in --fields ${shellWord(`messages=${chat}`)}.`;
   if (names.length < 2)
     return `Make it ${usualChat}${names.length === 0 ? '' : `, or learn it as text with --fields ${shellWord(`text=${names[0]}`)}`}.`;
-  const prompt = names.find((name) => [...taskNames, ...conversationNames].includes(name.toLowerCase())) ?? names[0];
-  const flag = shellWord(`prompt=${prompt},completion=${names.findLast((name) => name !== prompt)}`);
+  const prompt =
+    names.find((name) => [...taskNames, ...conversationNames].includes(name.toLowerCase())) ??
+    names[0];
+  const flag = shellWord(
+    `prompt=${prompt},completion=${names.findLast((name) => name !== prompt)}`,
+  );
   return `It has ${Object.keys(record).join(', ')}. Say which is the prompt and which the answer, as in --fields ${flag}, or make it ${usualChat}.`;
 }
 
-const otherNames = ['rejected', 'reasoning', 'label', 'system', 'history', 'tools', 'text', 'tokens'];
+const otherNames = [
+  'rejected',
+  'reasoning',
+  'label',
+  'system',
+  'history',
+  'tools',
+  'text',
+  'tokens',
+];
 
 function renamed(record: Json, renames: string, place: string): Json {
   const pairs = renames.split(',').map((pair) => pair.split('=') as [string, string]);
   const ownName = (name: string): string | undefined =>
-    Object.hasOwn(record, name) ? name : Object.keys(record).find((own) => own.toLowerCase() === name.toLowerCase());
+    Object.hasOwn(record, name)
+      ? name
+      : Object.keys(record).find((own) => own.toLowerCase() === name.toLowerCase());
   for (const [name, from] of pairs) {
     if (![...conversationNames, ...taskNames, ...answerNames, ...otherNames].includes(name))
       refuseData(
         `--fields ${renames}: chats have no field '${name}', but prompt, completion, reasoning, chosen, rejected, system, messages and text.`,
       );
     if (ownName(from) === undefined)
-      refuseData(`--fields ${renames}: ${place} has no field '${from}', but ${Object.keys(record).join(', ')}.`);
+      refuseData(
+        `--fields ${renames}: ${place} has no field '${from}', but ${Object.keys(record).join(', ')}.`,
+      );
   }
   return Object.fromEntries(pairs.map(([name, from]) => [name, record[ownName(from)!]]));
 }
 
 /** The turns of a record. Undefined if it has neither a conversation nor a task with its answer. */
 function turnsOf(record: Json, place: string): Message[] | undefined {
-  const valuesOf = (names: readonly string[]): unknown[] => names.flatMap((name) => (name in record ? [record[name]] : []));
+  const valuesOf = (names: readonly string[]): unknown[] =>
+    names.flatMap((name) => (name in record ? [record[name]] : []));
   const [listed] = valuesOf(conversationNames).map(parsedIfJson);
-  if (listed !== undefined && !Array.isArray(listed)) refuseData(`${place}: its chat is not a list of messages. ${adviceFor(record)}`);
+  if (listed !== undefined && !Array.isArray(listed))
+    refuseData(`${place}: its chat is not a list of messages. ${adviceFor(record)}`);
   const whole = listed && messagesOf(listed, place);
-  if (whole !== undefined && (!('chosen' in record) || whole.at(-1)?.role === 'assistant')) return whole;
+  if (whole !== undefined && (!('chosen' in record) || whole.at(-1)?.role === 'assistant'))
+    return whole;
   const answers = answerNames.filter((name) => name in record);
   if (answers.length === 0) return undefined;
   if (answers.length > 1 && answers[0] !== 'chosen')
@@ -163,17 +221,24 @@ function turnsOf(record: Json, place: string): Message[] | undefined {
       place,
     );
   // Only the completion is learned, also if the prompt has answers in it.
-  return [...historyOf(record, place), ...task.map((message) => ({ ...message, weight: 0 })), ...answer];
+  return [
+    ...historyOf(record, place),
+    ...task.map((message) => ({ ...message, weight: 0 })),
+    ...answer,
+  ];
 }
 
 function asTurns(value: unknown, role: Message['role'], place: string): Message[] {
-  return [value].flat().some(isTurn) ? messagesOf([value].flat(), place) : [{ role, content: textOf(value, place) }];
+  return [value].flat().some(isTurn)
+    ? messagesOf([value].flat(), place)
+    : [{ role, content: textOf(value, place) }];
 }
 
 /** Alpaca's earlier turns: pairs of a question and its answer. */
 function historyOf(record: Json, place: string): Message[] {
   const history = parsedIfJson(record['history'] || []);
-  if (!Array.isArray(history)) refuseData(`${place}: its history is not a list. Make it [["question", "answer"], ...].`);
+  if (!Array.isArray(history))
+    refuseData(`${place}: its history is not a list. Make it [["question", "answer"], ...].`);
   return history.flatMap((pair: unknown): Message[] =>
     Array.isArray(pair) && pair.length === 2
       ? [...asTurns(pair[0], 'user', place), ...asTurns(pair[1], 'assistant', place)]
@@ -184,18 +249,36 @@ function historyOf(record: Json, place: string): Message[] {
 function messagesOf(turns: readonly unknown[], place: string): Message[] {
   return turns.flatMap((turn, index): Message | Message[] => {
     // LIMA has the texts alone, by turns, and Capybara a question with its answer.
-    if (typeof turn === 'string') return { role: index % 2 === 0 ? 'user' : 'assistant', content: turn };
+    if (typeof turn === 'string')
+      return { role: index % 2 === 0 ? 'user' : 'assistant', content: turn };
     if (isObject(turn) && 'input' in turn && 'output' in turn)
-      return [...asTurns(turn['input'], 'user', place), ...asTurns(turn['output'], 'assistant', place)];
+      return [
+        ...asTurns(turn['input'], 'user', place),
+        ...asTurns(turn['output'], 'assistant', place),
+      ];
     const where = `${place}, message ${index + 1}`;
-    const { role: given, from, content, value, tool_calls, function_call, ...others } = isObject(turn) ? presentIn(turn) : ({} as Json);
+    const {
+      role: given,
+      from,
+      content,
+      value,
+      tool_calls,
+      function_call,
+      ...others
+    } = isObject(turn) ? presentIn(turn) : ({} as Json);
     const speaker = given ?? from;
-    if (typeof speaker !== 'string') refuseData(`${where} has no role. Make it {"role": "user", "content": "..."}.`);
-    const role = (Object.keys(speakers) as Message['role'][]).find((each) => speakers[each].includes(speaker.toLowerCase()));
-    if (role === undefined) refuseData(`${where} has the role '${speaker}'. Call it system, user, assistant or tool.`);
+    if (typeof speaker !== 'string')
+      refuseData(`${where} has no role. Make it {"role": "user", "content": "..."}.`);
+    const role = (Object.keys(speakers) as Message['role'][]).find((each) =>
+      speakers[each].includes(speaker.toLowerCase()),
+    );
+    if (role === undefined)
+      refuseData(`${where} has the role '${speaker}'. Call it system, user, assistant or tool.`);
     const said = content ?? value;
     const isCall = speaker === 'function_call';
-    const calls = [(isCall ? parsedIfJson(said) : parsedIfJson(tool_calls ?? function_call)) ?? []].flat();
+    const calls = [
+      (isCall ? parsedIfJson(said) : parsedIfJson(tool_calls ?? function_call)) ?? [],
+    ].flat();
     if (calls.length > 0)
       return {
         ...others,
@@ -203,7 +286,8 @@ function messagesOf(turns: readonly unknown[], place: string): Message[] {
         content: isCall ? '' : textOf(said ?? '', where),
         tool_calls: calls.map((call) => toolCallOf(call, where)),
       };
-    if (said === undefined) refuseData(`${where} has no content. Make it {"role": "${role}", "content": "..."}.`);
+    if (said === undefined)
+      refuseData(`${where} has no content. Make it {"role": "${role}", "content": "..."}.`);
     return { ...others, role, content: textOf(said, where) };
   });
 }
@@ -212,19 +296,32 @@ function messagesOf(turns: readonly unknown[], place: string): Message[] {
 function toolCallOf(call: unknown, place: string): ToolCall {
   const { id, function: inner = call } = isObject(call) ? presentIn(call) : ({} as Json);
   if (!isObject(inner) || typeof inner['name'] !== 'string')
-    refuseData(`${place} has a tool call without a name. Make it {"function": {"name": "...", "arguments": {...}}}.`);
+    refuseData(
+      `${place} has a tool call without a name. Make it {"function": {"name": "...", "arguments": {...}}}.`,
+    );
   const given = parsedIfJson(inner['arguments'] ?? inner['parameters'] ?? {});
-  return { type: 'function', ...(id === undefined ? {} : { id }), function: { name: inner['name'], arguments: given } };
+  return {
+    type: 'function',
+    ...(id === undefined ? {} : { id }),
+    function: { name: inner['name'], arguments: given },
+  };
 }
 
-/** Text, a list of parts with a text each, or another value of JSON, such as the result of a tool. */
+/**
+ * Text, a list of parts with a text each, or another value of JSON, such as the result of a tool.
+ */
 function textOf(value: unknown, place: string): string {
   if (typeof value === 'string') return value;
-  const isPart = (part: unknown): part is Json => isObject(part) && typeof part['type'] === 'string';
+  const isPart = (part: unknown): part is Json =>
+    isObject(part) && typeof part['type'] === 'string';
   if (!Array.isArray(value) || value.length === 0 || !value.every(isPart)) return jsonText(value);
-  const textIn = (part: Json): unknown => part['text'] ?? (part['type'] === 'text' ? part['value'] : undefined);
+  const textIn = (part: Json): unknown =>
+    part['text'] ?? (part['type'] === 'text' ? part['value'] : undefined);
   const other = value.find((part) => typeof textIn(part) !== 'string');
-  if (other !== undefined) refuseData(`${place} has a part of the type ${String(other['type'])}, and only text can be learned. Remove it.`);
+  if (other !== undefined)
+    refuseData(
+      `${place} has a part of the type ${String(other['type'])}, and only text can be learned. Remove it.`,
+    );
   return value.map(textIn).join('');
 }
 

@@ -1,10 +1,22 @@
-/** Runs chat templates with @huggingface/jinja, and mends where its text would differ from that of transformers. */
+/**
+ * Runs chat templates with @huggingface/jinja, and mends where its text would differ from that of
+ * transformers.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Template } from '@huggingface/jinja';
 import { writtenExactly } from './exact-json.ts';
 
-/** Templates that write today's date get this one, which is the default of Llama 3.1's: the tokens of a run may not depend on the day. */
-const fixedDate: Readonly<Record<string, string>> = { '%d': '26', '%m': '07', '%b': 'Jul', '%B': 'July', '%Y': '2024' };
+/**
+ * Templates that write today's date get this one, which is the default of Llama 3.1's: the tokens
+ * of a run may not depend on the day.
+ */
+const fixedDate: Readonly<Record<string, string>> = {
+  '%d': '26',
+  '%m': '07',
+  '%b': 'Jul',
+  '%B': 'July',
+  '%Y': '2024',
+};
 
 /** The library hands a function the items of lists and objects in its own wrappers. */
 interface Wrapped {
@@ -15,7 +27,8 @@ interface Wrapped {
 
 function unwrapped(value: unknown): unknown {
   const inner = (each: Wrapped): unknown => unwrapped(each.value);
-  if (value instanceof Map) return new Map([...(value as Map<string, Wrapped>)].map(([name, each]) => [name, inner(each)]));
+  if (value instanceof Map)
+    return new Map([...(value as Map<string, Wrapped>)].map(([name, each]) => [name, inner(each)]));
   return Array.isArray(value) ? value.map(inner) : value;
 }
 
@@ -44,20 +57,31 @@ function printed(wrapped: Wrapped, isItem = true): string {
 }
 
 const functions = {
-  strftime_fixed: (format: string): string => format.replaceAll(/%\w/g, (code) => fixedDate[code] ?? '00'),
-  /** The library's `strip`, `lstrip` and `rstrip` ignore their argument, and so take the indentation off code. */
+  strftime_fixed: (format: string): string =>
+    format.replaceAll(/%\w/g, (code) => fixedDate[code] ?? '00'),
+  /**
+   * The library's `strip`, `lstrip` and `rstrip` ignore their argument, and so take the indentation
+   * off code.
+   */
   python_strip(method: string, text: string, characters: string | undefined): string {
-    const isCut = (character: string): boolean => characters?.includes(character) ?? character.trim() === '';
+    const isCut = (character: string): boolean =>
+      characters?.includes(character) ?? character.trim() === '';
     let [start, end] = [0, text.length];
     if (method !== 'rstrip') while (start < end && isCut(text[start]!)) start += 1;
     if (method !== 'lstrip') while (start < end && isCut(text[end - 1]!)) end -= 1;
     return text.slice(start, end);
   },
   /** The library compares messages by identity, and Python by what they hold. */
-  python_equals: (left: unknown, right: unknown): boolean => isDeepStrictEqual(unwrapped(left), unwrapped(right)),
-  python_differs: (left: unknown, right: unknown): boolean => !isDeepStrictEqual(unwrapped(left), unwrapped(right)),
-  /** The library prints lists, objects, booleans and null as JSON or JavaScript does. In a list, the values keep their wrappers. */
-  python_text: (values: readonly Wrapped[]): string => values.map((each) => printed(each, false)).join(''),
+  python_equals: (left: unknown, right: unknown): boolean =>
+    isDeepStrictEqual(unwrapped(left), unwrapped(right)),
+  python_differs: (left: unknown, right: unknown): boolean =>
+    !isDeepStrictEqual(unwrapped(left), unwrapped(right)),
+  /**
+   * The library prints lists, objects, booleans and null as JSON or JavaScript does. In a list, the
+   * values keep their wrappers.
+   */
+  python_text: (values: readonly Wrapped[]): string =>
+    values.map((each) => printed(each, false)).join(''),
 };
 
 /** A node of a parsed template, as far as it is read here. */
@@ -83,10 +107,23 @@ const call = (name: keyof typeof functions, ...args: Node[]): Node => ({
 });
 const asText = (...value: Node[]): Node => call('python_text', { type: 'ArrayLiteral', value });
 const mayBeObject = (side: Node | undefined): side is Node =>
-  side?.type === 'MemberExpression' || (side?.type === 'Identifier' && !/^(none|true|false)$/i.test(String(side.value)));
+  side?.type === 'MemberExpression' ||
+  (side?.type === 'Identifier' && !/^(none|true|false)$/i.test(String(side.value)));
 
-/** A call of `functions` in place of a node that the library computes otherwise than Python. Undefined for other nodes. */
-function asInPython({ type, callee, args = [], operator, left, right, operand, filter }: Node): Node | undefined {
+/**
+ * A call of `functions` in place of a node that the library computes otherwise than Python.
+ * Undefined for other nodes.
+ */
+function asInPython({
+  type,
+  callee,
+  args = [],
+  operator,
+  left,
+  right,
+  operand,
+  filter,
+}: Node): Node | undefined {
   const method = String(callee?.property?.value);
   if (type === 'CallExpression' && /^[lr]?strip$/.test(method) && args.length === 1)
     return call('python_strip', literal(method), callee!.object!, args[0]!);
@@ -94,12 +131,18 @@ function asInPython({ type, callee, args = [], operator, left, right, operand, f
     return call('python_strip', literal('strip'), operand, filter.args[0]!);
   if (operand !== undefined && filter?.value === 'string') return asText(operand);
   if (operator?.value === '~') return asText(left!, right!);
-  if (!mayBeObject(left) || !mayBeObject(right) || !/^[=!]=$/.test(operator?.value ?? '')) return undefined;
+  if (!mayBeObject(left) || !mayBeObject(right) || !/^[=!]=$/.test(operator?.value ?? ''))
+    return undefined;
   return call(operator!.value === '==' ? 'python_equals' : 'python_differs', left, right);
 }
 
-/** The fields of nodes that hold statements, and the statements among them that print their value. */
-const [blocks, printing] = [['body', 'alternate', 'defaultBlock'], /(Expression|^Identifier|^Ternary)$/];
+/**
+ * The fields of nodes that hold statements, and the statements among them that print their value.
+ */
+const [blocks, printing] = [
+  ['body', 'alternate', 'defaultBlock'],
+  /(Expression|^Identifier|^Ternary)$/,
+];
 
 /** Mends a parsed template, in place. */
 function mend(tree: unknown): void {
@@ -107,15 +150,25 @@ function mend(tree: unknown): void {
   for (const child of tree instanceof Map ? tree.values() : Object.values(tree)) mend(child);
   for (const [name, statements] of Object.entries(tree))
     if (blocks.includes(name) && Array.isArray(statements))
-      Object.assign(tree, { [name]: statements.map((each: Node) => (printing.test(each.type!) ? asText(each) : each)) });
+      Object.assign(tree, {
+        [name]: statements.map((each: Node) => (printing.test(each.type!) ? asText(each) : each)),
+      });
   Object.assign(tree, asInPython(tree));
 }
 
 export type CompiledTemplate = (variables: Readonly<Record<string, unknown>>) => string;
 
-/** `asPython`: whether values are stripped, compared and printed as in Python. This and the result throw plain errors, as the template's `raise_exception` does. */
-export function compileTemplate(Parser: typeof Template, source: string, asPython: boolean): CompiledTemplate {
+/**
+ * `asPython`: whether values are stripped, compared and printed as in Python. This and the result
+ * throw plain errors, as the template's `raise_exception` does.
+ */
+export function compileTemplate(
+  Parser: typeof Template,
+  source: string,
+  asPython: boolean,
+): CompiledTemplate {
   const template = new Parser(source.replaceAll(/\bstrftime_now\b/g, 'strftime_fixed'));
   if (asPython) mend(template.parsed);
-  return (variables) => writtenExactly(variables, (ordinary) => template.render({ ...ordinary, ...functions }));
+  return (variables) =>
+    writtenExactly(variables, (ordinary) => template.render({ ...ordinary, ...functions }));
 }

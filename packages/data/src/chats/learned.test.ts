@@ -1,4 +1,7 @@
-/** What is learned, against what the file holds. test/long/chat-templates.test.ts compares the same chats with transformers. */
+/**
+ * What is learned, against what the file holds. test/long/chat-templates.test.ts compares the same
+ * chats with transformers.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,7 +14,14 @@ import { readExamples } from './read-examples.ts';
 import { decisionsOf, type RemarkKind } from './remarks.ts';
 import { marked } from './sequences.ts';
 import { callsAsTextInJinja, resultsAsTextInJinja } from './tool-calls.ts';
-import { type Learned, learnedFrom, randomChats, type RandomMessage, templates, tokenizerWith } from '../../../../test/fixtures/chats.ts';
+import {
+  type Learned,
+  learnedFrom,
+  randomChats,
+  type RandomMessage,
+  templates,
+  tokenizerWith,
+} from '../../../../test/fixtures/chats.ts';
 
 const root = await mkdtemp(join(tmpdir(), 'lockstep-learned-'));
 after(() => rm(root, { recursive: true }));
@@ -19,7 +29,8 @@ after(() => rm(root, { recursive: true }));
 type Name = keyof typeof templates;
 const models = new Map<string, Promise<string>>();
 function modelOf(template: string): Promise<string> {
-  if (!models.has(template)) models.set(template, tokenizerWith(root, templates[template as Name] ?? template));
+  if (!models.has(template))
+    models.set(template, tokenizerWith(root, templates[template as Name] ?? template));
   return models.get(template)!;
 }
 
@@ -28,7 +39,8 @@ const linesOf = (...records: unknown[]): string =>
   records.map((each) => `${JSON.stringify(each).replaceAll(/"#([^#"]+)#"/g, '$1')}\n`).join('');
 const learn = async (template: string, ...records: unknown[]): Promise<Learned> =>
   learnedFrom(await modelOf(template), linesOf(...records));
-const answersIn = ({ chats }: Learned): string[] => chats.flat().map(({ answer }) => answer.replace(/<\|im_end\|>$/, ''));
+const answersIn = ({ chats }: Learned): string[] =>
+  chats.flat().map(({ answer }) => answer.replace(/<\|im_end\|>$/, ''));
 const warningsOf = ({ remarks }: Learned): string[] =>
   decisionsOf(remarks).flatMap(({ topic, isWarning }) => (isWarning ? [topic.slice(7)] : []));
 const user = { role: 'user', content: 'Q' };
@@ -50,15 +62,24 @@ for (const name of Object.keys(templates) as Name[])
     const lines = randomChats(1, 40);
     const learned = await learnedFrom(await modelOf(name), `${lines.join('\n')}\n`);
     for (const [index, line] of lines.entries()) {
-      const { messages } = JSON.parse(line.replaceAll(/(?<=(?:"one":|"two":)\[?|\d,)(-?\d[\d.e+-]*)/g, '"$1"')) as {
+      const { messages } = JSON.parse(
+        line.replaceAll(/(?<=(?:"one":|"two":)\[?|\d,)(-?\d[\d.e+-]*)/g, '"$1"'),
+      ) as {
         messages: RandomMessage[];
       };
       const answers = messages.filter(({ role, weight }) => role === 'assistant' && weight !== 0);
       assert.equal(learned.chats[index]!.length, answers.length, line);
-      for (const [turn, { content, reasoning_content: thought = '', tool_calls: [call] = [] }] of answers.entries()) {
+      for (const [
+        turn,
+        { content, reasoning_content: thought = '', tool_calls: [call] = [] },
+      ] of answers.entries()) {
         const { prompt, answer } = learned.chats[index]![turn]!;
         const values = Object.values(call?.function.arguments ?? {}).flat();
-        for (const part of [content.trim(), thought, ...values.map((value) => JSON.stringify(value).replaceAll(/^"|"$/g, ''))])
+        for (const part of [
+          content.trim(),
+          thought,
+          ...values.map((value) => JSON.stringify(value).replaceAll(/^"|"$/g, '')),
+        ])
           assert.ok(answer.includes(part), `${part} in ${answer}`);
         if (call === undefined)
           assert.equal(
@@ -69,7 +90,8 @@ for (const name of Object.keys(templates) as Name[])
             name === 'phi3' ? '<|end|>' : '<|im_end|>',
           );
         const turnText = prompt.slice(prompt.lastIndexOf('assistant\n')) + answer;
-        if (name !== 'mistral') assert.equal(turnText.split('<think>').length, turnText.split('</think>').length);
+        if (name !== 'mistral')
+          assert.equal(turnText.split('<think>').length, turnText.split('</think>').length);
       }
     }
     assert.deepEqual(
@@ -78,26 +100,71 @@ for (const name of Object.keys(templates) as Name[])
     );
   });
 
-const call = { function: { name: 'refund', arguments: { order: '#1790123456789012345#', amount: '#20.0#' } } };
+const call = {
+  function: { name: 'refund', arguments: { order: '#1790123456789012345#', amount: '#20.0#' } },
+};
 const withContent = (written: string): string => templates.smollm2.replace('m.content', written);
-const withArguments = (written: string): string => templates['qwen2.5'].replace('c.function | tojson', written);
+const withArguments = (written: string): string =>
+  templates['qwen2.5'].replace('c.function | tojson', written);
 
 for (const [fault, template, record, kind] of [
-  ['shortens answers', withContent('m.content[:12]'), chat({ content: 'A rather long answer' }), 'text lost'],
-  ['changes their case', withContent('m.content | lower | replace("q", "Q")'), chat({ content: 'An answer' }), 'text lost'],
-  ['cuts at a tag that the answer only mentions', 'deepseek-r1', chat({ content: 'Split at </think> first.' }), 'text lost'],
-  ['trims code', 'llama3', chat({ content: '    return 1' }), 'indentation lost'],
-  ['drops the text beside a call', 'llama3', chat({ content: 'One moment.', tool_calls: [call] }), 'text beside calls lost'],
-  ['writes only the first call', 'llama3', chat({ tool_calls: [call, { name: 'mail', arguments: {} }] }), 'call lost'],
-  ['leaves out arguments', withArguments('c.function.name'), chat({ tool_calls: [call] }), 'call lost'],
   [
-    'rounds numbers',
-    withArguments("'refund order amount ' ~ c.function.arguments.order ~ ' ' ~ c.function.arguments.amount | int"),
+    'shortens answers',
+    withContent('m.content[:12]'),
+    chat({ content: 'A rather long answer' }),
+    'text lost',
+  ],
+  [
+    'changes their case',
+    withContent('m.content | lower | replace("q", "Q")'),
+    chat({ content: 'An answer' }),
+    'text lost',
+  ],
+  [
+    'cuts at a tag that the answer only mentions',
+    'deepseek-r1',
+    chat({ content: 'Split at </think> first.' }),
+    'text lost',
+  ],
+  ['trims code', 'llama3', chat({ content: '    return 1' }), 'indentation lost'],
+  [
+    'drops the text beside a call',
+    'llama3',
+    chat({ content: 'One moment.', tool_calls: [call] }),
+    'text beside calls lost',
+  ],
+  [
+    'writes only the first call',
+    'llama3',
+    chat({ tool_calls: [call, { name: 'mail', arguments: {} }] }),
+    'call lost',
+  ],
+  [
+    'leaves out arguments',
+    withArguments('c.function.name'),
     chat({ tool_calls: [call] }),
     'call lost',
   ],
-  ['signs answers', withContent("m.content + (' Regards' if m.role == 'assistant' else '')"), chat({ content: 'A' }), 'text added'],
-  ['repeats answers', withContent("m.content + ' ' + m.content"), chat({ content: 'A' }), 'text added'],
+  [
+    'rounds numbers',
+    withArguments(
+      "'refund order amount ' ~ c.function.arguments.order ~ ' ' ~ c.function.arguments.amount | int",
+    ),
+    chat({ tool_calls: [call] }),
+    'call lost',
+  ],
+  [
+    'signs answers',
+    withContent("m.content + (' Regards' if m.role == 'assistant' else '')"),
+    chat({ content: 'A' }),
+    'text added',
+  ],
+  [
+    'repeats answers',
+    withContent("m.content + ' ' + m.content"),
+    chat({ content: 'A' }),
+    'text added',
+  ],
   [
     'ignores system prompts',
     withContent("m.content if m.role != 'system' else ''"),
@@ -107,7 +174,9 @@ for (const [fault, template, record, kind] of [
 ] as const)
   test(`a template that ${fault} is found out, with the line`, async () => {
     const { remarks } = await learn(template, { messages: [user] }, record, record);
-    const { summary, isWarning } = decisionsOf(remarks).find(({ topic }) => topic === `chats: ${kind}`)!;
+    const { summary, isWarning } = decisionsOf(remarks).find(
+      ({ topic }) => topic === `chats: ${kind}`,
+    )!;
     assert.match(summary, /\(2 records, first .*a\.jsonl: line 2\)\. [A-Z]/);
     assert.ok(isWarning);
   });
@@ -122,9 +191,13 @@ for (const [form, record] of Object.entries({
   'a closing tag alone': chat({ content: 'T\n</think>\n\nA' }),
   'a field and tags': chat({ content: '<think>\nT\n</think>\nA', reasoning: 'T' }),
   'a column': { Question: 'Q', Complex_CoT: 'T', Response: 'A' },
-  "Anthropic's parts": chat({ content: [{ type: 'thinking', thinking: 'T', signature: 's' }, text('A')] }),
+  "Anthropic's parts": chat({
+    content: [{ type: 'thinking', thinking: 'T', signature: 's' }, text('A')],
+  }),
   "Mistral's parts": chat({ content: [{ type: 'thinking', thinking: [text('T')] }, text('A')] }),
-  "Bedrock's parts": chat({ content: [{ reasoningContent: { reasoningText: { text: 'T' } } }, { text: 'A' }] }),
+  "Bedrock's parts": chat({
+    content: [{ reasoningContent: { reasoningText: { text: 'T' } } }, { text: 'A' }],
+  }),
   "Gemini's parts": {
     contents: [
       { role: 'user', parts: [{ text: 'Q' }] },
@@ -143,21 +216,32 @@ for (const [form, record] of Object.entries({
     for (const name of ['qwen3', 'qwen2.5', 'deepseek-r1']) {
       const learned = await learn(name, record);
       const { prompt, answer } = learned.chats[0]![0]!;
-      assert.match((prompt + answer).replaceAll('\n', ''), /Q<\|im_end\|><\|im_start\|>assistant(<think>)?T<\/think>A<\|im_end\|>$/, name);
+      assert.match(
+        (prompt + answer).replaceAll('\n', ''),
+        /Q<\|im_end\|><\|im_start\|>assistant(<think>)?T<\/think>A<\|im_end\|>$/,
+        name,
+      );
       assert.deepEqual([answer.includes('T'), warningsOf(learned), learned.unread], [true, [], []]);
     }
   });
 
 test('other tags become those of a model that thinks, and stay for one that does not', async () => {
   const content = '<|begin_of_thought|>\n\nT\n\n<|end_of_thought|>\n\nA';
-  assert.deepEqual(answersIn(await learn('qwen3', chat({ content }))), ['<think>\nT\n</think>\n\nA']);
+  assert.deepEqual(answersIn(await learn('qwen3', chat({ content }))), [
+    '<think>\nT\n</think>\n\nA',
+  ]);
   assert.deepEqual(answersIn(await learn('qwen2.5', chat({ content }))), [content]);
 });
 
 test('an answer without reasoning closes the thought that the prompt opens, and code keeps its indentation', async () => {
   const learned = await learn('deepseek-r1', chat({ content: 'A' }));
-  assert.deepEqual([answersIn(learned), [...learned.remarks.keys()]], [['\n</think>\n\nA'], ['empty thoughts']]);
-  assert.deepEqual(answersIn(await learn('qwen3', chat({ content: '\n\tx', thinking: 'T' }))), ['<think>\nT\n</think>\n\n\tx']);
+  assert.deepEqual(
+    [answersIn(learned), [...learned.remarks.keys()]],
+    [['\n</think>\n\nA'], ['empty thoughts']],
+  );
+  assert.deepEqual(answersIn(await learn('qwen3', chat({ content: '\n\tx', thinking: 'T' }))), [
+    '<think>\nT\n</think>\n\n\tx',
+  ]);
 });
 
 for (const [way, expression] of Object.entries({
@@ -169,7 +253,13 @@ for (const [way, expression] of Object.entries({
   'a variable that names the characters': 'm.content.strip(breaks)',
 }))
   test(`code keeps the indentation of its first line, if the template takes line breaks off by ${way}`, async () => {
-    const answers = ['    return 1', '\tif x {', '  - name: a\n    b: 1', '\u3000雨が降る', '        pass\n\n\ndef f():'];
+    const answers = [
+      '    return 1',
+      '\tif x {',
+      '  - name: a\n    b: 1',
+      '\u3000雨が降る',
+      '        pass\n\n\ndef f():',
+    ];
     const learned = await learn(
       `{% set breaks = '\\n' %}${withContent(expression)}`,
       ...answers.map((each) => chat({ content: `\n${each}` })),
@@ -186,33 +276,67 @@ test('templates print and compare values as Python does', async () => {
     ["m.more.on ~ m.missing ~ m.more.none ~ ' a '.strip(none)", 'TrueNonea'],
     ['m.more != m.same', 'False'],
   ]) {
-    const learned = await learn(withContent(`(${expression}) if m.more else 'Q'`), chat({ content: 'A', more: value, same: value }));
+    const learned = await learn(
+      withContent(`(${expression}) if m.more else 'Q'`),
+      chat({ content: 'A', more: value, same: value }),
+    );
     assert.deepEqual(answersIn(learned), [wanted]);
   }
 });
 
 test('a token that ends the chat is no part of its last answer, so that all turns are one sequence', async () => {
-  const learned = await learn('phi3', { messages: [user, { role: 'assistant', content: 'A' }, user, { role: 'assistant', content: 'B' }] });
-  assert.deepEqual([answersIn(learned), [...learned.remarks.keys()]], [['A<|end|>', 'B<|end|>'], []]);
+  const learned = await learn('phi3', {
+    messages: [
+      user,
+      { role: 'assistant', content: 'A' },
+      user,
+      { role: 'assistant', content: 'B' },
+    ],
+  });
+  assert.deepEqual(
+    [answersIn(learned), [...learned.remarks.keys()]],
+    [['A<|end|>', 'B<|end|>'], []],
+  );
 });
 
 test("without a role for tools, their results are the user's, in training and in the exported template", async () => {
   const results = ['a', 'b'].map((content) => ({ role: 'tool', content }));
-  const asked = [user, { role: 'assistant', content: '', tool_calls: [{ function: { name: 'f', arguments: {} } }] }, ...results];
+  const asked = [
+    user,
+    { role: 'assistant', content: '', tool_calls: [{ function: { name: 'f', arguments: {} } }] },
+    ...results,
+  ];
   for (const name of ['gemma3', 'phi3'] as const) {
-    const { chats, remarks } = await learn(name, { messages: [...asked, { role: 'assistant', content: 'A' }] });
+    const { chats, remarks } = await learn(name, {
+      messages: [...asked, { role: 'assistant', content: 'A' }],
+    });
     const { prompt } = chats[0]![1]!;
-    assert.ok(prompt.includes('user\n<tool_response>\na\n</tool_response>\n<tool_response>\nb\n</tool_response><|'), prompt);
+    assert.ok(
+      prompt.includes(
+        'user\n<tool_response>\na\n</tool_response>\n<tool_response>\nb\n</tool_response><|',
+      ),
+      prompt,
+    );
     assert.deepEqual([...remarks.keys()], ['results as text', 'tool calls as text']);
     const exported = new Template(callsAsTextInJinja + resultsAsTextInJinja + templates[name]);
-    assert.equal(exported.render({ messages: asked, add_generation_prompt: true, bos_token: '<|begin|>' }), prompt);
+    assert.equal(
+      exported.render({ messages: asked, add_generation_prompt: true, bos_token: '<|begin|>' }),
+      prompt,
+    );
   }
 });
 
 test('a model with tags of its own for thoughts learns those', async () => {
-  const records = [{ content: 'A', thinking: 'T' }, { content: '<think>T</think>A' }, { content: '[THINK]T[/THINK]A' }].map(chat);
+  const records = [
+    { content: 'A', thinking: 'T' },
+    { content: '<think>T</think>A' },
+    { content: '[THINK]T[/THINK]A' },
+  ].map(chat);
   const learned = await learn('ministral3', ...records);
-  assert.deepEqual([new Set(answersIn(learned)), warningsOf(learned)], [new Set(['[THINK]T[/THINK]A']), []]);
+  assert.deepEqual(
+    [new Set(answersIn(learned)), warningsOf(learned)],
+    [new Set(['[THINK]T[/THINK]A']), []],
+  );
 });
 
 test('a text does not end with </s> if that is an ordinary token, as to Gemma', async () => {
@@ -224,7 +348,12 @@ test('a text does not end with </s> if that is an ordinary token, as to Gemma', 
 });
 
 const corrected = (mark: object): object => ({
-  messages: [user, { role: 'assistant', content: 'wrong', ...mark }, user, { role: 'assistant', content: 'right' }],
+  messages: [
+    user,
+    { role: 'assistant', content: 'wrong', ...mark },
+    user,
+    { role: 'assistant', content: 'right' },
+  ],
 });
 
 test('marked answers are not learned, and fields that nobody reads are named', async () => {
@@ -241,13 +370,21 @@ test('marked answers are not learned, and fields that nobody reads are named', a
     answersIn(await learn('smollm2', ...marks.map(corrected))),
     marks.map(() => 'right'),
   );
-  const learned = await learn('smollm2', corrected({ masked: false }), corrected({ rating: 1, weight: 0.5 }), {
-    ...corrected({}),
-    score: 2,
-  });
+  const learned = await learn(
+    'smollm2',
+    corrected({ masked: false }),
+    corrected({ rating: 1, weight: 0.5 }),
+    {
+      ...corrected({}),
+      score: 2,
+    },
+  );
   assert.equal(answersIn(learned).length, 6);
   assert.match(decisionsOf(learned.remarks)[0]!.summary, /fields of messages: rating \(.*line 2\)/);
-  assert.deepEqual([warningsOf(learned), learned.unread], [['unread fields', 'weighted'], ['score']]);
+  assert.deepEqual(
+    [warningsOf(learned), learned.unread],
+    [['unread fields', 'weighted'], ['score']],
+  );
 });
 
 test('blank answers are counted and not learned, in any form', async () => {
@@ -262,12 +399,22 @@ test('blank answers are counted and not learned, in any form', async () => {
   ];
   const learned = await learn('qwen3', good, ...blanks);
   assert.deepEqual([learned.chats.length, learned.remarks.get('blank')?.count], [1, blanks.length]);
-  const table = await learnedFrom(await modelOf('smollm2'), 'prompt,completion,label\nQ,,True\nQ,no,False\nQ,A,True\n', 'a.csv');
-  assert.deepEqual([answersIn(table), warningsOf(table)], [['A'], ['blank', 'no answer', 'disliked']]);
+  const table = await learnedFrom(
+    await modelOf('smollm2'),
+    'prompt,completion,label\nQ,,True\nQ,no,False\nQ,A,True\n',
+    'a.csv',
+  );
+  assert.deepEqual(
+    [answersIn(table), warningsOf(table)],
+    [['A'], ['blank', 'no answer', 'disliked']],
+  );
 });
 
 const values = call.function.arguments;
-const schema = { type: 'object', properties: { order: { type: 'integer' }, amount: { type: 'number' } } };
+const schema = {
+  type: 'object',
+  properties: { order: { type: 'integer' }, amount: { type: 'number' } },
+};
 const described = { name: 'refund', description: 'Pays back.' };
 const flat = { ...described, parameters: schema };
 const asText = '{"order": 1790123456789012345, "amount": 20.0}';
@@ -276,7 +423,12 @@ const openAi = {
   tools: [{ type: 'function', function: flat }],
   messages: [
     user,
-    { role: 'assistant', tool_calls: [{ id: 'call_1', type: 'function', function: { name: 'refund', arguments: asText } }] },
+    {
+      role: 'assistant',
+      tool_calls: [
+        { id: 'call_1', type: 'function', function: { name: 'refund', arguments: asText } },
+      ],
+    },
     { role: 'tool', tool_call_id: 'call_1', content: '{"paid":20.0}' },
     done,
   ],
@@ -298,8 +450,16 @@ for (const [form, record] of Object.entries({
     tools: [{ ...described, input_schema: schema }],
     messages: [
       user,
-      { role: 'assistant', content: [{ type: 'tool_use', id: 'toolu_1', name: 'refund', input: values }] },
-      { role: 'user', content: [{ type: 'tool_result', tool_use_id: 'toolu_1', content: [text('{"paid":20.0}')] }] },
+      {
+        role: 'assistant',
+        content: [{ type: 'tool_use', id: 'toolu_1', name: 'refund', input: values }],
+      },
+      {
+        role: 'user',
+        content: [
+          { type: 'tool_result', tool_use_id: 'toolu_1', content: [text('{"paid":20.0}')] },
+        ],
+      },
       done,
     ],
   },
@@ -316,7 +476,10 @@ for (const [form, record] of Object.entries({
     toolConfig: { tools: [{ toolSpec: { ...described, inputSchema: { json: schema } } }] },
     messages: [
       { role: 'user', content: [{ text: 'Q' }] },
-      { role: 'assistant', content: [{ toolUse: { toolUseId: 't', name: 'refund', input: values } }] },
+      {
+        role: 'assistant',
+        content: [{ toolUse: { toolUseId: 't', name: 'refund', input: values } }],
+      },
       { role: 'user', content: [{ toolResult: { toolUseId: 't', content: [{ json: paid }] } }] },
       done,
     ],
@@ -331,9 +494,21 @@ for (const [form, record] of Object.entries({
     ],
   },
   "Arrow, with other rows' fields as null": {
-    tools: [{ type: 'function', function: { ...described, parameters: { ...schema, properties: { ...schema.properties, city: null } } } }],
+    tools: [
+      {
+        type: 'function',
+        function: {
+          ...described,
+          parameters: { ...schema, properties: { ...schema.properties, city: null } },
+        },
+      },
+    ],
     messages: openAi.messages
-      .with(1, { role: 'assistant', content: null, tool_calls: [{ name: 'refund', arguments: { city: null, ...values } }] } as never)
+      .with(1, {
+        role: 'assistant',
+        content: null,
+        tool_calls: [{ name: 'refund', arguments: { city: null, ...values } }],
+      } as never)
       .with(2, { role: 'tool', content: paid } as never),
   },
   'pandas, as Python prints it': {
@@ -344,10 +519,17 @@ for (const [form, record] of Object.entries({
 }))
   test(`tool use as written by ${form} is learned as the same tokens, with every digit`, async () => {
     const [learned, wanted] = [await learn('qwen2.5', record), await learn('qwen2.5', openAi)];
-    assert.deepEqual(answersIn(learned), [`<tool_call>\n{"name": "refund", "arguments": ${asText}}\n</tool_call>`, 'Done.']);
+    assert.deepEqual(answersIn(learned), [
+      `<tool_call>\n{"name": "refund", "arguments": ${asText}}\n</tool_call>`,
+      'Done.',
+    ]);
     assert.deepEqual([learned.chats, warningsOf(learned)], [wanted.chats, []]);
     const [asked, answered] = (await learn('mistral', record)).chats[0]!;
-    assert.ok(answered!.prompt.endsWith(`${/ (\w{9})<\|im_end/.exec(asked!.answer)![1]} {"paid":20.0}[/INST]`));
+    assert.ok(
+      answered!.prompt.endsWith(
+        `${/ (\w{9})<\|im_end/.exec(asked!.answer)![1]} {"paid":20.0}[/INST]`,
+      ),
+    );
   });
 
 test('numbers in Parquet keep their digits, and a struct has only the fields of its own row', async () => {
@@ -384,7 +566,10 @@ test("xLAM's answers are calls, and other JSON in an answer is text", async () =
     '[{"type":"PERSON","text":"Ada"}]',
     '20.0',
   ]);
-  await assert.rejects(learn('llama3', { contents: [{ role: 'user', parts: [{ fileData: {} }] }] }), /part of the type fileData/);
+  await assert.rejects(
+    learn('llama3', { contents: [{ role: 'user', parts: [{ fileData: {} }] }] }),
+    /part of the type fileData/,
+  );
 });
 
 test('text that the template has written is learned as its chat is, with one first token', async () => {
@@ -392,13 +577,22 @@ test('text that the template has written is learned as its chat is, with one fir
     const { chats } = await learn(name, chat({ content: 'A' }));
     const { prompt, answer } = chats[0]![0]!;
     const bare = prompt.replace('<|begin|>', '');
-    const records = [{ text: `${prompt}${answer}\n` }, { text: bare + answer }, { prompt, completion: answer.replace('<|im_end|>', '') }];
+    const records = [
+      { text: `${prompt}${answer}\n` },
+      { text: bare + answer },
+      { prompt, completion: answer.replace('<|im_end|>', '') },
+    ];
     assert.deepEqual(
       (await learn(name, ...records)).chats,
       records.map(() => chats[0]),
     );
   }
-  const plain = await learn('llama3', { text: '<|begin|>A<|endoftext|>' }, { text: 'A' }, { text: '[INST] Q [/INST] A' });
+  const plain = await learn(
+    'llama3',
+    { text: '<|begin|>A<|endoftext|>' },
+    { text: 'A' },
+    { text: '[INST] Q [/INST] A' },
+  );
   assert.deepEqual(
     [plain.texts.slice(0, 2), warningsOf(plain)],
     [['<|begin|>A<|endoftext|>', '<|begin|>A<|endoftext|>'], ['other format']],
@@ -406,7 +600,9 @@ test('text that the template has written is learned as its chat is, with one fir
 });
 
 test('a run that has stored no rules keeps the tokens that it began with', async () => {
-  const stored = fromStored({ data: { reading: 6, decisions: [{ topic: 'chats', summary: '', value: { system: 'S' } }] } });
+  const stored = fromStored({
+    data: { reading: 6, decisions: [{ topic: 'chats', summary: '', value: { system: 'S' } }] },
+  });
   const records = [
     chat({ content: '  A', thinking: 'T', loss: 0 }),
     chat({ content: '' }),
@@ -414,7 +610,8 @@ test('a run that has stored no rules keeps the tokens that it began with', async
     { text: '<|begin|>A' },
   ];
   const learned = await learnedFrom(await modelOf('qwen3'), linesOf(...records), 'a.jsonl', stored);
-  const rounded = '<tool_call>\n{"name": "refund", "arguments": {"order": 1790123456789012200, "amount": 20}}\n</tool_call>';
+  const rounded =
+    '<tool_call>\n{"name": "refund", "arguments": {"order": 1790123456789012200, "amount": 20}}\n</tool_call>';
   assert.deepEqual(
     answersIn(learned),
     ['A', '', rounded].map((answer) => `<think>\n\n</think>\n\n${answer}`),
@@ -423,8 +620,16 @@ test('a run that has stored no rules keeps the tokens that it began with', async
 });
 
 test('pairs are read in their usual forms, and only what follows their common prompt counts', async () => {
-  const turns = (last: string): object[] => [user, done, user, { role: 'assistant', content: last }];
-  const [prompt, [good, bad]] = [turns('').slice(0, -1), ['A', 'no'].map((content) => [{ role: 'assistant', content }])];
+  const turns = (last: string): object[] => [
+    user,
+    done,
+    user,
+    { role: 'assistant', content: last },
+  ];
+  const [prompt, [good, bad]] = [
+    turns('').slice(0, -1),
+    ['A', 'no'].map((content) => [{ role: 'assistant', content }]),
+  ];
   const transcript = '\n\nHuman: Q\n\nAssistant: Done.\n\nHuman: Q\n\nAssistant: ';
   const forms = [
     { prompt, chosen: good, rejected: bad },
@@ -434,14 +639,27 @@ test('pairs are read in their usual forms, and only what follows their common pr
     { history: [['Q', 'Done.']], question: 'Q', chosen: 'A', rejected: 'no' },
   ];
   const [model, path] = [await modelOf('smollm2'), join(root, 'pairs.jsonl')];
-  await writeFile(path, linesOf(...forms, { prompt: 'Q', chosen: 'A', rejected: 'A' }, { prompt: 'Q', chosen: 'A', rejected: '' }));
+  await writeFile(
+    path,
+    linesOf(
+      ...forms,
+      { prompt: 'Q', chosen: 'A', rejected: 'A' },
+      { prompt: 'Q', chosen: 'A', rejected: '' },
+    ),
+  );
   const { format, chats, remarks, unread } = await readExamples([path], model, { hasPairs: true });
   const shown = chats.map(({ sequences: [pair] }) =>
     [pair!, pair!.rejected!].map((each) => marked(format, each).replaceAll(/<\|\w+\|>|\\n/g, '')),
   );
   assert.deepEqual(
     shown,
-    forms.map(() => ['userQassistantDone.userQassistant⟦A⟧', 'userQassistantDone.userQassistant⟦no⟧']),
+    forms.map(() => [
+      'userQassistantDone.userQassistant⟦A⟧',
+      'userQassistantDone.userQassistant⟦no⟧',
+    ]),
   );
-  assert.deepEqual([[...remarks.keys()], unread.includes('rejected')], [['no pair', 'blank', 'no answer'], false]);
+  assert.deepEqual(
+    [[...remarks.keys()], unread.includes('rejected')],
+    [['no pair', 'blank', 'no answer'], false],
+  );
 });

@@ -1,4 +1,6 @@
-/** Decides which answers of a chat are learned, and names the fields of messages that nobody reads. */
+/**
+ * Decides which answers of a chat are learned, and names the fields of messages that nobody reads.
+ */
 import type { ChatFormat } from './chat-format.ts';
 import type { Conversation, Message } from './conversation.ts';
 import { reasoningOf } from './reasoning.ts';
@@ -16,30 +18,58 @@ function numberIn(mark: unknown): number {
 }
 
 /** Fields that say nothing about what is to be learned. */
-const usualFields = new Set(['role', 'content', 'tool_calls', 'tool_call_id', 'id', 'type', 'status', 'weight']);
+const usualFields = new Set([
+  'role',
+  'content',
+  'tool_calls',
+  'tool_call_id',
+  'id',
+  'type',
+  'status',
+  'weight',
+]);
 
-/** The conversation with the weight 0 on each answer that is marked as not to be learned, or is blank. */
-export function withMarks(format: ChatFormat, conversation: Conversation, remark: Remark): Conversation {
+/**
+ * The conversation with the weight 0 on each answer that is marked as not to be learned, or is
+ * blank.
+ */
+export function withMarks(
+  format: ChatFormat,
+  conversation: Conversation,
+  remark: Remark,
+): Conversation {
   const { rules, templateWords } = format;
   const messages = conversation.messages.map((message, turn): Message => {
     const isAnswer = message.role === 'assistant';
     let isSkipped = false;
     for (const [name, value] of Object.entries(message)) {
       const number = numberIn(value);
-      const weight = rules.skipMarks.includes(name) ? 1 - number : rules.learnMarks.includes(name) ? number : Number.NaN;
+      const weight = rules.skipMarks.includes(name)
+        ? 1 - number
+        : rules.learnMarks.includes(name)
+          ? number
+          : Number.NaN;
       // Only answers are learned, so a mark that asks to learn a question is not followed.
       const isMark = isAnswer ? !Number.isNaN(weight) : weight === 0;
       if (isAnswer && weight === 0 && value !== message.weight) remark('marked', name);
       if (isAnswer && weight === 0) isSkipped = true;
       else if (isAnswer && isMark && weight !== 1) remark('weighted', name);
-      const isReasoning = isAnswer && rules.reasoningFields.includes(name) && typeof value === 'string';
+      const isReasoning =
+        isAnswer && rules.reasoningFields.includes(name) && typeof value === 'string';
       const isRead =
-        isMark || isReasoning || usualFields.has(name) || templateWords.has(name) || (name === 'name' && message.role === 'tool');
+        isMark ||
+        isReasoning ||
+        usualFields.has(name) ||
+        templateWords.has(name) ||
+        (name === 'name' && message.role === 'tool');
       if (!isRead && !/^(""|\[\]|\{\})$/.test(JSON.stringify(value))) remark('unread fields', name);
     }
     if (!isAnswer || isSkipped) return isSkipped ? { ...message, weight: 0 } : message;
     if (turn === 0) remark('greeting');
-    const isBlank = rules.skipsBlankAnswers && message.tool_calls === undefined && reasoningOf(message, rules).text.trim() === '';
+    const isBlank =
+      rules.skipsBlankAnswers &&
+      message.tool_calls === undefined &&
+      reasoningOf(message, rules).text.trim() === '';
     if (isBlank) remark('blank');
     return isBlank ? { ...message, weight: 0 } : message;
   });

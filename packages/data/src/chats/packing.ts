@@ -1,7 +1,8 @@
 /**
- * Packs sequences into rows of one length. Each has a segment of its own, by which attention keeps them apart. What all of them begin with,
- * such as the system prompt, stands once at the start of each row, as segment 0, and is computed once. So is the prompt of a pair, which
- * is a segment that both of its answers see.
+ * Packs sequences into rows of one length. Each has a segment of its own, by which attention keeps
+ * them apart. What all of them begin with, such as the system prompt, stands once at the start of
+ * each row, as segment 0, and is computed once. So is the prompt of a pair, which is a segment that
+ * both of its answers see.
  */
 import type { Sequence } from './sequences.ts';
 
@@ -13,13 +14,24 @@ export interface RowSize {
 }
 
 /** The fields of a row. */
-export const packedFields = ['tokens', 'positions', 'segments', 'indices', 'targets', 'mask'] as const;
-/** Rows of pairs also have the segment of each token's prompt, and the answer of each target: 2k for pair k's chosen, 2k + 1 for its rejected. */
+export const packedFields = [
+  'tokens',
+  'positions',
+  'segments',
+  'indices',
+  'targets',
+  'mask',
+] as const;
+/**
+ * Rows of pairs also have the segment of each token's prompt, and the answer of each target: 2k for
+ * pair k's chosen, 2k + 1 for its rejected.
+ */
 export const pairFields = ['prompts', 'answers'] as const;
 export type PackedField = (typeof packedFields)[number] | (typeof pairFields)[number];
 
 /** Whether a field has an element for each token, or else for each prediction. */
-export const isOfTokens = (name: PackedField): boolean => ['tokens', 'positions', 'segments', 'prompts'].includes(name);
+export const isOfTokens = (name: PackedField): boolean =>
+  ['tokens', 'positions', 'segments', 'prompts'].includes(name);
 
 export interface Packed {
   /** The number of tokens that all sequences begin with. */
@@ -27,7 +39,8 @@ export interface Packed {
   readonly rows: readonly (readonly Sequence[])[];
 }
 
-const sidesOf = (sequence: Sequence): Sequence[] => (sequence.rejected === undefined ? [sequence] : [sequence, sequence.rejected]);
+const sidesOf = (sequence: Sequence): Sequence[] =>
+  sequence.rejected === undefined ? [sequence] : [sequence, sequence.rejected];
 
 export const countOf = ({ counts, rejected }: Sequence): number =>
   counts.reduce((sum, each) => sum + each, rejected ? countOf(rejected) : 0);
@@ -35,21 +48,37 @@ export const countOf = ({ counts, rejected }: Sequence): number =>
 /** The tokens that a sequence takes in a row of its own. */
 export function roomOf(sequence: Sequence): number {
   const { tokens, rejected } = sequence;
-  return tokens.length - 1 + (rejected === undefined ? 0 : rejected.tokens.length - 1 - sharedLength([sequence]));
+  return (
+    tokens.length -
+    1 +
+    (rejected === undefined ? 0 : rejected.tokens.length - 1 - sharedLength([sequence]))
+  );
 }
 
-/** The longest beginning of a sequence that fits a row and ends with a token that counts. Undefined if there is none. A pair is never cut. */
-export function cutToFit(sequence: Sequence, { length, predictions }: RowSize): Sequence | undefined {
+/**
+ * The longest beginning of a sequence that fits a row and ends with a token that counts. Undefined
+ * if there is none. A pair is never cut.
+ */
+export function cutToFit(
+  sequence: Sequence,
+  { length, predictions }: RowSize,
+): Sequence | undefined {
   const { tokens, counts, rejected } = sequence;
-  if (rejected !== undefined) return roomOf(sequence) <= length && countOf(sequence) <= predictions ? sequence : undefined;
+  if (rejected !== undefined)
+    return roomOf(sequence) <= length && countOf(sequence) <= predictions ? sequence : undefined;
   let [end, counted] = [0, 0];
   for (let index = 1; index < tokens.length && index <= length && counted < predictions; index += 1)
     if (counts[index] === 1) [end, counted] = [index + 1, counted + 1];
   if (end === tokens.length) return sequence;
-  return end === 0 ? undefined : { tokens: tokens.subarray(0, end), counts: counts.subarray(0, end) };
+  return end === 0
+    ? undefined
+    : { tokens: tokens.subarray(0, end), counts: counts.subarray(0, end) };
 }
 
-/** The number of tokens that all sequences begin with, before any token from which one that counts is predicted. */
+/**
+ * The number of tokens that all sequences begin with, before any token from which one that counts
+ * is predicted.
+ */
 export function sharedLength(sequences: readonly Sequence[]): number {
   const first = sequences[0]?.tokens ?? [];
   let shared = first.length;
@@ -61,7 +90,10 @@ export function sharedLength(sequences: readonly Sequence[]): number {
   return shared;
 }
 
-/** Room for predictions in rows of this length: a quarter more than an average row needs, and enough for any one sequence. */
+/**
+ * Room for predictions in rows of this length: a quarter more than an average row needs, and enough
+ * for any one sequence.
+ */
 export function predictionsFor(sequences: readonly Sequence[], length: number): number {
   const shared = sharedLength(sequences);
   let [most, counted, tokens] = [1, 0, 0];
@@ -86,7 +118,8 @@ export function pack(sequences: readonly Sequence[], { length, predictions }: Ro
     const [size, count] = [roomOf(sequence) - shared, countOf(sequence)];
     let room = size;
     while (room < length - shared && (open[room]!.at(-1)?.predictionsLeft ?? 0) < count) room += 1;
-    const found = room < length - shared ? open[room]!.pop()! : { row: [], predictionsLeft: predictions };
+    const found =
+      room < length - shared ? open[room]!.pop()! : { row: [], predictionsLeft: predictions };
     if (found.row.length === 0) rows.push(found.row);
     found.row.push(sequence);
     found.predictionsLeft -= count;
@@ -95,7 +128,10 @@ export function pack(sequences: readonly Sequence[], { length, predictions }: Ro
   return { shared, rows };
 }
 
-/** The fields of one row. With `predictsAll`, the predictions lie at the indices of their tokens, and `indices` is not needed. */
+/**
+ * The fields of one row. With `predictsAll`, the predictions lie at the indices of their tokens,
+ * and `indices` is not needed.
+ */
 export function fieldsOfRow(
   row: readonly Sequence[],
   shared: number,
@@ -103,11 +139,23 @@ export function fieldsOfRow(
   predictsAll: boolean,
 ): Record<PackedField, Int32Array> {
   const names = [...packedFields, ...(row[0]?.rejected === undefined ? [] : pairFields)];
-  const empty = names.map((name) => [name, new Int32Array(isOfTokens(name) ? size.length : size.predictions)]);
+  const empty = names.map((name) => [
+    name,
+    new Int32Array(isOfTokens(name) ? size.length : size.predictions),
+  ]);
   const fields = Object.fromEntries(empty) as Record<PackedField, Int32Array>;
   let [index, prediction, segments] = [0, 0, 0];
-  /** Writes a part of a sequence as a segment. `pair`: its prompt's segment, and the number of its answer. */
-  const write = ({ tokens, counts }: Sequence, start: number, end: number, segment: number, pair?: readonly [number, number]): void => {
+  /**
+   * Writes a part of a sequence as a segment. `pair`: its prompt's segment, and the number of its
+   * answer.
+   */
+  const write = (
+    { tokens, counts }: Sequence,
+    start: number,
+    end: number,
+    segment: number,
+    pair?: readonly [number, number],
+  ): void => {
     for (let position = start; position < end; position += 1, index += 1) {
       fields.tokens[index] = tokens[position]!;
       fields.positions[index] = position;
@@ -127,7 +175,13 @@ export function fieldsOfRow(
     const prompt = start > shared ? (segments += 1) : 0;
     write(sequence, shared, start, prompt);
     for (const [side, each] of sidesOf(sequence).entries())
-      write(each, start, each.tokens.length - 1, (segments += 1), sequence.rejected && [prompt, 2 * number + side]);
+      write(
+        each,
+        start,
+        each.tokens.length - 1,
+        (segments += 1),
+        sequence.rejected && [prompt, 2 * number + side],
+      );
   }
   return fields;
 }

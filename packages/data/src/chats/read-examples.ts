@@ -9,7 +9,14 @@ import { recordsOf } from '../tables/records.ts';
 import { keeps } from '../common/former-rules.ts';
 import { readTokenizer } from '../text/stored-tokenizer.ts';
 import { type ChatFormat, chatFormatOf, readTokenizerConfig } from './chat-format.ts';
-import { type Conversation, type Example, exampleOf, type Message, type Reading, unreadFields } from './conversation.ts';
+import {
+  type Conversation,
+  type Example,
+  exampleOf,
+  type Message,
+  type Reading,
+  unreadFields,
+} from './conversation.ts';
 import { exactParquetValue, isObject, jsonText, parseExactly } from './exact-json.ts';
 import { piecesOfFormatted } from './formatted-text.ts';
 import { isLearned, withMarks } from './marks.ts';
@@ -43,19 +50,33 @@ const recordsPerReport = 20_000;
 /** What was read last, for each split: a run opens its data three times. */
 const latest = new Map<string, Promise<Examples>>();
 
-/** The most sets of fields whose first record is tried for unread ones, which reads it once for each field. */
+/**
+ * The most sets of fields whose first record is tried for unread ones, which reads it once for each
+ * field.
+ */
 const mostShapes = 100;
 
 /** Throws `data-invalid`. */
 export async function readExamples(
   paths: readonly string[],
   tokenizer: string,
-  { fields, understood, hasPairs = false }: Pick<DataRequest, 'fields' | 'understood'> & { readonly hasPairs?: boolean },
+  {
+    fields,
+    understood,
+    hasPairs = false,
+  }: Pick<DataRequest, 'fields' | 'understood'> & { readonly hasPairs?: boolean },
   say?: Logger,
 ): Promise<Examples> {
   const stored = await readTokenizer(tokenizer);
-  const reading = { renames: fields, rules: rulesOf(understood), learnsDisliked: keeps(understood, 'learnsDislikedChats'), hasPairs };
-  const stamps = await Promise.all(paths.map((path) => stat(path).then(({ size, mtimeMs }) => [path, size, mtimeMs], String)));
+  const reading = {
+    renames: fields,
+    rules: rulesOf(understood),
+    learnsDisliked: keeps(understood, 'learnsDislikedChats'),
+    hasPairs,
+  };
+  const stamps = await Promise.all(
+    paths.map((path) => stat(path).then(({ size, mtimeMs }) => [path, size, mtimeMs], String)),
+  );
   const key = JSON.stringify([stamps, stored.sha256, await readTokenizerConfig(stored), reading]);
   if (!latest.has(key)) {
     if (latest.size === 2) latest.delete(latest.keys().next().value!);
@@ -77,7 +98,9 @@ async function tokenized(
   const count = (tokens: ArrayLike<number>): void => {
     tokenCount += tokens.length;
     if (tokenCount > maximumTokens)
-      refuseData(`${paths[0]}: the data has more than ${maximumTokens} tokens, the most for fine-tuning. Give --data a part of it.`);
+      refuseData(
+        `${paths[0]}: the data has more than ${maximumTokens} tokens, the most for fine-tuning. Give --data a part of it.`,
+      );
   };
   const addText = async (pieces: AsyncIterable<string> | readonly string[]): Promise<void> => {
     const tokens = await tokensOfText(format, pieces, count);
@@ -85,16 +108,30 @@ async function tokenized(
   };
   for (const path of paths) {
     if (!hasRecords(path) && reading.hasPairs)
-      refuseData(`${path} is plain text, and the recipe learns from pairs of answers. ${pairAdvice}`);
+      refuseData(
+        `${path} is plain text, and the recipe learns from pairs of answers. ${pairAdvice}`,
+      );
     if (!hasRecords(path)) await addText(readText(path));
     else
       for await (const { value, place } of recordsWithGaps(path, format)) {
-        if ((recordCount += 1) % recordsPerReport === 0) say?.(`Tokenized ${recordCount} records of ${path}.`);
-        const read = (reading.hasPairs ? readPair : readRecord)(format, value, place, reading, remarkOn(remarks, place));
-        if (shapes.size < mostShapes && shapes.size < shapes.add(shapeOf(value)).size && read !== undefined)
+        if ((recordCount += 1) % recordsPerReport === 0)
+          say?.(`Tokenized ${recordCount} records of ${path}.`);
+        const read = (reading.hasPairs ? readPair : readRecord)(
+          format,
+          value,
+          place,
+          reading,
+          remarkOn(remarks, place),
+        );
+        if (
+          shapes.size < mostShapes &&
+          shapes.size < shapes.add(shapeOf(value)).size &&
+          read !== undefined
+        )
           for (const name of unreadFields(value, reading)) unread.add(name);
         if (typeof read === 'string') await addText([read]);
-        else if (read !== undefined) for (const { tokens } of chats[chats.push(read) - 1]!.sequences) count(tokens);
+        else if (read !== undefined)
+          for (const { tokens } of chats[chats.push(read) - 1]!.sequences) count(tokens);
       }
   }
   return { format, chats, texts, remarks, unread: [...unread] };
@@ -108,10 +145,15 @@ const shapeOf = (value: unknown): string =>
         .join()
     : '';
 
-/** The records of a file. A field that the first has and another lacks is null there, as in a table: an answer may be missing so. */
+/**
+ * The records of a file. A field that the first has and another lacks is null there, as in a table:
+ * an answer may be missing so.
+ */
 async function* recordsWithGaps(path: string, { rules }: ChatFormat): ReturnType<typeof recordsOf> {
   let gaps: Readonly<Record<string, null>> | undefined;
-  const exactly = rules.keepsNumbers ? { parse: parseExactly, parquetValue: exactParquetValue } : undefined;
+  const exactly = rules.keepsNumbers
+    ? { parse: parseExactly, parquetValue: exactParquetValue }
+    : undefined;
   for await (const { value, place } of recordsOf(path, undefined, exactly)) {
     const isFilled = rules.skipsBlankAnswers && isObject(value);
     if (isFilled) gaps ??= Object.fromEntries(Object.keys(value).map((name) => [name, null]));
@@ -120,31 +162,54 @@ async function* recordsWithGaps(path: string, { rules }: ChatFormat): ReturnType
 }
 
 /** The chat or the plain text of a record. Undefined if it has nothing to learn. */
-function readRecord(format: ChatFormat, value: unknown, place: string, reading: Reading, remark: Remark): Chat | string | undefined {
+function readRecord(
+  format: ChatFormat,
+  value: unknown,
+  place: string,
+  reading: Reading,
+  remark: Remark,
+): Chat | string | undefined {
   const given = exampleOf(value, place, reading);
   if (given.remark !== undefined) remark(given.remark);
-  return given.remark === 'disliked' && !('text' in given) ? undefined : chatOf(format, given, place, remark);
+  return given.remark === 'disliked' && !('text' in given)
+    ? undefined
+    : chatOf(format, given, place, remark);
 }
 
 const pairAdvice =
   'Give each line a prompt, chosen and rejected, or say which fields these are, as in --fields prompt=question,chosen=better,rejected=worse.';
 
-/** A record's chosen answer with its rejected one. Only what follows the messages that both chats share counts. Undefined if it is left out. */
-function readPair(format: ChatFormat, value: unknown, place: string, reading: Reading, remark: Remark): Chat | undefined {
+/**
+ * A record's chosen answer with its rejected one. Only what follows the messages that both chats
+ * share counts. Undefined if it is left out.
+ */
+function readPair(
+  format: ChatFormat,
+  value: unknown,
+  place: string,
+  reading: Reading,
+  remark: Remark,
+): Chat | undefined {
   const chosen = exampleOf(value, place, reading);
-  if (chosen.remark !== 'preference') refuseData(`${place} has no rejected answer, and the recipe learns from pairs. ${pairAdvice}`);
+  if (chosen.remark !== 'preference')
+    refuseData(`${place} has no rejected answer, and the recipe learns from pairs. ${pairAdvice}`);
   const rejected = exampleOf(value, place, { ...reading, takesRejected: true });
-  if ('text' in chosen || 'text' in rejected) refuseData(`${place} has two answers, and no prompt for them. ${pairAdvice}`);
+  if ('text' in chosen || 'text' in rejected)
+    refuseData(`${place} has two answers, and no prompt for them. ${pairAdvice}`);
   const said = (message: Message): string => jsonText({ ...message, weight: undefined });
   const start = chosen.messages.findIndex(
-    (message, turn) => turn >= rejected.messages.length || said(message) !== said(rejected.messages[turn]!),
+    (message, turn) =>
+      turn >= rejected.messages.length || said(message) !== said(rejected.messages[turn]!),
   );
   const leftOut = (why: RemarkKind): undefined => {
     remark(why);
   };
-  if ([chosen, rejected].some(({ messages }) => messages[start]?.role !== 'assistant')) return leftOut('no pair');
+  if ([chosen, rejected].some(({ messages }) => messages[start]?.role !== 'assistant'))
+    return leftOut('no pair');
   const [first, second] = [chosen, rejected].map(({ messages, tools }) => {
-    const answered = messages.map((message, turn) => (turn < start ? { ...message, weight: 0 } : message));
+    const answered = messages.map((message, turn) =>
+      turn < start ? { ...message, weight: 0 } : message,
+    );
     return chatOf(format, { messages: answered, tools }, place, remark) as Chat | undefined;
   });
   if (first === undefined || second === undefined) return undefined;
@@ -152,10 +217,20 @@ function readPair(format: ChatFormat, value: unknown, place: string, reading: Re
   return { ...first, sequences: [{ ...first.sequences[0]!, rejected: second.sequences[0]! }] };
 }
 
-function chatOf(format: ChatFormat, given: Example, place: string, remark: Remark): Chat | string | undefined {
+function chatOf(
+  format: ChatFormat,
+  given: Example,
+  place: string,
+  remark: Remark,
+): Chat | string | undefined {
   const example = 'text' in given ? given : withMarks(format, given, remark);
   const pieces = piecesOfFormatted(format, example, remark);
-  if (pieces !== undefined) return { place, sequences: sequencesOfPieces(format, pieces, place), question: pieces[0]!.text.slice(-400) };
+  if (pieces !== undefined)
+    return {
+      place,
+      sequences: sequencesOfPieces(format, pieces, place),
+      question: pieces[0]!.text.slice(-400),
+    };
   if ('text' in example) return example.text;
   const sequences = sequencesOf(format, example, place, remark);
   if (sequences.length > 0) return { place, sequences, ...messagesToShow(example) };
@@ -165,17 +240,23 @@ function chatOf(format: ChatFormat, given: Example, place: string, remark: Remar
 
 function messagesToShow({ messages }: Conversation): Pick<Chat, 'question' | 'system'> {
   const answer = messages.findIndex((_, turn) => isLearned(messages, turn));
-  return { question: messages[answer - 1]!.content.slice(0, 400), system: messages.find(({ role }) => role === 'system')?.content };
+  return {
+    question: messages[answer - 1]!.content.slice(0, 400),
+    system: messages.find(({ role }) => role === 'system')?.content,
+  };
 }
 
-/** The tokens of a plain text, between those that begin and end one. Undefined for an empty text. */
+/**
+ * The tokens of a plain text, between those that begin and end one. Undefined for an empty text.
+ */
 async function tokensOfText(
   { tokenizer, textStart, textEnd, rules }: ChatFormat,
   pieces: AsyncIterable<string> | readonly string[],
   count: (tokens: ArrayLike<number>) => void,
 ): Promise<Int32Array | undefined> {
   const parts: Int32Array[] = [];
-  const encode = (text: string): void => count(parts[parts.push(Int32Array.from(tokenizer.encode(text))) - 1]!);
+  const encode = (text: string): void =>
+    count(parts[parts.push(Int32Array.from(tokenizer.encode(text))) - 1]!);
   let rest = '';
   for await (const piece of pieces) {
     // Long texts are encoded in parts, which end before a space between words.
@@ -186,8 +267,14 @@ async function tokensOfText(
   if (parts.length === 0 && rest.trim() === '') return undefined;
   encode(rest);
   // A text may have these tokens already.
-  const [hasStart, hasEnd] = rules.readsFormattedText ? [parts[0]![0] === textStart[0], parts.at(-1)!.at(-1) === textEnd] : [false, false];
-  const all = [Int32Array.from(hasStart ? [] : textStart), ...parts, Int32Array.from(textEnd === undefined || hasEnd ? [] : [textEnd])];
+  const [hasStart, hasEnd] = rules.readsFormattedText
+    ? [parts[0]![0] === textStart[0], parts.at(-1)!.at(-1) === textEnd]
+    : [false, false];
+  const all = [
+    Int32Array.from(hasStart ? [] : textStart),
+    ...parts,
+    Int32Array.from(textEnd === undefined || hasEnd ? [] : [textEnd]),
+  ];
   const tokens = new Int32Array(all.reduce((sum, { length }) => sum + length, 0));
   let offset = 0;
   for (const part of all) tokens.set(part, (offset += part.length) - part.length);

@@ -1,4 +1,7 @@
-/** What the log says about chats that are not learned just as the file has them: what happens, to how many, where first, and what to do. */
+/**
+ * What the log says about chats that are not learned just as the file has them: what happens, to
+ * how many, where first, and what to do.
+ */
 import { nameFirst } from '@lockstep/shared';
 import type { Decision, Understanding } from '../common/understanding.ts';
 
@@ -6,8 +9,16 @@ const otherTemplate = 'put a chat_template.jinja that writes it beside the token
 
 /** For each remark: whether it is a warning, what happens, and what to do. */
 const sentences = {
-  preference: [false, 'Of pairs of answers, only `chosen` is learned, and `rejected` is not read', '--recipe dpo learns from both'],
-  'no pair': [true, 'Pairs whose answers are equal, or whose prompts differ, are left out', 'Give both chats one prompt and two answers'],
+  preference: [
+    false,
+    'Of pairs of answers, only `chosen` is learned, and `rejected` is not read',
+    '--recipe dpo learns from both',
+  ],
+  'no pair': [
+    true,
+    'Pairs whose answers are equal, or whose prompts differ, are left out',
+    'Give both chats one prompt and two answers',
+  ],
   'long pair': [
     true,
     'Pairs that differ in several turns are left out, since the chat template rewrites earlier turns',
@@ -15,8 +26,16 @@ const sentences = {
   ],
   disliked: [true, 'Answers with the label false are left out'],
   marked: [false, 'Answers that are marked as not to be learned only serve as context'],
-  weighted: [true, 'Answers with another weight than 0 or 1 are learned like all others', 'Repeat a chat to give it more weight'],
-  blank: [true, 'Answers that are empty or missing are not learned', 'Fill them in, or remove them'],
+  weighted: [
+    true,
+    'Answers with another weight than 0 or 1 are learned like all others',
+    'Repeat a chat to give it more weight',
+  ],
+  blank: [
+    true,
+    'Answers that are empty or missing are not learned',
+    'Fill them in, or remove them',
+  ],
   greeting: [false, 'An answer that opens a chat follows no prompt, and is not learned'],
   'no answer': [true, 'Chats in which the assistant gives no answer to be learned are left out'],
   'unread fields': [
@@ -24,16 +43,34 @@ const sentences = {
     'Neither Lockstep nor the chat template reads some fields of messages',
     'Reasoning belongs into `reasoning_content`, and `"weight": 0` marks an answer that is not to be learned',
   ],
-  split: [false, 'The chat template rewrites earlier turns, so each answer is learned after a prompt of its own'],
-  'reasoning in tags': [false, 'The chat template has no place for reasoning, so it is learned before its answer, as <think>...</think>'],
-  'reasoning retagged': [false, 'Reasoning between other tags is learned between those of the chat template'],
-  'empty thoughts': [false, 'Answers without reasoning are learned after an empty thought, which teaches the model to answer at once'],
-  'tool calls as text': [true, 'The chat template has no place for tool calls, so they are learned as text, <tool_call>JSON</tool_call>'],
+  split: [
+    false,
+    'The chat template rewrites earlier turns, so each answer is learned after a prompt of its own',
+  ],
+  'reasoning in tags': [
+    false,
+    'The chat template has no place for reasoning, so it is learned before its answer, as <think>...</think>',
+  ],
+  'reasoning retagged': [
+    false,
+    'Reasoning between other tags is learned between those of the chat template',
+  ],
+  'empty thoughts': [
+    false,
+    'Answers without reasoning are learned after an empty thought, which teaches the model to answer at once',
+  ],
+  'tool calls as text': [
+    true,
+    'The chat template has no place for tool calls, so they are learned as text, <tool_call>JSON</tool_call>',
+  ],
   'results as text': [
     false,
     "The chat template has no role for tools, so their results are the user's, as <tool_response>...</tool_response>",
   ],
-  'call ids': [false, 'The chat template refuses the ids of tool calls, so they get ids of nine letters and digits'],
+  'call ids': [
+    false,
+    'The chat template refuses the ids of tool calls, so they get ids of nine letters and digits',
+  ],
   'broken arguments': [
     true,
     'The arguments of tool calls are no JSON object, and are learned as they are',
@@ -49,36 +86,70 @@ const sentences = {
     'Messages contain the names of special tokens, which are read as those tokens',
     'Remove them if the chat template writes them',
   ],
-  formatted: [false, 'Texts that the chat template has written already are learned as chats: only their answers count'],
+  formatted: [
+    false,
+    'Texts that the chat template has written already are learned as chats: only their answers count',
+  ],
   'other format': [
     true,
     "Texts have the turns of a chat, but not as this model's chat template writes them, and are learned as they are",
     'Give the chats as `messages`',
   ],
-  'text lost': [true, 'The chat template or the tokenizer drops or changes the text of answers', `Change the text, or ${otherTemplate}`],
-  'text beside calls lost': [true, 'The chat template drops the text of answers that call a tool', `Remove it, or ${otherTemplate}`],
+  'text lost': [
+    true,
+    'The chat template or the tokenizer drops or changes the text of answers',
+    `Change the text, or ${otherTemplate}`,
+  ],
+  'text beside calls lost': [
+    true,
+    'The chat template drops the text of answers that call a tool',
+    `Remove it, or ${otherTemplate}`,
+  ],
   'indentation lost': [
     true,
     'The chat template trims answers, so their first line loses its indentation',
     'Begin such answers with a line of text, such as ```',
   ],
-  'reasoning lost': [true, 'The chat template or the tokenizer drops or changes reasoning', `Change it, or ${otherTemplate}`],
-  'call lost': [true, 'The chat template drops or changes a part of tool calls', `Change the call, or ${otherTemplate}`],
+  'reasoning lost': [
+    true,
+    'The chat template or the tokenizer drops or changes reasoning',
+    `Change it, or ${otherTemplate}`,
+  ],
+  'call lost': [
+    true,
+    'The chat template drops or changes a part of tool calls',
+    `Change the call, or ${otherTemplate}`,
+  ],
   'prompt lost': [
     true,
     'The chat template leaves messages out of the prompt for an answer',
     `Move their text into a question, or ${otherTemplate}`,
   ],
-  'text added': [true, 'The chat template adds words to answers, which the model learns too', 'If it should not, edit the template'],
-} as const satisfies Readonly<Record<string, readonly [isWarning: boolean, what: string, advice?: string]>>;
+  'text added': [
+    true,
+    'The chat template adds words to answers, which the model learns too',
+    'If it should not, edit the template',
+  ],
+} as const satisfies Readonly<
+  Record<string, readonly [isWarning: boolean, what: string, advice?: string]>
+>;
 
 export type RemarkKind = keyof typeof sentences;
 
-/** Notes that a remark applies to the record being read. `name`: a field, a role or a word of the template, but never the data's text. */
+/**
+ * Notes that a remark applies to the record being read. `name`: a field, a role or a word of the
+ * template, but never the data's text.
+ */
 export type Remark = (kind: RemarkKind, name?: string) => void;
 
-/** For each remark: the number of records that it applies to, the places of the first and the last, and the names given with it. */
-export type Remarks = Map<RemarkKind, { count: number; readonly first: string; last: string; readonly names: Set<string> }>;
+/**
+ * For each remark: the number of records that it applies to, the places of the first and the last,
+ * and the names given with it.
+ */
+export type Remarks = Map<
+  RemarkKind,
+  { count: number; readonly first: string; last: string; readonly names: Set<string> }
+>;
 
 const mostNames = 100;
 
@@ -104,6 +175,10 @@ export function decisionsOf(remarks: Remarks): Decision[] {
     const [isWarning, what, advice]: readonly [boolean, string, string?] = sentences[kind];
     const named = names.size === 0 ? '' : `: ${nameFirst([...names], 8)}`;
     const where = count === 1 ? first : `${count} records, first ${first}`;
-    return { topic: topicOf(kind), summary: `${what}${named} (${where}).${advice === undefined ? '' : ` ${advice}.`}`, isWarning };
+    return {
+      topic: topicOf(kind),
+      summary: `${what}${named} (${where}).${advice === undefined ? '' : ` ${advice}.`}`,
+      isWarning,
+    };
   });
 }

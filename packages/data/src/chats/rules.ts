@@ -1,4 +1,7 @@
-/** The rules by which chats become tokens. A run stores its own and keeps them, so that better rules change no run that has begun. */
+/**
+ * The rules by which chats become tokens. A run stores its own and keeps them, so that better rules
+ * change no run that has begun.
+ */
 import { z } from 'zod';
 import { storedValue, type Understanding } from '../common/understanding.ts';
 
@@ -13,7 +16,10 @@ const rulesSchema = z.object({
   reasoningColumns: names,
   /** The tags that open and close reasoning at the start of an answer. */
   reasoningTags: z.array(z.tuple([z.string(), z.string()])).default([]),
-  /** Fields of an answer that are 0 or false if it is not to be learned. `"weight": 0` always says so. */
+  /**
+   * Fields of an answer that are 0 or false if it is not to be learned. `"weight": 0` always says
+   * so.
+   */
   learnMarks: names,
   /** Fields of an answer that are 1 or true if it is not to be learned. */
   skipMarks: names,
@@ -21,14 +27,26 @@ const rulesSchema = z.object({
   keepsNumbers: rule,
   /** Whether templates strip, compare and print as in Python: see `compileTemplate`. */
   rendersAsPython: rule,
-  /** Whether the forms of providers, of tables and of other trainers are translated: see `usualRecord`. */
+  /**
+   * Whether the forms of providers, of tables and of other trainers are translated: see
+   * `usualRecord`.
+   */
   translatesForms: rule,
   skipsBlankAnswers: rule,
-  /** Whether a text that the chat template has written already is learned as a chat, and no text begins or ends twice. */
+  /**
+   * Whether a text that the chat template has written already is learned as a chat, and no text
+   * begins or ends twice.
+   */
   readsFormattedText: rule,
-  /** Whether `textEnd` must be a special token, and what a template writes after the last turn of a chat is no part of an answer. */
+  /**
+   * Whether `textEnd` must be a special token, and what a template writes after the last turn of a
+   * chat is no part of an answer.
+   */
   findsEndings: rule,
-  /** Whether the results of tools are written as the user's messages, if the template has no role for them. */
+  /**
+   * Whether the results of tools are written as the user's messages, if the template has no role
+   * for them.
+   */
   writesResultsAsText: rule,
 });
 
@@ -39,8 +57,24 @@ export type ThoughtTags = readonly [start: string, end: string];
 export const usualTags: ThoughtTags = ['<think>', '</think>'];
 
 export const newRules: ChatRules = {
-  reasoningFields: ['reasoning_content', 'reasoning', 'thinking', 'thought', 'reasoning_text', 'think'],
-  reasoningColumns: ['reasoning_content', 'reasoning', 'thinking', 'thought', 'think', 'cot', 'complex_cot', 'chain_of_thought'],
+  reasoningFields: [
+    'reasoning_content',
+    'reasoning',
+    'thinking',
+    'thought',
+    'reasoning_text',
+    'think',
+  ],
+  reasoningColumns: [
+    'reasoning_content',
+    'reasoning',
+    'thinking',
+    'thought',
+    'think',
+    'cot',
+    'complex_cot',
+    'chain_of_thought',
+  ],
   reasoningTags: [
     [...usualTags],
     ['<thinking>', '</thinking>'],
@@ -48,7 +82,18 @@ export const newRules: ChatRules = {
     ['[THINK]', '[/THINK]'],
     ['<|begin_of_thought|>', '<|end_of_thought|>'],
   ],
-  learnMarks: ['weight', 'loss', 'loss_mask', 'step_loss_mask', 'loss_weight', 'loss_scale', 'train', 'training', 'trainable', 'label'],
+  learnMarks: [
+    'weight',
+    'loss',
+    'loss_mask',
+    'step_loss_mask',
+    'loss_weight',
+    'loss_scale',
+    'train',
+    'training',
+    'trainable',
+    'label',
+  ],
   skipMarks: ['masked'],
   keepsNumbers: true,
   rendersAsPython: true,
@@ -70,7 +115,9 @@ export type StoredChats = z.infer<typeof storedSchema>;
 
 /** `understood`: what a stored run understood of its data; undefined for a new run. */
 export function rulesOf(understood: Understanding | undefined): ChatRules {
-  return understood === undefined ? newRules : (storedValue(understood, 'chats', storedSchema)?.rules ?? rulesSchema.parse({}));
+  return understood === undefined
+    ? newRules
+    : (storedValue(understood, 'chats', storedSchema)?.rules ?? rulesSchema.parse({}));
 }
 
 /** The system prompt that all chats of a run have, if there is one: the model expects it. */

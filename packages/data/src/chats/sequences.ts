@@ -1,53 +1,99 @@
-/** From a conversation to tokens, and which of them count: what the assistant says, and the token that ends its turn. */
+/**
+ * From a conversation to tokens, and which of them count: what the assistant says, and the token
+ * that ends its turn.
+ */
 import { refuseData } from '../common/refuse-data.ts';
 import { attempt, type ChatFormat } from './chat-format.ts';
 import { checkAnswer, checkPrompt } from './check-learned.ts';
 import type { Conversation, Message } from './conversation.ts';
 import type { Piece } from './formatted-text.ts';
 import { isLearned } from './marks.ts';
-import { reasoningOf, taggedThought, thinkEnd, thinkStart, thoughtOfPrompt, withoutReasoning, withReasoningPlaced } from './reasoning.ts';
+import {
+  reasoningOf,
+  taggedThought,
+  thinkEnd,
+  thinkStart,
+  thoughtOfPrompt,
+  withoutReasoning,
+  withReasoningPlaced,
+} from './reasoning.ts';
 import type { Remark } from './remarks.ts';
 import { withCallsPlaced } from './tool-calls.ts';
 
 export interface Sequence {
   readonly tokens: Int32Array;
-  /** 1 for tokens that the model is to predict. The first token never counts, and the last always does. */
+  /**
+   * 1 for tokens that the model is to predict. The first token never counts, and the last always
+   * does.
+   */
   readonly counts: Uint8Array;
-  /** For the chosen answer of a pair: the same prompt with the rejected one. They stand in one row. */
+  /**
+   * For the chosen answer of a pair: the same prompt with the rejected one. They stand in one row.
+   */
   readonly rejected?: Sequence;
 }
 
 /**
- * The sequences from which a conversation is learned. Masks follow from what the template adds for each answer, so no marker has to be
- * configured. It is one sequence, unless the template writes a turn otherwise once another follows, as Qwen 3 drops earlier reasoning: then
- * each answer is learned after the prompt that the model would get for it. Throws `data-invalid`.
+ * The sequences from which a conversation is learned. Masks follow from what the template adds for
+ * each answer, so no marker has to be configured. It is one sequence, unless the template writes a
+ * turn otherwise once another follows, as Qwen 3 drops earlier reasoning: then each answer is
+ * learned after the prompt that the model would get for it. Throws `data-invalid`.
  */
-export function sequencesOf(format: ChatFormat, given: Conversation, place: string, remark: Remark): Sequence[] {
-  const marks = [...format.special.values()].filter((mark) => !format.reasoning?.tags.includes(mark));
-  if (given.messages.some(({ content }) => /[<[]/.test(content) && marks.some((mark) => content.includes(mark)))) remark('special tokens');
+export function sequencesOf(
+  format: ChatFormat,
+  given: Conversation,
+  place: string,
+  remark: Remark,
+): Sequence[] {
+  const marks = [...format.special.values()].filter(
+    (mark) => !format.reasoning?.tags.includes(mark),
+  );
+  if (
+    given.messages.some(
+      ({ content }) => /[<[]/.test(content) && marks.some((mark) => content.includes(mark)),
+    )
+  )
+    remark('special tokens');
   const reasoned = given.messages.map((message) => withReasoningPlaced(format, message, remark));
-  const { messages, tools } = withCallsPlaced(format, { ...given, messages: reasoned }, place, remark);
+  const { messages, tools } = withCallsPlaced(
+    format,
+    { ...given, messages: reasoned },
+    place,
+    remark,
+  );
   const writers: Writer[] = [];
-  // Several results of tools may have become one message, so turns have other numbers than in the file.
+  // Several results of tools may have become one message, so turns have other numbers than in the
+  // file.
   const inFile = given.messages.filter((_, turn) => isLearned(given.messages, turn));
   for (const [turn, message] of messages.entries()) {
     if (!isLearned(messages, turn)) continue;
     const before = { messages: messages.slice(0, turn), tools };
     const { prompt, answer } = writtenTurn(format, before, message, place);
-    if (writers.length === 0 || !prompt.startsWith(writers.at(-1)!.text())) writers.push(createWriter(format, place));
+    if (writers.length === 0 || !prompt.startsWith(writers.at(-1)!.text()))
+      writers.push(createWriter(format, place));
     const writer = writers.at(-1)!;
     writer.append({ text: prompt.slice(writer.text().length), isAnswer: false });
     const learned = writer.append({ text: answer, isAnswer: true });
     if (/^\s*(<think>\s*)?<\/think>/.test(answer)) remark('empty thoughts');
     checkPrompt(before.messages, prompt, remark);
-    checkAnswer(format, inFile.shift()!, message.tool_calls?.map(({ id }) => id) ?? [], learned, remark);
+    checkAnswer(
+      format,
+      inFile.shift()!,
+      message.tool_calls?.map(({ id }) => id) ?? [],
+      learned,
+      remark,
+    );
   }
   if (writers.length > 1) remark('split');
   return writers.flatMap((writer) => writer.sequence() ?? []);
 }
 
 /** The sequence of a chat that is text already. */
-export function sequencesOfPieces(format: ChatFormat, pieces: readonly Piece[], place: string): Sequence[] {
+export function sequencesOfPieces(
+  format: ChatFormat,
+  pieces: readonly Piece[],
+  place: string,
+): Sequence[] {
   const writer = createWriter(format, place);
   for (const piece of pieces) writer.append(piece);
   return [writer.sequence()!];
@@ -83,7 +129,12 @@ function createWriter(format: ChatFormat, place: string): Writer {
     },
     sequence() {
       const end = counts.lastIndexOf(1) + 1;
-      return end === 0 ? undefined : { tokens: Int32Array.from(tokens.slice(0, end)), counts: Uint8Array.from(counts.slice(0, end)) };
+      return end === 0
+        ? undefined
+        : {
+            tokens: Int32Array.from(tokens.slice(0, end)),
+            counts: Uint8Array.from(counts.slice(0, end)),
+          };
     },
   };
 }
@@ -93,27 +144,54 @@ interface Turn {
   readonly answer: string;
 }
 
-/** The prompt for an answer, and what the model is to write after it. Reasoning that the template cuts out is put back. */
-function writtenTurn(format: ChatFormat, before: Conversation, message: Message, place: string): Turn {
+/**
+ * The prompt for an answer, and what the model is to write after it. Reasoning that the template
+ * cuts out is put back.
+ */
+function writtenTurn(
+  format: ChatFormat,
+  before: Conversation,
+  message: Message,
+  place: string,
+): Turn {
   const asked = format.render(before, true, place);
   const { thought } = reasoningOf(message, format.rules);
   const plain = answerAfter(format, before, asked, message, place);
   const hasThought = (answer: string): boolean => answer.includes(thought.trim());
   if (plain !== undefined && hasThought(plain)) return { prompt: asked, answer: plain };
-  // The prompt may end with a thought that the template does not write before an answer, as that of DeepSeek-R1 ends with <think>.
+  // The prompt may end with a thought that the template does not write before an answer, as that of
+  // DeepSeek-R1 ends with <think>.
   const [opening = '', closing] = thoughtOfPrompt.exec(asked) ?? [];
   const bare = asked.slice(0, asked.length - opening.length);
-  const text = answerAfter(format, before, bare, withoutReasoning(message, format.rules), place)?.replace(/^\s*<think>\s*<\/think>\n*/, '');
+  const text = answerAfter(
+    format,
+    before,
+    bare,
+    withoutReasoning(message, format.rules),
+    place,
+  )?.replace(/^\s*<think>\s*<\/think>\n*/, '');
   if (text === undefined)
     refuseData(
       `${place}: the chat template begins answers with ${JSON.stringify(asked.slice(-40))} when it asks for one, and otherwise when it writes one, so the model would learn what it is never asked. Put a template that agrees with itself beside the tokenizer, as chat_template.jinja.`,
     );
-  if (opening.startsWith(thinkStart) && closing === undefined) return { prompt: asked, answer: `${thought}\n${thinkEnd}\n\n${text}` };
-  return thought === '' ? { prompt: asked, answer: text } : { prompt: bare, answer: taggedThought(thought, format.reasoning?.tags) + text };
+  if (opening.startsWith(thinkStart) && closing === undefined)
+    return { prompt: asked, answer: `${thought}\n${thinkEnd}\n\n${text}` };
+  return thought === ''
+    ? { prompt: asked, answer: text }
+    : { prompt: bare, answer: taggedThought(thought, format.reasoning?.tags) + text };
 }
 
-/** What the template writes for an answer after this prompt. Undefined if it begins the answer otherwise than the prompt does. */
-function answerAfter(format: ChatFormat, before: Conversation, prompt: string, answer: Message, place: string): string | undefined {
+/**
+ * What the template writes for an answer after this prompt. Undefined if it begins the answer
+ * otherwise than the prompt does.
+ */
+function answerAfter(
+  format: ChatFormat,
+  before: Conversation,
+  prompt: string,
+  answer: Message,
+  place: string,
+): string | undefined {
   const { render, chatEnding } = format;
   const unended = (conversation: Conversation): string => {
     const text = render(conversation, false, place);
@@ -121,7 +199,8 @@ function answerAfter(format: ChatFormat, before: Conversation, prompt: string, a
   };
   const whole = unended({ ...before, messages: [...before.messages, answer] });
   if (whole.startsWith(prompt)) return whole.slice(prompt.length);
-  // Mistral's template puts the system prompt and the tools before the last question alone, and drops them once it is answered.
+  // Mistral's template puts the system prompt and the tools before the last question alone, and
+  // drops them once it is answered.
   const question = { role: 'user', content: 'question' } as const;
   const asked = render({ messages: [question] }, true, place);
   const short = thoughtOfPrompt.test(prompt) ? asked : asked.replace(thoughtOfPrompt, '');
@@ -130,24 +209,37 @@ function answerAfter(format: ChatFormat, before: Conversation, prompt: string, a
 }
 
 /**
- * The tokens of a piece of text that follows others. Prompt and answer never share a token, since a model that is used gets its prompt
- * alone. The piece is encoded behind the text since the last special token: by itself, SentencePiece would put a space before it.
+ * The tokens of a piece of text that follows others. Prompt and answer never share a token, since a
+ * model that is used gets its prompt alone. The piece is encoded behind the text since the last
+ * special token: by itself, SentencePiece would put a space before it.
  */
-function continuation({ tokenizer, special }: ChatFormat, text: string, tokens: readonly number[], piece: string): number[] {
+function continuation(
+  { tokenizer, special }: ChatFormat,
+  text: string,
+  tokens: readonly number[],
+  piece: string,
+): number[] {
   const mark = tokens.findLast((token) => special.has(token));
   const tail = mark === undefined ? text : text.slice(text.lastIndexOf(special.get(mark)!));
   const [before, together] = [tokenizer.encode(tail), tokenizer.encode(tail + piece)];
-  return before.every((token, index) => together[index] === token) ? together.slice(before.length) : tokenizer.encode(piece);
+  return before.every((token, index) => together[index] === token)
+    ? together.slice(before.length)
+    : tokenizer.encode(piece);
 }
 
-/** A sequence as text, with the parts that count in brackets. Long parts are shortened in their middle. */
+/**
+ * A sequence as text, with the parts that count in brackets. Long parts are shortened in their
+ * middle.
+ */
 export function marked({ tokenizer }: ChatFormat, { tokens, counts }: Sequence): string {
   const parts: string[] = [];
   for (let start = 0; start < tokens.length && parts.length < 8;) {
     const next = counts.indexOf(1 - counts[start]!, start);
     const end = next < 0 ? tokens.length : next;
     const text = tokenizer.decode(tokens.subarray(start, end));
-    const shown = (text.length > 400 ? `${text.slice(0, 250)} ... ${text.slice(-150)}` : text).replaceAll('\n', String.raw`\n`);
+    const shown = (
+      text.length > 400 ? `${text.slice(0, 250)} ... ${text.slice(-150)}` : text
+    ).replaceAll('\n', String.raw`\n`);
     parts.push(counts[start] === 1 ? `⟦${shown}⟧` : shown);
     start = end;
   }

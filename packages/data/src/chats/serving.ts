@@ -13,11 +13,17 @@ export interface ServedChat {
   /** Writes a chat up to the beginning of the answer. Throws `data-invalid`. */
   readonly render: (messages: Conversation['messages'], tools?: Conversation['tools']) => string;
   readonly callsTools: boolean;
-  /** The tags of the thought with which answers may begin. Undefined for a model that does not think. */
+  /**
+   * The tags of the thought with which answers may begin. Undefined for a model that does not
+   * think.
+   */
   readonly thoughtTags: ThoughtTags | undefined;
 }
 
-/** Undefined for a model without a chat template. `understood`: what the run understood of its chats, if that may be published. */
+/**
+ * Undefined for a model without a chat template. `understood`: what the run understood of its
+ * chats, if that may be published.
+ */
 export function servedChatOf(
   format: ChatFormat,
   { chat_template: given }: TokenizerConfig,
@@ -25,17 +31,28 @@ export function servedChatOf(
 ): ServedChat | undefined {
   const named = (wanted: string): string | undefined =>
     Array.isArray(given) ? given.find(({ name }) => name === wanted)?.template : undefined;
-  const [usual, forTools] = [typeof given === 'string' ? given : named('default'), named('tool_use')];
+  const [usual, forTools] = [
+    typeof given === 'string' ? given : named('default'),
+    named('tool_use'),
+  ];
   if (!usual) return undefined;
-  const own = forTools === undefined ? usual : `{% if tools %}${forTools}{% else %}${usual}{% endif %}`;
-  const has = (kind: RemarkKind): boolean => understood !== undefined && wasRemarked(understood, kind);
+  const own =
+    forTools === undefined ? usual : `{% if tools %}${forTools}{% else %}${usual}{% endif %}`;
+  const has = (kind: RemarkKind): boolean =>
+    understood !== undefined && wasRemarked(understood, kind);
   const hasCallsAsText = has('tool calls as text');
   const [place, ignore] = ['A chat for the export', (): void => {}];
   return {
-    template: hasCallsAsText ? callsAsTextInJinja + (format.writesResults ? '' : resultsAsTextInJinja) + own : own,
+    template: hasCallsAsText
+      ? callsAsTextInJinja + (format.writesResults ? '' : resultsAsTextInJinja) + own
+      : own,
     render(messages, tools) {
       const reasoned = messages.map((message) => withReasoningPlaced(format, message, ignore));
-      return format.render(withCallsPlaced(format, { messages: reasoned, tools }, place, ignore), true, place);
+      return format.render(
+        withCallsPlaced(format, { messages: reasoned, tools }, place, ignore),
+        true,
+        place,
+      );
     },
     callsTools: hasCallsAsText || format.templateWords.has('tool_calls'),
     thoughtTags: format.reasoning?.tags ?? (has('reasoning in tags') ? usualTags : undefined),

@@ -1,18 +1,30 @@
-/** Gives tool calls the form in which a chat template writes them. Many leave them out without a word, and the model would learn empty answers. */
+/**
+ * Gives tool calls the form in which a chat template writes them. Many leave them out without a
+ * word, and the model would learn empty answers.
+ */
 import { sha256 } from '@lockstep/shared';
 import { attempt, type ChatFormat } from './chat-format.ts';
 import type { Conversation, Message } from './conversation.ts';
 import { isObject, jsonText } from './exact-json.ts';
 import type { Remark } from './remarks.ts';
 
-/** Mistral's templates take only ids of nine characters. A result without an id belongs to the oldest call that has none yet. */
+/**
+ * Mistral's templates take only ids of nine characters. A result without an id belongs to the
+ * oldest call that has none yet.
+ */
 function withShortIds(messages: readonly Message[]): Message[] {
   const short = (id: unknown, otherwise: unknown): string =>
-    typeof id === 'string' && /^[a-z\d]{9}$/i.test(id) ? id : sha256(jsonText(id ?? otherwise)).slice(0, 9);
+    typeof id === 'string' && /^[a-z\d]{9}$/i.test(id)
+      ? id
+      : sha256(jsonText(id ?? otherwise)).slice(0, 9);
   let open: string[] = [];
   return messages.map((message, turn) => {
-    if (message.role === 'tool') return { ...message, tool_call_id: short(message['tool_call_id'] ?? open.shift(), turn) };
-    const calls = message.tool_calls?.map((call, index) => ({ ...call, id: short(call.id, [turn, index, call.function]) }));
+    if (message.role === 'tool')
+      return { ...message, tool_call_id: short(message['tool_call_id'] ?? open.shift(), turn) };
+    const calls = message.tool_calls?.map((call, index) => ({
+      ...call,
+      id: short(call.id, [turn, index, call.function]),
+    }));
     open = calls?.map(({ id }) => id) ?? [];
     return calls === undefined ? message : { ...message, tool_calls: calls };
   });
@@ -24,11 +36,19 @@ function withoutCalls(message: Message): Message {
 }
 
 function withCallsAsText(message: Message): Message {
-  const calls = (message.tool_calls ?? []).map((call) => `<tool_call>\n${jsonText(call.function)}\n</tool_call>`);
-  return { ...withoutCalls(message), content: [message.content, ...calls].filter(Boolean).join('\n') };
+  const calls = (message.tool_calls ?? []).map(
+    (call) => `<tool_call>\n${jsonText(call.function)}\n</tool_call>`,
+  );
+  return {
+    ...withoutCalls(message),
+    content: [message.content, ...calls].filter(Boolean).join('\n'),
+  };
 }
 
-/** `withCallsAsText` for all messages, as the beginning of a template. llama.cpp finds out from it how to recognise a call. */
+/**
+ * `withCallsAsText` for all messages, as the beginning of a template. llama.cpp finds out from it
+ * how to recognise a call.
+ */
 export const callsAsTextInJinja = String.raw`{%- set with_calls = namespace(messages=[], text='') -%}
 {%- for message in messages -%}
   {%- set with_calls.text = message.content or '' -%}
@@ -40,13 +60,20 @@ export const callsAsTextInJinja = String.raw`{%- set with_calls = namespace(mess
 {%- endfor -%}
 {%- set messages = with_calls.messages -%}`;
 
-/** The results that follow one another as one message of the user, as Qwen's template writes them. */
+/**
+ * The results that follow one another as one message of the user, as Qwen's template writes them.
+ */
 function withResultsAsText(messages: readonly Message[]): Message[] {
   const written: Message[] = [];
   for (const [turn, message] of messages.entries()) {
     const result = `<tool_response>\n${message.content}\n</tool_response>`;
     if (message.role !== 'tool') written.push(message);
-    else written.push({ role: 'user', content: messages[turn - 1]?.role === 'tool' ? `${written.pop()!.content}\n${result}` : result });
+    else
+      written.push({
+        role: 'user',
+        content:
+          messages[turn - 1]?.role === 'tool' ? `${written.pop()!.content}\n${result}` : result,
+      });
   }
   return written;
 }
@@ -67,18 +94,36 @@ export const resultsAsTextInJinja = String.raw`{%- set with_results = namespace(
 {%- set messages = with_results.messages -%}`;
 
 /** The conversation as this template can write it. Throws `data-invalid`. */
-export function withCallsPlaced(format: ChatFormat, given: Conversation, place: string, remark: Remark): Conversation {
+export function withCallsPlaced(
+  format: ChatFormat,
+  given: Conversation,
+  place: string,
+  remark: Remark,
+): Conversation {
   const { render, rules, writesResults } = format;
-  const lacksRole = rules.writesResultsAsText && !writesResults && given.messages.some(({ role }) => role === 'tool');
+  const lacksRole =
+    rules.writesResultsAsText &&
+    !writesResults &&
+    given.messages.some(({ role }) => role === 'tool');
   if (lacksRole) remark('results as text');
-  const conversation = lacksRole ? { ...given, messages: withResultsAsText(given.messages) } : given;
+  const conversation = lacksRole
+    ? { ...given, messages: withResultsAsText(given.messages) }
+    : given;
   const { messages, tools } = conversation;
-  const asking = { messages: messages.slice(0, messages.findIndex(({ role }) => role === 'user') + 1), tools };
-  if (tools !== undefined && render(asking, true, place) === render({ messages: asking.messages }, true, place)) remark('tools left out');
+  const asking = {
+    messages: messages.slice(0, messages.findIndex(({ role }) => role === 'user') + 1),
+    tools,
+  };
+  if (
+    tools !== undefined &&
+    render(asking, true, place) === render({ messages: asking.messages }, true, place)
+  )
+    remark('tools left out');
   const calls = messages.flatMap(({ tool_calls = [] }) => tool_calls);
   if (calls.length === 0) return conversation;
   if (calls.some((call) => !isObject(call.function.arguments))) remark('broken arguments');
-  const written = (changed: readonly Message[]): string | undefined => attempt(() => render({ messages: changed, tools }, false, place));
+  const written = (changed: readonly Message[]): string | undefined =>
+    attempt(() => render({ messages: changed, tools }, false, place));
   const whole = written(messages);
   if (whole === undefined) {
     const renamed = withShortIds(messages);
@@ -87,7 +132,8 @@ export function withCallsPlaced(format: ChatFormat, given: Conversation, place: 
     remark('call ids');
     return { messages: renamed, tools };
   }
-  // A template that refuses the chat without its calls, since the roles no longer take turns, knows calls.
+  // A template that refuses the chat without its calls, since the roles no longer take turns, knows
+  // calls.
   if (whole !== written(messages.map(withoutCalls))) return conversation;
   remark('tool calls as text');
   return { messages: messages.map(withCallsAsText), tools };

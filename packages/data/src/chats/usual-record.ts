@@ -1,13 +1,39 @@
 /**
- * Translates the forms of providers (OpenAI's Responses, Anthropic, Gemini, Bedrock, Mistral), of tables and of other trainers into the one
- * that `exampleOf` reads: messages with `content`, `reasoning_content` and `tool_calls`. What is not known is left for it to read or refuse.
+ * Translates the forms of providers (OpenAI's Responses, Anthropic, Gemini, Bedrock, Mistral), of
+ * tables and of other trainers into the one that `exampleOf` reads: messages with `content`,
+ * `reasoning_content` and `tool_calls`. What is not known is left for it to read or refuse.
  */
 import { isObject, type Json, jsonText, parsedCell, presentIn } from './exact-json.ts';
 
-/** Names of the fields that hold whole conversations, the parts of a task in their order, and its answer. */
-export const conversationNames = ['messages', 'conversations', 'conversation', 'dialog', 'dialogue'];
-export const taskNames = ['instruction', 'prompt', 'question', 'query', 'problem', 'context', 'input'];
-export const answerNames = ['chosen', 'output', 'response', 'completion', 'answer', 'reply', 'solution'];
+/**
+ * Names of the fields that hold whole conversations, the parts of a task in their order, and its
+ * answer.
+ */
+export const conversationNames = [
+  'messages',
+  'conversations',
+  'conversation',
+  'dialog',
+  'dialogue',
+];
+export const taskNames = [
+  'instruction',
+  'prompt',
+  'question',
+  'query',
+  'problem',
+  'context',
+  'input',
+];
+export const answerNames = [
+  'chosen',
+  'output',
+  'response',
+  'completion',
+  'answer',
+  'reply',
+  'solution',
+];
 
 /** Other names of fields of a record, in lower case. */
 const aliases: Readonly<Record<string, string>> = {
@@ -27,40 +53,62 @@ const listOf = (value: unknown): unknown[] => [value ?? []].flat();
 /** `record`: with names in lower case, and with its empty fields. */
 export function usualRecord(given: Json): Json {
   // OpenAI's preferences have the chat in `input`, and Vertex AI's batches in `request`.
-  const holder = ['input', 'request'].find((name) => ['messages', 'contents'].some((inner) => inner in objectOf(given[name])));
+  const holder = ['input', 'request'].find((name) =>
+    ['messages', 'contents'].some((inner) => inner in objectOf(given[name])),
+  );
   const { [holder ?? '']: held, ...outer } = given;
-  const entries = Object.entries({ ...objectOf(held), ...outer }).map(([name, value]) => [name.toLowerCase(), value] as const);
+  const entries = Object.entries({ ...objectOf(held), ...outer }).map(
+    ([name, value]) => [name.toLowerCase(), value] as const,
+  );
   const record: Record<string, unknown> = Object.fromEntries(entries);
-  for (const [alias, name] of Object.entries(aliases)) if (alias in record) record[name] ??= record[alias];
-  const tools = toolsOf(record['tools'] ?? record['functions'] ?? objectOf(record['toolconfig'])['tools']);
+  for (const [alias, name] of Object.entries(aliases))
+    if (alias in record) record[name] ??= record[alias];
+  const tools = toolsOf(
+    record['tools'] ?? record['functions'] ?? objectOf(record['toolconfig'])['tools'],
+  );
   for (const name of [...conversationNames, 'history']) {
     const turns = parsedCell(record[name]);
     if (Array.isArray(turns)) record[name] = usualMessages(turns, tools);
   }
-  for (const name of [...taskNames, ...answerNames, 'rejected']) if (name in record) record[name] = usualField(record[name], tools);
+  for (const name of [...taskNames, ...answerNames, 'rejected'])
+    if (name in record) record[name] = usualField(record[name], tools);
   // xLAM's answers are calls.
   const calls = listOf(parsedCell(record['answers']));
-  if (calls.length > 0 && calls.every(isCall)) record['answer'] ??= usualMessages([{ role: 'assistant', tool_calls: calls }], tools);
-  // An answer that is null is still to be written. Where there is another, or a text, the column belongs to other rows.
+  if (calls.length > 0 && calls.every(isCall))
+    record['answer'] ??= usualMessages([{ role: 'assistant', tool_calls: calls }], tools);
+  // An answer that is null is still to be written. Where there is another, or a text, the column
+  // belongs to other rows.
   const answers = answerNames.filter((name) => name in record);
-  if (answers.length > 0 && [...answers, 'text'].every((name) => (record[name] ?? null) === null)) record[answers[0]!] = '';
+  if (answers.length > 0 && [...answers, 'text'].every((name) => (record[name] ?? null) === null))
+    record[answers[0]!] = '';
   const system = objectOf(record['system'])['parts'] ?? record['system'];
-  if (Array.isArray(system)) record['system'] = system.map((part) => objectOf(part)['text'] ?? part).join('\n\n');
+  if (Array.isArray(system))
+    record['system'] = system.map((part) => objectOf(part)['text'] ?? part).join('\n\n');
   // Tables have `false` as text, and pandas may have made 0 of it.
-  if (/^false$/i.test(String(record['label'])) || (/^0(\.0)?$/.test(String(record['label'])) && 'completion' in record))
+  if (
+    /^false$/i.test(String(record['label'])) ||
+    (/^0(\.0)?$/.test(String(record['label'])) && 'completion' in record)
+  )
     record['label'] = false;
   return { ...record, ...(tools.length > 0 ? { tools } : {}) };
 }
 
-const isCall = (value: unknown): boolean => 'name' in objectOf(value) && 'arguments' in objectOf(value);
+const isCall = (value: unknown): boolean =>
+  'name' in objectOf(value) && 'arguments' in objectOf(value);
 
 function isMessage(value: unknown): boolean {
   const { role, from, type, ...others } = objectOf(value);
-  if (role === undefined && from === undefined) return ['function_call', 'function_call_output', 'reasoning'].includes(String(type));
-  return ['content', 'value', 'parts', 'tool_calls', 'function_call'].some((name) => isObject(value) && (name in others || name in value));
+  if (role === undefined && from === undefined)
+    return ['function_call', 'function_call_output', 'reasoning'].includes(String(type));
+  return ['content', 'value', 'parts', 'tool_calls', 'function_call'].some(
+    (name) => isObject(value) && (name in others || name in value),
+  );
 }
 
-/** A prompt or an answer: messages, or text. Other lists and objects are text too, as when a model is to extract JSON. */
+/**
+ * A prompt or an answer: messages, or text. Other lists and objects are text too, as when a model
+ * is to extract JSON.
+ */
 function usualField(value: unknown, tools: readonly Json[]): unknown {
   const items = listOf(parsedCell(value));
   if (items.length > 0 && items.every(isMessage)) return usualMessages(items, tools);
@@ -80,51 +128,93 @@ function turnsOfTranscript(text: string): Json[] | undefined {
 /** Tools as OpenAI describes them, which is how templates and servers take them. */
 function toolsOf(value: unknown): Json[] {
   const listed = parsedCell(value);
-  const all = (isObject(listed) || Array.isArray(listed) ? listOf(listed) : []).map(parsedCell).filter(isObject);
-  const declared = all.flatMap((tool) => listOf(tool['functionDeclarations'] ?? tool['function_declarations'] ?? tool['toolSpec'] ?? tool));
+  const all = (isObject(listed) || Array.isArray(listed) ? listOf(listed) : [])
+    .map(parsedCell)
+    .filter(isObject);
+  const declared = all.flatMap((tool) =>
+    listOf(
+      tool['functionDeclarations'] ?? tool['function_declarations'] ?? tool['toolSpec'] ?? tool,
+    ),
+  );
   return declared.map(objectOf).map((tool) => {
     if (!('function' in tool) && !('name' in tool)) return tool;
     const { type: _, ...flat } = tool;
-    const { input_schema: ofAnthropic, inputSchema: ofOthers, ...described } = objectOf(tool['function'] ?? flat);
-    const schema = parsedCell(described['parameters'] ?? ofAnthropic ?? objectOf(ofOthers)['json'] ?? ofOthers);
-    const inner = { ...described, ...(schema === undefined ? {} : { parameters: withoutGaps(schema) }) };
-    return 'function' in tool ? { ...tool, function: inner } : { type: 'function', function: inner };
+    const {
+      input_schema: ofAnthropic,
+      inputSchema: ofOthers,
+      ...described
+    } = objectOf(tool['function'] ?? flat);
+    const schema = parsedCell(
+      described['parameters'] ?? ofAnthropic ?? objectOf(ofOthers)['json'] ?? ofOthers,
+    );
+    const inner = {
+      ...described,
+      ...(schema === undefined ? {} : { parameters: withoutGaps(schema) }),
+    };
+    return 'function' in tool
+      ? { ...tool, function: inner }
+      : { type: 'function', function: inner };
   });
 }
 
-/** A JSON Schema without the nulls that Arrow adds for the fields of other rows. Only a default and a constant can be null. */
+/**
+ * A JSON Schema without the nulls that Arrow adds for the fields of other rows. Only a default and
+ * a constant can be null.
+ */
 function withoutGaps(schema: unknown): unknown {
   if (!isObject(schema)) return schema;
-  const kept = Object.entries(schema).filter(([name, each]) => each !== null || name === 'default' || name === 'const');
+  const kept = Object.entries(schema).filter(
+    ([name, each]) => each !== null || name === 'default' || name === 'const',
+  );
   return Object.fromEntries(kept.map(([name, each]) => [name, withoutGaps(each)]));
 }
 
-/** A call with its arguments as an object, and without the nulls that Arrow adds for the arguments of other tools. */
+/**
+ * A call with its arguments as an object, and without the nulls that Arrow adds for the arguments
+ * of other tools.
+ */
 function usualCall(call: unknown, tools: readonly Json[]): unknown {
   const outer = objectOf(parsedCell(call));
   const inner = objectOf(outer['function'] ?? outer);
   const { name } = inner;
   if (name === undefined) return call;
-  const given = parsedCell(inner['arguments'] ?? inner['parameters'] ?? inner['input'] ?? inner['args']) ?? '';
-  const described = tools.map((tool) => objectOf(tool['function'])).find((tool) => tool['name'] === name);
+  const given =
+    parsedCell(inner['arguments'] ?? inner['parameters'] ?? inner['input'] ?? inner['args']) ?? '';
+  const described = tools
+    .map((tool) => objectOf(tool['function']))
+    .find((tool) => tool['name'] === name);
   const { properties } = objectOf(described?.['parameters']);
-  const isGap = ([key, value]: [string, unknown]): boolean => value === null && isObject(properties) && !(key in properties);
-  const own = isObject(given) ? Object.fromEntries(Object.entries(given).filter((entry) => !isGap(entry))) : given;
-  return { id: outer['call_id'] ?? outer['id'] ?? outer['toolUseId'], function: { name, arguments: own === '' ? {} : own } };
+  const isGap = ([key, value]: [string, unknown]): boolean =>
+    value === null && isObject(properties) && !(key in properties);
+  const own = isObject(given)
+    ? Object.fromEntries(Object.entries(given).filter((entry) => !isGap(entry)))
+    : given;
+  return {
+    id: outer['call_id'] ?? outer['id'] ?? outer['toolUseId'],
+    function: { name, arguments: own === '' ? {} : own },
+  };
 }
 
 /** What a part of a message holds. */
-type Part = { readonly text: string } | { readonly thought: string } | { readonly call: unknown } | { readonly result: Json };
+type Part =
+  | { readonly text: string }
+  | { readonly thought: string }
+  | { readonly call: unknown }
+  | { readonly result: Json };
 
 /** The text of a tool's result or of a thought, which may have parts again. */
 function textIn(value: unknown): string {
   if (typeof value === 'string') return value;
-  const parts = Array.isArray(value) ? value.map((each) => partOf(isObject(each) && 'json' in each ? jsonText(each['json']) : each)) : [];
+  const parts = Array.isArray(value)
+    ? value.map((each) => partOf(isObject(each) && 'json' in each ? jsonText(each['json']) : each))
+    : [];
   const texts = parts.flatMap((part) => (part !== undefined && 'text' in part ? [part.text] : []));
   return texts.length > 0 && texts.length === parts.length ? texts.join('') : jsonText(value);
 }
 
-/** Undefined for a part that cannot be learned, such as an image, and for a value that is no part. */
+/**
+ * Undefined for a part that cannot be learned, such as an image, and for a value that is no part.
+ */
 function partOf(value: unknown): Part | undefined {
   if (typeof value === 'string') return { text: value };
   const part = objectOf(value);
@@ -134,32 +224,64 @@ function partOf(value: unknown): Part | undefined {
     : (part['functionCall'] ?? part['function_call'] ?? part['toolUse']);
   if (call !== undefined) return { call };
   const isResult = /^(tool_result|function_call_output)$/.test(type);
-  const result = isResult ? part : (part['functionResponse'] ?? part['function_response'] ?? part['toolResult']);
+  const result = isResult
+    ? part
+    : (part['functionResponse'] ?? part['function_response'] ?? part['toolResult']);
   if (result !== undefined) {
-    const { tool_use_id, toolUseId, call_id, id, name, content, output, response } = objectOf(result);
+    const { tool_use_id, toolUseId, call_id, id, name, content, output, response } =
+      objectOf(result);
     const tool_call_id = tool_use_id ?? toolUseId ?? call_id ?? id;
-    return { result: presentIn({ role: 'tool', name, tool_call_id, content: textIn(content ?? output ?? response ?? '') }) };
+    return {
+      result: presentIn({
+        role: 'tool',
+        name,
+        tool_call_id,
+        content: textIn(content ?? output ?? response ?? ''),
+      }),
+    };
   }
   if (/^(redacted_)?(thinking|reasoning)$/.test(type)) {
-    const thoughts = [part['thinking'], part['reasoning'], part['text'], part['content'], part['summary']].map(listOf);
-    return { thought: (thoughts.find(({ length }) => length > 0) ?? []).map((each) => textIn([each])).join('\n\n') };
+    const thoughts = [
+      part['thinking'],
+      part['reasoning'],
+      part['text'],
+      part['content'],
+      part['summary'],
+    ].map(listOf);
+    return {
+      thought: (thoughts.find(({ length }) => length > 0) ?? [])
+        .map((each) => textIn([each]))
+        .join('\n\n'),
+    };
   }
-  if ('reasoningContent' in part) return { thought: textIn(objectOf(objectOf(part['reasoningContent'])['reasoningText'])['text'] ?? '') };
+  if ('reasoningContent' in part)
+    return {
+      thought: textIn(objectOf(objectOf(part['reasoningContent'])['reasoningText'])['text'] ?? ''),
+    };
   const text = part['text'] ?? part['refusal'] ?? part['value'] ?? part['content'];
-  const isText = 'type' in part ? /^((\w+_)?text|refusal)$/.test(type) : Object.keys(part).every((name) => /^(text$|thought)/.test(name));
+  const isText =
+    'type' in part
+      ? /^((\w+_)?text|refusal)$/.test(type)
+      : Object.keys(part).every((name) => /^(text$|thought)/.test(name));
   if (!isText || typeof text !== 'string') return undefined;
   return part['thought'] === true ? { thought: text } : { text };
 }
 
 /** Roles of messages that hold a call, or its result. */
-const [callRoles, resultRoles] = [/^(function|tool)_call$/, /^(tool|function|observation|ipython|(function|tool)_(response|results?))$/];
+const [callRoles, resultRoles] = [
+  /^(function|tool)_call$/,
+  /^(tool|function|observation|ipython|(function|tool)_(response|results?))$/,
+];
 
 function roleOf(turn: unknown): string | undefined {
   const { role, from } = objectOf(turn);
   return [role, from].find((each) => typeof each === 'string')?.toLowerCase();
 }
 
-/** One message, or several: the results of tools, which providers put into the user's message, each become one. */
+/**
+ * One message, or several: the results of tools, which providers put into the user's message, each
+ * become one.
+ */
 function usualMessage(turn: Json, tools: readonly Json[]): Json[] {
   const {
     role: given,
@@ -176,9 +298,15 @@ function usualMessage(turn: Json, tools: readonly Json[]): Json[] {
   const speaker = given ?? from;
   const said = content ?? value ?? ofGemini ?? refusal;
   const role = roleOf(turn) ?? 'assistant';
-  if (resultRoles.test(role) && ofGemini === undefined) return [{ ...others, role: 'tool', content: textIn(said ?? '') }];
+  if (resultRoles.test(role) && ofGemini === undefined)
+    return [{ ...others, role: 'tool', content: textIn(said ?? '') }];
   // Items of OpenAI's Responses that have no role are parts of an answer.
-  const listed = speaker === undefined ? [turn] : callRoles.test(role) ? listOf(parsedCell(said)).map((each) => ({ toolUse: each })) : said;
+  const listed =
+    speaker === undefined
+      ? [turn]
+      : callRoles.test(role)
+        ? listOf(parsedCell(said)).map((each) => ({ toolUse: each }))
+        : said;
   const parts = Array.isArray(listed) ? listed.map(partOf) : [];
   const hasParts = parts.length > 0 && parts.every((part) => part !== undefined);
   const known = hasParts ? parts : [];
@@ -194,18 +322,23 @@ function usualMessage(turn: Json, tools: readonly Json[]): Json[] {
     ...(speaker === undefined ? {} : others),
     role: isAnswer ? 'assistant' : speaker,
     // Gemini's parts have no type, by which an image would be refused.
-    content: ofGemini !== undefined && !hasParts ? typed(ofGemini) : (text ?? (isAnswer ? '' : undefined)),
+    content:
+      ofGemini !== undefined && !hasParts ? typed(ofGemini) : (text ?? (isAnswer ? '' : undefined)),
     ...(thought === '' ? {} : { reasoning_content: thought }),
     ...(calls.length === 0 ? {} : { tool_calls: calls.map((call) => usualCall(call, tools)) }),
   };
   return results.length > 0 && text === '' ? results : [...results, message];
 }
 
-const typed = (parts: unknown): Json[] => listOf(parts).map((part) => ({ type: Object.keys(objectOf(part))[0], ...objectOf(part) }));
+const typed = (parts: unknown): Json[] =>
+  listOf(parts).map((part) => ({ type: Object.keys(objectOf(part))[0], ...objectOf(part) }));
 
 function usualMessages(turns: readonly unknown[], tools: readonly Json[]): unknown[] {
   const messages: unknown[] = [];
-  /** Whether the last message is a thought or a call that stood by itself, and belongs to one answer with what is next to it. */
+  /**
+   * Whether the last message is a thought or a call that stood by itself, and belongs to one answer
+   * with what is next to it.
+   */
   let isPiece = false;
   for (const turn of turns) {
     const role = roleOf(turn);
@@ -213,7 +346,8 @@ function usualMessages(turns: readonly unknown[], tools: readonly Json[]): unkno
     const standsAlone = isTranslated && (role === undefined || callRoles.test(role));
     for (const message of isTranslated ? usualMessage(turn as Json, tools) : [turn]) {
       const [last, next] = [objectOf(messages.at(-1)), objectOf(message)];
-      const joins = (isPiece || standsAlone) && last['role'] === 'assistant' && next['role'] === 'assistant';
+      const joins =
+        (isPiece || standsAlone) && last['role'] === 'assistant' && next['role'] === 'assistant';
       messages.push(joins ? joined(messages.pop() as Json, next) : message);
     }
     isPiece = standsAlone;

@@ -1,4 +1,7 @@
-/** The user's cache folder, which keeps results that take long to compute. Without it, they are computed again. */
+/**
+ * The user's cache folder, which keeps results that take long to compute. Without it, they are
+ * computed again.
+ */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { cacheFolderOfUser, LockstepError, sha256, shellWord } from '@lockstep/shared';
@@ -8,16 +11,25 @@ export function cacheFolder(name: string): string {
   return join(cacheFolderOfUser(), 'lockstep', name);
 }
 
-/** The option that reads this file or folder alone. What was unpacked from an archive has no lasting path. */
+/**
+ * The option that reads this file or folder alone. What was unpacked from an archive has no lasting
+ * path.
+ */
 export const adviceToRead = (path: string, pattern = basename(path)): string =>
-  path.startsWith(cacheFolder('unpacked')) ? `--include ${shellWord(pattern)}` : `--data ${shellWord(path)}`;
+  path.startsWith(cacheFolder('unpacked'))
+    ? `--include ${shellWord(pattern)}`
+    : `--data ${shellWord(path)}`;
 
 export function makeCacheFolder(folder: string): void {
   // Not `recursive`: below /proc, Node would try forever.
-  for (const each of [dirname(dirname(folder)), dirname(folder), folder]) if (!existsSync(each)) mkdirSync(each);
+  for (const each of [dirname(dirname(folder)), dirname(folder), folder])
+    if (!existsSync(each)) mkdirSync(each);
 }
 
-/** The SHA-256 of a data set. It is kept in the cache until the data's `stamp` changes; `recompute` ignores the cache. */
+/**
+ * The SHA-256 of a data set. It is kept in the cache until the data's `stamp` changes; `recompute`
+ * ignores the cache.
+ */
 export function cachedSha256(
   dataset: Pick<Dataset, 'source' | 'stamp' | 'computeSha256'>,
   recompute: boolean,

@@ -1,5 +1,18 @@
-/** Files of tokens or decoded samples in the user's cache folder. They are removed if they have not been read for a month. */
-import { closeSync, openSync, readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+/**
+ * Files of tokens or decoded samples in the user's cache folder. They are removed if they have not
+ * been read for a month.
+ */
+import {
+  closeSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { makeCacheFolder, writingToCache } from './cache.ts';
 import { type DataFile, maximumResidentBytes, openByPosition, residentFile } from './data-file.ts';
@@ -14,7 +27,9 @@ export function openCached(path: string, stamp: string): DataFile | undefined {
     const now = new Date();
     utimesSync(path, now, now);
     const { size } = statSync(path);
-    return size > maximumResidentBytes ? openByPosition(path, size, stamp) : residentFile(path, readFileSync(path), stamp);
+    return size > maximumResidentBytes
+      ? openByPosition(path, size, stamp)
+      : residentFile(path, readFileSync(path), stamp);
   } catch {
     return undefined;
   }
@@ -22,17 +37,30 @@ export function openCached(path: string, stamp: string): DataFile | undefined {
 
 interface CacheWriter {
   write(bytes: Uint8Array): void;
-  /** Ends the writing. Returns all bytes if they fit into memory, otherwise they are in the file. `isCached`: writes the file anyway. */
+  /**
+   * Ends the writing. Returns all bytes if they fit into memory, otherwise they are in the file.
+   * `isCached`: writes the file anyway.
+   */
   end(isCached: boolean): Uint8Array | undefined;
   discard(): void;
 }
 
-/** Collects bytes in memory, and writes them to a file if there are too many. Throws `disk` if that cannot be written: `what` names them. */
-export function createWriter(path: string, what: string, memoryBytes = maximumResidentBytes): CacheWriter {
+/**
+ * Collects bytes in memory, and writes them to a file if there are too many. Throws `disk` if that
+ * cannot be written: `what` names them.
+ */
+export function createWriter(
+  path: string,
+  what: string,
+  memoryBytes = maximumResidentBytes,
+): CacheWriter {
   const unfinished = `${path}.${process.pid}`;
   let memory = new Uint8Array(Math.min(memoryBytes, blockBytes));
   let used = 0;
-  /** The unfinished file stays open: if someone removes it, appending by its name would begin another one without the first bytes. */
+  /**
+   * The unfinished file stays open: if someone removes it, appending by its name would begin
+   * another one without the first bytes.
+   */
   let descriptor: number | undefined;
   const close = (): void => {
     if (descriptor !== undefined) closeSync(descriptor);
@@ -91,14 +119,19 @@ export function createWriter(path: string, what: string, memoryBytes = maximumRe
 }
 
 function onDisk(path: string, what: string, work: () => void): void {
-  writingToCache(`${what} are too many for memory, and cannot be written to ${dirname(path)}`, work);
+  writingToCache(
+    `${what} are too many for memory, and cannot be written to ${dirname(path)}`,
+    work,
+  );
 }
 
 function removeOld(folder: string): void {
   for (const name of readdirSync(folder)) {
     const path = join(folder, name);
-    // Unfinished files have a dot in their names. Their time changes as long as someone writes them.
+    // Unfinished files have a dot in their names. Their time changes as long as someone writes
+    // them.
     const keptMs = name.includes('.') ? dayMs : 30 * dayMs;
-    if (Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) > keptMs) rmSync(path, { force: true });
+    if (Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) > keptMs)
+      rmSync(path, { force: true });
   }
 }

@@ -1,4 +1,7 @@
-/** Files of data, read by position from memory, or from the disk if large. Gzip files cannot be read so, and are unpacked in memory. */
+/**
+ * Files of data, read by position from memory, or from the disk if large. Gzip files cannot be read
+ * so, and are unpacked in memory.
+ */
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
@@ -7,9 +10,15 @@ import { gunzip } from 'node:zlib';
 import { shellWord, unixAdvice } from '@lockstep/shared';
 import { readingFrom, refuseData, unreadable } from './refuse-data.ts';
 
-/** Files up to this size are kept in memory, and larger ones are read from the disk. MNIST's take 47 MB. */
+/**
+ * Files up to this size are kept in memory, and larger ones are read from the disk. MNIST's take 47
+ * MB.
+ */
 export const maximumResidentBytes = 256 * 2 ** 20;
-/** Archives may unpack to this many times their size, and small ones to `bytes`. Images shrink by a few percent, and tables to a tenth. */
+/**
+ * Archives may unpack to this many times their size, and small ones to `bytes`. Images shrink by a
+ * few percent, and tables to a tenth.
+ */
 export const unpackingLimit = { ratio: 100, bytes: 2 ** 28 } as const;
 /** The number of bytes that are read at once to hash a file. */
 const hashedBytes = 2 ** 22;
@@ -21,7 +30,10 @@ export interface DataFile {
   readonly isResident: boolean;
   /** Path, size and time of the file, to notice changes. */
   readonly stamp: string;
-  /** Fills `out` with the file's bytes from `position` on. Throws `data-invalid` if the file ends before. */
+  /**
+   * Fills `out` with the file's bytes from `position` on. Throws `data-invalid` if the file ends
+   * before.
+   */
   read(position: number, out: Uint8Array): void;
   close(): void;
 }
@@ -33,7 +45,11 @@ export async function openDataFile(path: string): Promise<DataFile> {
   const stamp = `${path} ${facts.size} ${facts.mtimeMs}`;
   if (facts.size <= maximumResidentBytes) {
     const stored = await readFile(path).catch((cause: unknown) => unreadable(path, cause));
-    return residentFile(path, isGzip(stored) ? await gunzipBounded(path, stored, maximumResidentBytes) : stored, stamp);
+    return residentFile(
+      path,
+      isGzip(stored) ? await gunzipBounded(path, stored, maximumResidentBytes) : stored,
+      stamp,
+    );
   }
   const file = openByPosition(path, facts.size, stamp);
   const first = new Uint8Array(2);
@@ -53,7 +69,10 @@ export function residentFile(path: string, bytes: Uint8Array, stamp = path): Dat
   return { path, size: bytes.length, isResident: true, stamp, read, close() {} };
 }
 
-/** Opens a part of a file, such as an array in an archive, as a file of its own. Closing it closes the whole file. */
+/**
+ * Opens a part of a file, such as an array in an archive, as a file of its own. Closing it closes
+ * the whole file.
+ */
 export function partOf(file: DataFile, path: string, start: number, size: number): DataFile {
   const read = (position: number, out: Uint8Array): void => {
     if (position + out.length > size) refuseEnd(path, size);
@@ -66,7 +85,9 @@ export function openByPosition(path: string, size: number, stamp: string): DataF
   const descriptor = readingFrom(path, () => openSync(path, 'r'));
   const read = (position: number, out: Uint8Array): void => {
     for (let filled = 0; filled < out.length;) {
-      const count = readingFrom(path, () => readSync(descriptor, out, filled, out.length - filled, position + filled));
+      const count = readingFrom(path, () =>
+        readSync(descriptor, out, filled, out.length - filled, position + filled),
+      );
       if (count === 0) refuseEnd(path, position + filled);
       filled += count;
     }
@@ -87,8 +108,17 @@ export function sha256Of(files: Iterable<DataFile>): string {
   return hash.digest('hex');
 }
 
-/** Copies the rows `ids` of an array to `out`. The array begins at `offset` in the file. Neighbouring rows are read together. */
-export function readRows(file: DataFile, offset: number, rowBytes: number, ids: Uint32Array, out: Uint8Array): void {
+/**
+ * Copies the rows `ids` of an array to `out`. The array begins at `offset` in the file.
+ * Neighbouring rows are read together.
+ */
+export function readRows(
+  file: DataFile,
+  offset: number,
+  rowBytes: number,
+  ids: Uint32Array,
+  out: Uint8Array,
+): void {
   for (let row = 0; row < ids.length;) {
     const first = row;
     const id = ids[first]!;
@@ -105,8 +135,15 @@ const gzipProblems: Readonly<Record<string, string>> = {
   Z_DATA_ERROR: 'the gzip data is damaged',
 };
 
-/** Unpacks gzip data. `path` is for messages. Throws `data-invalid` if it is damaged, or has more than `limit` bytes. */
-export async function gunzipBounded(path: string, compressed: Uint8Array, limit: number): Promise<Uint8Array> {
+/**
+ * Unpacks gzip data. `path` is for messages. Throws `data-invalid` if it is damaged, or has more
+ * than `limit` bytes.
+ */
+export async function gunzipBounded(
+  path: string,
+  compressed: Uint8Array,
+  limit: number,
+): Promise<Uint8Array> {
   try {
     return await promisify(gunzip)(compressed, { maxOutputLength: limit });
   } catch (cause) {
@@ -120,7 +157,9 @@ export async function gunzipBounded(path: string, compressed: Uint8Array, limit:
 }
 
 function refuseEnd(path: string, size: number): never {
-  refuseData(`${path}: the file ends after ${size} bytes, before the requested sample. Has it changed?`);
+  refuseData(
+    `${path}: the file ends after ${size} bytes, before the requested sample. Has it changed?`,
+  );
 }
 
 function unpackAdvice(path: string): string {

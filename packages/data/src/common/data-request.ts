@@ -1,5 +1,12 @@
 /** What `--data` and the options beside it ask for. */
-import type { DataSpecs, MediumFormat, RealSpec, Recipe, RowLengths, Settings } from '@lockstep/shared';
+import type {
+  DataSpecs,
+  MediumFormat,
+  RealSpec,
+  Recipe,
+  RowLengths,
+  Settings,
+} from '@lockstep/shared';
 import type { ClassOrder } from './class-order.ts';
 import type { Split } from './dataset.ts';
 import type { Understanding } from './understanding.ts';
@@ -12,9 +19,14 @@ export type ReadingRecipe = DataSpecs & Pick<Recipe, 'name'>;
 
 /** The options on how a table is read. */
 export interface TableChoices {
-  /** Whether the recipe predicts a column from the others. Only then is a target chosen, and are identifiers left out. */
+  /**
+   * Whether the recipe predicts a column from the others. Only then is a target chosen, and are
+   * identifiers left out.
+   */
   readonly hasTarget?: boolean | undefined;
-  /** Whether a table is read as one even if a column holds texts that a language model could learn. */
+  /**
+   * Whether a table is read as one even if a column holds texts that a language model could learn.
+   */
   readonly isPreferred?: boolean | undefined;
   /** `--target`: the column to predict. */
   readonly target?: string | undefined;
@@ -24,14 +36,25 @@ export interface TableChoices {
   readonly decimal?: 'point' | 'comma' | undefined;
 }
 
-/** What overrides guesses about the files of the data. Patterns and sources are described in docs/reference/data.md. */
+/**
+ * What overrides guesses about the files of the data. Patterns and sources are described in
+ * docs/reference/data.md.
+ */
 export interface DataChoices {
-  /** `--folders`: what folders are: splits if they have the names of splits, classes, or none of both. */
+  /**
+   * `--folders`: what folders are: splits if they have the names of splits, classes, or none of
+   * both.
+   */
   readonly folders?: FolderMeaning | undefined;
-  /** `--include`, `--exclude`: patterns of the only files that are read, and of files that are not. */
+  /**
+   * `--include`, `--exclude`: patterns of the only files that are read, and of files that are not.
+   */
   readonly include?: string | undefined;
   readonly exclude?: string | undefined;
-  /** `--splits`, `--labels`, `--captions`: where these come from, for data with a file for each sample. */
+  /**
+   * `--splits`, `--labels`, `--captions`: where these come from, for data with a file for each
+   * sample.
+   */
   readonly splits?: string | undefined;
   readonly labels?: string | undefined;
   readonly captions?: string | undefined;
@@ -56,11 +79,19 @@ export interface DataRequest extends DataChoices {
   readonly split: Split;
   /** `--picture-size`: the size to which images are scaled. Default: that of the recipe. */
   readonly pictureSize?: string | undefined;
-  /** The longest side of images in pixels, if neither `--picture-size` nor the recipe gives a size, and one is chosen. */
+  /**
+   * The longest side of images in pixels, if neither `--picture-size` nor the recipe gives a size,
+   * and one is chosen.
+   */
   readonly largestPicture?: number | undefined;
-  /** The images of an earlier run, whose size and colours these get if the recipe is not known yet. */
+  /**
+   * The images of an earlier run, whose size and colours these get if the recipe is not known yet.
+   */
   readonly earlierImages?: RealSpec | undefined;
-  /** The order of classes, for a new run that goes on from an earlier one. A stored run has it in `understood`. */
+  /**
+   * The order of classes, for a new run that goes on from an earlier one. A stored run has it in
+   * `understood`.
+   */
   readonly classOrder?: ClassOrder | undefined;
   /** `--fields`: new names for fields. `image=x,label=y` reads the field x as `image`. */
   readonly fields?: string | undefined;
@@ -68,9 +99,15 @@ export interface DataRequest extends DataChoices {
   readonly tokenizer?: string | undefined;
   readonly table?: TableChoices | undefined;
   readonly medium?: MediumChoices | undefined;
-  /** For a pretrained language model whose recipe is not known yet: pack text and chats into rows of `length` tokens, or of a chosen one. */
+  /**
+   * For a pretrained language model whose recipe is not known yet: pack text and chats into rows of
+   * `length` tokens, or of a chosen one.
+   */
   readonly packing?: RowLengths | undefined;
-  /** For differential privacy: how a sample is read may not depend on the others. Chats are not packed, and the recipe numbers categories. */
+  /**
+   * For differential privacy: how a sample is read may not depend on the others. Chats are not
+   * packed, and the recipe numbers categories.
+   */
   readonly isPrivate?: boolean | undefined;
   /** The recipe that will read the data. It decides the size of images and the length of texts. */
   readonly recipe?: ReadingRecipe | undefined;

@@ -1,5 +1,13 @@
 /** What a data set is: samples with named fields, read by their ids. */
-import { type DataType, dataTypes, elementCount, type MediumFormat, type NumberFormat, type Recipe, sha256 } from '@lockstep/shared';
+import {
+  type DataType,
+  dataTypes,
+  elementCount,
+  type MediumFormat,
+  type NumberFormat,
+  type Recipe,
+  sha256,
+} from '@lockstep/shared';
 import type { Decision } from './understanding.ts';
 
 export interface Field {
@@ -19,7 +27,10 @@ export interface Field {
   readonly names?: readonly string[];
   /** The field is the column of a table that is predicted from the others. */
   readonly isTarget?: true;
-  /** The number of samples without a value (NaN, or -1 for classes), and the line of the first one in the file. */
+  /**
+   * The number of samples without a value (NaN, or -1 for classes), and the line of the first one
+   * in the file.
+   */
   readonly missing?: { readonly line: number; readonly count: number };
   /** The field is a table's column of dates. Its first number is the day since 1970. */
   readonly isDate?: true;
@@ -43,8 +54,9 @@ export interface DatasetInfo {
   /** The number of samples. Their ids are 0 to `count` - 1. */
   readonly count: number;
   /**
-   * The number of training samples that a private run plans with and publishes, if some are held out or left out by their content. `count`
-   * would tell whether a sample is, and so something of its content.
+   * The number of training samples that a private run plans with and publishes, if some are held
+   * out or left out by their content. `count` would tell whether a sample is, and so something of
+   * its content.
    */
   readonly expectedCount?: number | undefined;
   readonly fields: readonly Field[];
@@ -54,14 +66,23 @@ export interface DatasetInfo {
 /** What a run that fine-tunes a language model needs to know of its chats or texts. */
 export interface ChatFacts {
   readonly hasTestSplit: boolean;
-  /** A few prompts, held out if any are: their last message, their tokens, and those of the answer that the data has. */
-  readonly prompts: readonly { readonly question: string; readonly prompt: readonly number[]; readonly answer: readonly number[] }[];
+  /**
+   * A few prompts, held out if any are: their last message, their tokens, and those of the answer
+   * that the data has.
+   */
+  readonly prompts: readonly {
+    readonly question: string;
+    readonly prompt: readonly number[];
+    readonly answer: readonly number[];
+  }[];
 }
 
 export interface UnusableField {
   readonly name: string;
   readonly reason: string;
-  /** Whether the field could be the images that a recipe reads as `real`, if it were not damaged. */
+  /**
+   * Whether the field could be the images that a recipe reads as `real`, if it were not damaged.
+   */
   readonly mayBePictures?: boolean;
 }
 
@@ -78,41 +99,68 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   readonly notes?: readonly string[];
   /** Fields that cannot be read. This is an error only if the recipe reads them. */
   readonly unusable?: readonly UnusableField[];
-  /** Whether the data is in memory. Other data is read in a thread of its own (`data-thread.ts`). */
+  /**
+   * Whether the data is in memory. Other data is read in a thread of its own (`data-thread.ts`).
+   */
   readonly isResident: boolean;
-  /** Paths, sizes and times of the data's files, to notice changes. Undefined for data modules, which cannot tell when their data changes. */
+  /**
+   * Paths, sizes and times of the data's files, to notice changes. Undefined for data modules,
+   * which cannot tell when their data changes.
+   */
   readonly stamp: string | undefined;
-  /** How a run reads other samples from these files than one without a past does, if the SHA-256 that it stored does not tell. */
+  /**
+   * How a run reads other samples from these files than one without a past does, if the SHA-256
+   * that it stored does not tell.
+   */
   readonly formerReading?: string;
   /** The `--picture-size` that was chosen for images of several sizes. */
   readonly pictureSize?: string;
-  /** Computes the SHA-256 of the data from all samples, which may take minutes: `say` gets sentences on the progress. Throws `data-invalid`. */
+  /**
+   * Computes the SHA-256 of the data from all samples, which may take minutes: `say` gets sentences
+   * on the progress. Throws `data-invalid`.
+   */
   computeSha256(say?: (sentence: string) => void): string;
   /**
-   * Copies a field of the samples `ids` to `out`: [ids.length, ...shape], little-endian. Throws `data-invalid` if the data cannot be read.
-   * `random`, a number for each id, chooses among several values of a sample, such as its captions. Without it, the first is read.
+   * Copies a field of the samples `ids` to `out`: [ids.length, ...shape], little-endian. Throws
+   * `data-invalid` if the data cannot be read. `random`, a number for each id, chooses among
+   * several values of a sample, such as its captions. Without it, the first is read.
    */
   read(field: string, ids: Uint32Array, out: Uint8Array, random?: Uint32Array): void;
   /** The file of a sample, if each has its own. */
   readonly nameOf?: (id: number) => string;
-  /** The `hashOfContent` of a sample as its file has it, for the rows of a table in a private run. */
+  /**
+   * The `hashOfContent` of a sample as its file has it, for the rows of a table in a private run.
+   */
   readonly hashOf?: (id: number) => number;
-  /** Cuts text that was opened without a recipe into samples as long as the recipe reads. Throws `data-invalid`. */
+  /**
+   * Cuts text that was opened without a recipe into samples as long as the recipe reads. Throws
+   * `data-invalid`.
+   */
   readonly cutFor?: (recipe: Recipe) => Dataset;
   close(): void;
 }
 
 /** The size of a field in one sample, in bytes. */
-export const fieldBytes = ({ shape, dtype }: Field): number => elementCount(shape) * dataTypes[dtype];
+export const fieldBytes = ({ shape, dtype }: Field): number =>
+  elementCount(shape) * dataTypes[dtype];
 
-/** Yields the ids of all samples in portions, since reading all samples at once could take too much memory. */
+/**
+ * Yields the ids of all samples in portions, since reading all samples at once could take too much
+ * memory.
+ */
 export function* idsInPortions(count: number, size: number): Generator<Uint32Array> {
   for (let first = 0; first < count; first += size)
     yield Uint32Array.from({ length: Math.min(size, count - first) }, (_, index) => first + index);
 }
 
-/** Returns a data set with another stamp and SHA-256, since its files are read in another way, which `variant` names. */
-export function distinguished<T extends Pick<Dataset, 'stamp' | 'computeSha256'>>(dataset: T, variant: string): T {
+/**
+ * Returns a data set with another stamp and SHA-256, since its files are read in another way, which
+ * `variant` names.
+ */
+export function distinguished<T extends Pick<Dataset, 'stamp' | 'computeSha256'>>(
+  dataset: T,
+  variant: string,
+): T {
   const { stamp, computeSha256 } = dataset;
   return {
     ...dataset,
@@ -121,6 +169,11 @@ export function distinguished<T extends Pick<Dataset, 'stamp' | 'computeSha256'>
   };
 }
 
-/** What the coordinator and a worker with `--data` compare: the SHA-256 of the data, and how it is read. */
-export const sha256ToCompare = ({ formerReading }: Pick<Dataset, 'formerReading'>, ofData: string): string =>
-  formerReading === undefined ? ofData : sha256(`${ofData} ${formerReading}`);
+/**
+ * What the coordinator and a worker with `--data` compare: the SHA-256 of the data, and how it is
+ * read.
+ */
+export const sha256ToCompare = (
+  { formerReading }: Pick<Dataset, 'formerReading'>,
+  ofData: string,
+): string => (formerReading === undefined ? ofData : sha256(`${ofData} ${formerReading}`));

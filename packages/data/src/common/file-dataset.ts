@@ -5,7 +5,10 @@ import { type Dataset, type Field, fieldBytes } from './dataset.ts';
 import { numbersIn } from './reading.ts';
 import { refuseData } from './refuse-data.ts';
 
-/** The size of an element in the file, and a function that reads it, if the file has another type of numbers than the field. */
+/**
+ * The size of an element in the file, and a function that reads it, if the file has another type of
+ * numbers than the field.
+ */
 export interface StoredAs {
   readonly bytes: number;
   readonly get: (view: DataView, offset: number) => number;
@@ -21,8 +24,16 @@ export interface Column {
 }
 
 /** A field whose elements are in memory. `path`: the file that they were read from. */
-export function columnInMemory(field: Field, path: string, { buffer, byteOffset, byteLength }: ArrayBufferView): Column {
-  return { field, file: residentFile(path, new Uint8Array(buffer, byteOffset, byteLength)), offset: 0 };
+export function columnInMemory(
+  field: Field,
+  path: string,
+  { buffer, byteOffset, byteLength }: ArrayBufferView,
+): Column {
+  return {
+    field,
+    file: residentFile(path, new Uint8Array(buffer, byteOffset, byteLength)),
+    offset: 0,
+  };
 }
 
 interface FileDataset extends Pick<Dataset, 'source' | 'count'> {
@@ -42,14 +53,20 @@ export function fileDataset({ source, count, files, columns }: FileDataset): Dat
     computeSha256: () => sha256Of(files),
     read(name, ids, out) {
       const column = columns[fields.indexOf(checkedField({ fields, count }, name, ids, out))]!;
-      if (column.storedAs === undefined) readRows(column.file, column.offset, fieldBytes(column.field), ids, out);
+      if (column.storedAs === undefined)
+        readRows(column.file, column.offset, fieldBytes(column.field), ids, out);
       else readConverted(column, column.storedAs, ids, out);
     },
     close: () => files.forEach((file) => file.close()),
   };
 }
 
-function readConverted({ field, file, offset }: Column, { bytes, get }: StoredAs, ids: Uint32Array, out: Uint8Array): void {
+function readConverted(
+  { field, file, offset }: Column,
+  { bytes, get }: StoredAs,
+  ids: Uint32Array,
+  out: Uint8Array,
+): void {
   const elements = elementCount(field.shape);
   const stored = new Uint8Array(ids.length * elements * bytes);
   readRows(file, offset, elements * bytes, ids, stored);
@@ -65,19 +82,31 @@ function readConverted({ field, file, offset }: Column, { bytes, get }: StoredAs
   }
 }
 
-/** Finds a field by its name, and checks the other arguments of `Dataset.read`. Throws a plain Error, since a wrong one is a bug. */
-export function checkedField({ fields, count }: Pick<Dataset, 'fields' | 'count'>, name: string, ids: Uint32Array, out: Uint8Array): Field {
+/**
+ * Finds a field by its name, and checks the other arguments of `Dataset.read`. Throws a plain
+ * Error, since a wrong one is a bug.
+ */
+export function checkedField(
+  { fields, count }: Pick<Dataset, 'fields' | 'count'>,
+  name: string,
+  ids: Uint32Array,
+  out: Uint8Array,
+): Field {
   const field = fields.find((each) => each.name === name);
   if (field === undefined) throw new Error(`There is no field ${name}`);
   const bad = ids.find((id) => id >= count);
   if (bad !== undefined) throw new Error(`There is no sample ${bad}`);
   const bytes = fieldBytes(field);
-  if (out.length !== ids.length * bytes) throw new Error(`${ids.length} rows of ${bytes} bytes do not fit ${out.length} bytes`);
+  if (out.length !== ids.length * bytes)
+    throw new Error(`${ids.length} rows of ${bytes} bytes do not fit ${out.length} bytes`);
   return field;
 }
 
 /** Opens files and returns the result of `use`. Closes them if it throws. */
-export async function withFiles<T>(paths: readonly string[], use: (files: readonly DataFile[]) => T | Promise<T>): Promise<T> {
+export async function withFiles<T>(
+  paths: readonly string[],
+  use: (files: readonly DataFile[]) => T | Promise<T>,
+): Promise<T> {
   const files: DataFile[] = [];
   try {
     for (const path of paths) files.push(await openDataFile(path));

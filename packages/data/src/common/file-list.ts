@@ -1,11 +1,17 @@
-/** All files below a folder, from which the data is chosen, and the patterns with which options name some of them. */
+/**
+ * All files below a folder, from which the data is chosen, and the patterns with which options name
+ * some of them.
+ */
 import { realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Folder, type ReadFolder, readFolder } from './folder.ts';
 import { refuseData } from './refuse-data.ts';
 
 export interface ListedFile {
-  /** The path below `--data`, with '/'. An archive that was opened is a folder in it: `train.zip/cats/1.jpg`. */
+  /**
+   * The path below `--data`, with '/'. An archive that was opened is a folder in it:
+   * `train.zip/cats/1.jpg`.
+   */
   readonly name: string;
   /** Where the file is on the disk. */
   readonly path: string;
@@ -19,25 +25,41 @@ export interface FileList {
   readonly files: readonly ListedFile[];
   /** Names of the folders that hold nothing. */
   readonly empty: readonly string[];
-  /** The errors of folders that cannot be listed, by their names. They matter only if the data may be in them. */
+  /**
+   * The errors of folders that cannot be listed, by their names. They matter only if the data may
+   * be in them.
+   */
   readonly unreadable: ReadonlyMap<string, unknown>;
 }
 
 const maximumFolders = 200_000;
 
-/** Lists a folder and all below it. Links are followed, but not to a folder above. Throws `data-invalid`. */
+/**
+ * Lists a folder and all below it. Links are followed, but not to a folder above. Throws
+ * `data-invalid`.
+ */
 export async function listFiles(path: string, read: ReadFolder = readFolder): Promise<FileList> {
-  const list = { path, files: [] as ListedFile[], empty: [] as string[], unreadable: new Map<string, unknown>() };
+  const list = {
+    path,
+    files: [] as ListedFile[],
+    empty: [] as string[],
+    unreadable: new Map<string, unknown>(),
+  };
   let count = 0;
   const add = async (folder: Folder, prefix: string, above: readonly string[]): Promise<void> => {
     const real = realpathSync.native(folder.path);
     if (above.includes(real) || (prefix !== '' && isRun(folder))) return;
     if ((count += 1) > maximumFolders)
-      refuseData(`${path} has more than ${maximumFolders} folders. Give --data one that holds the data alone.`);
+      refuseData(
+        `${path} has more than ${maximumFolders} folders. Give --data one that holds the data alone.`,
+      );
     if (folder.files.length + folder.folders.length === 0) list.empty.push(prefix.slice(0, -1));
-    for (const name of folder.files) list.files.push(listedFile(prefix + name, join(folder.path, name)));
+    for (const name of folder.files)
+      list.files.push(listedFile(prefix + name, join(folder.path, name)));
     for (const name of folder.folders.filter((each) => each !== 'node_modules')) {
-      const inside = await read(join(folder.path, name)).catch((error: unknown) => void list.unreadable.set(prefix + name, error));
+      const inside = await read(join(folder.path, name)).catch(
+        (error: unknown) => void list.unreadable.set(prefix + name, error),
+      );
       if (inside !== undefined) await add(inside, `${prefix}${name}/`, [...above, real]);
     }
   };
@@ -46,7 +68,8 @@ export async function listFiles(path: string, read: ReadFolder = readFolder): Pr
 }
 
 /** A run directory may lie in the folder of its data. The images that it generates are not data. */
-const isRun = ({ files, folders }: Folder): boolean => files.includes('config.json') && folders.includes('checkpoints');
+const isRun = ({ files, folders }: Folder): boolean =>
+  files.includes('config.json') && folders.includes('checkpoints');
 
 export function listedFile(name: string, path: string): ListedFile {
   try {
@@ -58,7 +81,10 @@ export function listedFile(name: string, path: string): ListedFile {
   }
 }
 
-/** Whether a name matches one of some patterns, separated by commas. A pattern names a file or a folder at any depth; `*` is any text. */
+/**
+ * Whether a name matches one of some patterns, separated by commas. A pattern names a file or a
+ * folder at any depth; `*` is any text.
+ */
 export function matching(patterns: string): (name: string) => boolean {
   const sources = patterns.split(',').map((pattern) => {
     const plain = pattern.trim().replaceAll('\\', '/').replaceAll(/^\.\/|\/$/g, ''); // prettier-ignore
@@ -68,13 +94,17 @@ export function matching(patterns: string): (name: string) => boolean {
   return (name) => expression.test(name);
 }
 
-export const bytesOf = (files: readonly ListedFile[]): number => files.reduce((sum, { size }) => sum + size, 0);
+export const bytesOf = (files: readonly ListedFile[]): number =>
+  files.reduce((sum, { size }) => sum + size, 0);
 export const folderOf = (name: string): string => name.slice(0, name.lastIndexOf('/') + 1);
 export const baseOf = (name: string): string => name.slice(name.lastIndexOf('/') + 1);
 export const withoutEnding = (name: string): string => name.replace(/(?<=[^/])\.[^./]*$/, '');
 
 /** Groups items by a key, in the order of their first items. */
-export function grouped<Item, Key>(items: Iterable<Item>, keyOf: (item: Item) => Key): Map<Key, Item[]> {
+export function grouped<Item, Key>(
+  items: Iterable<Item>,
+  keyOf: (item: Item) => Key,
+): Map<Key, Item[]> {
   const groups = new Map<Key, Item[]>();
   for (const item of items) {
     const key = keyOf(item);

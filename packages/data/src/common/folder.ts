@@ -16,7 +16,9 @@ const ofSystems = /^(__MACOSX|\$RECYCLE\.BIN|System Volume Information|@eaDir|lo
 export type ReadFolder = (path: string) => Promise<Folder>;
 
 export async function readFolder(path: string): Promise<Folder> {
-  const entries = await readdir(path, { withFileTypes: true }).catch((cause: unknown) => unreadable(path, cause));
+  const entries = await readdir(path, { withFileTypes: true }).catch((cause: unknown) =>
+    unreadable(path, cause),
+  );
   const folders: string[] = [];
   const files: string[] = [];
   for (const entry of entries.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
@@ -30,11 +32,17 @@ export async function readFolder(path: string): Promise<Folder> {
   return { path, folders, files };
 }
 
-export function foldersIn({ path, folders }: Pick<Folder, 'path' | 'folders'>, read: ReadFolder = readFolder): Promise<Folder[]> {
+export function foldersIn(
+  { path, folders }: Pick<Folder, 'path' | 'folders'>,
+  read: ReadFolder = readFolder,
+): Promise<Folder[]> {
   return Promise.all(folders.map((name) => read(join(path, name))));
 }
 
-/** The folder and all below it, each with its path below the folder: '' or 'summer/beach/'. A link to a folder above is not followed. */
+/**
+ * The folder and all below it, each with its path below the folder: '' or 'summer/beach/'. A link
+ * to a folder above is not followed.
+ */
 export async function foldersBelow(
   folder: Folder,
   read: ReadFolder = readFolder,
@@ -45,6 +53,10 @@ export async function foldersBelow(
   if (above.includes(real)) return [];
   const found = [{ ...folder, prefix }];
   for (const [index, inside] of (await foldersIn(folder, read)).entries())
-    for (const each of await foldersBelow(inside, read, `${prefix}${folder.folders[index]}/`, [...above, real])) found.push(each);
+    for (const each of await foldersBelow(inside, read, `${prefix}${folder.folders[index]}/`, [
+      ...above,
+      real,
+    ]))
+      found.push(each);
   return found;
 }

@@ -1,6 +1,7 @@
 /**
- * Turns what a run of any release has stored into the rules by which its data is read. This is the only file that knows of releases: a
- * reader asks whether a run `keeps` a rule. The list is closed, since a better guess is now stored as a `Decision`.
+ * Turns what a run of any release has stored into the rules by which its data is read. This is the
+ * only file that knows of releases: a reader asks whether a run `keeps` a rule. The list is closed,
+ * since a better guess is now stored as a `Decision`.
  */
 import { z } from 'zod';
 import { parsed, type Understanding } from './understanding.ts';
@@ -13,24 +14,57 @@ export const newestReading = lastReleases.length;
 
 /** Each former rule: the last release that had it, and what it does. */
 const rules = {
-  readsPixelsAsStored: ['0.1.0', "images are not turned upright by EXIF's orientation, and transparency is ignored"],
+  readsPixelsAsStored: [
+    '0.1.0',
+    "images are not turned upright by EXIF's orientation, and transparency is ignored",
+  ],
   readsTrueAsOne: ['0.1.0', 'true in an array is the pixel 1, and not white'],
-  knowsOnlyTrainAndTest: ['0.1.0', "splits are folders called train and test, or an archive's arrays that end in _train and _test"],
+  knowsOnlyTrainAndTest: [
+    '0.1.0',
+    "splits are folders called train and test, or an archive's arrays that end in _train and _test",
+  ],
   needsEndingOfText: ['0.4.2', 'a text has one of a few endings'],
   spellsEndOfText: ['0.4.2', '<|endoftext|> is read as its letters, not as the end of a text'],
   takesAllForPixels: ['0.4.2', 'every table is one of pixels'],
-  cutsRows: ['0.6.0', 'in a table of texts, a row with a line break in quotes ends where a piece of the file does'],
-  takesNamesForData: ['0.6.1', 'years or numbers as names of columns, and units below the names, are rows of data'],
-  missesSpaces: ['0.6.1', 'columns with spaces between them are one, if a tab stands before the last'],
+  cutsRows: [
+    '0.6.0',
+    'in a table of texts, a row with a line break in quotes ends where a piece of the file does',
+  ],
+  takesNamesForData: [
+    '0.6.1',
+    'years or numbers as names of columns, and units below the names, are rows of data',
+  ],
+  missesSpaces: [
+    '0.6.1',
+    'columns with spaces between them are one, if a tab stands before the last',
+  ],
   takesUnitsForWords: ['0.6.1', 'numbers with a unit are categories'],
-  searchesShallowly: ['0.6.2', 'Parquet, Excel and archives are passed over, and images are two folders deep at most'],
+  searchesShallowly: [
+    '0.6.2',
+    'Parquet, Excel and archives are passed over, and images are two folders deep at most',
+  ],
   missesLinesInJson: ['0.6.2', 'lines of JSON are passed over in a file called .json'],
-  missesSplitsBelow: ['0.6.2', 'splits such as main/train.jsonl and socratic/test.jsonl are read as one text'],
-  takesWordsForNames: ['0.6.2', 'a first row of different words is names, also if the rows below repeat these words'],
+  missesSplitsBelow: [
+    '0.6.2',
+    'splits such as main/train.jsonl and socratic/test.jsonl are read as one text',
+  ],
+  takesWordsForNames: [
+    '0.6.2',
+    'a first row of different words is names, also if the rows below repeat these words',
+  ],
   missesLastLabel: ['0.6.2', 'the label in a table of pixels without names is its first column'],
-  missesTablesInText: ['0.7.0', 'a table in a file such as banknotes.txt is text, unless it has names, tabs and the ending .txt'],
-  missesMasksAfterDots: ['0.7.0', 'a mask is a sample if its name has a dot and a letter before the suffix: 1.rf.abc_mask.png'],
-  learnsDislikedChats: ['0.7.0', 'a chat with the label false is learned, unless it is a prompt and a completion'],
+  missesTablesInText: [
+    '0.7.0',
+    'a table in a file such as banknotes.txt is text, unless it has names, tabs and the ending .txt',
+  ],
+  missesMasksAfterDots: [
+    '0.7.0',
+    'a mask is a sample if its name has a dot and a letter before the suffix: 1.rf.abc_mask.png',
+  ],
+  learnsDislikedChats: [
+    '0.7.0',
+    'a chat with the label false is learned, unless it is a prompt and a completion',
+  ],
 } as const satisfies Readonly<Record<string, readonly [(typeof lastReleases)[number], string]>>;
 
 export type FormerRule = keyof typeof rules;
@@ -42,20 +76,39 @@ export function keeps(understood: Understanding | undefined, rule: FormerRule): 
 
 /** What the former rules of a run do, for people. */
 export function formerRulesOf(understood: Understanding | undefined): string[] {
-  return (Object.keys(rules) as FormerRule[]).filter((rule) => keeps(understood, rule)).map((rule) => rules[rule][1]);
+  return (Object.keys(rules) as FormerRule[])
+    .filter((rule) => keeps(understood, rule))
+    .map((rule) => rules[rule][1]);
 }
 
 const storedSchema = z.object({
   reading: z.int().min(0).max(newestReading),
-  decisions: z.array(z.object({ topic: z.string(), summary: z.string(), value: z.unknown().optional() })),
+  decisions: z.array(
+    z.object({ topic: z.string(), summary: z.string(), value: z.unknown().optional() }),
+  ),
 });
 
 /** What a run's config.json keeps of the value. */
-export const toStored = (understood: Understanding): Understanding => storedSchema.parse(understood);
+export const toStored = (understood: Understanding): Understanding =>
+  storedSchema.parse(understood);
 
-/** Reads the value from `about` of a run's config.json. Runs that stored none read as their version did. Throws `config-invalid`. */
-export function fromStored({ data, lockstepVersion }: { readonly data?: unknown; readonly lockstepVersion?: unknown }): Understanding {
+/**
+ * Reads the value from `about` of a run's config.json. Runs that stored none read as their version
+ * did. Throws `config-invalid`.
+ */
+export function fromStored({
+  data,
+  lockstepVersion,
+}: {
+  readonly data?: unknown;
+  readonly lockstepVersion?: unknown;
+}): Understanding {
   if (data !== undefined) return parsed(storedSchema, data);
-  const index = lastReleases.findIndex((release) => String(lockstepVersion).localeCompare(release, 'en', { numeric: true }) <= 0);
-  return { reading: Math.min(index < 0 ? Infinity : index, lastReleases.indexOf('0.6.2')), decisions: [] };
+  const index = lastReleases.findIndex(
+    (release) => String(lockstepVersion).localeCompare(release, 'en', { numeric: true }) <= 0,
+  );
+  return {
+    reading: Math.min(index < 0 ? Infinity : index, lastReleases.indexOf('0.6.2')),
+    decisions: [],
+  };
 }

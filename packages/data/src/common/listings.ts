@@ -18,5 +18,6 @@ export function createListings(): Listings {
 
 function once<T>(read: (path: string) => Promise<T>): (path: string) => Promise<T> {
   const known = new Map<string, Promise<T>>();
-  return (path) => known.get(resolve(path)) ?? known.set(resolve(path), read(path)).get(resolve(path))!;
+  return (path) =>
+    known.get(resolve(path)) ?? known.set(resolve(path), read(path)).get(resolve(path))!;
 }

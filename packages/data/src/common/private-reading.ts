@@ -1,28 +1,38 @@
 /**
- * How a private run reads its data. DP-SGD bounds the effect of one training sample, so one more sample must not change how any other is read,
- * nor the split that it is in.
+ * How a private run reads its data. DP-SGD bounds the effect of one training sample, so one more
+ * sample must not change how any other is read, nor the split that it is in.
  */
 import { hash } from 'node:crypto';
 import type { DataRequest } from './data-request.ts';
 import type { Decision } from './understanding.ts';
 
-/** A private run stores this decision. One without it began when samples were held out by position, and keeps that reading. */
+/**
+ * A private run stores this decision. One without it began when samples were held out by position,
+ * and keeps that reading.
+ */
 export const independentReading: Decision = {
   topic: 'independent samples',
   summary: 'Each sample is read and split independently of the others.',
   isObvious: true,
 };
 
-export function readsIndependently({ isPrivate, understood }: Pick<DataRequest, 'isPrivate' | 'understood'>): boolean {
-  return understood === undefined ? isPrivate === true : understood.decisions.some(({ topic }) => topic === independentReading.topic);
+export function readsIndependently({
+  isPrivate,
+  understood,
+}: Pick<DataRequest, 'isPrivate' | 'understood'>): boolean {
+  return understood === undefined
+    ? isPrivate === true
+    : understood.decisions.some(({ topic }) => topic === independentReading.topic);
 }
 
 /** A hash of a sample's content, as a number from 0 to below 1. */
-export const hashOfContent = (content: string | Uint8Array): number => hash('sha256', content, 'buffer').readUIntBE(0, 6) / 2 ** 48;
+export const hashOfContent = (content: string | Uint8Array): number =>
+  hash('sha256', content, 'buffer').readUIntBE(0, 6) / 2 ** 48;
 
 /**
- * Whether each sample is held out, which follows from its own hash. Equal samples are numbered, so that they are spread over both splits: one
- * more of them then adds one to either split, wherever it stands.
+ * Whether each sample is held out, which follows from its own hash. Equal samples are numbered, so
+ * that they are spread over both splits: one more of them then adds one to either split, wherever
+ * it stands.
  */
 export function heldOutByContent(hashes: Iterable<number>, share: number): boolean[] {
   const copies = new Map<number, number>();
@@ -34,4 +44,5 @@ export function heldOutByContent(hashes: Iterable<number>, share: number): boole
 }
 
 /** The `expectedCount` of a training split. */
-export const expectedTrainingCount = (all: number, share: number): number => Math.max(1, all - Math.round(share * all));
+export const expectedTrainingCount = (all: number, share: number): number =>
+  Math.max(1, all - Math.round(share * all));

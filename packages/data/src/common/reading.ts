@@ -1,4 +1,7 @@
-/** Reads fields of a data set as inputs of a recipe, converted to their types. Values that do not fit are refused, never rounded. */
+/**
+ * Reads fields of a data set as inputs of a recipe, converted to their types. Values that do not
+ * fit are refused, never rounded.
+ */
 import { type DataInput, type DataType, elementCount } from '@lockstep/shared';
 import { type Dataset, type Field, fieldBytes } from './dataset.ts';
 import { refuseData } from './refuse-data.ts';
@@ -7,16 +10,26 @@ export const arrayTypes = { uint8: Uint8Array, int32: Int32Array, float32: Float
 export type Numbers = Uint8Array | Int32Array | Float32Array;
 
 /** Views bytes as an array of numbers of this type, in the same memory. */
-export function numbersIn(dtype: DataType, { buffer, byteOffset, byteLength }: Uint8Array): Numbers {
+export function numbersIn(
+  dtype: DataType,
+  { buffer, byteOffset, byteLength }: Uint8Array,
+): Numbers {
   const Type = arrayTypes[dtype];
   return new Type(buffer as ArrayBuffer, byteOffset, byteLength / Type.BYTES_PER_ELEMENT);
 }
 
-/** Whether two shapes hold the same elements in the same order, as 28 x 28 and 784 do, but not 3 x 32 x 32 and 32 x 32 x 3. */
+/**
+ * Whether two shapes hold the same elements in the same order, as 28 x 28 and 784 do, but not 3 x
+ * 32 x 32 and 32 x 32 x 3.
+ */
 export function isSameOrder(left: readonly number[], right: readonly number[]): boolean {
   const [ofLeft, ofRight] = [stridesOf(left), stridesOf(right)];
-  const isWithin = (some: readonly number[], all: readonly number[]): boolean => some.every((stride) => all.includes(stride));
-  return elementCount(left) === elementCount(right) && (isWithin(ofLeft, ofRight) || isWithin(ofRight, ofLeft));
+  const isWithin = (some: readonly number[], all: readonly number[]): boolean =>
+    some.every((stride) => all.includes(stride));
+  return (
+    elementCount(left) === elementCount(right) &&
+    (isWithin(ofLeft, ofRight) || isWithin(ofRight, ofLeft))
+  );
 }
 
 /** The stride of each dimension of an array, and the number of all elements. */
@@ -29,7 +42,14 @@ function stridesOf(shape: readonly number[]): number[] {
 /** Whether a field of the data holds one-hot labels, but the recipe reads numbers of classes. */
 export function isOneHot({ shape }: Field, { spec, dtype }: DataInput): boolean {
   const [classes, ...rest] = shape;
-  if (classes === undefined || classes < 2 || rest.length > 0 || dtype !== 'int32' || elementCount(spec.shape) !== 1) return false;
+  if (
+    classes === undefined ||
+    classes < 2 ||
+    rest.length > 0 ||
+    dtype !== 'int32' ||
+    elementCount(spec.shape) !== 1
+  )
+    return false;
   return !('classes' in spec) || spec.classes === undefined || spec.classes === classes;
 }
 
@@ -42,7 +62,10 @@ export function isConverted(field: Field, input: DataInput): boolean {
   return field.dtype !== input.dtype || isOneHot(field, input) || isBlackAndWhite(field, input);
 }
 
-/** Copies a field of the samples `ids` to `out`, in the type that the recipe reads. Throws `data-invalid` for a value that does not fit. */
+/**
+ * Copies a field of the samples `ids` to `out`, in the type that the recipe reads. Throws
+ * `data-invalid` for a value that does not fit.
+ */
 export function readAs(
   dataset: Pick<Dataset, 'read'>,
   field: Field,
@@ -60,7 +83,9 @@ export function readAs(
   const from = numbersIn(field.dtype, stored);
   const to = numbersIn(input.dtype, out);
   const refuse = (row: number, problem: string): never =>
-    refuseData(`${field.path ?? 'The data'}, field '${field.name}': sample ${ids[row]} ${problem}.`);
+    refuseData(
+      `${field.path ?? 'The data'}, field '${field.name}': sample ${ids[row]} ${problem}.`,
+    );
   if (isOneHot(field, input)) return toClasses(field.shape[0]!, from, to, refuse);
   to.set(from);
   // All numbers of other types become float32, rounded if they are too long for it.
@@ -68,11 +93,15 @@ export function readAs(
     const wrong = to.findIndex((value, index) => value !== from[index]);
     if (wrong >= 0) {
       const value = from[wrong]!;
-      const advice = input.dtype === 'uint8' ? pixelAdvice(value) : "whole numbers are read there. Save them with x.astype('int32')";
+      const advice =
+        input.dtype === 'uint8'
+          ? pixelAdvice(value)
+          : "whole numbers are read there. Save them with x.astype('int32')";
       refuse(Math.floor(wrong / elementCount(field.shape)), `holds ${value}, and ${advice}`);
     }
   }
-  if (isBlackAndWhite(field, input)) for (let index = 0; index < to.length; index += 1) to[index]! *= 255;
+  if (isBlackAndWhite(field, input))
+    for (let index = 0; index < to.length; index += 1) to[index]! *= 255;
 }
 
 /** Replaces missing values by the number, or the mean, that the recipe gives for them. */
@@ -81,21 +110,33 @@ function fillMissing({ missing }: Field, { spec, dtype }: DataInput, out: Uint8A
   const values = [spec.missing === 'mean' ? spec.mean! : spec.missing].flat();
   const numbers = numbersIn(dtype, out);
   for (let index = 0; index < numbers.length; index += 1) {
-    if (dtype === 'float32' ? Number.isNaN(numbers[index]) : numbers[index] === -1) numbers[index] = values[index % values.length]!;
+    if (dtype === 'float32' ? Number.isNaN(numbers[index]) : numbers[index] === -1)
+      numbers[index] = values[index % values.length]!;
   }
 }
 
 function pixelAdvice(value: number): string {
-  const scale = value > 0 && value < 1 ? 'Pixels from 0 to 1 are saved with (255 * x).round()' : 'Scale them, and save them with x.round()';
+  const scale =
+    value > 0 && value < 1
+      ? 'Pixels from 0 to 1 are saved with (255 * x).round()'
+      : 'Scale them, and save them with x.round()';
   return `pixels are whole numbers from 0 to 255. ${scale}.astype('uint8')`;
 }
 
-function toClasses(classes: number, from: Numbers, to: Numbers, refuse: (row: number, problem: string) => never): void {
+function toClasses(
+  classes: number,
+  from: Numbers,
+  to: Numbers,
+  refuse: (row: number, problem: string) => never,
+): void {
   for (let row = 0; row < to.length; row += 1) {
     const values = from.subarray(row * classes, (row + 1) * classes);
     const label = values.indexOf(1);
     if (label < 0 || values.some((value, index) => value !== (index === label ? 1 : 0)))
-      refuse(row, `holds ${classes} numbers, and the number of a class is read there. Save it with x.argmax(1).astype('int32')`);
+      refuse(
+        row,
+        `holds ${classes} numbers, and the number of a class is read there. Save it with x.argmax(1).astype('int32')`,
+      );
     to[row] = label;
   }
 }

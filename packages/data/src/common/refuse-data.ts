@@ -1,7 +1,10 @@
 /** Errors about data, with the code `data-invalid`. */
 import { LockstepError, unixAdvice } from '@lockstep/shared';
 
-/** Throws an error for data that cannot be used. The sentence says what is wrong, where, and what to do. */
+/**
+ * Throws an error for data that cannot be used. The sentence says what is wrong, where, and what to
+ * do.
+ */
 export function refuseData(sentence: string, cause?: unknown): never {
   throw new LockstepError('data-invalid', sentence, { cause });
 }
@@ -26,10 +29,16 @@ const reasons: Readonly<Record<string, string>> = {
   EMFILE: `too many files are open${unixAdvice(' (raise ulimit -n)')}`,
 };
 
-/** Throws the error for a file that the operating system could not read. `flag` names the option that gave the path. */
+/**
+ * Throws the error for a file that the operating system could not read. `flag` names the option
+ * that gave the path.
+ */
 export function unreadable(path: string, cause: unknown, flag = '--data'): never {
   const reason = reasons[(cause as NodeJS.ErrnoException).code ?? ''] ?? (cause as Error).message;
-  refuseData(`${path}: the data cannot be read: ${reason}. Check the path given to ${flag}.`, cause);
+  refuseData(
+    `${path}: the data cannot be read: ${reason}. Check the path given to ${flag}.`,
+    cause,
+  );
 }
 
 /** Returns the result of `read`, which reads from the file `path`. */

@@ -1,7 +1,14 @@
 /** What a recipe reads of a dataset: refused if it is not there, and copied as it travels. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type DataInput, dataInputs, dataInputsOf, LockstepError, type Recipe, sampleBlocks } from '@lockstep/shared';
+import {
+  type DataInput,
+  dataInputs,
+  dataInputsOf,
+  LockstepError,
+  type Recipe,
+  sampleBlocks,
+} from '@lockstep/shared';
 import fc from 'fast-check';
 import { residentFile } from './data-file.ts';
 import type { Field } from './dataset.ts';
@@ -25,14 +32,29 @@ const arrays: Record<string, Uint8Array> = {
   box: new Uint8Array(boxes.buffer),
   depth: new Uint8Array(depths.buffer),
 };
-const columns = fields.map((field) => ({ field, file: residentFile(field.name, arrays[field.name]!), offset: 0 }));
-const dataset = fileDataset({ source: 'the data of this test', count, files: columns.map(({ file }) => file), columns });
+const columns = fields.map((field) => ({
+  field,
+  file: residentFile(field.name, arrays[field.name]!),
+  offset: 0,
+}));
+const dataset = fileDataset({
+  source: 'the data of this test',
+  count,
+  files: columns.map(({ file }) => file),
+  columns,
+});
 
 /** A recipe whose phases read what is listed. */
 function reading(data: Recipe['data'], ...phases: readonly string[][]): Recipe {
-  return { name: 'r', real: { shape: [3], range: [0, 1] }, data, phases: phases.map((inputs) => ({ inputs })) } as unknown as Recipe;
+  return {
+    name: 'r',
+    real: { shape: [3], range: [0, 1] },
+    data,
+    phases: phases.map((inputs) => ({ inputs })),
+  } as unknown as Recipe;
 }
-const inputsOf = (recipe: Recipe): DataInput[][] => recipe.phases.map((phase) => dataInputsOf(recipe, phase));
+const inputsOf = (recipe: Recipe): DataInput[][] =>
+  recipe.phases.map((phase) => dataInputsOf(recipe, phase));
 const label = { shape: [], dtype: 'int32' } as const;
 const everything = reading(
   { label, box: { shape: [2, 1], dtype: 'int32' }, depth: { shape: [], dtype: 'float32' } },
@@ -90,7 +112,10 @@ test('real alone is the pixels and nothing else, and a phase that reads no data 
 test('real is the first field of pixels; other inputs are fields of their own name', () => {
   assert.equal(fieldOf({ name: 'real' }, dataset)!.name, 'image');
   assert.equal(fieldOf({ name: 'label' }, dataset)!.name, 'label');
-  assert.equal(fieldOf({ name: 'real' }, { fields: fields.filter(({ name }) => name !== 'image') }), undefined);
+  assert.equal(
+    fieldOf({ name: 'real' }, { fields: fields.filter(({ name }) => name !== 'image') }),
+    undefined,
+  );
 });
 
 const check = (recipe: Recipe): string[] => {
@@ -108,7 +133,11 @@ test('a recipe that reads what the dataset has passes', () => {
 });
 
 const refused: readonly [what: string, data: Recipe['data'], says: RegExp][] = [
-  ['a field that is not there', { mask: label }, /reads a field 'mask', but the data of this test has only depth, image, label, box\./],
+  [
+    'a field that is not there',
+    { mask: label },
+    /reads a field 'mask', but the data of this test has only depth, image, label, box\./,
+  ],
   [
     'another size',
     { box: { shape: [3], dtype: 'int32' } },
@@ -124,31 +153,46 @@ const refused: readonly [what: string, data: Recipe['data'], says: RegExp][] = [
     { box: { shape: [2], range: [0, 1] } },
     /field 'box': sample 0 holds -5, and pixels are whole numbers from 0 to 255/,
   ],
-  ['pixels as floats', { image: { shape: [3], dtype: 'float32' } }, /reads data\.image as float32, .* has uint8 there.*a range/],
+  [
+    'pixels as floats',
+    { image: { shape: [3], dtype: 'float32' } },
+    /reads data\.image as float32, .* has uint8 there.*a range/,
+  ],
   [
     'too many classes',
     { label: { ...label, classes: 250 } },
     /field 'label': sample 0 has the value 255, and the recipe 'r' has 250 classes, 0 to 249\. Change data\.label\.classes/,
   ],
-  ['classes below 0', { box: { shape: [2], dtype: 'int32', classes: 100_000 } }, /field 'box': sample 0 has the value -5/],
+  [
+    'classes below 0',
+    { box: { shape: [2], dtype: 'int32', classes: 100_000 } },
+    /field 'box': sample 0 has the value -5/,
+  ],
 ];
 for (const [what, data, says] of refused) {
   test(`${what} is refused`, () => {
     assert.throws(
       () => check(reading(data)),
-      (error) => error instanceof LockstepError && error.code === 'data-invalid' && says.test(error.message),
+      (error) =>
+        error instanceof LockstepError && error.code === 'data-invalid' && says.test(error.message),
     );
   });
 }
 
 test('an unnamed field is read by the one input of its shape, and arrays that are samples are told from fields', () => {
   const fit = (data: NonNullable<Recipe['data']>, found: object) =>
-    checkFields({ name: 'r', data, phases: [{ inputs: Object.keys(data) }] } as unknown as Recipe, found as typeof dataset);
+    checkFields(
+      { name: 'r', data, phases: [{ inputs: Object.keys(data) }] } as unknown as Recipe,
+      found as typeof dataset,
+    );
   const sound = { shape: [8, 4], dtype: 'float32' } as const;
   const unnamed = { source: 'files', fields: [{ name: 'x', ...sound, isUnnamed: true }] };
   fit({ sound }, unnamed);
   assert.throws(() => fit({ sound, clean: sound }, unnamed), /reads sound and clean, but/);
   assert.throws(() => fit({ sound: { ...sound, shape: [4, 8] } }, unnamed), /has only x/);
-  const few = { source: 'files', fields: ['a', 'b', 'c'].map((name) => ({ name, shape: [4], dtype: 'float32' })) };
+  const few = {
+    source: 'files',
+    fields: ['a', 'b', 'c'].map((name) => ({ name, shape: [4], dtype: 'float32' })),
+  };
   assert.throws(() => fit({ sound }, few), /each array seems to be one.*numpy\.stack/);
 });

@@ -16,13 +16,20 @@ import { refuseData, refuseForRecipe, shortList } from './refuse-data.ts';
 
 interface SampleReader {
   /**
-   * Reads the samples of a batch, given as the ids of each shard, to the start of `memory`, input by input. Returns this part.
-   * `random`: the numbers of `IdStream.randomAt` for the same samples.
+   * Reads the samples of a batch, given as the ids of each shard, to the start of `memory`, input
+   * by input. Returns this part. `random`: the numbers of `IdStream.randomAt` for the same samples.
    */
-  read(shards: readonly Uint32Array[], memory: Uint8Array, random?: readonly Uint32Array[]): Uint8Array;
+  read(
+    shards: readonly Uint32Array[],
+    memory: Uint8Array,
+    random?: readonly Uint32Array[],
+  ): Uint8Array;
 }
 
-/** Creates a reader of batches. The inputs must have passed `checkFields`. `warn` gets a sentence for numbers that are not finite. */
+/**
+ * Creates a reader of batches. The inputs must have passed `checkFields`. `warn` gets a sentence
+ * for numbers that are not finite.
+ */
 export function createSampleReader(
   inputs: readonly DataInput[],
   dataset: Pick<Dataset, 'fields' | 'read'>,
@@ -42,7 +49,8 @@ export function createSampleReader(
           if (field === undefined) out.fill(0);
           else {
             readAs(dataset, field, input, ids, out, random?.[shard]);
-            if (warn !== undefined && input.dtype === 'float32') checkFinite(field, ids, numbersIn('float32', out) as Float32Array, warn);
+            if (warn !== undefined && input.dtype === 'float32')
+              checkFinite(field, ids, numbersIn('float32', out) as Float32Array, warn);
           }
         }
       }
@@ -51,56 +59,102 @@ export function createSampleReader(
   };
 }
 
-function checkFinite({ name, path }: Field, ids: Uint32Array, numbers: Float32Array, warn: (sentence: string) => void): void {
+function checkFinite(
+  { name, path }: Field,
+  ids: Uint32Array,
+  numbers: Float32Array,
+  warn: (sentence: string) => void,
+): void {
   const index = numbers.findIndex((value) => !Number.isFinite(value));
   const sample = ids[Math.floor((index * ids.length) / numbers.length)];
-  if (index >= 0) warn(`${path ?? 'The data'}, field '${name}': sample ${sample} holds ${numbers[index]}.`);
-}
-
-/** The most bytes that a batch takes in any phase, as a multiple of 4. `inputs`: what each phase reads. */
-export function batchBytes(inputs: readonly (readonly DataInput[])[], batchSize: number): number {
-  return Math.ceil(Math.max(...inputs.map((ofPhase) => sampleBytes(sampleBlocks(ofPhase, batchSize)))) / 4) * 4;
+  if (index >= 0)
+    warn(`${path ?? 'The data'}, field '${name}': sample ${sample} holds ${numbers[index]}.`);
 }
 
 /**
- * The field that an input of a recipe reads: that of its name, or else an unnamed one of its shape; for `real`, the first images,
- * preferably with as many pixels.
+ * The most bytes that a batch takes in any phase, as a multiple of 4. `inputs`: what each phase
+ * reads.
  */
-export function fieldOf(input: Pick<DataInput, 'name'> & Partial<DataInput>, { fields }: Pick<Dataset, 'fields'>): Field | undefined {
-  const { name, spec } = input;
-  if (name !== realName)
-    return named(name, fields) ?? fields.find(({ isUnnamed, shape }) => isUnnamed && shape.length > 0 && isSameShape(shape, spec?.shape));
-  const fits = ({ shape }: Field): boolean => spec !== undefined && elementCount(shape) === elementCount(spec.shape);
-  const images = fields.filter(({ dtype, shape }) => dtype === 'uint8' && shape.length > 0);
-  return images.find(fits) ?? fields.find((field) => field.shape.length > 0 && fits(field)) ?? images[0];
+export function batchBytes(inputs: readonly (readonly DataInput[])[], batchSize: number): number {
+  return (
+    Math.ceil(
+      Math.max(...inputs.map((ofPhase) => sampleBytes(sampleBlocks(ofPhase, batchSize)))) / 4,
+    ) * 4
+  );
 }
 
-const isSameShape = (one: readonly number[], other: readonly number[] | undefined): boolean => one.join() === other?.join();
+/**
+ * The field that an input of a recipe reads: that of its name, or else an unnamed one of its shape;
+ * for `real`, the first images, preferably with as many pixels.
+ */
+export function fieldOf(
+  input: Pick<DataInput, 'name'> & Partial<DataInput>,
+  { fields }: Pick<Dataset, 'fields'>,
+): Field | undefined {
+  const { name, spec } = input;
+  if (name !== realName)
+    return (
+      named(name, fields) ??
+      fields.find(
+        ({ isUnnamed, shape }) => isUnnamed && shape.length > 0 && isSameShape(shape, spec?.shape),
+      )
+    );
+  const fits = ({ shape }: Field): boolean =>
+    spec !== undefined && elementCount(shape) === elementCount(spec.shape);
+  const images = fields.filter(({ dtype, shape }) => dtype === 'uint8' && shape.length > 0);
+  return (
+    images.find(fits) ?? fields.find((field) => field.shape.length > 0 && fits(field)) ?? images[0]
+  );
+}
 
-/** Finds a field by its name, by its name in the file, or in another letter case if that is unique. */
+const isSameShape = (one: readonly number[], other: readonly number[] | undefined): boolean =>
+  one.join() === other?.join();
+
+/**
+ * Finds a field by its name, by its name in the file, or in another letter case if that is unique.
+ */
 export function named(name: string, fields: readonly Field[]): Field | undefined {
-  const exact = fields.find((field) => field.name === name) ?? fields.find(({ storedName }) => storedName === name);
+  const exact =
+    fields.find((field) => field.name === name) ??
+    fields.find(({ storedName }) => storedName === name);
   const alike = fields.filter((field) => field.name.toLowerCase() === name.toLowerCase());
   return exact ?? (alike.length === 1 ? alike[0] : undefined);
 }
 
 type Described = Pick<Dataset, 'source' | 'fields' | 'unusable'>;
 
-/** Checks that the data has the fields that a recipe reads, with the same shapes and types. Throws `data-invalid`. */
-export function checkFields(recipe: Recipe, dataset: Described, inputs: readonly DataInput[] = dataInputs(recipe)): void {
+/**
+ * Checks that the data has the fields that a recipe reads, with the same shapes and types. Throws
+ * `data-invalid`.
+ */
+export function checkFields(
+  recipe: Recipe,
+  dataset: Described,
+  inputs: readonly DataInput[] = dataInputs(recipe),
+): void {
   for (const input of inputs) {
     const problem = misfitOf(input, dataset);
     if (problem !== undefined) refuseForRecipe(`The recipe '${recipe.name}' ${problem}`);
   }
-  const sharing = [...new Set(inputs.filter((input) => fieldOf(input, dataset)?.isUnnamed).map(({ name }) => name))];
+  const sharing = [
+    ...new Set(
+      inputs.filter((input) => fieldOf(input, dataset)?.isUnnamed).map(({ name }) => name),
+    ),
+  ];
   if (sharing.length > 1)
     refuseForRecipe(
       `The recipe '${recipe.name}' reads ${sharing.join(' and ')}, but ${dataset.source} has one array for each sample. Save one array for each field, named after it, with numpy.savez.`,
     );
 }
 
-/** Says why an input of a recipe cannot read the data, and what to do, as the end of a sentence. Undefined if it can. */
-function misfitOf(input: DataInput, { source, fields, unusable = [] }: Described): string | undefined {
+/**
+ * Says why an input of a recipe cannot read the data, and what to do, as the end of a sentence.
+ * Undefined if it can.
+ */
+function misfitOf(
+  input: DataInput,
+  { source, fields, unusable = [] }: Described,
+): string | undefined {
   const { name, spec, dtype } = input;
   const isReal = name === realName;
   const damaged = unusable.find((each) => (isReal ? each.mayBePictures : each.name === name));
@@ -112,7 +166,11 @@ function misfitOf(input: DataInput, { source, fields, unusable = [] }: Described
     if ('classes' in spec && spec.classes === 1) return undefined;
     if (name === textField && dtype === 'int32')
       return `reads text, but ${source} is not text. Give --data a .txt, .md or .jsonl file, or a folder of them; or, if the data has tokens, say which field they are with --fields ${textField}=NAME.`;
-    if (fields.length > 2 && fields.every(({ shape }) => shape.length === spec.shape.length - 1) && spec.shape.length > 1)
+    if (
+      fields.length > 2 &&
+      fields.every(({ shape }) => shape.length === spec.shape.length - 1) &&
+      spec.shape.length > 1
+    )
       return `reads samples of ${spec.shape.join(' x ')}, and each array seems to be one. Give them that shape, and put the files into folders by class or make one array of them: numpy.save('${name}.npy', numpy.stack(arrays)). As it is, ${source} is read as ${fields.length} fields: ${shortList(fields.map((each) => each.name))}.`;
     const wanted = isReal ? 'a field of pixels (uint8)' : `a field '${name}'`;
     const advice = `Say which it is with --fields ${isReal ? 'image' : name}=NAME, or change ${place} in the recipe, or --data`;
@@ -140,7 +198,8 @@ function misfitOf(input: DataInput, { source, fields, unusable = [] }: Described
 
 function orderAdvice(found: readonly number[], wanted: readonly number[], place: string): string {
   const [channels, ...size] = found;
-  if ([...size, channels].join() === wanted.join()) return 'Save the array with numpy.moveaxis(x, 1, -1), which puts the channels last';
+  if ([...size, channels].join() === wanted.join())
+    return 'Save the array with numpy.moveaxis(x, 1, -1), which puts the channels last';
   return `Change ${place}.shape in the recipe (height, width, channels), the data, or --picture-size (WIDTHxHEIGHT)`;
 }
 
@@ -150,26 +209,38 @@ const [maxSamples, maxBytes] = [65_536, 2 ** 24];
 type Checked = Pick<Dataset, 'source' | 'count' | 'fields' | 'read' | 'isResident'>;
 
 /**
- * Checks values that a recipe reads: all classes, and other numbers if they are in memory. Throws `data-invalid`, and calls `warn` for
- * numbers that are not finite. Returns notes on classes without samples.
+ * Checks values that a recipe reads: all classes, and other numbers if they are in memory. Throws
+ * `data-invalid`, and calls `warn` for numbers that are not finite. Returns notes on classes
+ * without samples.
  */
-export function checkValues(recipe: string, inputs: readonly DataInput[], dataset: Checked, warn?: (sentence: string) => void): string[] {
+export function checkValues(
+  recipe: string,
+  inputs: readonly DataInput[],
+  dataset: Checked,
+  warn?: (sentence: string) => void,
+): string[] {
   const notes: string[] = [];
   for (const input of distinct(inputs)) {
     const { classes, missing }: Partial<NumberSpec> = 'range' in input.spec ? {} : input.spec;
     const field = fieldOf(input, dataset);
     if (field === undefined) continue;
     if (field.vocabulary !== undefined && (classes ?? Infinity) >= field.vocabulary) continue;
-    const isChecked = dataset.isResident && (input.dtype === 'float32' || isConverted(field, input));
+    const isChecked =
+      dataset.isResident && (input.dtype === 'float32' || isConverted(field, input));
     if (classes === undefined && !isChecked) continue;
     const reader = createSampleReader([input], dataset, warn);
     const chunk = Math.max(1, Math.min(maxSamples, Math.floor(maxBytes / input.rowBytes)));
     let highest = 0;
     for (const ids of idsInPortions(dataset.count, chunk)) {
-      const numbers = numbersIn(input.dtype, reader.read([ids], new Uint8Array(ids.length * input.rowBytes)));
+      const numbers = numbersIn(
+        input.dtype,
+        reader.read([ids], new Uint8Array(ids.length * input.rowBytes)),
+      );
       if (classes === undefined) continue;
       for (const value of numbers) highest = Math.max(highest, value);
-      const bad = numbers.findIndex((value) => (value < 0 || value >= classes) && value !== missing);
+      const bad = numbers.findIndex(
+        (value) => (value < 0 || value >= classes) && value !== missing,
+      );
       if (bad < 0) continue;
       const sample = ids[Math.floor((bad * ids.length) / numbers.length)];
       refuseForRecipe(
@@ -188,12 +259,22 @@ function distinct(inputs: readonly DataInput[]): DataInput[] {
   return [...new Map(inputs.map((input) => [input.name, input])).values()];
 }
 
-/** Returns a warning if images are nearly black: their pixels may go from 0 to 1, or have 12 of 16 bits. Looks at 16 of them. */
+/**
+ * Returns a warning if images are nearly black: their pixels may go from 0 to 1, or have 12 of 16
+ * bits. Looks at 16 of them.
+ */
 export function darkPictures(inputs: readonly DataInput[], dataset: Checked): string | undefined {
   const count = Math.min(16, dataset.count);
-  const ids = Uint32Array.from({ length: count }, (_, index) => Math.floor((index * dataset.count) / count));
-  for (const input of distinct(inputs).filter(({ spec }) => 'range' in spec && spec.shape.length > 0 && spec.medium === undefined)) {
-    const samples = createSampleReader([input], dataset).read([ids], new Uint8Array(count * input.rowBytes));
+  const ids = Uint32Array.from({ length: count }, (_, index) =>
+    Math.floor((index * dataset.count) / count),
+  );
+  for (const input of distinct(inputs).filter(
+    ({ spec }) => 'range' in spec && spec.shape.length > 0 && spec.medium === undefined,
+  )) {
+    const samples = createSampleReader([input], dataset).read(
+      [ids],
+      new Uint8Array(count * input.rowBytes),
+    );
     const brightest = samples.reduce((most, level) => Math.max(most, level), 0);
     // Images that are all black cannot be scaled.
     if (brightest === 0 || brightest > 16) continue;

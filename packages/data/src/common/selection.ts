@@ -1,4 +1,7 @@
-/** Options that change an opened data set: other names for its fields (`--fields`), and a held-out share of its samples (`--hold-out`). */
+/**
+ * Options that change an opened data set: other names for its fields (`--fields`), and a held-out
+ * share of its samples (`--hold-out`).
+ */
 import { permutation, streams } from '@lockstep/shared';
 import { type Dataset, distinguished, type Field, fieldBytes, type Split } from './dataset.ts';
 import { checkedField } from './file-dataset.ts';
@@ -6,7 +9,10 @@ import { expectedTrainingCount, hashOfContent, heldOutByContent } from './privat
 import { refuseData } from './refuse-data.ts';
 import { named } from './samples.ts';
 
-/** Renames fields: `image=x` reads the field x as `image`. They come first, since recipes read the first images as `real`. */
+/**
+ * Renames fields: `image=x` reads the field x as `image`. They come first, since recipes read the
+ * first images as `real`.
+ */
 export function withNames(dataset: Dataset, renames: string): Dataset {
   const { source, fields, unusable = [] } = dataset;
   const stored = new Map<string, string>();
@@ -19,33 +25,52 @@ export function withNames(dataset: Dataset, renames: string): Dataset {
       refuseData(reason ?? `--fields: ${source} has no field '${from}', but ${there}.`);
     }
     stored.set(name, field.name);
-    return { ...field, name, ...(field.isTarget && { storedName: field.storedName ?? field.name }) };
+    return {
+      ...field,
+      name,
+      ...(field.isTarget && { storedName: field.storedName ?? field.name }),
+    };
   });
-  const others = fields.filter(({ name }) => !stored.has(name) && ![...stored.values()].includes(name));
+  const others = fields.filter(
+    ({ name }) => !stored.has(name) && ![...stored.values()].includes(name),
+  );
   return {
     ...distinguished(dataset, `with ${renames}`),
     fields: [...renamed, ...others],
     // `--fields` says which array holds the images, so it is none of the damaged ones.
-    unusable: unusable.filter(({ name }) => !stored.has(name)).map((each) => ({ ...each, mayBePictures: false })),
+    unusable: unusable
+      .filter(({ name }) => !stored.has(name))
+      .map((each) => ({ ...each, mayBePictures: false })),
     read: (name, ids, out, random) => dataset.read(stored.get(name) ?? name, ids, out, random),
   };
 }
 
 /**
- * Splits the training samples: `share` of them, chosen independently of the run's seed, are the test split, and the others the training split.
- * `isByContent`: each sample's split follows from that sample alone, as privacy needs it, so the share is only met on average.
+ * Splits the training samples: `share` of them, chosen independently of the run's seed, are the
+ * test split, and the others the training split. `isByContent`: each sample's split follows from
+ * that sample alone, as privacy needs it, so the share is only met on average.
  */
-export function withHeldOut(dataset: Dataset, share: number, split: Split, isByContent = false): Dataset {
+export function withHeldOut(
+  dataset: Dataset,
+  share: number,
+  split: Split,
+  isByContent = false,
+): Dataset {
   const splits = isByContent ? splitsByContent(dataset, share) : splitsByPosition(dataset, share);
   const heldOut = splits.test.length;
   if (heldOut === 0 || heldOut === dataset.count)
-    refuseData(`--hold-out ${share} of ${dataset.count} samples leaves a split without any. Choose another share.`);
+    refuseData(
+      `--hold-out ${share} of ${dataset.count} samples leaves a split without any. Choose another share.`,
+    );
   const chosen = splits[split];
   return {
     ...distinguished(dataset, `without ${share}`),
     source: `${dataset.source}, ${split === 'test' ? 'the' : 'without the'} ${heldOut} samples that are held out`,
     count: chosen.length,
-    ...(isByContent && split === 'train' && { expectedCount: expectedTrainingCount(dataset.expectedCount ?? dataset.count, share) }),
+    ...(isByContent &&
+      split === 'train' && {
+        expectedCount: expectedTrainingCount(dataset.expectedCount ?? dataset.count, share),
+      }),
     ...(dataset.nameOf && { nameOf: (id) => dataset.nameOf!(chosen[id]!) }),
     read(name, ids, out, random) {
       checkedField({ fields: dataset.fields, count: chosen.length }, name, ids, out);
@@ -67,7 +92,9 @@ function splitsByContent(dataset: Dataset, share: number): Record<Split, Uint32A
   return { train: ids.filter((id) => !isHeldOut[id]), test: ids.filter((id) => isHeldOut[id]) };
 }
 
-/** A sample with a file of its own is known by that file's name, so that nothing has to be decoded. */
+/**
+ * A sample with a file of its own is known by that file's name, so that nothing has to be decoded.
+ */
 function hasherOf({ hashOf, nameOf, fields, read }: Dataset): (id: number) => number {
   if (hashOf !== undefined) return hashOf;
   if (nameOf !== undefined) return (id) => hashOfContent(nameOf(id));

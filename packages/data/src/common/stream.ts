@@ -1,18 +1,28 @@
-/** The order in which a run reads its samples: a permutation for each epoch, which follows from the seed, so that runs can resume. */
+/**
+ * The order in which a run reads its samples: a permutation for each epoch, which follows from the
+ * seed, so that runs can resume.
+ */
 import { permutation, sequence, streams } from '@lockstep/shared';
 
 interface IdStream {
   /** The ids of the `count` samples that the run reads from `position` on, in its order. */
   idsAt(position: number, count: number): Uint32Array;
-  /** A random number for each sample of the batch that begins at `position`. It chooses among the captions of an image. */
+  /**
+   * A random number for each sample of the batch that begins at `position`. It chooses among the
+   * captions of an image.
+   */
   randomAt(position: number, count: number): Uint32Array;
 }
 
-/** The number of epochs whose order of samples is kept in memory: enough for a batch across the end of an epoch. */
+/**
+ * The number of epochs whose order of samples is kept in memory: enough for a batch across the end
+ * of an epoch.
+ */
 const cachedEpochs = 2;
 
 export function createIdStream(seed: number, size: number): IdStream {
-  if (!Number.isSafeInteger(size) || size < 1) throw new Error(`There is no stream over ${size} images`);
+  if (!Number.isSafeInteger(size) || size < 1)
+    throw new Error(`There is no stream over ${size} images`);
   const cache = new Map<number, Uint32Array>();
 
   const orderOf = (epoch: number): Uint32Array => {
@@ -26,17 +36,24 @@ export function createIdStream(seed: number, size: number): IdStream {
 
   return {
     idsAt(position, count) {
-      if (!Number.isSafeInteger(position) || position < 0) throw new Error(`There is no stream position ${position}`);
+      if (!Number.isSafeInteger(position) || position < 0)
+        throw new Error(`There is no stream position ${position}`);
       const ids = new Uint32Array(count);
       for (let filled = 0; filled < count;) {
         const start = (position + filled) % size;
-        const part = orderOf(Math.floor((position + filled) / size)).subarray(start, start + count - filled);
+        const part = orderOf(Math.floor((position + filled) / size)).subarray(
+          start,
+          start + count - filled,
+        );
         ids.set(part, filled);
         filled += part.length;
       }
       return ids;
     },
     randomAt: (position, count) =>
-      Uint32Array.from({ length: count }, sequence(seed, streams.captions, Math.floor(position / 2 ** 32), position % 2 ** 32)),
+      Uint32Array.from(
+        { length: count },
+        sequence(seed, streams.captions, Math.floor(position / 2 ** 32), position % 2 ** 32),
+      ),
   };
 }

@@ -1,4 +1,7 @@
-/** Decodes files of text: UTF-8 or UTF-16, with any line ends. Decoded lines end with \n, the last one too. */
+/**
+ * Decodes files of text: UTF-8 or UTF-16, with any line ends. Decoded lines end with \n, the last
+ * one too.
+ */
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -26,11 +29,17 @@ export async function startOfText(path: string): Promise<string> {
   return bytes.length < startBytes && !text.endsWith('\n') ? `${text}\n` : text;
 }
 
-/** Whether the start of a file is that of a text. Almost all other files have control characters there. DOS ended texts with 26. */
-// oxlint-disable-next-line no-control-regex -- control characters are what it looks for.
-export const isTextual = (start: string): boolean => start.length > 1 && !/[\x00-\x08\x0e-\x19\x1c-\x1f\x7f]/.test(start);
+/**
+ * Whether the start of a file is that of a text. Almost all other files have control characters
+ * there. DOS ended texts with 26.
+ */
+export const isTextual = (start: string): boolean =>
+  // oxlint-disable-next-line no-control-regex -- control characters are what it looks for.
+  start.length > 1 && !/[\x00-\x08\x0e-\x19\x1c-\x1f\x7f]/.test(start);
 
-/** Decodes a file of text in pieces of about 1 MB. Throws `data-invalid` if the file is not text. */
+/**
+ * Decodes a file of text in pieces of about 1 MB. Throws `data-invalid` if the file is not text.
+ */
 export async function* readText(path: string): AsyncGenerator<string> {
   let decoder: TextDecoder | undefined;
   const withUnixLines = createLineEnds();
@@ -43,7 +52,10 @@ export async function* readText(path: string): AsyncGenerator<string> {
   }
 }
 
-/** Returns a function that gives the pieces of a text \n at the end of each line, also of the last one. */
+/**
+ * Returns a function that gives the pieces of a text \n at the end of each line, also of the last
+ * one.
+ */
 export function createLineEnds(): (piece: string, isLast: boolean) => string {
   /** A \r at the end of the last piece, held back since \n may follow. */
   let held = '';
@@ -51,36 +63,53 @@ export function createLineEnds(): (piece: string, isLast: boolean) => string {
   return (piece, isLast) => {
     const text = held + piece;
     held = !isLast && text.endsWith('\r') ? '\r' : '';
-    const lines = text.includes('\r') ? text.slice(0, text.length - held.length).replace(/\r\n?/g, '\n') : text;
+    const lines = text.includes('\r')
+      ? text.slice(0, text.length - held.length).replace(/\r\n?/g, '\n')
+      : text;
     if (lines !== '') isLineOpen = !lines.endsWith('\n');
     return isLast && isLineOpen ? `${lines}\n` : lines;
   };
 }
 
-/** Reads a file in pieces, unpacked if it is gzip, followed by undefined for the end of the file. */
+/**
+ * Reads a file in pieces, unpacked if it is gzip, followed by undefined for the end of the file.
+ */
 async function* bytesOf(path: string, pieceBytes = 2 ** 20): AsyncGenerator<Buffer | undefined> {
   const file = createReadStream(path, { highWaterMark: pieceBytes });
   // Errors of the pipeline reach the loop below.
-  const pieces: AsyncIterable<Buffer> = isGzipText(path) ? pipeline(file, createGunzip({ chunkSize: pieceBytes }), () => {}) : file;
+  const pieces: AsyncIterable<Buffer> = isGzipText(path)
+    ? pipeline(file, createGunzip({ chunkSize: pieceBytes }), () => {})
+    : file;
   let count = 0;
   try {
     for await (const piece of pieces) {
-      if ((count += piece.length) > Math.max(unpackingLimit.bytes, unpackingLimit.ratio * file.bytesRead))
+      if (
+        (count += piece.length) >
+        Math.max(unpackingLimit.bytes, unpackingLimit.ratio * file.bytesRead)
+      )
         throw new Error(`it holds more than ${unpackingLimit.ratio} times its size`);
       yield piece;
     }
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).syscall !== undefined) unreadable(path, cause);
-    refuseData(`${path} cannot be unpacked: ${(cause as Error).message}. Fetch it again, or unpack it yourself.`, cause);
+    refuseData(
+      `${path} cannot be unpacked: ${(cause as Error).message}. Fetch it again, or unpack it yourself.`,
+      cause,
+    );
   }
   yield undefined;
 }
 
-async function decode(path: string, decoder: TextDecoder, bytes: Buffer | undefined): Promise<string> {
+async function decode(
+  path: string,
+  decoder: TextDecoder,
+  bytes: Buffer | undefined,
+): Promise<string> {
   try {
     return decoder.decode(bytes, { stream: bytes !== undefined });
   } catch {
-    if (decoder.encoding !== 'utf-8') refuseData(`${path}: it begins as UTF-16 does, and is damaged.`);
+    if (decoder.encoding !== 'utf-8')
+      refuseData(`${path}: it begins as UTF-16 does, and is damaged.`);
     if (bytes?.includes(0) === true) refuseBinary(path);
     const quoted = shellWord(basename(path));
     const iconv = `convert it in ${dirname(path)}: iconv -f WINDOWS-1252 -t UTF-8 ${quoted} > converted && mv converted ${quoted}`;
@@ -91,7 +120,9 @@ async function decode(path: string, decoder: TextDecoder, bytes: Buffer | undefi
 }
 
 function refuseBinary(path: string): never {
-  refuseData(`${path}: this is not text, whatever its name says: it has zero bytes. Save it as text, or move it away.`);
+  refuseData(
+    `${path}: this is not text, whatever its name says: it has zero bytes. Save it as text, or move it away.`,
+  );
 }
 
 /** Finds the first byte of a file that is not UTF-8, for a message: 'byte 28, in line 3'. */
@@ -101,7 +132,10 @@ async function placeOfError(path: string): Promise<string> {
     rest = Buffer.concat([rest, bytes ?? Buffer.alloc(0)]);
     // The last character may continue in the next bytes.
     const last = rest.subarray(-4).findLastIndex((value) => (value & 0xc0) !== 0x80);
-    const whole = bytes === undefined || last < 0 ? rest : rest.subarray(0, rest.length - Math.min(4, rest.length) + last);
+    const whole =
+      bytes === undefined || last < 0
+        ? rest
+        : rest.subarray(0, rest.length - Math.min(4, rest.length) + last);
     const isBad = !isUtf8(whole);
     // Wrong bytes become others when they are decoded and encoded again.
     const encoded = isBad ? Buffer.from(whole.toString()) : whole;

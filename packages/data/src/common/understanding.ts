@@ -1,4 +1,7 @@
-/** What was understood of the data: one value, which the log and `coordinator inspect` show, the run stores, and a resume follows. */
+/**
+ * What was understood of the data: one value, which the log and `coordinator inspect` show, the run
+ * stores, and a resume follows.
+ */
 import { LockstepError } from '@lockstep/shared';
 import type { z } from 'zod';
 
@@ -20,13 +23,22 @@ export interface Decision {
 }
 
 export interface Understanding {
-  /** The edition of the rules with which the run began. Only `former-rules.ts` knows what it means. */
+  /**
+   * The edition of the rules with which the run began. Only `former-rules.ts` knows what it means.
+   */
   readonly reading: number;
   readonly decisions: readonly Decision[];
 }
 
-/** The value that a stored run has on a topic. Undefined for a new run, and if it has none. Throws `config-invalid`. */
-export function storedValue<T>(understood: Understanding | undefined, topic: string, schema: z.ZodType<T>): T | undefined {
+/**
+ * The value that a stored run has on a topic. Undefined for a new run, and if it has none. Throws
+ * `config-invalid`.
+ */
+export function storedValue<T>(
+  understood: Understanding | undefined,
+  topic: string,
+  schema: z.ZodType<T>,
+): T | undefined {
   const value = understood?.decisions.find((each) => each.topic === topic)?.value;
   return value === undefined ? undefined : parsed(schema, value);
 }

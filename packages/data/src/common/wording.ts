@@ -10,15 +10,28 @@ export function sized(bytes: number): string {
   return `${Number((bytes / 1000 ** power).toPrecision(3))} ${['bytes', 'kB', 'MB', 'GB', 'TB'][power]}`;
 }
 
-/** The name of a listed file for people. The table of a Parquet file's rows is no file of the user's. */
-export const shownName = (name: string): string => name.replace(/(?<=\.parquet)\/metadata\.jsonl$/i, '');
+/**
+ * The name of a listed file for people. The table of a Parquet file's rows is no file of the
+ * user's.
+ */
+export const shownName = (name: string): string =>
+  name.replace(/(?<=\.parquet)\/metadata\.jsonl$/i, '');
 
-/** Names files, the largest first. Many of one kind in one folder are named together: `test/*.jpg (12,500 files, 272 MB)`. */
+/**
+ * Names files, the largest first. Many of one kind in one folder are named together:
+ * `test/*.jpg (12,500 files, 272 MB)`.
+ */
 export function fileGroups(files: readonly ListedFile[]): string[] {
-  const patternOf = ({ name }: ListedFile): string => `${/^[^/]*\//.exec(name)?.[0] ?? ''}*${/\.[^./]+$/.exec(name)?.[0] ?? ''}`;
+  const patternOf = ({ name }: ListedFile): string =>
+    `${/^[^/]*\//.exec(name)?.[0] ?? ''}*${/\.[^./]+$/.exec(name)?.[0] ?? ''}`;
   const groups = [...grouped(files, patternOf)].flatMap(([pattern, all]) =>
     all.length > 3
-      ? [{ text: `${pattern} (${counted(all.length, 'file')}, ${sized(bytesOf(all))})`, size: bytesOf(all) }]
+      ? [
+          {
+            text: `${pattern} (${counted(all.length, 'file')}, ${sized(bytesOf(all))})`,
+            size: bytesOf(all),
+          },
+        ]
       : all.map(({ name, size }) => ({ text: `${shownName(name)} (${sized(size)})`, size })),
   );
   return groups.toSorted((one, other) => other.size - one.size).map(({ text }) => text);

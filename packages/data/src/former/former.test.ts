@@ -1,4 +1,7 @@
-/** Data that earlier versions misread. The hashes are what the readers of those versions gave: of the files, and of all samples. */
+/**
+ * Data that earlier versions misread. The hashes are what the readers of those versions gave: of
+ * the files, and of all samples.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -20,7 +23,10 @@ function png(alpha: number): Buffer {
 }
 /** A JPEG file whose EXIF data says that it is to be turned by a quarter. */
 const turned = Buffer.concat([
-  Buffer.from('ffd8ffe100224578696600004d4d002a00000008000101120003000000010006000000000000', 'hex'),
+  Buffer.from(
+    'ffd8ffe100224578696600004d4d002a00000008000101120003000000010006000000000000',
+    'hex',
+  ),
   readFileSync(new URL('../../../../test/fixtures/data/colour.jpg', import.meta.url)).subarray(2),
 ]);
 const rows = (cellsOf: (row: number) => unknown[], count = 30): string =>
@@ -38,8 +44,16 @@ interface Case {
 }
 
 const cases: Readonly<Record<string, Case>> = {
-  'transparent images': { version: '0.1.0', files: { '1.png': png(9) }, hashes: 'e900c52c191a 45d700873fc5' },
-  'rotated images': { version: '0.1.0', files: { '1.jpg': turned }, hashes: 'c84af922855a 6ebcf6a0de5b' },
+  'transparent images': {
+    version: '0.1.0',
+    files: { '1.png': png(9) },
+    hashes: 'e900c52c191a 45d700873fc5',
+  },
+  'rotated images': {
+    version: '0.1.0',
+    files: { '1.jpg': turned },
+    hashes: 'c84af922855a 6ebcf6a0de5b',
+  },
   'a class called train': {
     version: '0.1.0',
     files: { 'bus/1.png': png(255), 'train/2.png': png(255) },
@@ -52,7 +66,10 @@ const cases: Readonly<Record<string, Case>> = {
   },
   'a README beside JSON': {
     version: '0.4.2',
-    files: { 'README.md': 'A card. '.repeat(40), 'a.json': JSON.stringify([{ text: 'A story. '.repeat(40) }]) },
+    files: {
+      'README.md': 'A card. '.repeat(40),
+      'a.json': JSON.stringify([{ text: 'A story. '.repeat(40) }]),
+    },
     request: text,
     hashes: '3c937b326acf 2c6cdf13814d',
   },
@@ -108,22 +125,43 @@ for (const [name, { version, files, request, fields, hashes }] of Object.entries
     await writeFiles(directory, files);
     const path = join(directory, 'a.csv' in files ? 'a.csv' : '');
     // 0.7.0 was the first to store its reading.
-    const about = version === '0.7.0' ? { data: { reading: 5, decisions: [] } } : { lockstepVersion: version };
-    const dataset = await openDataset({ path, split: 'train', ...request, understood: fromStored(about) });
-    const values = (fields ?? dataset.fields.map((field) => field.name)).map((field) => valuesOf(dataset, field));
-    assert.equal([dataset.computeSha256(), sha256(values.join(' '))].map((hash) => hash.slice(0, 12)).join(' '), hashes);
+    const about =
+      version === '0.7.0' ? { data: { reading: 5, decisions: [] } } : { lockstepVersion: version };
+    const dataset = await openDataset({
+      path,
+      split: 'train',
+      ...request,
+      understood: fromStored(about),
+    });
+    const values = (fields ?? dataset.fields.map((field) => field.name)).map((field) =>
+      valuesOf(dataset, field),
+    );
+    assert.equal(
+      [dataset.computeSha256(), sha256(values.join(' '))]
+        .map((hash) => hash.slice(0, 12))
+        .join(' '),
+      hashes,
+    );
     // So a worker that reads the data in today's way is refused.
-    assert.notEqual((await openDataset({ path, split: 'train', ...request })).computeSha256(), dataset.computeSha256());
+    assert.notEqual(
+      (await openDataset({ path, split: 'train', ...request })).computeSha256(),
+      dataset.computeSha256(),
+    );
   });
 
 test('a run of 0.1.0 reads true as the pixel 1', async (t) => {
   const path = await mkdtemp(join(tmpdir(), 'lockstep-former-'));
   t.after(() => rm(path, { recursive: true, force: true }));
   await writeFiles(path, { 'image.npy': npy('|b1', [1, 2, 2], Uint8Array.of(0, 1, 1, 0)) });
-  const openAs = (lockstepVersion: string) => openDataset({ path, split: 'train', understood: fromStored({ lockstepVersion }) });
+  const openAs = (lockstepVersion: string) =>
+    openDataset({ path, split: 'train', understood: fromStored({ lockstepVersion }) });
   const [first, later] = [await openAs('0.1.0'), await openAs('0.2.0')];
   assert.deepEqual([first.fields[0]!.isBoolean, later.fields[0]!.isBoolean], [undefined, true]);
-  // The run has stored the hash of the files. A worker that reads them in today's way is refused all the same.
+  // The run has stored the hash of the files. A worker that reads them in today's way is refused
+  // all the same.
   assert.equal(first.computeSha256(), later.computeSha256());
-  assert.notEqual(sha256ToCompare(first, first.computeSha256()), sha256ToCompare(later, later.computeSha256()));
+  assert.notEqual(
+    sha256ToCompare(first, first.computeSha256()),
+    sha256ToCompare(later, later.computeSha256()),
+  );
 });

@@ -1,4 +1,7 @@
-/** What is left of how earlier versions read tables. Their runs, and recipes written for them, get the fields that they got then. */
+/**
+ * What is left of how earlier versions read tables. Their runs, and recipes written for them, get
+ * the fields that they got then.
+ */
 import { type Dataset, distinguished } from '../common/dataset.ts';
 import { keeps } from '../common/former-rules.ts';
 import type { Understanding } from '../common/understanding.ts';
@@ -9,7 +12,10 @@ interface Layout {
   readonly beginsLikeNames: boolean;
 }
 
-/** The former rules by which the names, rows and pixels of a table are found. A new run has none of them. */
+/**
+ * The former rules by which the names, rows and pixels of a table are found. A new run has none of
+ * them.
+ */
 export function formerMistakes(understood: Understanding | undefined) {
   return {
     missesTablesInText: keeps(understood, 'missesTablesInText'),
@@ -30,14 +36,25 @@ interface Profile {
   readonly words: { readonly counts: ReadonlyMap<string, number> };
 }
 
-const allMatch = ({ words }: Profile, pattern: RegExp): boolean => [...words.counts.keys()].every((word) => pattern.test(word));
+const allMatch = ({ words }: Profile, pattern: RegExp): boolean =>
+  [...words.counts.keys()].every((word) => pattern.test(word));
 
-/** Whether 0.6.2 read a column of words as categories: it did so with dates too, unless all were of three numbers. */
+/**
+ * Whether 0.6.2 read a column of words as categories: it did so with dates too, unless all were of
+ * three numbers.
+ */
 export function wereCategories(profile: Profile): boolean {
-  return !profile.hasPlainNumbers && profile.hasFewWords && !allMatch(profile, /^\d{1,4}([-/.])\d{1,2}\1\d{1,4}([ T].*)?$/);
+  return (
+    !profile.hasPlainNumbers &&
+    profile.hasFewWords &&
+    !allMatch(profile, /^\d{1,4}([-/.])\d{1,2}\1\d{1,4}([ T].*)?$/)
+  );
 }
 
-/** Whether 0.6.1 read a column of numbers with a unit as categories. It refused amounts of money and percentages. */
+/**
+ * Whether 0.6.1 read a column of numbers with a unit as categories. It refused amounts of money and
+ * percentages.
+ */
 function wereWords(profile: Profile): boolean {
   const { unit, hasPlainNumbers, otherCount, hasFewWords } = profile;
   return (
@@ -57,11 +74,16 @@ export function formerColumns<Column>(
 ): Column[] {
   const isFormer = keeps(understood, 'takesUnitsForWords');
   return columns.map((column, index) =>
-    isFormer && wereWords(profiles[index]!) ? { ...column, type: 'category', unit: undefined } : column,
+    isFormer && wereWords(profiles[index]!)
+      ? { ...column, type: 'category', unit: undefined }
+      : column,
   );
 }
 
-/** A table that is read otherwise than an earlier version did has another SHA-256, so that no worker reads it in the wrong way. */
+/**
+ * A table that is read otherwise than an earlier version did has another SHA-256, so that no worker
+ * reads it in the wrong way.
+ */
 export function withFormerSha256(
   dataset: Dataset,
   layout: Layout,
@@ -69,7 +91,11 @@ export function withFormerSha256(
   understood: Understanding | undefined,
 ): Dataset {
   const withUnits =
-    profiles.some(wereWords) && !keeps(understood, 'takesUnitsForWords') ? distinguished(dataset, 'without units') : dataset;
+    profiles.some(wereWords) && !keeps(understood, 'takesUnitsForWords')
+      ? distinguished(dataset, 'without units')
+      : dataset;
   if (layout.beginsLikeNames) return distinguished(withUnits, 'with the first row');
-  return layout.areNumbered || layout.hasUnits ? distinguished(withUnits, 'without names and units') : withUnits;
+  return layout.areNumbered || layout.hasUnits
+    ? distinguished(withUnits, 'without names and units')
+    : withUnits;
 }

@@ -9,24 +9,39 @@ import { shortList } from '../common/refuse-data.ts';
 export const captionField = 'caption';
 
 /** Whether the field holds captions. A column of a table may have the same name. */
-export const isCaption = ({ name, shape, names }: Field): boolean => name === captionField && shape.length === 1 && names !== undefined;
+export const isCaption = ({ name, shape, names }: Field): boolean =>
+  name === captionField && shape.length === 1 && names !== undefined;
 
 interface Vocabulary {
-  /** The words that captions can have. A word's index is its class, and index 0 stands for no word. */
+  /**
+   * The words that captions can have. A word's index is its class, and index 0 stands for no word.
+   */
   readonly words: readonly string[];
   /** The number of words in the longest caption, at most `mostWords`. */
   readonly length: number;
 }
 
-/** The most words in the vocabulary, and the most letters of all of them together, since they travel in the header of a message. */
+/**
+ * The most words in the vocabulary, and the most letters of all of them together, since they travel
+ * in the header of a message.
+ */
 const [mostDifferent, mostLetters] = [5000, 20_000];
 
-/** Adds the field `caption`, if the images have captions. The words of `training`, the training split, are its classes. */
+/**
+ * Adds the field `caption`, if the images have captions. The words of `training`, the training
+ * split, are its classes.
+ */
 export function withCaptions(pictures: Dataset, set: SampleSet, training: SampleSet): Dataset {
   if (set.captions === undefined || training.captions === undefined) return pictures;
   const vocabulary = vocabularyOf(training.captions.flat());
   const { words, length } = vocabulary;
-  const field: Field = { name: captionField, shape: [length], dtype: 'int32', names: words, vocabulary: words.length };
+  const field: Field = {
+    name: captionField,
+    shape: [length],
+    dtype: 'int32',
+    names: words,
+    vocabulary: words.length,
+  };
   const classes = new Map(words.map((word, index) => [word, index]));
   const ofSamples = set.captions.map((texts) => (texts.length === 0 ? [''] : texts));
   const texts = ofSamples.flat();
@@ -53,7 +68,9 @@ export function withCaptions(pictures: Dataset, set: SampleSet, training: Sample
     read(name, ids, out, random) {
       if (name !== captionField) return pictures.read(name, ids, out);
       const chosen = ids.map((id, row) =>
-        id < pictures.count ? starts[id]! + ((random?.[row] ?? 0) % (starts[id + 1]! - starts[id]!)) : texts.length,
+        id < pictures.count
+          ? starts[id]! + ((random?.[row] ?? 0) % (starts[id + 1]! - starts[id]!))
+          : texts.length,
       );
       encoded.read(name, chosen, out);
     },
@@ -68,28 +85,60 @@ function vocabularyOf(texts: Iterable<string>): Vocabulary {
     length = Math.max(length, Math.min(mostWords, words.length));
     for (const word of words) counts.set(word, (counts.get(word) ?? 0) + 1);
   }
-  const byCount = [...counts].toSorted(([one, many], [other, few]) => few - many || (one < other ? -1 : 1)).map(([word]) => word);
+  const byCount = [...counts]
+    .toSorted(([one, many], [other, few]) => few - many || (one < other ? -1 : 1))
+    .map(([word]) => word);
   let letters = 0;
   const end = byCount.findIndex((word) => (letters += word.length) > mostLetters);
-  return { words: ['', ...byCount.slice(0, end < 0 ? mostDifferent : Math.min(end, mostDifferent))], length };
+  return {
+    words: ['', ...byCount.slice(0, end < 0 ? mostDifferent : Math.min(end, mostDifferent))],
+    length,
+  };
 }
 
-function notesOn({ files, captions }: SampleSet, texts: readonly string[], vocabulary: Vocabulary): string[] {
-  const without = files.filter((_, id) => captions![id]!.every((text) => wordsOf(text).length === 0)).map(({ name }) => name);
+function notesOn(
+  { files, captions }: SampleSet,
+  texts: readonly string[],
+  vocabulary: Vocabulary,
+): string[] {
+  const without = files
+    .filter((_, id) => captions![id]!.every((text) => wordsOf(text).length === 0))
+    .map(({ name }) => name);
   const learned = new Set(vocabulary.words);
   const rare = new Set(texts.flatMap((text) => wordsOf(text).filter((word) => !learned.has(word))));
   const long = texts.filter((text) => wordsOf(text).length > mostWords).length;
   return [
-    ...(without.length === 0 ? [] : [`${counted(without.length, 'image has', 'images have')} no caption: ${shortList(without)}.`]),
-    ...(rare.size === 0 ? [] : [`${counted(rare.size, 'word is', 'words are')} left out of the captions: ${shortList([...rare])}.`]),
-    ...(long === 0 ? [] : [`${counted(long, 'caption is', 'captions are')} longer than ${mostWords} words, and read up to there.`]),
+    ...(without.length === 0
+      ? []
+      : [
+          `${counted(without.length, 'image has', 'images have')} no caption: ${shortList(without)}.`,
+        ]),
+    ...(rare.size === 0
+      ? []
+      : [
+          `${counted(rare.size, 'word is', 'words are')} left out of the captions: ${shortList([...rare])}.`,
+        ]),
+    ...(long === 0
+      ? []
+      : [
+          `${counted(long, 'caption is', 'captions are')} longer than ${mostWords} words, and read up to there.`,
+        ]),
   ];
 }
 
-/** The captions of a few samples, at equal distances in the data set. Grids of generated images are drawn for them. */
-export function exampleCaptions({ fields, count, read }: Pick<Dataset, 'fields' | 'count' | 'read'>): number[][] {
+/**
+ * The captions of a few samples, at equal distances in the data set. Grids of generated images are
+ * drawn for them.
+ */
+export function exampleCaptions({
+  fields,
+  count,
+  read,
+}: Pick<Dataset, 'fields' | 'count' | 'read'>): number[][] {
   const length = fields.find(({ name }) => name === captionField)!.shape[0]!;
-  const ids = Uint32Array.from({ length: Math.min(exampleCount, count) }, (_, index) => Math.floor(((index + 0.5) * count) / exampleCount));
+  const ids = Uint32Array.from({ length: Math.min(exampleCount, count) }, (_, index) =>
+    Math.floor(((index + 0.5) * count) / exampleCount),
+  );
   const rows = new Int32Array(ids.length * length);
   read(captionField, ids, new Uint8Array(rows.buffer));
   return Array.from(ids, (_, row) => [...rows.subarray(row * length, (row + 1) * length)]);

@@ -5,13 +5,24 @@ import { keeps } from '../common/former-rules.ts';
 import { readingFrom } from '../common/refuse-data.ts';
 import type { Understanding } from '../common/understanding.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
-import { type FileHeader, isAnimated, pictureHeader, storedHeader, wholeHeader } from './pictures.ts';
+import {
+  type FileHeader,
+  isAnimated,
+  pictureHeader,
+  storedHeader,
+  wholeHeader,
+} from './pictures.ts';
 import { UnusableFiles } from '../common/unusable-files.ts';
 
 /** What a reader must know of all images before it decodes one. Plain JSON. */
 export interface HeaderSummary {
   /** Each size that occurs, with the number of its images, and the first of them. */
-  readonly sizes: readonly { readonly width: number; readonly height: number; readonly count: number; readonly path: string }[];
+  readonly sizes: readonly {
+    readonly width: number;
+    readonly height: number;
+    readonly count: number;
+    readonly path: string;
+  }[];
   readonly areGrey: boolean;
   /** The usual endings of the formats that occur. */
   readonly formats: readonly string[];
@@ -20,7 +31,10 @@ export interface HeaderSummary {
 }
 
 /** Throws `data-invalid`, naming all images that cannot be used. */
-export function summarizeHeaders(set: SampleSet, understood: Understanding | undefined): HeaderSummary {
+export function summarizeHeaders(
+  set: SampleSet,
+  understood: Understanding | undefined,
+): HeaderSummary {
   const unusable = new UnusableFiles();
   let animated = 0;
   const headerOf = (path: string): FileHeader => {
@@ -28,19 +42,29 @@ export function summarizeHeaders(set: SampleSet, understood: Understanding | und
     if (isAnimated(first)) animated += 1;
     return pictureHeader(path, first) ?? wholeHeader(path, readWhole(path));
   };
-  const upright = set.files.flatMap(({ path }) => unusable.collect(() => ({ path, ...headerOf(path) })) ?? []);
+  const upright = set.files.flatMap(
+    ({ path }) => unusable.collect(() => ({ path, ...headerOf(path) })) ?? [],
+  );
   unusable.check(set);
   const headers = keeps(understood, 'readsPixelsAsStored') ? upright.map(storedHeader) : upright;
   const bySize = [...grouped(headers, ({ width, height }) => `${width}x${height}`).values()];
   return {
-    sizes: bySize.map((all) => ({ width: all[0]!.width, height: all[0]!.height, count: all.length, path: all[0]!.path })),
+    sizes: bySize.map((all) => ({
+      width: all[0]!.width,
+      height: all[0]!.height,
+      count: all.length,
+      path: all[0]!.path,
+    })),
     areGrey: headers.every(({ isGrey }) => isGrey),
     formats: [...new Set(headers.map(({ format }) => format.ending))],
     animated,
   };
 }
 
-/** The number of bytes that are read first to find an image's header. Almost all headers are shorter. */
+/**
+ * The number of bytes that are read first to find an image's header. Almost all headers are
+ * shorter.
+ */
 const headerBytes = 65_536;
 /** One buffer serves all headers, since there may be a million. */
 const start = new Uint8Array(headerBytes);

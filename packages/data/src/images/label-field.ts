@@ -12,8 +12,11 @@ export function withLabels(samples: Dataset, { directory, labels }: SampleSet): 
   const columns = [columnInMemory(field, directory, Int32Array.from(numbers))];
   const stored = fileDataset({ source: directory, count: samples.count, files: [], columns });
   return {
-    ...(areFolders ? samples : distinguished(samples, `with labels ${sha256(JSON.stringify([classes, numbers]))}`)),
+    ...(areFolders
+      ? samples
+      : distinguished(samples, `with labels ${sha256(JSON.stringify([classes, numbers]))}`)),
     fields: [...samples.fields, field],
-    read: (name, ids, out, random) => (name === field.name ? stored : samples).read(name, ids, out, random),
+    read: (name, ids, out, random) =>
+      (name === field.name ? stored : samples).read(name, ids, out, random),
   };
 }

@@ -1,4 +1,7 @@
-/** Files of images as a data set of the field `image`, also of `label` and `caption` if there are classes and captions. */
+/**
+ * Files of images as a data set of the field `image`, also of `label` and `caption` if there are
+ * classes and captions.
+ */
 import { createHash } from 'node:crypto';
 import { maximumResidentBytes } from '../common/data-file.ts';
 import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
@@ -17,9 +20,15 @@ import { scaleInto } from './resize.ts';
 import { UnusableFiles } from '../common/unusable-files.ts';
 
 interface PictureOptions {
-  /** The size to which images are scaled. Without it, one is chosen, or all images must have the same. */
+  /**
+   * The size to which images are scaled. Without it, one is chosen, or all images must have the
+   * same.
+   */
   readonly size?: PictureSize | undefined;
-  /** The longest side of the size that is chosen for images of several sizes, in pixels. Undefined: no size is chosen. */
+  /**
+   * The longest side of the size that is chosen for images of several sizes, in pixels. Undefined:
+   * no size is chosen.
+   */
   readonly largest?: number | undefined;
   /** The headers of the training split, if they have been read. */
   readonly trainingHeaders?: HeaderSummary | undefined;
@@ -27,12 +36,21 @@ interface PictureOptions {
   readonly understood?: Understanding | undefined;
 }
 
-/** Version of how images are decoded, as a part of a data set's stamp: to be raised when the same files give other pixels than before. */
+/**
+ * Version of how images are decoded, as a part of a data set's stamp: to be raised when the same
+ * files give other pixels than before.
+ */
 const decoding = 'reading 2';
-/** Text added to what is hashed for each image that is turned upright or laid over white, since earlier versions did neither. */
+/**
+ * Text added to what is hashed for each image that is turned upright or laid over white, since
+ * earlier versions did neither.
+ */
 const adjusted = 'upright, on white\n';
 
-/** Opens a split. `training`, the training split, decides the words of captions, the colours and the chosen size. */
+/**
+ * Opens a split. `training`, the training split, decides the words of captions, the colours and the
+ * chosen size.
+ */
 export async function openPictures(
   set: SampleSet,
   training: SampleSet,
@@ -43,17 +61,27 @@ export async function openPictures(
   const asStored = keeps(understood, 'readsPixelsAsStored');
   const ofTraining = trainingHeaders ?? summarizeHeaders(training, understood);
   const headers = set === training ? ofTraining : summarizeHeaders(set, understood);
-  const eachSize = () => ofTraining.sizes.flatMap((each) => Array.from({ length: each.count }, () => each));
-  const chosen = size === undefined && largest !== undefined ? sizeChosen(eachSize(), largest) : undefined;
+  const eachSize = () =>
+    ofTraining.sizes.flatMap((each) => Array.from({ length: each.count }, () => each));
+  const chosen =
+    size === undefined && largest !== undefined ? sizeChosen(eachSize(), largest) : undefined;
   const { width, height, isCropped, channels: given } = size ?? chosen ?? commonSize(headers.sizes);
   const isGrey = ofTraining.areGrey && headers.areGrey;
   const channels = given ?? (isGrey ? 1 : 3);
   const image: Field = { name: 'image', shape: [height, width, channels], dtype: 'uint8' };
-  const read = createImageReader(set, image, isCropped, await createDecoder(headers.formats.map(formatWithEnding), asStored));
+  const read = createImageReader(
+    set,
+    image,
+    isCropped,
+    await createDecoder(headers.formats.map(formatWithEnding), asStored),
+  );
   const notes = [...set.notes, ...onAnimations(headers.animated, files.length)];
   // Part of the stamp and the SHA-256.
   const changes: string[] = [];
-  if (isCropped && headers.sizes.some((header) => header.width !== width || header.height !== height)) {
+  if (
+    isCropped &&
+    headers.sizes.some((header) => header.width !== width || header.height !== height)
+  ) {
     changes.push('cropped');
     const advice = chosen === undefined ? '' : ` (--picture-size ${width})`;
     notes.push(`Images are cropped in the middle and scaled to ${width} x ${height}${advice}.`);
@@ -75,7 +103,8 @@ export async function openPictures(
       ...variant,
       ...files.map((file) => `${file.name} ${file.size} ${file.mtimeMs}`),
     ].join('\n'),
-    computeSha256: (say) => hashPictures(set, image, [image.shape.join(), ...variant].join(' '), read, say),
+    computeSha256: (say) =>
+      hashPictures(set, image, [image.shape.join(), ...variant].join(' '), read, say),
     read(name, ids, out) {
       checkedField({ fields: [image], count: files.length }, name, ids, out);
       const bytes = fieldBytes(image);
@@ -89,14 +118,25 @@ export async function openPictures(
 
 function onAnimations(animated: number, all: number): string[] {
   const which = `${animated.toLocaleString('en')} of ${counted(all, 'image')} ${animated === 1 ? 'is' : 'are'} animated`;
-  return animated === 0 ? [] : [`${which}: only the first frame is read. --recipe video learns the motion.`];
+  return animated === 0
+    ? []
+    : [`${which}: only the first frame is read. --recipe video learns the motion.`];
 }
 
 /** Time between sentences on the progress. A thousand photos take minutes. */
 const progressMs = 10_000;
 
-/** Computes the SHA-256 of the images. Also decodes all of them, so that unusable ones are found before the training. */
-function hashPictures(set: SampleSet, image: Field, variant: string, read: ReadImage, say?: (sentence: string) => void): string {
+/**
+ * Computes the SHA-256 of the images. Also decodes all of them, so that unusable ones are found
+ * before the training.
+ */
+function hashPictures(
+  set: SampleSet,
+  image: Field,
+  variant: string,
+  read: ReadImage,
+  say?: (sentence: string) => void,
+): string {
   const hash = createHash('sha256').update(`${variant}\n`);
   const out = new Uint8Array(fieldBytes(image));
   const unusable = new UnusableFiles();
@@ -113,10 +153,18 @@ function hashPictures(set: SampleSet, image: Field, variant: string, read: ReadI
   return hash.digest('hex');
 }
 
-/** Decodes an image and writes its scaled pixels to `out`. Returns whether it was turned or laid over white. */
+/**
+ * Decodes an image and writes its scaled pixels to `out`. Returns whether it was turned or laid
+ * over white.
+ */
 type ReadImage = (id: number, out: Uint8Array) => boolean;
 
-function createImageReader({ files }: SampleSet, image: Field, isCropped: boolean, decode: DecodePicture): ReadImage {
+function createImageReader(
+  { files }: SampleSet,
+  image: Field,
+  isCropped: boolean,
+  decode: DecodePicture,
+): ReadImage {
   // Decoded images are kept if all of them fit into memory.
   const fitsMemory = files.length * fieldBytes(image) <= maximumResidentBytes;
   const decoded = new Map<number, { readonly pixels: Uint8Array; readonly isAdjusted: boolean }>();

@@ -26,30 +26,62 @@ function flag(width: number, height: number): Buffer {
 }
 
 const extent = (width: number, height: number) => ({ width, height });
-const image = (shape: readonly number[]) => ({ data: { image: { shape, range: [0, 1] as const } } });
+const image = (shape: readonly number[]) => ({
+  data: { image: { shape, range: [0, 1] as const } },
+});
 
 test('a size is chosen that half of the pictures fill, and no larger than asked', () => {
   const square = (side: number) => ({ width: side, height: side, isCropped: true });
-  assert.deepEqual(sizeChosen([extent(4000, 3000), extent(3000, 4000), extent(900, 50)], 64), square(64));
+  assert.deepEqual(
+    sizeChosen([extent(4000, 3000), extent(3000, 4000), extent(900, 50)], 64),
+    square(64),
+  );
   assert.deepEqual(sizeChosen([extent(40, 60), extent(50, 70)], 64), square(48));
   assert.deepEqual(sizeChosen([extent(64, 64), extent(64, 64)], 32), square(32));
   assert.deepEqual(sizeChosen([extent(9, 5)], 32), square(16));
-  assert.equal(sizeChosen([extent(28, 28), extent(28, 28)], 32), undefined, 'they have a size that fits');
+  assert.equal(
+    sizeChosen([extent(28, 28), extent(28, 28)], 32),
+    undefined,
+    'they have a size that fits',
+  );
 });
 
 test("a recipe's shape is a size, also where it lists pixels", () => {
-  assert.deepEqual(sizeInRecipe(image([48, 64, 3])), { width: 64, height: 48, isCropped: true, channels: 3 });
-  assert.deepEqual(sizeInRecipe(image([784])), { width: 28, height: 28, isCropped: true, channels: 1 });
-  assert.deepEqual(sizeInRecipe(image([3072])), { width: 32, height: 32, isCropped: true, channels: 3 });
+  assert.deepEqual(sizeInRecipe(image([48, 64, 3])), {
+    width: 64,
+    height: 48,
+    isCropped: true,
+    channels: 3,
+  });
+  assert.deepEqual(sizeInRecipe(image([784])), {
+    width: 28,
+    height: 28,
+    isCropped: true,
+    channels: 1,
+  });
+  assert.deepEqual(sizeInRecipe(image([3072])), {
+    width: 32,
+    height: 32,
+    isCropped: true,
+    channels: 3,
+  });
   assert.equal(sizeInRecipe(image([10])), undefined);
-  assert.equal(sizeInRecipe({ data: { label: { shape: [], dtype: 'int32', classes: 2 } } }), undefined);
+  assert.equal(
+    sizeInRecipe({ data: { label: { shape: [], dtype: 'int32', classes: 2 } } }),
+    undefined,
+  );
 });
 
 test('the middle of a picture has the proportions of its size', () => {
   const size = { width: 32, height: 32, isCropped: true };
   assert.deepEqual(partOf(extent(90, 30), size), { width: 30, height: 30, left: 30, top: 0 });
   assert.deepEqual(partOf(extent(30, 91), size), { width: 30, height: 30, left: 0, top: 30 });
-  assert.deepEqual(partOf(extent(90, 30), { ...size, isCropped: false }), { width: 90, height: 30, left: 0, top: 0 });
+  assert.deepEqual(partOf(extent(90, 30), { ...size, isCropped: false }), {
+    width: 90,
+    height: 30,
+    left: 0,
+    top: 0,
+  });
 });
 
 test('pictures of several sizes are cropped, and what was chosen can be asked for again', async () => {
@@ -60,7 +92,10 @@ test('pictures of several sizes are cropped, and what was chosen can be asked fo
   const dataset = await openDataset({ ...request, largestPicture: 32 });
   assert.equal(dataset.pictureSize, '32');
   assert.deepEqual(dataset.fields[0]!.shape, [32, 32, 3]);
-  assert.match(dataset.notes!.join(), /cropped in the middle and scaled to 32 x 32 \(--picture-size 32\)/);
+  assert.match(
+    dataset.notes!.join(),
+    /cropped in the middle and scaled to 32 x 32 \(--picture-size 32\)/,
+  );
   const pixels = new Uint8Array(2 * 32 * 32 * 3);
   dataset.read('image', Uint32Array.of(0, 1), pixels);
   assert.deepEqual([...pixels.subarray(0, 3)], [0, 255, 0], 'the middle is green');
@@ -75,7 +110,11 @@ test('pictures of several sizes are cropped, and what was chosen can be asked fo
 test('a recipe gets pictures in its own shape, in grey if it has one channel', async () => {
   const path = join(directory, 'flags');
   await writeFiles(path, { 'a.png': flag(90, 30) });
-  const dataset = await openDataset({ path, split: 'train', recipe: { name: 'grey', ...image([8, 8, 1]) } });
+  const dataset = await openDataset({
+    path,
+    split: 'train',
+    recipe: { name: 'grey', ...image([8, 8, 1]) },
+  });
   assert.deepEqual(dataset.fields[0]!.shape, [8, 8, 1]);
   const pixels = new Uint8Array(64);
   dataset.read('image', Uint32Array.of(0), pixels);

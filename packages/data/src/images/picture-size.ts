@@ -1,4 +1,7 @@
-/** The size to which the images of a folder are scaled: that of `--picture-size`, or of the recipe, or one chosen from the images. */
+/**
+ * The size to which the images of a folder are scaled: that of `--picture-size`, or of the recipe,
+ * or one chosen from the images.
+ */
 import { dataInputs, type DataSpecs } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 
@@ -7,7 +10,10 @@ export interface PictureSize {
   readonly height: number;
   /** Whether images are cropped to the proportions of this size; otherwise they are stretched. */
   readonly isCropped: boolean;
-  /** Number of colour channels: 1 for grey, 3 for colours. Undefined: 1 if all images are grey, otherwise 3. */
+  /**
+   * Number of colour channels: 1 for grey, 3 for colours. Undefined: 1 if all images are grey,
+   * otherwise 3.
+   */
   readonly channels?: 1 | 3 | undefined;
 }
 
@@ -22,22 +28,41 @@ export interface Part extends Extent {
   readonly left: number;
 }
 
-/** The size that `--picture-size` gives, or the recipe. `64x48` stretches images to this size, `64` crops them to a square. */
-export function sizeGiven(pictureSize: string | undefined, recipe: DataSpecs | undefined): PictureSize | undefined {
+/**
+ * The size that `--picture-size` gives, or the recipe. `64x48` stretches images to this size, `64`
+ * crops them to a square.
+ */
+export function sizeGiven(
+  pictureSize: string | undefined,
+  recipe: DataSpecs | undefined,
+): PictureSize | undefined {
   const inRecipe = recipe && sizeInRecipe(recipe);
   if (pictureSize === undefined) return inRecipe;
   const [width, height] = pictureSize.split('x').map(Number);
-  return { width: width!, height: height ?? width!, isCropped: height === undefined, channels: inRecipe?.channels };
+  return {
+    width: width!,
+    height: height ?? width!,
+    isCropped: height === undefined,
+    channels: inRecipe?.channels,
+  };
 }
 
 /** The size of the images that a recipe reads; undefined if it has fields of several shapes. */
 export function sizeInRecipe(recipe: DataSpecs): PictureSize | undefined {
-  const [input, ...others] = dataInputs(recipe).filter(({ dtype, spec }) => dtype === 'uint8' && spec.shape.length > 0);
-  if (input === undefined || others.some(({ spec }) => spec.shape.join() !== input.spec.shape.join())) return undefined;
+  const [input, ...others] = dataInputs(recipe).filter(
+    ({ dtype, spec }) => dtype === 'uint8' && spec.shape.length > 0,
+  );
+  if (
+    input === undefined ||
+    others.some(({ spec }) => spec.shape.join() !== input.spec.shape.join())
+  )
+    return undefined;
   const { shape } = input.spec;
   if (shape.length === 1) {
     // Recipes with dense layers read a square image as a list of its pixels.
-    const channels = ([1, 3] as const).find((each) => Number.isInteger(Math.sqrt(shape[0]! / each)));
+    const channels = ([1, 3] as const).find((each) =>
+      Number.isInteger(Math.sqrt(shape[0]! / each)),
+    );
     const side = Math.sqrt(shape[0]! / (channels ?? 1));
     return channels && { width: side, height: side, isCropped: true, channels };
   }
@@ -46,15 +71,23 @@ export function sizeInRecipe(recipe: DataSpecs): PictureSize | undefined {
   return isPicture ? { width: width!, height: height!, isCropped: true, channels } : undefined;
 }
 
-/** Sides of the squares from which a size is chosen, in pixels. Networks halve them several times. */
+/**
+ * Sides of the squares from which a size is chosen, in pixels. Networks halve them several times.
+ */
 const sides = [16, 32, 48, 64, 96, 128, 192, 256] as const;
 
-/** Chooses the largest square that half of the images fill, with sides up to `largest`. Undefined if all have one size, and it fits. */
+/**
+ * Chooses the largest square that half of the images fill, with sides up to `largest`. Undefined if
+ * all have one size, and it fits.
+ */
 export function sizeChosen(pictures: readonly Extent[], largest: number): PictureSize | undefined {
   const { width, height } = pictures[0]!;
   const isCommon = pictures.every((each) => each.width === width && each.height === height);
-  if (isCommon && Math.max(width, height) <= largest && width % 4 === 0 && height % 4 === 0) return undefined;
-  const shorter = pictures.map((each) => Math.min(each.width, each.height)).toSorted((left, right) => left - right);
+  if (isCommon && Math.max(width, height) <= largest && width % 4 === 0 && height % 4 === 0)
+    return undefined;
+  const shorter = pictures
+    .map((each) => Math.min(each.width, each.height))
+    .toSorted((left, right) => left - right);
   const usual = Math.min(largest, shorter[Math.floor(shorter.length / 2)]!);
   const side = sides.findLast((each) => each <= usual) ?? sides[0];
   return { width: side, height: side, isCropped: true };
@@ -70,10 +103,20 @@ export function commonSize(pictures: readonly (Extent & { readonly path: string 
   );
 }
 
-/** Finds the part of an image that is scaled: its middle if images are cropped, otherwise the whole image. */
+/**
+ * Finds the part of an image that is scaled: its middle if images are cropped, otherwise the whole
+ * image.
+ */
 export function partOf(picture: Extent, { width, height, isCropped }: PictureSize): Part {
   if (!isCropped) return { ...picture, top: 0, left: 0 };
   const scale = Math.min(picture.width / width, picture.height / height);
-  const part = { width: Math.max(1, Math.round(width * scale)), height: Math.max(1, Math.round(height * scale)) };
-  return { ...part, top: Math.floor((picture.height - part.height) / 2), left: Math.floor((picture.width - part.width) / 2) };
+  const part = {
+    width: Math.max(1, Math.round(width * scale)),
+    height: Math.max(1, Math.round(height * scale)),
+  };
+  return {
+    ...part,
+    top: Math.floor((picture.height - part.height) / 2),
+    left: Math.floor((picture.width - part.width) / 2),
+  };
 }

@@ -17,14 +17,18 @@ import { refused } from '../testing.ts';
 
 const fixtures = fileURLToPath(new URL('../../../../test/fixtures/data', import.meta.url));
 const decode = await createDecoder([jpeg, pngFormat]);
-const open = (pictureSize?: string) => openDataset({ path: directory, split: 'train', pictureSize });
+const open = (pictureSize?: string) =>
+  openDataset({ path: directory, split: 'train', pictureSize });
 let directory: string;
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'lockstep-pictures-'));
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-/** The bits of MozJPEG in @jsquash/jpeg 1.6.0. A version with others changes what runs train on: it is a change of the changelog. */
+/**
+ * The bits of MozJPEG in @jsquash/jpeg 1.6.0. A version with others changes what runs train on: it
+ * is a change of the changelog.
+ */
 const pixels = {
   'colour.jpg': '11c89eef0a52d72e8cd8124452fbe7926cd8aa7ebdff39cc07c6d0dac62ca2ee',
   'progressive.jpg': '99b01760db8e56785d4be05d9ad7b389cab6c41e4f660fb898a4d46da82009ad',
@@ -34,10 +38,16 @@ for (const [name, sha256] of Object.entries(pixels)) {
   test(`${name} is decoded to its bits`, async () => {
     const bytes = await readFile(join(fixtures, name));
     const header = pictureHeader(name, bytes)!;
-    assert.deepEqual([header.width, header.height, header.isGrey, header.orientation], [6, 4, name === 'grey.jpg', 1]);
+    assert.deepEqual(
+      [header.width, header.height, header.isGrey, header.orientation],
+      [6, 4, name === 'grey.jpg', 1],
+    );
     const { width, height, rgba, isAdjusted } = decode(name, bytes);
     assert.equal(isAdjusted, false);
-    assert.deepEqual([width, height, createHash('sha256').update(rgba).digest('hex')], [6, 4, sha256]);
+    assert.deepEqual(
+      [width, height, createHash('sha256').update(rgba).digest('hex')],
+      [6, 4, sha256],
+    );
   });
 }
 
@@ -45,7 +55,10 @@ test('a JPEG that is cut anywhere is refused, and the decoder works afterwards',
   const bytes = await readFile(join(fixtures, 'colour.jpg'));
   fc.assert(
     fc.property(fc.nat({ max: bytes.length - 1 }), (length) => {
-      assert.throws(() => decode('cut.jpg', bytes.subarray(0, length)), refused(/^cut\.jpg cannot be used: /));
+      assert.throws(
+        () => decode('cut.jpg', bytes.subarray(0, length)),
+        refused(/^cut\.jpg cannot be used: /),
+      );
       assert.equal(decode('whole.jpg', bytes).width, 6);
     }),
     { numRuns: 40 },
@@ -57,12 +70,15 @@ test('a PNG that is cut anywhere is refused, with a sentence that says so', () =
   for (let length = 8; length < bytes.length; length += 1)
     assert.throws(
       () => decode('cut.png', bytes.subarray(0, length)),
-      refused(/^cut\.png cannot be used: (the file ends before its image does|its header is truncated or damaged)\./),
+      refused(
+        /^cut\.png cannot be used: (the file ends before its image does|its header is truncated or damaged)\./,
+      ),
     );
 });
 
 /** `bytes` with others put in at `at`. */
-const withBytes = (bytes: Buffer, at: number, more: Uint8Array): Buffer => Buffer.concat([bytes.subarray(0, at), more, bytes.subarray(at)]);
+const withBytes = (bytes: Buffer, at: number, more: Uint8Array): Buffer =>
+  Buffer.concat([bytes.subarray(0, at), more, bytes.subarray(at)]);
 
 test('a JPEG of which decoders only warn is read, and refused if it is cut as well', async () => {
   const bytes = await readFile(join(fixtures, 'colour.jpg'));
@@ -75,7 +91,11 @@ test('a JPEG of which decoders only warn is read, and refused if it is cut as we
     'bytes after the end': Buffer.concat([bytes, Buffer.alloc(40, 'x')]),
     'bytes between segments': withBytes(bytes, 20, Buffer.alloc(3)),
     'another version of JFIF': Buffer.from(bytes).fill(0, version, version + 2),
-    'parameters of a progressive scan': Buffer.from(bytes).fill(0, startOfScan + 12, startOfScan + 13),
+    'parameters of a progressive scan': Buffer.from(bytes).fill(
+      0,
+      startOfScan + 12,
+      startOfScan + 13,
+    ),
   };
   for (const [what, changed] of Object.entries(warnedOf)) {
     assert.notDeepEqual(changed, bytes);
@@ -83,7 +103,10 @@ test('a JPEG of which decoders only warn is read, and refused if it is cut as we
     assert.deepEqual(decode(what, changed).rgba, rgba, what);
   }
   const cut = warnedOf['another version of JFIF']!.subarray(0, end - 20);
-  assert.throws(() => decode('cut.jpg', cut), refused(/^cut\.jpg cannot be used: Premature end of JPEG file/));
+  assert.throws(
+    () => decode('cut.jpg', cut),
+    refused(/^cut\.jpg cannot be used: Premature end of JPEG file/),
+  );
 });
 
 test('photos of 108 million pixels are read, and larger ones refused with a way to make them smaller', async () => {
@@ -101,20 +124,30 @@ test('photos of 108 million pixels are read, and larger ones refused with a way 
 test('a CMYK JPEG is refused as such', async () => {
   const bytes = Buffer.from(await readFile(join(fixtures, 'colour.jpg')));
   bytes[bytes.indexOf(Buffer.of(0xff, 0xc0)) + 9] = 4;
-  assert.throws(() => decode('ink.jpg', bytes), refused(/^ink\.jpg cannot be used: it is a CMYK JPEG, .*mogrify -colorspace sRGB FILE/));
+  assert.throws(
+    () => decode('ink.jpg', bytes),
+    refused(/^ink\.jpg cannot be used: it is a CMYK JPEG, .*mogrify -colorspace sRGB FILE/),
+  );
 });
 
 test('bytes after the end of a PNG are passed over', () => {
   const image = new PNG({ width: 1, height: 1 });
   image.data.set([1, 2, 3, 255]);
-  const { rgba } = decode('a.png', Buffer.concat([PNG.sync.write(image), Buffer.from('written by a camera')]));
+  const { rgba } = decode(
+    'a.png',
+    Buffer.concat([PNG.sync.write(image), Buffer.from('written by a camera')]),
+  );
   assert.deepEqual([...rgba], [1, 2, 3, 255]);
 });
 
-/** EXIF's way to say which corner the first pixel is: TIFF's directory with one entry, in either byte order. */
+/**
+ * EXIF's way to say which corner the first pixel is: TIFF's directory with one entry, in either
+ * byte order.
+ */
 function orientation(value: number, isLittle: boolean): Buffer {
   const tiff = Buffer.alloc(26);
-  const word = (at: number, number: number): unknown => (isLittle ? tiff.writeUInt16LE(number, at) : tiff.writeUInt16BE(number, at));
+  const word = (at: number, number: number): unknown =>
+    isLittle ? tiff.writeUInt16LE(number, at) : tiff.writeUInt16BE(number, at);
   tiff.write(isLittle ? 'II' : 'MM');
   word(2, 42);
   tiff[isLittle ? 4 : 7] = 8;
@@ -129,8 +162,11 @@ function orientation(value: number, isLittle: boolean): Buffer {
 
 test('photos are read upright, as EXIF has it', async () => {
   const bytes = await readFile(join(fixtures, 'colour.jpg'));
-  const pixels = ({ rgba, width }: { rgba: Uint8Array | Uint8ClampedArray; width: number }, x: number, y: number): string =>
-    rgba.subarray((y * width + x) * 4, (y * width + x) * 4 + 3).join();
+  const pixels = (
+    { rgba, width }: { rgba: Uint8Array | Uint8ClampedArray; width: number },
+    x: number,
+    y: number,
+  ): string => rgba.subarray((y * width + x) * 4, (y * width + x) * 4 + 3).join();
   const stored = decode('stored.jpg', bytes);
   // Where the stored pixel (1, 0) is shown.
   const places = [
@@ -156,7 +192,13 @@ test('photos are read upright, as EXIF has it', async () => {
   }
 });
 
-async function png(name: string, width: number, height: number, pixel: (index: number) => number[], colorType: 0 | 6 = 6): Promise<void> {
+async function png(
+  name: string,
+  width: number,
+  height: number,
+  pixel: (index: number) => number[],
+  colorType: 0 | 6 = 6,
+): Promise<void> {
   const image = new PNG({ width, height });
   for (let index = 0; index < width * height; index += 1) image.data.set(pixel(index), 4 * index);
   await mkdir(join(directory, name, '..'), { recursive: true });
@@ -190,15 +232,28 @@ test('transparent pictures lie on white, and are other data than the same pixels
     assert.deepEqual([...out], [level, level, level]);
     hashes.push(dataset.computeSha256());
     const bytes = await readFile(join(directory, 'a.png'));
-    const asStored = createHash('sha256').update('1,1,3\n').update('a.png\n').update(bytes).digest('hex');
-    assert.equal(hashes.at(-1) === asStored, alpha === 255, 'what was read right before keeps its hash');
+    const asStored = createHash('sha256')
+      .update('1,1,3\n')
+      .update('a.png\n')
+      .update(bytes)
+      .digest('hex');
+    assert.equal(
+      hashes.at(-1) === asStored,
+      alpha === 255,
+      'what was read right before keeps its hash',
+    );
   }
 });
 
 test('pictures of two sizes are refused, unless one size is given', async () => {
   await png('a.png', 4, 4, grey);
   await png('b.png', 2, 4, grey);
-  await assert.rejects(open(), refused(/b\.png has 2 x 4 pixels, but .*a\.png has 4 x 4\. Give one size: --picture-size 64 crops/));
+  await assert.rejects(
+    open(),
+    refused(
+      /b\.png has 2 x 4 pixels, but .*a\.png has 4 x 4\. Give one size: --picture-size 64 crops/,
+    ),
+  );
   const dataset = await open('2x2');
   assert.deepEqual(dataset.fields[0]!.shape, [2, 2, 3]);
   const out = new Uint8Array(12);
@@ -212,30 +267,48 @@ test('pictures of two sizes are refused, unless one size is given', async () => 
 test('scaling keeps a picture of its own size, a plain colour, and the mean of whole multiples', () => {
   const sizes = fc.integer({ min: 1, max: 9 });
   fc.assert(
-    fc.property(sizes, sizes, sizes, sizes, fc.nat({ max: 255 }), (width, height, toWidth, toHeight, level) => {
-      const rgba = Uint8Array.from({ length: width * height * 4 }, (_, index) => (index * 31) & 255);
-      const same = new Uint8Array(width * height * 3);
-      resizeInto({ width, height, rgba }, { top: 0, left: 0, width, height }, [height, width, 3], same);
-      assert.deepEqual(
-        [...same],
-        [...rgba].filter((_, index) => index % 4 < 3),
-      );
-      const plain = new Uint8Array(toWidth * toHeight);
-      const picture = { width, height, rgba: new Uint8Array(width * height * 4).fill(level) };
-      resizeInto(picture, { top: 0, left: 0, width, height }, [toHeight, toWidth, 1], plain);
-      assert.ok(plain.every((value) => value === level));
-    }),
+    fc.property(
+      sizes,
+      sizes,
+      sizes,
+      sizes,
+      fc.nat({ max: 255 }),
+      (width, height, toWidth, toHeight, level) => {
+        const rgba = Uint8Array.from(
+          { length: width * height * 4 },
+          (_, index) => (index * 31) & 255,
+        );
+        const same = new Uint8Array(width * height * 3);
+        resizeInto(
+          { width, height, rgba },
+          { top: 0, left: 0, width, height },
+          [height, width, 3],
+          same,
+        );
+        assert.deepEqual(
+          [...same],
+          [...rgba].filter((_, index) => index % 4 < 3),
+        );
+        const plain = new Uint8Array(toWidth * toHeight);
+        const picture = { width, height, rgba: new Uint8Array(width * height * 4).fill(level) };
+        resizeInto(picture, { top: 0, left: 0, width, height }, [toHeight, toWidth, 1], plain);
+        assert.ok(plain.every((value) => value === level));
+      },
+    ),
   );
 });
 
 test('pictures that cannot be used are named in one go, those with the same problem together', async () => {
   const whole = await readFile(join(fixtures, 'colour.jpg'));
-  for (let index = 0; index < 12; index += 1) await writeFile(join(directory, `${index}.jpg`), whole.subarray(0, -20));
+  for (let index = 0; index < 12; index += 1)
+    await writeFile(join(directory, `${index}.jpg`), whole.subarray(0, -20));
   await writeFile(join(directory, 'whole.jpg'), whole);
   const dataset = await open();
   assert.throws(
     () => dataset.computeSha256(),
-    refused(/^12 images cannot be used: \S+\/0\.jpg, .*\/5\.jpg and 4 more \(Premature end of JPEG file\)\. Replace them/),
+    refused(
+      /^12 images cannot be used: \S+\/0\.jpg, .*\/5\.jpg and 4 more \(Premature end of JPEG file\)\. Replace them/,
+    ),
   );
   await writeFile(join(directory, '0.jpg'), 'x');
   await writeFile(join(directory, '1.jpg'), 'II*\0');

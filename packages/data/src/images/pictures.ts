@@ -1,4 +1,7 @@
-/** Reads headers and pixels of images in all formats, upright and on white. The content of a file decides its format, not its name. */
+/**
+ * Reads headers and pixels of images in all formats, upright and on white. The content of a file
+ * decides its format, not its name.
+ */
 import { avif } from './formats/avif.ts';
 import { bmp } from './formats/bmp.ts';
 import type { Decode, Picture, PictureFormat, PictureHeader } from './formats/format.ts';
@@ -14,7 +17,10 @@ import { UnusableFile } from '../common/unusable-files.ts';
 /** AVIF comes before HEIC, since its files may have HEIF's general signature too. */
 const formats: readonly PictureFormat[] = [png, jpeg, webp, avif, heic, gif, bmp, netpbm];
 
-/** The most pixels of an image, more than the 108 million of some phones. Decoding takes up to 16 bytes of memory for each. */
+/**
+ * The most pixels of an image, more than the 108 million of some phones. Decoding takes up to 16
+ * bytes of memory for each.
+ */
 const maximumPixels = 2 ** 27;
 
 export interface FileHeader extends PictureHeader {
@@ -24,13 +30,19 @@ export interface FileHeader extends PictureHeader {
 /** The header of an image that is not turned upright. */
 export function storedHeader<Header extends PictureHeader>(header: Header): Header {
   // Exchanging the sides again undoes it.
-  return { ...header, ...uprightSize(header.width, header.height, header.orientation), orientation: 1 };
+  return {
+    ...header,
+    ...uprightSize(header.width, header.height, header.orientation),
+    orientation: 1,
+  };
 }
 
 /** The format that has this usual ending. */
-export const formatWithEnding = (ending: string): PictureFormat => formats.find((format) => format.ending === ending)!;
+export const formatWithEnding = (ending: string): PictureFormat =>
+  formats.find((format) => format.ending === ending)!;
 
-const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+const asBuffer = (bytes: Uint8Array): Buffer =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 export function formatOf(bytes: Uint8Array): PictureFormat | undefined {
   const start = asBuffer(bytes).toString('latin1', 0, 32);
@@ -38,9 +50,13 @@ export function formatOf(bytes: Uint8Array): PictureFormat | undefined {
 }
 
 /** Whether a file is an animation, judged by its first bytes. */
-export const isAnimated = (start: Uint8Array): boolean => formatOf(start)?.isAnimated?.(asBuffer(start)) === true;
+export const isAnimated = (start: Uint8Array): boolean =>
+  formatOf(start)?.isAnimated?.(asBuffer(start)) === true;
 
-/** Reads the header of an image from the first bytes of its file. Undefined if the header is longer. Throws `data-invalid`. */
+/**
+ * Reads the header of an image from the first bytes of its file. Undefined if the header is longer.
+ * Throws `data-invalid`.
+ */
 export function pictureHeader(path: string, bytes: Uint8Array): FileHeader | undefined {
   const format = formatOf(bytes);
   if (format === undefined) throw new UnusableFile(path, whatElse(asBuffer(bytes)));
@@ -48,11 +64,13 @@ export function pictureHeader(path: string, bytes: Uint8Array): FileHeader | und
   try {
     header = format.header(asBuffer(bytes));
   } catch (cause) {
-    if (!(cause instanceof RangeError)) throw new UnusableFile(path, (cause as Error).message, cause);
+    if (!(cause instanceof RangeError))
+      throw new UnusableFile(path, (cause as Error).message, cause);
   }
   if (header === undefined) return undefined;
   const { width, height } = header;
-  if (width === 0 || height === 0) throw new UnusableFile(path, `its header says ${width} x ${height} pixels`);
+  if (width === 0 || height === 0)
+    throw new UnusableFile(path, `its header says ${width} x ${height} pixels`);
   if (width * height > maximumPixels)
     throw new UnusableFile(
       path,
@@ -73,7 +91,8 @@ function whatElse(bytes: Buffer): string {
   if (start === '') return 'it is empty';
   if (start.startsWith('II*') || start.startsWith('MM\0*'))
     return 'it is TIFF, which is not read; ImageMagick converts it: mogrify -format png FILE';
-  if (start.startsWith('version https://git-lfs')) return 'it is a pointer of Git LFS; git lfs pull fetches the image';
+  if (start.startsWith('version https://git-lfs'))
+    return 'it is a pointer of Git LFS; git lfs pull fetches the image';
   return 'it is not PNG, JPEG, WebP, AVIF, HEIC, GIF, BMP, PGM, PPM or PBM';
 }
 
@@ -85,14 +104,20 @@ export interface DecodedPicture extends Picture {
 /** Decodes the bytes of a file. Throws `data-invalid`, naming `path`. */
 export type DecodePicture = (path: string, bytes: Uint8Array) => DecodedPicture;
 
-/** Loads the decoders of some formats. `asStored`: images are neither turned nor laid over white. */
-export async function createDecoder(needed: Iterable<PictureFormat>, asStored = false): Promise<DecodePicture> {
+/**
+ * Loads the decoders of some formats. `asStored`: images are neither turned nor laid over white.
+ */
+export async function createDecoder(
+  needed: Iterable<PictureFormat>,
+  asStored = false,
+): Promise<DecodePicture> {
   const decoders = new Map<PictureFormat, Decode>();
   for (const format of new Set(needed)) decoders.set(format, await format.load());
   return (path, bytes) => {
     const header = wholeHeader(path, bytes);
     const decode = decoders.get(header.format);
-    if (decode === undefined) throw new UnusableFile(path, 'it has changed its format since the data was opened');
+    if (decode === undefined)
+      throw new UnusableFile(path, 'it has changed its format since the data was opened');
     try {
       if (asStored) return { ...decode(asBuffer(bytes), storedHeader(header)), isAdjusted: false };
       const picture = decode(asBuffer(bytes), header);

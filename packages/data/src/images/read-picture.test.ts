@@ -24,7 +24,13 @@ test('a picture is read as training reads it: upright, scaled, in its range', as
 
 test('what cannot be read is a sentence', async () => {
   const spec = { shape: [5, 7, 3], range: [0, 1] } as const;
-  await assert.rejects(readPicture(join(fixtures, 'nowhere.jpg'), spec), { code: 'data-invalid', message: /nowhere\.jpg.*no such file/i });
+  await assert.rejects(readPicture(join(fixtures, 'nowhere.jpg'), spec), {
+    code: 'data-invalid',
+    message: /nowhere\.jpg.*no such file/i,
+  });
   await assert.rejects(readPicture(join(fixtures, 'i4.npy'), spec), { code: 'data-invalid' });
-  await assert.rejects(readPicture(join(fixtures, 'colour.jpg'), { ...spec, shape: [35] }), { code: 'usage', message: /not \[35\]/ });
+  await assert.rejects(readPicture(join(fixtures, 'colour.jpg'), { ...spec, shape: [35] }), {
+    code: 'usage',
+    message: /not \[35\]/,
+  });
 });

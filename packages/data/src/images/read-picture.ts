@@ -1,4 +1,7 @@
-/** Reads an image for a trained network, exactly as training reads the images of a folder: a difference would cost accuracy unnoticed. */
+/**
+ * Reads an image for a trained network, exactly as training reads the images of a folder: a
+ * difference would cost accuracy unnoticed.
+ */
 import { readFile } from 'node:fs/promises';
 import { elementCount, LockstepError, realRows } from '@lockstep/shared';
 import type { PictureFormat } from './formats/format.ts';
@@ -6,33 +9,49 @@ import { createDecoder, type DecodePicture, wholeHeader } from './pictures.ts';
 import { scaleInto } from './resize.ts';
 import { unreadable } from '../common/refuse-data.ts';
 
-/** The images that a network takes as its input, as the image field of its recipe describes them. */
+/**
+ * The images that a network takes as its input, as the image field of its recipe describes them.
+ */
 export interface PictureSpec {
-  /** Shape of the network's input: [height, width, channels], with 1 or 3 channels. Images of other sizes are scaled. */
+  /**
+   * Shape of the network's input: [height, width, channels], with 1 or 3 channels. Images of other
+   * sizes are scaled.
+   */
   readonly shape: readonly number[];
   /** The numbers that stand for black and white in the network's input. */
   readonly range: readonly [number, number];
-  /** Whether images were cropped in training. Default false: `--picture-size WIDTHxHEIGHT` stretched them. */
+  /**
+   * Whether images were cropped in training. Default false: `--picture-size WIDTHxHEIGHT` stretched
+   * them.
+   */
   readonly isCropped?: boolean;
 }
 
 const decoders = new Map<PictureFormat, Promise<DecodePicture>>();
 
 /**
- * Reads the file of an image as the input of a network: its pixels, row by row. Throws `data-invalid`.
+ * Reads the file of an image as the input of a network: its pixels, row by row. Throws
+ * `data-invalid`.
  *
  * @example
  * import { loadTensorFlow, readPicture } from 'lockstep';
  *
- * const tf = await loadTensorFlow();
- * const pixels = await readPicture('photo.jpg', { shape: [48, 48, 3], range: [0, 1], isCropped: true });
- * const batch = tf.tensor(pixels, [1, 48, 48, 3]);
+ * const tf = await loadTensorFlow(); const pixels = await readPicture('photo.jpg', { shape: [48,
+ * 48, 3], range: [0, 1], isCropped: true }); const batch = tf.tensor(pixels, [1, 48, 48, 3]);
  */
-export async function readPicture(path: string, { shape, range, isCropped = false }: PictureSpec): Promise<Float32Array> {
+export async function readPicture(
+  path: string,
+  { shape, range, isCropped = false }: PictureSpec,
+): Promise<Float32Array> {
   const [height = 0, width = 0, channels] = shape;
   if (shape.length !== 3 || !(height > 0 && width > 0) || (channels !== 1 && channels !== 3))
-    throw new LockstepError('usage', `An image's shape is [height, width, channels], with 1 or 3 channels, not [${shape.join(', ')}].`);
-  const bytes = await readFile(path).catch((cause: unknown) => unreadable(path, cause, 'readPicture'));
+    throw new LockstepError(
+      'usage',
+      `An image's shape is [height, width, channels], with 1 or 3 channels, not [${shape.join(', ')}].`,
+    );
+  const bytes = await readFile(path).catch((cause: unknown) =>
+    unreadable(path, cause, 'readPicture'),
+  );
   const { format } = wholeHeader(path, bytes);
   if (!decoders.has(format)) decoders.set(format, createDecoder([format]));
   const decode = await decoders.get(format)!;
@@ -42,12 +61,18 @@ export async function readPicture(path: string, { shape, range, isCropped = fals
 }
 
 /**
- * Reads the width and height of an image in pixels, as it is shown: after EXIF's rotation. Throws `data-invalid`.
+ * Reads the width and height of an image in pixels, as it is shown: after EXIF's rotation. Throws
+ * `data-invalid`.
  *
  * @example
  * const { width, height } = await readPictureSize('photo.jpg');
  */
-export async function readPictureSize(path: string): Promise<{ readonly width: number; readonly height: number }> {
-  const { width, height } = wholeHeader(path, await readFile(path).catch((cause: unknown) => unreadable(path, cause, 'readPicture')));
+export async function readPictureSize(
+  path: string,
+): Promise<{ readonly width: number; readonly height: number }> {
+  const { width, height } = wholeHeader(
+    path,
+    await readFile(path).catch((cause: unknown) => unreadable(path, cause, 'readPicture')),
+  );
   return { width, height };
 }

@@ -1,16 +1,35 @@
-/** Scales images by averaging areas, in float64, rounded to the nearest byte, halves upwards. Runs depend on every bit of the result. */
+/**
+ * Scales images by averaging areas, in float64, rounded to the nearest byte, halves upwards. Runs
+ * depend on every bit of the result.
+ */
 import { type Part, partOf } from './picture-size.ts';
 import type { Picture } from './formats/format.ts';
 
-/** Scales an image to the shape [height, width, channels], and writes it to `out`. For one channel, `picture` becomes grey. */
-export function scaleInto(picture: Picture, shape: readonly number[], isCropped: boolean, out: Uint8Array): void {
+/**
+ * Scales an image to the shape [height, width, channels], and writes it to `out`. For one channel,
+ * `picture` becomes grey.
+ */
+export function scaleInto(
+  picture: Picture,
+  shape: readonly number[],
+  isCropped: boolean,
+  out: Uint8Array,
+): void {
   const [height, width, channels] = shape as readonly [number, number, number];
   if (channels === 1) toGrey(picture.rgba);
   resizeInto(picture, partOf(picture, { width, height, isCropped }), shape, out);
 }
 
-/** Scales a part of an image and writes it to `out`, [height, width, channels]. A single channel is the red one. */
-export function resizeInto(picture: Picture, part: Part, shape: readonly number[], out: Uint8Array): void {
+/**
+ * Scales a part of an image and writes it to `out`, [height, width, channels]. A single channel is
+ * the red one.
+ */
+export function resizeInto(
+  picture: Picture,
+  part: Part,
+  shape: readonly number[],
+  out: Uint8Array,
+): void {
   const [height, width, channels] = shape as readonly [number, number, number];
   const rows = spans(part.top, part.height, height);
   const columns = spans(part.left, part.width, width);
@@ -21,7 +40,8 @@ export function resizeInto(picture: Picture, part: Part, shape: readonly number[
         for (let j = 0; j < down.length; j += 1) {
           let line = 0;
           for (let i = 0; i < across.length; i += 1)
-            line += across[i]! * picture.rgba[((top + j) * picture.width + left + i) * 4 + channel]!;
+            line +=
+              across[i]! * picture.rgba[((top + j) * picture.width + left + i) * 4 + channel]!;
           sum += down[j]! * line;
         }
         out[(y * width + x) * channels + channel] = Math.floor(sum + 0.5);
@@ -30,10 +50,16 @@ export function resizeInto(picture: Picture, part: Part, shape: readonly number[
   }
 }
 
-/** Replaces red, green and blue by their brightness (ITU-R BT.601), in place and in whole numbers. Grey pixels do not change. */
+/**
+ * Replaces red, green and blue by their brightness (ITU-R BT.601), in place and in whole numbers.
+ * Grey pixels do not change.
+ */
 function toGrey(rgba: Picture['rgba']): void {
   for (let at = 0; at < rgba.length; at += 4)
-    rgba[at] = rgba[at + 1] = rgba[at + 2] = Math.floor((299 * rgba[at]! + 587 * rgba[at + 1]! + 114 * rgba[at + 2]! + 500) / 1000);
+    rgba[at] =
+      rgba[at + 1] =
+      rgba[at + 2] =
+        Math.floor((299 * rgba[at]! + 587 * rgba[at + 1]! + 114 * rgba[at + 2]! + 500) / 1000);
 }
 
 interface Span {
@@ -43,7 +69,10 @@ interface Span {
   readonly weights: readonly number[];
 }
 
-/** Scales a line of `from` pixels, which begins at `offset`, to `to` pixels: returns which pixels each of the new ones covers. */
+/**
+ * Scales a line of `from` pixels, which begins at `offset`, to `to` pixels: returns which pixels
+ * each of the new ones covers.
+ */
 function spans(offset: number, from: number, to: number): Span[] {
   return Array.from({ length: to }, (_, index) => {
     const [start, end] = [(index * from) / to, ((index + 1) * from) / to];

@@ -1,4 +1,7 @@
-/** A .npy file for each sample, in folders by class, as spectrograms and embeddings are kept: the field `image` or `x`, and `label`. */
+/**
+ * A .npy file for each sample, in folders by class, as spectrograms and embeddings are kept: the
+ * field `image` or `x`, and `label`.
+ */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { readNpyHeader } from '../arrays/npy.ts';
@@ -17,7 +20,12 @@ function columnOf({ path }: ListedFile, bytes: Uint8Array): Column {
   const file = residentFile(path, bytes);
   const { shape, dtype, isBoolean, storedAs, offset } = readNpyHeader(file);
   const name = dtype === 'uint8' && shape.length > 1 ? 'image' : 'x';
-  return { field: { name, shape, dtype, isUnnamed: true, ...(isBoolean && { isBoolean }) }, file, offset, storedAs };
+  return {
+    field: { name, shape, dtype, isUnnamed: true, ...(isBoolean && { isBoolean }) },
+    file,
+    offset,
+    storedAs,
+  };
 }
 
 const described = ({ shape, dtype }: Field): string => `${shape.join(' x ')} ${dtype}`;
@@ -39,7 +47,11 @@ export function openSampleArrays(set: SampleSet): Dataset {
     fields: [field],
     isResident: false,
     nameOf: (id) => set.prefix + files[id]!.name,
-    stamp: ['sample arrays', directory, ...files.map(({ name, size, mtimeMs }) => `${name} ${size} ${mtimeMs}`)].join('\n'),
+    stamp: [
+      'sample arrays',
+      directory,
+      ...files.map(({ name, size, mtimeMs }) => `${name} ${size} ${mtimeMs}`),
+    ].join('\n'),
     computeSha256() {
       const hash = createHash('sha256');
       for (const file of files) {
@@ -50,9 +62,16 @@ export function openSampleArrays(set: SampleSet): Dataset {
       return hash.digest('hex');
     },
     read(name, ids, out) {
-      const size = fieldBytes(checkedField({ fields: [field], count: files.length }, name, ids, out));
+      const size = fieldBytes(
+        checkedField({ fields: [field], count: files.length }, name, ids, out),
+      );
       ids.forEach((id, row) => {
-        const one = fileDataset({ source: directory, count: 1, files: [], columns: [checked(files[id]!, bytesOf(files[id]!))] });
+        const one = fileDataset({
+          source: directory,
+          count: 1,
+          files: [],
+          columns: [checked(files[id]!, bytesOf(files[id]!))],
+        });
         one.read(name, Uint32Array.of(0), out.subarray(row * size, (row + 1) * size));
       });
     },

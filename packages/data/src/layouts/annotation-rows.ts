@@ -1,4 +1,7 @@
-/** Reads the rows of a file that may describe samples, in the shapes that published data sets and other trainers give such files. */
+/**
+ * Reads the rows of a file that may describe samples, in the shapes that published data sets and
+ * other trainers give such files.
+ */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { isJson, isPicture } from '../common/file-kinds.ts';
@@ -10,16 +13,27 @@ import { recordsOf } from '../tables/records.ts';
 
 export type Row = Readonly<Record<string, unknown>>;
 
-/** JSON is parsed whole, which takes several times its size in memory. COCO's captions have 92 MB. */
+/**
+ * JSON is parsed whole, which takes several times its size in memory. COCO's captions have 92 MB.
+ */
 const maximumJsonBytes = 2 ** 28;
 
-const isRow = (value: unknown): value is Row => typeof value === 'object' && value !== null && !Array.isArray(value);
+const isRow = (value: unknown): value is Row =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** `isSample` tells whether a cell names a sample, by which a list without a row of names is recognised. Throws `data-invalid`. */
-export async function* rowsOf(file: ListedFile, isSample: (cell: string) => boolean): AsyncGenerator<Row> {
+/**
+ * `isSample` tells whether a cell names a sample, by which a list without a row of names is
+ * recognised. Throws `data-invalid`.
+ */
+export async function* rowsOf(
+  file: ListedFile,
+  isSample: (cell: string) => boolean,
+): AsyncGenerator<Row> {
   if (isJson(file.name)) return yield* rowsOfJson(await jsonOf(file));
   if (/\.(txt|csv|tsv|token|lst|list)$/i.test(file.name)) {
-    const [first = '', second = '', third = ''] = (await startOfText(file.path)).trimStart().split('\n', 3);
+    const [first = '', second = '', third = ''] = (await startOfText(file.path))
+      .trimStart()
+      .split('\n', 3);
     const namesSample = (line: string): boolean => {
       const name = rowOfLine(line).file_name;
       // A small number may count the rows.
@@ -27,7 +41,8 @@ export async function* rowsOf(file: ListedFile, isSample: (cell: string) => bool
     };
     // CelebA's lists begin with the number of their rows, and the names of their columns.
     const hasHeader = /^\d+\s*$/.test(first) && !namesSample(second) && namesSample(third);
-    if (hasHeader || namesSample(first)) return yield* rowsOfLines(file.path, hasHeader ? second.trim().split(/\s+/) : undefined);
+    if (hasHeader || namesSample(first))
+      return yield* rowsOfLines(file.path, hasHeader ? second.trim().split(/\s+/) : undefined);
   }
   for await (const { value } of recordsOf(file.path)) if (isRow(value)) yield value;
 }
@@ -38,24 +53,43 @@ export async function* rowsOfLines(path: string, names?: readonly string[]): Asy
   for await (const piece of readText(path)) {
     const lines = (open + piece).split('\n');
     open = lines.pop()!;
-    for (const line of lines) if (line.trim() !== '' && (count += 1) > (names ? 2 : 0)) yield rowOfLine(line.trim(), names);
+    for (const line of lines)
+      if (line.trim() !== '' && (count += 1) > (names ? 2 : 0)) yield rowOfLine(line.trim(), names);
   }
 }
 
-/** Splits a line that begins with the name of a file: `1.jpg,a red disc`, `1.jpg 7`, `cats/1`. A caption may contain the separator. */
-function rowOfLine(line: string, names: readonly string[] = []): Row & { readonly file_name: string } {
+/**
+ * Splits a line that begins with the name of a file: `1.jpg,a red disc`, `1.jpg 7`, `cats/1`. A
+ * caption may contain the separator.
+ */
+function rowOfLine(
+  line: string,
+  names: readonly string[] = [],
+): Row & { readonly file_name: string } {
   const [, name = '', separator = '', rest = ''] =
     /^"?([^\t,;|"]*?\.[a-z]{3,4}(?:#\d+)?)"?(?:([\t,;| ])\s*(.*))?$/i.exec(line) ??
     /^"?([^\t,;|" ]*)"?(?:([\t,;| ])\s*(.*))?$/.exec(line) ??
     [];
   // `Boeing 717` is one name, and `cat 3 4 50 60` a class and a box.
-  const isCells = separator === '\t' || (/^[^\s,;|]*([\s,;|]+-?[\d.]+)*$/.test(rest) && !/^\p{L}\S* \S+$/u.test(rest));
-  const cells = rest === '' ? [] : isCells ? rest.split(separator === ' ' ? /\s+/ : separator) : [rest];
-  const nameOf = (index: number): string => names[index + names.length - cells.length] ?? `column${index + 2}`;
-  return { file_name: name, ...Object.fromEntries(cells.map((cell, index) => [nameOf(index), cell.replace(/^"(.*)"$/, '$1')])) };
+  const isCells =
+    separator === '\t' ||
+    (/^[^\s,;|]*([\s,;|]+-?[\d.]+)*$/.test(rest) && !/^\p{L}\S* \S+$/u.test(rest));
+  const cells =
+    rest === '' ? [] : isCells ? rest.split(separator === ' ' ? /\s+/ : separator) : [rest];
+  const nameOf = (index: number): string =>
+    names[index + names.length - cells.length] ?? `column${index + 2}`;
+  return {
+    file_name: name,
+    ...Object.fromEntries(
+      cells.map((cell, index) => [nameOf(index), cell.replace(/^"(.*)"$/, '$1')]),
+    ),
+  };
 }
 
-/** Reads a small file of text. Most are plain UTF-8, which is read at once: there may be one for each of a million samples. */
+/**
+ * Reads a small file of text. Most are plain UTF-8, which is read at once: there may be one for
+ * each of a million samples.
+ */
 export async function wholeText(path: string): Promise<string> {
   const bytes = readingFrom(path, () => readFileSync(path));
   if (isUtf8(bytes) && !bytes.includes(0)) return new TextDecoder().decode(bytes);
@@ -64,13 +98,22 @@ export async function wholeText(path: string): Promise<string> {
   return text;
 }
 
-/** Parses a file of JSON. Lines of JSON become a list, since some are called .json. Throws `data-invalid`. */
+/**
+ * Parses a file of JSON. Lines of JSON become a list, since some are called .json. Throws
+ * `data-invalid`.
+ */
 export async function jsonOf({ path, size }: ListedFile): Promise<unknown> {
   if (size > maximumJsonBytes)
-    refuseData(`${path} is not read: JSON may have ${sized(maximumJsonBytes)}. Save its rows as lines, in a .jsonl file.`);
+    refuseData(
+      `${path} is not read: JSON may have ${sized(maximumJsonBytes)}. Save its rows as lines, in a .jsonl file.`,
+    );
   const text = await wholeText(path);
   try {
-    return JSON.parse(areLinesOfJson(text.slice(0, 65_536)) ? `[${text.trim().replaceAll(/\s*\n\s*/g, ',')}]` : text);
+    return JSON.parse(
+      areLinesOfJson(text.slice(0, 65_536))
+        ? `[${text.trim().replaceAll(/\s*\n\s*/g, ',')}]`
+        : text,
+    );
   } catch (cause) {
     return refuseData(`${path}: this is not JSON: ${(cause as Error).message}.`, cause);
   }
@@ -84,31 +127,48 @@ function rowsOfJson(json: unknown): Row[] {
     return rowsOfCoco(images, annotations, Array.isArray(categories) ? categories : []);
   const entries = Object.entries(json);
   // One list among a few other entries: StyleGAN's `labels`, Karpathy's `images`.
-  const [key, list] = entries.find(([name, value]) => Array.isArray(value) && typeof value[0] === 'object' && !isPicture(name)) ?? [];
+  const [key, list] =
+    entries.find(
+      ([name, value]) => Array.isArray(value) && typeof value[0] === 'object' && !isPicture(name),
+    ) ?? [];
   if (key !== undefined && entries.length < 8) return rowsOfList(list as unknown[], key);
   // An entry for each file, as kohya's scripts write them.
-  return entries.map(([name, value]) => ({ ...(isRow(value) ? value : { value }), file_name: name }));
+  return entries.map(([name, value]) => ({
+    ...(isRow(value) ? value : { value }),
+    file_name: name,
+  }));
 }
 
 /** `column`: what the second of a pair `[file, value]` is called. */
 const rowsOfList = (list: readonly unknown[], column: string): Row[] =>
-  list.flatMap((each): Row[] => (isRow(each) ? [each] : Array.isArray(each) ? [{ file_name: each[0], [column]: each[1] }] : []));
+  list.flatMap((each): Row[] =>
+    isRow(each) ? [each] : Array.isArray(each) ? [{ file_name: each[0], [column]: each[1] }] : [],
+  );
 
 /** COCO's annotations name their images and categories by ids. */
-function rowsOfCoco(images: readonly unknown[], annotations: readonly unknown[], categories: readonly unknown[]): Row[] {
+function rowsOfCoco(
+  images: readonly unknown[],
+  annotations: readonly unknown[],
+  categories: readonly unknown[],
+): Row[] {
   const byId = (rows: readonly unknown[], column: string): Map<unknown, unknown> =>
     new Map(rows.filter(isRow).map((row) => [row['id'], row[column]]));
   const [files, names] = [byId(images, 'file_name'), byId(categories, 'name')];
-  return annotations
-    .filter(isRow)
-    .map(({ image_id: image, category_id: id, caption }) => ({ file_name: files.get(image), caption, category: names.get(id) ?? id }));
+  return annotations.filter(isRow).map(({ image_id: image, category_id: id, caption }) => ({
+    file_name: files.get(image),
+    caption,
+    category: names.get(id) ?? id,
+  }));
 }
 
 /** The texts of a cell: one, those of a list, or none. */
 export function textsOf(cell: unknown): string[] {
   if (Array.isArray(cell)) return cell.flatMap(textsOf);
   // LLaVA has captions as the answers in conversations.
-  if (isRow(cell)) return textsOf(cell['from'] === 'gpt' ? cell['value'] : (cell['raw'] ?? cell['caption'] ?? cell['text']));
+  if (isRow(cell))
+    return textsOf(
+      cell['from'] === 'gpt' ? cell['value'] : (cell['raw'] ?? cell['caption'] ?? cell['text']),
+    );
   if (typeof cell === 'number' || typeof cell === 'boolean') return [String(cell)];
   if (typeof cell !== 'string' || cell.trim() === '') return [];
   // A list that JSON or Python has written into a table.

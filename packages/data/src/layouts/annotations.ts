@@ -1,4 +1,7 @@
-/** Finds the files that describe samples: tables whose rows name them, and sidecars, of which each sample has its own (`cat.txt`). */
+/**
+ * Finds the files that describe samples: tables whose rows name them, and sidecars, of which each
+ * sample has its own (`cat.txt`).
+ */
 import { LockstepError } from '@lockstep/shared';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { isAbout, isPicture } from '../common/file-kinds.ts';
@@ -38,12 +41,20 @@ const mayBeTable = (name: string): boolean =>
   !isAbout(baseOf(name)) &&
   !/submission/i.test(baseOf(name));
 
-export async function findAnnotations(samples: readonly ListedFile[], others: readonly ListedFile[]): Promise<Annotations> {
+export async function findAnnotations(
+  samples: readonly ListedFile[],
+  others: readonly ListedFile[],
+): Promise<Annotations> {
   const [found, damaged] = [[] as Annotation[], new Map<string, LockstepError>()];
   const candidates = others.filter(({ name }) => isSidecar(name) || mayBeTable(name));
   if (candidates.length === 0) return { found, damaged };
   const match = createMatcher(samples);
-  const sampleOf = new Map(candidates.map((file) => [file, isSidecar(file.name) ? match(withoutEnding(file.name), '') : undefined]));
+  const sampleOf = new Map(
+    candidates.map((file) => [
+      file,
+      isSidecar(file.name) ? match(withoutEnding(file.name), '') : undefined,
+    ]),
+  );
   const patternOf = (file: ListedFile): string | undefined => {
     const sample = sampleOf.get(file);
     if (sample === undefined) return undefined;
@@ -63,23 +74,43 @@ export async function findAnnotations(samples: readonly ListedFile[], others: re
   };
   for (const [pattern, files] of grouped(candidates, patternOf)) {
     if (pattern !== undefined) await add(pattern, readSidecars(pattern, files, sampleOf));
-    else for (const file of files.filter(({ name }) => mayBeTable(name))) await add(file.name, readTable(file, match));
+    else
+      for (const file of files.filter(({ name }) => mayBeTable(name)))
+        await add(file.name, readTable(file, match));
   }
   const index = found.find(isIndex);
   if (index !== undefined)
-    for (const file of candidates.filter(({ name }) => name.endsWith('.txt') && folderOf(name) === folderOf(index.name)))
-      if (!found.some(({ name }) => name === file.name)) await add(file.name, readByNumbers(file, index));
-  const lists = found.filter(({ name, columns, rows }) => name.endsWith('.txt') && columns.length === 0 && rows.length > 0);
-  for (const file of lists.length === 0 ? [] : candidates.filter(({ name }) => /(caption|label)[^/]*\.txt$/i.test(name))) {
-    const list = lists.find(({ name }) => folderOf(name) === folderOf(file.name) && partIn(name) === partIn(file.name));
-    if (list !== undefined && !found.some(({ files }) => files[0] === file)) await add(file.name, readByLines(file, list.files[0]!, match));
+    for (const file of candidates.filter(
+      ({ name }) => name.endsWith('.txt') && folderOf(name) === folderOf(index.name),
+    ))
+      if (!found.some(({ name }) => name === file.name))
+        await add(file.name, readByNumbers(file, index));
+  const lists = found.filter(
+    ({ name, columns, rows }) => name.endsWith('.txt') && columns.length === 0 && rows.length > 0,
+  );
+  for (const file of lists.length === 0
+    ? []
+    : candidates.filter(({ name }) => /(caption|label)[^/]*\.txt$/i.test(name))) {
+    const list = lists.find(
+      ({ name }) => folderOf(name) === folderOf(file.name) && partIn(name) === partIn(file.name),
+    );
+    if (list !== undefined && !found.some(({ files }) => files[0] === file))
+      await add(file.name, readByLines(file, list.files[0]!, match));
   }
   return { found, damaged };
 }
 
-/** Reads captions or labels that are in the order of a list of names, a line for each, as in SBU. Undefined if their numbers differ. */
-async function readByLines(file: ListedFile, list: ListedFile, match: MatchFile): Promise<Annotation | undefined> {
-  const linesOf = async ({ path }: ListedFile): Promise<string[]> => (await wholeText(path)).trimEnd().split(/\r?\n/);
+/**
+ * Reads captions or labels that are in the order of a list of names, a line for each, as in SBU.
+ * Undefined if their numbers differ.
+ */
+async function readByLines(
+  file: ListedFile,
+  list: ListedFile,
+  match: MatchFile,
+): Promise<Annotation | undefined> {
+  const linesOf = async ({ path }: ListedFile): Promise<string[]> =>
+    (await wholeText(path)).trimEnd().split(/\r?\n/);
   const [names, cells] = [await linesOf(list), await linesOf(file)];
   if (names.length !== cells.length) return undefined;
   const column = /caption/i.test(baseOf(file.name)) ? 'caption' : 'label';
@@ -90,16 +121,23 @@ async function readByLines(file: ListedFile, list: ListedFile, match: MatchFile)
   return { name: file.name, files: [file, list], isSidecars: false, columns: [column], rows };
 }
 
-/** Whether a text holds boxes or outlines of objects, as those of YOLO, KITTI and DOTA do: mostly numbers, beside a class. */
+/**
+ * Whether a text holds boxes or outlines of objects, as those of YOLO, KITTI and DOTA do: mostly
+ * numbers, beside a class.
+ */
 export function areBoxes(text: string): boolean {
   const words = text.trim().split(/[\s,]+/);
   const numbers = words.filter((word) => /^-?[\d.]+(e-?\d+)?$/.test(word)).length;
   return numbers >= 4 && 2 * numbers > words.length;
 }
 
-/** Whether a list numbers the samples, as CUB's does: `1 cats/a.jpg`. The lists beside it have these numbers in place of names. */
+/**
+ * Whether a list numbers the samples, as CUB's does: `1 cats/a.jpg`. The lists beside it have these
+ * numbers in place of names.
+ */
 const isIndex = ({ rows }: Annotation): boolean =>
-  rows.length > 1 && rows.every(([, row], index) => textsOf(row['file_name'])[0]?.startsWith(`${index + 1} `));
+  rows.length > 1 &&
+  rows.every(([, row], index) => textsOf(row['file_name'])[0]?.startsWith(`${index + 1} `));
 
 /** Undefined unless the list has a line for each number of `index`. */
 async function readByNumbers(file: ListedFile, index: Annotation): Promise<Annotation | undefined> {
@@ -109,7 +147,13 @@ async function readByNumbers(file: ListedFile, index: Annotation): Promise<Annot
     if (sample === undefined || number !== String(rows.push([sample, row]))) return undefined;
   }
   if (rows.length < index.rows.length) return undefined;
-  return { name: file.name, files: [file], isSidecars: false, columns: Object.keys(rows[0]![1]), rows };
+  return {
+    name: file.name,
+    files: [file],
+    isSidecars: false,
+    columns: Object.keys(rows[0]![1]),
+    rows,
+  };
 }
 
 async function readSidecars(
@@ -120,13 +164,23 @@ async function readSidecars(
   const rows: [ListedFile, Row][] = [];
   const column = name.endsWith('.cls') ? 'label' : 'text';
   for (const file of files) {
-    const row = name.endsWith('.json') ? await jsonOf(file) : { [column]: captionsIn(await wholeText(file.path)) };
+    const row = name.endsWith('.json')
+      ? await jsonOf(file)
+      : { [column]: captionsIn(await wholeText(file.path)) };
     rows.push([sampleOf.get(file)!, Object(row) as Row]);
   }
-  return { name, files, isSidecars: true, rows, columns: columnsOf(rows.slice(0, sampledRows).map(([, row]) => row)) };
+  return {
+    name,
+    files,
+    isSidecars: true,
+    rows,
+    columns: columnsOf(rows.slice(0, sampledRows).map(([, row]) => row)),
+  };
 }
 
-/** A text of three lines or more has a caption on each, as in CUB. Two lines are rather one caption. */
+/**
+ * A text of three lines or more has a caption on each, as in CUB. Two lines are rather one caption.
+ */
 function captionsIn(text: string): string | string[] {
   const lines = text.split('\n').filter((line) => line.trim() !== '');
   return lines.length > 2 ? lines : text;
@@ -138,10 +192,12 @@ const columnsOf = (rows: readonly Row[]): string[] => [
 
 /** Undefined if no column names files. Of other tables, only the first rows are read. */
 async function readTable(file: ListedFile, match: MatchFile): Promise<Annotation | undefined> {
-  const sampleIn = (cell: unknown): ListedFile | undefined => match(textsOf(cell)[0] ?? '', file.name);
+  const sampleIn = (cell: unknown): ListedFile | undefined =>
+    match(textsOf(cell)[0] ?? '', file.name);
   const reading = rowsOf(file, (cell) => sampleIn(cell) !== undefined);
   const first: Row[] = [];
-  for (let next = await reading.next(); next.done !== true; next = await reading.next()) if (first.push(next.value) === sampledRows) break;
+  for (let next = await reading.next(); next.done !== true; next = await reading.next())
+    if (first.push(next.value) === sampledRows) break;
   const key = keyColumn(first, sampleIn);
   if (key === undefined) return void (await reading.return(undefined));
   const rows: [ListedFile, Row][] = [];
@@ -152,8 +208,17 @@ async function readTable(file: ListedFile, match: MatchFile): Promise<Annotation
   first.forEach(add);
   for await (const row of reading) add(row);
   // Further columns may name images that belong to the sample.
-  const columns = columnsOf(first).filter((column) => column !== key && !isPicture(textsOf(first[0]![column])[0] ?? ''));
-  return withOneHot({ name: file.name, files: [file], isSidecars: false, columns, rows, firstName: textsOf(first[0]![key])[0] });
+  const columns = columnsOf(first).filter(
+    (column) => column !== key && !isPicture(textsOf(first[0]![column])[0] ?? ''),
+  );
+  return withOneHot({
+    name: file.name,
+    files: [file],
+    isSidecars: false,
+    columns,
+    rows,
+    firstName: textsOf(first[0]![key])[0],
+  });
 }
 
 /** The column that a table of one-hot labels gets: it names the column that is 1. */
@@ -161,26 +226,48 @@ export const oneHotColumn = 'one-hot';
 
 /** Adds `oneHotColumn` if, of the columns with 0 and 1, exactly one is 1 in each row. */
 function withOneHot(table: Annotation): Annotation {
-  const flags = table.columns.filter((column) => table.rows.every(([, row]) => /^[01](\.0*)?$/.test(textsOf(row[column]).join())));
+  const flags = table.columns.filter((column) =>
+    table.rows.every(([, row]) => /^[01](\.0*)?$/.test(textsOf(row[column]).join())),
+  );
   const setIn = (row: Row): string[] => flags.filter((column) => Number(row[column]) === 1);
-  if (flags.length < 2 || table.rows.length === 0 || table.rows.some(([, row]) => setIn(row).length !== 1)) return table;
-  const rows = table.rows.map(([sample, row]) => [sample, { ...row, [oneHotColumn]: setIn(row)[0] }] as const);
+  if (
+    flags.length < 2 ||
+    table.rows.length === 0 ||
+    table.rows.some(([, row]) => setIn(row).length !== 1)
+  )
+    return table;
+  const rows = table.rows.map(
+    ([sample, row]) => [sample, { ...row, [oneHotColumn]: setIn(row)[0] }] as const,
+  );
   return { ...table, columns: [...table.columns, oneHotColumn], rows };
 }
 
-/** The column that names the most samples; or else one with a usual name, since the first rows may be about files that are not there. */
-function keyColumn(rows: readonly Row[], sampleIn: (cell: unknown) => ListedFile | undefined): string | undefined {
+/**
+ * The column that names the most samples; or else one with a usual name, since the first rows may
+ * be about files that are not there.
+ */
+function keyColumn(
+  rows: readonly Row[],
+  sampleIn: (cell: unknown) => ListedFile | undefined,
+): string | undefined {
   const columns = columnsOf(rows).slice(0, 256);
-  const isNaming = (column: string): boolean => lettersOf(column) !== '' && namingColumn.test(lettersOf(column));
+  const isNaming = (column: string): boolean =>
+    lettersOf(column) !== '' && namingColumn.test(lettersOf(column));
   const counts = columns.map((column) => {
     // Any column of small numbers would name 1.png and 2.png.
-    const cells = rows.map((row) => row[column]).filter((cell) => isNaming(column) || /[^\d.]/.test(textsOf(cell)[0] ?? ''));
+    const cells = rows
+      .map((row) => row[column])
+      .filter((cell) => isNaming(column) || /[^\d.]/.test(textsOf(cell)[0] ?? ''));
     const named = new Set(cells.map(sampleIn).filter((each) => each !== undefined)).size;
     // `file_name` is surer than `id`, which may merely count the rows.
-    return named === 0 ? 0 : named + (cells.some((cell) => /\.\w{3,4}$/.test(textsOf(cell)[0] ?? '')) ? rows.length : 0);
+    return named === 0
+      ? 0
+      : named + (cells.some((cell) => /\.\w{3,4}$/.test(textsOf(cell)[0] ?? '')) ? rows.length : 0);
   });
   const most = Math.max(0, ...counts);
-  return most > 0 ? columns[counts.indexOf(most)] : columns.find((column) => isNaming(column) && !/^(id|name)$/.test(lettersOf(column)));
+  return most > 0
+    ? columns[counts.indexOf(most)]
+    : columns.find((column) => isNaming(column) && !/^(id|name)$/.test(lettersOf(column)));
 }
 
 /** Some columns of some annotations: where labels, captions or splits come from. */
@@ -190,7 +277,10 @@ export interface Columns {
 }
 
 /** The different texts that these columns have for each sample. */
-export function valuesIn(annotations: readonly Annotation[], { tables, columns }: Columns): Map<ListedFile, string[]> {
+export function valuesIn(
+  annotations: readonly Annotation[],
+  { tables, columns }: Columns,
+): Map<ListedFile, string[]> {
   const values = new Map<ListedFile, string[]>();
   for (const { rows } of annotations.filter(({ name }) => tables.includes(name)))
     for (const [sample, row] of rows)

@@ -30,7 +30,9 @@ interface HeldOut {
   readonly read: readonly ListedFile[];
 }
 
-/** `count`: the samples of the training split. `test`: which of the `candidates` is the test split. */
+/**
+ * `count`: the samples of the training split. `test`: which of the `candidates` is the test split.
+ */
 export function onSplits(
   { train, remark = '' }: SplitChoice,
   count: number,
@@ -38,8 +40,14 @@ export function onSplits(
   test: HeldOut | undefined,
   holdOut: number | undefined,
 ): Decision {
-  const heldOut = test === undefined ? 'none' : `${test.read.length.toLocaleString('en')}${describeSplit(test.source)}`;
-  const use = holdOut === undefined ? ` for training, and ${heldOut} for testing` : `, of which a share of ${holdOut} is held out`;
+  const heldOut =
+    test === undefined
+      ? 'none'
+      : `${test.read.length.toLocaleString('en')}${describeSplit(test.source)}`;
+  const use =
+    holdOut === undefined
+      ? ` for training, and ${heldOut} for testing`
+      : `, of which a share of ${holdOut} is held out`;
   const counts = `Splits: ${counted(count, 'sample')}${describeSplit(train)}${use}.`;
   const unlabelled = candidates
     .filter(({ read }) => read.length === 0)
@@ -48,7 +56,12 @@ export function onSplits(
   return { topic: 'splits', option: '--splits', value: { train, test: test?.source }, summary };
 }
 
-export function onLabels(source: LabelSource, labels: LabelMap, classes: readonly string[], samples: readonly ListedFile[]): Decision {
+export function onLabels(
+  source: LabelSource,
+  labels: LabelMap,
+  classes: readonly string[],
+  samples: readonly ListedFile[],
+): Decision {
   const decision = { topic: 'labels', option: '--labels', value: source };
   if (source === 'none') return { ...decision, summary: 'Classes: none.' };
   const counts = new Map<string, number>();
@@ -61,42 +74,73 @@ export function onLabels(source: LabelSource, labels: LabelMap, classes: readonl
   return {
     ...decision,
     summary: `Classes: ${classes.length.toLocaleString('en')}, from ${describeLabels(source)}: ${shortList(classes)}.${leftOut}`,
-    details: classes.map((name, index) => `${index} ${name}: ${counted(counts.get(name)!, 'sample')}`),
+    details: classes.map(
+      (name, index) => `${index} ${name}: ${counted(counts.get(name)!, 'sample')}`,
+    ),
     isWarning: without.length > 0,
   };
 }
 
-export function onCaptions(source: CaptionSource, { captions = [], files }: SampleSet, readsCaptions: boolean): Decision {
+export function onCaptions(
+  source: CaptionSource,
+  { captions = [], files }: SampleSet,
+  readsCaptions: boolean,
+): Decision {
   const decision = { topic: 'captions', option: '--captions', value: source };
   if (source === 'none') return { ...decision, summary: 'Captions: none.' };
-  if (!readsCaptions) return { ...decision, summary: `Captions: the recipe does not read those in ${describeCaptions(source)}.` };
+  if (!readsCaptions)
+    return {
+      ...decision,
+      summary: `Captions: the recipe does not read those in ${describeCaptions(source)}.`,
+    };
   const count = captions.reduce((sum, { length }) => sum + length, 0);
-  const several = captions.some(({ length }) => length > 1) ? ' Each time an image is read, the seed chooses one of its captions.' : '';
+  const several = captions.some(({ length }) => length > 1)
+    ? ' Each time an image is read, the seed chooses one of its captions.'
+    : '';
   const isWarning = 2 * captions.filter(({ length }) => length > 0).length < files.length;
-  return { ...decision, isWarning, summary: `Captions: ${count.toLocaleString('en')}, from ${describeCaptions(source)}.${several}` };
+  return {
+    ...decision,
+    isWarning,
+    summary: `Captions: ${count.toLocaleString('en')}, from ${describeCaptions(source)}.${several}`,
+  };
 }
 
-export function onUnused(unused: readonly Annotation[], damaged: Annotations['damaged']): Decision[] {
-  const named = unused.map(({ name, columns }) => shownName(name) + (columns.length === 0 ? '' : ` (${nameFirst(columns, 6)})`));
+export function onUnused(
+  unused: readonly Annotation[],
+  damaged: Annotations['damaged'],
+): Decision[] {
+  const named = unused.map(
+    ({ name, columns }) =>
+      shownName(name) + (columns.length === 0 ? '' : ` (${nameFirst(columns, 6)})`),
+  );
   const hasColumns = unused.some(({ columns }) => columns.length > 0);
-  const holdsBoxes = ({ rows }: Annotation): boolean => rows.slice(0, 100).some(([, row]) => areBoxes(textsOf(row['text']).join(' ')));
+  const holdsBoxes = ({ rows }: Annotation): boolean =>
+    rows.slice(0, 100).some(([, row]) => areBoxes(textsOf(row['text']).join(' ')));
   const advice = unused.every(holdsBoxes)
     ? 'These are boxes or outlines of objects, which are not read'
     : hasColumns
       ? '--labels FILE:COLUMN or --captions FILE:COLUMN reads a column'
       : '--splits train=FILE,test=FILE reads lists';
   // Notes in prose are no tables, and need not be.
-  const errors = [...damaged].filter(([name]) => !name.endsWith('.txt') || name.includes('*')).map(([, error]) => error.message);
+  const errors = [...damaged]
+    .filter(([name]) => !name.endsWith('.txt') || name.includes('*'))
+    .map(([, error]) => error.message);
   const summary = `Not used, although ${named.length === 1 ? 'it names' : 'they name'} samples: ${nameFirst(named)}. ${advice}.`;
   return [
     ...(named.length === 0 ? [] : [{ topic: 'unused', isWarning: true, details: named, summary }]),
-    ...(errors.length === 0 ? [] : [{ topic: 'damaged', isWarning: true, details: errors, summary: `Not used: ${errors[0]}` }]),
+    ...(errors.length === 0
+      ? []
+      : [
+          { topic: 'damaged', isWarning: true, details: errors, summary: `Not used: ${errors[0]}` },
+        ]),
   ];
 }
 
 /** Warns of files whose names promise labels, in formats that are not read. */
 export function onOtherFormats({ files }: FileList): Decision[] {
-  const unread = files.filter(({ name }) => /(label|anno).*\.(mat|pkl|pickle|h5|xls)$|\.xml$/i.test(name));
+  const unread = files.filter(({ name }) =>
+    /(label|anno).*\.(mat|pkl|pickle|h5|xls)$|\.xml$/i.test(name),
+  );
   const summary = `Labels in this format are not read: ${someFiles(unread)}. Save them as labels.csv, with the columns file_name and label.`;
   return unread.length === 0 ? [] : [{ topic: 'other formats', isWarning: true, summary }];
 }

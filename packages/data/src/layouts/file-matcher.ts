@@ -1,13 +1,21 @@
-/** Finds the sample that a cell of a table names. The files may have been moved, renamed or converted since the table was written. */
+/**
+ * Finds the sample that a cell of a table names. The files may have been moved, renamed or
+ * converted since the table was written.
+ */
 import { posix } from 'node:path';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { isPicture } from '../common/file-kinds.ts';
 import { partIn } from '../common/split-names.ts';
 
-/** `table`: the name of the file that has the cell. Undefined unless exactly one sample fits best. */
+/**
+ * `table`: the name of the file that has the cell. Undefined unless exactly one sample fits best.
+ */
 export type MatchFile = (cell: string, table: string) => ListedFile | undefined;
 
-/** The path as Windows, macOS and Linux agree on it: with '/', and without a difference between upper and lower case. */
+/**
+ * The path as Windows, macOS and Linux agree on it: with '/', and without a difference between
+ * upper and lower case.
+ */
 const plain = (path: string): string => path.replaceAll('\\', '/').normalize('NFC').toLowerCase();
 const endingOf = (path: string): string => path.slice(withoutEnding(path).length);
 const lastTwo = (path: string): string => path.split('/').slice(-2).join('/');
@@ -19,14 +27,23 @@ export function createMatcher(samples: readonly ListedFile[]): MatchFile {
   const endings = new Set(samples.map(({ name }) => endingOf(name).toLowerCase()));
   // A table may name what the samples were converted from, such as sounds.
   const stemOf = (path: string): string =>
-    isPicture(path) || endings.has(endingOf(path)) || /\.(npy|ppm|pgm|dcm|wav|mp3|ogg|flac)$/.test(path) ? withoutEnding(path) : path;
+    isPicture(path) ||
+    endings.has(endingOf(path)) ||
+    /\.(npy|ppm|pgm|dcm|wav|mp3|ogg|flac)$/.test(path)
+      ? withoutEnding(path)
+      : path;
   const exact = new Map(samples.map((file) => [file.name, file]));
   const stems = new Map(samples.map((file) => [file, stemOf(plain(file.name))]));
-  const index = (keyOf: (stem: string) => string): Map<string, ListedFile[]> => grouped(samples, (file) => keyOf(stems.get(file)!));
+  const index = (keyOf: (stem: string) => string): Map<string, ListedFile[]> =>
+    grouped(samples, (file) => keyOf(stems.get(file)!));
   const [byPath, byLastTwo, byBase] = [index((stem) => stem), index(lastTwo), index(baseOf)];
   const folders = [...new Set(samples.map(({ name }) => folderOf(name)))];
   const lastFolders = new Set(folders.map((folder) => baseOf(plain(folder).slice(0, -1))));
-  const holding = new Set(folders.flatMap((folder) => [...folder.matchAll(/\//g)].map(({ index: end }) => folder.slice(0, end + 1))));
+  const holding = new Set(
+    folders.flatMap((folder) =>
+      [...folder.matchAll(/\//g)].map(({ index: end }) => folder.slice(0, end + 1)),
+    ),
+  );
   return (cell, table) => {
     const home = folderOf(table);
     const known = exact.get(home + cell);
@@ -36,17 +53,25 @@ export function createMatcher(samples: readonly ListedFile[]): MatchFile {
     const stem = stemOf(path);
     // `cats/1.jpg` is not `dogs/1.jpg`, but may be `1.jpg` if there is no folder `cats`.
     const isPlaced = stem.includes('/') && lastFolders.has(lastTwo(stem).split('/')[0]!);
-    const all = byPath.get(posix.join(plain(home), stem)) ?? (isPlaced ? byLastTwo.get(lastTwo(stem)) : byBase.get(baseOf(stem))) ?? [];
+    const all =
+      byPath.get(posix.join(plain(home), stem)) ??
+      (isPlaced ? byLastTwo.get(lastTwo(stem)) : byBase.get(baseOf(stem))) ??
+      [];
     if (all.length > mostCandidates) return undefined;
     // A table among samples speaks of those alone.
-    let found = holding.has(home) && !path.startsWith('../') ? all.filter(({ name }) => name.startsWith(home)) : all;
+    let found =
+      holding.has(home) && !path.startsWith('../')
+        ? all.filter(({ name }) => name.startsWith(home))
+        : all;
     const preferences = [
       (name: string) => `/${stemOf(plain(name))}`.endsWith(`/${stem}`),
-      (name: string) => partIn(folderOf(name)) === (partIn(folderOf(path)) ?? partIn(table) ?? 'train'),
+      (name: string) =>
+        partIn(folderOf(name)) === (partIn(folderOf(path)) ?? partIn(table) ?? 'train'),
       (name: string) => baseOf(plain(name)) === baseOf(path),
     ];
     for (const isPreferred of preferences)
-      if (found.length > 1 && found.some(({ name }) => isPreferred(name))) found = found.filter(({ name }) => isPreferred(name));
+      if (found.length > 1 && found.some(({ name }) => isPreferred(name)))
+        found = found.filter(({ name }) => isPreferred(name));
     return found.length === 1 ? found[0] : undefined;
   };
 }

@@ -1,10 +1,17 @@
-/** What the folders above a sample say: without shards, endings of archives, and folders that repeat the name of the one above. */
+/**
+ * What the folders above a sample say: without shards, endings of archives, and folders that repeat
+ * the name of the one above.
+ */
 import { archiveEnding, isParquet } from '../common/file-kinds.ts';
 import { folderOf, type ListedFile } from '../common/file-list.ts';
 import { partIn } from '../common/split-names.ts';
 
-/** Matches numbered archives: `00017`, `images_2`. ImageNet has an archive for each class, such as `n01440764`. */
-const shard = /^(?!n\d{8}$)(.*\d{2}|.*(part|shard|chunk|batch|images|data|train|test|val)[ _-]?\d)$/i;
+/**
+ * Matches numbered archives: `00017`, `images_2`. ImageNet has an archive for each class, such as
+ * `n01440764`.
+ */
+const shard =
+  /^(?!n\d{8}$)(.*\d{2}|.*(part|shard|chunk|batch|images|data|train|test|val)[ _-]?\d)$/i;
 
 function meaningOf(folder: string): string | string[] | undefined {
   // CycleGAN's `trainA` is a split and a class.
@@ -22,7 +29,9 @@ export function createFoldersOf(): (file: ListedFile) => readonly string[] {
     if (!known.has(folder)) {
       const raw = folder.split('/').slice(0, -1);
       // An archive often holds one folder of its own name.
-      const meant = raw.flatMap((each, index) => (each === raw[index - 1]?.replace(archiveEnding, '') ? [] : (meaningOf(each) ?? [])));
+      const meant = raw.flatMap((each, index) =>
+        each === raw[index - 1]?.replace(archiveEnding, '') ? [] : (meaningOf(each) ?? []),
+      );
       known.set(folder, meant.filter((each, index) => each !== meant[index - 1])); // prettier-ignore
     }
     return known.get(folder)!;

@@ -1,4 +1,7 @@
-/** How earlier versions found images, their classes and their captions, for the runs that they began. Not to be improved. */
+/**
+ * How earlier versions found images, their classes and their captions, for the runs that they
+ * began. Not to be improved.
+ */
 import { basename, dirname, extname, join, posix } from 'node:path';
 import type { FolderMeaning } from '../common/data-request.ts';
 import { isPicture } from '../common/file-kinds.ts';
@@ -20,7 +23,10 @@ interface Reading {
   readonly understood?: Understanding | undefined;
 }
 
-/** Undefined if the folder holds no images, or if `isOther` says that it, or the folder of its training split, holds other data. */
+/**
+ * Undefined if the folder holds no images, or if `isOther` says that it, or the folder of its
+ * training split, holds other data.
+ */
 export async function formerPictures(
   root: Folder,
   meaning: FolderMeaning,
@@ -28,32 +34,56 @@ export async function formerPictures(
   isOther: (folder: Folder) => boolean,
 ): Promise<SampleSets | undefined> {
   if (meaning === 'none' && (await foldersBelow(root)).some(holdsPictures))
-    return { train: await setOf(root, await foldersBelow(root), undefined, reading), test: undefined };
+    return {
+      train: await setOf(root, await foldersBelow(root), undefined, reading),
+      test: undefined,
+    };
   const inside = await foldersIn(root);
-  // 0.1.0 knew the splits `train` and `test` alone, never took them for classes, and numbered the classes of each on their own.
+  // 0.1.0 knew the splits `train` and `test` alone, never took them for classes, and numbered the
+  // classes of each on their own.
   const isFirst = keeps(reading.understood, 'knowsOnlyTrainAndTest');
-  const mayBeSplit = (name: string): boolean => (isFirst ? /^(train|test)$/.test(name) : meaning === 'auto' || meaning === 'splits');
+  const mayBeSplit = (name: string): boolean =>
+    isFirst ? /^(train|test)$/.test(name) : meaning === 'auto' || meaning === 'splits';
   const parts = root.folders.map((name) => (mayBeSplit(name) ? partOfFolder(name) : undefined));
   const [train, test] = (['train', 'test'] as const).map((split) =>
     inside.find((_, at) => parts[at] && parts[at] === partFor(split, parts)),
   );
-  const holds = (isNamed: boolean): boolean => inside.some((folder, at) => (parts[at] !== undefined) === isNamed && holdsPictures(folder));
-  const hasSplits = train !== undefined && (isFirst || !(meaning === 'auto' && test === undefined && holds(true) && holds(false)));
-  const read = async (folder: Folder, trained?: readonly string[]): Promise<SampleSet | undefined> => {
-    const classes = (await foldersIn(folder)).filter(holdsPictures).map((each) => ({ ...each, prefix: `${basename(each.path)}/` }));
+  const holds = (isNamed: boolean): boolean =>
+    inside.some((folder, at) => (parts[at] !== undefined) === isNamed && holdsPictures(folder));
+  const hasSplits =
+    train !== undefined &&
+    (isFirst || !(meaning === 'auto' && test === undefined && holds(true) && holds(false)));
+  const read = async (
+    folder: Folder,
+    trained?: readonly string[],
+  ): Promise<SampleSet | undefined> => {
+    const classes = (await foldersIn(folder))
+      .filter(holdsPictures)
+      .map((each) => ({ ...each, prefix: `${basename(each.path)}/` }));
     if (isOther(folder) || (classes.length === 0 && !holdsPictures(folder))) return undefined;
-    return setOf(folder, [{ ...folder, prefix: '' }, ...classes], classes.length === 0 ? undefined : (trained ?? []), reading);
+    return setOf(
+      folder,
+      [{ ...folder, prefix: '' }, ...classes],
+      classes.length === 0 ? undefined : (trained ?? []),
+      reading,
+    );
   };
   const training = await read(hasSplits ? train : root);
   return (
     training && {
       train: training,
-      test: hasSplits && test !== undefined ? await read(test, isFirst ? undefined : training.labels?.classes) : undefined,
+      test:
+        hasSplits && test !== undefined
+          ? await read(test, isFirst ? undefined : training.labels?.classes)
+          : undefined,
     }
   );
 }
 
-/** `trained`: the classes of the training split, empty for that split itself; undefined if folders are no classes. */
+/**
+ * `trained`: the classes of the training split, empty for that split itself; undefined if folders
+ * are no classes.
+ */
 async function setOf(
   { path: directory }: Folder,
   folders: readonly (Folder & { readonly prefix: string })[],
@@ -61,12 +91,19 @@ async function setOf(
   { readsCaptions, understood }: Reading,
 ): Promise<SampleSet> {
   const names = folders.flatMap(({ files, prefix }) => files.map((name) => prefix + name));
-  const pictures = names.filter((name) => isPicture(name) && (trained === undefined || name.includes('/')));
+  const pictures = names.filter(
+    (name) => isPicture(name) && (trained === undefined || name.includes('/')),
+  );
   const own = [...new Set(pictures.map(dirname))];
   const isTrained = createClassIndex(trained ?? []);
-  const numberOf = createClassIndex([...(trained ?? []), ...own.filter((name) => isTrained(name) < 0)]);
+  const numberOf = createClassIndex([
+    ...(trained ?? []),
+    ...own.filter((name) => isTrained(name) < 0),
+  ]);
   const numbers = pictures.map((name) => numberOf(dirname(name)));
-  const captions = readsCaptions ? await captionsOf(directory, pictures, names, trained !== undefined, understood) : undefined;
+  const captions = readsCaptions
+    ? await captionsOf(directory, pictures, names, trained !== undefined, understood)
+    : undefined;
   return {
     directory,
     prefix: '',
@@ -77,7 +114,10 @@ async function setOf(
   };
 }
 
-/** One caption for each image: from a table of a few names, of which the last row counts, or from texts, or from the images' names. */
+/**
+ * One caption for each image: from a table of a few names, of which the last row counts, or from
+ * texts, or from the images' names.
+ */
 async function captionsOf(
   directory: string,
   pictures: readonly string[],
@@ -85,23 +125,37 @@ async function captionsOf(
   hasClasses: boolean,
   understood: Understanding | undefined,
 ): Promise<string[] | undefined> {
-  const above = partOfFolder(basename(directory)) === undefined ? [] : (await readFolder(dirname(directory))).files;
+  const above =
+    partOfFolder(basename(directory)) === undefined
+      ? []
+      : (await readFolder(dirname(directory))).files;
   const rows = new Map<string, string>();
   for (const table of [...names, ...above.map((name) => `../${name}`)])
     if (/^(metadata|captions?)\.(csv|tsv|txt|jsonl)$/i.test(basename(table)))
       for (const [name, text] of await rowsOf(directory, table, understood)) rows.set(name, text);
   if (rows.size > 0) return matchRows(rows, pictures);
-  const beside = new Map(names.filter((name) => /\.(txt|caption)$/i.test(name)).map((name) => [withoutEnding(name), name]));
+  const beside = new Map(
+    names
+      .filter((name) => /\.(txt|caption)$/i.test(name))
+      .map((name) => [withoutEnding(name), name]),
+  );
   const files = pictures.map((name) => beside.get(withoutEnding(name)));
   if (files.filter(Boolean).length * 2 > pictures.length) {
     const texts: string[] = [];
-    for (const file of files) texts.push(file === undefined ? '' : await wholeText(join(directory, file)));
+    for (const file of files)
+      texts.push(file === undefined ? '' : await wholeText(join(directory, file)));
     if (texts.some((text) => /\p{L}{2}/u.test(text))) return texts;
   }
-  return !hasClasses && areCaptions(pictures.map(wordsOfName)) ? pictures.map(wordsOfName) : undefined;
+  return !hasClasses && areCaptions(pictures.map(wordsOfName))
+    ? pictures.map(wordsOfName)
+    : undefined;
 }
 
-async function rowsOf(directory: string, table: string, understood: Understanding | undefined): Promise<[string, string][]> {
+async function rowsOf(
+  directory: string,
+  table: string,
+  understood: Understanding | undefined,
+): Promise<[string, string][]> {
   const rows: [string, string][] = [];
   const [folder, own] = [dirname(table), `../${basename(directory)}/`];
   let [name, caption]: (string | undefined)[] = [];
@@ -109,9 +163,15 @@ async function rowsOf(directory: string, table: string, understood: Understandin
     const record = Object(value) as Readonly<Record<string, unknown>>;
     const among = (names: RegExp): string | undefined =>
       Object.keys(record).find((each) => names.test(each.toLowerCase().replaceAll(/[^a-z]/g, '')));
-    if (rows.length === 0) [name, caption] = [among(/^(filename|file|image)$/), among(/^(text|caption|prompt|description)$/)];
+    if (rows.length === 0)
+      [name, caption] = [
+        among(/^(filename|file|image)$/),
+        among(/^(text|caption|prompt|description)$/),
+      ];
     if (name === undefined || caption === undefined) return [];
-    const [file, text] = [record[name], record[caption]].map((cell) => (typeof cell === 'string' ? cell : '')) as [string, string];
+    const [file, text] = [record[name], record[caption]].map((cell) =>
+      typeof cell === 'string' ? cell : '',
+    ) as [string, string];
     const path = posix.join(folder, folder === '..' ? file.replaceAll('\\', '/') : file);
     rows.push([path.startsWith(own) ? path.slice(own.length) : path, text]);
   }
@@ -119,13 +179,20 @@ async function rowsOf(directory: string, table: string, understood: Understandin
 }
 
 function matchRows(rows: ReadonlyMap<string, string>, pictures: readonly string[]): string[] {
-  const plain = (path: string): string => posix.normalize(path.replaceAll('\\', '/')).normalize('NFC').toLowerCase();
+  const plain = (path: string): string =>
+    posix.normalize(path.replaceAll('\\', '/')).normalize('NFC').toLowerCase();
   const base = (path: string): string => posix.basename(plain(path));
   const found: (string | undefined)[] = [];
   let others = [...rows.keys()];
-  for (const spelling of [(path: string) => path, plain, base, (path: string) => withoutEnding(base(path))]) {
+  for (const spelling of [
+    (path: string) => path,
+    plain,
+    base,
+    (path: string) => withoutEnding(base(path)),
+  ]) {
     const known = new Map<string, string | undefined>();
-    for (const row of others) known.set(spelling(row), known.has(spelling(row)) ? undefined : rows.get(row)!);
+    for (const row of others)
+      known.set(spelling(row), known.has(spelling(row)) ? undefined : rows.get(row)!);
     pictures.forEach((picture, id) => (found[id] ??= known.get(spelling(picture))));
     const taken = new Set(pictures.map(spelling));
     others = others.filter((row) => !taken.has(spelling(row)));

@@ -1,6 +1,7 @@
 /**
- * Understands data with a file for each sample: its splits, classes and captions. Each is what the stored run has, or else what an option
- * says, or else a guess. All three go the same way from there.
+ * Understands data with a file for each sample: its splits, classes and captions. Each is what the
+ * stored run has, or else what an option says, or else a guess. All three go the same way from
+ * there.
  */
 import { join } from 'node:path';
 import type { DataChoices } from '../common/data-request.ts';
@@ -8,9 +9,23 @@ import { type FileList, folderOf, type ListedFile } from '../common/file-list.ts
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Decision, storedValue } from '../common/understanding.ts';
 import { type Annotation, type Annotations, findAnnotations } from './annotations.ts';
-import { type CaptionSource, captionSourceSchema, captionsNamed, captionsOf, checkNoLostCaptions, guessCaptions } from './captions.ts';
+import {
+  type CaptionSource,
+  captionSourceSchema,
+  captionsNamed,
+  captionsOf,
+  checkNoLostCaptions,
+  guessCaptions,
+} from './captions.ts';
 import { findCompanions } from './companions.ts';
-import { onCaptions, onCompanions, onLabels, onOtherFormats, onSplits, onUnused } from './describe-layout.ts';
+import {
+  onCaptions,
+  onCompanions,
+  onLabels,
+  onOtherFormats,
+  onSplits,
+  onUnused,
+} from './describe-layout.ts';
 import { areCaptions, wordsOfName } from './file-names.ts';
 import { createFoldersOf } from './folder-names.ts';
 import {
@@ -45,10 +60,15 @@ export interface Survey {
   readonly annotations: Annotations;
 }
 
-export async function surveyOf(list: FileList, isSample: (name: string) => boolean, { include, understood }: DataChoices): Promise<Survey> {
+export async function surveyOf(
+  list: FileList,
+  isSample: (name: string) => boolean,
+  { include, understood }: DataChoices,
+): Promise<Survey> {
   const all = list.files.filter(({ name }) => isSample(name));
   // What `--include` names is read.
-  const companions = include === undefined ? findCompanions(all, understood) : new Map<string, ListedFile[]>();
+  const companions =
+    include === undefined ? findCompanions(all, understood) : new Map<string, ListedFile[]>();
   const leftOut = new Set([...companions.values()].flat());
   const samples = all.filter((file) => !leftOut.has(file));
   return { list, samples, companions, annotations: await findAnnotations(samples, list.files.filter(({ name }) => !isSample(name))) }; // prettier-ignore
@@ -64,7 +84,11 @@ export interface Layout extends SampleSets {
 type Choices = DataChoices & { readonly usualHoldOut?: number };
 
 /** `readsCaptions`: whether the recipe may read captions. Throws `data-invalid`. */
-export function layoutOf({ list, samples, companions, annotations }: Survey, choices: Choices, readsCaptions: boolean): Layout {
+export function layoutOf(
+  { list, samples, companions, annotations }: Survey,
+  choices: Choices,
+  readsCaptions: boolean,
+): Layout {
   const { understood, folders = 'auto' } = choices;
   for (const error of list.unreadable.values()) throw error;
   const all: Samples = {
@@ -79,13 +103,22 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
     (choices.splits === undefined ? guessSplits(all, folders) : splitsNamed(all, choices.splits));
   // `--splits test=FOLDER` leaves all others for training.
   const heldOut = new Set(splits.heldOut.flatMap((source) => samplesIn(all, source)));
-  const training = splitOf({ ...all, samples: samples.filter((file) => !heldOut.has(file)) }, splits.train);
+  const training = splitOf(
+    { ...all, samples: samples.filter((file) => !heldOut.has(file)) },
+    splits.train,
+  );
   if (training.samples.length === 0)
-    refuseData(`${list.path} has no samples to train on${describeSplit(splits.train)}. Check --data and --splits.`);
+    refuseData(
+      `${list.path} has no samples to train on${describeSplit(splits.train)}. Check --data and --splits.`,
+    );
 
   let captions = storedValue(understood, 'captions', captionSourceSchema);
-  if (captions === undefined && choices.captions === undefined && readsCaptions) checkNoLostCaptions(training, annotations);
-  captions ??= choices.captions === undefined ? guessCaptions(training) : captionsNamed(training, choices.captions);
+  if (captions === undefined && choices.captions === undefined && readsCaptions)
+    checkNoLostCaptions(training, annotations);
+  captions ??=
+    choices.captions === undefined
+      ? guessCaptions(training)
+      : captionsNamed(training, choices.captions);
   const flat = folders === 'none' ? withoutFolders(training) : training;
   const labels =
     storedValue(understood, 'labels', labelSourceSchema) ??
@@ -94,8 +127,12 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
       : labelsNamed(training, choices.labels));
   const trained = labelsOf(training, labels);
   const classes = classesOf(trained, labels);
-  if (labels === 'folders' && understood === undefined) checkNoEmptyClass(list.path, list.empty, trained);
-  captions ??= classes.length < 2 && areCaptions(training.samples.map(({ name }) => wordsOfName(name))) ? 'names' : 'none';
+  if (labels === 'folders' && understood === undefined)
+    checkNoEmptyClass(list.path, list.empty, trained);
+  captions ??=
+    classes.length < 2 && areCaptions(training.samples.map(({ name }) => wordsOfName(name)))
+      ? 'names'
+      : 'none';
 
   const sources = { labels, captions, classes };
   const train = setOf(training, splits.train, trained, sources);
@@ -105,12 +142,18 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
   });
   const usable = candidates.filter(({ read }) => read.length > 0);
   const test = usable.find(({ set }) => set.captions !== undefined) ?? usable[0];
-  const tables = [labels, captions, splits.train, test?.source].flatMap(tablesOf).concat(test?.tables ?? []);
+  const tables = [labels, captions, splits.train, test?.source]
+    .flatMap(tablesOf)
+    .concat(test?.tables ?? []);
   const used = all.annotations.filter(({ name }) => tables.includes(name));
   const isBare = classes.length < 2 && captions === 'none' && choices.labels === undefined;
   const unused = unusedOf(
     all.annotations,
-    new Set([...tables, ...splits.heldOut.flatMap(tablesOf), ...used.flatMap(({ files }) => files.map(({ name }) => name))]),
+    new Set([
+      ...tables,
+      ...splits.heldOut.flatMap(tablesOf),
+      ...used.flatMap(({ files }) => files.map(({ name }) => name)),
+    ]),
     isBare,
   );
   return {
@@ -119,7 +162,13 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
     read: [...train.read, ...(test?.read ?? []), ...used.flatMap(({ files }) => files)],
     decisions: [
       ...onCompanions(companions),
-      onSplits(splits, train.read.length, candidates, test, choices.holdOut ?? (test === undefined ? choices.usualHoldOut : undefined)),
+      onSplits(
+        splits,
+        train.read.length,
+        candidates,
+        test,
+        choices.holdOut ?? (test === undefined ? choices.usualHoldOut : undefined),
+      ),
       onLabels(labels, trained, classes, training.samples),
       onCaptions(captions, train.set, readsCaptions),
       ...onUnused(unused, annotations.damaged),
@@ -129,11 +178,23 @@ export function layoutOf({ list, samples, companions, annotations }: Survey, cho
 }
 
 const tablesOf = (source: LabelSource | SplitSource | undefined): readonly string[] =>
-  typeof source !== 'object' || 'folder' in source || 'folders' in source ? [] : 'list' in source ? [source.list] : source.tables;
+  typeof source !== 'object' || 'folder' in source || 'folders' in source
+    ? []
+    : 'list' in source
+      ? [source.list]
+      : source.tables;
 
-/** `isBare`: whether no labels or captions were found. A table that gives the splits may then have some, under an unusual name. */
-function unusedOf(annotations: readonly Annotation[], used: ReadonlySet<string>, isBare: boolean): Annotation[] {
-  const hasMore = ({ name, columns }: Annotation): boolean => columns.some((column) => !tellsSplits({ tables: [name], columns: [column] }));
+/**
+ * `isBare`: whether no labels or captions were found. A table that gives the splits may then have
+ * some, under an unusual name.
+ */
+function unusedOf(
+  annotations: readonly Annotation[],
+  used: ReadonlySet<string>,
+  isBare: boolean,
+): Annotation[] {
+  const hasMore = ({ name, columns }: Annotation): boolean =>
+    columns.some((column) => !tellsSplits({ tables: [name], columns: [column] }));
   return annotations.filter((each) => !used.has(each.name) || (isBare && hasMore(each)));
 }
 
@@ -156,35 +217,63 @@ interface Sources {
   readonly classes: readonly string[];
 }
 
-/** Puts a split together. Where there are classes, samples without one are left out. `tables`: annotations of this split alone. */
-function setOf(split: Samples, source: SplitSource, labels: LabelMap, { classes, ...sources }: Sources) {
-  const read = sources.labels === 'none' ? split.samples : split.samples.filter((file) => labels.has(file));
+/**
+ * Puts a split together. Where there are classes, samples without one are left out. `tables`:
+ * annotations of this split alone.
+ */
+function setOf(
+  split: Samples,
+  source: SplitSource,
+  labels: LabelMap,
+  { classes, ...sources }: Sources,
+) {
+  const read =
+    sources.labels === 'none' ? split.samples : split.samples.filter((file) => labels.has(file));
   const folder =
-    'folder' in source && source.folder !== '' && read.every(({ name }) => name.startsWith(`${source.folder}/`)) ? source.folder : '';
+    'folder' in source &&
+    source.folder !== '' &&
+    read.every(({ name }) => name.startsWith(`${source.folder}/`))
+      ? source.folder
+      : '';
   const directory = folder === '' ? split.path : join(split.path, folder);
   const [own, isTrained] = [[...new Set(labels.values())].toSorted(), createClassIndex(classes)];
   const [added, isOwn] = [own.filter((name) => isTrained(name) < 0), createClassIndex(own)];
   const missing = classes.filter((name) => isOwn(name) < 0);
   const numberOf = createClassIndex([...classes, ...added]);
   const captions = captionsOf(split, sources.captions);
-  const areFolders = sources.labels === 'folders' && read.every((file) => folderOf(file.name).includes(`${labels.get(file)}/`));
+  const areFolders =
+    sources.labels === 'folders' &&
+    read.every((file) => folderOf(file.name).includes(`${labels.get(file)}/`));
   const set: SampleSet = {
     directory,
     prefix: folder === '' ? '' : `${folder}/`,
-    files: folder === '' ? read : read.map((file) => ({ ...file, name: file.name.slice(folder.length + 1) })),
-    labels: sources.labels === 'none' ? undefined : { classes, numbers: read.map((file) => numberOf(labels.get(file)!)), areFolders },
+    files:
+      folder === ''
+        ? read
+        : read.map((file) => ({ ...file, name: file.name.slice(folder.length + 1) })),
+    labels:
+      sources.labels === 'none'
+        ? undefined
+        : { classes, numbers: read.map((file) => numberOf(labels.get(file)!)), areFolders },
     captions: captions.size === 0 ? undefined : read.map((file) => captions.get(file) ?? []),
     notes: [
-      ...(missing.length === 0 ? [] : [`${directory} has no samples of these classes: ${shortList(missing)}.`]),
+      ...(missing.length === 0
+        ? []
+        : [`${directory} has no samples of these classes: ${shortList(missing)}.`]),
       ...(added.length === 0
         ? []
-        : [`${directory} has classes that the training split lacks, numbered after its own: ${shortList(added)}.`]),
+        : [
+            `${directory} has classes that the training split lacks, numbered after its own: ${shortList(added)}.`,
+          ]),
     ],
   };
   const isOfSplit = ({ rows }: Annotation): boolean => labels.has(rows[0]![0]);
   return {
     set,
     read,
-    tables: sources.labels === 'folders' && !areFolders ? split.annotations.filter(isOfSplit).map(({ name }) => name) : [],
+    tables:
+      sources.labels === 'folders' && !areFolders
+        ? split.annotations.filter(isOfSplit).map(({ name }) => name)
+        : [],
   };
 }

@@ -1,4 +1,7 @@
-/** Published data sets and the folders of other trainers, with the names and files that they have, and a few images each. */
+/**
+ * Published data sets and the folders of other trainers, with the names and files that they have,
+ * and a few images each.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +12,16 @@ import type { DataRequest } from '../common/data-request.ts';
 import { createIdStream } from '../common/stream.ts';
 import { fromStored, newestReading, toStored } from '../common/former-rules.ts';
 import { openDataset } from '../loading/open-dataset.ts';
-import { npy, readText, refused, said, samplesOf, valuesOf, warnings, writeFiles } from '../testing.ts';
+import {
+  npy,
+  readText,
+  refused,
+  said,
+  samplesOf,
+  valuesOf,
+  warnings,
+  writeFiles,
+} from '../testing.ts';
 
 let directory: string;
 beforeEach(async () => {
@@ -18,11 +30,15 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
 const png = PNG.sync.write(new PNG({ width: 1, height: 1 }));
-const open = (request: Partial<DataRequest> = {}) => openDataset({ path: directory, split: 'train', ...request });
+const open = (request: Partial<DataRequest> = {}) =>
+  openDataset({ path: directory, split: 'train', ...request });
 const json = (value: unknown): string => JSON.stringify(value);
 
 /** Writes images, each a byte longer than the last, and other files. */
-function write(pictures: readonly string[], files: Readonly<Record<string, string | Uint8Array>> = {}): Promise<void> {
+function write(
+  pictures: readonly string[],
+  files: Readonly<Record<string, string | Uint8Array>> = {},
+): Promise<void> {
   const named = pictures.map((name, index) => [name, Buffer.concat([png, Buffer.alloc(index)])]);
   return writeFiles(directory, { ...Object.fromEntries(named), ...files });
 }
@@ -40,16 +56,24 @@ interface Case {
 
 const cases: Readonly<Record<string, Case>> = {
   ImageNet: {
-    train: ['ILSVRC/Data/CLS-LOC/train/n01/n01_1.JPEG: n01', 'ILSVRC/Data/CLS-LOC/train/n02/n02_1.JPEG: n02'],
+    train: [
+      'ILSVRC/Data/CLS-LOC/train/n01/n01_1.JPEG: n01',
+      'ILSVRC/Data/CLS-LOC/train/n02/n02_1.JPEG: n02',
+    ],
     test: ['ILSVRC/Data/CLS-LOC/val/ILSVRC2012_val_1.JPEG: n02'],
     others: ['ILSVRC/Data/CLS-LOC/test/ILSVRC2012_test_1.JPEG'],
-    files: { 'LOC_val_solution.csv': 'ImageId,PredictionString\nILSVRC2012_val_1,n02 85 1 499 272\n' },
+    files: {
+      'LOC_val_solution.csv': 'ImageId,PredictionString\nILSVRC2012_val_1,n02 85 1 499 272\n',
+    },
   },
   'Tiny ImageNet': {
     train: ['train/n01/images/n01_0.JPEG: n01', 'train/n02/images/n02_0.JPEG: n02'],
     test: ['val/images/val_0.JPEG: n02'],
     others: ['test/images/test_0.JPEG'],
-    files: { 'val/val_annotations.txt': 'val_0.JPEG\tn02\t0\t32\t44\t62\n', 'train/n01/n01_boxes.txt': 'n01_0.JPEG\t0\t10\t63\t58\n' },
+    files: {
+      'val/val_annotations.txt': 'val_0.JPEG\tn02\t0\t32\t44\t62\n',
+      'train/n01/n01_boxes.txt': 'n01_0.JPEG\t0\t10\t63\t58\n',
+    },
     warns: /Not used, .*n01_boxes\.txt/,
   },
   COCO: {
@@ -59,7 +83,11 @@ const cases: Readonly<Record<string, Case>> = {
     files: {
       'annotations/captions_train2017.json': json({
         images: [1, 2].map((id) => ({ id, file_name: `0${id}.jpg` })),
-        annotations: [2, 1].map((id) => ({ id: 3 - id, image_id: id, caption: id === 1 ? 'A cat.' : 'A dog.' })),
+        annotations: [2, 1].map((id) => ({
+          id: 3 - id,
+          image_id: id,
+          caption: id === 1 ? 'A cat.' : 'A dog.',
+        })),
       }),
       'annotations/captions_val2017.json': json({
         images: [{ id: 3, file_name: '03.jpg' }],
@@ -71,7 +99,8 @@ const cases: Readonly<Record<string, Case>> = {
     train: ['Flicker8k_Dataset/1_a.jpg: a cat asleep', 'Flicker8k_Dataset/2_b.jpg: a dog at play'],
     test: ['Flicker8k_Dataset/3_c.jpg: a cat at play'],
     files: {
-      'Flickr8k.token.txt': '1_a.jpg#0\tA cat , asleep .\n1_a.jpg#1\tA cat at rest\n2_b.jpg#0\tA dog at play\n3_c.jpg#0\tA cat at play\n',
+      'Flickr8k.token.txt':
+        '1_a.jpg#0\tA cat , asleep .\n1_a.jpg#1\tA cat at rest\n2_b.jpg#0\tA dog at play\n3_c.jpg#0\tA cat at play\n',
       'Flickr_8k.trainImages.txt': '1_a.jpg\n2_b.jpg\n',
       'Flickr_8k.testImages.txt': '3_c.jpg\n',
     },
@@ -107,7 +136,8 @@ const cases: Readonly<Record<string, Case>> = {
     test: ['images/Bengal_3.jpg: Bengal'],
     others: ['annotations/trimaps/Bengal_1.png', 'annotations/trimaps/Bengal_2.png'],
     files: {
-      'annotations/trainval.txt': 'Bengal_1 1 1 1\nBengal_2 1 1 1\ngreat_dane_1 2 2 1\ngreat_dane_2 2 2 1\n',
+      'annotations/trainval.txt':
+        'Bengal_1 1 1 1\nBengal_2 1 1 1\ngreat_dane_1 2 2 1\ngreat_dane_2 2 2 1\n',
       'annotations/test.txt': 'Bengal_3 1 1 1\n',
     },
   },
@@ -121,7 +151,12 @@ const cases: Readonly<Record<string, Case>> = {
     options: { labels: 'Smiling' },
   },
   'Dogs vs. Cats': {
-    train: ['train/cat.0.jpg: cat', 'train/cat.1.jpg: cat', 'train/dog.0.jpg: dog', 'train/dog.1.jpg: dog'],
+    train: [
+      'train/cat.0.jpg: cat',
+      'train/cat.1.jpg: cat',
+      'train/dog.0.jpg: dog',
+      'train/dog.1.jpg: dog',
+    ],
     others: ['test1/1.jpg'],
     files: { 'sampleSubmission.csv': 'id,label\n1,0\n' },
   },
@@ -131,8 +166,15 @@ const cases: Readonly<Record<string, Case>> = {
     others: ['seg_pred/seg_pred/4.jpg'],
   },
   HAM10000: {
-    train: ['images_part_1/ISIC_1.jpg: nv', 'images_part_1/ISIC_2.jpg: mel', 'images_part_2/ISIC_3.jpg: nv'],
-    files: { 'HAM_metadata.csv': 'lesion_id,image_id,dx,age\nH1,ISIC_1,nv,80\nH1,ISIC_2,mel,5\nH2,ISIC_3,nv,7\n' },
+    train: [
+      'images_part_1/ISIC_1.jpg: nv',
+      'images_part_1/ISIC_2.jpg: mel',
+      'images_part_2/ISIC_3.jpg: nv',
+    ],
+    files: {
+      'HAM_metadata.csv':
+        'lesion_id,image_id,dx,age\nH1,ISIC_1,nv,80\nH1,ISIC_2,mel,5\nH2,ISIC_3,nv,7\n',
+    },
   },
   'a contest whose splits number their images alike': {
     train: ['train/1.png: frog', 'train/2.png: ship'],
@@ -150,7 +192,10 @@ const cases: Readonly<Record<string, Case>> = {
     files: { 'Test.csv': 'Width,ClassId,Path\n0,1,Test/00000.png\n' },
   },
   'GTSRB, as first published': {
-    train: ['Final_Training/Images/00000/0_1.png: 00000', 'Final_Training/Images/00007/7_1.png: 00007'],
+    train: [
+      'Final_Training/Images/00000/0_1.png: 00000',
+      'Final_Training/Images/00007/7_1.png: 00007',
+    ],
     test: ['Final_Test/Images/00000.png: 00007'],
     files: { 'GT-final_test.csv': 'Filename;Width;ClassId\n00000.ppm;53;7\n' },
   },
@@ -190,10 +235,16 @@ const cases: Readonly<Record<string, Case>> = {
     warns: /^Not used, although it names samples: images_manufacturer_train/,
   },
   Places365: {
-    train: ['data/a/abbey/1.jpg: 0', 'data/a/abbey/2.jpg: 0', 'data/b/bakery/shop/1.jpg: 1', 'data/b/bakery/shop/2.jpg: 1'],
+    train: [
+      'data/a/abbey/1.jpg: 0',
+      'data/a/abbey/2.jpg: 0',
+      'data/b/bakery/shop/1.jpg: 1',
+      'data/b/bakery/shop/2.jpg: 1',
+    ],
     test: ['val_256/val_1.jpg: 1'],
     files: {
-      'places_train.txt': '/a/abbey/1.jpg 0\n/a/abbey/2.jpg 0\n/b/bakery/shop/1.jpg 1\n/b/bakery/shop/2.jpg 1\n',
+      'places_train.txt':
+        '/a/abbey/1.jpg 0\n/a/abbey/2.jpg 0\n/b/bakery/shop/1.jpg 1\n/b/bakery/shop/2.jpg 1\n',
       'places_val.txt': 'val_1.jpg 1\n',
     },
   },
@@ -203,24 +254,39 @@ const cases: Readonly<Record<string, Case>> = {
     files: { 'train_val_list.txt': '1.png\n2.png\n', 'test_list.txt': '3.png\n' },
   },
   FFHQ: { train: ['00000/00000.png', '00000/00999.png', '01000/01000.png'] },
-  CycleGAN: { train: ['trainA/1.jpg: A', 'trainB/2.jpg: B'], test: ['testA/3.jpg: A', 'testB/4.jpg: B'] },
+  CycleGAN: {
+    train: ['trainA/1.jpg: A', 'trainB/2.jpg: B'],
+    test: ['testA/3.jpg: A', 'testB/4.jpg: B'],
+  },
   'one-hot labels': {
     train: ['images/Train_0.jpg: rust', 'images/Train_1.jpg: healthy'],
     others: ['images/Test_0.jpg'],
-    files: { 'train.csv': 'image_id,healthy,rust\nTrain_0,0,1\nTrain_1,1.0,0.0\n', 'test.csv': 'image_id\nTest_0\n' },
+    files: {
+      'train.csv': 'image_id,healthy,rust\nTrain_0,0,1\nTrain_1,1.0,0.0\n',
+      'test.csv': 'image_id\nTest_0\n',
+    },
   },
   'several labels in a table that gives the splits': {
     train: ['1.jpg', '2.jpg'],
     test: ['3.jpg'],
-    files: { 'train.csv': 'image,haze,water\n1.jpg,1,1\n2.jpg,1,0\n', 'test.csv': 'image\n3.jpg\n' },
+    files: {
+      'train.csv': 'image,haze,water\n1.jpg,1,1\n2.jpg,1,0\n',
+      'test.csv': 'image\n3.jpg\n',
+    },
     warns: /Not used, .*train\.csv \(haze, water\)/,
   },
-  'Oxford Flowers': { train: ['1.jpg'], files: { 'imagelabels.mat': 'MATLAB' }, warns: /not read: imagelabels\.mat/ },
+  'Oxford Flowers': {
+    train: ['1.jpg'],
+    files: { 'imagelabels.mat': 'MATLAB' },
+    warns: /not read: imagelabels\.mat/,
+  },
   TextCaps: {
     train: ['train_images/a1.jpg: a sign'],
     test: ['train_images/b2.jpg: sign'],
     files: {
-      'TextCaps_train.json': json({ data: [{ image_id: 'a1', caption_id: 7, caption_str: 'a sign' }] }),
+      'TextCaps_train.json': json({
+        data: [{ image_id: 'a1', caption_id: 7, caption_str: 'a sign' }],
+      }),
       'TextCaps_val.json': json({ data: [{ image_id: 'b2', caption_id: 8, caption_str: 'sign' }] }),
     },
   },
@@ -246,7 +312,10 @@ const cases: Readonly<Record<string, Case>> = {
     files: { 'train.csv': 'id,target\n1,0.31\n2,0.52\n' },
     warns: /Not used, .*train\.csv \(target\)/,
   },
-  'Pascal VOC': { train: ['JPEGImages/1.jpg', 'JPEGImages/2.jpg'], others: ['SegmentationClass/1.png', 'SegmentationObject/1.png'] },
+  'Pascal VOC': {
+    train: ['JPEGImages/1.jpg', 'JPEGImages/2.jpg'],
+    others: ['SegmentationClass/1.png', 'SegmentationObject/1.png'],
+  },
   YOLO: {
     train: ['images/train/1.jpg'],
     test: ['images/val/2.jpg'],
@@ -263,12 +332,22 @@ const cases: Readonly<Record<string, Case>> = {
     ],
   },
   'classes that sound like further channels': {
-    train: ['alpha/1.png: alpha', 'beta/1.png: beta', 'masks/1.png: masks', 'thumbs/1.png: thumbs', 'zeta/1.png: zeta'],
+    train: [
+      'alpha/1.png: alpha',
+      'beta/1.png: beta',
+      'masks/1.png: masks',
+      'thumbs/1.png: thumbs',
+      'zeta/1.png: zeta',
+    ],
   },
   'masks beside photos': { train: ['input/1.jpg: input'], others: ['masks/1.png'] },
   kohya: {
     train: ['img/10_sks dog/1.png: sks dog', 'img/10_sks dog/2.png: a dog'],
-    files: { 'img/10_sks dog/1.txt': 'sks dog', 'img/10_sks dog/2.txt': 'a dog', 'img/10_sks dog/1.npz': 'latents' },
+    files: {
+      'img/10_sks dog/1.txt': 'sks dog',
+      'img/10_sks dog/2.txt': 'a dog',
+      'img/10_sks dog/1.npz': 'latents',
+    },
   },
   "kohya's metadata": {
     train: ['1.png: a cat', '2.png: a dog'],
@@ -280,19 +359,31 @@ const cases: Readonly<Record<string, Case>> = {
     others: ['source/0.png', 'source/1.png'],
     files: {
       'prompt.json': ['red', 'blue']
-        .map((word, id) => json({ source: `source/${id}.png`, target: `target/${id}.png`, prompt: `${word} circle` }))
+        .map((word, id) =>
+          json({
+            source: `source/${id}.png`,
+            target: `target/${id}.png`,
+            prompt: `${word} circle`,
+          }),
+        )
         .join('\n'),
     },
   },
   StyleGAN: {
     train: ['00000/img0.png: 6', '00000/img1.png: 9', '00001/img2.png: 6'],
-    files: { 'dataset.json': '{"labels":[["00000/img0.png",6],["00000/img1.png",9],["00001/img2.png",6]]}' },
+    files: {
+      'dataset.json': '{"labels":[["00000/img0.png",6],["00000/img1.png",9],["00001/img2.png",6]]}',
+    },
   },
   'a row about a file that is gone': {
     train: ['cats/2.png: cats: black', 'dogs/1.png: dogs: '],
     files: { 'metadata.csv': 'file_name,text\ncats/1.png,white\ncats/2.png,black\n' },
   },
-  'captions for a few': { train: ['1.png', '2.png', '3.png'], files: { '1.txt': 'a cat' }, warns: /Not used, .*\*\.txt/ },
+  'captions for a few': {
+    train: ['1.png', '2.png', '3.png'],
+    files: { '1.txt': 'a cat' },
+    warns: /Not used, .*\*\.txt/,
+  },
   'captions for a few, as asked': {
     train: ['1.png: a cat', '2.png: ', '3.png: '],
     files: { '1.txt': 'a cat' },
@@ -301,12 +392,17 @@ const cases: Readonly<Record<string, Case>> = {
   },
   'Flickr30k as published': {
     train: ['flickr30k-images/1.jpg: a cat sits there', 'flickr30k-images/2.jpg: a dog runs away'],
-    files: { 'results_20130124.token': '1.jpg#0\tA cat sits there .\n1.jpg#1\tIt is a cat .\n2.jpg#0\tA dog runs away .\n' },
+    files: {
+      'results_20130124.token':
+        '1.jpg#0\tA cat sits there .\n1.jpg#1\tIt is a cat .\n2.jpg#0\tA dog runs away .\n',
+    },
   },
   SBU: {
     train: ['1_a.jpg: a cat', '3_c.jpg: a cow'],
     files: {
-      'sbu_urls.txt': ['1_a', '2_b', '3_c'].map((name) => `http://example.com/7/${name}.jpg\n`).join(''),
+      'sbu_urls.txt': ['1_a', '2_b', '3_c']
+        .map((name) => `http://example.com/7/${name}.jpg\n`)
+        .join(''),
       'sbu_captions.txt': 'a cat\na dog\na cow\n',
     },
   },
@@ -314,16 +410,35 @@ const cases: Readonly<Record<string, Case>> = {
     train: ['1.png: dog', '2.png: cat'],
     files: { 'files.txt': '2.png\n1.png', 'labels.txt': 'cat\ndog' },
   },
-  "Roboflow's masks": { train: ['1_jpg.rf.7f.jpg', '2_jpg.rf.a8.jpg'], others: ['1_jpg.rf.7f_mask.png', '2_jpg.rf.a8_mask.png'] },
+  "Roboflow's masks": {
+    train: ['1_jpg.rf.7f.jpg', '2_jpg.rf.a8.jpg'],
+    others: ['1_jpg.rf.7f_mask.png', '2_jpg.rf.a8_mask.png'],
+  },
   "Roboflow's classes": {
     train: ['1.jpg: class_a1', '2.jpg: class_0'],
     files: { '_classes.csv': 'filename, class_0, class_a1\n1.jpg, 0, 1\n2.jpg, 1, 0' },
   },
-  "Roboflow's oriented boxes": { train: ['images/1.jpg'], files: { 'labelTxt/1.txt': '0 2 0 4 2 4 2 2 ship 0' }, warns: /These are boxes/ },
-  "Roboflow's VOC": { train: ['1.jpg'], files: { '1.xml': '<annotation/>' }, warns: /Labels in this format are not read: 1\.xml/ },
+  "Roboflow's oriented boxes": {
+    train: ['images/1.jpg'],
+    files: { 'labelTxt/1.txt': '0 2 0 4 2 4 2 2 ship 0' },
+    warns: /These are boxes/,
+  },
+  "Roboflow's VOC": {
+    train: ['1.jpg'],
+    files: { '1.xml': '<annotation/>' },
+    warns: /Labels in this format are not read: 1\.xml/,
+  },
   'originals of converted files': { train: ['1.jpg', '1.png', '2.png'], others: ['2.tiff'] },
-  'splits as asked': { train: ['a/1.png', 'c/3.png'], test: ['b/2.png'], options: { splits: 'test=b', labels: 'none' } },
-  'files as asked': { train: ['a/1.png'], others: ['a/2.gif', 'b/3.png'], options: { exclude: '*.gif,b', labels: 'none' } },
+  'splits as asked': {
+    train: ['a/1.png', 'c/3.png'],
+    test: ['b/2.png'],
+    options: { splits: 'test=b', labels: 'none' },
+  },
+  'files as asked': {
+    train: ['a/1.png'],
+    others: ['a/2.gif', 'b/3.png'],
+    options: { exclude: '*.gif,b', labels: 'none' },
+  },
   'a run in the folder of its data': {
     train: ['1.png'],
     others: ['runs/a/grids/1.png'],
@@ -331,18 +446,26 @@ const cases: Readonly<Record<string, Case>> = {
   },
 };
 
-for (const [name, { train, test: heldOut, others = [], files, options, warns }] of Object.entries(cases))
+for (const [name, { train, test: heldOut, others = [], files, options, warns }] of Object.entries(
+  cases,
+))
   test(name, async () => {
-    await write([...[...train, ...(heldOut ?? [])].map((sample) => sample.split(':')[0]!), ...others], files);
+    await write(
+      [...[...train, ...(heldOut ?? [])].map((sample) => sample.split(':')[0]!), ...others],
+      files,
+    );
     const dataset = await open(options);
     assert.deepEqual(samplesOf(dataset), train);
     const warned = warnings(dataset).filter((sentence) => !sentence.startsWith('Files:'));
     assert.match(warned.join('\n'), warns ?? /^$/);
     // A stored run needs none of the options that choose sources.
-    const understood = fromStored({ data: JSON.parse(json(toStored({ reading: newestReading, decisions: dataset.decisions! }))) });
+    const understood = fromStored({
+      data: JSON.parse(json(toStored({ reading: newestReading, decisions: dataset.decisions! }))),
+    });
     const stored = { exclude: options?.exclude, understood };
     assert.equal((await open(stored)).computeSha256(), dataset.computeSha256());
-    if (heldOut === undefined) await assert.rejects(open({ ...stored, split: 'test' }), refused(/has no test split/));
+    if (heldOut === undefined)
+      await assert.rejects(open({ ...stored, split: 'test' }), refused(/has no test split/));
     else assert.deepEqual(samplesOf(await open({ ...stored, split: 'test' })), heldOut);
   });
 
@@ -350,16 +473,24 @@ test('a folder that repeats the data set is left out', async () => {
   const names = ['train/ill/1.png', 'train/well/2.png', 'test/ill/3.png'];
   await writeFiles(
     directory,
-    Object.fromEntries(names.flatMap((name) => [`xray/${name}`, `xray/xray/${name}`].map((each) => [each, png]))),
+    Object.fromEntries(
+      names.flatMap((name) => [`xray/${name}`, `xray/xray/${name}`].map((each) => [each, png])),
+    ),
   );
   const dataset = await open();
-  assert.deepEqual(samplesOf(dataset), ['xray/train/ill/1.png: ill', 'xray/train/well/2.png: well']);
+  assert.deepEqual(samplesOf(dataset), [
+    'xray/train/ill/1.png: ill',
+    'xray/train/well/2.png: well',
+  ]);
   assert.match(said(dataset), /copies in another folder/);
 });
 
 test('splits within folders are never trained on together', async () => {
   await write(['cats/train/1.png', 'cats/test/2.png', 'dogs/train/3.png', 'dogs/test/4.png']);
-  await assert.rejects(open(), refused(/splits within its folders, .*--include dogs\. .*--splits '?train=train,test=test/));
+  await assert.rejects(
+    open(),
+    refused(/splits within its folders, .*--include dogs\. .*--splits '?train=train,test=test/),
+  );
   assert.deepEqual(samplesOf(await open({ include: 'cats' })), ['cats/train/1.png']);
   assert.deepEqual(samplesOf(await open({ splits: 'train=train,test=test', split: 'test' })), [
     'cats/test/2.png: cats',
@@ -368,51 +499,86 @@ test('splits within folders are never trained on together', async () => {
 });
 
 test('the seed chooses among the captions of an image, each about equally often', async () => {
-  await write(['1.png', '2.png'], { 'captions.txt': 'image,caption\n1.png,one\n1.png,two\n1.png,three\n2.png,four\n' });
+  await write(['1.png', '2.png'], {
+    'captions.txt': 'image,caption\n1.png,one\n1.png,two\n1.png,three\n2.png,four\n',
+  });
   const dataset = await open();
   assert.deepEqual(samplesOf(dataset, 5), ['1.png: three', '2.png: four']);
   const chosen = (seed: number, position: number) =>
-    [...createIdStream(seed, 2).randomAt(position, 300)].map((random) => samplesOf(dataset, random)[0]);
-  for (const word of ['one', 'two', 'three']) assert.ok(chosen(1, 0).filter((each) => each === `1.png: ${word}`).length > 70);
+    [...createIdStream(seed, 2).randomAt(position, 300)].map(
+      (random) => samplesOf(dataset, random)[0],
+    );
+  for (const word of ['one', 'two', 'three'])
+    assert.ok(chosen(1, 0).filter((each) => each === `1.png: ${word}`).length > 70);
   assert.deepEqual(chosen(1, 300), chosen(1, 300));
   for (const other of [chosen(2, 0), chosen(1, 300)]) assert.notDeepEqual(other, chosen(1, 0));
 });
 
 test('an array for each sample, in folders by class', async () => {
   const array = (...values: number[]) => npy('<f8', [values.length], Float64Array.from(values));
-  await writeFiles(directory, { 'no/1.npy': array(1, 2), 'no/2.npy': array(3, 4), 'yes/1.npy': array(5, 6) });
+  await writeFiles(directory, {
+    'no/1.npy': array(1, 2),
+    'no/2.npy': array(3, 4),
+    'yes/1.npy': array(5, 6),
+  });
   const dataset = await open();
   assert.deepEqual([valuesOf(dataset, 'x'), valuesOf(dataset, 'label')], [[1, 2, 3, 4, 5, 6], [0, 0, 1]]); // prettier-ignore
   await writeFiles(directory, { 'yes/1.npy': npy('<f4', [4], new Float32Array(4)) });
-  await assert.rejects(async () => (await open()).computeSha256(), refused(/1\.npy holds 4 float32, but .* holds 2 float32/));
+  await assert.rejects(
+    async () => (await open()).computeSha256(),
+    refused(/1\.npy holds 4 float32, but .* holds 2 float32/),
+  );
 });
 
 test('what outweighs the data is named, and a README is never the data beside other files', async () => {
-  await writeFiles(directory, { 'README.md': 'About the data', 'data/train.arrow': new Uint8Array(5000) });
-  await assert.rejects(open(), refused(/no data that can be read, but data\/train\.arrow \(5 kB\)\. Save the table as Parquet/));
+  await writeFiles(directory, {
+    'README.md': 'About the data',
+    'data/train.arrow': new Uint8Array(5000),
+  });
+  await assert.rejects(
+    open(),
+    refused(
+      /no data that can be read, but data\/train\.arrow \(5 kB\)\. Save the table as Parquet/,
+    ),
+  );
   await writeFiles(directory, { 'notes.txt': 'Some notes', 'data/talk.wav': new Uint8Array(9000) });
   assert.match(warnings(await open()).join(), /More than that is left out: data\/talk\.wav/);
 });
 
 test('a table is the data beside a few figures, and is found below folders', async () => {
-  await write(['download/plot.png'], { 'download/homes.csv': `rooms,price\n${'3,100\n4,200\n'.repeat(20)}` });
+  await write(['download/plot.png'], {
+    'download/homes.csv': `rooms,price\n${'3,100\n4,200\n'.repeat(20)}`,
+  });
   assert.equal((await open()).count, 40);
 });
 
 test('a table of texts below a README is text, and options for images are not passed over', async () => {
   const rows = Array.from(
     { length: 30 },
-    (_, row) => `The story ${row} goes on and on for a while so that it is clearly a text and no class\n`,
+    (_, row) =>
+      `The story ${row} goes on and on for a while so that it is clearly a text and no class\n`,
   );
-  await writeFiles(directory, { 'README.md': 'A card', 'data/train.csv': `text\n${rows.join('')}` });
+  await writeFiles(directory, {
+    'README.md': 'A card',
+    'data/train.csv': `text\n${rows.join('')}`,
+  });
   assert.match(said(await open()), /The first text begins: "The story 0/);
-  await assert.rejects(open({ labels: 'text' }), refused(/--labels is for data with a file for each sample/));
+  await assert.rejects(
+    open({ labels: 'text' }),
+    refused(/--labels is for data with a file for each sample/),
+  );
 });
 
 test('an option that names nothing is refused with what there is', async () => {
   await write(['1.png'], { 'labels.csv': 'file,kind,size\n1.png,cat,3\n' });
-  await assert.rejects(open({ labels: 'breed' }), refused(/--labels breed: there is no such column\. .*labels\.csv \(kind, size\)/));
-  await assert.rejects(open({ splits: 'test=val' }), refused(/no folder of samples, and no list of them, called val/));
+  await assert.rejects(
+    open({ labels: 'breed' }),
+    refused(/--labels breed: there is no such column\. .*labels\.csv \(kind, size\)/),
+  );
+  await assert.rejects(
+    open({ splits: 'test=val' }),
+    refused(/no folder of samples, and no list of them, called val/),
+  );
   await assert.rejects(open({ include: '*.jpg' }), refused(/names none of the files/));
 });
 
@@ -420,17 +586,29 @@ test('a stored run does not guess again when files are put beside its data', asy
   await write(['1.png', '2.png']);
   const before = await open();
   await write([], { 'metadata.csv': 'file_name,label,text\n1.png,a,a cat\n2.png,b,a dog\n' });
-  const after = await open({ understood: { reading: newestReading, decisions: before.decisions! } });
+  const after = await open({
+    understood: { reading: newestReading, decisions: before.decisions! },
+  });
   assert.equal(after.computeSha256(), before.computeSha256());
   assert.notEqual((await open()).computeSha256(), before.computeSha256());
 });
 
 test('runs of earlier versions read as they began', async () => {
-  const [of042, of062] = ['0.4.2', '0.6.2'].map((lockstepVersion) => ({ understood: fromStored({ lockstepVersion }) }));
-  await write(['a/1.png', 'a/1_mask.png'], { 'a/captions.txt': 'image,caption\n1.png,first\n1.png,last\n' });
-  assert.deepEqual(samplesOf(await open({ ...of062, path: join(directory, 'a') })), ['1.png: last', '1_mask.png: ']);
+  const [of042, of062] = ['0.4.2', '0.6.2'].map((lockstepVersion) => ({
+    understood: fromStored({ lockstepVersion }),
+  }));
+  await write(['a/1.png', 'a/1_mask.png'], {
+    'a/captions.txt': 'image,caption\n1.png,first\n1.png,last\n',
+  });
+  assert.deepEqual(samplesOf(await open({ ...of062, path: join(directory, 'a') })), [
+    '1.png: last',
+    '1_mask.png: ',
+  ]);
   await write([], { 'b/README.md': 'One<|endoftext|>Two\n', 'b/data/train.parquet': 'PAR1' });
   assert.equal(await readText(join(directory, 'b'), of062), 'One\0Two\n\0');
   assert.equal(await readText(join(directory, 'b'), of042), 'One<|endoftext|>Two\n');
-  assert.throws(() => fromStored({ data: { reading: newestReading + 1, decisions: [] } }), /written by a later version/);
+  assert.throws(
+    () => fromStored({ data: { reading: newestReading + 1, decisions: [] } }),
+    /written by a later version/,
+  );
 });

@@ -4,9 +4,15 @@ import type { ListedFile } from '../common/file-list.ts';
 export interface Labels {
   /** Names of the training split's classes. */
   readonly classes: readonly string[];
-  /** The class of each sample. Classes that only the test split has are numbered after those of the training split. */
+  /**
+   * The class of each sample. Classes that only the test split has are numbered after those of the
+   * training split.
+   */
   readonly numbers: readonly number[];
-  /** Whether the names of the files tell the classes, so that the data's SHA-256 covers them already. */
+  /**
+   * Whether the names of the files tell the classes, so that the data's SHA-256 covers them
+   * already.
+   */
   readonly areFolders: boolean;
 }
 
@@ -28,7 +34,10 @@ export interface SampleSets {
   readonly test: SampleSet | undefined;
 }
 
-/** Finds a class by its name, ignoring the case of letters unless there is an exact name. -1 if there is none. */
+/**
+ * Finds a class by its name, ignoring the case of letters unless there is an exact name. -1 if
+ * there is none.
+ */
 export function createClassIndex(classes: readonly string[]): (name: string) => number {
   // macOS stores accents as separate characters.
   const plain = (name: string): string => name.normalize('NFC').toLowerCase();

@@ -1,12 +1,28 @@
-/** Decides which samples are for training and which are held out: by their folders, by lists of their names, or by a column. */
+/**
+ * Decides which samples are for training and which are held out: by their folders, by lists of
+ * their names, or by a column.
+ */
 import { shellWord } from '@lockstep/shared';
 import { z } from 'zod';
 import type { FolderMeaning } from '../common/data-request.ts';
-import { baseOf, bytesOf, grouped, type ListedFile, matching, withoutEnding } from '../common/file-list.ts';
+import {
+  baseOf,
+  bytesOf,
+  grouped,
+  type ListedFile,
+  matching,
+  withoutEnding,
+} from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { type Part, partIn, partOfFolder } from '../common/split-names.ts';
 import { type Annotation, type Columns, lettersOf, valuesIn } from './annotations.ts';
-import { allColumns, columnsCalled, columnsNamed, columnsSchema, describeColumns } from './columns.ts';
+import {
+  allColumns,
+  columnsCalled,
+  columnsNamed,
+  columnsSchema,
+  describeColumns,
+} from './columns.ts';
 
 const sourceSchema = z.union([
   /** The samples below a folder; '' for all. */
@@ -21,7 +37,10 @@ export const splitsSchema = z.object({ train: sourceSchema, test: sourceSchema.o
 
 export interface SplitChoice {
   readonly train: SplitSource;
-  /** What may be the test split, the best first. That of a contest has no labels, and its validation split is taken instead. */
+  /**
+   * What may be the test split, the best first. That of a contest has no labels, and its validation
+   * split is taken instead.
+   */
   readonly heldOut: readonly SplitSource[];
   readonly remark?: string;
 }
@@ -47,7 +66,10 @@ export function guessSplits(all: Samples, meaning: FolderMeaning): SplitChoice {
   return inLists(all) ?? columns.map((each) => inColumn(all, each)).find(Boolean) ?? byFolders;
 }
 
-/** Refuses to train on test splits: there may be several data sets, or each class may have splits of its own. */
+/**
+ * Refuses to train on test splits: there may be several data sets, or each class may have splits of
+ * its own.
+ */
 function checkNoSplitsBelow({ path, samples, foldersOf }: Samples): void {
   // The advice names the largest: others may be masks or thumbnails.
   const paths = [...grouped(samples, foldersOf)].map(([path, files]) => ({ path, bytes: bytesOf(files) })).toSorted((one, other) => other.bytes - one.bytes).map((each) => each.path); // prettier-ignore
@@ -57,42 +79,65 @@ function checkNoSplitsBelow({ path, samples, foldersOf }: Samples): void {
   };
   const [train, test] = [named('train'), named('test') ?? named('validation')];
   if (train === undefined || test === undefined) return;
-  const one = train.length > 1 ? ` To read one of them alone, give --include ${shellWord(train.at(-2)!)}.` : '';
+  const one =
+    train.length > 1
+      ? ` To read one of them alone, give --include ${shellWord(train.at(-2)!)}.`
+      : '';
   refuseData(
     `${path} has splits within its folders, such as ${train.join('/')} and ${test.join('/')}.${one} To read all of them, give --splits ${shellWord(`train=${train.at(-1)},test=${test.at(-1)}`)}.`,
   );
 }
 
-/** Reads `--splits`: `train=A,test=B` with folders or lists, a column, or `none`. Throws `data-invalid`. */
+/**
+ * Reads `--splits`: `train=A,test=B` with folders or lists, a column, or `none`. Throws
+ * `data-invalid`.
+ */
 export function splitsNamed(all: Samples, option: string): SplitChoice {
   if (option === 'none') return together;
   if (!option.includes('='))
     return (
       inColumn(all, columnsNamed(all.annotations, '--splits', option, splitColumns)) ??
-      refuseData(`--splits ${option}: the column must have the value train, and may have test or validation.`)
+      refuseData(
+        `--splits ${option}: the column must have the value train, and may have test or validation.`,
+      )
     );
   const sourceOf = (split: string): SplitSource | undefined => {
     const name = new RegExp(`(?:^|,)${split}=([^,]+)`).exec(option)?.[1];
     if (name === undefined) return undefined;
     const isNamed = matching(name);
-    const folders = [...new Set(all.samples.map(all.foldersOf))].flatMap((each) => each.map((_, end) => each.slice(0, end + 1).join('/')));
-    const [folder, list] = [folders.find(isNamed), all.annotations.find((each) => isNamed(each.name))?.name];
+    const folders = [...new Set(all.samples.map(all.foldersOf))].flatMap((each) =>
+      each.map((_, end) => each.slice(0, end + 1).join('/')),
+    );
+    const [folder, list] = [
+      folders.find(isNamed),
+      all.annotations.find((each) => isNamed(each.name))?.name,
+    ];
     const isOnly = folders.every((each) => !isNamed(each) || `${each}/`.startsWith(`${folder}/`));
     if (folder !== undefined) return isOnly ? { folder } : { folders: baseOf(folder) };
     return list === undefined
-      ? refuseData(`--splits ${option}: ${all.path} has no folder of samples, and no list of them, called ${name}.`)
+      ? refuseData(
+          `--splits ${option}: ${all.path} has no folder of samples, and no list of them, called ${name}.`,
+        )
       : { list };
   };
   const [train, test] = [sourceOf('train'), sourceOf('test')];
   return { train: train ?? together.train, heldOut: test === undefined ? [] : [test] };
 }
 
-export function samplesIn({ samples, annotations, foldersOf }: Samples, source: SplitSource): readonly ListedFile[] {
+export function samplesIn(
+  { samples, annotations, foldersOf }: Samples,
+  source: SplitSource,
+): readonly ListedFile[] {
   if ('folder' in source)
-    return source.folder === '' ? samples : samples.filter((file) => `${foldersOf(file).join('/')}/`.startsWith(`${source.folder}/`));
-  if ('folders' in source) return samples.filter((file) => foldersOf(file).includes(source.folders));
+    return source.folder === ''
+      ? samples
+      : samples.filter((file) => `${foldersOf(file).join('/')}/`.startsWith(`${source.folder}/`));
+  if ('folders' in source)
+    return samples.filter((file) => foldersOf(file).includes(source.folders));
   if ('list' in source) {
-    const named = new Set(annotations.find(({ name }) => name === source.list)?.rows.map(([file]) => file));
+    const named = new Set(
+      annotations.find(({ name }) => name === source.list)?.rows.map(([file]) => file),
+    );
     return samples.filter((file) => named.has(file));
   }
   const values = valuesIn(annotations, source);
@@ -102,7 +147,9 @@ export function samplesIn({ samples, annotations, foldersOf }: Samples, source: 
 export function describeSplit(source: SplitSource): string {
   if ('folder' in source) return source.folder === '' ? '' : ` in ${source.folder}`;
   if ('folders' in source) return ` in folders called ${source.folders}`;
-  return 'list' in source ? ` that ${source.list} names` : ` with '${source.value}' in ${describeColumns(source)}`;
+  return 'list' in source
+    ? ` that ${source.list} names`
+    : ` with '${source.value}' in ${describeColumns(source)}`;
 }
 
 function choiceAmong<Item>(
@@ -110,8 +157,15 @@ function choiceAmong<Item>(
   partOf: (item: Item) => Part | undefined,
   sourceOf: (item: Item) => SplitSource,
 ): SplitChoice | undefined {
-  const [train, ...heldOut] = (['train', 'test', 'validation'] as const).map((part) => items.find((item) => partOf(item) === part));
-  return train === undefined ? undefined : { train: sourceOf(train), heldOut: heldOut.filter((item) => item !== undefined).map(sourceOf) };
+  const [train, ...heldOut] = (['train', 'test', 'validation'] as const).map((part) =>
+    items.find((item) => partOf(item) === part),
+  );
+  return train === undefined
+    ? undefined
+    : {
+        train: sourceOf(train),
+        heldOut: heldOut.filter((item) => item !== undefined).map(sourceOf),
+      };
 }
 
 /** Looks for the folders of splits, below any folders that merely wrap the data. */
@@ -121,11 +175,15 @@ function inFolders({ path, samples, foldersOf }: Samples, meaning: FolderMeaning
     const depth = above.length;
     const names = [...new Set(paths.flatMap((each) => each[depth] ?? []))];
     const isNamed = (partOf: typeof partIn): boolean =>
-      names.some((name) => partOf(name) === 'train') && names.some((name) => (partOf(name) ?? 'train') !== 'train');
-    // `bullet_train` and `test_tube` are two of many classes, but `seg_train` and `seg_test` are splits.
+      names.some((name) => partOf(name) === 'train') &&
+      names.some((name) => (partOf(name) ?? 'train') !== 'train');
+    // `bullet_train` and `test_tube` are two of many classes, but `seg_train` and `seg_test` are
+    // splits.
     const partOf =
       isNamed(partIn) && 2 * names.filter(partIn).length >= names.length
-        ? (name: string) => partOfFolder(name) ?? (names.some((each) => partOfFolder(each) === partIn(name)) ? undefined : partIn(name))
+        ? (name: string) =>
+            partOfFolder(name) ??
+            (names.some((each) => partOfFolder(each) === partIn(name)) ? undefined : partIn(name))
         : partOfFolder;
     const choice = choiceAmong(names, partOf, (name) => ({ folder: [...above, name].join('/') }));
     if (choice === undefined) {
@@ -133,7 +191,10 @@ function inFolders({ path, samples, foldersOf }: Samples, meaning: FolderMeaning
       above = [...above, names[0]!];
       continue;
     }
-    const [train, other] = [names.find((name) => partOf(name) === 'train')!, names.find((name) => partOf(name) === undefined)];
+    const [train, other] = [
+      names.find((name) => partOf(name) === 'train')!,
+      names.find((name) => partOf(name) === undefined),
+    ];
     const holdsSamples = paths.some((each) => each.length === depth + 1 && each[depth] === train);
     if (meaning === 'auto' && choice.heldOut.length === 0 && other !== undefined && holdsSamples)
       return {
@@ -141,7 +202,9 @@ function inFolders({ path, samples, foldersOf }: Samples, meaning: FolderMeaning
         remark: `${train} is a class, since other folders beside it hold samples too (${other}). If it holds a split, give --folders splits.`,
       };
     const double = names.find(
-      (name, index) => partOf(name) !== undefined && names.findIndex((each) => partOf(each) === partOf(name)) < index,
+      (name, index) =>
+        partOf(name) !== undefined &&
+        names.findIndex((each) => partOf(each) === partOf(name)) < index,
     );
     if (double === undefined) return choice;
     const first = names.find((name) => partOf(name) === partOf(double))!;
@@ -159,17 +222,26 @@ function inLists(all: Samples): SplitChoice | undefined {
   const choice = choiceAmong(lists, (list) => partIn(stemOf(list)), ({ name }) => ({ list: name })); // prettier-ignore
   if (choice === undefined) return undefined;
   const trained = new Set(samplesIn(all, choice.train));
-  const heldOut = choice.heldOut.filter((source) => !samplesIn(all, source).some((file) => trained.has(file)));
+  const heldOut = choice.heldOut.filter(
+    (source) => !samplesIn(all, source).some((file) => trained.has(file)),
+  );
   return heldOut.length === 0 ? undefined : { ...choice, heldOut };
 }
 
-/** What the values of a column stand for, by the name of the column or of its list: in CelebA, in CUB, and for fastai. */
+/**
+ * What the values of a column stand for, by the name of the column or of its list: in CelebA, in
+ * CUB, and for fastai.
+ */
 const codes: readonly (readonly [RegExp, Readonly<Record<string, Part>>])[] = [
   [/:partition$|partition\.txt:column2$/i, { 0: 'train', 1: 'validation', 2: 'test' }],
-  [/:is_?train(ing)?$|train_test_split\.txt:column2$/i, { 1: 'train', true: 'train', 0: 'test', false: 'test' }],
+  [
+    /:is_?train(ing)?$|train_test_split\.txt:column2$/i,
+    { 1: 'train', true: 'train', 0: 'test', false: 'test' },
+  ],
   [/:is_?valid$/i, { 0: 'train', false: 'train', 1: 'validation', true: 'validation' }],
 ];
-const codesOf = ({ tables, columns }: Columns) => codes.find(([name]) => name.test(`${tables[0]}:${columns[0]}`))?.[1];
+const codesOf = ({ tables, columns }: Columns) =>
+  codes.find(([name]) => name.test(`${tables[0]}:${columns[0]}`))?.[1];
 
 /** Whether a column has the name of one that holds splits. */
 export const tellsSplits = (source: Columns): boolean =>

@@ -19,16 +19,25 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-const picture = PNG.sync.write(Object.assign(new PNG({ width: 1, height: 1 }), { data: Buffer.of(1, 2, 3, 255) }));
+const picture = PNG.sync.write(
+  Object.assign(new PNG({ width: 1, height: 1 }), { data: Buffer.of(1, 2, 3, 255) }),
+);
 
-async function write(files: Readonly<Record<string, string | Buffer>>, ...pictures: readonly string[]): Promise<void> {
-  for (const [name, content] of [...Object.entries(files), ...pictures.map((name) => [name, picture] as const)]) {
+async function write(
+  files: Readonly<Record<string, string | Buffer>>,
+  ...pictures: readonly string[]
+): Promise<void> {
+  for (const [name, content] of [
+    ...Object.entries(files),
+    ...pictures.map((name) => [name, picture] as const),
+  ]) {
     await mkdir(dirname(join(directory, name)), { recursive: true });
     await writeFile(join(directory, name), content);
   }
 }
 
-const open = (request: Partial<DataRequest> = {}): Promise<Dataset> => openDataset({ path: directory, split: 'train', ...request });
+const open = (request: Partial<DataRequest> = {}): Promise<Dataset> =>
+  openDataset({ path: directory, split: 'train', ...request });
 
 /** Of each sample, as words again; undefined without the field. */
 function captionsOf({ fields, count, read }: Dataset): string[] | undefined {
@@ -49,25 +58,48 @@ function captionsOf({ fields, count, read }: Dataset): string[] | undefined {
 }
 
 describe('where captions are found', () => {
-  const forms: Readonly<Record<string, readonly [files: Readonly<Record<string, string | Buffer>>, ...pictures: string[]]>> = {
-    'metadata.csv': [{ 'metadata.csv': 'file_name,text\nb.png,"A red, red HEART."\na.png,a cat\n' }, 'a.png', 'b.png'],
+  const forms: Readonly<
+    Record<
+      string,
+      readonly [files: Readonly<Record<string, string | Buffer>>, ...pictures: string[]]
+    >
+  > = {
+    'metadata.csv': [
+      { 'metadata.csv': 'file_name,text\nb.png,"A red, red HEART."\na.png,a cat\n' },
+      'a.png',
+      'b.png',
+    ],
     'a table from a spreadsheet': [
       { 'Metadata.csv': '\ufeffText;File Name\r\nA cat!;a.png\r\na red red heart;b.png\r\n' },
       'a.png',
       'b.png',
     ],
     'a table from Windows, of pictures that were moved and converted': [
-      { 'captions.csv': 'file_name;text\r\nimages\\A.PNG;a cat\r\nC:\\scans\\b.webp;a red red heart\r\n' },
+      {
+        'captions.csv':
+          'file_name;text\r\nimages\\A.PNG;a cat\r\nC:\\scans\\b.webp;a red red heart\r\n',
+      },
       'a.png',
       'b.png',
     ],
     'metadata.jsonl': [
-      { 'metadata.jsonl': '{"file_name":"a.png","text":"a cat"}\n\n{"file_name":"b.png","text":"a red-red heart"}' },
+      {
+        'metadata.jsonl':
+          '{"file_name":"a.png","text":"a cat"}\n\n{"file_name":"b.png","text":"a red-red heart"}',
+      },
       'a.png',
       'b.png',
     ],
-    'texts beside the pictures': [{ 'a.txt': Buffer.from('\ufeffa cat\n', 'utf16le'), 'b.txt': 'a red\r\nred heart' }, 'a.png', 'b.png'],
-    'a table above folders': [{ 'metadata.csv': 'file_name,caption\nx/a.png,a cat\ny/b.png,a red red heart\n' }, 'x/a.png', 'y/b.png'],
+    'texts beside the pictures': [
+      { 'a.txt': Buffer.from('\ufeffa cat\n', 'utf16le'), 'b.txt': 'a red\r\nred heart' },
+      'a.png',
+      'b.png',
+    ],
+    'a table above folders': [
+      { 'metadata.csv': 'file_name,caption\nx/a.png,a cat\ny/b.png,a red red heart\n' },
+      'x/a.png',
+      'y/b.png',
+    ],
     'names of files': [{}, 'a-cat.png', 'aRedRed_heart (2).png'],
   };
   for (const [name, [files, ...pictures]] of Object.entries(forms))
@@ -78,12 +110,18 @@ describe('where captions are found', () => {
       assert.match(said(dataset), /^Captions: 2, from the .* \(--captions\)\.$/m);
     });
 
-  const others: Readonly<Record<string, readonly [files: Readonly<Record<string, string>>, ...pictures: string[]]>> = {
+  const others: Readonly<
+    Record<string, readonly [files: Readonly<Record<string, string>>, ...pictures: string[]]>
+  > = {
     cameras: [{}, 'IMG_0001.png', 'IMG_0002.png', 'DSC_7.png'],
     numbers: [{}, '1.png', '2.png', 'frame-0003.png'],
     'one word for many': [{}, 'cat.1.png', 'cat.2.png', 'dog.3.png', 'dog.4.png'],
     hashes: [{}, '1f600.png', '3fa9c.png', 'e58ed763.png'],
-    'positions of objects': [{ '1.txt': '0 0.5 0.5 0.2 0.2\n', '2.txt': '1 0.1 0.5 0.2 0.2\n' }, '1.png', '2.png'],
+    'positions of objects': [
+      { '1.txt': '0 0.5 0.5 0.2 0.2\n', '2.txt': '1 0.1 0.5 0.2 0.2\n' },
+      '1.png',
+      '2.png',
+    ],
     'names within classes': [{}, 'cats/black-cat.png', 'dogs/white-dog.png'],
   };
   for (const [name, [files, ...pictures]] of Object.entries(others))
@@ -97,7 +135,12 @@ test('pictures without a caption are named, and so are tables that are damaged o
   await write({ 'metadata.csv': 'file_name,text\na.png,a cat\n' }, 'a.png', 'b.png');
   assert.match((await open()).notes!.join(' '), /1 image has no caption: b\.png\./);
   await write({ 'metadata.csv': 'file_name,text\nx.png,a cat\n' });
-  await assert.rejects(open(), refused(/has no caption for any of the images: its first row is about 'x\.png', .* is 'a\.png'/));
+  await assert.rejects(
+    open(),
+    refused(
+      /has no caption for any of the images: its first row is about 'x\.png', .* is 'a\.png'/,
+    ),
+  );
   await write({ 'metadata.csv': 'id,words\na.png,a cat\n' });
   assert.match(said(await open()), /Not used, although it names samples: metadata\.csv \(words\)/);
   await rm(join(directory, 'metadata.csv'));
@@ -134,7 +177,13 @@ test('the test split is read with the words of the training split, and shown by 
 
 test('one table above the splits has the captions of both', async () => {
   const table = 'file_name,text\ntrain/a.png,a red cat\ntest/a.png,a cat\ntest\\b.png,a red dog\n';
-  await write({ 'metadata.csv': table, 'labels.csv': 'id,breed\na,x\n' }, 'train/a.png', 'train/b.png', 'test/a.png', 'test/b.png');
+  await write(
+    { 'metadata.csv': table, 'labels.csv': 'id,breed\na,x\n' },
+    'train/a.png',
+    'train/b.png',
+    'test/a.png',
+    'test/b.png',
+  );
   const train = await open();
   assert.deepEqual(
     [captionsOf(train), captionsOf(await open({ split: 'test' }))],
@@ -170,7 +219,10 @@ test('images without captions are understood once, whether or not the recipe rea
   for (const folder of ['without', 'with']) {
     const request = { path: join(directory, folder), split: 'train' } as const;
     const beforeRecipe = await detector.find(request);
-    const forRecipe = await detector.find({ ...request, recipe: { name: 'images', data: { image: { shape: [1, 1, 3], range: [0, 1] } } } });
+    const forRecipe = await detector.find({
+      ...request,
+      recipe: { name: 'images', data: { image: { shape: [1, 1, 3], range: [0, 1] } } },
+    });
     assert.equal(forRecipe === beforeRecipe, folder === 'without');
   }
 });

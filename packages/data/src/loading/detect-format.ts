@@ -1,4 +1,6 @@
-/** Finds texts, tables and arrays, whose files hold many samples each, before much of them is read. */
+/**
+ * Finds texts, tables and arrays, whose files hold many samples each, before much of them is read.
+ */
 import { stat } from 'node:fs/promises';
 import { basename, dirname, extname, join } from 'node:path';
 import { cifarAmong, cifarFiles } from '../arrays/cifar-dataset.ts';
@@ -6,13 +8,28 @@ import { adviceToRead } from '../common/cache.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { DataKind } from '../common/data-kind.ts';
 import type { Split } from '../common/dataset.ts';
-import { adviceOn, formatsRead, isAbout, isOtherFormat, isParquet, isPicture, isTable, isText } from '../common/file-kinds.ts';
+import {
+  adviceOn,
+  formatsRead,
+  isAbout,
+  isOtherFormat,
+  isParquet,
+  isPicture,
+  isTable,
+  isText,
+} from '../common/file-kinds.ts';
 import { type Folder, foldersBelow, foldersIn } from '../common/folder.ts';
 import { isIdx } from '../arrays/idx-dataset.ts';
 import { type FoundArrays, isFoundInFolders, type ReaderName, readerOfFile } from './readers.ts';
 import { isTableOfSplit, splitFolders, tableFor, tablesOf } from './split-files.ts';
 import { partIn, partOfFolder, testFileBeside, testNamesFor } from '../common/split-names.ts';
-import { type Search, textFile, type TextFiles, textsInFolder, visibleFolder } from '../text/text-files.ts';
+import {
+  type Search,
+  textFile,
+  type TextFiles,
+  textsInFolder,
+  visibleFolder,
+} from '../text/text-files.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
 import { holdsTexts } from '../text/texts-of-files.ts';
 import { isTableInText } from '../tables/tables-in-text.ts';
@@ -26,27 +43,53 @@ const pythonBatch = 'data_batch_1';
 /** Finds the texts in a folder. Undefined if it has none, or if they only describe other data. */
 export async function findTexts(search: Search): Promise<TextFiles | undefined> {
   const { wanted } = search;
-  const textsFor = (kind: DataKind | undefined) => textsInFolder(search, (folder) => holdsOther(folder, kind, search));
-  return (await textsFor(wanted)) ?? (wanted === undefined && (await areNotes(search)) ? await textsFor('text') : undefined);
+  const textsFor = (kind: DataKind | undefined) =>
+    textsInFolder(search, (folder) => holdsOther(folder, kind, search));
+  return (
+    (await textsFor(wanted)) ??
+    (wanted === undefined && (await areNotes(search)) ? await textsFor('text') : undefined)
+  );
 }
 
-/** Whether a file holds text, by its name or its content: `book.txt`, `text8`, `wiki.train.raw`, `posts.csv`. */
+/**
+ * Whether a file holds text, by its name or its content: `book.txt`, `text8`, `wiki.train.raw`,
+ * `posts.csv`.
+ */
 async function holdsText({ path, wanted, table, understood }: Search): Promise<boolean> {
-  if (isText(path)) return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path, understood));
-  if (wanted === 'pictures' || wanted === 'numbers' || readerOfFile(path) !== undefined || /\.(?<!json\.)gz$/i.test(path)) return false;
+  if (isText(path))
+    return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path, understood));
+  if (
+    wanted === 'pictures' ||
+    wanted === 'numbers' ||
+    readerOfFile(path) !== undefined ||
+    /\.(?<!json\.)gz$/i.test(path)
+  )
+    return false;
   if (isTable(path)) return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path));
   if (!isTextual(await startOfText(path))) return false;
   // A stored run may have begun on an ARFF file as text.
-  return wanted === 'text' || !((isOtherFormat(path) && understood === undefined) || (await isTableInText(path, understood)));
+  return (
+    wanted === 'text' ||
+    !((isOtherFormat(path) && understood === undefined) || (await isTableInText(path, understood)))
+  );
 }
 
-const arrays = (reader: ReaderName, paths: readonly string[], more: Partial<FoundArrays> = {}): FoundData => ({
+const arrays = (
+  reader: ReaderName,
+  paths: readonly string[],
+  more: Partial<FoundArrays> = {},
+): FoundData => ({
   format: 'arrays',
   reader,
   paths,
   ...more,
 });
-const arraysIn = (folder: string, reader: ReaderName, names: readonly string[], more: Partial<FoundArrays> = {}): FoundData =>
+const arraysIn = (
+  folder: string,
+  reader: ReaderName,
+  names: readonly string[],
+  more: Partial<FoundArrays> = {},
+): FoundData =>
   arrays(
     reader,
     names.map((name) => join(folder, name)),
@@ -60,8 +103,14 @@ async function table(
   other: Pick<FoundArrays, 'training' | 'test'>,
 ): Promise<FoundData> {
   const [test] = other.training === undefined ? (other.test ?? []) : paths;
-  const example = test && (await listings.folder(dirname(test))).files.find((name) => /submission.*\.csv$/i.test(name));
-  return arrays('table', paths, { ...other, wanted, exampleAnswers: example && join(dirname(test), example) });
+  const example =
+    test &&
+    (await listings.folder(dirname(test))).files.find((name) => /submission.*\.csv$/i.test(name));
+  return arrays('table', paths, {
+    ...other,
+    wanted,
+    exampleAnswers: example && join(dirname(test), example),
+  });
 }
 
 /** Finds a split of the data if `--data` names a file. */
@@ -70,9 +119,17 @@ export async function findFile(search: Search): Promise<FoundData> {
   const isFile = (await stat(path)).isFile();
   if (isFile && (await holdsText(search))) return { format: 'text', texts: await textFile(search) };
   const known = readerOfFile(path);
-  if (known !== undefined) return split === 'test' && known.hasOneSplit ? noTestFile(path) : arrays(known.reader, [path]);
-  if (isTable(path) || isText(path) || (isFile && !isOtherFormat(path) && (await isTableInText(path, understood)))) {
-    const test = testNamesFor(path).length > 0 ? testFileBeside(path, (await search.listings.folder(dirname(path))).files) : undefined;
+  if (known !== undefined)
+    return split === 'test' && known.hasOneSplit ? noTestFile(path) : arrays(known.reader, [path]);
+  if (
+    isTable(path) ||
+    isText(path) ||
+    (isFile && !isOtherFormat(path) && (await isTableInText(path, understood)))
+  ) {
+    const test =
+      testNamesFor(path).length > 0
+        ? testFileBeside(path, (await search.listings.folder(dirname(path))).files)
+        : undefined;
     if (split === 'train') return table(search, [path], { test: test === undefined ? [] : [test] });
     return table(search, [test ?? noTestFile(path)], { training: [path] });
   }
@@ -93,14 +150,26 @@ export async function findInFolder(search: Search): Promise<FoundData> {
   }
   const found = splitFolders(folder, folders);
   // A folder called test beside data is no split.
-  if (found === undefined || (found.train === undefined && (holdsArrays(folder) || files.some(isTable)))) return findPlain(folder, search);
+  if (
+    found === undefined ||
+    (found.train === undefined && (holdsArrays(folder) || files.some(isTable)))
+  )
+    return findPlain(folder, search);
   const own = found[split] ?? noSplit(path, split);
-  const training = split === 'train' || found.train === undefined ? undefined : join(path, found.train);
+  const training =
+    split === 'train' || found.train === undefined ? undefined : join(path, found.train);
   return findPlain(await visibleFolder(search, join(path, own)), search, { training });
 }
 
-/** Finds data in a folder without folders for splits. `within` is given for the folder of a split: `training` is the training split's. */
-async function findPlain(folder: Folder, search: Search, within?: { training: string | undefined }): Promise<FoundData> {
+/**
+ * Finds data in a folder without folders for splits. `within` is given for the folder of a split:
+ * `training` is the training split's.
+ */
+async function findPlain(
+  folder: Folder,
+  search: Search,
+  within?: { training: string | undefined },
+): Promise<FoundData> {
   const { split } = search;
   const { path, files } = folder;
   const npy = files.filter((name) => /\.npy$/i.test(name));
@@ -109,22 +178,38 @@ async function findPlain(folder: Folder, search: Search, within?: { training: st
   // Beside arrays, a table is data only if it has the name of a split.
   if (archives.length === 0 ? files.some(isTable) : files.some(isTableOfSplit)) {
     const paths = tableFor(folder, split, within !== undefined) ?? noSplit(path, split);
-    const training = within?.training === undefined ? folder : await visibleFolder(search, within.training);
-    const other = split === 'train' ? { test: tablesOf(folder, 'test', false) } : { training: tableFor(training, 'train', true) };
+    const training =
+      within?.training === undefined ? folder : await visibleFolder(search, within.training);
+    const other =
+      split === 'train'
+        ? { test: tablesOf(folder, 'test', false) }
+        : { training: tableFor(training, 'train', true) };
     return table(search, paths, other);
   }
   const areNpz = archives.every((name) => readerOfFile(name)!.reader === 'npz');
-  if (areNpz && archives.length > 1 && archives.every(partIn) && archives.some((name) => partIn(name) === 'train'))
+  if (
+    areNpz &&
+    archives.length > 1 &&
+    archives.every(partIn) &&
+    archives.some((name) => partIn(name) === 'train')
+  )
     return arraysIn(path, 'npzFiles', archives);
   if (archives.length !== 1) return refuseFolder(folder, archives, within !== undefined);
   const { reader, hasOneSplit } = readerOfFile(archives[0]!)!;
-  return split === 'test' && hasOneSplit && within === undefined ? noSplit(path, split) : arraysIn(path, reader, archives);
+  return split === 'test' && hasOneSplit && within === undefined
+    ? noSplit(path, split)
+    : arraysIn(path, reader, archives);
 }
 
-async function refuseFolder(folder: Folder, archives: readonly string[], isOfSplit: boolean): Promise<never> {
+async function refuseFolder(
+  folder: Folder,
+  archives: readonly string[],
+  isOfSplit: boolean,
+): Promise<never> {
   const { path, files } = folder;
   const fail = (problem: string): never => refuseData(`${path}: ${problem}.`);
-  if (files.includes(pythonBatch)) fail("this is CIFAR-10's version for Python. Fetch the binary version, cifar-10-binary.tar.gz");
+  if (files.includes(pythonBatch))
+    fail("this is CIFAR-10's version for Python. Fetch the binary version, cifar-10-binary.tar.gz");
   if (archives.length > 1) {
     const best = join(path, archives.find((name) => partIn(name) === 'train') ?? archives[0]!);
     fail(
@@ -132,14 +217,17 @@ async function refuseFolder(folder: Folder, archives: readonly string[], isOfSpl
     );
   }
   const found = await findDeeper(folder);
-  if (found === undefined) return fail(`there is no data set in this directory. --data takes ${formatsRead}`);
+  if (found === undefined)
+    return fail(`there is no data set in this directory. --data takes ${formatsRead}`);
   const advice = isOfSplit ? `Move what is in there to ${path}` : `Give ${adviceToRead(found)}`;
   return fail(`there is no data set in this directory itself, but in ${found}. ${advice}`);
 }
 
 const maximumSearched = 200;
 
-/** Searches the folders below for data, and returns the nearest one that holds all of its splits. */
+/**
+ * Searches the folders below for data, and returns the nearest one that holds all of its splits.
+ */
 async function findDeeper(folder: Folder): Promise<string | undefined> {
   const waiting = [folder];
   for (const [searched, next] of waiting.entries()) {
@@ -147,7 +235,9 @@ async function findDeeper(folder: Folder): Promise<string | undefined> {
     const inside = await foldersIn(next).catch(() => []);
     if (next !== folder && (holdsArrays(next) || next.files.some(isTable))) {
       const above = dirname(next.path);
-      return partOfFolder(basename(next.path)) !== undefined && above !== folder.path ? above : next.path;
+      return partOfFolder(basename(next.path)) !== undefined && above !== folder.path
+        ? above
+        : next.path;
     }
     waiting.push(...inside);
   }
@@ -155,16 +245,28 @@ async function findDeeper(folder: Folder): Promise<string | undefined> {
 }
 
 export const isArrays = (name: string): boolean =>
-  isIdx(name) || /\.npy$/i.test(name) || isFoundInFolders(name) || cifarAmong([name]) !== undefined || name === pythonBatch;
+  isIdx(name) ||
+  /\.npy$/i.test(name) ||
+  isFoundInFolders(name) ||
+  cifarAmong([name]) !== undefined ||
+  name === pythonBatch;
 const holdsArrays = ({ files }: Folder): boolean => files.some(isArrays);
 const picturesIn = ({ files }: Folder): string[] => files.filter(isPicture);
 
-/** Whether the folder holds other data than text, so that its texts only describe this data. Depends on what the recipe reads. */
-async function holdsOther(folder: Folder, wanted: DataKind | undefined, search: Search): Promise<boolean> {
+/**
+ * Whether the folder holds other data than text, so that its texts only describe this data. Depends
+ * on what the recipe reads.
+ */
+async function holdsOther(
+  folder: Folder,
+  wanted: DataKind | undefined,
+  search: Search,
+): Promise<boolean> {
   const { path, files } = folder;
   if (wanted === 'text') return files.some((name) => /\.np[yz]$/i.test(name));
   const shard = files.find(isParquet);
-  if (shard !== undefined && (await holdsText({ ...search, path: join(path, shard) }))) return false;
+  if (shard !== undefined && (await holdsText({ ...search, path: join(path, shard) })))
+    return false;
   if (holdsArrays(folder) || files.some(isTableOfSplit)) return true;
   const texts = files.filter((name) => isText(name) && !isAbout(name));
   if (files.some(isTable) && (wanted === 'numbers' || texts.length === 0)) return true;
@@ -174,20 +276,32 @@ async function holdsOther(folder: Folder, wanted: DataKind | undefined, search: 
   return facts.reduce((sum, { size }) => sum + size, 0) < shortestBook * texts.length;
 }
 
-/** Whether a folder holds notes in Markdown with some images beside them. Markdown does not describe images, as other texts may. */
+/**
+ * Whether a folder holds notes in Markdown with some images beside them. Markdown does not describe
+ * images, as other texts may.
+ */
 async function areNotes({ path, listings }: Search): Promise<boolean> {
   const folders = await foldersBelow(await listings.folder(path), listings.folder);
-  if (folders.some((folder) => holdsArrays(folder) || folder.files.some(isTableOfSplit))) return false;
-  const notes = folders.flatMap(({ files }) => files.filter((name) => /\.md$/i.test(name) && !isAbout(name)));
+  if (folders.some((folder) => holdsArrays(folder) || folder.files.some(isTableOfSplit)))
+    return false;
+  const notes = folders.flatMap(({ files }) =>
+    files.filter((name) => /\.md$/i.test(name) && !isAbout(name)),
+  );
   const pictures = folders.flatMap(picturesIn);
   return pictures.length > 0 && notes.length > pictures.length;
 }
 
-/** The least mean size of texts that are data, in bytes. Shorter texts describe the images beside them. */
+/**
+ * The least mean size of texts that are data, in bytes. Shorter texts describe the images beside
+ * them.
+ */
 const shortestBook = 10_000;
 
 function noSplit(path: string, split: Split): never {
-  const more = split === 'test' ? `, beside ${join(path, 'train')}, or hold out a share of the samples: --hold-out 0.1` : '';
+  const more =
+    split === 'test'
+      ? `, beside ${join(path, 'train')}, or hold out a share of the samples: --hold-out 0.1`
+      : '';
   refuseData(`${path} has no ${split} split. Put it into ${join(path, split)}${more}.`);
 }
 

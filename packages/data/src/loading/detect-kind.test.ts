@@ -18,16 +18,41 @@ after(() => rm(directory, { recursive: true }));
 const png = PNG.sync.write(new PNG({ width: 4, height: 4 }));
 const measured = Float32Array.from({ length: 12 }, (_, index) => index / 7);
 
-const cases: Readonly<Record<string, [Readonly<Record<string, Uint8Array | string>>, string, string]>> = {
-  'pictures in folders': [{ 'data/cats/a.png': png, 'data/cats/b.png': png, 'data/dogs/a.png': png }, 'pictures', '3 images in 2 folders'],
-  'pictures side by side, and a text about them': [{ 'data/a.png': png, 'data/README.md': 'Cats' }, 'pictures', '1 image'],
-  'splits of pictures': [{ 'data/train/a.png': png, 'data/test/a.png': png, 'data/test/b.png': png }, 'pictures', '1 image'],
-  'IDX files': [{ 'data/train-images-idx3-ubyte': idx([2, 3, 3], new Uint8Array(18)) }, 'pictures', '2 images of 3 x 3'],
+const cases: Readonly<
+  Record<string, [Readonly<Record<string, Uint8Array | string>>, string, string]>
+> = {
+  'pictures in folders': [
+    { 'data/cats/a.png': png, 'data/cats/b.png': png, 'data/dogs/a.png': png },
+    'pictures',
+    '3 images in 2 folders',
+  ],
+  'pictures side by side, and a text about them': [
+    { 'data/a.png': png, 'data/README.md': 'Cats' },
+    'pictures',
+    '1 image',
+  ],
+  'splits of pictures': [
+    { 'data/train/a.png': png, 'data/test/a.png': png, 'data/test/b.png': png },
+    'pictures',
+    '1 image',
+  ],
+  'IDX files': [
+    { 'data/train-images-idx3-ubyte': idx([2, 3, 3], new Uint8Array(18)) },
+    'pictures',
+    '2 images of 3 x 3',
+  ],
   texts: [{ 'data/a.txt': 'One', 'data/more/b.txt': 'Two' }, 'text', '2 text files'],
   'splits of text': [{ 'data/train.txt': 'One', 'data/test.txt': 'Two' }, 'text', '1 text file'],
-  tokens: [{ 'data/tokens.npy': npy('<i4', [3, 4], new Int32Array(12)) }, 'text', '3 rows of 4 tokens'],
+  tokens: [
+    { 'data/tokens.npy': npy('<i4', [3, 4], new Int32Array(12)) },
+    'text',
+    '3 rows of 4 tokens',
+  ],
   measurements: [
-    { 'data/length.npy': npy('<f4', [3, 4], measured), 'data/kind.npy': npy('|u1', [3], new Uint8Array(3)) },
+    {
+      'data/length.npy': npy('<f4', [3, 4], measured),
+      'data/kind.npy': npy('|u1', [3], new Uint8Array(3)),
+    },
     'numbers',
     '3 samples of kind, length',
   ],
@@ -39,7 +64,10 @@ for (const [name, [files, kind, why]] of Object.entries(cases)) {
     await writeFiles(path, files);
     assert.deepEqual(await describeData(join(path, 'data')), { kind, why });
     const dataset = await openDataset({ path: join(path, 'data'), split: 'train' });
-    assert.equal(dataset.cutFor !== undefined || dataset.fields[0]!.name === 'tokens', kind === 'text');
+    assert.equal(
+      dataset.cutFor !== undefined || dataset.fields[0]!.name === 'tokens',
+      kind === 'text',
+    );
     dataset.close();
   });
 }

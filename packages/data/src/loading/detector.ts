@@ -1,4 +1,7 @@
-/** Finds out once what `--data` holds. The result is a part of the run's plan, which readers follow without searching. */
+/**
+ * Finds out once what `--data` holds. The result is a part of the run's plan, which readers follow
+ * without searching.
+ */
 import { type ErrorCode, LockstepError, type Logger } from '@lockstep/shared';
 import { readsPackedRows } from '../chats/chat-dataset.ts';
 import { kindReadBy } from '../common/data-kind.ts';
@@ -8,7 +11,12 @@ import { createListings } from '../common/listings.ts';
 import { captionField } from '../images/caption-field.ts';
 import { type HeaderSummary, summarizeHeaders } from '../images/headers.ts';
 import { mediumOf } from '../media/recipe-medium.ts';
-import { type DataSearch, type FoundSets, understandData, type UnderstoodData } from './detect-files.ts';
+import {
+  type DataSearch,
+  type FoundSets,
+  understandData,
+  type UnderstoodData,
+} from './detect-files.ts';
 
 /** Why a split cannot be read. That matters only to whoever opens it. */
 export interface Refusal {
@@ -17,9 +25,15 @@ export interface Refusal {
   readonly sentence: string;
 }
 
-/** A request, and what was found for it. Plain JSON, so a thread can be sent it. Both splits are opened with it. */
+/**
+ * A request, and what was found for it. Plain JSON, so a thread can be sent it. Both splits are
+ * opened with it.
+ */
 export interface DataPlan extends DataRequest {
-  /** The files of each split, with their reader, or their labels and captions. Undefined for the bundled MNIST. */
+  /**
+   * The files of each split, with their reader, or their labels and captions. Undefined for the
+   * bundled MNIST.
+   */
   readonly found: Readonly<Record<Split, UnderstoodData | Refusal>> | undefined;
   readonly trainingHeaders?: HeaderSummary | undefined;
 }
@@ -29,7 +43,10 @@ type Located = DataRequest & { readonly path: string };
 export interface Detector {
   /** Finds the files of the request's split. Throws `data-invalid` or `disk`. */
   find(request: Located): Promise<UnderstoodData>;
-  /** Finds both splits, and reads the headers of training images. Throws if the training split cannot be read. */
+  /**
+   * Finds both splits, and reads the headers of training images. Throws if the training split
+   * cannot be read.
+   */
   plan(request: DataRequest): Promise<DataPlan>;
 }
 
@@ -41,18 +58,30 @@ function mediumWanted({ recipe, medium }: DataRequest): MediumChoices | undefine
   return format === undefined ? medium : { kind: format.kind };
 }
 
-/** What the recipe reads of the data; media are searched as images are. Undefined for a recipe function that has not been called yet, which may read anything. */
+/**
+ * What the recipe reads of the data; media are searched as images are. Undefined for a recipe
+ * function that has not been called yet, which may read anything.
+ */
 const kindWanted = (request: DataRequest): DataSearch['wanted'] =>
-  isPacked(request) ? 'text' : mediumWanted(request)?.kind === undefined ? kindReadBy(request.recipe, request.fields) : 'pictures';
-export const readsCaptions = ({ recipe }: DataRequest): boolean => recipe === undefined || Object.hasOwn(recipe.data ?? {}, captionField);
+  isPacked(request)
+    ? 'text'
+    : mediumWanted(request)?.kind === undefined
+      ? kindReadBy(request.recipe, request.fields)
+      : 'pictures';
+export const readsCaptions = ({ recipe }: DataRequest): boolean =>
+  recipe === undefined || Object.hasOwn(recipe.data ?? {}, captionField);
 
 /**
- * A detector serves one run. It is asked before there is a recipe and after, since a recipe may want other files of a mixed folder, and goes
- * to the disk only for what it has not seen. `say` gets a sentence before archives are unpacked.
+ * A detector serves one run. It is asked before there is a recipe and after, since a recipe may
+ * want other files of a mixed folder, and goes to the disk only for what it has not seen. `say`
+ * gets a sentence before archives are unpacked.
  */
 export function createDetector(say?: Logger): Detector {
   const listings = createListings();
-  /** Folders with a file for each sample, which may be large, by the options with which they were found. */
+  /**
+   * Folders with a file for each sample, which may be large, by the options with which they were
+   * found.
+   */
   const sets = new Map<string, UnderstoodData>();
   let headers: { readonly files: readonly string[]; readonly summary: HeaderSummary } | undefined;
 
@@ -78,16 +107,21 @@ export function createDetector(say?: Logger): Detector {
         search.medium?.kind ?? withCaptions,
       ]);
     const found = sets.get(keyFor(search.readsCaptions)) ?? (await understandData(search, say));
-    if (found.format === 'pictures' || search.medium?.kind !== undefined) sets.set(keyFor(search.readsCaptions), found);
+    if (found.format === 'pictures' || search.medium?.kind !== undefined)
+      sets.set(keyFor(search.readsCaptions), found);
     // Images without captions are the same for a recipe that reads none.
-    if (found.format === 'pictures' && found.train.captions === undefined) sets.set(keyFor(false), found);
+    if (found.format === 'pictures' && found.train.captions === undefined)
+      sets.set(keyFor(false), found);
     return found;
   }
 
   function headersOf({ train }: FoundSets, { understood }: DataRequest): HeaderSummary {
     const files = train.files.map(({ path }) => path);
-    const isKnown = headers?.files.length === files.length && headers.files.every((path, index) => path === files[index]);
-    return (headers = isKnown ? headers! : { files, summary: summarizeHeaders(train, understood) }).summary;
+    const isKnown =
+      headers?.files.length === files.length &&
+      headers.files.every((path, index) => path === files[index]);
+    return (headers = isKnown ? headers! : { files, summary: summarizeHeaders(train, understood) })
+      .summary;
   }
 
   return {
@@ -96,13 +130,19 @@ export function createDetector(say?: Logger): Detector {
       const { path } = request;
       if (path === undefined) return { ...request, found: undefined };
       const train = await find({ ...request, path, split: 'train' });
-      const test = 'train' in train ? train : await find({ ...request, path, split: 'test' }).catch(refusalOf);
-      return { ...request, found: { train, test }, trainingHeaders: train.format === 'pictures' ? headersOf(train, request) : undefined };
+      const test =
+        'train' in train ? train : await find({ ...request, path, split: 'test' }).catch(refusalOf);
+      return {
+        ...request,
+        found: { train, test },
+        trainingHeaders: train.format === 'pictures' ? headersOf(train, request) : undefined,
+      };
     },
   };
 }
 
 function refusalOf(error: unknown): Refusal {
-  if (error instanceof LockstepError) return { format: 'refused', code: error.code, sentence: error.message };
+  if (error instanceof LockstepError)
+    return { format: 'refused', code: error.code, sentence: error.message };
   throw error;
 }

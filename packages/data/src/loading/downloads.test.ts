@@ -1,4 +1,6 @@
-/** Tables, texts and arrays with the files and columns of well-known downloads, and made-up content. */
+/**
+ * Tables, texts and arrays with the files and columns of well-known downloads, and made-up content.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -23,7 +25,8 @@ async function open(files: Parameters<typeof writeFiles>[1], request: Partial<Da
 }
 const rows = (cellsOf: (row: number) => unknown[], count = 30): string =>
   Array.from({ length: count }, (_, row) => `${cellsOf(row).join()}\n`).join('');
-const lines = (...records: object[]): string => records.map((record) => `${JSON.stringify(record)}\n`).join('');
+const lines = (...records: object[]): string =>
+  records.map((record) => `${JSON.stringify(record)}\n`).join('');
 
 test("UCI's Adult: a first row of words that the others repeat is data, but not names that come again as a row", async () => {
   const adult = rows((row) => [
@@ -39,67 +42,119 @@ test("UCI's Adult: a first row of words that the others repeat is data, but not 
 });
 
 test("UCI's breast cancer: large different numbers in a first column without a name are identifiers", async () => {
-  const dataset = await open({ 'wdbc.data': rows((row) => [842_302 + row * 77_171, row / 7, 2 + 2 * (row % 2)]) });
+  const dataset = await open({
+    'wdbc.data': rows((row) => [842_302 + row * 77_171, row / 7, 2 + 2 * (row % 2)]),
+  });
   assert.match(said(dataset), /Left out: 'column1' looks like an identifier/);
 });
 
 test('a few columns of small numbers are no pixels if a column is to be predicted', async () => {
-  const dataset = await open({ 'blood.data': rows((row) => [row % 7, row % 5, row % 11, row % 13, row % 2]) });
+  const dataset = await open({
+    'blood.data': rows((row) => [row % 7, row % 5, row % 11, row % 13, row % 2]),
+  });
   assert.match(said(dataset), /The target is the column 'column5'/);
 });
 
 test("UCI's optical digits have their label last, in both splits", async () => {
-  const digits = (first: number): string => rows((row) => [first, ...Array<number>(63).fill(16), row], 3);
+  const digits = (first: number): string =>
+    rows((row) => [first, ...Array<number>(63).fill(16), row], 3);
   const training = await open({ 'train.csv': digits(0), 'test.csv': digits(0).replace(/^0/, '1') });
-  for (const dataset of [training, await open({}, { split: 'test' })]) assert.deepEqual(valuesOf(dataset, 'label'), [0, 1, 2]);
+  for (const dataset of [training, await open({}, { split: 'test' })])
+    assert.deepEqual(valuesOf(dataset, 'label'), [0, 1, 2]);
 });
 
 test("a contest's target is what its sample submission asks for, and what its test split lacks is no input", async () => {
   const train = `Store,Open,Sales,Customers,Holiday\n${rows((row) => [row % 4, row % 2, row * 70.5, row * 7, row % 3])}`;
   const files = { 'train.csv': train, 'test.csv': 'Id,Store,Open,Holiday\n1,1,1,0\n' };
-  assert.match(said(await open(files)), /'Customers', which comes last of those that the test split lacks/);
-  const dataset = await open({ 'train.csv': `${train}\n`, 'sample_submission.csv': 'Id,Sales\n1,0\n' });
-  assert.match(said(dataset), /'Sales', which the sample submission asks for[^]*Left out: 'Customers' is not in the test split/);
+  assert.match(
+    said(await open(files)),
+    /'Customers', which comes last of those that the test split lacks/,
+  );
+  const dataset = await open({
+    'train.csv': `${train}\n`,
+    'sample_submission.csv': 'Id,Sales\n1,0\n',
+  });
+  assert.match(
+    said(dataset),
+    /'Sales', which the sample submission asks for[^]*Left out: 'Customers' is not in the test split/,
+  );
 });
 
 test('FER2013: a column that is left out, and is most of the table, is a warning', async () => {
   const table = `emotion,pixels,Usage\n${rows((row) => [row % 7, `${row} `.repeat(64), row < 20 ? 'Training' : 'Test'])}`;
-  assert.match(warnings(await open({ 'fer.csv': table })).join(), /Most of the table is left out: 'pixels'/);
+  assert.match(
+    warnings(await open({ 'fer.csv': table })).join(),
+    /Most of the table is left out: 'pixels'/,
+  );
 });
 
 for (const [name, [train, heldOut]] of Object.entries({
   'GSM8K, in the folders of its configurations': ['main/train.jsonl', 'socratic/test.jsonl'],
-  'C4, compressed': ['en/c4-train.00000-of-01024.json.gz', 'en/c4-validation.00000-of-00008.json.gz'],
+  'C4, compressed': [
+    'en/c4-train.00000-of-01024.json.gz',
+    'en/c4-validation.00000-of-00008.json.gz',
+  ],
   'lines of JSON that are called .json': ['train.json', 'dev.json'],
 } as const))
   test(`texts: ${name}`, async () => {
-    const content = (file: string, text: string) => (file.endsWith('.gz') ? gzipSync : String)(lines({ text }, { text }));
-    await writeFiles(directory, { 'README.md': 'A card', [train]: content(train, 'one'), [heldOut]: content(heldOut, 'two') });
+    const content = (file: string, text: string) =>
+      (file.endsWith('.gz') ? gzipSync : String)(lines({ text }, { text }));
+    await writeFiles(directory, {
+      'README.md': 'A card',
+      [train]: content(train, 'one'),
+      [heldOut]: content(heldOut, 'two'),
+    });
     assert.equal(await readText(directory), 'one\0onetwo\0two\0');
   });
 
 test('the titles of two books make no splits, a README is not among them, and a text is read once beside its gzip file', async () => {
-  const books = { 'A Train Ride.txt': 'a\n', 'Emma.txt': 'b\n', 'Ivanhoe.txt': 'c\n', 'The Test Pilot.txt': 'd\n' };
+  const books = {
+    'A Train Ride.txt': 'a\n',
+    'Emma.txt': 'b\n',
+    'Ivanhoe.txt': 'c\n',
+    'The Test Pilot.txt': 'd\n',
+  };
   await writeFiles(directory, { ...books, 'README.md': 'A card', 'Emma.txt.gz': gzipSync('b\n') });
   assert.equal(await readText(directory), 'a\n\0b\n\0c\n\0d\n\0');
 });
 
 test('a truncated gzip file of texts is refused', async () => {
   const bytes = gzipSync(lines({ text: 'one' }, { text: 'two' }));
-  await assert.rejects(open({ 'a.jsonl.gz': bytes.subarray(0, -6) }), refused(/a\.jsonl\.gz cannot be unpacked: unexpected end/));
+  await assert.rejects(
+    open({ 'a.jsonl.gz': bytes.subarray(0, -6) }),
+    refused(/a\.jsonl\.gz cannot be unpacked: unexpected end/),
+  );
 });
 
 test('the log names the fields of texts that are not learned', async () => {
-  const orca = await open({ 'a.jsonl': lines({ system_prompt: 'Be brief.', question: 'Why?', response: 'Because.', source: null }) });
+  const orca = await open({
+    'a.jsonl': lines({
+      system_prompt: 'Be brief.',
+      question: 'Why?',
+      response: 'Because.',
+      source: null,
+    }),
+  });
   assert.match(said(orca), /Fields that are not learned: system_prompt \(/);
-  const pairs = await open({ 'a.jsonl': lines({ chosen: 'Human: Why? Assistant: Because.', rejected: 'Human: Why? Assistant: No.' }) });
-  assert.match(said(pairs), /begins: "Human: Why\? Assistant: Because\."\nFields that are not learned: rejected/);
+  const pairs = await open({
+    'a.jsonl': lines({
+      chosen: 'Human: Why? Assistant: Because.',
+      rejected: 'Human: Why? Assistant: No.',
+    }),
+  });
+  assert.match(
+    said(pairs),
+    /begins: "Human: Why\? Assistant: Because\."\nFields that are not learned: rejected/,
+  );
 });
 
 test('Quick, Draw!: arrays of other samples than those that are read are a warning', async () => {
   const drawings = (count: number) => npy('|u1', [count, 4], new Uint8Array(4 * count));
   const dataset = await open({ 'apple.npy': drawings(3), 'cat.npy': drawings(2) });
-  assert.match(warnings(dataset).join(), /Only the 3 samples of apple are read, and not those of cat/);
+  assert.match(
+    warnings(dataset).join(),
+    /Only the 3 samples of apple are read, and not those of cat/,
+  );
 });
 
 test('images that are not read are refused, and the table about them is not the data', async () => {
@@ -109,23 +164,40 @@ test('images that are not read are refused, and the table about them is not the 
 
 test('GTSRB: images in PPM are the data, with the labels of the table that names them', async () => {
   const image = (level: string): string => `P6 4 4 255 ${level.repeat(48)}`;
-  const dataset = await open({ '1.ppm': image('a'), '2.ppm': image('b'), 'GT.csv': 'Filename;ClassId\n1.ppm;7\n2.ppm;3\n' });
+  const dataset = await open({
+    '1.ppm': image('a'),
+    '2.ppm': image('b'),
+    'GT.csv': 'Filename;ClassId\n1.ppm;7\n2.ppm;3\n',
+  });
   assert.deepEqual(dataset.fields[0]!.shape, [4, 4, 3]);
   assert.match(said(dataset), /Classes: 2, from the column 'ClassId'/);
 });
 
 test('a run that began without PGM files, or before they were read, leaves them out', async () => {
-  const colourPng = await readFile(new URL('../../../../test/fixtures/data/formats/ref.png', import.meta.url));
-  const resumed = ({ decisions }: Dataset) => ({ understood: { reading: newestReading, decisions: decisions! } });
+  const colourPng = await readFile(
+    new URL('../../../../test/fixtures/data/formats/ref.png', import.meta.url),
+  );
+  const resumed = ({ decisions }: Dataset) => ({
+    understood: { reading: newestReading, decisions: decisions! },
+  });
   const before = await open({ 'a.png': colourPng, 'b.png': colourPng });
-  const faces = { 'c.pgm': `P5 40 24 255 ${'a'.repeat(960)}`, 'd.pgm': `P2 40 24 255 ${'1 '.repeat(960)}` };
+  const faces = {
+    'c.pgm': `P5 40 24 255 ${'a'.repeat(960)}`,
+    'd.pgm': `P2 40 24 255 ${'1 '.repeat(960)}`,
+  };
   assert.equal((await open(faces, resumed(before))).count, 2);
   const anew = await open(faces);
   assert.deepEqual([anew.count, (await open(faces, resumed(anew))).count], [4, 4]);
 });
 
 test('ESC-50: a table names the sounds that the arrays were made from', async () => {
-  const arrays = Array.from({ length: 65 }, (_, id) => [`mels/1-${id}.npy`, npy('<f4', [2], new Float32Array(2))]);
+  const arrays = Array.from({ length: 65 }, (_, id) => [
+    `mels/1-${id}.npy`,
+    npy('<f4', [2], new Float32Array(2)),
+  ]);
   const table = `filename,category\n${rows((id) => [`1-${id}.wav`, id % 2 ? 'dog' : 'rain'], 65)}`;
-  assert.match(said(await open({ ...Object.fromEntries(arrays), 'esc50.csv': table })), /Classes: 2, from the column 'category'/);
+  assert.match(
+    said(await open({ ...Object.fromEntries(arrays), 'esc50.csv': table })),
+    /Classes: 2, from the column 'category'/,
+  );
 });

@@ -1,4 +1,7 @@
-/** Reads a table as an earlier run read its own: other rows may suggest other types, and another target. */
+/**
+ * Reads a table as an earlier run read its own: other rows may suggest other types, and another
+ * target.
+ */
 import type { TableChoices } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { schemaOf } from '../tables/table-dataset.ts';
@@ -6,17 +9,31 @@ import { type ColumnSchema, findColumns, targetOf } from '../tables/table-schema
 
 const typeOf = ({ role, type }: ColumnSchema): string => (role === 'ignored' ? 'ignore' : type);
 
-/** The options with which the columns of `table` get the roles and types that they had in `earlier`. Empty if they have them. */
-export function choicesAsIn(earlier: Pick<Dataset, 'decisions'>, table: Dataset): Pick<TableChoices, 'target' | 'columns'> {
+/**
+ * The options with which the columns of `table` get the roles and types that they had in `earlier`.
+ * Empty if they have them.
+ */
+export function choicesAsIn(
+  earlier: Pick<Dataset, 'decisions'>,
+  table: Dataset,
+): Pick<TableChoices, 'target' | 'columns'> {
   const [before, now] = [schemaOf(earlier), schemaOf(table)];
   // Without a target, nothing is left out, and whole numbers are no classes.
-  if (before === undefined || now === undefined || (targetOf(before) === undefined) !== (targetOf(now) === undefined)) return {};
+  if (
+    before === undefined ||
+    now === undefined ||
+    (targetOf(before) === undefined) !== (targetOf(now) === undefined)
+  )
+    return {};
   const places = findColumns(
     before.columns.map(({ name }) => name),
     now.columns.map(({ name }) => name),
   );
-  const pairs = before.columns.flatMap((was, index) => (places[index]! < 0 ? [] : [{ was, is: now.columns[places[index]!]! }]));
-  const target = pairs.find(({ was, is }) => was.role === 'target' && is.role !== 'target')?.is.name;
+  const pairs = before.columns.flatMap((was, index) =>
+    places[index]! < 0 ? [] : [{ was, is: now.columns[places[index]!]! }],
+  );
+  const target = pairs.find(({ was, is }) => was.role === 'target' && is.role !== 'target')?.is
+    .name;
   const changed = pairs.filter(({ was, is }) => typeOf(was) !== typeOf(is) || was.role !== is.role);
   const columns = changed.map(({ was, is }) => `${is.name}=${typeOf(was)}`).join(',');
   return { ...(target !== undefined && { target }), ...(columns !== '' && { columns }) };

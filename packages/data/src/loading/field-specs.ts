@@ -1,4 +1,7 @@
-/** What a recipe function gets of a data set: the specification of each field, and the number of samples. */
+/**
+ * What a recipe function gets of a data set: the specification of each field, and the number of
+ * samples.
+ */
 import {
   type ClassSpec,
   type DataSpec,
@@ -15,7 +18,10 @@ import { refuseData } from '../common/refuse-data.ts';
 
 /** The most characters of a data set's description, which travels in the header of a message. */
 const maximumData = 50_000;
-/** The most characters of a field's classes. If their names are longer together, they are left out of the description. */
+/**
+ * The most characters of a field's classes. If their names are longer together, they are left out
+ * of the description.
+ */
 const maximumNames = 24_000;
 /** Number of a field's values that are read at once, to compute their mean or to count classes. */
 const portion = 65_536;
@@ -23,17 +29,30 @@ const portion = 65_536;
 type Described = Pick<Dataset, 'count' | 'read' | 'isResident'>;
 type DescribedData = Described & Pick<Dataset, 'source' | 'fields' | 'expectedCount'>;
 
-/** Describes a data set for a recipe function. Grids are drawn for captions of `heldOut`, the test split, which the model does not learn. */
-export function givenData(dataset: DescribedData, heldOut: DescribedData = dataset): Omit<RecipeGiven, 'settings'> {
+/**
+ * Describes a data set for a recipe function. Grids are drawn for captions of `heldOut`, the test
+ * split, which the model does not learn.
+ */
+export function givenData(
+  dataset: DescribedData,
+  heldOut: DescribedData = dataset,
+): Omit<RecipeGiven, 'settings'> {
   const fields = Object.fromEntries(
-    dataset.fields.map((field) => [field.name, { ...specOf(field, dataset), ...(field.medium && { medium: field.medium }) }]),
+    dataset.fields.map((field) => [
+      field.name,
+      { ...specOf(field, dataset), ...(field.medium && { medium: field.medium }) },
+    ]),
   );
   const caption = fields[captionField];
   // The test split may lack captions that the training split has.
   const shown = [heldOut, dataset].find((each) => each.fields.some(isCaption));
-  if (caption !== undefined && shown !== undefined) fields[captionField] = { ...caption, examples: exampleCaptions(shown) };
-  const real = Object.values(fields).find((spec): spec is RealSpec => 'range' in spec && spec.medium === undefined);
-  // Data without images gets a specification too: `checkFields` refuses recipes that read it, and says what to do.
+  if (caption !== undefined && shown !== undefined)
+    fields[captionField] = { ...caption, examples: exampleCaptions(shown) };
+  const real = Object.values(fields).find(
+    (spec): spec is RealSpec => 'range' in spec && spec.medium === undefined,
+  );
+  // Data without images gets a specification too: `checkFields` refuses recipes that read it, and
+  // says what to do.
   const image = fields['image'] ?? real ?? { shape: [28, 28, 1], range: [0, 1] };
   const oneClass: ClassSpec = { shape: [], dtype: 'int32', classes: 1 };
   const data = { label: oneClass, ...fields, image: image as RealSpec };
@@ -50,44 +69,64 @@ export function givenData(dataset: DescribedData, heldOut: DescribedData = datas
   };
 }
 
-/** The classes of labels that are rows: one-hot, as Keras has them, or with one number, as in MedMNIST. Undefined for other labels. */
+/**
+ * The classes of labels that are rows: one-hot, as Keras has them, or with one number, as in
+ * MedMNIST. Undefined for other labels.
+ */
 export function classesOfRows(dataset: DescribedData): ClassSpec | undefined {
   const field = dataset.fields.find(({ name, shape }) => name === 'label' && shape.length === 1);
   const classes = field && (field.shape[0] === 1 ? countClasses(field, dataset) : field.shape[0]);
-  return classes === undefined ? undefined : { shape: [], dtype: 'int32', classes: Math.ceil(classes) };
+  return classes === undefined
+    ? undefined
+    : { shape: [], dtype: 'int32', classes: Math.ceil(classes) };
 }
 
 function targetOf(field: Field, dataset: Described): NonNullable<RecipeGiven['target']> {
   const { name, storedName = name, names } = field;
   if (names === undefined) {
     let least = Infinity;
-    for (const values of valuesOf(field, dataset)) for (const value of values) least = Math.min(least, value);
+    for (const values of valuesOf(field, dataset))
+      for (const value of values) least = Math.min(least, value);
     return { field: name, column: storedName, ...(Number.isFinite(least) && { least }) };
   }
   const classCounts = names.map(() => 0);
-  for (const values of valuesOf(field, dataset)) for (const value of values) classCounts[value]! += 1;
+  for (const values of valuesOf(field, dataset))
+    for (const value of values) classCounts[value]! += 1;
   return { field: name, column: storedName, classCounts };
 }
 
 function specOf(field: Field, dataset: Described): DataSpec {
   const { shape, dtype, vocabulary, names } = field;
-  if (dtype === 'uint8' && shape.length > 0) return { shape: shape.length === 2 ? [...shape, 1] : shape, range: [0, 1] };
+  if (dtype === 'uint8' && shape.length > 0)
+    return { shape: shape.length === 2 ? [...shape, 1] : shape, range: [0, 1] };
   if (dtype === 'float32') return { shape, dtype, ...momentsOf(field, dataset) };
-  const classes = names?.length ?? vocabulary ?? (shape.length === 0 ? countClasses(field, dataset) : undefined);
+  const classes =
+    names?.length ?? vocabulary ?? (shape.length === 0 ? countClasses(field, dataset) : undefined);
   const hasNames = names !== undefined && names.join('').length <= maximumNames;
-  return { shape, dtype: 'int32', ...(classes === undefined ? {} : { classes }), ...(hasNames ? { names } : {}) };
+  return {
+    shape,
+    dtype: 'int32',
+    ...(classes === undefined ? {} : { classes }),
+    ...(hasNames ? { names } : {}),
+  };
 }
 
 /** Reads all values of a field, in portions that begin with a whole sample. */
 function* valuesOf(field: Field, { count, read }: Described): Generator<Numbers> {
-  for (const ids of idsInPortions(count, Math.max(1, Math.floor(portion / elementCount(field.shape))))) {
+  for (const ids of idsInPortions(
+    count,
+    Math.max(1, Math.floor(portion / elementCount(field.shape))),
+  )) {
     const bytes = new Uint8Array(ids.length * fieldBytes(field));
     read(field.name, ids, bytes);
     yield numbersIn(field.dtype, bytes);
   }
 }
 
-/** Mean and standard deviation of each element of a field, without missing values. Empty for large samples, and for data on the disk. */
+/**
+ * Mean and standard deviation of each element of a field, without missing values. Empty for large
+ * samples, and for data on the disk.
+ */
 function momentsOf(field: Field, dataset: Described): Pick<NumberSpec, 'mean' | 'deviation'> {
   const elements = elementCount(field.shape);
   if (!dataset.isResident || elements > maximumStandardized) return {};
@@ -106,10 +145,14 @@ function momentsOf(field: Field, dataset: Described): Pick<NumberSpec, 'mean' | 
   // A column of equal numbers gets 1, since it is divided by the deviation.
   const deviations = variances.map((variance) => Math.sqrt(variance) || 1);
   if (![...means, ...deviations].every(Number.isFinite)) return {};
-  return field.shape.length === 0 ? { mean: means[0]!, deviation: deviations[0]! } : { mean: [...means], deviation: [...deviations] };
+  return field.shape.length === 0
+    ? { mean: means[0]!, deviation: deviations[0]! }
+    : { mean: [...means], deviation: [...deviations] };
 }
 
-/** The number of classes in a field: one more than the highest value. Undefined if a value is below 0. */
+/**
+ * The number of classes in a field: one more than the highest value. Undefined if a value is below 0.
+ */
 function countClasses(field: Field, dataset: Described): number | undefined {
   let highest = 0;
   for (const values of valuesOf(field, dataset))

@@ -1,4 +1,7 @@
-/** What an input of a trained model was made of, for an export that takes the user's data as it is. `new-samples.ts` reads it so. */
+/**
+ * What an input of a trained model was made of, for an export that takes the user's data as it is.
+ * `new-samples.ts` reads it so.
+ */
 import { type DataInput, LockstepError } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import { storedValue } from '../common/understanding.ts';
@@ -8,23 +11,42 @@ import { tableSchema } from '../tables/table-schema.ts';
 
 export type InputOrigin =
   /** `shape`: [height, width, channels], to which images are scaled. */
-  | { readonly kind: 'image'; readonly shape: readonly [number, number, number]; readonly isCropped: boolean }
+  | {
+      readonly kind: 'image';
+      readonly shape: readonly [number, number, number];
+      readonly isCropped: boolean;
+    }
   /** `spellings`: the number of each category, by the usual ways to write it. */
-  | { readonly kind: 'category'; readonly column: string; readonly spellings: ReadonlyMap<string, number> }
+  | {
+      readonly kind: 'category';
+      readonly column: string;
+      readonly spellings: ReadonlyMap<string, number>;
+    }
   | { readonly kind: 'number' | 'date'; readonly column: string }
   | { readonly kind: 'array' };
 
 type Training = Pick<DataRequest, 'understood' | 'fields' | 'pictureSize'>;
 
-export function originOfInput(input: DataInput, { understood, fields, pictureSize }: Training): InputOrigin {
+export function originOfInput(
+  input: DataInput,
+  { understood, fields, pictureSize }: Training,
+): InputOrigin {
   const { spec } = input;
   if ('range' in spec) {
     const size = sizeGiven(pictureSize, { real: spec });
     if (size?.channels === undefined) return { kind: 'array' };
-    return { kind: 'image', shape: [size.height, size.width, size.channels], isCropped: size.isCropped };
+    return {
+      kind: 'image',
+      shape: [size.height, size.width, size.channels],
+      isCropped: size.isCropped,
+    };
   }
   try {
-    const column = modelColumns([input], storedValue(understood, 'columns', tableSchema), fields)[0]!;
+    const column = modelColumns(
+      [input],
+      storedValue(understood, 'columns', tableSchema),
+      fields,
+    )[0]!;
     const { name, type } = column.schema;
     if (type === 'category') return { kind: type, column: name, spellings: spellingsOf(column) };
     return { kind: type === 'date' ? 'date' : 'number', column: name };
@@ -37,7 +59,8 @@ export function originOfInput(input: DataInput, { understood, fields, pictureSiz
 
 function spellingsOf(column: ModelColumn): Map<string, number> {
   const lenient = { ...column, spec: { ...column.spec, missing: -1 } };
-  const capitalized = (name: string): string => name.toLowerCase().replaceAll(/(?<!\p{L})\p{L}/gu, (letter) => letter.toUpperCase());
+  const capitalized = (name: string): string =>
+    name.toLowerCase().replaceAll(/(?<!\p{L})\p{L}/gu, (letter) => letter.toUpperCase());
   const cells = column.spec.names!.flatMap((name) => [
     name.toLowerCase(),
     name.toUpperCase(),
@@ -45,6 +68,11 @@ function spellingsOf(column: ModelColumn): Map<string, number> {
     name.normalize('NFD'),
     `${name}.0`,
   ]);
-  const read = cells.map((cell) => [cell, sampleOfRow([lenient], [cell], () => '').values[0]![0]!] as const);
-  return new Map([...read.filter(([, index]) => index >= 0), ...column.spec.names!.map((name, index) => [name, index] as const)]);
+  const read = cells.map(
+    (cell) => [cell, sampleOfRow([lenient], [cell], () => '').values[0]![0]!] as const,
+  );
+  return new Map([
+    ...read.filter(([, index]) => index >= 0),
+    ...column.spec.names!.map((name, index) => [name, index] as const),
+  ]);
 }

@@ -23,17 +23,25 @@ async function moduleOf(text: string): Promise<string> {
 
 test('what read gives is checked: type, length, and errors of its own', async () => {
   const cases: readonly [read: string, says: RegExp][] = [
-    ['() => ({ x: new Float64Array(2) })', /gave no Float32Array of 2 elements for field 'x' of 1 samples/],
+    [
+      '() => ({ x: new Float64Array(2) })',
+      /gave no Float32Array of 2 elements for field 'x' of 1 samples/,
+    ],
     ['() => ({ x: new Float32Array(3) })', /gave no Float32Array of 2 elements/],
     ['() => {}', /gave no Float32Array of 2 elements/],
     ["() => { throw new Error('the tape is torn') }", /failed in read: the tape is torn/],
   ];
   for (const [read, says] of cases) {
-    const path = await moduleOf(`export default { ${fields}, splits: { train: { length: 5, read: ${read} } } }`);
+    const path = await moduleOf(
+      `export default { ${fields}, splits: { train: { length: 5, read: ${read} } } }`,
+    );
     const dataset = await openDataset({ path, split: 'train' });
     assert.throws(
       () => dataset.read('x', Uint32Array.of(0), new Uint8Array(8)),
-      (error) => error instanceof LockstepError && error.message.startsWith(`The data module ${path} `) && says.test(error.message),
+      (error) =>
+        error instanceof LockstepError &&
+        error.message.startsWith(`The data module ${path} `) &&
+        says.test(error.message),
     );
   }
 });
@@ -42,16 +50,29 @@ test('a module that cannot be used is refused with its name and the field', asyn
   const cases: readonly [text: string, says: RegExp][] = [
     ['export default {', /cannot be loaded: Unexpected end of input/],
     ['export const data = 1;', /has a bad default export: the export itself/],
-    [`export default { ${fields}, splits: { train: { length: 0, read() {} } } }`, /splits\.train\.length/],
-    [`export default { ${fields}, splits: { train: { length: 3 } } }`, /splits\.train\.read: must be a function/],
-    [`export default { ${fields}, splits: { test: { length: 3, read() {} } } }`, /has no train split: add splits\.train/],
-    [`export default { ${fields}, splits: { train: { length: 3, read() {}, size: 1 } } }`, /splits\.train: .*size/],
+    [
+      `export default { ${fields}, splits: { train: { length: 0, read() {} } } }`,
+      /splits\.train\.length/,
+    ],
+    [
+      `export default { ${fields}, splits: { train: { length: 3 } } }`,
+      /splits\.train\.read: must be a function/,
+    ],
+    [
+      `export default { ${fields}, splits: { test: { length: 3, read() {} } } }`,
+      /has no train split: add splits\.train/,
+    ],
+    [
+      `export default { ${fields}, splits: { train: { length: 3, read() {}, size: 1 } } }`,
+      /splits\.train: .*size/,
+    ],
   ];
   for (const [text, says] of cases) {
     const path = await moduleOf(text);
     await assert.rejects(
       openDataset({ path, split: 'train' }),
-      (error) => error instanceof LockstepError && error.message.includes(path) && says.test(error.message),
+      (error) =>
+        error instanceof LockstepError && error.message.includes(path) && says.test(error.message),
     );
   }
 });
@@ -59,6 +80,8 @@ test('a module that cannot be used is refused with its name and the field', asyn
 test('a SHA-256 that the module knows is taken, and nothing is read for it', async () => {
   const sha256 = 'a'.repeat(64);
   const read = "() => { throw new Error('read') }";
-  const path = await moduleOf(`export default { ${fields}, splits: { train: { length: 5, read: ${read}, sha256: '${sha256}' } } }`);
+  const path = await moduleOf(
+    `export default { ${fields}, splits: { train: { length: 5, read: ${read}, sha256: '${sha256}' } } }`,
+  );
   assert.equal((await openDataset({ path, split: 'train' })).computeSha256(), sha256);
 });

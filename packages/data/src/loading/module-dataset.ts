@@ -1,4 +1,7 @@
-/** A data set that the user programs: a module given to `--data`. Its functions may block, since a thread of its own calls them. */
+/**
+ * A data set that the user programs: a module given to `--data`. Its functions may block, since a
+ * thread of its own calls them.
+ */
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -12,14 +15,23 @@ import { refuseData } from '../common/refuse-data.ts';
 const whole = (maximum: number): z.ZodInt => z.int().min(1).max(maximum);
 const splitSchema = z.strictObject({
   length: whole(2 ** 32 - 1),
-  read: z.custom<(ids: Uint32Array) => unknown>((value) => typeof value === 'function', 'must be a function'),
+  read: z.custom<(ids: Uint32Array) => unknown>(
+    (value) => typeof value === 'function',
+    'must be a function',
+  ),
   sha256: z
     .string()
     .regex(/^[0-9a-f]{64}$/, 'must be 64 hexadecimal digits')
     .optional(),
 });
 const moduleSchema = z.strictObject({
-  fields: z.record(z.string(), z.strictObject({ shape: z.array(whole(2 ** 30)).max(6), dtype: z.enum(['uint8', 'int32', 'float32']) })),
+  fields: z.record(
+    z.string(),
+    z.strictObject({
+      shape: z.array(whole(2 ** 30)).max(6),
+      dtype: z.enum(['uint8', 'int32', 'float32']),
+    }),
+  ),
   splits: z.strictObject({ train: splitSchema.optional(), test: splitSchema.optional() }),
 });
 
@@ -40,8 +52,13 @@ export async function openModule(path: string, split: Split): Promise<Dataset> {
     const { path: where, message } = parsed.error.issues[0]!;
     return fail(`has a bad default export: ${where.join('.') || 'the export itself'}: ${message}`);
   }
-  const own = parsed.data.splits[split] ?? fail(`has no ${split} split: add splits.${split}, with length and read(ids)`);
-  const fields = Object.entries(parsed.data.fields).map(([name, spec]): Field => ({ name, ...spec }));
+  const own =
+    parsed.data.splits[split] ??
+    fail(`has no ${split} split: add splits.${split}, with length and read(ids)`);
+  const fields = Object.entries(parsed.data.fields).map(([name, spec]): Field => ({
+    name,
+    ...spec,
+  }));
   const readFields = checkedReader(fields, own.read, fail);
   return {
     source: `the data module ${path}`,
@@ -58,11 +75,23 @@ export async function openModule(path: string, split: Split): Promise<Dataset> {
   };
 }
 
-/** Reads samples with the module's `read` and checks them. Keeps the last ones, since a batch reads several fields of the same samples. */
-function checkedReader(fields: readonly Field[], read: (ids: Uint32Array) => unknown, fail: Fail): ReadFields {
+/**
+ * Reads samples with the module's `read` and checks them. Keeps the last ones, since a batch reads
+ * several fields of the same samples.
+ */
+function checkedReader(
+  fields: readonly Field[],
+  read: (ids: Uint32Array) => unknown,
+  fail: Fail,
+): ReadFields {
   let last: { readonly ids: Uint32Array; readonly bytes: ReturnType<ReadFields> } | undefined;
   return (ids) => {
-    if (last !== undefined && last.ids.length === ids.length && last.ids.every((id, index) => id === ids[index])) return last.bytes;
+    if (
+      last !== undefined &&
+      last.ids.length === ids.length &&
+      last.ids.every((id, index) => id === ids[index])
+    )
+      return last.bytes;
     let given: Readonly<Record<string, unknown>>;
     try {
       given = (read(ids.slice()) ?? {}) as typeof given;
@@ -76,7 +105,9 @@ function checkedReader(fields: readonly Field[], read: (ids: Uint32Array) => unk
       const Type = arrayTypes[dtype];
       const length = ids.length * elementCount(field.shape);
       if (!(value instanceof Type) || value.length !== length)
-        return fail(`gave no ${Type.name} of ${length} elements for field '${name}' of ${ids.length} samples`);
+        return fail(
+          `gave no ${Type.name} of ${length} elements for field '${name}' of ${ids.length} samples`,
+        );
       bytes.set(name, new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
     }
     last = { ids: ids.slice(), bytes };

@@ -1,7 +1,16 @@
-/** Reads what a trained model is asked about: the rows of a table, images, or the values of a program. */
+/**
+ * Reads what a trained model is asked about: the rows of a table, images, or the values of a
+ * program.
+ */
 import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { type DataInput, LockstepError, type RealSpec, realRows, elementCount } from '@lockstep/shared';
+import {
+  type DataInput,
+  LockstepError,
+  type RealSpec,
+  realRows,
+  elementCount,
+} from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import { hasRecords, isAnyPicture, isTable } from '../common/file-kinds.ts';
 import { listFiles } from '../common/file-list.ts';
@@ -12,7 +21,13 @@ import { sizeGiven } from '../images/picture-size.ts';
 import { readPicture } from '../images/read-picture.ts';
 import { withDateOrdersOf } from '../tables/date-orders.ts';
 import { withMarksOf } from '../tables/decimal-marks.ts';
-import { modelColumns, type ModelSample, positionsOf, sampleOfRow, withNames } from '../tables/new-rows.ts';
+import {
+  modelColumns,
+  type ModelSample,
+  positionsOf,
+  sampleOfRow,
+  withNames,
+} from '../tables/new-rows.ts';
 import { hasLastLabel, pixelsOfRow } from '../tables/pixel-table.ts';
 import { readTable } from '../tables/read-table.ts';
 import { cellOf, type Table } from '../tables/table.ts';
@@ -22,13 +37,18 @@ import { tableSchema } from '../tables/table-schema.ts';
 export interface NewSample {
   /** Where the sample is, for messages: 'line 3', or the name of an image's file. */
   readonly place: string;
-  /** What stands for the sample beside its answer: the cells of its row, or the name of its file. */
+  /**
+   * What stands for the sample beside its answer: the cells of its row, or the name of its file.
+   */
   readonly cells: readonly string[];
   /** The sample as the model gets it, or why its image cannot be read. */
   readonly sample: ModelSample | LockstepError;
 }
 
-export interface NewSamples extends Pick<Table, 'names' | 'separator' | 'isFromSpreadsheet' | 'notes'> {
+export interface NewSamples extends Pick<
+  Table,
+  'names' | 'separator' | 'isFromSpreadsheet' | 'notes'
+> {
   readonly hasDecimalComma: boolean;
   /** What had to be guessed about the cells. */
   readonly warnings?: readonly string[];
@@ -36,38 +56,58 @@ export interface NewSamples extends Pick<Table, 'names' | 'separator' | 'isFromS
 }
 
 export interface SampleSource {
-  /** Opens a file or a folder. `sheet` is for workbooks. Throws `data-invalid`, also while samples are read. */
+  /**
+   * Opens a file or a folder. `sheet` is for workbooks. Throws `data-invalid`, also while samples
+   * are read.
+   */
   open(path: string, sheet?: string): Promise<NewSamples>;
-  /** Reads a value of a program: a row as an object, or the path of an image. `place` is for messages. Throws `data-invalid`. */
+  /**
+   * Reads a value of a program: a row as an object, or the path of an image. `place` is for
+   * messages. Throws `data-invalid`.
+   */
   of(value: unknown, place: string): Promise<ModelSample>;
 }
 
 type Training = Pick<DataRequest, 'understood' | 'fields' | 'pictureSize'>;
 
-/** Reads samples for a model with these inputs, as its run read the data. Throws `usage` if they are neither columns nor an image. */
+/**
+ * Reads samples for a model with these inputs, as its run read the data. Throws `usage` if they are
+ * neither columns nor an image.
+ */
 export function sampleSourceFor(inputs: readonly DataInput[], training: Training): SampleSource {
   const { spec } = inputs[0]!;
-  return inputs.length === 1 && 'range' in spec ? pictureSource(spec, training) : rowSource(inputs, training);
+  return inputs.length === 1 && 'range' in spec
+    ? pictureSource(spec, training)
+    : rowSource(inputs, training);
 }
 
 /** Tables in text have many endings: `adult.test`, `pendigits.tes`. */
 async function isTableFile(path: string): Promise<boolean> {
   const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
-  return facts.isFile() && (isTable(path) || (!hasRecords(path) && isTextual(await startOfText(path))));
+  return (
+    facts.isFile() && (isTable(path) || (!hasRecords(path) && isTextual(await startOfText(path))))
+  );
 }
 
 function rowSource(inputs: readonly DataInput[], { understood, fields }: Training): SampleSource {
   const schema = storedValue(understood, 'columns', tableSchema);
   const stored = modelColumns(inputs, schema, fields);
-  // Programs write numbers with a point. Their dates come one by one, so only the training rows or their marks can tell the order.
+  // Programs write numbers with a point. Their dates come one by one, so only the training rows or
+  // their marks can tell the order.
   const ofPrograms = stored.map((column) => ({
     ...column,
-    schema: { ...column.schema, decimal: undefined, ...(column.schema.dateOrder === undefined && { isOrderByMark: true as const }) },
+    schema: {
+      ...column.schema,
+      decimal: undefined,
+      ...(column.schema.dateOrder === undefined && { isOrderByMark: true as const }),
+    },
   }));
   return {
     async open(path, sheet) {
       if (!(await isTableFile(path)))
-        refuseData(`${path}: the model answers for the rows of a table. Give --data a .csv, .parquet or .xlsx file.`);
+        refuseData(
+          `${path}: the model answers for the rows of a table. Give --data a .csv, .parquet or .xlsx file.`,
+        );
       const given = await readTable([path], sheet);
       const table = schema === undefined ? given : withNames(given, schema, stored);
       const positions = positionsOf(stored, table.names, path);
@@ -76,40 +116,75 @@ function rowSource(inputs: readonly DataInput[], { understood, fields }: Trainin
       const columns = stored.map((column, index) => ({ ...column, schema: schemas[index]! }));
       const read = ({ line, cells }: Row): ModelSample =>
         sampleOfRow(columns, positions.map((position) => cells[position]!), () => `${path}: ${table.placeOf(line)}`); // prettier-ignore
-      return { ...table, warnings, hasDecimalComma: schemas.some(({ decimal }) => decimal === ','), samples: samplesOf(table, read) };
+      return {
+        ...table,
+        warnings,
+        hasDecimalComma: schemas.some(({ decimal }) => decimal === ','),
+        samples: samplesOf(table, read),
+      };
     },
     async of(row, place) {
       if (typeof row !== 'object' || row === null)
-        refuseData(`${place} is no row: the model answers for objects with a value for each column.`);
+        refuseData(
+          `${place} is no row: the model answers for objects with a value for each column.`,
+        );
       const values: unknown[] = Object.values(row);
-      const cells = positionsOf(ofPrograms, Object.keys(row), place).map((position) => cellOf(values[position]));
+      const cells = positionsOf(ofPrograms, Object.keys(row), place).map((position) =>
+        cellOf(values[position]),
+      );
       return sampleOfRow(ofPrograms, cells, () => place);
     },
   };
 }
 
-async function* samplesOf(table: Table, read: (row: Row) => ModelSample): AsyncGenerator<NewSample> {
+async function* samplesOf(
+  table: Table,
+  read: (row: Row) => ModelSample,
+): AsyncGenerator<NewSample> {
   for await (const rows of table.portions())
-    for (const row of rows) yield { place: table.placeOf(row.line), cells: row.cells.slice(0, table.names.length), sample: read(row) };
+    for (const row of rows)
+      yield {
+        place: table.placeOf(row.line),
+        cells: row.cells.slice(0, table.names.length),
+        sample: read(row),
+      };
 }
 
 function pictureSource(spec: RealSpec, { pictureSize, understood }: Training): SampleSource {
   const size = sizeGiven(pictureSize, { real: spec });
   if (size?.channels === undefined)
-    throw new LockstepError('usage', `The model reads bytes of shape [${spec.shape.join(', ')}], which are no image.`);
-  const format = { shape: [size.height, size.width, size.channels], range: spec.range, isCropped: size.isCropped };
-  const read = async (path: string): Promise<ModelSample> => ({ values: [await readPicture(path, format)], unread: [] });
+    throw new LockstepError(
+      'usage',
+      `The model reads bytes of shape [${spec.shape.join(', ')}], which are no image.`,
+    );
+  const format = {
+    shape: [size.height, size.width, size.channels],
+    range: spec.range,
+    isCropped: size.isCropped,
+  };
+  const read = async (path: string): Promise<ModelSample> => ({
+    values: [await readPicture(path, format)],
+    unread: [],
+  });
 
-  async function* picturesOf(files: readonly (readonly [name: string, path: string])[]): AsyncGenerator<NewSample> {
+  async function* picturesOf(
+    files: readonly (readonly [name: string, path: string])[],
+  ): AsyncGenerator<NewSample> {
     for (const [name, path] of files) {
-      const sample = await read(path).catch((error: unknown) => (error instanceof LockstepError ? error : Promise.reject(error as Error)));
+      const sample = await read(path).catch((error: unknown) =>
+        error instanceof LockstepError ? error : Promise.reject(error as Error),
+      );
       yield { place: name, cells: [name], sample };
     }
   }
 
   async function openPixels(path: string, sheet: string | undefined): Promise<NewSamples> {
     const table = await readTable([path], sheet);
-    const pixelsOf = pixelsOfRow(table, elementCount(spec.shape), hasLastLabel(understood?.decisions));
+    const pixelsOf = pixelsOfRow(
+      table,
+      elementCount(spec.shape),
+      hasLastLabel(understood?.decisions),
+    );
     return {
       ...table,
       hasDecimalComma: false,
@@ -120,17 +195,34 @@ function pictureSource(spec: RealSpec, { pictureSize, understood }: Training): S
   return {
     async open(path, sheet) {
       if (await isTableFile(path)) return openPixels(path, sheet);
-      const files = (await stat(path)).isDirectory() ? await picturesBelow(path) : [[basename(path), path] as const];
-      if (files.length === 0) refuseData(`${path} holds no images, and the model answers for images. Give --data a folder with some.`);
-      return { names: ['file'], isFromSpreadsheet: false, hasDecimalComma: false, notes: [], samples: picturesOf(files) };
+      const files = (await stat(path)).isDirectory()
+        ? await picturesBelow(path)
+        : [[basename(path), path] as const];
+      if (files.length === 0)
+        refuseData(
+          `${path} holds no images, and the model answers for images. Give --data a folder with some.`,
+        );
+      return {
+        names: ['file'],
+        isFromSpreadsheet: false,
+        hasDecimalComma: false,
+        notes: [],
+        samples: picturesOf(files),
+      };
     },
     of: async (path, place) =>
-      read(typeof path === 'string' ? path : refuseData(`${place} is no path: the model answers for files of images.`)),
+      read(
+        typeof path === 'string'
+          ? path
+          : refuseData(`${place} is no path: the model answers for files of images.`),
+      ),
   };
 }
 
 async function picturesBelow(path: string): Promise<(readonly [name: string, path: string])[]> {
   const { files, unreadable: errors } = await listFiles(path);
   for (const error of errors.values()) throw error;
-  return files.filter(({ name }) => isAnyPicture(name)).map((file) => [file.name, file.path] as const);
+  return files
+    .filter(({ name }) => isAnyPicture(name))
+    .map((file) => [file.name, file.path] as const);
 }

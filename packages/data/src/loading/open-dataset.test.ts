@@ -19,9 +19,19 @@ const cases = [
   ['images alone', false, 'data', { 'data/cats/a.png': png, 'data/dogs/a.png': png }],
   ['tables in splits', true, 'data', { 'data/train.csv': table, 'data/test.csv': table }],
   ['a table beside its test table', true, 'train.csv', { 'train.csv': table, 'test.csv': table }],
-  ['a test table without the answers', false, 'data', { 'data/train.csv': table, 'data/test.csv': 'length\n1.5\n' }],
+  [
+    'a test table without the answers',
+    false,
+    'data',
+    { 'data/train.csv': table, 'data/test.csv': 'length\n1.5\n' },
+  ],
   ['a table alone', false, 'trees.csv', { 'trees.csv': table }],
-  ['an .npz file with splits', true, 'all.npz', { 'all.npz': zipSync({ 'x_train.npy': array, 'x_test.npy': array }) }],
+  [
+    'an .npz file with splits',
+    true,
+    'all.npz',
+    { 'all.npz': zipSync({ 'x_train.npy': array, 'x_test.npy': array }) },
+  ],
   ['an .npz file without', false, 'all.npz', { 'all.npz': zipSync({ 'x.npy': array }) }],
   ['a text', true, 'book.txt', { 'book.txt': text }],
   ['a folder of texts', true, 'data', { 'data/one.txt': text, 'data/two.txt': text }],
@@ -33,7 +43,11 @@ for (const [name, expected, given, files] of cases)
     t.after(() => rm(place, { recursive: true }));
     await writeFiles(place, files);
     const isTable = name.includes('table');
-    const request = { path: join(place, given), split: 'test', ...(isTable && { table: { hasTarget: true, target: 'kind' } }) } as const;
+    const request = {
+      path: join(place, given),
+      split: 'test',
+      ...(isTable && { table: { hasTarget: true, target: 'kind' } }),
+    } as const;
     const opened = await openDataset(request).catch(() => undefined);
     opened?.close();
     assert.deepEqual([await hasTestSplit(request), opened !== undefined], [expected, expected]);

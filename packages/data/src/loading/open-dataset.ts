@@ -19,26 +19,43 @@ import { openMedia } from '../media/media-dataset.ts';
 import { openText } from '../text/text-dataset.ts';
 import type { OpenOptions } from '../text/token-file.ts';
 
-/** Opens a split of a data set. Throws `data-invalid`, or `disk` if text has too many tokens for memory, and they cannot be written. */
-export async function openDataset(request: DataRequest | DataPlan, opening: OpenOptions = {}): Promise<Dataset> {
+/**
+ * Opens a split of a data set. Throws `data-invalid`, or `disk` if text has too many tokens for
+ * memory, and they cannot be written.
+ */
+export async function openDataset(
+  request: DataRequest | DataPlan,
+  opening: OpenOptions = {},
+): Promise<Dataset> {
   const { path, fields, holdOut, recipe } = request;
   const split = holdOut === undefined ? request.split : 'train';
   const isIndependent = readsIndependently(request);
   const decided = (dataset: Dataset, before: Dataset['decisions'] = []): Dataset => ({
     ...dataset,
-    decisions: [...before, ...(dataset.decisions ?? []), ...(isIndependent ? [independentReading] : [])],
+    decisions: [
+      ...before,
+      ...(dataset.decisions ?? []),
+      ...(isIndependent ? [independentReading] : []),
+    ],
   });
   const renamed = (stored: Dataset): Dataset =>
-    withClassOrder(fields === undefined ? stored : withNames(stored, fields), request.classOrder ?? storedClassOrder(request.understood));
+    withClassOrder(
+      fields === undefined ? stored : withNames(stored, fields),
+      request.classOrder ?? storedClassOrder(request.understood),
+    );
   const selected = (stored: Dataset): Dataset => {
     const named = renamed(stored);
-    const read = request.isPrivate === true && recipe !== undefined ? withNamedCategories(named, recipe) : named;
+    const read =
+      request.isPrivate === true && recipe !== undefined
+        ? withNamedCategories(named, recipe)
+        : named;
     return holdOut === undefined ? read : withHeldOut(read, holdOut, request.split, isIndependent);
   };
   if (path === undefined) return decided(selected(await openIdx(split)));
   const located = { ...request, path, split };
   const found = await filesOf(located, opening.say);
-  if (found.format === 'media') return decided(renamed(await openMedia(found, { ...request, path }, opening)), found.decisions);
+  if (found.format === 'media')
+    return decided(renamed(await openMedia(found, { ...request, path }, opening)), found.decisions);
   if (found.format === 'text' && !isPacked(request) && request.isPrivate === true)
     refuseData(
       `--epsilon protects single samples, and those of ${path} are windows of one text: a sentence is in many. Fine-tune on chats instead.`,
@@ -46,15 +63,21 @@ export async function openDataset(request: DataRequest | DataPlan, opening: Open
   const dataset =
     found.format === 'text'
       ? await (isPacked(request) ? openChats : openText)(found.texts, request, opening)
-      : selected(await (found.format === 'arrays' ? openArrays(found, located) : openSet(found, located)));
+      : selected(
+          await (found.format === 'arrays' ? openArrays(found, located) : openSet(found, located)),
+        );
   const paths =
-    found.format === 'text' ? found.texts.paths : found.format === 'arrays' ? found.paths : found.train.files.map((file) => file.path);
+    found.format === 'text'
+      ? found.texts.paths
+      : found.format === 'arrays'
+        ? found.paths
+        : found.train.files.map((file) => file.path);
   return decided({ ...dataset, paths }, found.decisions);
 }
 
 /**
- * Whether the data is known to have a test split that evaluations can read. Decodes no image, tokenizes no text, and asks no data module,
- * whose code may download the split.
+ * Whether the data is known to have a test split that evaluations can read. Decodes no image,
+ * tokenizes no text, and asks no data module, whose code may download the split.
  */
 export async function hasTestSplit(request: DataRequest | DataPlan): Promise<boolean> {
   const { path, holdOut } = request;
@@ -63,8 +86,10 @@ export async function hasTestSplit(request: DataRequest | DataPlan): Promise<boo
   try {
     const found = await filesOf({ ...request, path, split: 'test' });
     // Of text and media without a test split, a share is held out.
-    if (found.format !== 'arrays') return found.format === 'text' || found.format === 'media' || found.test !== undefined;
-    // Only its content tells whether an .npz file has the split, or a table the column that is predicted.
+    if (found.format !== 'arrays')
+      return found.format === 'text' || found.format === 'media' || found.test !== undefined;
+    // Only its content tells whether an .npz file has the split, or a table the column that is
+    // predicted.
     (await openArrays(found, { ...request, split: 'test' })).close();
     return true;
   } catch (error) {
@@ -73,18 +98,37 @@ export async function hasTestSplit(request: DataRequest | DataPlan): Promise<boo
   }
 }
 
-/** The files of the request's split: from its plan or, for data that is opened once, searched now. */
-async function filesOf(request: (DataRequest | DataPlan) & { path: string }, say?: Logger): Promise<UnderstoodData> {
-  const found = 'found' in request ? request.found![request.split] : await createDetector(say).find(request);
+/**
+ * The files of the request's split: from its plan or, for data that is opened once, searched now.
+ */
+async function filesOf(
+  request: (DataRequest | DataPlan) & { path: string },
+  say?: Logger,
+): Promise<UnderstoodData> {
+  const found =
+    'found' in request ? request.found![request.split] : await createDetector(say).find(request);
   if (found.format === 'refused') throw new LockstepError(found.code, found.sentence);
   return found;
 }
 
-async function openSet(found: FoundSets, request: DataRequest & Partial<DataPlan>): Promise<Dataset> {
-  const { path, split, pictureSize, recipe, largestPicture: largest, trainingHeaders, understood } = request;
+async function openSet(
+  found: FoundSets,
+  request: DataRequest & Partial<DataPlan>,
+): Promise<Dataset> {
+  const {
+    path,
+    split,
+    pictureSize,
+    recipe,
+    largestPicture: largest,
+    trainingHeaders,
+    understood,
+  } = request;
   const set =
     found[split] ??
-    refuseData(`${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or name one with --splits test=FOLDER.`);
+    refuseData(
+      `${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or name one with --splits test=FOLDER.`,
+    );
   if (found.format === 'sample-arrays') return openSampleArrays(set);
   return openPictures(set, found.train, {
     size: sizeGiven(pictureSize, recipe ?? { real: request.earlierImages }),

@@ -29,7 +29,8 @@ async function write(...names: readonly string[]): Promise<void> {
   }
 }
 
-const open = (request: Partial<DataRequest> = {}): Promise<Dataset> => openDataset({ path: directory, split: 'train', ...request });
+const open = (request: Partial<DataRequest> = {}): Promise<Dataset> =>
+  openDataset({ path: directory, split: 'train', ...request });
 const labelsOf = (dataset: Dataset): number[] => {
   const out = new Uint8Array(4 * dataset.count);
   dataset.read(
@@ -42,7 +43,15 @@ const labelsOf = (dataset: Dataset): number[] => {
 
 describe('files', () => {
   test('what is no picture is passed over, and counted in one sentence', async () => {
-    await write('cats/a.PNG', 'cats/Thumbs.db', 'cats/.hidden', 'dogs/b.jfif', 'dogs/desktop.ini', '__MACOSX/cats/._a.png', 'README.md');
+    await write(
+      'cats/a.PNG',
+      'cats/Thumbs.db',
+      'cats/.hidden',
+      'dogs/b.jfif',
+      'dogs/desktop.ini',
+      '__MACOSX/cats/._a.png',
+      'README.md',
+    );
     const dataset = await open();
     assert.equal(dataset.count, 2);
     assert.match(dataset.source, /\(2 classes: cats, dogs\)$/);
@@ -63,16 +72,25 @@ describe('files', () => {
 
   test('pictures of which nobody could say what they belong to are refused', async () => {
     await write('cats/a.png', 'loose.png');
-    await assert.rejects(open(), refused(/loose\.png lies beside folders that are classes \(cats\)/));
+    await assert.rejects(
+      open(),
+      refused(/loose\.png lies beside folders that are classes \(cats\)/),
+    );
     await rm(join(directory, 'loose.png'));
     await write('cats/young/b.png', 'dogs/c.png');
-    await assert.rejects(open(), refused(/folders within folders, such as cats\/young\/, .*--labels folders/));
+    await assert.rejects(
+      open(),
+      refused(/folders within folders, such as cats\/young\/, .*--labels folders/),
+    );
     assert.deepEqual(labelsOf(await open({ labels: 'folders' })), [0, 0, 1]);
     assert.deepEqual(labelsOf(await open({ labels: 'subfolders' })), [0, 1, 2]);
     await rm(join(directory, 'dogs'), { recursive: true });
     await rm(join(directory, 'cats/young'), { recursive: true });
     await mkdir(join(directory, 'dogs'));
-    await assert.rejects(open(), refused(/dogs is empty: a class without samples\. Remove the folder/));
+    await assert.rejects(
+      open(),
+      refused(/dogs is empty: a class without samples\. Remove the folder/),
+    );
   });
 
   test('a folder of something else is no class', async () => {
@@ -86,12 +104,21 @@ describe('files', () => {
     'albums are read together, however deep, if a person says that folders are no classes',
     { skip: process.platform === 'win32' && 'needs symbolic links' },
     async () => {
-      await write('loose.png', '2023/05/a.png', '2023/06/b.png', '2024/train/c.png', 'videos/d.mov');
+      await write(
+        'loose.png',
+        '2023/05/a.png',
+        '2023/06/b.png',
+        '2024/train/c.png',
+        'videos/d.mov',
+      );
       await symlink(directory, join(directory, '2024/all'));
       const { count, fields } = await open({ folders: 'none' });
       assert.deepEqual([count, fields.map(({ name }) => name)], [4, ['image']]);
       await rm(join(directory, 'loose.png'));
-      await assert.rejects(open(), refused(/folders within folders, .*--labels none reads the samples without classes/));
+      await assert.rejects(
+        open(),
+        refused(/folders within folders, .*--labels none reads the samples without classes/),
+      );
     },
   );
 
@@ -103,7 +130,14 @@ describe('files', () => {
 
 describe('splits', () => {
   test('a class has one number in all splits, whatever the case of its letters', async () => {
-    await write('train/birds/a.png', 'train/cats/a.png', 'train/dogs/a.png', 'test/Cats/a.png', 'test/ants/a.png', 'test/dogs/a.png');
+    await write(
+      'train/birds/a.png',
+      'train/cats/a.png',
+      'train/dogs/a.png',
+      'test/Cats/a.png',
+      'test/ants/a.png',
+      'test/dogs/a.png',
+    );
     assert.deepEqual(labelsOf(await open()), [0, 1, 2]);
     const held = await open({ split: 'test' });
     assert.deepEqual(labelsOf(held), [1, 3, 2]);
@@ -132,7 +166,10 @@ describe('splits', () => {
     await write('bus/a.png', 'car/a.png', 'train/a.png');
     const dataset = await open();
     assert.deepEqual(labelsOf(dataset), [0, 1, 2]);
-    assert.match(said(dataset), /train is a class, since other folders beside it hold samples too \(bus\)\..*--folders splits/);
+    assert.match(
+      said(dataset),
+      /train is a class, since other folders beside it hold samples too \(bus\)\..*--folders splits/,
+    );
     const split = await open({ folders: 'splits' });
     assert.deepEqual([split.count, split.fields.length], [1, 1]);
     await assert.rejects(open({ split: 'test' }), refused(/has no test split\. .*--hold-out 0\.1/));
@@ -151,14 +188,25 @@ describe('splits', () => {
     { skip: process.platform !== 'linux' && 'needs names that differ only in case' },
     async () => {
       await write('train/a.png', 'Train/a.png', 'test/a.png');
-      await assert.rejects(open(), refused(/has two folders for one split, Train and train\. Rename one of them, .*.*--folders classes/));
+      await assert.rejects(
+        open(),
+        refused(
+          /has two folders for one split, Train and train\. Rename one of them, .*.*--folders classes/,
+        ),
+      );
     },
   );
 
   test('a picture outside of the classes is refused, or left out with a warning', async () => {
     await write('train/cats/a.png', 'train/loose.png', 'test/cats/b.png');
-    await assert.rejects(open(), refused(/train\/loose\.png lies beside folders that are classes .*--labels folders/));
-    assert.match(said(await open({ labels: 'folders' })), /1 sample is left out for want of a label: train\/loose\.png/);
+    await assert.rejects(
+      open(),
+      refused(/train\/loose\.png lies beside folders that are classes .*--labels folders/),
+    );
+    assert.match(
+      said(await open({ labels: 'folders' })),
+      /1 sample is left out for want of a label: train\/loose\.png/,
+    );
   });
 
   test('a grey test split is read in colour where the training split has colours', async () => {

@@ -1,4 +1,7 @@
-/** Data sets as they are published, beside MNIST and CIFAR-10: small files of the same names and formats. */
+/**
+ * Data sets as they are published, beside MNIST and CIFAR-10: small files of the same names and
+ * formats.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -15,7 +18,8 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-const open = (path = '.', split: Split = 'train'): Promise<Dataset> => openDataset({ path: join(directory, path), split });
+const open = (path = '.', split: Split = 'train'): Promise<Dataset> =>
+  openDataset({ path: join(directory, path), split });
 const images = idx([2, 2, 2], Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8));
 
 test('EMNIST: several sets in one directory, of which one file names one', async () => {
@@ -30,8 +34,16 @@ test('EMNIST: several sets in one directory, of which one file names one', async
   assert.match(dataset.notes!.join(), /rows and columns exchanged/);
   assert.equal((await open('.', 'test')).count, 2);
   await writeFiles(directory, files('digits', 7));
-  await assert.rejects(open(), refused(/holds several data sets: emnist-digits, emnist-letters\. .*--data \S+emnist-digits-test-images/));
-  assert.deepEqual(valuesOf(await open('emnist-digits-test-images-idx3-ubyte.gz'), 'label'), [7, 26]);
+  await assert.rejects(
+    open(),
+    refused(
+      /holds several data sets: emnist-digits, emnist-letters\. .*--data \S+emnist-digits-test-images/,
+    ),
+  );
+  assert.deepEqual(
+    valuesOf(await open('emnist-digits-test-images-idx3-ubyte.gz'), 'label'),
+    [7, 26],
+  );
 });
 
 test('QMNIST: labels are the first of several numbers', async () => {
@@ -52,9 +64,20 @@ test('IDX files that were unpacked into folders of their names', async () => {
 
 test('CIFAR-100: the label is that of the fine class', async () => {
   const record = (superclass: number, label: number): Buffer =>
-    Buffer.from([superclass, label, ...[10, 20, 30].flatMap((level) => Array<number>(1024).fill(level))]);
-  const names = { 'fine_label_names.txt': 'apple\nbear\n\n', 'coarse_label_names.txt': 'fruit\r\nbeasts\r\n' };
-  await writeFiles(directory, { 'train.bin': Buffer.concat([record(11, 49), record(3, 88)]), 'test.bin': record(1, 2), ...names });
+    Buffer.from([
+      superclass,
+      label,
+      ...[10, 20, 30].flatMap((level) => Array<number>(1024).fill(level)),
+    ]);
+  const names = {
+    'fine_label_names.txt': 'apple\nbear\n\n',
+    'coarse_label_names.txt': 'fruit\r\nbeasts\r\n',
+  };
+  await writeFiles(directory, {
+    'train.bin': Buffer.concat([record(11, 49), record(3, 88)]),
+    'test.bin': record(1, 2),
+    ...names,
+  });
   const dataset = await open();
   assert.deepEqual(
     dataset.fields.map((field) => field.names),
@@ -73,7 +96,10 @@ test('CIFAR-100: the label is that of the fine class', async () => {
 
 test("CIFAR-10's version for Python is named as such", async () => {
   await writeFiles(directory, { data_batch_1: 'x', 'batches.meta': 'x' });
-  await assert.rejects(open(), refused(/this is CIFAR-10's version for Python\. Fetch the binary version/));
+  await assert.rejects(
+    open(),
+    refused(/this is CIFAR-10's version for Python\. Fetch the binary version/),
+  );
 });
 
 const kaggle = 'label,pixel0,pixel1,pixel2,pixel3\n7,0,128,255,1\n2,9,8,7,6\n';
@@ -129,8 +155,16 @@ test('a table is the same however a spreadsheet or a program saved it', async ()
 });
 
 for (const [what, content, says] of [
-  ['a number that is no pixel', kaggle.replace('255', '256'), /line 2, column 4 holds no whole number from 0 to 255/],
-  ['a first row that is damaged', kaggle.replace('7,', 'n/a,'), /line 2, column 1 holds no whole number/],
+  [
+    'a number that is no pixel',
+    kaggle.replace('255', '256'),
+    /line 2, column 4 holds no whole number from 0 to 255/,
+  ],
+  [
+    'a first row that is damaged',
+    kaggle.replace('7,', 'n/a,'),
+    /line 2, column 1 holds no whole number/,
+  ],
   ['a row that is cut', kaggle.slice(0, -3), /line 3 has 4 columns, and the first row 5/],
   ['no numbers', 'a,b\n', /it has no rows below its names/],
 ] as const) {

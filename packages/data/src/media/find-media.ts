@@ -1,4 +1,7 @@
-/** Decides whether the files below `--data` are music, sound or video, and which of them, with their splits and classes. */
+/**
+ * Decides whether the files below `--data` are music, sound or video, and which of them, with their
+ * splits and classes.
+ */
 import type { DataChoices } from '../common/data-request.ts';
 import { baseOf, type FileList, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { isAbout, isAnyPicture, isTable, isText } from '../common/file-kinds.ts';
@@ -20,18 +23,34 @@ export interface FoundMedia extends SampleSets {
 /** `read`: the files of both splits, and those that give their labels. */
 type MediaLayout = FoundMedia & Pick<Layout, 'read' | 'decisions'>;
 
-/** `kind`: the medium that the recipe needs. Without one, it is guessed, and undefined is returned for other data. Throws `data-invalid`. */
-export async function mediaLayoutOf(list: FileList, kind: string | undefined, choices: DataChoices): Promise<MediaLayout | undefined> {
-  const { medium, sources = [] } = (await (kind === undefined ? guessSources(list) : sourcesOfKind(kind, list))) ?? {};
+/**
+ * `kind`: the medium that the recipe needs. Without one, it is guessed, and undefined is returned
+ * for other data. Throws `data-invalid`.
+ */
+export async function mediaLayoutOf(
+  list: FileList,
+  kind: string | undefined,
+  choices: DataChoices,
+): Promise<MediaLayout | undefined> {
+  const { medium, sources = [] } =
+    (await (kind === undefined ? guessSources(list) : sourcesOfKind(kind, list))) ?? {};
   if (medium === undefined) return undefined;
-  if (choices.captions !== undefined) refuseData(`--captions is for images, and ${list.path} holds ${medium.nouns.source}s. Drop it.`);
-  const filesOf = (some: readonly Source[]): Set<string> => new Set(some.flatMap((each) => each.parts ?? each).map(({ name }) => name));
+  if (choices.captions !== undefined)
+    refuseData(
+      `--captions is for images, and ${list.path} holds ${medium.nouns.source}s. Drop it.`,
+    );
+  const filesOf = (some: readonly Source[]): Set<string> =>
+    new Set(some.flatMap((each) => each.parts ?? each).map(({ name }) => name));
   const own = filesOf(sources);
   const annotations = await findAnnotations(sources, list.files.filter(({ name }) => !own.has(name))); // prettier-ignore
   // Tokens are continued whatever their class, so their folders are mere albums.
   const labels = choices.labels ?? (medium.tokensOf === undefined ? undefined : 'none');
   const survey = { list, samples: sources, companions: new Map(), annotations };
-  const { train, test, ...layout } = layoutOf(survey, { ...choices, labels, captions: 'none', usualHoldOut }, false);
+  const { train, test, ...layout } = layoutOf(
+    survey,
+    { ...choices, labels, captions: 'none', usualHoldOut },
+    false,
+  );
   const read = filesOf(layout.read);
   return {
     format: 'media',
@@ -60,13 +79,15 @@ async function sourcesOfKind(kind: string, { path, files }: FileList): Promise<F
 }
 
 /**
- * The medium that has more of the files than any other data has. A transcript, or the thumbnail of an animation, has the name of its source,
- * and does not count. Images with a sound or a film beside each are images.
+ * The medium that has more of the files than any other data has. A transcript, or the thumbnail of
+ * an animation, has the name of its source, and does not count. Images with a sound or a film
+ * beside each are images.
  */
 async function guessSources({ files }: Pick<FileList, 'files'>): Promise<FoundSources | undefined> {
   const candidates: FoundSources[] = [];
   for (const medium of media)
-    if (files.some(({ name }) => medium.reads(name))) candidates.push({ medium, sources: await sourcesOf(medium, files, false) });
+    if (files.some(({ name }) => medium.reads(name)))
+      candidates.push({ medium, sources: await sourcesOf(medium, files, false) });
   const [most] = candidates.toSorted((one, other) => other.sources.length - one.sources.length);
   if (most === undefined) return undefined;
   const sources = new Map(most.sources.map(({ name }) => [withoutEnding(name), name]));
@@ -79,11 +100,18 @@ async function guessSources({ files }: Pick<FileList, 'files'>): Promise<FoundSo
 }
 
 const isOtherData = (name: string): boolean =>
-  (isAnyPicture(name) || isTable(name) || isText(name) || /\.np[yz]$/i.test(name)) && !isAbout(baseOf(name));
+  (isAnyPicture(name) || isTable(name) || isText(name) || /\.np[yz]$/i.test(name)) &&
+  !isAbout(baseOf(name));
 
-async function sourcesOf(medium: Medium, files: readonly ListedFile[], isAsked: boolean): Promise<readonly Source[]> {
+async function sourcesOf(
+  medium: Medium,
+  files: readonly ListedFile[],
+  isAsked: boolean,
+): Promise<readonly Source[]> {
   const reader = await medium.loadReader();
-  return (await reader.sourcesAmong?.(files, isAsked)) ?? files.filter(({ name }) => medium.reads(name));
+  return (
+    (await reader.sourcesAmong?.(files, isAsked)) ?? files.filter(({ name }) => medium.reads(name))
+  );
 }
 
 /** Refuses files of music, sound or video for a recipe that learns something else. */

@@ -1,4 +1,7 @@
-/** What all media have in common, tried with a kind that is added as any other: one object, and a place in the list. */
+/**
+ * What all media have in common, tried with a kind that is added as any other: one object, and a
+ * place in the list.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -34,13 +37,17 @@ const beads: Medium<{ kind: 'beads'; length: number }> = {
   preview: unused,
   loadReader: async () => ({
     version: 1,
-    chooseFormat: async (_, { length }) => ({ format: { kind: 'beads', length: Number(length) }, summary: `Strings of ${length}.` }),
+    chooseFormat: async (_, { length }) => ({
+      format: { kind: 'beads', length: Number(length) },
+      summary: `Strings of ${length}.`,
+    }),
     async *records({ path }, { length }, remark) {
       decoded += 1;
       const bytes = await readFile(path);
       if (bytes.includes(255)) throw new UnusableSource('it has a knot');
       if (bytes.length % length !== 0) remark('have loose beads');
-      for (let at = 0; at + length <= bytes.length; at += length) yield bytes.subarray(at, at + length);
+      for (let at = 0; at + length <= bytes.length; at += length)
+        yield bytes.subarray(at, at + length);
     },
     toField: (record, _, out, random) => out.set(random === 1 ? record.toReversed() : record),
     measure: unused,
@@ -49,53 +56,93 @@ const beads: Medium<{ kind: 'beads'; length: number }> = {
 };
 (media as Medium[]).push(beads);
 
-async function folder(files: Record<string, readonly number[] | string | Uint8Array>): Promise<string> {
+async function folder(
+  files: Record<string, readonly number[] | string | Uint8Array>,
+): Promise<string> {
   const path = await mkdtemp(join(root, 'data-'));
-  const contents = Object.entries(files).map(([name, content]) => [name, Array.isArray(content) ? Uint8Array.from(content) : content]);
+  const contents = Object.entries(files).map(([name, content]) => [
+    name,
+    Array.isArray(content) ? Uint8Array.from(content) : content,
+  ]);
   await writeFiles(path, Object.fromEntries(contents));
   return path;
 }
-const open = (path: string, more: Partial<DataRequest> = {}) => openDataset({ path, split: 'train', medium: { kind: 'beads' }, ...more });
+const open = (path: string, more: Partial<DataRequest> = {}) =>
+  openDataset({ path, split: 'train', medium: { kind: 'beads' }, ...more });
 const many = (count: number, prefix = '', first = 0) =>
-  Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}${100 + at}.beads`, Array<number>(4).fill(first + at)]));
+  Object.fromEntries(
+    Array.from({ length: count }, (_, at) => [
+      `${prefix}${100 + at}.beads`,
+      Array<number>(4).fill(first + at),
+    ]),
+  );
 
 test('a medium is chosen where it has more files than other data, and transcripts do not count', async () => {
-  const kindOf = async (files: Parameters<typeof folder>[0]) => (await describeData(await folder(files))).kind;
+  const kindOf = async (files: Parameters<typeof folder>[0]) =>
+    (await describeData(await folder(files))).kind;
   const table = 'x,y\n1,2\n3,4\n';
-  assert.deepEqual(await describeData(await folder(many(3))), { kind: 'media', usualRecipe: 'threader', why: '3 necklaces' });
+  assert.deepEqual(await describeData(await folder(many(3))), {
+    kind: 'media',
+    usualRecipe: 'threader',
+    why: '3 necklaces',
+  });
   assert.equal(await kindOf({ ...many(1), '100.txt': 'one', 'README.md': 'about' }), 'media');
   assert.equal(await kindOf({ ...many(1), '100.png': 'an image' }), 'pictures');
   assert.equal(await kindOf({ ...many(2), 'notes.csv': table }), 'media');
   assert.equal(await kindOf({ ...many(1), 'rows.csv': table }), 'numbers');
-  assert.equal(await kindOf({ ...many(1), 'x.npy': npy('<f4', [2, 3], new Float32Array(6)) }), 'numbers');
+  assert.equal(
+    await kindOf({ ...many(1), 'x.npy': npy('<f4', [2, 3], new Float32Array(6)) }),
+    'numbers',
+  );
   assert.equal((await describeData(join(await folder(many(1)), '100.beads'))).why, '1 necklace');
 });
 
 test('every tenth file of each class is held out whole, and no sample is lost or in both splits', async () => {
   const path = await folder({ ...many(20, 'a/'), ...many(10, 'b/', 20), ...many(1, 'c/', 30) });
   const [training, heldOut] = [await open(path), await open(path, { split: 'test' })];
-  assert.deepEqual([...new Set(samplesOf(heldOut))], ['a/109.beads: a', 'a/119.beads: a', 'b/109.beads: b']);
+  assert.deepEqual(
+    [...new Set(samplesOf(heldOut))],
+    ['a/109.beads: a', 'a/119.beads: a', 'b/109.beads: b'],
+  );
   assert.deepEqual([...new Set(valuesOf(heldOut))], [9, 19, 29]);
   assert.equal(new Set([...valuesOf(training), ...valuesOf(heldOut)]).size, 31);
   assert.equal(training.count + heldOut.count, 62);
-  assert.match(said(training), /Read: 31 necklaces as 62 samples, of which 6 are held out: those of 3 necklaces\./);
+  assert.match(
+    said(training),
+    /Read: 31 necklaces as 62 samples, of which 6 are held out: those of 3 necklaces\./,
+  );
   assert.equal((await open(path, { split: 'test', holdOut: 0.5 })).count, 30);
 });
 
 test('of few files, the end of each is held out; of very few samples, none', async () => {
   assert.deepEqual(holdOut([30, 0, 9], undefined, 0.1), { counts: [3, 0, 0], areWhole: false });
-  assert.equal(holdOut(Array<number>(100).fill(1), undefined, 0.29).counts.filter(Boolean).length, 29);
+  assert.equal(
+    holdOut(Array<number>(100).fill(1), undefined, 0.29).counts.filter(Boolean).length,
+    29,
+  );
   const path = await folder({ 'long.beads': Array.from({ length: 20 }, (_, at) => at) });
   assert.deepEqual(valuesOf(await open(path, { split: 'test' })), [18, 19]);
   const tiny = await folder(many(2));
   assert.equal((await open(tiny)).hasTestSplit, false);
-  await assert.rejects(open(tiny, { split: 'test' }), refused(/4 samples, too few to hold out 0.1/));
+  await assert.rejects(
+    open(tiny, { split: 'test' }),
+    refused(/4 samples, too few to hold out 0.1/),
+  );
 });
 
 test('folders of splits and tables of labels are read as for images', async () => {
-  const labels = 'file_name,label\n100.beads,round\n101,square\n102.beads,round\n103.beads,square\n';
-  const path = await folder({ ...many(4, 'train/'), 'train/metadata.csv': labels, ...many(1, 'test/', 7), 'test/metadata.csv': labels });
-  assert.deepEqual(samplesOf(await open(path)).slice(1, 3), ['train/100.beads: round', 'train/101.beads: square']);
+  const labels =
+    'file_name,label\n100.beads,round\n101,square\n102.beads,round\n103.beads,square\n';
+  const path = await folder({
+    ...many(4, 'train/'),
+    'train/metadata.csv': labels,
+    ...many(1, 'test/', 7),
+    'test/metadata.csv': labels,
+  });
+  assert.deepEqual(samplesOf(await open(path)).slice(1, 3), [
+    'train/100.beads: round',
+    'train/101.beads: square',
+  ]);
   assert.deepEqual(valuesOf(await open(path, { split: 'test' })), [7, 7, 7, 7]);
 });
 
@@ -109,10 +156,16 @@ test('samples with classes are augmented as those without', async () => {
 test('the format follows the settings, reaches the recipe in its field, and is then read from there', async () => {
   const path = await folder({ 'a.beads': [1, 2, 3, 4], 'b.beads': [5, 6, 7] });
   const first = await open(path, { medium: { kind: 'beads', settings: { length: 3, width: 9 } } });
-  assert.match(said(first), /Strings of 3 \(--set length\)\.\n.* Some have loose beads: a\.beads\./);
+  assert.match(
+    said(first),
+    /Strings of 3 \(--set length\)\.\n.* Some have loose beads: a\.beads\./,
+  );
   const recipe = { name: 'own', data: { string: givenData(first).data['string']! } };
   const again = await openDataset({ path, split: 'train', recipe });
-  assert.deepEqual([valuesOf(again), again.computeSha256()], [[1, 2, 3, 5, 6, 7], first.computeSha256()]);
+  assert.deepEqual(
+    [valuesOf(again), again.computeSha256()],
+    [[1, 2, 3, 5, 6, 7], first.computeSha256()],
+  );
   const out = new Uint8Array(6);
   again.read('string', Uint32Array.of(1, 0), out, Uint32Array.of(1, 0));
   assert.deepEqual([...out], [7, 6, 5, 1, 2, 3]);
@@ -141,13 +194,24 @@ test('what cannot be learned is refused, with what to do', async () => {
   const knotted = await folder({ ...many(2), 'x.beads': [255, 1], 'y.beads': [255, 2] });
   await assert.rejects(
     open(knotted),
-    refused(/^2 necklaces cannot be used: .*x\.beads.*y\.beads \(it has a knot\).*--exclude '?x\.beads,y\.beads/),
+    refused(
+      /^2 necklaces cannot be used: .*x\.beads.*y\.beads \(it has a knot\).*--exclude '?x\.beads,y\.beads/,
+    ),
   );
   assert.equal((await open(knotted, { exclude: 'x.beads,y.beads' })).count, 4);
-  await assert.rejects(open(await folder({ 'a.beads': [1] })), refused(/gives a sample\. All have loose beads\./));
-  await assert.rejects(open(await folder({ 'a.csv': 'x\n1\n' })), refused(/learns beads, and .* has only a\.csv/));
+  await assert.rejects(
+    open(await folder({ 'a.beads': [1] })),
+    refused(/gives a sample\. All have loose beads\./),
+  );
+  await assert.rejects(
+    open(await folder({ 'a.csv': 'x\n1\n' })),
+    refused(/learns beads, and .* has only a\.csv/),
+  );
   const path = await folder(many(2));
-  await assert.rejects(open(path, { isPrivate: true }), refused(/one necklace .* is cut into many/));
+  await assert.rejects(
+    open(path, { isPrivate: true }),
+    refused(/one necklace .* is cut into many/),
+  );
   for (const given of [path, join(path, '100.beads')])
     await assert.rejects(
       open(given, { medium: undefined }),

@@ -1,4 +1,7 @@
-/** Files of music, sound or video as a data set: of their medium's field, and of `label` if they have classes. */
+/**
+ * Files of music, sound or video as a data set: of their medium's field, and of `label` if they
+ * have classes.
+ */
 import { nameFirst, sha256 } from '@lockstep/shared';
 import { readRows, sha256Of } from '../common/data-file.ts';
 import type { DataRequest } from '../common/data-request.ts';
@@ -15,12 +18,21 @@ import { type Medium, type MediumReader, UnusableSource } from './medium.ts';
 import { mediumNamed, mediumOf } from './recipe-medium.ts';
 import { type Decoding, openRecords, type Records } from './records.ts';
 
-/** Opens a split. A recipe has the format in its field; for a recipe function that has yet to be called, one is chosen. */
-export async function openMedia(found: FoundMedia, request: DataRequest, opening: Pick<Decoding, 'recompute' | 'say'>): Promise<Dataset> {
+/**
+ * Opens a split. A recipe has the format in its field; for a recipe function that has yet to be
+ * called, one is chosen.
+ */
+export async function openMedia(
+  found: FoundMedia,
+  request: DataRequest,
+  opening: Pick<Decoding, 'recompute' | 'say'>,
+): Promise<Dataset> {
   const medium = mediumNamed(found.kind);
   const noun = medium.nouns.source;
   if (request.isPrivate === true)
-    refuseData(`--epsilon protects single samples, and one ${noun} of ${request.path} is cut into many. Train without --epsilon.`);
+    refuseData(
+      `--epsilon protects single samples, and one ${noun} of ${request.path} is cut into many. Train without --epsilon.`,
+    );
   const reader = await medium.loadReader();
   const { format, decisions } = await formatOf(medium, reader, found.train, request);
   const share = request.holdOut ?? (found.test === undefined ? usualHoldOut : undefined);
@@ -40,7 +52,8 @@ export async function openMedia(found: FoundMedia, request: DataRequest, opening
       isResident: records.file.isResident,
       stamp: `${records.file.stamp} ${request.split} ${share}`,
       nameOf: (id) => set.prefix + set.files[chosen.sources[id]!]!.name,
-      computeSha256: () => sha256(`${sha256Of([records.file])} ${sha256(new Uint8Array(chosen.ids.buffer))}`),
+      computeSha256: () =>
+        sha256(`${sha256Of([records.file])} ${sha256(new Uint8Array(chosen.ids.buffer))}`),
       read(name, ids, out, random) {
         checkedField({ fields: [field], count: chosen.ids.length }, name, ids, out);
         const [bytes, stored] = [fieldBytes(field), ids.map((id) => chosen.ids[id]!)];
@@ -48,36 +61,65 @@ export async function openMedia(found: FoundMedia, request: DataRequest, opening
         const record = new Uint8Array(reader.recordBytes?.(format) ?? bytes);
         stored.forEach((id, row) => {
           records.file.read(id * record.length, record);
-          reader.toField!(record, format, out.subarray(row * bytes, (row + 1) * bytes), random?.[row]);
+          reader.toField!(
+            record,
+            format,
+            out.subarray(row * bytes, (row + 1) * bytes),
+            random?.[row],
+          );
         });
       },
       close: () => records.file.close(),
     };
     const numbers = labels && Array.from(chosen.sources, (source) => labels.numbers[source]!);
     // The hash of records does not cover the names of their folders.
-    return withLabels(samples, { ...set, labels: labels && { classes: labels.classes, numbers: numbers!, areFolders: false } });
+    return withLabels(samples, {
+      ...set,
+      labels: labels && { classes: labels.classes, numbers: numbers!, areFolders: false },
+    });
   } catch (error) {
     records.file.close();
     throw error;
   }
 }
 
-async function formatOf(medium: Medium, reader: MediumReader, { files, directory }: SampleSet, { recipe, medium: needed }: DataRequest) {
+async function formatOf(
+  medium: Medium,
+  reader: MediumReader,
+  { files, directory }: SampleSet,
+  { recipe, medium: needed }: DataRequest,
+) {
   const known = (recipe && mediumOf(recipe)?.format) ?? needed?.format;
   if (known !== undefined) return { format: known, decisions: [] };
-  const settings = Object.entries(medium.settings).map(([name, usual]) => [name, needed?.settings?.[name] ?? usual] as const);
-  const { format, summary } = await reader.chooseFormat(files, Object.fromEntries(settings)).catch((error: unknown) => {
-    throw error instanceof UnusableSource ? refuseData(`${directory} cannot be used: ${error.message}.`, error) : error;
-  });
-  const option = settings.length === 0 ? undefined : `--set ${settings.map(([name]) => name).join(', ')}`;
+  const settings = Object.entries(medium.settings).map(
+    ([name, usual]) => [name, needed?.settings?.[name] ?? usual] as const,
+  );
+  const { format, summary } = await reader
+    .chooseFormat(files, Object.fromEntries(settings))
+    .catch((error: unknown) => {
+      throw error instanceof UnusableSource
+        ? refuseData(`${directory} cannot be used: ${error.message}.`, error)
+        : error;
+    });
+  const option =
+    settings.length === 0 ? undefined : `--set ${settings.map(([name]) => name).join(', ')}`;
   return { format, decisions: [{ topic: formatTopic, summary, option }] };
 }
 
 /** The topic of the decision on a format. Only the data set that chooses one has it. */
 export const formatTopic = 'format';
 
-/** The records of the request's split, each with the number of its source. `share`: what is held out of them. */
-function recordsOf(records: Records, set: SampleSet, share: number | undefined, { split }: DataRequest, noun: string) {
+/**
+ * The records of the request's split, each with the number of its source. `share`: what is held out
+ * of them.
+ */
+function recordsOf(
+  records: Records,
+  set: SampleSet,
+  share: number | undefined,
+  { split }: DataRequest,
+  noun: string,
+) {
   const { counts } = records;
   const held = share === undefined ? undefined : holdOut(counts, set.labels?.numbers, share);
   const [ids, sources] = [[] as number[], [] as number[]];
@@ -92,21 +134,37 @@ function recordsOf(records: Records, set: SampleSet, share: number | undefined, 
     first += count;
   });
   if (first === 0)
-    refuseData([`No ${noun} in ${set.directory} gives a sample.`, ...remarksOf(records, set), 'Give --data others.'].join(' '));
+    refuseData(
+      [
+        `No ${noun} in ${set.directory} gives a sample.`,
+        ...remarksOf(records, set),
+        'Give --data others.',
+      ].join(' '),
+    );
   if (ids.length === 0)
     refuseData(
       `${set.directory} has ${counted(first, 'sample')}, too few to hold out ${share} of them. Add ${noun}s, or give another --hold-out.`,
     );
   const heldOut = held?.counts.reduce((sum, count) => sum + count, 0) ?? 0;
-  const which = held?.areWhole === true ? `those of ${counted(held.counts.filter(Boolean).length, noun)}` : `the end of each ${noun}`;
+  const which =
+    held?.areWhole === true
+      ? `those of ${counted(held.counts.filter(Boolean).length, noun)}`
+      : `the end of each ${noun}`;
   const summary = `${counted(first, 'sample')}${heldOut === 0 ? '' : `, of which ${heldOut.toLocaleString('en')} are held out: ${which}`}`;
   return { ids: Uint32Array.from(ids), sources: Uint32Array.from(sources), heldOut, summary };
 }
 
 /** Says what the sources became. */
 function onCutting(records: Records, set: SampleSet, samples: string, noun: string): Decision {
-  const summary = [`Read: ${counted(set.files.length, noun)} as ${samples}.`, ...remarksOf(records, set)].join(' ');
-  return { topic: 'samples', summary, isWarning: 2 * records.counts.filter(Boolean).length < set.files.length };
+  const summary = [
+    `Read: ${counted(set.files.length, noun)} as ${samples}.`,
+    ...remarksOf(records, set),
+  ].join(' ');
+  return {
+    topic: 'samples',
+    summary,
+    isWarning: 2 * records.counts.filter(Boolean).length < set.files.length,
+  };
 }
 
 function remarksOf({ remarks }: Records, { files, prefix }: SampleSet): string[] {

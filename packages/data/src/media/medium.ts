@@ -1,12 +1,16 @@
 /**
- * What a kind of media is to the rest of Lockstep: music, sound, video. Each is a folder beside this file, and a line in `kinds.ts`. Training,
- * `sample`, `inspect`, `evaluate`, the live page and the exported page know no more of it than this.
+ * What a kind of media is to the rest of Lockstep: music, sound, video. Each is a folder beside
+ * this file, and a line in `kinds.ts`. Training, `sample`, `inspect`, `evaluate`, the live page and
+ * the exported page know no more of it than this.
  */
 import type { MediumFormat, Settings, TextRequest } from '@lockstep/shared';
 import type { Field } from '../common/dataset.ts';
 import type { ListedFile } from '../common/file-list.ts';
 
-/** The numbers of one sample: tokens, with those that it began with and its end, or levels from 0 to 255, which a model's samples may exceed and need not round. */
+/**
+ * The numbers of one sample: tokens, with those that it began with and its end, or levels from 0 to
+ * 255, which a model's samples may exceed and need not round.
+ */
 export type Sample = ArrayLike<number>;
 
 export interface MediaFile {
@@ -21,71 +25,132 @@ export interface Drawing {
   readonly levels: Uint8Array;
 }
 
-/** The part that browsers run too. It imports nothing of Node, and its packages only in `loadReader`. */
+/**
+ * The part that browsers run too. It imports nothing of Node, and its packages only in
+ * `loadReader`.
+ */
 export interface Medium<Format extends MediumFormat = MediumFormat> {
   /** `kind` of its formats, and `needs.medium` of its recipes. */
   readonly kind: Format['kind'];
-  /** What one of its files and one generated sample are called, in the singular: 'MIDI file', 'piece'. */
+  /**
+   * What one of its files and one generated sample are called, in the singular: 'MIDI file',
+   * 'piece'.
+   */
   readonly nouns: { readonly source: string; readonly sample: string };
   /** The built-in recipe that a run without `--recipe` gets. */
   readonly usualRecipe: string;
-  /** The settings that decide its format, with their defaults. A recipe that has one of these settings overrides it. */
+  /**
+   * The settings that decide its format, with their defaults. A recipe that has one of these
+   * settings overrides it.
+   */
   readonly settings: Settings;
   /** Whether a file may be of this kind, by its name. */
   reads(name: string): boolean;
-  /** The field that holds a sample: uint8 of [height, width, channels], or int32 tokens of [length] with a `vocabulary`. */
+  /**
+   * The field that holds a sample: uint8 of [height, width, channels], or int32 tokens of [length]
+   * with a `vocabulary`.
+   */
   fieldOf(format: Format): Field;
-  /** For tokens: those that begin a new sample, the one that ends it, and how they are drawn unless flags say otherwise. */
-  tokensOf?(format: Format): { readonly prompt: readonly number[]; readonly end?: number } & Omit<TextRequest, 'prompt'>;
+  /**
+   * For tokens: those that begin a new sample, the one that ends it, and how they are drawn unless
+   * flags say otherwise.
+   */
+  tokensOf?(
+    format: Format,
+  ): { readonly prompt: readonly number[]; readonly end?: number } & Omit<TextRequest, 'prompt'>;
   /** A sample as a file for other programs. */
   encode(sample: Sample, format: Format): Promise<MediaFile>;
   /** A sample as an image. All of one format have the same shape. */
   draw(sample: Sample, format: Format): Drawing;
-  /** What `preview` writes: a `wav` with one sample after the other, or a `gif` with `columns` of them side by side. */
+  /**
+   * What `preview` writes: a `wav` with one sample after the other, or a `gif` with `columns` of
+   * them side by side.
+   */
   readonly previewEnding: 'wav' | 'gif';
   /** Several samples as one file that browsers play. */
   preview(samples: readonly Sample[], format: Format, columns: number): Promise<MediaFile>;
   loadReader(): Promise<MediumReader<Format>>;
 }
 
-/** A file, or several that belong together, such as the frames of a folder. Then name and path are the folder's, and `size` is their sum. */
+/**
+ * A file, or several that belong together, such as the frames of a folder. Then name and path are
+ * the folder's, and `size` is their sum.
+ */
 export interface Source extends ListedFile {
   readonly parts?: readonly ListedFile[];
 }
 
 /**
- * Is told of what happened to a source, as the end of a sentence about several: 'are longer than 0.8 s, and are cut into pieces'. The log
- * counts the sources of each.
+ * Is told of what happened to a source, as the end of a sentence about several: 'are longer than
+ * 0.8 s, and are cut into pieces'. The log counts the sources of each.
  */
 export type Remark = (predicate: string) => void;
 
-/** Thrown for a source that is damaged or too large. `problem` ends the sentence 'FILE cannot be used: '. */
+/**
+ * Thrown for a source that is damaged or too large. `problem` ends the sentence 'FILE cannot be
+ * used: '.
+ */
 export class UnusableSource extends Error {}
 
 export interface MediumReader<Format extends MediumFormat = MediumFormat> {
-  /** Raised when the same files give other records than before, so that those in the cache are not taken. */
+  /**
+   * Raised when the same files give other records than before, so that those in the cache are not
+   * taken.
+   */
   readonly version: number;
   /**
-   * The sources among the files of a folder. `isAsked`: the recipe needs this medium, so files that may be something else count, such as
-   * images that are frames. Default: those that the medium `reads`.
+   * The sources among the files of a folder. `isAsked`: the recipe needs this medium, so files that
+   * may be something else count, such as images that are frames. Default: those that the medium
+   * `reads`.
    */
   sourcesAmong?(files: readonly ListedFile[], isAsked: boolean): Promise<readonly Source[]>;
-  /** Chooses the format from the training split, of which it reads a bounded part, and says it in a sentence. Throws `usage` for settings. */
-  chooseFormat(sources: readonly Source[], settings: Settings): Promise<{ readonly format: Format; readonly summary: string }>;
-  /** Decodes a source, in bounded memory, to records of `recordBytes`. The same bits on every system. Throws `UnusableSource`. */
+  /**
+   * Chooses the format from the training split, of which it reads a bounded part, and says it in a
+   * sentence. Throws `usage` for settings.
+   */
+  chooseFormat(
+    sources: readonly Source[],
+    settings: Settings,
+  ): Promise<{ readonly format: Format; readonly summary: string }>;
+  /**
+   * Decodes a source, in bounded memory, to records of `recordBytes`. The same bits on every
+   * system. Throws `UnusableSource`.
+   */
   records(source: Source, format: Format, remark: Remark): AsyncIterable<Uint8Array>;
   /** Default: the bytes of the field. */
   recordBytes?(format: Format): number;
-  /** Writes a record as the field. `random` is a uint32 in training, to augment with, and otherwise undefined. Default: a copy. */
+  /**
+   * Writes a record as the field. `random` is a uint32 in training, to augment with, and otherwise
+   * undefined. Default: a copy.
+   */
   toField?(record: Uint8Array, format: Format, out: Uint8Array, random: number | undefined): void;
-  /** For `sample --from` and `--mask`: the tokens to continue, or the levels for a recipe's `edit`, with a 1 for each pixel that may change. */
-  startFrom?(request: { readonly from: string; readonly mask: string | undefined }, format: Format, remark: Remark): Promise<Start>;
-  /** Measures a set of samples. `evaluate` shows those of the model beside those of held-out data and of the `baseline`. */
+  /**
+   * For `sample --from` and `--mask`: the tokens to continue, or the levels for a recipe's `edit`,
+   * with a 1 for each pixel that may change.
+   */
+  startFrom?(
+    request: { readonly from: string; readonly mask: string | undefined },
+    format: Format,
+    remark: Remark,
+  ): Promise<Start>;
+  /**
+   * Measures a set of samples. `evaluate` shows those of the model beside those of held-out data
+   * and of the `baseline`.
+   */
   measure(set: Samples, references: References, format: Format): readonly Measure[];
-  /** Samples that are made of real ones without learning, such as shuffled notes. `name` says how. */
+  /**
+   * Samples that are made of real ones without learning, such as shuffled notes. `name` says how.
+   */
   baseline(references: References, format: Format): Samples & { readonly name: string };
-  /** Says which generated samples copy the training data, if any do. `training` yields each of its samples once. */
-  warnOfCopies?(samples: readonly Sample[], training: Iterable<Sample>, format: Format): string | undefined;
+  /**
+   * Says which generated samples copy the training data, if any do. `training` yields each of its
+   * samples once.
+   */
+  warnOfCopies?(
+    samples: readonly Sample[],
+    training: Iterable<Sample>,
+    format: Format,
+  ): string | undefined;
 }
 
 export interface Start {

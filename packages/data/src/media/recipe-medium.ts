@@ -1,4 +1,7 @@
-/** The medium that a recipe learns, and its samples among the numbers that the model generates. Runs in browsers too. */
+/**
+ * The medium that a recipe learns, and its samples among the numbers that the model generates. Runs
+ * in browsers too.
+ */
 import {
   dataInputs,
   type DataSpecs,
@@ -17,7 +20,10 @@ export interface RecipeMedium {
   readonly format: MediumFormat;
   /** The recipe's field of these samples. */
   readonly field: string;
-  /** Cuts what the model has generated into samples: levels from 0 to 255, or `prompt` and the tokens up to their end. */
+  /**
+   * Cuts what the model has generated into samples: levels from 0 to 255, or `prompt` and the
+   * tokens up to their end.
+   */
   samplesIn(generated: Float32Array, count: number, prompt?: readonly number[]): Sample[];
 }
 
@@ -26,7 +32,10 @@ export function mediumNamed(kind: string): Medium {
   const found = media.find((each) => each.kind === kind);
   if (found !== undefined) return found;
   const kinds = media.map((each) => each.kind).join(', ');
-  throw new LockstepError('recipe-invalid', `The recipe needs the medium '${kind}', and there are ${kinds}. Name one of these.`);
+  throw new LockstepError(
+    'recipe-invalid',
+    `The recipe needs the medium '${kind}', and there are ${kinds}. Name one of these.`,
+  );
 }
 
 /** Undefined for a recipe of images, text or numbers. */
@@ -38,8 +47,14 @@ export function mediumOf(recipe: DataSpecs): RecipeMedium | undefined {
   const medium = mediumNamed(format.kind);
   const samplesIn: RecipeMedium['samplesIn'] = (generated, count, prompt = []) => {
     const length = generated.length / count;
-    const rows = Array.from({ length: count }, (_, index) => generated.subarray(index * length, (index + 1) * length));
-    return rows.map((row) => ('range' in spec ? levelsOf(row, spec) : [...prompt, ...upTo(medium.tokensOf!(format).end, row)]));
+    const rows = Array.from({ length: count }, (_, index) =>
+      generated.subarray(index * length, (index + 1) * length),
+    );
+    return rows.map((row) =>
+      'range' in spec
+        ? levelsOf(row, spec)
+        : [...prompt, ...upTo(medium.tokensOf!(format).end, row)],
+    );
   };
   return { medium, format, field, samplesIn };
 }
@@ -47,7 +62,9 @@ export function mediumOf(recipe: DataSpecs): RecipeMedium | undefined {
 /** The medium of what a recipe generates. Undefined for images, text and numbers. */
 export function generatedMedium(recipe: Recipe): RecipeMedium | undefined {
   const found = recipe.generate === undefined ? undefined : mediumOf(recipe);
-  return found && found.field === (textGenerator(recipe)?.continues ?? sampleInput(recipe)?.name) ? found : undefined;
+  return found && found.field === (textGenerator(recipe)?.continues ?? sampleInput(recipe)?.name)
+    ? found
+    : undefined;
 }
 
 /** A model that has diverged generates NaN, which becomes 0. */

@@ -1,6 +1,6 @@
 /**
- * The decoded samples of a split, in one file of the cache: decoding takes long, and training reads them in any order. The file has the
- * records, then their index as JSON, then the length of that.
+ * The decoded samples of a split, in one file of the cache: decoding takes long, and training reads
+ * them in any order. The file has the records, then their index as JSON, then the length of that.
  */
 import { join } from 'node:path';
 import { type Logger, type MediumFormat, sha256 } from '@lockstep/shared';
@@ -40,7 +40,9 @@ const progressMs = 10_000;
 export async function openRecords(set: SampleSet, decoding: Decoding): Promise<Records> {
   const files = set.files.flatMap((source: Source) => [source, ...(source.parts ?? [])]);
   const stamps = files.map(({ path, size, mtimeMs }) => `${path} ${size} ${mtimeMs}`);
-  const stamp = sha256([decoding.reader.version, JSON.stringify(decoding.format), ...stamps].join('\n'));
+  const stamp = sha256(
+    [decoding.reader.version, JSON.stringify(decoding.format), ...stamps].join('\n'),
+  );
   const path = join(cacheFolder('media'), stamp);
   const cached = decoding.recompute === true ? undefined : openCached(path, stamp);
   const known = cached && withIndex(cached);
@@ -51,7 +53,9 @@ export async function openRecords(set: SampleSet, decoding: Decoding): Promise<R
     out.write(index);
     out.write(new Uint8Array(Uint32Array.of(index.length).buffer));
     const bytes = out.end(true);
-    return withIndex(bytes === undefined ? openCached(path, stamp)! : residentFile(path, bytes, stamp))!;
+    return withIndex(
+      bytes === undefined ? openCached(path, stamp)! : residentFile(path, bytes, stamp),
+    )!;
   } catch (error) {
     out.discard();
     throw error;
@@ -74,11 +78,20 @@ function withIndex(file: DataFile): Records | undefined {
   }
 }
 
-async function decodeAll(set: SampleSet, { reader, format, noun, say }: Decoding, write: (record: Uint8Array) => void): Promise<Index> {
-  const [counts, remarks, unusable] = [[] as number[], new Map<string, Set<number>>(), new UnusableFiles(noun)];
+async function decodeAll(
+  set: SampleSet,
+  { reader, format, noun, say }: Decoding,
+  write: (record: Uint8Array) => void,
+): Promise<Index> {
+  const [counts, remarks, unusable] = [
+    [] as number[],
+    new Map<string, Set<number>>(),
+    new UnusableFiles(noun),
+  ];
   let toldAt = performance.now();
   for (const [number, source] of set.files.entries()) {
-    const remark = (predicate: string): void => void remarks.set(predicate, (remarks.get(predicate) ?? new Set()).add(number));
+    const remark = (predicate: string): void =>
+      void remarks.set(predicate, (remarks.get(predicate) ?? new Set()).add(number));
     counts.push(0);
     try {
       for await (const record of reader.records(source, format, remark)) {
@@ -86,7 +99,9 @@ async function decodeAll(set: SampleSet, { reader, format, noun, say }: Decoding
         counts[number]! += 1;
         if (performance.now() - toldAt < progressMs) continue;
         toldAt = performance.now();
-        say?.(`Reading ${noun} ${(number + 1).toLocaleString('en')} of ${counted(set.files.length, noun)}.`);
+        say?.(
+          `Reading ${noun} ${(number + 1).toLocaleString('en')} of ${counted(set.files.length, noun)}.`,
+        );
       }
     } catch (error) {
       if (!(error instanceof UnusableSource)) throw error;
@@ -94,5 +109,10 @@ async function decodeAll(set: SampleSet, { reader, format, noun, say }: Decoding
     }
   }
   unusable.check(set);
-  return { counts, remarks: Object.fromEntries([...remarks].map(([predicate, numbers]) => [predicate, [...numbers]])) };
+  return {
+    counts,
+    remarks: Object.fromEntries(
+      [...remarks].map(([predicate, numbers]) => [predicate, [...numbers]]),
+    ),
+  };
 }

@@ -1,7 +1,18 @@
-/** Counts what the cells of a column hold, in bounded memory. `infer-schema.ts` decides from it how the column is read. */
+/**
+ * Counts what the cells of a column hold, in bounded memory. `infer-schema.ts` decides from it how
+ * the column is read.
+ */
 import type { Marks } from './decimal-marks.ts';
 import { dateOf, type DateOrder } from './table-dates.ts';
-import { markIn, missingNumber, missingWord, normalized, numberOf, shortNumberOf, splitUnit } from './table-numbers.ts';
+import {
+  markIn,
+  missingNumber,
+  missingWord,
+  normalized,
+  numberOf,
+  shortNumberOf,
+  splitUnit,
+} from './table-numbers.ts';
 
 /** The most different words of a column of classes. With more, it holds names or texts. */
 export const maximumClasses = 10_000;
@@ -112,7 +123,12 @@ export class ColumnProfile {
 
   #withUnit(text: string): number | undefined {
     const { number = '', unit } = (text.length <= longestWord && splitUnit(text)) || {};
-    if (unit === undefined || unit !== (this.unit ?? unit) || (!this.marks.isCertain && markIn(number) === 'both')) return undefined;
+    if (
+      unit === undefined ||
+      unit !== (this.unit ?? unit) ||
+      (!this.marks.isCertain && markIn(number) === 'both')
+    )
+      return undefined;
     const value = numberOf(number, this.marks.decimal);
     if (value !== undefined) this.unit = unit;
     return value;

@@ -7,14 +7,26 @@ import type { Understanding } from '../common/understanding.ts';
 import { startOfTable } from './records.ts';
 import { quoted, refuseTable, type Table } from './table.ts';
 import { markIn } from './table-numbers.ts';
-import { createRowReader, filled, layoutBy, layoutOf, layoutToStore, type Row, type StoredLayout } from './table-rows.ts';
+import {
+  createRowReader,
+  filled,
+  layoutBy,
+  layoutOf,
+  layoutToStore,
+  type Row,
+  type StoredLayout,
+} from './table-rows.ts';
 
 /** The number of bytes that are decoded at once. */
 const pieceBytes = 2 ** 18;
 /** The most characters from which the layout of a table is guessed. */
 const layoutCharacters = 2 ** 24;
 
-export async function readCsvTable(path: string, understood?: Understanding, stored?: StoredLayout): Promise<Table> {
+export async function readCsvTable(
+  path: string,
+  understood?: Understanding,
+  stored?: StoredLayout,
+): Promise<Table> {
   const file = await openDataFile(path);
   // A file that is in memory can still be read.
   file.close();
@@ -29,7 +41,10 @@ export async function readCsvTable(path: string, understood?: Understanding, sto
     start += piece;
     if (start.length > layoutCharacters) break;
   }
-  const layout = (stored && layoutBy(stored, path, start)) ?? layoutOf(path, start, understood) ?? refuseTable(path, 'it has no rows');
+  const layout =
+    (stored && layoutBy(stored, path, start)) ??
+    layoutOf(path, start, understood) ??
+    refuseTable(path, 'it has no rows');
   const width = layout.names.length;
   function* rows(): Generator<Row> {
     const reader = createRowReader(path, layout);
@@ -62,22 +77,32 @@ export async function readCsvTable(path: string, understood?: Understanding, sto
 async function readingInPandas(path: string): Promise<string> {
   const { layout, rows = [] } = (await startOfTable(path)) ?? {};
   const { separator = ',', hasNames = true } = layout ?? {};
-  const hasCommas = separator !== ',' && rows.some(({ cells }) => cells.some((cell) => markIn(cell) === ','));
+  const hasCommas =
+    separator !== ',' && rows.some(({ cells }) => cells.some((cell) => markIn(cell) === ','));
   const options = [
-    separator === ',' ? '' : `, sep=${JSON.stringify(separator === ' ' ? String.raw`\s+` : separator)}`,
+    separator === ','
+      ? ''
+      : `, sep=${JSON.stringify(separator === ' ' ? String.raw`\s+` : separator)}`,
     hasCommas ? ', decimal=","' : '',
     hasNames ? '' : ', header=None',
   ];
-  // Read in pieces, a column of numbers with a few words would get two types, which Parquet refuses.
+  // Read in pieces, a column of numbers with a few words would get two types, which Parquet
+  // refuses.
   return `pandas.read_csv(${JSON.stringify(path)}${options.join('')}, low_memory=False)`;
 }
 
 interface DecodedText extends Pick<Table, 'notes' | 'isFromSpreadsheet'> {
-  /** Decodes the file piece by piece: a large table as one text would take several times its size. Each line ends with \n. */
+  /**
+   * Decodes the file piece by piece: a large table as one text would take several times its size.
+   * Each line ends with \n.
+   */
   readonly pieces: () => Iterable<string>;
 }
 
-/** Finds the encoding of a table's file. Files that are not UTF-8 are read in the usual code page of Windows. */
+/**
+ * Finds the encoding of a table's file. Files that are not UTF-8 are read in the usual code page of
+ * Windows.
+ */
 function textOf(file: DataFile): DecodedText {
   const decodedAs = (encoding: string, fatal: boolean) =>
     function* (): Generator<string> {
@@ -90,7 +115,12 @@ function textOf(file: DataFile): DecodedText {
         file.read(position, bytes);
         isPlain &&= isAscii(bytes);
         // Some versions of Node read Windows-1252 as Latin-1, unless more is to come.
-        yield withUnixLines(isPlain ? Buffer.from(bytes.buffer).toString('latin1') : decoder.decode(bytes, { stream: true }), false);
+        yield withUnixLines(
+          isPlain
+            ? Buffer.from(bytes.buffer).toString('latin1')
+            : decoder.decode(bytes, { stream: true }),
+          false,
+        );
       }
       yield withUnixLines(decoder.decode(), true);
     };

@@ -1,4 +1,7 @@
-/** Finds whether the dates of new rows have their day or their month first: they may have been saved in another country than the training rows. */
+/**
+ * Finds whether the dates of new rows have their day or their month first: they may have been saved
+ * in another country than the training rows.
+ */
 import { forEachRow, quoted, type Table } from './table.ts';
 import { dateOf, type DateOrder, orderByMark } from './table-dates.ts';
 import { normalized } from './table-numbers.ts';
@@ -12,7 +15,10 @@ interface Evidence {
   either?: string;
 }
 
-/** Adapts the columns of a schema to another table. `indexes`: where it has each. Warns of dates whose order had to be guessed. */
+/**
+ * Adapts the columns of a schema to another table. `indexes`: where it has each. Warns of dates
+ * whose order had to be guessed.
+ */
 export async function withDateOrdersOf(
   table: Table,
   columns: readonly ColumnSchema[],
@@ -22,7 +28,10 @@ export async function withDateOrdersOf(
     type === 'date' ? { index: indexes[at]!, only: { dmy: 0, mdy: 0 } } : undefined,
   );
   const dates = all.filter((each) => each !== undefined);
-  if (dates.length > 0) await forEachRow(table, ({ cells }) => dates.forEach((each) => note(each, normalized(cells[each.index]!))));
+  if (dates.length > 0)
+    await forEachRow(table, ({ cells }) =>
+      dates.forEach((each) => note(each, normalized(cells[each.index]!))),
+    );
   const warnings: string[] = [];
   const adapted = columns.map((column, at): ColumnSchema => {
     const { only, either } = all[at] ?? {};
@@ -32,7 +41,8 @@ export async function withDateOrdersOf(
     // Hardly anybody writes the month first with points.
     const assumed = byMark === 'dmy' ? byMark : (trained ?? byMark);
     const dateOrder = only.dmy === only.mdy ? assumed : only.dmy > only.mdy ? 'dmy' : 'mdy';
-    const isCertain = only.dmy + only.mdy === 0 ? assumed === trained : Math.min(only.dmy, only.mdy) === 0;
+    const isCertain =
+      only.dmy + only.mdy === 0 ? assumed === trained : Math.min(only.dmy, only.mdy) === 0;
     if (either !== undefined && !isCertain)
       warnings.push(
         `${table.path}: the column ${quoted(column.name)} holds dates such as ${quoted(either)}, which could have the day or the month first. They are read with the ${dateOrder === 'dmy' ? 'day' : 'month'} first. If that is wrong, write them as 2021-11-30.`,

@@ -1,4 +1,7 @@
-/** Says how a table is read: the decisions about its target and its columns, and remarks on cells that people could expect otherwise. */
+/**
+ * Says how a table is read: the decisions about its target and its columns, and remarks on cells
+ * that people could expect otherwise.
+ */
 import { shellWord } from '@lockstep/shared';
 import { shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
@@ -11,31 +14,55 @@ import { dateFeatures } from './table-dates.ts';
 import { type ColumnSchema, fieldNames, type TableSchema } from './table-schema.ts';
 
 export const layoutTopic = 'table layout';
-const separatorNames: Readonly<Record<string, string>> = { ',': 'commas', ';': 'semicolons', '\t': 'tabs', ' ': 'spaces' };
+const separatorNames: Readonly<Record<string, string>> = {
+  ',': 'commas',
+  ';': 'semicolons',
+  '\t': 'tabs',
+  ' ': 'spaces',
+};
 
 export function decisionsOnLayout(table: Table): Decision[] {
   const { layout } = table;
   if (layout === undefined) return [];
   const { width, separator, hasNames, topLine, firstLine } = layout;
-  const between = separator === undefined ? '' : ` with ${separatorNames[separator] ?? separator} between them`;
+  const between =
+    separator === undefined ? '' : ` with ${separatorNames[separator] ?? separator} between them`;
   const names = hasNames ? `their names in ${table.placeOf(topLine)}` : 'no names';
   const summary = `The table has ${counted(width, 'column')}${between}, ${names}, and data from ${table.placeOf(firstLine)} on.`;
   return [{ topic: layoutTopic, summary, isObvious: true, value: layout }];
 }
 
-export function decisionsOn(table: Table, schema: TableSchema, { columns }: TableColumns, profiles: readonly ColumnProfile[]): Decision[] {
+export function decisionsOn(
+  table: Table,
+  schema: TableSchema,
+  { columns }: TableColumns,
+  profiles: readonly ColumnProfile[],
+): Decision[] {
   const target = columns.find((column) => column.schema.role === 'target');
   const rival = rivalOfTarget(schema, profiles);
   const inputs = (['number', 'category', 'date'] as const).flatMap((type) => {
-    const names = schema.columns.filter((column) => column.role === 'input' && column.type === type).map(nameWithOrder);
-    return names.length === 0 ? [] : [`${shortList(names)} (${names.length === 1 ? `a ${type}` : `${names.length} ${plurals[type]}`})`];
+    const names = schema.columns
+      .filter((column) => column.role === 'input' && column.type === type)
+      .map(nameWithOrder);
+    return names.length === 0
+      ? []
+      : [
+          `${shortList(names)} (${names.length === 1 ? `a ${type}` : `${names.length} ${plurals[type]}`})`,
+        ];
   });
-  const ignored = schema.columns.filter(({ role }) => role === 'ignored').map(({ name, why }) => `${quoted(name)} ${why}`);
+  const ignored = schema.columns
+    .filter(({ role }) => role === 'ignored')
+    .map(({ name, why }) => `${quoted(name)} ${why}`);
   const read = new Map(columns.map((column) => [column.schema, column]));
   const sizeOf = (isRead: boolean): number =>
-    profiles.reduce((sum, { characters }, index) => sum + (read.has(schema.columns[index]!) === isRead ? characters : 0), 0);
+    profiles.reduce(
+      (sum, { characters }, index) =>
+        sum + (read.has(schema.columns[index]!) === isRead ? characters : 0),
+      0,
+    );
   // Identifiers and names are long beside a few numbers, so only much more is worth a warning.
-  const isMostLeftOut = sizeOf(false) > 4 * sizeOf(true) && !schema.columns.some(({ reason }) => reason === 'option');
+  const isMostLeftOut =
+    sizeOf(false) > 4 * sizeOf(true) && !schema.columns.some(({ reason }) => reason === 'option');
   const decisions: (Decision | false | undefined)[] = [
     table.sheets !== undefined &&
       table.sheets.others.length > 0 && {
@@ -69,7 +96,8 @@ const plurals = { number: 'numbers', category: 'categories', date: 'dates' } as 
 /** The most columns of which the log says the same kind of thing. */
 const mostRemarks = 5;
 
-const andMore = ({ length }: readonly unknown[]): string[] => (length > mostRemarks ? [`and ${length - mostRemarks} more`] : []);
+const andMore = ({ length }: readonly unknown[]): string[] =>
+  length > mostRemarks ? [`and ${length - mostRemarks} more`] : [];
 const nameWithOrder = ({ name, dateOrder, isSerial }: ColumnSchema): string =>
   quoted(name).slice(1, -1) +
   (isSerial ? ' as Excel counts days' : '') +
@@ -90,13 +118,21 @@ function aboutColumn(schema: ColumnSchema, column: TableColumn | undefined): str
 
 const rowsOf = (count: number): string => `${count} ${count === 1 ? 'row' : 'rows'}`;
 
-/** What a column holds: its classes with their shares, the commonest first, or the range of its values. */
+/**
+ * What a column holds: its classes with their shares, the commonest first, or the range of its
+ * values.
+ */
 function contentOf({ schema, field: { names }, values }: TableColumn): string {
   if (names !== undefined) {
     const counts = names.map(() => 0);
     for (const value of values) if (value >= 0) counts[value]! += 1;
-    const classes = names.map((name, index) => ({ name, count: counts[index]! })).toSorted((left, right) => right.count - left.count);
-    const shares = classes.map(({ name, count }) => `${quoted(name)} ${Number(((100 * count) / values.length).toPrecision(3))}%`);
+    const classes = names
+      .map((name, index) => ({ name, count: counts[index]! }))
+      .toSorted((left, right) => right.count - left.count);
+    const shares = classes.map(
+      ({ name, count }) =>
+        `${quoted(name)} ${Number(((100 * count) / values.length).toPrecision(3))}%`,
+    );
     return `${names.length} ${schema.role === 'target' ? 'classes' : 'categories'}: ${shortList(shares)}`;
   }
   const isDate = schema.type === 'date';
@@ -108,21 +144,39 @@ function contentOf({ schema, field: { names }, values }: TableColumn): string {
   }
   if (least > greatest) return 'no values';
   const shown = (value: number): string =>
-    isDate ? new Date(value * 86_400_000).toISOString().slice(0, 10) : String(Number(value.toPrecision(7)));
+    isDate
+      ? new Date(value * 86_400_000).toISOString().slice(0, 10)
+      : String(Number(value.toPrecision(7)));
   const range = `from ${shown(least)} to ${shown(greatest)}`;
-  return isDate ? `dates ${range}, as ${dateFeatures.join(', ')}` : `numbers ${range}${schema.unit === undefined ? '' : ` ${schema.unit}`}`;
+  return isDate
+    ? `dates ${range}, as ${dateFeatures.join(', ')}`
+    : `numbers ${range}${schema.unit === undefined ? '' : ` ${schema.unit}`}`;
 }
 
 /** Remarks on a table, of either split. */
-export function remarksOn(table: Table, schema: TableSchema, { columns, withoutTarget }: TableColumns): string[] {
+export function remarksOn(
+  table: Table,
+  schema: TableSchema,
+  { columns, withoutTarget }: TableColumns,
+): string[] {
   const { path, names, hasNames } = table;
   const remarks = [...table.notes];
   const fields = fieldNames(schema.columns);
-  const withoutLetters = schema.columns.flatMap(({ name }, index) => (/[A-Za-z0-9]/.test(name) ? [] : [`${fields[index]} (${name})`]));
+  const withoutLetters = schema.columns.flatMap(({ name }, index) =>
+    /[A-Za-z0-9]/.test(name) ? [] : [`${fields[index]} (${name})`],
+  );
   if (withoutLetters.length > 0 && schema.maximumCategories === undefined)
-    remarks.push(`Recipes name columns in Latin letters. These are called otherwise: ${shortList(withoutLetters)}.`);
-  if (!hasNames) remarks.push(`The first row of ${path} has no names: its columns are called column1 to column${names.length}.`);
-  if (table.hasUnits) remarks.push(`The row below the names of ${path} has words above numbers, such as units, and is left out.`);
+    remarks.push(
+      `Recipes name columns in Latin letters. These are called otherwise: ${shortList(withoutLetters)}.`,
+    );
+  if (!hasNames)
+    remarks.push(
+      `The first row of ${path} has no names: its columns are called column1 to column${names.length}.`,
+    );
+  if (table.hasUnits)
+    remarks.push(
+      `The row below the names of ${path} has words above numbers, such as units, and is left out.`,
+    );
   if (withoutTarget !== undefined) {
     const { count, line, cell } = withoutTarget;
     remarks.push(
@@ -131,22 +185,36 @@ export function remarksOn(table: Table, schema: TableSchema, { columns, withoutT
   }
   for (const remarkOn of [onUnread, onUnit, onRounded, onLetterCase]) {
     const all = columns.flatMap((column) => remarkOn(column, table) ?? []);
-    remarks.push(...all.slice(0, mostRemarks), ...andMore(all).map((more) => `The same holds for ${more.slice(4)} columns.`));
+    remarks.push(
+      ...all.slice(0, mostRemarks),
+      ...andMore(all).map((more) => `The same holds for ${more.slice(4)} columns.`),
+    );
   }
   if (endsWithSums(columns))
-    remarks.push(`The last row of ${path} holds the sums of the others. Remove it, or it is learned as one of them.`);
+    remarks.push(
+      `The last row of ${path} holds the sums of the others. Remove it, or it is learned as one of them.`,
+    );
   return remarks;
 }
 
-function onUnread({ schema: { name, type, role }, unread }: TableColumn, table: Table): string | undefined {
+function onUnread(
+  { schema: { name, type, role }, unread }: TableColumn,
+  table: Table,
+): string | undefined {
   if (unread === undefined) return undefined;
-  const what = type === 'category' ? `${role === 'target' ? 'classes' : 'categories'} that the model does not learn` : `no ${type}`;
+  const what =
+    type === 'category'
+      ? `${role === 'target' ? 'classes' : 'categories'} that the model does not learn`
+      : `no ${type}`;
   const effect = role === 'target' ? 'count as wrong answers' : 'are read as missing';
   return `${table.path}: the column ${quoted(name)} holds ${what} in ${rowsOf(unread.count)}, first ${quoted(unread.cell)} in ${table.placeOf(unread.line)}. Such cells ${effect}.`;
 }
 
 function onUnit({ schema: { name, unit } }: TableColumn): string | undefined {
-  return unit && `The column ${quoted(name)} holds numbers with a unit, which are read without it: ${unit}.`;
+  return (
+    unit &&
+    `The column ${quoted(name)} holds numbers with a unit, which are read without it: ${unit}.`
+  );
 }
 
 function onRounded({ schema: { name }, rounded }: TableColumn, table: Table): string | undefined {
@@ -156,7 +224,10 @@ function onRounded({ schema: { name }, rounded }: TableColumn, table: Table): st
   );
 }
 
-function onLetterCase({ schema: { name }, field: { names = [] } }: TableColumn): string | undefined {
+function onLetterCase({
+  schema: { name },
+  field: { names = [] },
+}: TableColumn): string | undefined {
   const plain = (word: string): string => word.toLowerCase().replace(/\.$/, '');
   const counts = new Map<string, number>();
   for (const word of names) counts.set(plain(word), (counts.get(plain(word)) ?? 0) + 1);
@@ -170,12 +241,19 @@ const fewestSummed = 5;
 
 /** Whether the last row of a table holds the sum of each column, wherever it has a number. */
 function endsWithSums(columns: readonly TableColumn[]): boolean {
-  const numbers = columns.filter(({ schema, values }) => schema.type === 'number' && !Number.isNaN(values.at(-1)));
+  const numbers = columns.filter(
+    ({ schema, values }) => schema.type === 'number' && !Number.isNaN(values.at(-1)),
+  );
   return (
     numbers.length > 0 &&
     numbers.every(({ values }) => {
-      const [last, sum] = [values.at(-1)!, (values as Float32Array).subarray(0, -1).reduce((total, value) => total + (value || 0), 0)];
-      return values.length > fewestSummed && last !== 0 && Math.abs(last - sum) <= Math.abs(last) * 1e-5;
+      const [last, sum] = [
+        values.at(-1)!,
+        (values as Float32Array).subarray(0, -1).reduce((total, value) => total + (value || 0), 0),
+      ];
+      return (
+        values.length > fewestSummed && last !== 0 && Math.abs(last - sum) <= Math.abs(last) * 1e-5
+      );
     })
   );
 }

@@ -1,4 +1,7 @@
-/** What is decided about the columns of a table for a recipe that predicts one. The headers are those of well-known public data sets. */
+/**
+ * What is decided about the columns of a table for a recipe that predicts one. The headers are
+ * those of well-known public data sets.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -19,8 +22,12 @@ after(() => rm(directory, { recursive: true }));
 type Columns = Readonly<Record<string, (row: number) => string | number>>;
 
 function csv(columns: Columns, rows = 60): string {
-  const lines = Array.from({ length: rows }, (_, row) => Object.values(columns).map((cell) => cell(row)));
-  return [Object.keys(columns), ...lines].map((cells) => `${cells.map((cell) => `"${cell}"`).join(',')}\n`).join('');
+  const lines = Array.from({ length: rows }, (_, row) =>
+    Object.values(columns).map((cell) => cell(row)),
+  );
+  return [Object.keys(columns), ...lines]
+    .map((cells) => `${cells.map((cell) => `"${cell}"`).join(',')}\n`)
+    .join('');
 }
 
 let folders = 0;
@@ -30,10 +37,22 @@ async function folderWith(files: Readonly<Record<string, string>>): Promise<stri
   return folder;
 }
 
-const openAt = (path: string, table: TableChoices = {}, more: Partial<DataRequest> = {}): Promise<Dataset> =>
-  openDataset({ path, split: 'train', table: { hasTarget: true, isPreferred: true, ...table }, ...more });
-const open = async (columns: Columns, table?: TableChoices, more?: Partial<DataRequest>): Promise<Dataset> =>
-  openAt(await folderWith({ 'a.csv': csv(columns) }), table, more);
+const openAt = (
+  path: string,
+  table: TableChoices = {},
+  more: Partial<DataRequest> = {},
+): Promise<Dataset> =>
+  openDataset({
+    path,
+    split: 'train',
+    table: { hasTarget: true, isPreferred: true, ...table },
+    ...more,
+  });
+const open = async (
+  columns: Columns,
+  table?: TableChoices,
+  more?: Partial<DataRequest>,
+): Promise<Dataset> => openAt(await folderWith({ 'a.csv': csv(columns) }), table, more);
 
 const oneOf =
   (...cells: (string | number)[]) =>
@@ -42,7 +61,12 @@ const oneOf =
 const measured = (row: number): number => ((row * 37) % 101) / 4;
 const kind = oneOf('ash', 'elm', 'oak');
 const said = ({ decisions = [], notes = [] }: Dataset): string =>
-  [...decisions.filter(({ topic }) => topic !== 'files' && topic !== 'table layout').map(({ summary }) => summary), ...notes].join('\n');
+  [
+    ...decisions
+      .filter(({ topic }) => topic !== 'files' && topic !== 'table layout')
+      .map(({ summary }) => summary),
+    ...notes,
+  ].join('\n');
 const targetOf = ({ fields }: Dataset) => fields.find(({ isTarget }) => isTarget)!;
 
 const inputs: Readonly<Record<string, Columns>> = {
@@ -95,7 +119,9 @@ for (const [wanted, columns] of Object.entries(inputs))
   test(`columns of public tables that are: ${wanted}`, async () => {
     const schema = schemaOf(await open({ ...columns, width: measured, kind }))!;
     assert.deepEqual(
-      schema.columns.slice(0, -2).map(({ name, role, type }) => [name, role === 'ignored' ? role : type]),
+      schema.columns
+        .slice(0, -2)
+        .map(({ name, role, type }) => [name, role === 'ignored' ? role : type]),
       Object.keys(columns).map((name, index) => [name || `column${index + 1}`, wanted]),
     );
   });
@@ -116,11 +142,23 @@ test('the target is found by the test split, by its name, or as the last, and th
     assert.equal(targetOf(dataset).name, target);
     assert.match(said(dataset), new RegExp(`^The target is the column '${target}', which `));
   }
-  assert.equal(targetOf(await open({ a: kind, b: measured }, {}, { fields: 'label=a' })).name, 'label');
-  assert.equal(targetOf(await open({ 'size (cm)': measured, kind }, { target: 'SIZE cm' })).name, 'size_cm');
-  const contest = await folderWith({ 'train.csv': csv({ won: binary, price: measured }), 'test.csv': csv({ price: measured }) });
+  assert.equal(
+    targetOf(await open({ a: kind, b: measured }, {}, { fields: 'label=a' })).name,
+    'label',
+  );
+  assert.equal(
+    targetOf(await open({ 'size (cm)': measured, kind }, { target: 'SIZE cm' })).name,
+    'size_cm',
+  );
+  const contest = await folderWith({
+    'train.csv': csv({ won: binary, price: measured }),
+    'test.csv': csv({ price: measured }),
+  });
   assert.equal(targetOf(await openAt(contest)).name, 'won');
-  await assert.rejects(openAt(contest, {}, { split: 'test' }), refused(/test\.csv has no column 'won'.*--hold-out 0\.1.* predict --data/));
+  await assert.rejects(
+    openAt(contest, {}, { split: 'test' }),
+    refused(/test\.csv has no column 'won'.*--hold-out 0\.1.* predict --data/),
+  );
 });
 
 test('a target of few whole numbers is classes, sorted by size, unless it is said to be a number', async () => {
@@ -132,14 +170,25 @@ test('a target of few whole numbers is classes, sorted by size, unless it is sai
     [(row) => row % 28, undefined],
   ] satisfies [Columns[string], string[] | undefined][])
     assert.deepEqual(targetOf(await open({ width: measured, quality: cell })).names, names);
-  assert.equal(targetOf(await open({ width: measured, quality: oneOf(3, 4) }, { columns: 'quality=number' })).dtype, 'float32');
+  assert.equal(
+    targetOf(await open({ width: measured, quality: oneOf(3, 4) }, { columns: 'quality=number' }))
+      .dtype,
+    'float32',
+  );
   const rare = await open({ amount: measured, fraud: (row) => Number(row < 3) });
   assert.match(said(rare), /It holds 2 classes: '0' 95%, '1' 5%\./);
-  assert.deepEqual(givenData(rare).target, { field: 'fraud', column: 'fraud', classCounts: [57, 3] });
+  assert.deepEqual(givenData(rare).target, {
+    field: 'fraud',
+    column: 'fraud',
+    classCounts: [57, 3],
+  });
 });
 
 test('rows without a target are left out, and cells that are no numbers are missing: the log quotes both', async () => {
-  const dataset = await open({ width: (row) => (row === 7 ? '<5' : measured(row)), price: (row) => (row === 2 ? 'ask' : row * 1.5) });
+  const dataset = await open({
+    width: (row) => (row === 7 ? '<5' : measured(row)),
+    price: (row) => (row === 2 ? 'ask' : row * 1.5),
+  });
   assert.equal(dataset.count, 59);
   assert.deepEqual(valuesOf(dataset, 'width').slice(5, 7), [measured(6), NaN]);
   assert.match(said(dataset), /the target is missing in 1 row, first in line 4 \('ask'\)/);
@@ -148,26 +197,47 @@ test('rows without a target are left out, and cells that are no numbers are miss
 
 test('each decision has an option, and a stored run follows what it stored', async () => {
   const path = await folderWith({
-    'a.csv': csv({ Id: (row) => row, 'zip, home': oneOf(10_115, 501), day: oneOf('1/2/2020', '1/3/2020'), a: measured, kind }),
+    'a.csv': csv({
+      Id: (row) => row,
+      'zip, home': oneOf(10_115, 501),
+      day: oneOf('1/2/2020', '1/3/2020'),
+      a: measured,
+      kind,
+    }),
   });
-  const chosen = await openAt(path, { columns: 'Id=number,zip, home=category,day=date-dmy,a=ignore' });
-  const fieldsOf = ({ fields }: Dataset): unknown[] => fields.map(({ name, names }) => names ?? name);
+  const chosen = await openAt(path, {
+    columns: 'Id=number,zip, home=category,day=date-dmy,a=ignore',
+  });
+  const fieldsOf = ({ fields }: Dataset): unknown[] =>
+    fields.map(({ name, names }) => names ?? name);
   assert.deepEqual(fieldsOf(chosen), ['Id', ['501', '10115'], 'day', ['ash', 'elm', 'oak']]);
   assert.deepEqual(valuesOf(chosen, 'day').slice(0, 5), [18_293, 2, 1, 5, 0]);
   const understood = toStored({ reading: newestReading, decisions: chosen.decisions! });
   const resumed = await openAt(path, {}, { understood });
-  assert.deepEqual([fieldsOf(resumed), resumed.computeSha256()], [fieldsOf(chosen), chosen.computeSha256()]);
+  assert.deepEqual(
+    [fieldsOf(resumed), resumed.computeSha256()],
+    [fieldsOf(chosen), chosen.computeSha256()],
+  );
   assert.notEqual((await openAt(path)).computeSha256(), chosen.computeSha256());
 
   const thousands = await folderWith({ 'a.csv': 'a;b\n1.234;x\n2.345;y\n' });
-  await assert.rejects(openAt(thousands), refused(/line 2 holds '1\.234'.* --decimal point, or --decimal comma/));
+  await assert.rejects(
+    openAt(thousands),
+    refused(/line 2 holds '1\.234'.* --decimal point, or --decimal comma/),
+  );
   assert.deepEqual(valuesOf(await openAt(thousands, { decimal: 'comma' })), [1234, 2345]);
   await assert.rejects(
     openAt(path, { columns: 'zap=number' }),
     refused(/has no column 'zap' for --columns\. Its columns are Id, zip, home/),
   );
-  await assert.rejects(openAt(path, { columns: 'Id=numeric,a=ignore' }), refused(/has no column 'Id=numeric,a'/));
-  await assert.rejects(openAt(path, { target: 'day' }), refused(/'day' cannot be predicted: it holds dates \('1\/2\/2020'\)/));
+  await assert.rejects(
+    openAt(path, { columns: 'Id=numeric,a=ignore' }),
+    refused(/has no column 'Id=numeric,a'/),
+  );
+  await assert.rejects(
+    openAt(path, { target: 'day' }),
+    refused(/'day' cannot be predicted: it holds dates \('1\/2\/2020'\)/),
+  );
   await assert.rejects(
     open({ Id: (row) => row, kind }),
     refused(/from which 'kind' could be predicted: 'Id' is an identifier.* --columns Id=number/),
@@ -175,13 +245,29 @@ test('each decision has an option, and a stored run follows what it stored', asy
 });
 
 test('no name and no content of a column makes a description that workers would refuse', async () => {
-  const named = ['tf', 'step', 'real', 'networks', 'constructor', 'toString', 'image', 'caption', '长', '宽', 'x'.repeat(300)];
-  const long = (column: number) => (row: number) => `${column} ${row % 900} ${'word '.repeat(column === 0 ? 80 : 8)}`;
-  const columns = Object.fromEntries(named.map((name, column) => [name, column < 4 ? long(column) : measured]));
+  const named = [
+    'tf',
+    'step',
+    'real',
+    'networks',
+    'constructor',
+    'toString',
+    'image',
+    'caption',
+    '长',
+    '宽',
+    'x'.repeat(300),
+  ];
+  const long = (column: number) => (row: number) =>
+    `${column} ${row % 900} ${'word '.repeat(column === 0 ? 80 : 8)}`;
+  const columns = Object.fromEntries(
+    named.map((name, column) => [name, column < 4 ? long(column) : measured]),
+  );
   const dataset = await openAt(await folderWith({ 'a.csv': csv({ ...columns, kind }, 1800) }));
   const { data } = givenSchema.parse({ ...givenData(dataset), settings: {} });
   assert.equal(dataset.fields.length, named.length + 1);
-  for (const { name, names } of dataset.fields) assert.deepEqual((data[name] as { names?: string[] }).names, names);
+  for (const { name, names } of dataset.fields)
+    assert.deepEqual((data[name] as { names?: string[] }).names, names);
   assert.match(said(dataset), /'tf' holds categories that the model does not learn in \d+ rows/);
 });
 
@@ -216,18 +302,32 @@ for (const [name, first, other, isRival] of [
 ] as const)
   test(`a first column that looks more like the target than the last is named: ${name}`, async () => {
     const columns = { a: first, b: other, c: other, d: other };
-    assert.match(warnings(await open(columns)).join(), isRival ? /'a' holds classes, .* --target a\./ : /^$/);
+    assert.match(
+      warnings(await open(columns)).join(),
+      isRival ? /'a' holds classes, .* --target a\./ : /^$/,
+    );
     assert.deepEqual(warnings(await open(columns, { target: 'd' })), []);
   });
 
 test('the class of a ticket is no target beside what happened to its holder', async () => {
   for (const name of ['survived', 'satisfaction'])
-    assert.match(said(await open({ [name]: oneOf(0, 1), age: measured, class: kind })), new RegExp(`target is the column '${name}'`));
+    assert.match(
+      said(await open({ [name]: oneOf(0, 1), age: measured, class: kind })),
+      new RegExp(`target is the column '${name}'`),
+    );
 });
 
 test('numbers in a column of dates are days as Excel counts them', async () => {
-  const written = (row: number): string => `${new Date(Date.UTC(2023, 2, 15 + row)).toISOString().slice(0, 10)} 12:00`;
-  const serial = await open({ 'Order Date': (row) => 45_000.5 + row, updated: (row) => 45_000 + few(row), sales: measured });
-  assert.deepEqual(valuesOf(serial), valuesOf(await open({ 'Order Date': written, sales: measured })));
+  const written = (row: number): string =>
+    `${new Date(Date.UTC(2023, 2, 15 + row)).toISOString().slice(0, 10)} 12:00`;
+  const serial = await open({
+    'Order Date': (row) => 45_000.5 + row,
+    updated: (row) => 45_000 + few(row),
+    sales: measured,
+  });
+  assert.deepEqual(
+    valuesOf(serial),
+    valuesOf(await open({ 'Order Date': written, sales: measured })),
+  );
   assert.match(said(serial), /updated \(a number\); Order Date as Excel counts days \(a date\)/);
 });

@@ -1,4 +1,7 @@
-/** Makes every decision about the columns of a table: their types, which one is the target, and which are left out. */
+/**
+ * Makes every decision about the columns of a table: their types, which one is the target, and
+ * which are left out.
+ */
 import { shellWord } from '@lockstep/shared';
 import type { TableChoices } from '../common/data-request.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
@@ -19,7 +22,10 @@ export interface Evidence {
   readonly renames?: string | undefined;
 }
 
-/** The most different numbers of a column that are categories: of a target, or beside words such as `3+`. */
+/**
+ * The most different numbers of a column that are categories: of a target, or beside words such as
+ * `3+`.
+ */
 const fewNumbers = 20;
 /** The most categories of an input. Each is an input of the network. */
 const maximumCategories = 1000;
@@ -40,8 +46,15 @@ const usualRules = ({ table }: Evidence, { hasTarget }: TableChoices): ColumnRul
   maximumCategories: categoriesThatFit,
 });
 
-/** Throws `data-invalid` if an option names no column, or if a target is wanted and the table has none. */
-export function inferSchema(evidence: Evidence, choices: TableChoices, rules: ColumnRules = usualRules(evidence, choices)): TableSchema {
+/**
+ * Throws `data-invalid` if an option names no column, or if a target is wanted and the table has
+ * none.
+ */
+export function inferSchema(
+  evidence: Evidence,
+  choices: TableChoices,
+  rules: ColumnRules = usualRules(evidence, choices),
+): TableSchema {
   const { table, profiles } = evidence;
   const chosen = chosenTypes(evidence, choices.columns);
   const sheet = table.sheets && { sheet: table.sheets.read };
@@ -50,21 +63,29 @@ export function inferSchema(evidence: Evidence, choices: TableChoices, rules: Co
 
   const useful = typed.map((column, index): ColumnSchema => {
     const why =
-      column.role === 'ignored' || chosen.has(index) ? undefined : rules.whyUseless(column, profiles[index]!, index === 0, table.hasNames);
+      column.role === 'ignored' || chosen.has(index)
+        ? undefined
+        : rules.whyUseless(column, profiles[index]!, index === 0, table.hasNames);
     return why === undefined ? column : { ...column, role: 'ignored', why };
   });
   const lacking = lackingInTest(evidence);
   const { index, ...cause } = findTarget(evidence, useful, lacking, choices.target);
-  // What is not known of new rows would give the answer away, and the model could not answer for them.
+  // What is not known of new rows would give the answer away, and the model could not answer for
+  // them.
   const known = useful.map((column, at): ColumnSchema =>
     column.role === 'input' && lacking.has(at) && lacking.has(index) && !chosen.has(at)
       ? { ...column, role: 'ignored', why: 'is not in the test split' }
       : column,
   );
   const hasClasses = !chosen.has(index) && rules.holdsClasses(profiles[index]!, index);
-  const columns = known.with(index, { ...asTarget(evidence, typed[index]!, profiles[index]!, hasClasses), ...cause });
+  const columns = known.with(index, {
+    ...asTarget(evidence, typed[index]!, profiles[index]!, hasClasses),
+    ...cause,
+  });
   // With nothing else to learn from, a column that counts is the x of a curve.
-  const counter = columns.some(({ role }) => role === 'input') ? -1 : columns.findIndex((column) => column.why === countsRows);
+  const counter = columns.some(({ role }) => role === 'input')
+    ? -1
+    : columns.findIndex((column) => column.why === countsRows);
   if (counter >= 0) columns[counter] = typed[counter]!;
   checkInputs(table, columns, index);
   return { ...sheet, columns, maximumCategories: rules.maximumCategories(columns, profiles) };
@@ -74,27 +95,69 @@ export type ChosenType = 'number' | 'category' | 'date' | 'date-dmy' | 'date-mdy
 
 /** Parses `--columns` into types by the index of their column. Names may contain commas. */
 function chosenTypes(evidence: Evidence, option = ''): Map<number, ChosenType> {
-  const pairs = [...option.matchAll(/(.+?)=(number|category|date|date-dmy|date-mdy|ignore)(?:,|$)/gs)];
-  return new Map(pairs.map(([, name, type]) => [columnCalled(evidence, name!, 'for --columns'), type as ChosenType]));
+  const pairs = [
+    ...option.matchAll(/(.+?)=(number|category|date|date-dmy|date-mdy|ignore)(?:,|$)/gs),
+  ];
+  return new Map(
+    pairs.map(([, name, type]) => [
+      columnCalled(evidence, name!, 'for --columns'),
+      type as ChosenType,
+    ]),
+  );
 }
 
 /** Finds a column by its name in the table, as a field, or in `--fields`. */
-function columnCalled({ table, profiles, renames = '' }: Evidence, name: string, purpose: string): number {
+function columnCalled(
+  { table, profiles, renames = '' }: Evidence,
+  name: string,
+  purpose: string,
+): number {
   const own = renames.split(',').find((pair) => pair.startsWith(`${name}=`))?.slice(name.length + 1) ?? name; // prettier-ignore
-  const index = [table.names.indexOf(own), fieldNames(profiles).indexOf(own), ...findColumns([own], table.names)].find((each) => each >= 0);
-  return index ?? refuseData(`${table.path} has no column ${quoted(name)} ${purpose}. Its columns are ${shortList(table.names)}.`);
+  const index = [
+    table.names.indexOf(own),
+    fieldNames(profiles).indexOf(own),
+    ...findColumns([own], table.names),
+  ].find((each) => each >= 0);
+  return (
+    index ??
+    refuseData(
+      `${table.path} has no column ${quoted(name)} ${purpose}. Its columns are ${shortList(table.names)}.`,
+    )
+  );
 }
 
-function columnOf(table: Table, profile: ColumnProfile, chosen: ChosenType | undefined, hasTarget: boolean): ColumnSchema {
-  const { name, marks, unit, dateCounts, hasDateOrder, numberCount, otherCount, firstOther } = profile;
-  const type = chosen === undefined || chosen === 'ignore' ? typeOf(profile, hasTarget) : (chosen.split('-')[0] as ColumnSchema['type']);
+function columnOf(
+  table: Table,
+  profile: ColumnProfile,
+  chosen: ChosenType | undefined,
+  hasTarget: boolean,
+): ColumnSchema {
+  const { name, marks, unit, dateCounts, hasDateOrder, numberCount, otherCount, firstOther } =
+    profile;
+  const type =
+    chosen === undefined || chosen === 'ignore'
+      ? typeOf(profile, hasTarget)
+      : (chosen.split('-')[0] as ColumnSchema['type']);
   if (type === 'text') return { name, type, role: 'ignored', why: whyUnreadable(table, profile) };
-  if (chosen === 'ignore') return { name, type, role: 'ignored', why: 'is left out by --columns', reason: 'option' };
-  const column: ColumnSchema = { name, type, role: 'input', ...(marks.decimal === ',' && { decimal: ',' }) };
+  if (chosen === 'ignore')
+    return { name, type, role: 'ignored', why: 'is left out by --columns', reason: 'option' };
+  const column: ColumnSchema = {
+    name,
+    type,
+    role: 'input',
+    ...(marks.decimal === ',' && { decimal: ',' }),
+  };
   if (type === 'number') return { ...column, ...(unit !== undefined && { unit }) };
-  if (type === 'category') return { ...column, ...(numberCount > 0 && otherCount === 0 && unit === undefined && { isNumeric: true }) };
+  if (type === 'category')
+    return {
+      ...column,
+      ...(numberCount > 0 && otherCount === 0 && unit === undefined && { isNumeric: true }),
+    };
   if (areSerialDates(profile)) return { ...column, isSerial: true };
-  const isDayFirst = dateCounts.dmy === dateCounts.mdy ? orderByMark(firstOther?.cell ?? '') === 'dmy' : dateCounts.dmy > dateCounts.mdy;
+  const isDayFirst =
+    dateCounts.dmy === dateCounts.mdy
+      ? orderByMark(firstOther?.cell ?? '') === 'dmy'
+      : dateCounts.dmy > dateCounts.mdy;
   const order = chosen === 'date-dmy' || (chosen !== 'date-mdy' && isDayFirst) ? 'dmy' : 'mdy';
   return { ...column, ...(hasDateOrder && { dateOrder: order }) };
 }
@@ -104,18 +167,34 @@ const areSerialDates = ({ otherCount, least, greatest }: ColumnProfile): boolean
   otherCount === 0 && least >= 20_000 && greatest <= 60_000;
 
 function typeOf(profile: ColumnProfile, hasTarget: boolean): ColumnSchema['type'] {
-  const { name, hasFewWords, numberCount, otherCount, dateCounts, numbers, words, marks, least, greatest } = profile;
+  const {
+    name,
+    hasFewWords,
+    numberCount,
+    otherCount,
+    dateCounts,
+    numbers,
+    words,
+    marks,
+    least,
+    greatest,
+  } = profile;
   if (marks.conflict !== undefined || (numberCount === 0 && words.counts.size === 0)) return 'text';
   const areDates = Math.max(dateCounts.dmy, dateCounts.mdy) > 0.9 * (numberCount + otherCount);
   if (numberCount > 0 && otherCount === 0) {
-    const areDays = /date|datum/i.test(name) && profile.areWhole && least >= 1900_01_01 && greatest <= 2099_12_31;
-    return hasTarget && (areDays || (/\bdat(e|um)\b/.test(wordsOf(name)) && areSerialDates(profile))) ? 'date' : 'number';
+    const areDays =
+      /date|datum/i.test(name) && profile.areWhole && least >= 1900_01_01 && greatest <= 2099_12_31;
+    return hasTarget &&
+      (areDays || (/\bdat(e|um)\b/.test(wordsOf(name)) && areSerialDates(profile)))
+      ? 'date'
+      : 'number';
   }
   if (!hasTarget && wereCategories(profile)) return 'category';
   if (areDates) return 'date';
   if (numbers.counts.size <= fewNumbers) return hasFewWords ? 'category' : 'text';
   // Among many numbers, a word such as 'unknown' or '<5' stands for one that is missing.
-  if (otherCount * 10 <= numberCount || (words.counts.size <= 3 && profile.unit === undefined)) return 'number';
+  if (otherCount * 10 <= numberCount || (words.counts.size <= 3 && profile.unit === undefined))
+    return 'number';
   return hasFewWords && !numbers.isFull ? 'category' : 'text';
 }
 
@@ -129,10 +208,15 @@ function whyUnreadable(table: Table, { marks, words, firstOther }: ColumnProfile
 const textsOf = ({ isFull, counts }: ColumnProfile['words']): string =>
   `${isFull ? `more than ${counts.size - 1}` : counts.size} different texts`;
 
-/** The words of a name, in lower case and with spaces between them: `PassengerId` is 'passenger id'. */
+/**
+ * The words of a name, in lower case and with spaces between them: `PassengerId` is 'passenger id'.
+ */
 export const wordsOf = (name: string): string => name.replaceAll(/([a-z])([A-Z])/g, '$1 $2').toLowerCase().replaceAll(/[^a-z\d#]+/g, ' ').trim(); // prettier-ignore
 
-/** Matches the words of names for identifiers, and for the index that pandas and R save with a table. */
+/**
+ * Matches the words of names for identifiers, and for the index that pandas and R save with a
+ * table.
+ */
 const identifier =
   /^(id|uuid|guid)\b(?! of)|\b(id|uuid|guid)$|^(index|idx|key|row|no|nr|#|unnamed \d+|index level \d+)$|^(row|serial|sl|sr|s|case|record|sample|order|invoice|ticket|employee|customer|account|patient|sample code) ?(no|nr|num|number|id)$|^userid$/;
 export const isIdentifierName = (name: string): boolean => identifier.test(wordsOf(name));
@@ -142,22 +226,37 @@ const countsRows = 'counts the rows';
 /** The fewest rows in which a column that counts is no coincidence. */
 const fewestCounted = 10;
 
-/** Says why a model can learn nothing from a column but the rows by heart. Undefined if it can learn from it. */
-function whyUseless({ name, type }: ColumnSchema, profile: ColumnProfile, isFirst: boolean, hasNames: boolean): string | undefined {
+/**
+ * Says why a model can learn nothing from a column but the rows by heart. Undefined if it can learn
+ * from it.
+ */
+function whyUseless(
+  { name, type }: ColumnSchema,
+  profile: ColumnProfile,
+  isFirst: boolean,
+  hasNames: boolean,
+): string | undefined {
   const { rows, numberCount, numbers, words, areWhole, least, greatest } = profile;
   const values = [...numbers.counts.values(), ...words.counts.values()];
   if (values.length === 1 && values[0] === rows) return 'is the same in every row';
   const isIdentifier = isIdentifierName(name);
   if (type === 'category') {
     const areMostlyNew = values.length * 2 > rows && (isIdentifier || values.length > fewNumbers);
-    return areMostlyNew && !profile.marks.conflict ? `holds ${values.length} different texts in ${rows} rows` : undefined;
+    return areMostlyNew && !profile.marks.conflict
+      ? `holds ${values.length} different texts in ${rows} rows`
+      : undefined;
   }
   if (type !== 'number' || !areWhole) return undefined;
-  if (isIdentifier && (numbers.novelty > 0.5 || numbers.counts.size > 100)) return 'is an identifier';
-  if (isFirst && !hasNames && least >= 1000 && greatest >= 1e6 && numbers.novelty > 0.8) return 'looks like an identifier';
-  // Tables without a name for their first column have pandas's index there, from which rows may have been removed.
-  const isIndex = (isFirst && name === 'column1' && greatest - least < 2 * rows) || greatest - least + 1 === rows;
-  const isCounter = isIndex && numberCount === rows && rows >= fewestCounted && numbers.novelty === 1;
+  if (isIdentifier && (numbers.novelty > 0.5 || numbers.counts.size > 100))
+    return 'is an identifier';
+  if (isFirst && !hasNames && least >= 1000 && greatest >= 1e6 && numbers.novelty > 0.8)
+    return 'looks like an identifier';
+  // Tables without a name for their first column have pandas's index there, from which rows may
+  // have been removed.
+  const isIndex =
+    (isFirst && name === 'column1' && greatest - least < 2 * rows) || greatest - least + 1 === rows;
+  const isCounter =
+    isIndex && numberCount === rows && rows >= fewestCounted && numbers.novelty === 1;
   return isCounter && !measure.test(wordsOf(name)) ? countsRows : undefined;
 }
 
@@ -169,9 +268,15 @@ const usualTargets = [
   /^(species|(sale|selling)_?price|median_house_value)$/i,
 ];
 
-/** The indexes of the columns that the test split lacks. None if it lacks most: then its columns merely have other names. */
+/**
+ * The indexes of the columns that the test split lacks. None if it lacks most: then its columns
+ * merely have other names.
+ */
 function lackingInTest({ table: { names, hasNames }, testNames }: Evidence): Set<number> {
-  const lacking = testNames && hasNames ? findColumns(names, testNames).flatMap((found, index) => (found < 0 ? [index] : [])) : [];
+  const lacking =
+    testNames && hasNames
+      ? findColumns(names, testNames).flatMap((found, index) => (found < 0 ? [index] : []))
+      : [];
   return new Set(2 * lacking.length > names.length ? [] : lacking);
 }
 
@@ -182,10 +287,14 @@ function findTarget(
   wanted: string | undefined,
 ): { index: number; why: string; reason?: 'last' } {
   const { table, answerNames = [], renames = '' } = evidence;
-  if (wanted !== undefined) return { index: columnCalled(evidence, wanted, 'to predict'), why: 'was chosen' };
-  const readable = columns.flatMap(({ role, type }, index) => (role === 'input' && type !== 'date' ? [index] : []));
+  if (wanted !== undefined)
+    return { index: columnCalled(evidence, wanted, 'to predict'), why: 'was chosen' };
+  const readable = columns.flatMap(({ role, type }, index) =>
+    role === 'input' && type !== 'date' ? [index] : [],
+  );
   const unknown = readable.filter((index) => lacking.has(index));
-  if (unknown.length === 1) return { index: unknown[0]!, why: 'is the one that the test split lacks' };
+  if (unknown.length === 1)
+    return { index: unknown[0]!, why: 'is the one that the test split lacks' };
   const asked = findColumns(answerNames, table.names).find((index) => unknown.includes(index));
   if (asked !== undefined) return { index: asked, why: 'the sample submission asks for' };
   const possible = unknown.length > 0 ? unknown : readable;
@@ -193,63 +302,110 @@ function findTarget(
   const newNames = renames.split(',').map((pair) => pair.split('='));
   const fields = fieldNames(columns);
   const nameOf = (index: number): string =>
-    newNames.find(([, old]) => old === columns[index]!.name || old === fields[index])?.[0] ?? fields[index]!;
+    newNames.find(([, old]) => old === columns[index]!.name || old === fields[index])?.[0] ??
+    fields[index]!;
   // Beside X, a column Y that is not the last is a coordinate.
   const isCoordinate = (index: number): boolean =>
-    /^y$/i.test(fields[index]!) && index !== possible.at(-1) && fields.some((name) => /^x$/i.test(name));
+    /^y$/i.test(fields[index]!) &&
+    index !== possible.at(-1) &&
+    fields.some((name) => /^x$/i.test(name));
   for (const pattern of usualTargets) {
     const index = possible.findLast((each) => pattern.test(nameOf(each)) && !isCoordinate(each));
     if (index !== undefined) return { index, why: 'has the usual name of one' };
   }
   const label = possible.find((index) => table.labels?.includes(columns[index]!.name));
   if (label !== undefined) return { index: label, why: 'is a label by the metadata of its file' };
-  const index = possible.at(-1) ?? refuseData(`${table.path} has no column of numbers or classes to predict: ${leftOut(columns)}.`);
+  const index =
+    possible.at(-1) ??
+    refuseData(
+      `${table.path} has no column of numbers or classes to predict: ${leftOut(columns)}.`,
+    );
   if (unknown.length > 0) return { index, why: 'comes last of those that the test split lacks' };
-  return { index, why: index === columns.length - 1 ? 'is the last' : 'is the last with numbers or classes', reason: 'last' };
+  return {
+    index,
+    why: index === columns.length - 1 ? 'is the last' : 'is the last with numbers or classes',
+    reason: 'last',
+  };
 }
 
 /** `hasClasses`: whether numbers in the column are classes. */
-function asTarget({ table }: Evidence, column: ColumnSchema, profile: ColumnProfile, hasClasses: boolean): ColumnSchema {
-  const { name, type, role, why = `holds dates (${quoted((profile.firstOther ?? profile.firstNumber)?.cell ?? '')})` } = column;
+function asTarget(
+  { table }: Evidence,
+  column: ColumnSchema,
+  profile: ColumnProfile,
+  hasClasses: boolean,
+): ColumnSchema {
+  const {
+    name,
+    type,
+    role,
+    why = `holds dates (${quoted((profile.firstOther ?? profile.firstNumber)?.cell ?? '')})`,
+  } = column;
   const { numbers, words, numberCount, otherCount, unit } = profile;
   const refuse = (problem: string): never =>
-    refuseData(`${table.path}: the column ${quoted(name)} cannot be predicted: it ${problem}. Choose another with --target COLUMN.`);
+    refuseData(
+      `${table.path}: the column ${quoted(name)} cannot be predicted: it ${problem}. Choose another with --target COLUMN.`,
+    );
   if (role === 'ignored' || type === 'date') refuse(why);
-  if (numbers.counts.size + (otherCount > 0 || unit !== undefined || numberCount === 0 ? words.counts.size : 0) < 2)
+  if (
+    numbers.counts.size +
+      (otherCount > 0 || unit !== undefined || numberCount === 0 ? words.counts.size : 0) <
+    2
+  )
     refuse('is the same in every row');
-  return type === 'number' && hasClasses ? { ...column, role: 'target', type: 'category', isNumeric: true } : { ...column, role: 'target' };
+  return type === 'number' && hasClasses
+    ? { ...column, role: 'target', type: 'category', isNumeric: true }
+    : { ...column, role: 'target' };
 }
 
-export const mostClassesOf = (name: string): number => (/^(labels?|class|category)$/i.test(name) ? maximumCategories : fewNumbers);
+export const mostClassesOf = (name: string): number =>
+  /^(labels?|class|category)$/i.test(name) ? maximumCategories : fewNumbers;
 
 function areClassNumbers({ name, numbers, numberCount, areWhole, unit }: ColumnProfile): boolean {
   const count = numbers.counts.size;
-  return areWhole && unit === undefined && (count === 2 || (count <= mostClassesOf(name) && count * 3 <= numberCount));
+  return (
+    areWhole &&
+    unit === undefined &&
+    (count === 2 || (count <= mostClassesOf(name) && count * 3 <= numberCount))
+  );
 }
 
 /** The most classes of a first column that looks like the target: letters have 26. */
 const fewClasses = 30;
 
 /**
- * The first input, if the target is merely the last column, and the first looks more like one, as in many of UCI's tables: it is the only
- * column of words, or the only one of classes, or has two classes in a table of words.
+ * The first input, if the target is merely the last column, and the first looks more like one, as
+ * in many of UCI's tables: it is the only column of words, or the only one of classes, or has two
+ * classes in a table of words.
  */
-export function rivalOfTarget({ columns }: TableSchema, profiles: readonly ColumnProfile[]): ColumnSchema | undefined {
-  const read = columns.flatMap((column, index) => (column.role === 'ignored' ? [] : [{ ...column, profile: profiles[index]! }]));
+export function rivalOfTarget(
+  { columns }: TableSchema,
+  profiles: readonly ColumnProfile[],
+): ColumnSchema | undefined {
+  const read = columns.flatMap((column, index) =>
+    column.role === 'ignored' ? [] : [{ ...column, profile: profiles[index]! }],
+  );
   const [first, ...others] = read;
-  if (others.length < 3 || others.at(-1)!.reason !== 'last' || /^(sex|gender)$/i.test(first!.name)) return undefined;
-  const hasWords = ({ type, profile }: (typeof read)[number]): boolean => type === 'category' && profile.otherCount > 0;
+  if (others.length < 3 || others.at(-1)!.reason !== 'last' || /^(sex|gender)$/i.test(first!.name))
+    return undefined;
+  const hasWords = ({ type, profile }: (typeof read)[number]): boolean =>
+    type === 'category' && profile.otherCount > 0;
   const hasClasses = (column: (typeof read)[number]): boolean =>
     hasWords(column) || (column.type !== 'date' && areClassNumbers(column.profile));
   const classCount = first!.profile.words.counts.size;
   const standsOut = hasWords(first!)
-    ? (classCount <= fewClasses && !others.some(hasWords)) || (classCount === 2 && others.every(hasWords))
+    ? (classCount <= fewClasses && !others.some(hasWords)) ||
+      (classCount === 2 && others.every(hasWords))
     : hasClasses(first!) && !others.some(hasClasses);
   return standsOut ? first : undefined;
 }
 
 const leftOut = (columns: readonly ColumnSchema[]): string =>
-  shortList(columns.filter(({ role }) => role === 'ignored').map(({ name, why }) => `${quoted(name)} ${why}`)) || 'it has no other';
+  shortList(
+    columns
+      .filter(({ role }) => role === 'ignored')
+      .map(({ name, why }) => `${quoted(name)} ${why}`),
+  ) || 'it has no other';
 
 function checkInputs({ path }: Table, columns: readonly ColumnSchema[], target: number): void {
   if (columns.some(({ role }) => role === 'input')) return;
@@ -257,23 +413,41 @@ function checkInputs({ path }: Table, columns: readonly ColumnSchema[], target: 
   const advice = readable
     ? `Add one, or give --columns ${shellWord(`${readable.name}=${readable.type}`)}`
     : 'Add one, or say with --recipe what to learn';
-  refuseData(`${path} has no column from which ${quoted(columns[target]!.name)} could be predicted: ${leftOut(columns)}. ${advice}.`);
+  refuseData(
+    `${path} has no column from which ${quoted(columns[target]!.name)} could be predicted: ${leftOut(columns)}. ${advice}.`,
+  );
 }
 
-/** The most characters of all columns and their categories together, which travel to the workers in one message. */
+/**
+ * The most characters of all columns and their categories together, which travel to the workers in
+ * one message.
+ */
 const maximumCharacters = 40_000;
 
-/** The highest limit on the categories of each input with which their names fit into that message, whichever of them are kept. */
-function categoriesThatFit(columns: readonly ColumnSchema[], profiles: readonly ColumnProfile[]): number {
+/**
+ * The highest limit on the categories of each input with which their names fit into that message,
+ * whichever of them are kept.
+ */
+function categoriesThatFit(
+  columns: readonly ColumnSchema[],
+  profiles: readonly ColumnProfile[],
+): number {
   const lengths = columns.map(({ type, role }, index) => {
     const { words, numbers } = profiles[index]!;
-    const names = type === 'category' && role !== 'ignored' ? [...words.counts.keys(), ...numbers.counts.keys()] : [];
-    return names.map((name) => JSON.stringify(String(name).slice(0, 256)).length + 1).toSorted((left, right) => right - left);
+    const names =
+      type === 'category' && role !== 'ignored'
+        ? [...words.counts.keys(), ...numbers.counts.keys()]
+        : [];
+    return names
+      .map((name) => JSON.stringify(String(name).slice(0, 256)).length + 1)
+      .toSorted((left, right) => right - left);
   });
   const charactersWith = (limit: number): number =>
     columns.reduce((sum, { role, name }, index) => {
       const kept = role === 'target' ? lengths[index]! : lengths[index]!.slice(0, limit);
-      return role === 'ignored' ? sum : kept.reduce((total, length) => total + length, sum + name.length + 100);
+      return role === 'ignored'
+        ? sum
+        : kept.reduce((total, length) => total + length, sum + name.length + 100);
     }, 0);
   let limit = maximumCategories;
   while (limit > 10 && charactersWith(limit) > maximumCharacters) limit = Math.floor(limit / 2);

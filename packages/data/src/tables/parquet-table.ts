@@ -12,10 +12,20 @@ export async function readParquetTable(paths: readonly string[]): Promise<Table>
   for (const path of paths) files.push(await openParquet(path));
   const [columns, ...others] = files.map((file) => file.columns.filter(holdsCells));
   const names = columns!.map(({ name }) => name);
-  const differing = others.findIndex((each) => each.length !== names.length || each.some(({ name }) => !names.includes(name)));
-  if (differing >= 0) refuseData(`${paths[differing + 1]} has other columns than ${paths[0]}. Give --data one of them, or move it away.`);
-  const unread = files[0]!.columns.filter((column) => !holdsCells(column)).map(({ name, kind }) => `${name} (${kind})`);
-  if (names.length === 0) refuseData(`${paths[0]} has no column of single numbers, words or dates, but ${shortList(unread)}.`);
+  const differing = others.findIndex(
+    (each) => each.length !== names.length || each.some(({ name }) => !names.includes(name)),
+  );
+  if (differing >= 0)
+    refuseData(
+      `${paths[differing + 1]} has other columns than ${paths[0]}. Give --data one of them, or move it away.`,
+    );
+  const unread = files[0]!.columns
+    .filter((column) => !holdsCells(column))
+    .map(({ name, kind }) => `${name} (${kind})`);
+  if (names.length === 0)
+    refuseData(
+      `${paths[0]} has no column of single numbers, words or dates, but ${shortList(unread)}.`,
+    );
 
   return {
     ...identityOf(paths, await Promise.all(paths.map((path) => stat(path)))),
@@ -28,11 +38,18 @@ export async function readParquetTable(paths: readonly string[]): Promise<Table>
     beginsLikeNames: false,
     isFromSpreadsheet: false,
     labels: columns!.filter(({ classes }) => classes !== undefined).map(({ name }) => name),
-    notes: unread.length === 0 ? [] : [`Columns of ${paths[0]} that hold no single values are left out: ${shortList(unread)}.`],
+    notes:
+      unread.length === 0
+        ? []
+        : [`Columns of ${paths[0]} that hold no single values are left out: ${shortList(unread)}.`],
     async *portions() {
       let line = 0;
       function* rowsOf(group: Iterable<unknown[]>): Generator<Row> {
-        for (const values of group) yield { line: (line += 1), cells: values.map((value, index) => cellIn(columns![index]!, value)) };
+        for (const values of group)
+          yield {
+            line: (line += 1),
+            cells: values.map((value, index) => cellIn(columns![index]!, value)),
+          };
       }
       for (const file of files) for await (const group of file.groups(names)) yield rowsOf(group);
     },
@@ -44,7 +61,8 @@ export async function readParquetTable(paths: readonly string[]): Promise<Table>
   };
 }
 
-const holdsCells = ({ kind }: ParquetColumn): boolean => ['number', 'boolean', 'text', 'date'].includes(kind);
+const holdsCells = ({ kind }: ParquetColumn): boolean =>
+  ['number', 'boolean', 'text', 'date'].includes(kind);
 
 /** A label becomes the name of its class. Hugging Face gives -1 to rows without one. */
 function cellIn({ classes }: ParquetColumn, value: unknown): string {

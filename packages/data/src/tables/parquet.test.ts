@@ -9,7 +9,9 @@ import { refused } from '../testing.ts';
 import { openParquet } from './parquet.ts';
 import { recordsOf } from './records.ts';
 
-const types = fileURLToPath(new URL('../../../../test/fixtures/tables/types.parquet', import.meta.url));
+const types = fileURLToPath(
+  new URL('../../../../test/fixtures/tables/types.parquet', import.meta.url),
+);
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-parquet-'));
 after(() => rm(directory, { recursive: true }));
 
@@ -49,8 +51,16 @@ test('each type and each compression of pyarrow is read', async () => {
 test('a file that is truncated, empty or damaged is refused', async () => {
   const bytes = await readFile(types);
   const path = join(directory, 'bad.parquet');
-  for (const content of [bytes.subarray(0, -20), '', 'version https://git-lfs.github.com/spec/v1', Buffer.from(bytes).fill(255, 4, 200)]) {
+  for (const content of [
+    bytes.subarray(0, -20),
+    '',
+    'version https://git-lfs.github.com/spec/v1',
+    Buffer.from(bytes).fill(255, 4, 200),
+  ]) {
     await writeFile(path, content);
-    await assert.rejects(all(recordsOf(path)), refused(/bad\.parquet: this file cannot be read as Parquet .* Fetch it again/));
+    await assert.rejects(
+      all(recordsOf(path)),
+      refused(/bad\.parquet: this file cannot be read as Parquet .* Fetch it again/),
+    );
   }
 });

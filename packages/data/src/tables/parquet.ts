@@ -6,18 +6,30 @@ import { refuseData, unreadable } from '../common/refuse-data.ts';
 
 export interface ParquetColumn {
   readonly name: string;
-  /** `picture` is the struct `{ bytes, path }` in which Hugging Face's data sets hold the file of an image. */
+  /**
+   * `picture` is the struct `{ bytes, path }` in which Hugging Face's data sets hold the file of an
+   * image.
+   */
   readonly kind: 'number' | 'boolean' | 'text' | 'date' | 'bytes' | 'picture' | 'list' | 'struct';
-  /** The names that the column's numbers stand for, if Hugging Face's metadata says that it is a `ClassLabel`. */
+  /**
+   * The names that the column's numbers stand for, if Hugging Face's metadata says that it is a
+   * `ClassLabel`.
+   */
   readonly classes?: readonly string[];
 }
 
 export interface ParquetFile {
   readonly rowCount: number;
   readonly columns: readonly ParquetColumn[];
-  /** Reads each row group as its rows, each with the values of the columns `names`. The rows of a group are made while they are read. */
+  /**
+   * Reads each row group as its rows, each with the values of the columns `names`. The rows of a
+   * group are made while they are read.
+   */
   groups(names: readonly string[]): AsyncGenerator<Iterable<unknown[]>>;
-  /** Reads the rows in order, with all columns or with those named. Integers of 64 bits are numbers, and binary values Uint8Arrays. */
+  /**
+   * Reads the rows in order, with all columns or with those named. Integers of 64 bits are numbers,
+   * and binary values Uint8Arrays.
+   */
   rows(names?: readonly string[]): AsyncGenerator<Record<string, unknown>>;
 }
 
@@ -28,19 +40,28 @@ export type ParquetValue = (value: unknown, column: SchemaTree) => unknown;
 const maximumGroupBytes = 2 ** 30;
 
 /**
- * Opens a Parquet file by reading its footer. Nothing has to be closed. Throws `data-invalid`, also while rows are read.
+ * Opens a Parquet file by reading its footer. Nothing has to be closed. Throws `data-invalid`, also
+ * while rows are read.
  *
- * @example
- * for await (const { text } of (await openParquet('train.parquet')).rows(['text'])) console.log(text);
+ * @example for await (const { text } of (await openParquet('train.parquet')).rows(['text']))
+ * console.log(text);
  */
-export async function openParquet(path: string, valueOf: ParquetValue = plain): Promise<ParquetFile> {
+export async function openParquet(
+  path: string,
+  valueOf: ParquetValue = plain,
+): Promise<ParquetFile> {
   const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
   // Reading a pipe could block forever.
   if (!facts.isFile()) refuseData(`${path}: this is not a file. Check the path given to --data.`);
   // Imported here, since few data sets need them.
-  const [parquet, { compressors }] = await Promise.all([import('hyparquet'), import('hyparquet-compressors')]);
+  const [parquet, { compressors }] = await Promise.all([
+    import('hyparquet'),
+    import('hyparquet-compressors'),
+  ]);
   const file = await parquet.asyncBufferFromFile(path);
-  const metadata = await parquet.parquetMetadataAsync(file).catch((cause: unknown) => refuseDamaged(path, cause));
+  const metadata = await parquet
+    .parquetMetadataAsync(file)
+    .catch((cause: unknown) => refuseDamaged(path, cause));
   const features = featuresOf(metadata);
   const trees = parquet.parquetSchema(metadata).children;
   const columns = trees.map((tree): ParquetColumn => {
@@ -67,8 +88,13 @@ export async function openParquet(path: string, valueOf: ParquetValue = plain): 
       const count = Number(group.num_rows);
       for (const [name, ofColumn] of chunks)
         if (ofColumn.reduce((sum, { length }) => sum + length, 0) !== count)
-          refuseDamaged(path, new Error(`the column '${name}' does not have the ${count} rows of its row group`));
-      const wanted = [...chunks.keys()].map((name) => trees.find(({ element }) => element.name === name)!);
+          refuseDamaged(
+            path,
+            new Error(`the column '${name}' does not have the ${count} rows of its row group`),
+          );
+      const wanted = [...chunks.keys()].map((name) =>
+        trees.find(({ element }) => element.name === name)!,
+      );
       yield rowsOf([...chunks.values()], count, (value, column) => valueOf(value, wanted[column]!));
     }
   }
@@ -79,7 +105,8 @@ export async function openParquet(path: string, valueOf: ParquetValue = plain): 
     groups,
     async *rows(names = columns.map(({ name }) => name)) {
       for await (const group of groups(names))
-        for (const values of group) yield Object.fromEntries(names.map((name, column) => [name, values[column]]));
+        for (const values of group)
+          yield Object.fromEntries(names.map((name, column) => [name, values[column]]));
     },
   };
 }
@@ -93,23 +120,29 @@ function* rowsOf(
   const cursors = columns.map((chunks) => ({ chunks, chunk: 0, index: 0 }));
   for (let row = 0; row < count; row += 1)
     yield cursors.map((cursor, column) => {
-      while (cursor.index === cursor.chunks[cursor.chunk]!.length) [cursor.chunk, cursor.index] = [cursor.chunk + 1, 0];
+      while (cursor.index === cursor.chunks[cursor.chunk]!.length)
+        [cursor.chunk, cursor.index] = [cursor.chunk + 1, 0];
       return convert(cursor.chunks[cursor.chunk]![cursor.index++], column);
     });
 }
 
-/** Makes a value one that JSON could hold, but for dates and bytes: without bigint and undefined. */
+/**
+ * Makes a value one that JSON could hold, but for dates and bytes: without bigint and undefined.
+ */
 function plain(value: unknown): unknown {
   if (typeof value === 'bigint') return Number(value);
   if (typeof value !== 'object' || value === null) return value ?? null;
   if (value instanceof Date || value instanceof Uint8Array) return value;
-  return Array.isArray(value) ? value.map(plain) : Object.fromEntries(Object.entries(value).map(([name, each]) => [name, plain(each)]));
+  return Array.isArray(value)
+    ? value.map(plain)
+    : Object.fromEntries(Object.entries(value).map(([name, each]) => [name, plain(each)]));
 }
 
 function kindOf({ element, children }: SchemaTree): ParquetColumn['kind'] {
   const types = [element.logical_type?.type, element.converted_type, element.type].join(' ');
   if (types.includes('LIST') || element.repetition_type === 'REPEATED') return 'list';
-  if (children.length > 0) return children.some((child) => child.element.name === 'bytes') ? 'picture' : 'struct';
+  if (children.length > 0)
+    return children.some((child) => child.element.name === 'bytes') ? 'picture' : 'struct';
   if (/STRING|UTF8|UUID/.test(types)) return 'text';
   if (types.includes('JSON')) return 'struct';
   if (/DATE|TIMESTAMP|INT96/.test(types)) return 'date';
@@ -120,17 +153,30 @@ function kindOf({ element, children }: SchemaTree): ParquetColumn['kind'] {
 const classLabel = z.object({ _type: z.literal('ClassLabel'), names: z.array(z.string()) });
 const huggingFace = z.object({ info: z.object({ features: z.record(z.string(), z.unknown()) }) });
 
-/** What Hugging Face's library `datasets` has noted about each column. Other files have no such notes. */
-function featuresOf({ key_value_metadata: notes = [] }: FileMetaData): Readonly<Record<string, unknown>> {
+/**
+ * What Hugging Face's library `datasets` has noted about each column. Other files have no such
+ * notes.
+ */
+function featuresOf({
+  key_value_metadata: notes = [],
+}: FileMetaData): Readonly<Record<string, unknown>> {
   try {
-    return huggingFace.parse(JSON.parse(notes.find(({ key }) => key === 'huggingface')?.value ?? '')).info.features;
+    return huggingFace.parse(
+      JSON.parse(notes.find(({ key }) => key === 'huggingface')?.value ?? ''),
+    ).info.features;
   } catch {
     return {};
   }
 }
 
-function checkSize(path: string, { columns, num_rows: rows }: RowGroup, names: readonly string[]): void {
-  const wanted = columns.flatMap(({ meta_data: chunk }) => (chunk && names.includes(chunk.path_in_schema[0]!) ? [chunk] : []));
+function checkSize(
+  path: string,
+  { columns, num_rows: rows }: RowGroup,
+  names: readonly string[],
+): void {
+  const wanted = columns.flatMap(({ meta_data: chunk }) =>
+    chunk && names.includes(chunk.path_in_schema[0]!) ? [chunk] : [],
+  );
   const bytes = wanted.reduce((sum, chunk) => sum + Number(chunk.total_uncompressed_size), 0);
   const smaller = Math.ceil((Number(rows) * maximumGroupBytes) / 8 / bytes);
   if (bytes > maximumGroupBytes)

@@ -5,12 +5,16 @@ import type { Decision } from '../common/understanding.ts';
 import { forEachRow, quoted, refuseTable, type Table } from './table.ts';
 import type { Header, Row } from './table-rows.ts';
 
-/** A table with more columns is one of images if each column's name has a digit. In smaller ones, the names must be those of pixels. */
+/**
+ * A table with more columns is one of images if each column's name has a digit. In smaller ones,
+ * the names must be those of pixels.
+ */
 const certainPixels = 64;
 
 /**
- * Whether the rows of a table are images: its columns are numbered (`pixel0`, `1x1`), or have no names and hold bytes.
- * `hasTarget`: whether a column may be predicted, which is likelier for a few columns than that they are an image.
+ * Whether the rows of a table are images: its columns are numbered (`pixel0`, `1x1`), or have no
+ * names and hold bytes. `hasTarget`: whether a column may be predicted, which is likelier for a few
+ * columns than that they are an image.
  */
 export function isPixelTable(
   { names, hasNames, areNumbered }: Header,
@@ -21,8 +25,13 @@ export function isPixelTable(
   const label = labelColumn(names);
   if (label === undefined) return false;
   const isLarge = names.length > certainPixels;
-  const areBytes = (): boolean => cells.slice(0, names.length).every((cell) => /^\d+(\.0*)?$/.test(cell) && Number(cell) <= 255);
-  if (!hasNames) return (isLarge || (wanted !== 'numbers' && !(hasTarget && names.length < certainPixels))) && areBytes();
+  const areBytes = (): boolean =>
+    cells.slice(0, names.length).every((cell) => /^\d+(\.0*)?$/.test(cell) && Number(cell) <= 255);
+  if (!hasNames)
+    return (
+      (isLarge || (wanted !== 'numbers' && !(hasTarget && names.length < certainPixels))) &&
+      areBytes()
+    );
   // Programs number the columns of any table.
   if (areNumbered && !((isLarge || wanted === 'pictures') && areBytes())) return false;
   const pixels = names.filter((_, column) => column !== label);
@@ -30,15 +39,25 @@ export function isPixelTable(
   return pixels.every((name) => /pixel|^px?[ _-]?\d|^\d+([x._-]\d+)?$/i.test(name));
 }
 
-/** The index of the column with the labels of images; -1 if all columns are pixels; undefined if they make no square. */
+/**
+ * The index of the column with the labels of images; -1 if all columns are pixels; undefined if
+ * they make no square.
+ */
 function labelColumn(names: readonly string[], isLabelLast = false): number | undefined {
   const isSquare = (count: number): boolean => count > 1 && Number.isInteger(Math.sqrt(count));
   const named = names.findIndex((name) => /^(label|class|target|digit)$/i.test(name));
   if (named < 0 && isSquare(names.length)) return -1;
-  return isSquare(names.length - 1) ? (named < 0 && isLabelLast ? names.length - 1 : Math.max(0, named)) : undefined;
+  return isSquare(names.length - 1)
+    ? named < 0 && isLabelLast
+      ? names.length - 1
+      : Math.max(0, named)
+    : undefined;
 }
 
-/** The decision that the label of a table of pixels is its last column, as in scikit-learn's digits. Otherwise it is the first. */
+/**
+ * The decision that the label of a table of pixels is its last column, as in scikit-learn's digits.
+ * Otherwise it is the first.
+ */
 export const lastLabel: Decision = {
   topic: 'pixel label',
   summary:
@@ -46,9 +65,13 @@ export const lastLabel: Decision = {
   value: 'last',
 };
 
-export const hasLastLabel = (decisions: readonly Decision[] = []): boolean => decisions.some(({ topic }) => topic === lastLabel.topic);
+export const hasLastLabel = (decisions: readonly Decision[] = []): boolean =>
+  decisions.some(({ topic }) => topic === lastLabel.topic);
 
-/** Whether a table of pixels without names has one value in its first column, and several in its last. */
+/**
+ * Whether a table of pixels without names has one value in its first column, and several in its
+ * last.
+ */
 export async function endsWithLabel(table: Table): Promise<boolean> {
   if ((table.hasNames && !table.areNumbered) || labelColumn(table.names) !== 0) return false;
   const [first, last] = [new Set<string>(), new Set<string>()];
@@ -60,7 +83,10 @@ export async function endsWithLabel(table: Table): Promise<boolean> {
   return last.size > 1;
 }
 
-/** Reads the images of a table for which `isPixelTable` holds, and their labels. Throws `data-invalid`. */
+/**
+ * Reads the images of a table for which `isPixelTable` holds, and their labels. Throws
+ * `data-invalid`.
+ */
 export async function readPixels(table: Table, isLabelLast: boolean): Promise<Column[]> {
   const { path, names } = table;
   const label = labelColumn(names, isLabelLast)!;
@@ -72,19 +98,44 @@ export async function readPixels(table: Table, isLabelLast: boolean): Promise<Co
     images.push(Uint8Array.from(values));
   });
   const side = Math.sqrt(images[0]!.length);
-  const image = columnInMemory({ name: 'image', shape: [side, side], dtype: 'uint8', path }, path, Buffer.concat(images));
-  return label < 0 ? [image] : [image, columnInMemory({ name: 'label', shape: [], dtype: 'uint8', path }, path, Uint8Array.from(labels))];
+  const image = columnInMemory(
+    { name: 'image', shape: [side, side], dtype: 'uint8', path },
+    path,
+    Buffer.concat(images),
+  );
+  return label < 0
+    ? [image]
+    : [
+        image,
+        columnInMemory(
+          { name: 'label', shape: [], dtype: 'uint8', path },
+          path,
+          Uint8Array.from(labels),
+        ),
+      ];
 }
 
 function bytesOf(table: Table, { line, cells }: Row): number[] {
-  const values = cells.slice(0, table.names.length).map((cell) => (cell === '' ? NaN : Number(cell)));
+  const values = cells
+    .slice(0, table.names.length)
+    .map((cell) => (cell === '' ? NaN : Number(cell)));
   const wrong = values.findIndex((value) => !Number.isInteger(value) || value < 0 || value > 255);
   if (wrong < 0) return values;
-  refuseTable(table.path, `${table.placeOf(line)}, column ${wrong + 1} holds no whole number from 0 to 255, but ${quoted(cells[wrong]!)}`);
+  refuseTable(
+    table.path,
+    `${table.placeOf(line)}, column ${wrong + 1} holds no whole number from 0 to 255, but ${quoted(cells[wrong]!)}`,
+  );
 }
 
-/** Returns the function that reads a row as the `count` pixels of an image, with or without a label. Both throw `data-invalid`. */
-export function pixelsOfRow(table: Table, count: number, isLabelLast: boolean): (row: Row) => Uint8Array {
+/**
+ * Returns the function that reads a row as the `count` pixels of an image, with or without a label.
+ * Both throw `data-invalid`.
+ */
+export function pixelsOfRow(
+  table: Table,
+  count: number,
+  isLabelLast: boolean,
+): (row: Row) => Uint8Array {
   const { path, names } = table;
   const label = labelColumn(names, isLabelLast);
   if (label === undefined || names.length - Number(label >= 0) !== count)

@@ -8,11 +8,18 @@ import type { StoredLayout } from './table-rows.ts';
 import { readXlsxTable } from './xlsx-table.ts';
 
 /**
- * Finds the columns of a table. `paths`: its file, or its shards of Parquet. `sheet` is for workbooks. Without a stored `layout`, one is
- * guessed. Throws `data-invalid`.
+ * Finds the columns of a table. `paths`: its file, or its shards of Parquet. `sheet` is for
+ * workbooks. Without a stored `layout`, one is guessed. Throws `data-invalid`.
  */
-export function readTable(paths: readonly string[], sheet?: string, understood?: Understanding, layout?: StoredLayout): Promise<Table> {
+export function readTable(
+  paths: readonly string[],
+  sheet?: string,
+  understood?: Understanding,
+  layout?: StoredLayout,
+): Promise<Table> {
   const path = paths[0]!;
   if (isParquet(path)) return readParquetTable(paths);
-  return isWorkbook(path) ? readXlsxTable(path, sheet, layout) : readCsvTable(path, understood, layout);
+  return isWorkbook(path)
+    ? readXlsxTable(path, sheet, layout)
+    : readCsvTable(path, understood, layout);
 }

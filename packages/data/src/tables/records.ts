@@ -1,16 +1,28 @@
-/** Reads files of records: lines of JSON, a list in JSON, or the rows of a table or a Parquet file. */
+/**
+ * Reads files of records: lines of JSON, a list in JSON, or the rows of a table or a Parquet file.
+ */
 import { shellWord, unixAdvice } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Understanding } from '../common/understanding.ts';
 import { formerMistakes } from '../former/tables.ts';
 import { openParquet, type ParquetValue } from './parquet.ts';
-import { createRowReader, filled, type Header, layoutOf, type Row, sampledRows, type TableLayout } from './table-rows.ts';
+import {
+  createRowReader,
+  filled,
+  type Header,
+  layoutOf,
+  type Row,
+  sampledRows,
+  type TableLayout,
+} from './table-rows.ts';
 import { readXlsxTable } from './xlsx-table.ts';
 import { areLinesOfJson, readText, startOfText } from '../common/text-reader.ts';
 import { isJson, isJsonLines, isParquet, isWorkbook } from '../common/file-kinds.ts';
 
 interface FileRecord {
-  /** A value of JSON, or an object with the cells of a table's row, by the names of their columns. */
+  /**
+   * A value of JSON, or an object with the cells of a table's row, by the names of their columns.
+   */
   readonly value: unknown;
   /** The record's file and line, for messages. */
   readonly place: string;
@@ -39,27 +51,38 @@ export function recordsOf(
   return isJson(path) ? valuesOfList(path, parse) : rowsOf(path, understood);
 }
 
-async function* rowsOfParquet(path: string, valueOf: ParquetValue | undefined): AsyncGenerator<FileRecord> {
+async function* rowsOfParquet(
+  path: string,
+  valueOf: ParquetValue | undefined,
+): AsyncGenerator<FileRecord> {
   let row = 0;
-  for await (const value of (await openParquet(path, valueOf)).rows()) yield { value, place: `${path}: row ${(row += 1)}` };
+  for await (const value of (await openParquet(path, valueOf)).rows())
+    yield { value, place: `${path}: row ${(row += 1)}` };
 }
 
 async function* rowsOfWorkbook(path: string): AsyncGenerator<FileRecord> {
   const table = await readXlsxTable(path, undefined);
   for await (const rows of table.portions())
-    for (const { line, cells } of rows) yield { value: recordOf(table, cells), place: `${path}: ${table.placeOf(line)}` };
+    for (const { line, cells } of rows)
+      yield { value: recordOf(table, cells), place: `${path}: ${table.placeOf(line)}` };
 }
 
 /** The first rows of a table in any format, by the names of their columns. */
-export async function firstRecords(path: string, understood?: Understanding): Promise<Readonly<Record<string, unknown>>[]> {
+export async function firstRecords(
+  path: string,
+  understood?: Understanding,
+): Promise<Readonly<Record<string, unknown>>[]> {
   if (!isParquet(path) && !isWorkbook(path)) {
     const start = await startOfTable(path, understood);
     if (start === undefined) return [];
     // The first row may be longer than the start of the file. The names are known all the same.
-    return (start.rows.length === 0 ? [{ cells: [] }] : start.rows).map(({ cells }) => recordOf(start.layout, cells));
+    return (start.rows.length === 0 ? [{ cells: [] }] : start.rows).map(({ cells }) =>
+      recordOf(start.layout, cells),
+    );
   }
   const records: Record<string, unknown>[] = [];
-  for await (const { value } of recordsOf(path)) if (records.push(value as Record<string, unknown>) === sampledRows) break;
+  for await (const { value } of recordsOf(path))
+    if (records.push(value as Record<string, unknown>) === sampledRows) break;
   return records;
 }
 
@@ -70,7 +93,9 @@ async function* valuesOfLines(path: string, parse: Parse): AsyncGenerator<FileRe
     open += piece;
     if (!piece.includes('\n')) {
       if (open.length <= maximumJson) continue;
-      refuseData(`${path}: line ${line + 1} is too long: each line of such a file is a JSON object with a text.`);
+      refuseData(
+        `${path}: line ${line + 1} is too long: each line of such a file is a JSON object with a text.`,
+      );
     }
     const lines = open.split('\n');
     open = lines.pop()!;
@@ -78,8 +103,18 @@ async function* valuesOfLines(path: string, parse: Parse): AsyncGenerator<FileRe
       line += 1;
       if (json.trim() === '') continue;
       const place = `${path}: line ${line}`;
-      const advice = json.trimStart().startsWith('[') ? '. If the file is one list, call it .json' : '';
-      yield { value: parsed(parse, json, `${place} is`, `Each line of such a file is an object with a text${advice}`), place };
+      const advice = json.trimStart().startsWith('[')
+        ? '. If the file is one list, call it .json'
+        : '';
+      yield {
+        value: parsed(
+          parse,
+          json,
+          `${place} is`,
+          `Each line of such a file is an object with a text${advice}`,
+        ),
+        place,
+      };
     }
   }
 }
@@ -90,17 +125,26 @@ async function* valuesOfList(path: string, parse: Parse): AsyncGenerator<FileRec
   for await (const piece of readText(path)) {
     json += piece;
     if (json.length > maximumJson)
-      refuseData(`${path}: this list is too long to be read whole. Make lines of it: jq -c '.[]' ${shellWord(path)} > lines.jsonl`);
+      refuseData(
+        `${path}: this list is too long to be read whole. Make lines of it: jq -c '.[]' ${shellWord(path)} > lines.jsonl`,
+      );
   }
-  const list = parsed(parse, json, `${path}: this is`, 'If it has an object on each line, call it .jsonl');
+  const list = parsed(
+    parse,
+    json,
+    `${path}: this is`,
+    'If it has an object on each line, call it .jsonl',
+  );
   if (!Array.isArray(list)) {
-    const [within] = Object.entries(Object(list) as object).find(([, value]) => Array.isArray(value)) ?? [];
+    const [within] =
+      Object.entries(Object(list) as object).find(([, value]) => Array.isArray(value)) ?? [];
     const command = `jq -c ${shellWord(`.[${JSON.stringify(within)}][]`)} ${shellWord(path)} > lines.jsonl`;
     refuseData(
       `${path}: this is not a list of objects with a text each.${within === undefined ? '' : ` Take out the list in it: ${command}`}`,
     );
   }
-  for (const [index, value] of list.entries()) yield { value, place: `${path}: object ${index + 1}` };
+  for (const [index, value] of list.entries())
+    yield { value, place: `${path}: object ${index + 1}` };
 }
 
 function parsed(parse: Parse, json: string, subject: string, advice: string): unknown {
@@ -111,7 +155,10 @@ function parsed(parse: Parse, json: string, subject: string, advice: string): un
   }
 }
 
-async function* rowsOf(path: string, understood: Understanding | undefined): AsyncGenerator<FileRecord> {
+async function* rowsOf(
+  path: string,
+  understood: Understanding | undefined,
+): AsyncGenerator<FileRecord> {
   const start = await startOfTable(path, understood);
   if (start === undefined) return;
   const { names, separator } = start.layout;
@@ -131,7 +178,10 @@ async function* rowsOf(path: string, understood: Understanding | undefined): Asy
 }
 
 /** The cells of a row by the names of their columns. */
-export function recordOf({ names }: Header, cells: readonly string[]): Readonly<Record<string, string>> {
+export function recordOf(
+  { names }: Header,
+  cells: readonly string[],
+): Readonly<Record<string, string>> {
   return Object.fromEntries(names.map((name, column) => [name, cells[column] ?? '']));
 }
 
@@ -141,7 +191,10 @@ export interface TableStart {
 }
 
 /** Finds the columns of a table, and reads its first rows. Undefined if it has none. */
-export async function startOfTable(path: string, understood?: Understanding): Promise<TableStart | undefined> {
+export async function startOfTable(
+  path: string,
+  understood?: Understanding,
+): Promise<TableStart | undefined> {
   const start = await startOfText(path);
   const zero = start.indexOf('\0');
   if (zero >= 0)

@@ -1,4 +1,7 @@
-/** Tables of measurements: the same numbers and classes however they were saved, and a sentence where a cell could be read in two ways. */
+/**
+ * Tables of measurements: the same numbers and classes however they were saved, and a sentence
+ * where a cell could be read in two ways.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -20,14 +23,19 @@ before(async () => {
 after(() => rm(directory, { recursive: true }));
 
 let folders = 0;
-async function open(content: string | Uint8Array, name = 'cars.csv', more: Partial<DataRequest> = {}): Promise<Dataset> {
+async function open(
+  content: string | Uint8Array,
+  name = 'cars.csv',
+  more: Partial<DataRequest> = {},
+): Promise<Dataset> {
   const folder = join(directory, String((folders += 1)));
   await writeFiles(folder, { [name]: content });
   return openDataset({ path: join(folder, name), split: 'train', ...more });
 }
 
 const cars = 'mpg,weight,origin\n18.5,3504,usa\n24,-1234.25,japan\n30.25,0.5,usa\n';
-const read = (dataset: Dataset): unknown[] => dataset.fields.map(({ name, dtype, names }) => [name, dtype, names, valuesOf(dataset, name)]);
+const read = (dataset: Dataset): unknown[] =>
+  dataset.fields.map(({ name, dtype, names }) => [name, dtype, names, valuesOf(dataset, name)]);
 const wanted = [
   ['mpg', 'float32', undefined, [18.5, 24, 30.25]],
   ['weight', 'float32', undefined, [3504, -1234.25, 0.5]],
@@ -38,8 +46,12 @@ const german = 'mpg;weight;origin\n18,5;3504;usa\n24;-1234,25;japan\n30,25;0,5;u
 const forms: Readonly<Record<string, string | Uint8Array>> = {
   'as programs save it': cars,
   'semicolons and decimal commas': german,
-  'decimal commas and points between thousands': german.replace('3504', '3.504').replace('-1234', '-1.234'),
-  'commas between thousands, in quotes': cars.replace('3504', '"3,504"').replace('-1234.25', '"-1,234.25"'),
+  'decimal commas and points between thousands': german
+    .replace('3504', '3.504')
+    .replace('-1234', '-1.234'),
+  'commas between thousands, in quotes': cars
+    .replace('3504', '"3,504"')
+    .replace('-1234.25', '"-1,234.25"'),
   'spaces between thousands, that do not break': german.replace('3504', '3\u202f504'),
   'a minus of typographers': cars.replace('-', '−'),
   'a line for Excel': `sep=;\r\n${german.replaceAll('\n', '\r\n')}`,
@@ -73,27 +85,46 @@ test('numbers that all have the same unit are read without it', async () => {
     ['size', 'int32', ['5 g', '5 kg', '7 kg'], [1, 0, 2]],
     ['route', 'int32', ['66 a', '67 a', 'none at all'], [0, 1, 2]],
   ]);
-  assert.match(dataset.notes!.join(' '), /'price' holds numbers with a unit, which are read without it: \$\./);
+  assert.match(
+    dataset.notes!.join(' '),
+    /'price' holds numbers with a unit, which are read without it: \$\./,
+  );
   const german = await open(Buffer.from('a;b\n1;1.234,50 \x80\n2;0,50 \x80\n', 'latin1'));
   assert.deepEqual(valuesOf(german, 'b'), [1234.5, 0.5]);
-  assert.deepEqual((await open('a;b\n1;1.234 €\n2;500 €\n')).fields[1]!.names, ['1.234 €', '500 €'], 'a thousand, or one');
+  assert.deepEqual(
+    (await open('a;b\n1;1.234 €\n2;500 €\n')).fields[1]!.names,
+    ['1.234 €', '500 €'],
+    'a thousand, or one',
+  );
 });
 
 test('names of columns can be numbers', async () => {
   const rows = 'a,1.5,2,7\nb,3,4,7\n';
   const namesOf = async (content: string): Promise<unknown> =>
     (await open(content)).fields.map(({ name, storedName }) => storedName ?? name);
-  assert.deepEqual(await namesOf(`country,2019,2020,2021\n${rows}`), ['country', '2019', '2020', '2021']);
+  assert.deepEqual(await namesOf(`country,2019,2020,2021\n${rows}`), [
+    'country',
+    '2019',
+    '2020',
+    '2021',
+  ]);
   assert.deepEqual(await namesOf(`,0,1,2\n${rows}`), ['column1', '0', '1', '2']);
   assert.deepEqual(await namesOf('1,2,3\n2,3,4\n1,2,3\n'), ['column1', 'column2', 'column3']);
-  const [named, unnamed] = [await open(`country,2019,2020,2021\n${rows}`), await open(`country,x,y,z\n${rows}`)];
+  const [named, unnamed] = [
+    await open(`country,2019,2020,2021\n${rows}`),
+    await open(`country,x,y,z\n${rows}`),
+  ];
   assert.deepEqual(valuesOf(named, 'column_2019'), valuesOf(unnamed, 'x'));
 });
 
 test('the log tells of a last row with sums, and of numbers that are rounded', async () => {
-  const notesOf = async (content: string): Promise<string> => (await open(content)).notes!.join(' ');
+  const notesOf = async (content: string): Promise<string> =>
+    (await open(content)).notes!.join(' ');
   const rows = 'day,sold,paid\n1,5,2.5\n2,7,3.5\n3,1,0.5\n4,8,4\n5,9,4.5\n';
-  assert.match(await notesOf(`${rows},30,15\n`), /The last row of .*cars\.csv holds the sums of the others\. Remove it/);
+  assert.match(
+    await notesOf(`${rows},30,15\n`),
+    /The last row of .*cars\.csv holds the sums of the others\. Remove it/,
+  );
   assert.equal(await notesOf(rows), '');
   assert.match(
     await notesOf('id,n\n16777216,1\n16777217,2\n'),
@@ -102,7 +133,10 @@ test('the log tells of a last row with sums, and of numbers that are rounded', a
 });
 
 test('a table may have spaces between numbers and a tab before the last column', async () => {
-  const dataset = await open('18.0   8   307.0\t"chevrolet chevelle"\n15.0   ?   350.0\t"buick"\n', 'auto-mpg.data');
+  const dataset = await open(
+    '18.0   8   307.0\t"chevrolet chevelle"\n15.0   ?   350.0\t"buick"\n',
+    'auto-mpg.data',
+  );
   assert.deepEqual(valuesOf(dataset, 'column3'), [307, 350]);
   assert.deepEqual(dataset.fields[3]!.names, ['buick', 'chevrolet chevelle']);
 });
@@ -143,12 +177,22 @@ test('the same word is one class however its letters are stored, and other cases
       ['Café', 'café'],
     ],
   );
-  assert.match(dataset.notes!.join(' '), /these classes differ only in letter case or a final point: 'Café', 'café'\./);
+  assert.match(
+    dataset.notes!.join(' '),
+    /these classes differ only in letter case or a final point: 'Café', 'café'\./,
+  );
 });
 
 test('cells that are missing are known by their line', async () => {
   const dataset = await open('a,b\n1,x\n?,\nNA,x\n4,NA\n');
-  assert.deepEqual(valuesOf(await open('a;b\n1;1\n–;2\n..;3\n\\N;4\n#NV;5\n<NA>;6\n')), [1, NaN, NaN, NaN, NaN, NaN]);
+  assert.deepEqual(valuesOf(await open('a;b\n1;1\n–;2\n..;3\n\\N;4\n#NV;5\n<NA>;6\n')), [
+    1,
+    NaN,
+    NaN,
+    NaN,
+    NaN,
+    NaN,
+  ]);
   assert.deepEqual(
     dataset.fields.map(({ missing }) => missing),
     [
@@ -183,14 +227,22 @@ test('classes of a test split have the numbers of the training split', async () 
 
 test('a table has the test split that lies beside it, and one without any says how to get it', async () => {
   const folder = join(directory, 'beside');
-  await writeFiles(folder, { 'cars_train.csv': cars, 'cars_val.csv': 'mpg,weight,origin\n1,2,usa\n', 'x.csv': cars, 'x.tsv.gz': '' });
+  await writeFiles(folder, {
+    'cars_train.csv': cars,
+    'cars_val.csv': 'mpg,weight,origin\n1,2,usa\n',
+    'x.csv': cars,
+    'x.tsv.gz': '',
+  });
   const heldOut = await openDataset({ path: join(folder, 'cars_train.csv'), split: 'test' });
   assert.deepEqual([valuesOf(heldOut, 'mpg'), valuesOf(heldOut, 'origin')], [[1], [1]]);
   await assert.rejects(
     openDataset({ path: join(folder, 'x.csv'), split: 'test' }),
     refused(/x\.csv has no test split\. .*--hold-out 0\.1; or .* x_train\.csv and x_test\.csv\.$/),
   );
-  await assert.rejects(openDataset({ path: join(folder, 'x.tsv.gz'), split: 'test' }), refused(/ x_train\.tsv and x_test\.tsv\.$/));
+  await assert.rejects(
+    openDataset({ path: join(folder, 'x.tsv.gz'), split: 'test' }),
+    refused(/ x_train\.tsv and x_test\.tsv\.$/),
+  );
 });
 
 const recipe = (data: object): Recipe => ({ name: 'r', data }) as unknown as Recipe;
@@ -199,17 +251,32 @@ const number = { shape: [], dtype: 'float32' };
 test('measurements are no pictures, although they may be whole numbers in a square', async () => {
   const cells = 'thickness,size,shape,nuclei,class\n7,6,8,2,3\n1,8,9,10,8\n';
   assert.deepEqual((await open(cells)).fields.length, 5);
-  assert.deepEqual((await open(cells.replace(/.*\n/, ''), 'cells.csv', { recipe: recipe({ column1: number }) })).fields.length, 5);
+  assert.deepEqual(
+    (await open(cells.replace(/.*\n/, ''), 'cells.csv', { recipe: recipe({ column1: number }) }))
+      .fields.length,
+    5,
+  );
   assert.deepEqual((await open('x1,x2,x3,x4,class\n7,6,8,2,3\n')).fields.length, 5);
   const folder = join(directory, 'houses');
   await writeFiles(folder, { 'houses.csv': cars, 'README.md': 'Houses', 'a.jpg': 'x' });
-  assert.equal((await openDataset({ path: folder, split: 'train', recipe: recipe({ mpg: number }) })).fields.length, 3);
+  assert.equal(
+    (await openDataset({ path: folder, split: 'train', recipe: recipe({ mpg: number }) })).fields
+      .length,
+    3,
+  );
   await rm(join(folder, 'a.jpg'));
-  assert.deepEqual(await describeData(folder), { kind: 'numbers', why: '3 samples of mpg, weight, origin' });
+  assert.deepEqual(await describeData(folder), {
+    kind: 'numbers',
+    why: '3 samples of mpg, weight, origin',
+  });
 });
 
 for (const [what, content, says] of [
-  ['thousands or parts', 'a;b\n1;2\n1.234;3\n', /line 3 holds '1\.234', which is a thousand and more in one country/],
+  [
+    'thousands or parts',
+    'a;b\n1;2\n1.234;3\n',
+    /line 3 holds '1\.234', which is a thousand and more in one country/,
+  ],
   ['a row that is cut', 'a,b,c\n1,2,3\n4,5\n', /line 3 has 2 columns, and the first row 3: '4,5'/],
 ] as const) {
   test(`a table with ${what} is refused by its line`, async () => {
@@ -222,7 +289,10 @@ test('files of spreadsheets and word processors are refused with the form to sav
     open(Buffer.from('PK\x03\x04\x00'), 'cars.ods'),
     refused(/cars\.ods: this file is not a data set\. Save the table as CSV/),
   );
-  await assert.rejects(open(Buffer.from('%PDF-1.4\n\x00'), 'book.PDF'), refused(/book\.PDF: .* Save the document as plain text/));
+  await assert.rejects(
+    open(Buffer.from('%PDF-1.4\n\x00'), 'book.PDF'),
+    refused(/book\.PDF: .* Save the document as plain text/),
+  );
 });
 
 test('a column that nobody can read as it is says so when it is read', async () => {
@@ -233,7 +303,10 @@ test('a column that nobody can read as it is says so when it is read', async () 
   ]);
   assert.deepEqual(
     dataset.unusable!.map(({ reason }) => reason.slice(reason.indexOf('the column'))),
-    ["the column 'a' has a decimal point in line 3 ('2.25') and a decimal comma in line 2 ('1,5').", "the column 'd' is empty."],
+    [
+      "the column 'a' has a decimal point in line 3 ('2.25') and a decimal comma in line 2 ('1,5').",
+      "the column 'd' is empty.",
+    ],
   );
 });
 
@@ -255,9 +328,16 @@ test('a resume follows the stored layout, also where a guess would find another'
   const resumed = (content: string, decisions: NonNullable<Dataset['decisions']>, changes: object): Promise<Dataset> =>
     open(content, 'cars.csv', { understood: { reading: newestReading, decisions: decisions.with(0, { ...decisions[0]!, value: { ...(decisions[0]!.value as object), ...changes } }) } }); // prettier-ignore
   assert.deepEqual(read(await resumed(`Cars of 1970\n${german}`, first.decisions!, {})), wanted);
-  const withUnits = await resumed(`Cars of 1970\n${german}`, first.decisions!, { hasUnits: true, firstLine: 4 });
+  const withUnits = await resumed(`Cars of 1970\n${german}`, first.decisions!, {
+    hasUnits: true,
+    firstLine: 4,
+  });
   assert.deepEqual(valuesOf(withUnits, 'mpg'), [24, 30.25]);
-  assert.equal((await resumed(`${german}1;2;usa\n`.replaceAll(';', '\t'), first.decisions!, {})).count, 4, 'another file has its own');
+  assert.equal(
+    (await resumed(`${german}1;2;usa\n`.replaceAll(';', '\t'), first.decisions!, {})).count,
+    4,
+    'another file has its own',
+  );
 
   const pixels = '0,1,2,3,7\n0,4,5,6,8\n';
   const { decisions } = await open(pixels);

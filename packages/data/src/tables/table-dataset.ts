@@ -1,4 +1,7 @@
-/** Tables as data sets. Each column is a field, or each row is a label and the pixels of a square grey image, as in Kaggle's MNIST. */
+/**
+ * Tables as data sets. Each column is a field, or each row is a label and the pixels of a square
+ * grey image, as in Kaggle's MNIST.
+ */
 import { stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { commandFor, LockstepError, shellWord } from '@lockstep/shared';
@@ -20,13 +23,26 @@ import { readTable } from './read-table.ts';
 import { firstRows, forEachRow, identityOf, quoted, refuseTable, type Table } from './table.ts';
 import { readColumns, type TableColumns } from './table-columns.ts';
 import { storedLayout } from './table-rows.ts';
-import { fieldNames, findColumns, namesBy, type TableSchema, tableSchema, targetOf } from './table-schema.ts';
+import {
+  fieldNames,
+  findColumns,
+  namesBy,
+  type TableSchema,
+  tableSchema,
+  targetOf,
+} from './table-schema.ts';
 
-export interface TableOptions extends Pick<DataRequest, 'table' | 'fields' | 'understood' | 'isPrivate'> {
+export interface TableOptions extends Pick<
+  DataRequest,
+  'table' | 'fields' | 'understood' | 'isPrivate'
+> {
   readonly wanted?: DataKind | undefined;
   /** The files of the training split, if the test split is opened. It is read by their schema. */
   readonly training?: readonly string[] | undefined;
-  /** The files of the test split, if the training split is opened. A column that they lack is the target. */
+  /**
+   * The files of the test split, if the training split is opened. A column that they lack is the
+   * target.
+   */
   readonly test?: readonly string[] | undefined;
   /** The example of answers that a contest has beside its test split. */
   readonly exampleAnswers?: string | undefined;
@@ -35,16 +51,34 @@ export interface TableOptions extends Pick<DataRequest, 'table' | 'fields' | 'un
 /** The most cells of a table. Each takes 4 bytes of memory. */
 const maximumCells = 2 ** 28;
 
-/** The table that was opened last. It is kept as long as it is in use, since a run opens its data several times. */
-let latest: { readonly key: string; readonly wanted: DataKind | undefined; readonly dataset: WeakRef<Dataset> } | undefined;
+/**
+ * The table that was opened last. It is kept as long as it is in use, since a run opens its data
+ * several times.
+ */
+let latest:
+  | {
+      readonly key: string;
+      readonly wanted: DataKind | undefined;
+      readonly dataset: WeakRef<Dataset>;
+    }
+  | undefined;
 
 /** Opens a table: its file, or its shards of Parquet. Throws `data-invalid`. */
-export async function openTable(paths: readonly string[], options: TableOptions = {}): Promise<Dataset> {
+export async function openTable(
+  paths: readonly string[],
+  options: TableOptions = {},
+): Promise<Dataset> {
   if (options.training !== undefined)
-    return openTestTable(paths, await openTable(options.training, { ...options, training: undefined, test: paths }), options);
+    return openTestTable(
+      paths,
+      await openTable(options.training, { ...options, training: undefined, test: paths }),
+      options,
+    );
   const stored = storedValue(options.understood, 'columns', tableSchema);
   const layout = storedValue(options.understood, layoutTopic, storedLayout);
-  const facts = await Promise.all(paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))));
+  const facts = await Promise.all(
+    paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))),
+  );
   const { table: choices = {}, wanted, fields, test } = options;
   const { target, hasTarget, columns, sheet, decimal } = choices;
   const key = JSON.stringify([
@@ -75,9 +109,12 @@ export async function openTable(paths: readonly string[], options: TableOptions 
   // A run that has stored a layout, and no columns, has read pixels.
   const isDecided = layout !== undefined && isDeepStrictEqual(layout, table.layout);
   const isLabelLast = async (): Promise<boolean> =>
-    isDecided ? hasLastLabel(options.understood!.decisions) : !missesLastLabel && endsWithLabel(table);
+    isDecided
+      ? hasLastLabel(options.understood!.decisions)
+      : !missesLastLabel && endsWithLabel(table);
   const read =
-    stored === undefined && (isDecided || (await holdsPixels(table, wanted, hasTarget, takesAllForPixels)))
+    stored === undefined &&
+    (isDecided || (await holdsPixels(table, wanted, hasTarget, takesAllForPixels)))
       ? await pixelsOf(table, await isLabelLast())
       : await columnsOf(table, stored, options);
   const dataset = { ...read, decisions: [...decisionsOnLayout(table), ...(read.decisions ?? [])] };
@@ -89,41 +126,90 @@ export async function openTable(paths: readonly string[], options: TableOptions 
 export const schemaOf = ({ decisions = [] }: Pick<Dataset, 'decisions'>): TableSchema | undefined =>
   storedValue({ reading: 0, decisions }, 'columns', tableSchema);
 
-async function holdsPixels(table: Table, wanted: DataKind | undefined, hasTarget?: boolean, ignoresNames = false): Promise<boolean> {
-  const [first = refuseTable(table.path, 'it has no rows below its names')] = await firstRows(table, 1);
-  return isPixelTable(ignoresNames ? { ...table, hasNames: false } : table, first, wanted, hasTarget);
+async function holdsPixels(
+  table: Table,
+  wanted: DataKind | undefined,
+  hasTarget?: boolean,
+  ignoresNames = false,
+): Promise<boolean> {
+  const [first = refuseTable(table.path, 'it has no rows below its names')] = await firstRows(
+    table,
+    1,
+  );
+  return isPixelTable(
+    ignoresNames ? { ...table, hasNames: false } : table,
+    first,
+    wanted,
+    hasTarget,
+  );
 }
 
 async function pixelsOf(table: Table, isLabelLast: boolean): Promise<Dataset> {
-  const dataset = withFormerSha256(datasetOf(table, await readPixels(table, isLabelLast)), table, [], undefined);
-  return isLabelLast ? { ...distinguished(dataset, 'with the label last'), decisions: [lastLabel] } : dataset;
+  const dataset = withFormerSha256(
+    datasetOf(table, await readPixels(table, isLabelLast)),
+    table,
+    [],
+    undefined,
+  );
+  return isLabelLast
+    ? { ...distinguished(dataset, 'with the label last'), decisions: [lastLabel] }
+    : dataset;
 }
 
-async function columnsOf(table: Table, stored: TableSchema | undefined, options: TableOptions): Promise<Dataset> {
+async function columnsOf(
+  table: Table,
+  stored: TableSchema | undefined,
+  options: TableOptions,
+): Promise<Dataset> {
   const { table: choices = {}, fields: renames, test = [], understood } = options;
   const profiles = await profilesOf(table, choices);
-  const contest = stored === undefined && choices.hasTarget && test.length > 0 ? await namesBeside(options, table.sheets?.read) : {};
+  const contest =
+    stored === undefined && choices.hasTarget && test.length > 0
+      ? await namesBeside(options, table.sheets?.read)
+      : {};
   // A table with other columns than the run began with is other data, as its SHA-256 will show.
   const isSame = stored?.columns.length === table.names.length;
   const isIndependent = readsIndependently(options);
   const rules = isIndependent && !isSame ? await privateRulesFor(table, choices) : undefined;
-  const decided = isSame ? stored : inferSchema({ table, profiles, ...contest, renames }, choices, rules);
+  const decided = isSame
+    ? stored
+    : inferSchema({ table, profiles, ...contest, renames }, choices, rules);
   const schema = { ...decided, columns: formerColumns(decided.columns, profiles, understood) };
-  const wanted = schema.columns.flatMap((column, index) => (column.role === 'ignored' ? [] : [{ schema: column, index }]));
-  const read = await readColumns(table, wanted, profiles[0]!.rows, schema.maximumCategories, isIndependent);
+  const wanted = schema.columns.flatMap((column, index) =>
+    column.role === 'ignored' ? [] : [{ schema: column, index }],
+  );
+  const read = await readColumns(
+    table,
+    wanted,
+    profiles[0]!.rows,
+    schema.maximumCategories,
+    isIndependent,
+  );
   const dataset = {
     ...fieldsOf(table, schema, read, rules?.margins),
     decisions: decisionsOn(table, schema, read, profiles),
-    ...(isIndependent && { expectedCount: profiles[0]!.rows, hashOf: (id: number) => read.hashes[id]! }),
+    ...(isIndependent && {
+      expectedCount: profiles[0]!.rows,
+      hashOf: (id: number) => read.hashes[id]!,
+    }),
   };
-  const isPlain = targetOf(schema) === undefined && [choices.columns, choices.decimal, schema.sheet].every((each) => each === undefined);
+  const isPlain =
+    targetOf(schema) === undefined &&
+    [choices.columns, choices.decimal, schema.sheet].every((each) => each === undefined);
   // The same files give other samples by another schema. Its reasons are for people.
-  const variant = JSON.stringify(schema, (name, value: unknown) => (name === 'why' || name === 'reason' ? undefined : value));
-  return isPlain ? withFormerSha256(dataset, table, profiles, understood) : distinguished(dataset, variant);
+  const variant = JSON.stringify(schema, (name, value: unknown) =>
+    name === 'why' || name === 'reason' ? undefined : value,
+  );
+  return isPlain
+    ? withFormerSha256(dataset, table, profiles, understood)
+    : distinguished(dataset, variant);
 }
 
 async function profilesOf(table: Table, { decimal }: TableChoices): Promise<ColumnProfile[]> {
-  const marks = await decimalMarksOf(table, decimal && { mark: decimal === 'comma' ? ',' : '.', isForced: true });
+  const marks = await decimalMarksOf(
+    table,
+    decimal && { mark: decimal === 'comma' ? ',' : '.', isForced: true },
+  );
   const profiles = table.names.map((name, index) => new ColumnProfile(name, marks[index]!));
   const checkSize = (rows: number): void => {
     if (rows * profiles.length > maximumCells)
@@ -134,25 +220,36 @@ async function profilesOf(table: Table, { decimal }: TableChoices): Promise<Colu
   };
   checkSize(table.rowCount ?? 0);
   await forEachRow(table, ({ line, cells }) => {
-    for (let index = 0; index < profiles.length; index += 1) profiles[index]!.add(cells[index]!, line);
+    for (let index = 0; index < profiles.length; index += 1)
+      profiles[index]!.add(cells[index]!, line);
   });
   checkSize(profiles[0]!.rows);
   return profiles;
 }
 
-/** The names of the columns in the test split, and in the example of an answer that a contest has beside it. */
+/**
+ * The names of the columns in the test split, and in the example of an answer that a contest has
+ * beside it.
+ */
 async function namesBeside(
   { test = [], exampleAnswers }: TableOptions,
   sheet: string | undefined,
 ): Promise<Pick<Evidence, 'testNames' | 'answerNames'>> {
   return {
     testNames: await namesIn(test, sheet),
-    answerNames: exampleAnswers === undefined ? undefined : await namesIn([exampleAnswers], undefined),
+    answerNames:
+      exampleAnswers === undefined ? undefined : await namesIn([exampleAnswers], undefined),
   };
 }
 
-/** The names of a table's columns. Undefined if it cannot be read, which matters only if the run is evaluated on it. */
-async function namesIn(paths: readonly string[], sheet: string | undefined): Promise<readonly string[] | undefined> {
+/**
+ * The names of a table's columns. Undefined if it cannot be read, which matters only if the run is
+ * evaluated on it.
+ */
+async function namesIn(
+  paths: readonly string[],
+  sheet: string | undefined,
+): Promise<readonly string[] | undefined> {
   try {
     return (await readTable(paths, sheet)).names;
   } catch (error) {
@@ -161,10 +258,19 @@ async function namesIn(paths: readonly string[], sheet: string | undefined): Pro
   }
 }
 
-async function openTestTable(paths: readonly string[], training: Dataset, { table: choices, understood }: TableOptions): Promise<Dataset> {
+async function openTestTable(
+  paths: readonly string[],
+  training: Dataset,
+  { table: choices, understood }: TableOptions,
+): Promise<Dataset> {
   const table = await readTable(paths, choices?.sheet, understood);
   const schema = schemaOf(training);
-  const hasPixels = await holdsPixels(table, 'pictures', false, formerMistakes(understood).takesAllForPixels);
+  const hasPixels = await holdsPixels(
+    table,
+    'pictures',
+    false,
+    formerMistakes(understood).takesAllForPixels,
+  );
   if (schema === undefined)
     return hasPixels
       ? pixelsOf(table, hasLastLabel(training.decisions))
@@ -183,9 +289,14 @@ async function openTestTable(paths: readonly string[], training: Dataset, { tabl
   const columns = await withMarksOf(table, schema.columns, indexes);
   const wanted = columns.flatMap((column, at) => {
     const categories = training.fields.find(({ name }) => name === names[at])?.names;
-    return column.role === 'ignored' || indexes[at] === -1 ? [] : [{ schema: column, index: indexes[at]!, categories }];
+    return column.role === 'ignored' || indexes[at] === -1
+      ? []
+      : [{ schema: column, index: indexes[at]!, categories }];
   });
-  if (wanted.length === 0) refuseData(`${table.path} has none of the columns of ${training.source}, but ${shortList(table.names)}.`);
+  if (wanted.length === 0)
+    refuseData(
+      `${table.path} has none of the columns of ${training.source}, but ${shortList(table.names)}.`,
+    );
   let rows = 0;
   await forEachRow(table, () => (rows += 1));
   const read = await readColumns(table, wanted, rows, schema.maximumCategories);
@@ -193,10 +304,20 @@ async function openTestTable(paths: readonly string[], training: Dataset, { tabl
   return fieldsOf(table, { ...schema, columns }, read);
 }
 
-/** Makes a field of each column that was read. Recipes that read one of the others are told why it was left out. */
-function fieldsOf(table: Table, schema: TableSchema, read: TableColumns, margins: readonly (number | undefined)[] = []): Dataset {
+/**
+ * Makes a field of each column that was read. Recipes that read one of the others are told why it
+ * was left out.
+ */
+function fieldsOf(
+  table: Table,
+  schema: TableSchema,
+  read: TableColumns,
+  margins: readonly (number | undefined)[] = [],
+): Dataset {
   const { path } = table;
-  const names = new Map(fieldNames(schema.columns).map((name, index) => [schema.columns[index]!, name]));
+  const names = new Map(
+    fieldNames(schema.columns).map((name, index) => [schema.columns[index]!, name]),
+  );
   const columns = read.columns.map(({ schema: column, field, values }) => {
     const name = names.get(column)!;
     const margin = margins[schema.columns.indexOf(column)];
@@ -211,12 +332,19 @@ function fieldsOf(table: Table, schema: TableSchema, read: TableColumns, margins
   });
   const unusable = schema.columns
     .filter(({ role }) => role === 'ignored')
-    .map((column) => ({ name: names.get(column)!, reason: `${path}: the column ${quoted(column.name)} ${column.why}.` }));
+    .map((column) => ({
+      name: names.get(column)!,
+      reason: `${path}: the column ${quoted(column.name)} ${column.why}.`,
+    }));
   if (columns.length === 0) refuseData(unusable[0]!.reason);
   return { ...datasetOf(table, columns), unusable, notes: remarksOn(table, schema, read) };
 }
 
 function datasetOf({ path, stamp, computeSha256 }: Table, columns: readonly Column[]): Dataset {
   const count = columns[0]!.file.size / fieldBytes(columns[0]!.field);
-  return { ...fileDataset({ source: `the table ${path}`, count, files: [], columns }), stamp, computeSha256 };
+  return {
+    ...fileDataset({ source: `the table ${path}`, count, files: [], columns }),
+    stamp,
+    computeSha256,
+  };
 }

@@ -1,15 +1,41 @@
-/** Parses dates and times as tables hold them. They are read as they are written: time zones are ignored, and so is the machine's. */
+/**
+ * Parses dates and times as tables hold them. They are read as they are written: time zones are
+ * ignored, and so is the machine's.
+ */
 
 /** Whether 01/02/2020 is the first of February or the second of January. */
 export type DateOrder = 'dmy' | 'mdy';
 
-/** What a model gets of a date, in this order: a trend can follow the first, and seasons, weekends and hours the others. */
-export const dateFeatures = ['days since 1970', 'month', 'day of the month', 'day of the week', 'hour'] as const;
+/**
+ * What a model gets of a date, in this order: a trend can follow the first, and seasons, weekends
+ * and hours the others.
+ */
+export const dateFeatures = [
+  'days since 1970',
+  'month',
+  'day of the month',
+  'day of the week',
+  'hour',
+] as const;
 
-const months = ['january', 'february', 'march', 'april', 'may', 'june', 'july', 'august', 'september', 'october', 'november', 'december'];
+const months = [
+  'january',
+  'february',
+  'march',
+  'april',
+  'may',
+  'june',
+  'july',
+  'august',
+  'september',
+  'october',
+  'november',
+  'december',
+];
 
 /** Matches a time at the end of a cell, with what stands before it, and a time zone behind it. */
-const time = /(?:^|,? +|T)(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,]\d+)?)? ?([ap]m)? ?(?:Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$/i;
+const time =
+  /(?:^|,? +|T)(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,]\d+)?)? ?([ap]m)? ?(?:Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$/i;
 const weekday = /^(mon|tue|wed|thu|fri|sat|sun)[a-z]*,? /i;
 
 type Day = readonly [year: string, month: string, day: string];
@@ -23,25 +49,43 @@ const forms: readonly (readonly [RegExp, (parts: readonly string[], order: DateO
     /^(\d{1,2})([-/.])(\d{1,2})\2(\d{4}|\d\d)$/,
     ([one, , two, year], order) => (order === 'dmy' ? [year!, two!, one!] : [year!, one!, two!]),
   ],
-  [/^(\d{1,2})\.?[ -]([a-z]{3,9})\.?,?[ -](\d{4}|\d\d)$/i, ([day, month, year]) => [year!, month!, day!]],
-  [/^([a-z]{3,9})\.? (\d{1,2})(?:st|nd|rd|th)?,? (\d{4})$/i, ([month, day, year]) => [year!, month!, day!]],
+  [
+    /^(\d{1,2})\.?[ -]([a-z]{3,9})\.?,?[ -](\d{4}|\d\d)$/i,
+    ([day, month, year]) => [year!, month!, day!],
+  ],
+  [
+    /^([a-z]{3,9})\.? (\d{1,2})(?:st|nd|rd|th)?,? (\d{4})$/i,
+    ([month, day, year]) => [year!, month!, day!],
+  ],
   [/^([a-z]{3,9})[ -](\d{4})$/i, ([month, year]) => [year!, month!, '1']],
 ];
 
-/** The order to assume where nothing tells it: points stand for Europe's, and slashes for that of the United States. */
+/**
+ * The order to assume where nothing tells it: points stand for Europe's, and slashes for that of
+ * the United States.
+ */
 export const orderByMark = (cell: string): DateOrder => (/^\d+\./.test(cell) ? 'dmy' : 'mdy');
 
-/** The milliseconds since 1970 of a date, a date with a time, or a time alone. Undefined if the cell holds none of them. */
+/**
+ * The milliseconds since 1970 of a date, a date with a time, or a time alone. Undefined if the cell
+ * holds none of them.
+ */
 export function dateOf(cell: string, order: DateOrder): number | undefined {
   if (cell.length > 48) return undefined;
   const text = cell.replace(weekday, '').replace(/(?<=^\d{8}T)(\d\d)(\d\d)(\d\d)/, '$1:$2:$3');
   const found = time.exec(text);
   if (found === null) return dayOf(text, order);
-  const [hour, minute, second] = found.slice(1, 4).map((part) => Number(part) || 0) as [number, number, number];
+  const [hour, minute, second] = found.slice(1, 4).map((part) => Number(part) || 0) as [
+    number,
+    number,
+    number,
+  ];
   const half = found[4]?.toLowerCase();
   const hours = half === undefined ? hour : (hour % 12) + (half === 'pm' ? 12 : 0);
   const day = found.index === 0 ? 0 : dayOf(text.slice(0, found.index), order);
-  return day === undefined || hour > 24 || minute > 59 ? undefined : day + ((hours * 60 + minute) * 60 + second) * 1000;
+  return day === undefined || hour > 24 || minute > 59
+    ? undefined
+    : day + ((hours * 60 + minute) * 60 + second) * 1000;
 }
 
 function dayOf(text: string, order: DateOrder): number | undefined {
@@ -49,7 +93,9 @@ function dayOf(text: string, order: DateOrder): number | undefined {
     const found = pattern.exec(text);
     if (found === null) continue;
     const [year, month, day] = inOrder(found.slice(1), order);
-    const monthIndex = /^\d/.test(month) ? Number(month) - 1 : months.findIndex((name) => name.startsWith(month.toLowerCase()));
+    const monthIndex = /^\d/.test(month)
+      ? Number(month) - 1
+      : months.findIndex((name) => name.startsWith(month.toLowerCase()));
     // Years of two digits are 1969 to 2068, as for strptime.
     const fullYear = Number(year) + (year.length === 4 ? 0 : Number(year) < 69 ? 2000 : 1900);
     const date = new Date(Date.UTC(fullYear, monthIndex, Number(day)));

@@ -1,4 +1,7 @@
-/** Workbooks and Parquet files as data sets: of columns, and of texts. `test/fixtures/tables/make.py` wrote the fixtures. */
+/**
+ * Workbooks and Parquet files as data sets: of columns, and of texts.
+ * `test/fixtures/tables/make.py` wrote the fixtures.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,28 +14,55 @@ import { describeData } from '../loading/detect-kind.ts';
 import { openDataset } from '../loading/open-dataset.ts';
 import { readText, refused, valuesOf, writeFiles } from '../testing.ts';
 
-const fixture = (name: string): string => fileURLToPath(new URL(`../../../../test/fixtures/tables/${name}`, import.meta.url));
+const fixture = (name: string): string =>
+  fileURLToPath(new URL(`../../../../test/fixtures/tables/${name}`, import.meta.url));
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-formats-'));
 after(() => rm(directory, { recursive: true }));
 
 const parquet = (columns: Readonly<Record<string, unknown[]>>): Uint8Array =>
-  new Uint8Array(parquetWriteBuffer({ columnData: Object.entries(columns).map(([name, data]) => ({ name, data })), rowGroupSize: 2 }));
+  new Uint8Array(
+    parquetWriteBuffer({
+      columnData: Object.entries(columns).map(([name, data]) => ({ name, data })),
+      rowGroupSize: 2,
+    }),
+  );
 const read = (dataset: Dataset): unknown =>
-  Object.fromEntries(dataset.fields.map(({ name, names }) => [name, valuesOf(dataset, name).map((value) => names?.[value] ?? value)]));
+  Object.fromEntries(
+    dataset.fields.map(({ name, names }) => [
+      name,
+      valuesOf(dataset, name).map((value) => names?.[value] ?? value),
+    ]),
+  );
 
 test('the largest sheet of a workbook is read, below its title, or the one that is named', async () => {
   const path = fixture('cars.xlsx');
   const cars = await openDataset({ path, split: 'train', table: { columns: 'day=ignore' } });
-  assert.deepEqual(read(cars), { mpg: [18.5, NaN, Math.fround(1.234)], new: ['true', 'false', 'true'], origin: ['usa', 'japan', 'usa'] });
+  assert.deepEqual(read(cars), {
+    mpg: [18.5, NaN, Math.fround(1.234)],
+    new: ['true', 'false', 'true'],
+    origin: ['usa', 'japan', 'usa'],
+  });
   assert.deepEqual(cars.fields[0]!.missing, { line: 6, count: 1 });
   const [layout, sheet] = cars.decisions!.map(({ summary }) => summary);
   assert.equal(layout, 'The table has 5 columns, their names in row 3, and data from row 4 on.');
   assert.equal(sheet, "The sheet 'Cars' is read, and not 'Notes', 'Shops'.");
-  assert.deepEqual(read(await openDataset({ path, split: 'train', table: { sheet: 'shops' } })), { size: [1], town: ['Ulm'] });
-  await assert.rejects(openDataset({ path, split: 'train', table: { sheet: 'Vans' } }), refused(/no sheet 'Vans', but Notes, Cars, Shops/));
-  await assert.rejects(openDataset({ path: fixture('stray.xlsx'), split: 'train' }), refused(/the value in XFD1048576, a sheet spans/));
+  assert.deepEqual(read(await openDataset({ path, split: 'train', table: { sheet: 'shops' } })), {
+    size: [1],
+    town: ['Ulm'],
+  });
+  await assert.rejects(
+    openDataset({ path, split: 'train', table: { sheet: 'Vans' } }),
+    refused(/no sheet 'Vans', but Notes, Cars, Shops/),
+  );
+  await assert.rejects(
+    openDataset({ path: fixture('stray.xlsx'), split: 'train' }),
+    refused(/the value in XFD1048576, a sheet spans/),
+  );
   await writeFiles(directory, { 'locked.xlsx': Uint8Array.of(0xd0, 0xcf, 0x11, 0xe0) });
-  await assert.rejects(openDataset({ path: join(directory, 'locked.xlsx'), split: 'train' }), refused(/If it has a password/));
+  await assert.rejects(
+    openDataset({ path: join(directory, 'locked.xlsx'), split: 'train' }),
+    refused(/If it has a password/),
+  );
 });
 
 test('shards of Parquet are one table, beside those of the test split', async () => {
@@ -43,11 +73,23 @@ test('shards of Parquet are one table, beside those of the test split', async ()
     'test-00000-of-00001-9e2d.parquet': parquet({ size: [6], kind: ['c'] }),
   });
   const training = await openDataset({ path, split: 'train', table: { hasTarget: true } });
-  assert.deepEqual(read(training), { size: [Math.fround(1.234), 2, 3, 5], kind: ['a', 'b', 'a', 'c'] });
-  assert.match(training.notes!.join(), /the target is missing in 1 row, first in row 1 of train-00001-of-00002-c07b\.parquet/);
-  assert.deepEqual(valuesOf(await openDataset({ path, split: 'test', table: { hasTarget: true } }), 'kind'), [2]);
+  assert.deepEqual(read(training), {
+    size: [Math.fround(1.234), 2, 3, 5],
+    kind: ['a', 'b', 'a', 'c'],
+  });
+  assert.match(
+    training.notes!.join(),
+    /the target is missing in 1 row, first in row 1 of train-00001-of-00002-c07b\.parquet/,
+  );
+  assert.deepEqual(
+    valuesOf(await openDataset({ path, split: 'test', table: { hasTarget: true } }), 'kind'),
+    [2],
+  );
   await writeFiles(path, { 'train-00002-of-00002-77aa.parquet': parquet({ other: [1] }) });
-  await assert.rejects(openDataset({ path, split: 'train' }), refused(/77aa\.parquet has other columns than/));
+  await assert.rejects(
+    openDataset({ path, split: 'train' }),
+    refused(/77aa\.parquet has other columns than/),
+  );
 });
 
 test('texts and conversations in Parquet are text, unless numbers are what the table is about', async () => {
@@ -55,14 +97,21 @@ test('texts and conversations in Parquet are text, unless numbers are what the t
   const long = ['One', 'Two'].map((word) => `${word} ${'and so on '.repeat(9)}`);
   await writeFiles(path, {
     'set/README.md': 'About these texts',
-    'set/data/train-00000-of-00001.parquet': parquet({ id: [1, 2, 3], text: ['Once upon', null, 'a time'] }),
+    'set/data/train-00000-of-00001.parquet': parquet({
+      id: [1, 2, 3],
+      text: ['Once upon', null, 'a time'],
+    }),
     'set/data/test-00000-of-00001.parquet': parquet({ id: [4], text: ['The end'] }),
-    'chat.parquet': parquet({ messages: [[{ role: 'user', content: 'Hello there, how are you?' }]] }),
+    'chat.parquet': parquet({
+      messages: [[{ role: 'user', content: 'Hello there, how are you?' }]],
+    }),
     'reviews.parquet': parquet({ id: [1, 2], stars: [5, 1], review: long }),
     'houses.parquet': parquet({ rooms: [1, 2], area: [30, 50], about: long, price: [9, 12] }),
   });
   const kinds = await Promise.all(
-    ['set', 'chat.parquet', 'reviews.parquet', 'houses.parquet'].map((name) => describeData(join(path, name))),
+    ['set', 'chat.parquet', 'reviews.parquet', 'houses.parquet'].map((name) =>
+      describeData(join(path, name)),
+    ),
   );
   assert.deepEqual(
     kinds.map(({ kind }) => kind),

@@ -7,7 +7,10 @@ test('the quick way to read a number gives the bits of the general one, or leave
   const next = sequence(1, 0, 0, 0);
   let read = 0;
   for (let trial = 0; trial < 20_000; trial += 1) {
-    const cell = Array.from({ length: next() % 18 }, () => '012345678901234567890.,-e'[next() % 25]).join('');
+    const cell = Array.from(
+      { length: next() % 18 },
+      () => '012345678901234567890.,-e'[next() % 25],
+    ).join('');
     for (const mark of ['.', ','] as const) {
       const number = shortNumberOf(cell, mark);
       if (number === undefined) continue;

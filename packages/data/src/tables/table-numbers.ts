@@ -1,4 +1,7 @@
-/** Parses numbers as people and spreadsheets write them: with a decimal point or comma, and perhaps with marks between thousands. */
+/**
+ * Parses numbers as people and spreadsheets write them: with a decimal point or comma, and perhaps
+ * with marks between thousands.
+ */
 
 export type DecimalMark = '.' | ',';
 
@@ -8,22 +11,38 @@ export const missingNumber = /^(\?|[-–—]+|\.+|:|n[./]?a\.?|nan|null|none|\\n
 /** Matches the cells that stand for a missing word. NA may be one. */
 export const missingWord = /^(\?|#N\/A)?$/;
 
-/** The same letter can be stored in several ways, and digits can have the width of Chinese characters. */
-export const normalized = (cell: string): string => (/[^ -~]/.test(cell) ? cell.normalize('NFKC') : cell);
+/**
+ * The same letter can be stored in several ways, and digits can have the width of Chinese
+ * characters.
+ */
+export const normalized = (cell: string): string =>
+  /[^ -~]/.test(cell) ? cell.normalize('NFKC') : cell;
 
 /** Matches spaces and apostrophes between thousands. */
-const gaps = /(?<=^[+-]?\d{1,3}(?:[\s'’\u00a0\u2009\u202f]\d{3})*)[\s'’\u00a0\u2009\u202f](?=\d{3}(?!\d))/g;
+const gaps =
+  /(?<=^[+-]?\d{1,3}(?:[\s'’\u00a0\u2009\u202f]\d{3})*)[\s'’\u00a0\u2009\u202f](?=\d{3}(?!\d))/g;
 
 /** Removes the sign of a number, and the gaps between thousands. */
 const digitsOf = (cell: string): string => cell.replace(/^[−–+-]/, '').replaceAll(gaps, '');
 
-/** The decimal mark of a cell; `both` if the mark could also separate thousands; undefined if there is none, or no number. */
+/**
+ * The decimal mark of a cell; `both` if the mark could also separate thousands; undefined if there
+ * is none, or no number.
+ */
 export function markIn(cell: string): DecimalMark | 'both' | undefined {
   const digits = digitsOf(cell);
   const found = /^(\d*)([.,])(\d+)(e[+-]?\d+)?$/i.exec(digits);
   if (found !== null) {
-    const [, whole, mark, rest, exponent] = found as unknown as [string, string, DecimalMark, string, string | undefined];
-    return /^[1-9]\d{0,2}$/.test(whole) && rest.length === 3 && exponent === undefined ? 'both' : mark;
+    const [, whole, mark, rest, exponent] = found as unknown as [
+      string,
+      string,
+      DecimalMark,
+      string,
+      string | undefined,
+    ];
+    return /^[1-9]\d{0,2}$/.test(whole) && rest.length === 3 && exponent === undefined
+      ? 'both'
+      : mark;
   }
   if (/^\d{1,3}(\.\d{3})+(,\d*)?$/.test(digits)) return ',';
   return /^\d{1,3}(,\d{3})+(\.\d*)?$/.test(digits) ? '.' : undefined;
@@ -37,8 +56,9 @@ const patterns: Readonly<Record<DecimalMark, RegExp>> = {
 const [zero, minus] = ['0'.charCodeAt(0), '-'.charCodeAt(0)];
 
 /**
- * Reads the usual cell, such as -12.5, several times as fast as `numberOf`; undefined for all others. Up to 15 digits and their power of
- * ten are exact, so that their quotient has the bits that `Number` gives.
+ * Reads the usual cell, such as -12.5, several times as fast as `numberOf`; undefined for all
+ * others. Up to 15 digits and their power of ten are exact, so that their quotient has the bits
+ * that `Number` gives.
  */
 export function shortNumberOf(cell: string, mark: DecimalMark): number | undefined {
   const first = cell.charCodeAt(0) === minus ? 1 : 0;
@@ -78,8 +98,12 @@ export function numberByOwnMark(cell: string, usual: DecimalMark): number | unde
 const unitBefore = /^([−–+-]?)([$€£¥₹])\s?(.*\d)$/;
 const unitBehind = /^(.*\d)\s?([$€£¥₹%‰°]\S*|(?<=\s)\p{L}\S*)$/u;
 
-/** Splits '-$5', '5 %' or '70 kg' into what may be a number, and its unit. Undefined without a unit. */
-export function splitUnit(cell: string): { readonly number: string; readonly unit: string } | undefined {
+/**
+ * Splits '-$5', '5 %' or '70 kg' into what may be a number, and its unit. Undefined without a unit.
+ */
+export function splitUnit(
+  cell: string,
+): { readonly number: string; readonly unit: string } | undefined {
   if (/^[a-z]/i.test(cell)) return undefined;
   const [, sign, currency, amount] = unitBefore.exec(cell) ?? [];
   if (currency !== undefined) return { number: `${sign}${amount}`, unit: currency };

@@ -15,7 +15,9 @@ test('a row is whole wherever the text is cut into pieces', () => {
     fc.property(fc.array(fc.nat({ max: text.length }), { maxLength: 4 }), (cuts) => {
       const places = [0, ...cuts.toSorted((left, right) => left - right), text.length];
       const reader = createRowReader('a.csv', { separator: ',', firstLine: 2 });
-      const found = places.slice(1).flatMap((end, index) => [...reader.read(text.slice(places[index], end))]);
+      const found = places
+        .slice(1)
+        .flatMap((end, index) => [...reader.read(text.slice(places[index], end))]);
       reader.end();
       assert.deepEqual(
         found.map(({ cells }) => cells),

@@ -1,4 +1,7 @@
-/** How a table is read: the type and the role of each column. A run stores this, and its test split and new rows are read by it. */
+/**
+ * How a table is read: the type and the role of each column. A run stores this, and its test split
+ * and new rows are read by it.
+ */
 import { z } from 'zod';
 import type { Header } from './table-rows.ts';
 
@@ -10,7 +13,10 @@ const columnSchema = z.object({
   role: z.enum(['input', 'target', 'ignored']),
   /** Why the column has this role, as the end of a sentence that begins with its name. */
   why: z.string().optional(),
-  /** The kind of that reason, where code asks for it: `--columns` leaves it out, or it is the target as the last column. */
+  /**
+   * The kind of that reason, where code asks for it: `--columns` leaves it out, or it is the target
+   * as the last column.
+   */
   reason: z.enum(['option', 'last']).optional(),
   /** Absent for a decimal point. */
   decimal: z.literal(',').optional(),
@@ -32,25 +38,39 @@ export const tableSchema = z.object({
   /** The sheet of a workbook. */
   sheet: z.string().optional(),
   columns: z.array(columnSchema),
-  /** The most categories of an input. Rarer ones count as missing. Absent without a target: the recipe then gets all. */
+  /**
+   * The most categories of an input. Rarer ones count as missing. Absent without a target: the
+   * recipe then gets all.
+   */
   maximumCategories: z.int().min(1).optional(),
 });
 
 export type ColumnSchema = z.infer<typeof columnSchema>;
 export type TableSchema = z.infer<typeof tableSchema>;
 
-export const targetOf = ({ columns }: TableSchema): ColumnSchema | undefined => columns.find(({ role }) => role === 'target');
+export const targetOf = ({ columns }: TableSchema): ColumnSchema | undefined =>
+  columns.find(({ role }) => role === 'target');
 
 /** Names that mean something else to the functions of a recipe. */
-const reserved = new Set(['real', 'step', 'tf', 'networks', ...Object.getOwnPropertyNames(Object.prototype)]);
+const reserved = new Set([
+  'real',
+  'step',
+  'tf',
+  'networks',
+  ...Object.getOwnPropertyNames(Object.prototype),
+]);
 
-/** Turns the names of columns into names that recipes can use: letters, digits, _ and -, beginning with a letter. */
+/**
+ * Turns the names of columns into names that recipes can use: letters, digits, _ and -, beginning
+ * with a letter.
+ */
 export function fieldNames(columns: readonly { readonly name: string }[]): string[] {
   const taken = new Set<string>();
   return columns.map(({ name }) => {
     const withoutAccents = name.normalize('NFKD').replaceAll(/\p{M}/gu, '');
     const letters = withoutAccents.replaceAll(/[^A-Za-z0-9_-]+/g, '_').replaceAll(/^_+|_+$/g, '').slice(0, 56); // prettier-ignore
-    const usual = /^[A-Za-z]/.test(letters) && !reserved.has(letters) ? letters : `column_${letters}`;
+    const usual =
+      /^[A-Za-z]/.test(letters) && !reserved.has(letters) ? letters : `column_${letters}`;
     let own = usual;
     for (let count = 2; taken.has(own.toLowerCase()); count += 1) own = `${usual}_${count}`;
     taken.add(own.toLowerCase());
@@ -61,12 +81,18 @@ export function fieldNames(columns: readonly { readonly name: string }[]): strin
 /** A name without what people write differently: letter case, spaces and punctuation. */
 const bare = (name: string): string => name.normalize('NFKC').toLowerCase().replaceAll(/[\s_.()[\]-]/g, ''); // prettier-ignore
 
-/** Finds each of the `wanted` columns among `names`: its index, or -1. Columns of one name are taken in their order. */
+/**
+ * Finds each of the `wanted` columns among `names`: its index, or -1. Columns of one name are taken
+ * in their order.
+ */
 export function findColumns(wanted: readonly string[], names: readonly string[]): number[] {
   const taken = new Set<number>();
   const finder = (keyOf: (name: string) => string): ((name: string) => number) => {
     const indexes = new Map<string, number[]>();
-    names.forEach((name, index) => taken.has(index) || indexes.set(keyOf(name), [...(indexes.get(keyOf(name)) ?? []), index]));
+    names.forEach(
+      (name, index) =>
+        taken.has(index) || indexes.set(keyOf(name), [...(indexes.get(keyOf(name)) ?? []), index]),
+    );
     return (name) => {
       const index = indexes.get(keyOf(name))?.shift() ?? -1;
       taken.add(index);
@@ -78,8 +104,15 @@ export function findColumns(wanted: readonly string[], names: readonly string[])
   return exact.map((index, column) => (index < 0 ? findAlike(wanted[column]!) : index));
 }
 
-/** The names of another table's columns. One without names has those of the schema in their order, with or without the target. */
-export function namesBy({ columns }: TableSchema, { names, hasNames }: Pick<Header, 'names' | 'hasNames'>): readonly string[] {
-  const own = names.length < columns.length ? columns.filter(({ role }) => role !== 'target') : columns;
+/**
+ * The names of another table's columns. One without names has those of the schema in their order,
+ * with or without the target.
+ */
+export function namesBy(
+  { columns }: TableSchema,
+  { names, hasNames }: Pick<Header, 'names' | 'hasNames'>,
+): readonly string[] {
+  const own =
+    names.length < columns.length ? columns.filter(({ role }) => role !== 'target') : columns;
   return hasNames || own.length !== names.length ? names : own.map(({ name }) => name);
 }

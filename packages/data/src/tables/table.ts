@@ -9,7 +9,10 @@ export interface Table extends Header, Pick<Dataset, 'computeSha256'> {
   readonly path: string;
   /** Paths, sizes and times of the table's files, to notice changes. */
   readonly stamp: string;
-  /** The character between cells. Undefined in formats that store numbers as numbers: their cells have a decimal point. */
+  /**
+   * The character between cells. Undefined in formats that store numbers as numbers: their cells
+   * have a decimal point.
+   */
   readonly separator?: string;
   /** Where the names and the rows are. Undefined in Parquet, which says so itself. */
   readonly layout?: StoredLayout | undefined;
@@ -28,13 +31,17 @@ export interface Table extends Header, Pick<Dataset, 'computeSha256'> {
   placeOf(line: number): string;
 }
 
-export async function forEachRow(table: Pick<Table, 'portions'>, visit: (row: Row) => void): Promise<void> {
+export async function forEachRow(
+  table: Pick<Table, 'portions'>,
+  visit: (row: Row) => void,
+): Promise<void> {
   for await (const rows of table.portions()) for (const row of rows) visit(row);
 }
 
 export async function firstRows(table: Pick<Table, 'portions'>, count: number): Promise<Row[]> {
   const first: Row[] = [];
-  for await (const rows of table.portions()) for (const row of rows) if (first.push(row) === count) return first;
+  for await (const rows of table.portions())
+    for (const row of rows) if (first.push(row) === count) return first;
   return first;
 }
 
@@ -44,17 +51,28 @@ export function cellOf(value: unknown): string {
   if (typeof value === 'number') return Number.isNaN(value) ? '' : String(value);
   if (typeof value === 'boolean' || typeof value === 'bigint') return String(value);
   if (value === null || value === undefined) return '';
-  if (value instanceof Date) return Number.isNaN(value.getTime()) ? '' : value.toISOString().replace(/(T00:00:00)?\.000Z$/, '');
+  if (value instanceof Date)
+    return Number.isNaN(value.getTime())
+      ? ''
+      : value.toISOString().replace(/(T00:00:00)?\.000Z$/, '');
   return JSON.stringify(value);
 }
 
-/** The stamp and the SHA-256 of files that are not kept in memory. `facts`: what `stat` says of each. */
+/**
+ * The stamp and the SHA-256 of files that are not kept in memory. `facts`: what `stat` says of
+ * each.
+ */
 export function identityOf(
   paths: readonly string[],
   facts: readonly { readonly size: number; readonly mtimeMs: number }[],
 ): Pick<Table, 'stamp' | 'computeSha256'> {
-  const stamp = paths.map((path, index) => `${path} ${facts[index]!.size} ${facts[index]!.mtimeMs}`).join('\n');
-  /** Each file is open only while it is hashed: a table may have more shards than a process may have open files. */
+  const stamp = paths
+    .map((path, index) => `${path} ${facts[index]!.size} ${facts[index]!.mtimeMs}`)
+    .join('\n');
+  /**
+   * Each file is open only while it is hashed: a table may have more shards than a process may have
+   * open files.
+   */
   function* files(): Generator<ReturnType<typeof openByPosition>> {
     for (const [index, path] of paths.entries()) {
       const file = openByPosition(path, facts[index]!.size, stamp);

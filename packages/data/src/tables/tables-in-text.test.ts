@@ -1,4 +1,7 @@
-/** Tables as UCI's repository has them: under any ending, without names, and with a test split beside them. */
+/**
+ * Tables as UCI's repository has them: under any ending, without names, and with a test split
+ * beside them.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -22,7 +25,8 @@ async function folderWith(files: Parameters<typeof writeFiles>[1]): Promise<stri
 
 const lines = (lineOf: (row: number) => string, count = 12): string =>
   Array.from({ length: count }, (_, row) => `${lineOf(row)}\n`).join('');
-const numbers = (separator: string, count?: number): string => lines((row) => [row / 4, 9.5 - row, row % 2].join(separator), count);
+const numbers = (separator: string, count?: number): string =>
+  lines((row) => [row / 4, 9.5 - row, row % 2].join(separator), count);
 const table = { hasTarget: true };
 
 for (const [name, content, testName] of [
@@ -35,14 +39,22 @@ for (const [name, content, testName] of [
   ['adult.data', numbers(','), 'adult.test'],
 ] as const)
   test(`${name} is a table, alone and in its folder`, async () => {
-    const folder = await folderWith({ [name]: content, 'about.names': 'Some words.', ...(testName && { [testName]: numbers(',', 5) }) });
+    const folder = await folderWith({
+      [name]: content,
+      'about.names': 'Some words.',
+      ...(testName && { [testName]: numbers(',', 5) }),
+    });
     for (const path of [folder, join(folder, name)]) {
       assert.equal((await describeData(path)).kind, 'numbers');
       const dataset = await openDataset({ path, split: 'train', table });
       assert.deepEqual([dataset.count, dataset.fields.length], [12, 3]);
       const understood = { reading: newestReading, decisions: dataset.decisions! };
-      assert.equal((await openDataset({ path, split: 'train', table, understood })).computeSha256(), dataset.computeSha256());
-      if (testName) assert.equal((await openDataset({ path, split: 'test', table, understood })).count, 5);
+      assert.equal(
+        (await openDataset({ path, split: 'train', table, understood })).computeSha256(),
+        dataset.computeSha256(),
+      );
+      if (testName)
+        assert.equal((await openDataset({ path, split: 'test', table, understood })).count, 5);
     }
   });
 
@@ -50,7 +62,8 @@ test('sums and a list of numbers are text, and ARFF is not', async () => {
   for (const text of [lines((row) => `${row} + 1 = ${row + 1}`, 50), lines(String, 50)])
     assert.equal((await describeData(await folderWith({ 'a.txt': text }))).kind, 'text');
   const folder = await folderWith({ 'rice.arff': `@relation rice\n@data\n${numbers(',')}` });
-  for (const path of [folder, join(folder, 'rice.arff')]) await assert.rejects(describeData(path), refused(/Save the table as CSV/));
+  for (const path of [folder, join(folder, 'rice.arff')])
+    await assert.rejects(describeData(path), refused(/Save the table as CSV/));
 });
 
 test('a module with rows of numbers is a module', async () => {
@@ -61,22 +74,48 @@ test('a module with rows of numbers is a module', async () => {
 });
 
 test('a point at the end of the classes of a test split means nothing', async () => {
-  const people = (end: string): string => lines((row) => `${row * 3}, ${row / 2}, ${row % 3 === 0 ? '>50K' : '<=50K'}${end}`);
-  const path = await folderWith({ 'adult.data': people(''), 'adult.test': `|1x3 Cross validator\n${people('.')}` });
-  const labelsOf = async (split: 'train' | 'test') => valuesOf(await openDataset({ path, split, table }), 'column3');
+  const people = (end: string): string =>
+    lines((row) => `${row * 3}, ${row / 2}, ${row % 3 === 0 ? '>50K' : '<=50K'}${end}`);
+  const path = await folderWith({
+    'adult.data': people(''),
+    'adult.test': `|1x3 Cross validator\n${people('.')}`,
+  });
+  const labelsOf = async (split: 'train' | 'test') =>
+    valuesOf(await openDataset({ path, split, table }), 'column3');
   assert.deepEqual(await labelsOf('test'), await labelsOf('train'));
 });
 
 test('new rows without names have the columns of the training table, with or without its target', async () => {
-  const training = lines((row) => ['p,flat,red', 'e,bell,brown', 'p,bell,red', 'e,flat,red'][row % 4]!);
-  const folder = await folderWith({ 'a.data': training, 'one.test': 'bell,red\n', 'all.txt': training });
-  const { fields, decisions } = await openDataset({ path: join(folder, 'a.data'), split: 'train', table: { ...table, target: 'column1' } });
-  const inputs = fields.slice(1).map(({ name, names }) => ({ name, spec: { shape: [], dtype: 'int32', names } }) as unknown as DataInput);
-  const source = sampleSourceFor(inputs, { understood: { reading: newestReading, decisions: decisions! } });
+  const training = lines(
+    (row) => ['p,flat,red', 'e,bell,brown', 'p,bell,red', 'e,flat,red'][row % 4]!,
+  );
+  const folder = await folderWith({
+    'a.data': training,
+    'one.test': 'bell,red\n',
+    'all.txt': training,
+  });
+  const { fields, decisions } = await openDataset({
+    path: join(folder, 'a.data'),
+    split: 'train',
+    table: { ...table, target: 'column1' },
+  });
+  const inputs = fields
+    .slice(1)
+    .map(
+      ({ name, names }) =>
+        ({ name, spec: { shape: [], dtype: 'int32', names } }) as unknown as DataInput,
+    );
+  const source = sampleSourceFor(inputs, {
+    understood: { reading: newestReading, decisions: decisions! },
+  });
   const read = async (name: string): Promise<string[]> => {
     const rows: string[] = [];
     for await (const { sample } of (await source.open(join(folder, name))).samples)
-      rows.push(sample instanceof LockstepError ? sample.message : sample.values.map((values) => values[0]).join());
+      rows.push(
+        sample instanceof LockstepError
+          ? sample.message
+          : sample.values.map((values) => values[0]).join(),
+      );
     return rows;
   };
   assert.deepEqual(await read('one.test'), ['0,1']);

@@ -1,4 +1,7 @@
-/** Recognises tables of numbers whose file names do not tell it: `banknotes.txt`, `airfoil.dat`, `pendigits.tra`. */
+/**
+ * Recognises tables of numbers whose file names do not tell it: `banknotes.txt`, `airfoil.dat`,
+ * `pendigits.tra`.
+ */
 import { bytesOf, type ListedFile } from '../common/file-list.ts';
 import { hasRecords } from '../common/file-kinds.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
@@ -9,24 +12,39 @@ import { filled, isNumeric } from './table-rows.ts';
 
 /** Whether a file is a table of mostly numbers, by its first rows. */
 export async function isTableInText(path: string, understood?: Understanding): Promise<boolean> {
-  if (hasRecords(path) || /\.(md|gz)$/i.test(path) || !isTextual(await startOfText(path))) return false;
+  if (hasRecords(path) || /\.(md|gz)$/i.test(path) || !isTextual(await startOfText(path)))
+    return false;
   const table = await startOfTable(path);
   if (table === undefined) return false;
   const { names, hasNames, separator } = table.layout;
   const rows = table.rows.map(({ cells }) => cells);
   const isRegular = formerMistakes(understood).missesTablesInText
-    ? /\.txt$/i.test(path) && hasNames && separator === '\t' && rows.every(({ length }) => length === names.length)
-    : names.length > 1 && 2 * rows.filter((cells) => cells.length >= names.length && filled(cells) <= names.length).length > rows.length;
+    ? /\.txt$/i.test(path) &&
+      hasNames &&
+      separator === '\t' &&
+      rows.every(({ length }) => length === names.length)
+    : names.length > 1 &&
+      2 *
+        rows.filter((cells) => cells.length >= names.length && filled(cells) <= names.length)
+          .length >
+        rows.length;
   // Lines of text have spaces too: `1 + 2 = 3`.
   const share = separator === ' ' ? 0.75 : 0.5;
-  return isRegular && rows.length > 1 && rows.flat().filter(isNumeric).length >= share * rows.length * names.length;
+  return (
+    isRegular &&
+    rows.length > 1 &&
+    rows.flat().filter(isNumeric).length >= share * rows.length * names.length
+  );
 }
 
 /** A folder with more files is a collection of texts. */
 const mostFiles = 64;
 
 /** The files of a folder that are such tables, if they outweigh its texts. */
-export async function tablesAmong(files: readonly ListedFile[], understood?: Understanding): Promise<ListedFile[]> {
+export async function tablesAmong(
+  files: readonly ListedFile[],
+  understood?: Understanding,
+): Promise<ListedFile[]> {
   if (files.length > mostFiles || formerMistakes(understood).missesTablesInText) return [];
   const [tables, texts]: [ListedFile[], ListedFile[]] = [[], []];
   // Pipes and broken links have no size.

@@ -1,36 +1,63 @@
-/** Tables in workbooks of Excel. Formulas are read as their stored results, and errors such as #DIV/0! as empty cells. */
+/**
+ * Tables in workbooks of Excel. Formulas are read as their stored results, and errors such as
+ * #DIV/0! as empty cells.
+ */
 import { stat } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import { LockstepError } from '@lockstep/shared';
 import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
 import { cellOf, identityOf, quoted, refuseTable, type Table } from './table.ts';
-import { filled, headerBy, headerOf, layoutToStore, type Row, sampledRows, type StoredLayout, type TableLayout } from './table-rows.ts';
+import {
+  filled,
+  headerBy,
+  headerOf,
+  layoutToStore,
+  type Row,
+  sampledRows,
+  type StoredLayout,
+  type TableLayout,
+} from './table-rows.ts';
 
-/** The most bytes that a workbook may unpack to: about three million cells. It is read whole, into several times as much memory. */
+/**
+ * The most bytes that a workbook may unpack to: about three million cells. It is read whole, into
+ * several times as much memory.
+ */
 const maximumBytes = 128 * 2 ** 20;
 
 /** The most cells between A1 and the last values of a sheet. Empty ones take memory too. */
 const maximumCells = 2 ** 25;
 
 /** Reads the sheet of this name, or else the one with the most cells. */
-export async function readXlsxTable(path: string, sheet: string | undefined, stored?: StoredLayout): Promise<Table> {
+export async function readXlsxTable(
+  path: string,
+  sheet: string | undefined,
+  stored?: StoredLayout,
+): Promise<Table> {
   const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
   if (!facts.isFile()) refuseData(`${path}: this is not a file. Check the path given to --data.`);
   const sheets = await sheetsOf(path).catch((cause: unknown) => {
     if (cause instanceof LockstepError) throw cause;
     const advice = 'If it has a password or an older format, save it again as .xlsx or CSV';
-    refuseData(`${path}: this file cannot be read as a workbook of Excel (${(cause as Error).message}). ${advice}.`, cause);
+    refuseData(
+      `${path}: this file cannot be read as a workbook of Excel (${(cause as Error).message}). ${advice}.`,
+      cause,
+    );
   });
   const names = sheets.map(({ name }) => name);
   const chosen =
     sheet === undefined
       ? sheets.toSorted((left, right) => right.cellCount - left.cellCount)[0]
       : (sheets.find(({ name }) => name.toLowerCase() === sheet.toLowerCase()) ??
-        refuseData(`${path} has no sheet ${quoted(sheet)}, but ${shortList(names)}. Choose one with --sheet.`));
+        refuseData(
+          `${path} has no sheet ${quoted(sheet)}, but ${shortList(names)}. Choose one with --sheet.`,
+        ));
   if (chosen === undefined || chosen.cellCount === 0) refuseTable(path, 'it has no rows');
-  const header = (stored && headerBy(stored, chosen.rows)) ?? guessHeader(chosen.rows.slice(0, sampledRows));
+  const header =
+    (stored && headerBy(stored, chosen.rows)) ?? guessHeader(chosen.rows.slice(0, sampledRows));
   const [firstLine, width] = [header.firstLine, header.names.length];
-  const rows = chosen.rows.filter(({ line, cells }) => line >= firstLine && cells.slice(0, width).some((cell) => cell !== ''));
+  const rows = chosen.rows.filter(
+    ({ line, cells }) => line >= firstLine && cells.slice(0, width).some((cell) => cell !== ''),
+  );
   const beside = chosen.rows.find(({ cells }) => filled(cells) > width);
   return {
     ...identityOf([path], [facts]),
@@ -38,9 +65,16 @@ export async function readXlsxTable(path: string, sheet: string | undefined, sto
     layout: layoutToStore(header),
     path,
     isFromSpreadsheet: true,
-    sheets: { read: chosen.name, others: sheets.filter((each) => each !== chosen && each.cellCount > 0).map(({ name }) => name) },
+    sheets: {
+      read: chosen.name,
+      others: sheets
+        .filter((each) => each !== chosen && each.cellCount > 0)
+        .map(({ name }) => name),
+    },
     notes: beside
-      ? [`Cells beside the table are left out, such as ${quoted(beside.cells[filled(beside.cells) - 1]!)} in row ${beside.line}.`]
+      ? [
+          `Cells beside the table are left out, such as ${quoted(beside.cells[filled(beside.cells) - 1]!)} in row ${beside.line}.`,
+        ]
       : [],
     portions: () => [rows],
     placeOf: (line) => `row ${line}`,
@@ -49,14 +83,22 @@ export async function readXlsxTable(path: string, sheet: string | undefined, sto
 
 function guessHeader(start: readonly Row[]): Omit<TableLayout, 'separator'> {
   // Titles above the names, and remarks beside the table, fill fewer rows than the table does.
-  const width = Math.max(...start.map(({ cells }) => filled(cells)).filter((count, _, all) => isCommon(count, all)));
+  const width = Math.max(
+    ...start.map(({ cells }) => filled(cells)).filter((count, _, all) => isCommon(count, all)),
+  );
   const rows = start.map(({ line, cells }) => ({ line, cells: cells.slice(0, width) }));
   return headerOf(rows, width)!;
 }
 
-/** Whether rows that are `count` cells wide belong to the table: one of the first three rows is as wide, or a tenth of all. */
+/**
+ * Whether rows that are `count` cells wide belong to the table: one of the first three rows is as
+ * wide, or a tenth of all.
+ */
 function isCommon(count: number, counts: readonly number[]): boolean {
-  return counts.slice(0, 3).includes(count) || counts.filter((each) => each >= count).length * 10 >= counts.length;
+  return (
+    counts.slice(0, 3).includes(count) ||
+    counts.filter((each) => each >= count).length * 10 >= counts.length
+  );
 }
 
 interface Sheet {
@@ -73,7 +115,9 @@ async function sheetsOf(path: string): Promise<Sheet[]> {
   // A sheet that is a chart has no data.
   const sheets = (await readWorkbook(path)).filter(({ data }) => Array.isArray(data));
   return sheets.map(({ sheet: name, data }) => {
-    const margin = (data[0] ?? []).findIndex((_, column) => data.some((row) => row[column] !== null));
+    const margin = (data[0] ?? []).findIndex((_, column) =>
+      data.some((row) => row[column] !== null),
+    );
     const rows = data
       .map((row, index) => ({ line: index + 1, cells: row.slice(margin).map(cellOf) }))
       .filter(({ cells }) => filled(cells) > 0);
@@ -87,11 +131,17 @@ async function checkSize(path: string): Promise<void> {
   let bytes = 0;
   for await (const entry of zip.eachEntry()) {
     bytes += entry.uncompressedSize;
-    if (bytes > maximumBytes) refuseTable(path, 'it unpacks to more than 128 MiB. Save the sheet as CSV, and give --data that file');
+    if (bytes > maximumBytes)
+      refuseTable(
+        path,
+        'it unpacks to more than 128 MiB. Save the sheet as CSV, and give --data that file',
+      );
     if (!entry.fileName.endsWith('.xml')) continue;
     let [rows, columns] = [0, 0];
     // Matches the cells that hold something.
-    for (const [, letters, row] of (await text(await zip.openReadStreamPromise(entry))).matchAll(/<(?:\w+:)?c r="([A-Z]+)(\d+)"[^>/]*>/g)) {
+    for (const [, letters, row] of (await text(await zip.openReadStreamPromise(entry))).matchAll(
+      /<(?:\w+:)?c r="([A-Z]+)(\d+)"[^>/]*>/g,
+    )) {
       rows = Math.max(rows, Number(row));
       columns = Math.max(columns, letters!.split('').reduce((column, letter) => column * 26 + letter.charCodeAt(0) - 64, 0)); // prettier-ignore
       if (rows * columns > maximumCells)

@@ -30,7 +30,8 @@ export class ZeroFilling {
   /** Undefined if there are no such zeros. */
   format(): NumberFormat | undefined {
     const digits = this.#hasLeading && this.#digits! <= longest && { digits: this.#digits! };
-    const decimals = this.#hasTrailing && this.#decimals! <= longest && { decimals: this.#decimals! };
+    const decimals = this.#hasTrailing &&
+      this.#decimals! <= longest && { decimals: this.#decimals! };
     return digits || decimals ? { ...digits, ...decimals } : undefined;
   }
 }

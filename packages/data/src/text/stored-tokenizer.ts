@@ -1,7 +1,15 @@
 /** Reads the tokenizer that `--tokenizer` names: a file, or the folder of a model. */
 import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { decodeText, exists, parseTokenizer, sha256, type Tokenizer, tokenizerName, tokenizerOfParts } from '@lockstep/shared';
+import {
+  decodeText,
+  exists,
+  parseTokenizer,
+  sha256,
+  type Tokenizer,
+  tokenizerName,
+  tokenizerOfParts,
+} from '@lockstep/shared';
 import { refuseData, unreadable } from '../common/refuse-data.ts';
 
 export interface StoredTokenizer {
@@ -19,26 +27,35 @@ const advice = `Save one as ${tokenizerName}, in Python with AutoTokenizer.from_
 /** Reads a tokenizer's JSON and computes its SHA-256, without parsing it. Throws `data-invalid`. */
 export async function readTokenizer(path: string): Promise<StoredTokenizer> {
   const read = async (file: string): Promise<string> =>
-    decodeText(await readFile(file).catch((cause: unknown) => unreadable(file, cause, '--tokenizer')));
+    decodeText(
+      await readFile(file).catch((cause: unknown) => unreadable(file, cause, '--tokenizer')),
+    );
   const refuse = (file: string, problem: string): never => refuseData(`${file}: ${problem}`);
-  const isFolder = (await stat(path).catch((cause: unknown) => unreadable(path, cause, '--tokenizer'))).isDirectory();
+  const isFolder = (
+    await stat(path).catch((cause: unknown) => unreadable(path, cause, '--tokenizer'))
+  ).isDirectory();
   const folder = isFolder ? path : dirname(path);
   const file = isFolder ? join(path, tokenizerName) : path;
   const [vocabulary, merges] = [join(folder, vocabularyName), join(folder, mergesName)];
   const isOlder = isFolder ? !(await exists(file)) : basename(path) === vocabularyName;
   if (isOlder && (await exists(vocabulary)) && (await exists(merges))) {
     const json = tokenizerOfParts(await read(vocabulary), await read(merges));
-    if (json === undefined) return refuse(vocabulary, `this vocabulary is not one of bytes, as GPT-2's is. ${advice}`);
+    if (json === undefined)
+      return refuse(vocabulary, `this vocabulary is not one of bytes, as GPT-2's is. ${advice}`);
     return { path: vocabulary, json, sha256: sha256(json) };
   }
   if (isFolder && isOlder) refuse(path, `there is no ${tokenizerName} in this folder. ${advice}`);
   const facts = await stat(file).catch((cause: unknown) => unreadable(file, cause, '--tokenizer'));
-  if (!facts.isFile() || facts.size > maximumBytes) refuse(file, `this is no ${tokenizerName}. Check the path given to --tokenizer.`);
+  if (!facts.isFile() || facts.size > maximumBytes)
+    refuse(file, `this is no ${tokenizerName}. Check the path given to --tokenizer.`);
   const json = await read(file);
   return { path: file, json, sha256: sha256(json) };
 }
 
-/** The tokenizer that was parsed last. It is kept since a run opens its data several times, and parsing takes up to seconds. */
+/**
+ * The tokenizer that was parsed last. It is kept since a run opens its data several times, and
+ * parsing takes up to seconds.
+ */
 let latest: { readonly sha256: string; readonly tokenizer: Promise<Tokenizer> } | undefined;
 
 export function tokenizerOf({ path, json, sha256: own }: StoredTokenizer): Promise<Tokenizer> {

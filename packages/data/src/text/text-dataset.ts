@@ -1,4 +1,7 @@
-/** Text as a data set of tokens. Samples are windows that share one token, since the first token of a window is not predicted. */
+/**
+ * Text as a data set of tokens. Samples are windows that share one token, since the first token of
+ * a window is not predicted.
+ */
 import { byteTokenizer, dataInputs } from '@lockstep/shared';
 import type { DataRequest, ReadingRecipe } from '../common/data-request.ts';
 import { type DataFile, sha256Of } from '../common/data-file.ts';
@@ -13,36 +16,66 @@ import { hasRecords } from '../common/file-kinds.ts';
 import { defaultTextField, notesOnTexts } from './texts-of-files.ts';
 import { arrayFor, type OpenOptions, openTokens } from './token-file.ts';
 
-/** Size of the test split that is cut from the end of a text: this part of its samples, and at most so many: evaluations read all. */
+/**
+ * Size of the test split that is cut from the end of a text: this part of its samples, and at most
+ * so many: evaluations read all.
+ */
 const defaultTestSplit = { part: 0.1, most: 5000 };
-/** The least number of tokens in a sample, also the number without a recipe: a token and the next one. */
+/**
+ * The least number of tokens in a sample, also the number without a recipe: a token and the next
+ * one.
+ */
 const shortestSample = 2;
 
-export async function openText(files: TextFiles, request: DataRequest, opening: OpenOptions): Promise<Dataset> {
+export async function openText(
+  files: TextFiles,
+  request: DataRequest,
+  opening: OpenOptions,
+): Promise<Dataset> {
   const { source, paths, isOfSplit, notes } = files;
   const { split, recipe, holdOut } = request;
   const { name, from } = fieldIn(files, request.fields);
-  const stored = request.tokenizer === undefined ? undefined : await readTokenizer(request.tokenizer);
+  const stored =
+    request.tokenizer === undefined ? undefined : await readTokenizer(request.tokenizer);
   const tokenizer = stored === undefined ? byteTokenizer : await tokenizerOf(stored);
   const field = { name, dtype: 'int32', vocabulary: tokenizer.vocabulary } as const;
   const lengthFor = (wanted: ReadingRecipe): number => lengthOf(wanted, { source, field }, stored);
   // Before the text is read, which may take long.
   const length = recipe === undefined ? shortestSample : lengthFor(recipe);
   const texts = { paths, field: from, understood: request.understood };
-  const tokens = await openTokens({ ...texts, tokenizer, tokenizerSha256: stored?.sha256 }, opening);
+  const tokens = await openTokens(
+    { ...texts, tokenizer, tokenizerSha256: stored?.sha256 },
+    opening,
+  );
   const usual = isOfSplit ? undefined : defaultTestSplit;
   const share = holdOut === undefined ? usual : { part: holdOut, most: Infinity };
   // Part of the data's SHA-256: other tokenizers and other splits make other data.
   const variant = `tokens of ${stored?.sha256 ?? 'UTF-8'}${share === undefined ? '' : `, without ${share.part}, at most ${share.most}`}`;
-  const samplesOf = (size: number): Dataset => distinguished(cut({ source, tokens, field, share, split }, size), variant);
-  return { ...samplesOf(length), notes: [...notes, ...(await notesOnTexts(texts))], cutFor: (wanted) => samplesOf(lengthFor(wanted)) };
+  const samplesOf = (size: number): Dataset =>
+    distinguished(cut({ source, tokens, field, share, split }, size), variant);
+  return {
+    ...samplesOf(length),
+    notes: [...notes, ...(await notesOnTexts(texts))],
+    cutFor: (wanted) => samplesOf(lengthFor(wanted)),
+  };
 }
 
-/** Parses `--fields tokens=NAME`: the recipe's name of the tokens, and the name of the text in lines of JSON and in tables. */
-function fieldIn({ source, paths }: TextFiles, fields = `${textField}=${textField}`): { readonly name: string; readonly from: string } {
+/**
+ * Parses `--fields tokens=NAME`: the recipe's name of the tokens, and the name of the text in lines
+ * of JSON and in tables.
+ */
+function fieldIn(
+  { source, paths }: TextFiles,
+  fields = `${textField}=${textField}`,
+): { readonly name: string; readonly from: string } {
   const [name, from] = fields.split('=') as [string, string];
-  if (fields.includes(',') || (!hasRecords(paths[0]!) && ![textField, defaultTextField].includes(from)))
-    refuseData(`--fields ${fields}: ${source} has one field, ${textField}. Give --fields NAME=${textField}.`);
+  if (
+    fields.includes(',') ||
+    (!hasRecords(paths[0]!) && ![textField, defaultTextField].includes(from))
+  )
+    refuseData(
+      `--fields ${fields}: ${source} has one field, ${textField}. Give --fields NAME=${textField}.`,
+    );
   return { name, from: from === textField ? defaultTextField : from };
 }
 
@@ -53,7 +86,9 @@ interface Tokens {
 
 interface Text extends Tokens {
   readonly tokens: DataFile;
-  /** The part of the text that is the test split. Undefined if the test split has files of its own. */
+  /**
+   * The part of the text that is the test split. Undefined if the test split has files of its own.
+   */
   readonly share: typeof defaultTestSplit | undefined;
   readonly split: Split;
 }
@@ -66,13 +101,20 @@ function cut({ source, tokens, field: spec, share, split }: Text, length: number
     refuseForRecipe(
       `${source} has ${tokens.size / width} tokens, and a sample takes ${length}. Give --data more text, or make data.${spec.name}.shape shorter in the recipe.`,
     );
-  const heldOut = share === undefined ? 0 : Math.min(all - 1, share.most, Math.max(1, Math.round(share.part * all)));
+  const heldOut =
+    share === undefined
+      ? 0
+      : Math.min(all - 1, share.most, Math.max(1, Math.round(share.part * all)));
   const isHeldOut = split === 'test' && share !== undefined;
-  if (isHeldOut && heldOut === 0) refuseData(`${source} is too short for a test split: it has one sample of ${length} tokens.`);
+  if (isHeldOut && heldOut === 0)
+    refuseData(`${source} is too short for a test split: it has one sample of ${length} tokens.`);
   const [first, count] = isHeldOut ? [all - heldOut, heldOut] : [0, all - heldOut];
   const field: Field = { ...spec, shape: [length] };
   return {
-    source: share === undefined ? source : `${source} (the last ${heldOut} of ${all} samples${isHeldOut ? '' : ' are the test split'})`,
+    source:
+      share === undefined
+        ? source
+        : `${source} (the last ${heldOut} of ${all} samples${isHeldOut ? '' : ' are the test split'})`,
     count,
     fields: [field],
     isResident: tokens.isResident,
@@ -82,19 +124,33 @@ function cut({ source, tokens, field: spec, share, split }: Text, length: number
       checkedField({ fields: [field], count }, name, ids, out);
       const bytes = length * width;
       const stored = new Uint8Array(ids.length * bytes);
-      ids.forEach((id, row) => tokens.read((first + id) * (length - 1) * width, stored.subarray(row * bytes, (row + 1) * bytes)));
+      ids.forEach((id, row) =>
+        tokens.read(
+          (first + id) * (length - 1) * width,
+          stored.subarray(row * bytes, (row + 1) * bytes),
+        ),
+      );
       numbersIn('int32', out).set(new Type(stored.buffer));
     },
     close: () => tokens.close(),
   };
 }
 
-/** The number of tokens in each of the recipe's samples. Throws `data-invalid` if it does not read such text. */
-function lengthOf(recipe: ReadingRecipe, { source, field: { name, vocabulary } }: Tokens, stored: StoredTokenizer | undefined): number {
-  const refuse = (problem: string): never => refuseForRecipe(`The recipe '${recipe.name}' ${problem}.`);
+/**
+ * The number of tokens in each of the recipe's samples. Throws `data-invalid` if it does not read
+ * such text.
+ */
+function lengthOf(
+  recipe: ReadingRecipe,
+  { source, field: { name, vocabulary } }: Tokens,
+  stored: StoredTokenizer | undefined,
+): number {
+  const refuse = (problem: string): never =>
+    refuseForRecipe(`The recipe '${recipe.name}' ${problem}.`);
   const inputs = dataInputs(recipe);
   if (inputs.length === 0) return shortestSample;
-  const isRow = ({ shape }: { readonly shape: readonly number[] }): boolean => shape.length === 1 && shape[0]! >= shortestSample;
+  const isRow = ({ shape }: { readonly shape: readonly number[] }): boolean =>
+    shape.length === 1 && shape[0]! >= shortestSample;
   const input = inputs.find((each) => each.name === name);
   if (input === undefined) {
     const other = inputs.find(({ dtype, spec }) => dtype === 'int32' && isRow(spec));
@@ -106,7 +162,9 @@ function lengthOf(recipe: ReadingRecipe, { source, field: { name, vocabulary } }
   }
   const { spec } = input;
   if (input.dtype !== 'int32' || !isRow(spec))
-    return refuse(`reads data.${name} as something else than a row of tokens. Make it { shape: [LENGTH], dtype: 'int32' } in the recipe`);
+    return refuse(
+      `reads data.${name} as something else than a row of tokens. Make it { shape: [LENGTH], dtype: 'int32' } in the recipe`,
+    );
   const classes = 'classes' in spec ? spec.classes : undefined;
   if (classes !== undefined && classes < vocabulary)
     return refuse(

@@ -1,4 +1,7 @@
-/** Finds the files of text that `--data` means, and those of a split. Files are read in the order of their paths, by code unit. */
+/**
+ * Finds the files of text that `--data` means, and those of a split. Files are read in the order of
+ * their paths, by code unit.
+ */
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { DataRequest, FolderMeaning } from '../common/data-request.ts';
@@ -10,14 +13,23 @@ import type { Listings } from '../common/listings.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Part, partFor, partIn, partOfFile, testFileBeside } from '../common/split-names.ts';
 import { areLinesOfJson, isTextual, startOfText } from '../common/text-reader.ts';
-import { isAbout, isGzipText, isJson, isJsonLines, isParquet, isPlainText } from '../common/file-kinds.ts';
+import {
+  isAbout,
+  isGzipText,
+  isJson,
+  isJsonLines,
+  isParquet,
+  isPlainText,
+} from '../common/file-kinds.ts';
 import type { Understanding } from '../common/understanding.ts';
 import { keeps } from '../common/former-rules.ts';
 
 export interface TextFiles {
   readonly source: string;
   readonly paths: readonly string[];
-  /** Whether the test split has files of its own. Otherwise it is a part of the text in these files. */
+  /**
+   * Whether the test split has files of its own. Otherwise it is a part of the text in these files.
+   */
   readonly isOfSplit: boolean;
   readonly notes: readonly string[];
 }
@@ -35,31 +47,59 @@ export interface Search extends Pick<DataRequest, 'table' | 'fields'> {
 }
 
 /** A folder, with the files that a search may read. */
-export async function visibleFolder({ listings, isVisible }: Search, path: string): Promise<Folder> {
+export async function visibleFolder(
+  { listings, isVisible }: Search,
+  path: string,
+): Promise<Folder> {
   const folder = await listings.folder(path);
-  return isVisible === undefined ? folder : { ...folder, files: folder.files.filter((name) => isVisible(join(path, name))) };
+  return isVisible === undefined
+    ? folder
+    : { ...folder, files: folder.files.filter((name) => isVisible(join(path, name))) };
 }
 
 const maximumFolders = 20_000;
 
-/** Finds the texts in a folder. Undefined if it holds other data, which `holdsOther` recognises, or none. Throws `data-invalid`. */
-export async function textsInFolder(search: Search, holdsOther: (folder: Folder) => Promise<boolean>): Promise<TextFiles | undefined> {
+/**
+ * Finds the texts in a folder. Undefined if it holds other data, which `holdsOther` recognises, or
+ * none. Throws `data-invalid`.
+ */
+export async function textsInFolder(
+  search: Search,
+  holdsOther: (folder: Folder) => Promise<boolean>,
+): Promise<TextFiles | undefined> {
   const files = await filesBelow(search, holdsOther);
   const texts = files && (await textsAmong(search, files));
   return texts === undefined || texts.length === 0 ? undefined : ofFolder(search, texts);
 }
 
-/** Finds the text of a split if `--data` names a single file. `test.txt` beside `train.txt` is its test split. */
+/**
+ * Finds the text of a split if `--data` names a single file. `test.txt` beside `train.txt` is its
+ * test split.
+ */
 export async function textFile({ path, split, listings }: Search): Promise<TextFiles> {
   const isTraining = partOfFile(basename(path)) === 'train';
-  const test = isTraining ? testFileBeside(path, (await listings.folder(dirname(path))).files) : undefined;
-  if (test === undefined) return { source: `the text ${path}`, paths: [path], isOfSplit: false, notes: [] };
+  const test = isTraining
+    ? testFileBeside(path, (await listings.folder(dirname(path))).files)
+    : undefined;
+  if (test === undefined)
+    return { source: `the text ${path}`, paths: [path], isOfSplit: false, notes: [] };
   const chosen = split === 'train' ? path : test;
-  return { source: `the text ${chosen}`, paths: [chosen], isOfSplit: true, notes: [`The test split is ${test}.`] };
+  return {
+    source: `the text ${chosen}`,
+    paths: [chosen],
+    isOfSplit: true,
+    notes: [`The test split is ${test}.`],
+  };
 }
 
-/** Chooses the texts among files, all of one format: lines of JSON, or else plain texts, Parquet, lists of JSON, or files without a usual name. */
-async function textsAmong({ path, wanted, understood }: Search, all: readonly string[]): Promise<readonly string[]> {
+/**
+ * Chooses the texts among files, all of one format: lines of JSON, or else plain texts, Parquet,
+ * lists of JSON, or files without a usual name.
+ */
+async function textsAmong(
+  { path, wanted, understood }: Search,
+  all: readonly string[],
+): Promise<readonly string[]> {
   const names = new Set(all);
   // People keep a gzip file beside what they have unpacked.
   const files = all.filter((name) => !isGzipText(name) || !names.has(name.slice(0, -'.gz'.length)));
@@ -74,7 +114,11 @@ async function textsAmong({ path, wanted, understood }: Search, all: readonly st
     const start = await startOfText(join(path, name));
     if (!isTextual(start)) continue;
     if (!isJson(name)) unnamed.push(name);
-    else if (start.trimStart().startsWith('[') || (areLinesOfJson(start) && !keeps(understood, 'missesLinesInJson'))) lists.push(name);
+    else if (
+      start.trimStart().startsWith('[') ||
+      (areLinesOfJson(start) && !keeps(understood, 'missesLinesInJson'))
+    )
+      lists.push(name);
   }
   return [lists, unnamed].find(({ length }) => length > 0) ?? plain;
 }
@@ -90,24 +134,40 @@ const splitsOf = (texts: readonly PlacedText[]): (Part | undefined)[] =>
   (['train', 'test'] as const).map((split) => partFor(split, texts.map(({ part }) => part))); // prettier-ignore
 
 /** Finds the split of each text. Undefined unless there are both. */
-function withSplits({ folders, understood }: Search, texts: readonly string[]): PlacedText[] | undefined {
+function withSplits(
+  { folders, understood }: Search,
+  texts: readonly string[],
+): PlacedText[] | undefined {
   if (folders === 'classes' || folders === 'none') return undefined;
-  // Splits are files or folders in the deepest folder that holds all texts, such as data/train.jsonl.
+  // Splits are files or folders in the deepest folder that holds all texts, such as
+  // data/train.jsonl.
   const common = commonFolder(texts);
   const byEntries = texts.map((name) => {
     const entry = name.slice(common.length).split('/')[0]!;
     return { name, entry: common + entry, part: partOfFile(entry) };
   });
   if (!splitsOf(byEntries).includes(undefined)) return byEntries;
-  // Or a word anywhere in their paths, as in main/c4-train.0001.json, if most have one: the title of a book may too.
-  const byWords = texts.map((name) => ({ name, entry: name, part: partIn(name.slice(common.length)) }));
+  // Or a word anywhere in their paths, as in main/c4-train.0001.json, if most have one: the title
+  // of a book may too.
+  const byWords = texts.map((name) => ({
+    name,
+    entry: name,
+    part: partIn(name.slice(common.length)),
+  }));
   const areMost = 2 * byWords.filter(({ part }) => part !== undefined).length > texts.length;
-  return areMost && !splitsOf(byWords).includes(undefined) && !keeps(understood, 'missesSplitsBelow') ? byWords : undefined;
+  return areMost &&
+    !splitsOf(byWords).includes(undefined) &&
+    !keeps(understood, 'missesSplitsBelow')
+    ? byWords
+    : undefined;
 }
 
 function ofFolder(search: Search, texts: readonly string[]): TextFiles {
   const { path, split } = search;
-  const described = (names: readonly string[], place: string): Pick<TextFiles, 'source' | 'paths'> => ({
+  const described = (
+    names: readonly string[],
+    place: string,
+  ): Pick<TextFiles, 'source' | 'paths'> => ({
     source: `${names.length === 1 ? 'the text' : `${names.length} texts`} in ${place}`,
     paths: names.map((name) => join(path, name)),
   });
@@ -120,23 +180,37 @@ function ofFolder(search: Search, texts: readonly string[]): TextFiles {
   const own = split === 'train' ? training : heldOut;
   const [entry, other] = entriesOf((part) => part === own);
   const unread = entriesOf((part) => part !== training && part !== heldOut);
-  const notes = [`The test split is ${shortList(entriesOf((part) => part === heldOut).map((each) => join(path, each)))}.`];
+  const notes = [
+    `The test split is ${shortList(entriesOf((part) => part === heldOut).map((each) => join(path, each)))}.`,
+  ];
   if (unread.length > 0)
     notes.push(
       `Beside the splits, ${path} has texts that are not read: ${shortList(unread)}. If all are to be read, give --folders classes.`,
     );
   const names = placed.filter(({ part }) => part === own).map(({ name }) => name);
-  return { ...described(names, other === undefined ? join(path, entry!) : path), isOfSplit: true, notes };
+  return {
+    ...described(names, other === undefined ? join(path, entry!) : path),
+    isOfSplit: true,
+    notes,
+  };
 }
 
-/** Lists all files below a folder: sorted paths, with '/'. Undefined if there is other data than text. */
-async function filesBelow(search: Search, holdsOther: (folder: Folder) => Promise<boolean>): Promise<string[] | undefined> {
+/**
+ * Lists all files below a folder: sorted paths, with '/'. Undefined if there is other data than
+ * text.
+ */
+async function filesBelow(
+  search: Search,
+  holdsOther: (folder: Folder) => Promise<boolean>,
+): Promise<string[] | undefined> {
   const { path } = search;
   const found: string[] = [];
   const waiting = [{ name: '', above: [] as readonly string[] }];
   for (let searched = 0; waiting.length > 0; searched += 1) {
     if (searched === maximumFolders)
-      refuseData(`${path} has more than ${maximumFolders} folders. Give --data one that holds the texts alone.`);
+      refuseData(
+        `${path} has more than ${maximumFolders} folders. Give --data one that holds the texts alone.`,
+      );
     const { name, above } = waiting.pop()!;
     const folder = await visibleFolder(search, join(path, name));
     if (await holdsOther(folder)) return undefined;
@@ -144,7 +218,9 @@ async function filesBelow(search: Search, holdsOther: (folder: Folder) => Promis
     const real = await realpath(folder.path);
     if (above.includes(real)) continue;
     found.push(...folder.files.map((file) => name + file));
-    waiting.push(...folder.folders.map((inside) => ({ name: `${name}${inside}/`, above: [...above, real] })));
+    waiting.push(
+      ...folder.folders.map((inside) => ({ name: `${name}${inside}/`, above: [...above, real] })),
+    );
   }
   return found.toSorted((left, right) => (left < right ? -1 : 1));
 }

@@ -1,4 +1,7 @@
-/** Texts in the forms in which they are published and fine-tuned on: read whole, whatever lies beside them and whatever they are called. */
+/**
+ * Texts in the forms in which they are published and fine-tuned on: read whole, whatever lies
+ * beside them and whatever they are called.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -7,7 +10,15 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { describeData } from '../loading/detect-kind.ts';
 import { openDataset } from '../loading/open-dataset.ts';
-import { npy, readText as read, refused, said, textRecipe, valuesOf, writeFiles } from '../testing.ts';
+import {
+  npy,
+  readText as read,
+  refused,
+  said,
+  textRecipe,
+  valuesOf,
+  writeFiles,
+} from '../testing.ts';
 
 let directory: string;
 before(async () => {
@@ -24,7 +35,8 @@ async function place(files: Readonly<Record<string, Uint8Array | string>>): Prom
 
 const recipe = textRecipe(2);
 
-const lines = (...objects: object[]): string => objects.map((each) => JSON.stringify(each)).join('\n');
+const lines = (...objects: object[]): string =>
+  objects.map((each) => JSON.stringify(each)).join('\n');
 
 const forms: Readonly<Record<string, [name: string, content: string, text: string]>> = {
   'a conversation': [
@@ -48,7 +60,11 @@ const forms: Readonly<Record<string, [name: string, content: string, text: strin
     }),
     'system: Be kind\nhuman: Hi\ngpt: Hello',
   ],
-  'a prompt and its completion': ['a.jsonl', lines({ prompt: 'Two and two?', completion: ' Four', id: 'x' }), 'Two and two? Four'],
+  'a prompt and its completion': [
+    'a.jsonl',
+    lines({ prompt: 'Two and two?', completion: ' Four', id: 'x' }),
+    'Two and two? Four',
+  ],
   'a list of instructions': [
     'a.json',
     JSON.stringify([
@@ -57,11 +73,31 @@ const forms: Readonly<Record<string, [name: string, content: string, text: strin
     ]),
     'Add\n2, 2\n4\0Sing\nLa\0',
   ],
-  'a column called text': ['a.csv', 'id,Text\n1,"One, ""two""\nthree"\n2,four\n', 'One, "two"\nthree\0four\0'],
-  'two columns, one of which answers the other': ['a.tsv', 'question\tanswer\nWhy?\tSo.\nHow?\tThus.\n', 'Why?\nSo.\0How?\nThus.\0'],
-  'the only column of long cells': ['a.csv', `date;body\n1.5.2020;${'long '.repeat(20)}\n`, 'long '.repeat(20).trim()],
-  'a mark behind each story': ['a.txt', 'One\n<|endoftext|>\nTwo\n<|endoftext|>\n\nThree<|endoftext|>', 'One\n\0Two\n\0Three\0'],
-  'a mark behind a text of JSON': ['a.jsonl', lines({ text: 'One<|endoftext|>' }, { text: 'Two' }), 'One\0Two\0'],
+  'a column called text': [
+    'a.csv',
+    'id,Text\n1,"One, ""two""\nthree"\n2,four\n',
+    'One, "two"\nthree\0four\0',
+  ],
+  'two columns, one of which answers the other': [
+    'a.tsv',
+    'question\tanswer\nWhy?\tSo.\nHow?\tThus.\n',
+    'Why?\nSo.\0How?\nThus.\0',
+  ],
+  'the only column of long cells': [
+    'a.csv',
+    `date;body\n1.5.2020;${'long '.repeat(20)}\n`,
+    'long '.repeat(20).trim(),
+  ],
+  'a mark behind each story': [
+    'a.txt',
+    'One\n<|endoftext|>\nTwo\n<|endoftext|>\n\nThree<|endoftext|>',
+    'One\n\0Two\n\0Three\0',
+  ],
+  'a mark behind a text of JSON': [
+    'a.jsonl',
+    lines({ text: 'One<|endoftext|>' }, { text: 'Two' }),
+    'One\0Two\0',
+  ],
   'no ending': ['text8', 'one two', 'one two\n'],
   'an ending of its own': ['wiki.train.raw', ' = One = \n', ' = One = \n'],
 };
@@ -81,32 +117,66 @@ test('columns called input and output may hold numbers, and no comma cuts a text
     'b.csv': 'id,text\n1,Hello\n2,"Well, hello"\n3,Well, hello\n4,Hi\n',
   });
   assert.equal((await describeData(join(path, 'a.csv'))).kind, 'numbers');
-  await assert.rejects(read(join(path, 'b.csv')), refused(/line 4 has 3 columns, and the first row 2\. If a text in it contains ','/));
+  await assert.rejects(
+    read(join(path, 'b.csv')),
+    refused(/line 4 has 3 columns, and the first row 2\. If a text in it contains ','/),
+  );
 });
 
 test('what lies beside the books does not decide what they are', async () => {
   const beside = { 'cover.jpg': 'x', 'catalog.csv': 'id,author\n1,me\n', LICENSE: 'Free' };
   const path = await place({ 'b/one.txt': 'One', 'b/Two.TXT': 'Two', ...beside });
   assert.equal(await read(path), 'Two\n\0One\n\0');
-  assert.match(said(await openDataset({ path, split: 'train', recipe })), /left out: (?=.*catalog\.csv)(?=.*cover\.jpg)/i);
-  const published = await place({ 'README.md': 'About', 'wiki.train.raw': 'aaa', 'wiki.test.raw': 'bbb' });
+  assert.match(
+    said(await openDataset({ path, split: 'train', recipe })),
+    /left out: (?=.*catalog\.csv)(?=.*cover\.jpg)/i,
+  );
+  const published = await place({
+    'README.md': 'About',
+    'wiki.train.raw': 'aaa',
+    'wiki.test.raw': 'bbb',
+  });
   const heldOut = await openDataset({ path: published, split: 'test', recipe });
   assert.equal(Buffer.from(valuesOf(heldOut)).toString(), 'bbbbb\n');
-  const tokens = await place({ 'README.md': 'About', 'tokens.npy': npy('<i4', [2, 2], Int32Array.of(1, 2, 3, 4)) });
-  assert.deepEqual(valuesOf(await openDataset({ path: tokens, split: 'train', recipe })), [1, 2, 3, 4]);
+  const tokens = await place({
+    'README.md': 'About',
+    'tokens.npy': npy('<i4', [2, 2], Int32Array.of(1, 2, 3, 4)),
+  });
+  assert.deepEqual(
+    valuesOf(await openDataset({ path: tokens, split: 'train', recipe })),
+    [1, 2, 3, 4],
+  );
 });
 
 test('without a recipe, long texts beside as many pictures are books with covers, and short ones say something of the pictures', async () => {
   const book = 'word '.repeat(4000);
-  assert.deepEqual(await describeData(await place({ 'a.txt': book, 'a.jpg': 'x' })), { kind: 'text', why: '1 text file' });
-  assert.deepEqual(await describeData(await place({ 'a.txt': 'A cat', 'a.jpg': 'x' })), { kind: 'pictures', why: '1 image' });
+  assert.deepEqual(await describeData(await place({ 'a.txt': book, 'a.jpg': 'x' })), {
+    kind: 'text',
+    why: '1 text file',
+  });
+  assert.deepEqual(await describeData(await place({ 'a.txt': 'A cat', 'a.jpg': 'x' })), {
+    kind: 'pictures',
+    why: '1 image',
+  });
 });
 
 test('notes with pictures beside them are texts, and numbers with tabs are a table whatever its name', async () => {
-  const notes = { 'a.md': '# One', 'b/c.md': 'Two', 'd.md': 'Three', 'files/a.png': 'x', 'b/e.jpg': 'x' };
+  const notes = {
+    'a.md': '# One',
+    'b/c.md': 'Two',
+    'd.md': 'Three',
+    'files/a.png': 'x',
+    'b/e.jpg': 'x',
+  };
   assert.deepEqual(await describeData(await place(notes)), { kind: 'text', why: '3 text files' });
-  const path = join(await place({ 'a.txt': 'size\tkind\tprice\r\n1\tx\t2\r\n3\ty\t4\r\n' }), 'a.txt');
-  assert.deepEqual(await describeData(path), { kind: 'numbers', why: '2 samples of size, kind, price' });
+  const path = join(
+    await place({ 'a.txt': 'size\tkind\tprice\r\n1\tx\t2\r\n3\ty\t4\r\n' }),
+    'a.txt',
+  );
+  assert.deepEqual(await describeData(path), {
+    kind: 'numbers',
+    why: '2 samples of size, kind, price',
+  });
   assert.match(await read(path), /^size\tkind/, 'a recipe of text may read it');
 });
 
@@ -115,17 +185,28 @@ test('a list within an object is taken out with a command', async () => {
     { from: 'Ann', text: ['See ', { type: 'link', text: 'here' }] },
     { from: 'Bob', text: 'Thanks' },
   ];
-  const path = await place({ 'a.json': JSON.stringify({ name: 'Ann', messages }), 'b.jsonl': lines(...messages) });
-  await assert.rejects(read(join(path, 'a.json')), refused(/jq -c '\.\["messages"\]\[\]' .*a\.json > lines\.jsonl$/));
+  const path = await place({
+    'a.json': JSON.stringify({ name: 'Ann', messages }),
+    'b.jsonl': lines(...messages),
+  });
+  await assert.rejects(
+    read(join(path, 'a.json')),
+    refused(/jq -c '\.\["messages"\]\[\]' .*a\.json > lines\.jsonl$/),
+  );
   assert.equal(await read(join(path, 'b.jsonl')), 'See here\0Thanks\0');
 });
 
 test('an object of which nobody could say what is to be learned is refused with a command that makes lines of all of it', async () => {
-  const path = join(await place({ 'a.jsonl': lines({ 'a "word"': 'Hi', chosen: 'Hello', rejected: 'No' }) }), 'a.jsonl');
+  const path = join(
+    await place({ 'a.jsonl': lines({ 'a "word"': 'Hi', chosen: 'Hello', rejected: 'No' }) }),
+    'a.jsonl',
+  );
   let advice = '';
   await assert.rejects(read(path), (error: Error) => {
     advice = /jq .*(?= > texts\.jsonl)/.exec(error.message)![0];
-    return refused(/line 1 has no text 'text'\. Say which of its texts to read, as in --fields 'tokens=a "word"', or/)(error);
+    return refused(
+      /line 1 has no text 'text'\. Say which of its texts to read, as in --fields 'tokens=a "word"', or/,
+    )(error);
   });
   let made: string;
   try {
@@ -143,6 +224,12 @@ test('an object of which nobody could say what is to be learned is refused with 
     read(await place({ 'a.csv': 'id,name\n1,a\n' })),
     refused(/has no column 'text', but id, name\. .*--fields tokens=name/),
   );
-  await assert.rejects(read(join(await place({ 'a.csv': '' }), 'a.csv')), refused(/a\.csv: this is not a table, .* Save it as CSV\.$/));
-  await assert.rejects(read(await place({ 'a.csv': 'id,text\n1,"a\n' })), refused(/opens a cell in line 2, and none closes it/));
+  await assert.rejects(
+    read(join(await place({ 'a.csv': '' }), 'a.csv')),
+    refused(/a\.csv: this is not a table, .* Save it as CSV\.$/),
+  );
+  await assert.rejects(
+    read(await place({ 'a.csv': 'id,text\n1,"a\n' })),
+    refused(/opens a cell in line 2, and none closes it/),
+  );
 });

@@ -1,4 +1,7 @@
-/** Reads the texts of files: one of a plain text, and one of each JSON object or table's row, as data sets for fine-tuning have them. */
+/**
+ * Reads the texts of files: one of a plain text, and one of each JSON object or table's row, as
+ * data sets for fine-tuning have them.
+ */
 import { nameFirst, shellWord } from '@lockstep/shared';
 import { firstRecords, recordsOf } from '../tables/records.ts';
 import { cellOf } from '../tables/table.ts';
@@ -21,38 +24,58 @@ export interface TextSource {
 }
 
 /** Reads the texts of all files, each in pieces. Throws `data-invalid`. */
-export async function* textsOf(source: TextSource): AsyncGenerator<AsyncIterable<string> | readonly string[]> {
+export async function* textsOf(
+  source: TextSource,
+): AsyncGenerator<AsyncIterable<string> | readonly string[]> {
   for (const path of source.paths) {
     if (!hasRecords(path)) yield readText(path);
     // Byte 0 marks the end of a text, so texts must not contain it.
-    else for await (const text of textsOfRecords(path, source)) yield [text.replace(/\r\n?/g, '\n').replaceAll('\0', '')];
+    else
+      for await (const text of textsOfRecords(path, source))
+        yield [text.replace(/\r\n?/g, '\n').replaceAll('\0', '')];
   }
 }
 
 const shownCharacters = 100;
 
-/** Says how the first text of a file with several begins, and which fields of its first records are not learned. */
+/**
+ * Says how the first text of a file with several begins, and which fields of its first records are
+ * not learned.
+ */
 export async function notesOnTexts(source: TextSource): Promise<string[]> {
   const path = source.paths[0]!;
   if (!hasRecords(path)) return [];
   const field = await fieldOfTexts(path, source);
   const records: TextRecord[] = [];
-  for await (const { value } of recordsOf(path, source.understood)) if (records.push(Object(value) as TextRecord) === sampledRows) break;
+  for await (const { value } of recordsOf(path, source.understood))
+    if (records.push(Object(value) as TextRecord) === sampledRows) break;
   const texts = records.map((record) => textOfRecord(record, field));
-  const hasValue = (value: unknown): boolean => value !== null && value !== '' && (!Array.isArray(value) || value.length > 0);
+  const hasValue = (value: unknown): boolean =>
+    value !== null && value !== '' && (!Array.isArray(value) || value.length > 0);
   // A field is read if its record gives another text without it.
-  const isRead = (name: string, { [name]: value, ...others }: TextRecord, text: string | undefined): boolean =>
-    !hasValue(value) || textOfRecord(others, field) !== text;
-  const unread = new Set(records.flatMap((record, index) => Object.keys(record).filter((name) => !isRead(name, record, texts[index]))));
+  const isRead = (
+    name: string,
+    { [name]: value, ...others }: TextRecord,
+    text: string | undefined,
+  ): boolean => !hasValue(value) || textOfRecord(others, field) !== text;
+  const unread = new Set(
+    records.flatMap((record, index) =>
+      Object.keys(record).filter((name) => !isRead(name, record, texts[index])),
+    ),
+  );
   const first = texts.find(Boolean);
   return [
-    ...(first === undefined ? [] : [`The first text begins: ${JSON.stringify(first.slice(0, shownCharacters))}`]),
+    ...(first === undefined
+      ? []
+      : [`The first text begins: ${JSON.stringify(first.slice(0, shownCharacters))}`]),
     ...(unread.size === 0
       ? []
       : [
           `Fields that are not learned: ${nameFirst([...unread], 8)} (--fields tokens=NAME reads another${isTextTable(path) ? '; --target COLUMN predicts a column instead' : ''}).`,
         ]),
-    ...(unread.has('history') ? ['A model for chats, given with --init-from, learns the earlier turns in history too.'] : []),
+    ...(unread.has('history')
+      ? ['A model for chats, given with --init-from, learns the earlier turns in history too.']
+      : []),
   ];
 }
 
@@ -63,37 +86,62 @@ async function* textsOfRecords(path: string, source: TextSource): AsyncGenerator
     if (typeof value !== 'object' || value === null || Array.isArray(value))
       refuseData(`${place} is not a JSON object with a text, as in {"${field}": "..."}.`);
     const record = value as TextRecord;
-    yield textOfRecord(record, name) ?? refuseData(`${place} has no text '${field}'. ${recordAdvice(path, record, field)}`);
+    yield (
+      textOfRecord(record, name) ??
+        refuseData(`${place} has no text '${field}'. ${recordAdvice(path, record, field)}`)
+    );
   }
 }
 
-/** Whether a table holds texts rather than numbers: columns called input and output may hold either. */
+/**
+ * Whether a table holds texts rather than numbers: columns called input and output may hold either.
+ */
 export async function holdsTexts(path: string): Promise<boolean> {
   const records = await firstRecords(path);
   const column = textColumn(records, defaultTextField);
-  if (column === undefined || (column !== defaultTextField && areMeasurements(records))) return false;
+  if (column === undefined || (column !== defaultTextField && areMeasurements(records)))
+    return false;
   const hasPictures = Object.values(records[0]!).some(
     (value) => value instanceof Uint8Array || Object.hasOwn(Object(value) as object, 'bytes'),
   );
-  return !hasPictures && records.filter((record) => /\p{L}/u.test(textOfRecord(record, column) ?? '')).length * 2 > records.length;
+  return (
+    !hasPictures &&
+    records.filter((record) => /\p{L}/u.test(textOfRecord(record, column) ?? '')).length * 2 >
+      records.length
+  );
 }
 
-/** Whether a table has so many columns of numbers that a long text among them only describes its row. Identifiers do not count. */
+/**
+ * Whether a table has so many columns of numbers that a long text among them only describes its
+ * row. Identifiers do not count.
+ */
 function areMeasurements(records: readonly TextRecord[]): boolean {
-  const holdsNumbers = (name: string): boolean => records.filter((record) => isNumeric(cellOf(record[name]))).length * 2 > records.length;
-  return Object.keys(records[0]!).filter((name) => !/(^|[ _])id$|^column1$|^unnamed|index/i.test(name) && holdsNumbers(name)).length >= 3;
+  const holdsNumbers = (name: string): boolean =>
+    records.filter((record) => isNumeric(cellOf(record[name]))).length * 2 > records.length;
+  return (
+    Object.keys(records[0]!).filter(
+      (name) => !/(^|[ _])id$|^column1$|^unnamed|index/i.test(name) && holdsNumbers(name),
+    ).length >= 3
+  );
 }
 
-/** The mean length of a column's cells, in characters, above which it holds texts, not names or titles. */
+/**
+ * The mean length of a column's cells, in characters, above which it holds texts, not names or
+ * titles.
+ */
 const longCell = 50;
 
 const lengthIn = (records: readonly TextRecord[], name: string): number =>
   records.reduce((sum, record) => sum + (textOf(record[name])?.length ?? 0), 0);
 
-/** Finds the column of texts: `field`; for 'text', also the columns of a task and its answer, or the only one with long cells. */
+/**
+ * Finds the column of texts: `field`; for 'text', also the columns of a task and its answer, or the
+ * only one with long cells.
+ */
 function textColumn(records: readonly TextRecord[], field: string): string | undefined {
   const names = Object.keys(records[0] ?? {});
-  if (textOfRecord(Object.fromEntries(names.map((name) => [name, 'a text'])), field) !== undefined) return field;
+  if (textOfRecord(Object.fromEntries(names.map((name) => [name, 'a text'])), field) !== undefined)
+    return field;
   const long = names.filter((name) => lengthIn(records, name) > longCell * records.length);
   return field === defaultTextField && long.length === 1 ? long[0] : undefined;
 }
@@ -102,9 +150,13 @@ async function fieldOfTexts(path: string, { field, understood }: TextSource): Pr
   if (!isTextTable(path)) return field;
   const records = await firstRecords(path, understood);
   if (records.length === 0)
-    refuseData(`${path}: this is not a table, whatever its name says: its first rows do not form one. Save it as CSV.`);
+    refuseData(
+      `${path}: this is not a table, whatever its name says: its first rows do not form one. Save it as CSV.`,
+    );
   const names = Object.keys(records[0]!);
-  const longest = names.toSorted((one, other) => lengthIn(records, one) - lengthIn(records, other)).at(-1);
+  const longest = names
+    .toSorted((one, other) => lengthIn(records, one) - lengthIn(records, other))
+    .at(-1);
   return (
     textColumn(records, field) ??
     refuseData(
@@ -113,12 +165,18 @@ async function fieldOfTexts(path: string, { field, understood }: TextSource): Pr
   );
 }
 
-/** Names of fields that hold a task in data for fine-tuning, in the order of the text, and names of fields that hold its answer. */
+/**
+ * Names of fields that hold a task in data for fine-tuning, in the order of the text, and names of
+ * fields that hold its answer.
+ */
 const asking = ['system', 'instruction', 'prompt', 'question', 'query', 'context', 'input'];
 const answering = ['output', 'response', 'completion', 'answer', 'reply'];
 const conversations = ['messages', 'conversations', 'conversation', 'dialog', 'dialogue'];
 
-/** Finds the text in a JSON object or a table's row. Undefined if there is no such field; empty if it has no value there. */
+/**
+ * Finds the text in a JSON object or a table's row. Undefined if there is no such field; empty if
+ * it has no value there.
+ */
 function textOfRecord(record: TextRecord, field: string): string | undefined {
   const own = valueIn(record, field);
   if (own !== undefined) return own === null ? '' : textOf(own);
@@ -128,7 +186,8 @@ function textOfRecord(record: TextRecord, field: string): string | undefined {
   const [conversation] = valuesIn(conversations);
   if (conversation !== undefined) {
     const system = valueIn(record, 'system');
-    const first = typeof system === 'string' && system !== '' ? [{ role: 'system', content: system }] : [];
+    const first =
+      typeof system === 'string' && system !== '' ? [{ role: 'system', content: system }] : [];
     return textOf([...first, ...[conversation].flat()]);
   }
   const [asked, answers] = [valuesIn(asking), valuesIn(answering)];
@@ -137,7 +196,9 @@ function textOfRecord(record: TextRecord, field: string): string | undefined {
   // A chosen answer without any other field has the question in it.
   const isWhole = Object.keys(record).every((name) => name === 'chosen' || name === 'rejected');
   if (answers.length !== 1 || (asked.length === 0 && !isWhole)) return undefined;
-  const parts = [...asked, ...answers].filter((value) => value !== null && value !== '').map(textOf);
+  const parts = [...asked, ...answers]
+    .filter((value) => value !== null && value !== '')
+    .map(textOf);
   return parts.includes(undefined) ? undefined : (parts as string[]).reduce(joined, '');
 }
 
@@ -152,15 +213,28 @@ function valueIn(record: TextRecord, name: string): unknown {
   return Object.entries(record).find(([other]) => other.toLowerCase() === name.toLowerCase())?.[1];
 }
 
-/** Turns the value of a field into text. Each turn of a conversation becomes a line such as 'user: Hello'. Undefined for other values. */
+/**
+ * Turns the value of a field into text. Each turn of a conversation becomes a line such as 'user:
+ * Hello'. Undefined for other values.
+ */
 function textOf(value: unknown): string | undefined {
   if (typeof value === 'string') return value;
   if (!Array.isArray(value) || value.length === 0) return undefined;
   // Telegram cuts messages at links.
   if (value.some((part) => typeof part === 'string')) return contentText(value);
   const turns = value.map((turn: unknown) => {
-    const { role, from, content, value: said, tool_calls: calls, function_call: call } = (turn ?? {}) as TextRecord;
-    const [speaker, text] = [role ?? from, contentText(content ?? said ?? callsText(calls ?? call))];
+    const {
+      role,
+      from,
+      content,
+      value: said,
+      tool_calls: calls,
+      function_call: call,
+    } = (turn ?? {}) as TextRecord;
+    const [speaker, text] = [
+      role ?? from,
+      contentText(content ?? said ?? callsText(calls ?? call)),
+    ];
     return typeof speaker === 'string' && text !== undefined ? `${speaker}: ${text}` : undefined;
   });
   return turns.includes(undefined) ? undefined : turns.join('\n');
@@ -175,18 +249,25 @@ function callsText(calls: unknown): string | undefined {
     .join('\n');
 }
 
-/** The text of a turn in a conversation, whose content is text, or a list of parts with a text each. */
+/**
+ * The text of a turn in a conversation, whose content is text, or a list of parts with a text each.
+ */
 function contentText(content: unknown): string | undefined {
   if (typeof content === 'string') return content;
   if (!Array.isArray(content)) return undefined;
-  const textIn = ({ text, type, value }: TextRecord): unknown => text ?? (type === 'text' ? value : undefined);
-  const parts = content.map((part: unknown) => (typeof part === 'string' ? part : textIn(Object(part) as TextRecord)));
+  const textIn = ({ text, type, value }: TextRecord): unknown =>
+    text ?? (type === 'text' ? value : undefined);
+  const parts = content.map((part: unknown) =>
+    typeof part === 'string' ? part : textIn(Object(part) as TextRecord),
+  );
   return parts.every((part) => typeof part === 'string') ? parts.join('') : undefined;
 }
 
 /** Says what to do about a JSON object without a text, as the end of a message. */
 function recordAdvice(path: string, record: TextRecord, field: string): string {
-  const texts = Object.keys(record).filter((name) => typeof record[name] === 'string' && name !== 'rejected' && name !== 'tools');
+  const texts = Object.keys(record).filter(
+    (name) => typeof record[name] === 'string' && name !== 'rejected' && name !== 'tools',
+  );
   const line = `{"${field}": "..."}`;
   if (texts.length === 0) return `Make it an object with its whole text, as in ${line}.`;
   const flag = `--fields ${shellWord(`tokens=${texts[0]}`)}`;

@@ -11,14 +11,17 @@ import { listTensors } from '../formats/safetensors.ts';
 import { writeSafetensors } from '../formats/testing.ts';
 import { quantizationOf, readValues } from './base-tensors.ts';
 
-const known = JSON.parse(readFileSync(new URL('../../../../test/fixtures/ggml-blocks.json', import.meta.url), 'utf8')) as Record<
-  string,
-  { type: number; blocks: string; count: number; sha256: string }
->;
+const known = JSON.parse(
+  readFileSync(new URL('../../../../test/fixtures/ggml-blocks.json', import.meta.url), 'utf8'),
+) as Record<string, { type: number; blocks: string; count: number; sha256: string }>;
 
 /** A GGUF file with one row of this type. */
 function writeRow(t: TestContext, type: number, count: number, bytes: Buffer): string {
-  const { header } = ggufFile({}, [{ name: 'row', shape: [1, count], dtype: 'float32', pieces: () => [] }], 'float32');
+  const { header } = ggufFile(
+    {},
+    [{ name: 'row', shape: [1, count], dtype: 'float32', pieces: () => [] }],
+    'float32',
+  );
   const whole = Buffer.concat([header, bytes]);
   // Behind the name: the rank, and two axes.
   whole.writeUInt32LE(type, whole.indexOf('row') + 3 + 4 + 16);
@@ -32,7 +35,11 @@ test("each quantized type gives the numbers that llama.cpp's package gives, bit 
   for (const [name, { type, blocks, count, sha256: wanted }] of Object.entries(known)) {
     const [row] = (await readGguf(writeRow(t, type, count, Buffer.from(blocks, 'base64')))).tensors;
     assert.equal(row!.dtype, name);
-    assert.equal(sha256(new Uint8Array((await readValues(row!)).map((value) => value + 0).buffer)), wanted, name);
+    assert.equal(
+      sha256(new Uint8Array((await readValues(row!)).map((value) => value + 0).buffer)),
+      wanted,
+      name,
+    );
   }
 });
 
@@ -42,21 +49,36 @@ test('a GGUF file that is cut anywhere, or has another type, is refused with a s
   const whole = readFileSync(path);
   for (let length = 4; length < whole.length; length += 5) {
     writeFileSync(path, whole.subarray(0, length));
-    await assert.rejects(readGguf(path), { code: 'init-invalid', message: /truncated or damaged/ }, `${length} bytes`);
+    await assert.rejects(
+      readGguf(path),
+      { code: 'init-invalid', message: /truncated or damaged/ },
+      `${length} bytes`,
+    );
   }
-  await assert.rejects(readGguf(writeRow(t, 16, 256, Buffer.alloc(66))), /'row' has numbers of the type IQ2_XXS.* Q4_K_M or Q8_0/);
+  await assert.rejects(
+    readGguf(writeRow(t, 16, 256, Buffer.alloc(66))),
+    /'row' has numbers of the type IQ2_XXS.* Q4_K_M or Q8_0/,
+  );
 });
 
 async function matrixOf(t: TestContext, values: Float32Array, columns: number, dtype = 'F32') {
   const path = join(scratchDirectory(t), 'model.safetensors');
-  const { buffer } = dtype === 'F32' ? values : Uint16Array.from(new Uint32Array(values.buffer), (bits) => bits >>> 16);
-  writeSafetensors(path, { matrix: { dtype, shape: [values.length / columns, columns], bytes: new Uint8Array(buffer) } });
+  const { buffer } =
+    dtype === 'F32'
+      ? values
+      : Uint16Array.from(new Uint32Array(values.buffer), (bits) => bits >>> 16);
+  writeSafetensors(path, {
+    matrix: { dtype, shape: [values.length / columns, columns], bytes: new Uint8Array(buffer) },
+  });
   return (await listTensors(path))[0]!;
 }
 
 test('a quantized number is within a step of its own, at any scale, in long rows, and in whichever rows are read', async (t) => {
   const [rows, columns] = [3, 8192 + 64];
-  const values = Float32Array.from({ length: rows * columns }, (_, index) => Math.sin(index * index) * 10 ** (((index >> 5) % 13) - 9));
+  const values = Float32Array.from(
+    { length: rows * columns },
+    (_, index) => Math.sin(index * index) * 10 ** (((index >> 5) % 13) - 9),
+  );
   const matrix = await matrixOf(t, values, columns, 'BF16');
   const published = await readValues(matrix);
   for (const bits of [4, 8] as const) {
@@ -64,15 +86,25 @@ test('a quantized number is within a step of its own, at any scale, in long rows
     assert.notDeepEqual(rounded, published);
     for (const [index, value] of rounded.entries()) {
       const step = (2 * 10 ** (((index >> 5) % 13) - 9)) / (2 ** bits - 2);
-      if (Math.abs(value - published[index]!) > 0.75 * step) assert.fail(`${bits} bits: ${value} for ${published[index]} at ${index}`);
+      if (Math.abs(value - published[index]!) > 0.75 * step)
+        assert.fail(`${bits} bits: ${value} for ${published[index]} at ${index}`);
     }
-    assert.deepEqual(await readValues(matrix, bits, { first: 1, count: 2 }), rounded.subarray(columns));
-    assert.deepEqual(await readValues(await matrixOf(t, published, columns), bits), rounded, 'the same from float32');
+    assert.deepEqual(
+      await readValues(matrix, bits, { first: 1, count: 2 }),
+      rounded.subarray(columns),
+    );
+    assert.deepEqual(
+      await readValues(await matrixOf(t, published, columns), bits),
+      rounded,
+      'the same from float32',
+    );
   }
 });
 
 test('equal numbers stay as they are, a NaN is not hidden, and rows that are no whole groups are not quantized', async (t) => {
-  const values = Float32Array.from({ length: 96 }, (_, index) => (index < 32 ? 0 : index === 70 ? NaN : 127 / 256));
+  const values = Float32Array.from({ length: 96 }, (_, index) =>
+    index < 32 ? 0 : index === 70 ? NaN : 127 / 256,
+  );
   for (const bits of [4, 8] as const) {
     const rounded = await readValues(await matrixOf(t, values, 96), bits);
     assert.deepEqual(rounded.subarray(0, 64), values.subarray(0, 64));

@@ -1,14 +1,25 @@
-import { type BaseSpec, type BaseWeight, type BaseWeights, LockstepError, type RunBase } from '@lockstep/shared';
+import {
+  type BaseSpec,
+  type BaseWeight,
+  type BaseWeights,
+  LockstepError,
+  type RunBase,
+} from '@lockstep/shared';
 import { tensorsOfBase } from './base-files.ts';
 import { readValues } from './base-tensors.ts';
 
 /**
- * Reads all weights of a base as float32, and converts them as the recipe says. Throws `init-invalid` if it cannot use them.
+ * Reads all weights of a base as float32, and converts them as the recipe says. Throws
+ * `init-invalid` if it cannot use them.
  *
- * @example
- * const weights = await readBaseWeights('resnet', await describeBase('hf:timm/resnet18.a1_in1k', say), resnetBase());
+ * @example const weights = await readBaseWeights('resnet', await
+ * describeBase('hf:timm/resnet18.a1_in1k', say), resnetBase());
  */
-export async function readBaseWeights(name: string, { files }: RunBase, { convert, rename, bits }: BaseSpec = {}): Promise<BaseWeights> {
+export async function readBaseWeights(
+  name: string,
+  { files }: RunBase,
+  { convert, rename, bits }: BaseSpec = {},
+): Promise<BaseWeights> {
   const published: Record<string, BaseWeight> = {};
   for (const each of await tensorsOfBase(
     files.map(({ path }) => path),
@@ -19,6 +30,8 @@ export async function readBaseWeights(name: string, { files }: RunBase, { conver
     return convert?.(published) ?? published;
   } catch (cause) {
     const problem = cause instanceof Error ? cause.message : String(cause);
-    throw new LockstepError('init-invalid', `The base '${name}' cannot be used: ${problem}.`, { cause });
+    throw new LockstepError('init-invalid', `The base '${name}' cannot be used: ${problem}.`, {
+      cause,
+    });
   }
 }

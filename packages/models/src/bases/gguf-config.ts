@@ -1,4 +1,7 @@
-/** The config.json that a GGUF file of the Llama family stands for. A setting of the file that is not understood is refused by name. Pure. */
+/**
+ * The config.json that a GGUF file of the Llama family stands for. A setting of the file that is
+ * not understood is refused by name. Pure.
+ */
 import { architectures, type Json, type ModelType } from '../families/llama/architectures.ts';
 import { parseLlamaConfig } from '../families/llama/config.ts';
 import { yarnAttentionFactor } from '../families/llama/rope-settings.ts';
@@ -7,10 +10,15 @@ import type { GgufHeader } from '../formats/gguf.ts';
 import { invalid } from '../formats/source-file.ts';
 
 /** The tensors that hold no weights, but what RoPE's frequencies are divided by. */
-export const divisorNames = ['rope_freqs.weight', 'rope_factors_short.weight', 'rope_factors_long.weight'] as const;
+export const divisorNames = [
+  'rope_freqs.weight',
+  'rope_factors_short.weight',
+  'rope_factors_long.weight',
+] as const;
 export type Divisors = Partial<Record<(typeof divisorNames)[number], readonly number[]>>;
 
-export const otherModel = 'Give --init-from the model that it was converted from, such as hf:OWNER/NAME';
+export const otherModel =
+  'Give --init-from the model that it was converted from, such as hf:OWNER/NAME';
 
 /** Returns a setting of the architecture, and notes that it was understood. */
 type Take = (key: string) => number | undefined;
@@ -36,7 +44,8 @@ export function configOfGguf({ path, metadata, tensors }: GgufHeader, divisors: 
   const json = {
     architectures: [className],
     model_type: type,
-    dtype: embeddings.dtype === 'F32' ? 'float32' : embeddings.dtype === 'BF16' ? 'bfloat16' : 'float16',
+    dtype:
+      embeddings.dtype === 'F32' ? 'float32' : embeddings.dtype === 'BF16' ? 'bfloat16' : 'float16',
     vocab_size: embeddings.shape[0],
     hidden_size: hiddenSize,
     intermediate_size: take('feed_forward_length'),
@@ -56,12 +65,17 @@ export function configOfGguf({ path, metadata, tensors }: GgufHeader, divisors: 
     pad_token_id: metadata.get('tokenizer.ggml.padding_token_id') ?? null,
   };
   const rope = ropeOf(take, divisors);
-  const config = { ...json, ...(rope && { rope_scaling: rope }), ...ownSettings[type as ModelType]?.(take, json, rope) };
+  const config = {
+    ...json,
+    ...(rope && { rope_scaling: rope }),
+    ...ownSettings[type as ModelType]?.(take, json, rope),
+  };
   // These follow from the tensors' shapes, or change no number.
   for (const key of ['vocab_size', 'attention.value_length', 'rope.scaling.finetuned']) take(key);
   const other = [...unread].find((key) => metadata.get(key) !== 0);
   if (other !== undefined) refuse(`it has the setting ${other}, which is not implemented`);
-  if (!hasDivisors(config, divisors['rope_freqs.weight'], path)) refuse('it scales RoPE otherwise than Llama 3 does');
+  if (!hasDivisors(config, divisors['rope_freqs.weight'], path))
+    refuse('it scales RoPE otherwise than Llama 3 does');
   return JSON.parse(JSON.stringify(config)) as Json;
 }
 
@@ -75,11 +89,24 @@ function shortest(value: number | undefined): number | undefined {
 function ropeOf(take: Take, divisors: Divisors): Json | undefined {
   const type: unknown = take('rope.scaling.type') ?? 'none';
   const [factor, attention] = [take('rope.scaling.factor'), take('rope.scaling.attn_factor')];
-  const original = { original_max_position_embeddings: take('rope.scaling.original_context_length') };
-  const { 'rope_freqs.weight': ofLlama3, 'rope_factors_short.weight': short, 'rope_factors_long.weight': long } = divisors;
+  const original = {
+    original_max_position_embeddings: take('rope.scaling.original_context_length'),
+  };
+  const {
+    'rope_freqs.weight': ofLlama3,
+    'rope_factors_short.weight': short,
+    'rope_factors_long.weight': long,
+  } = divisors;
   if (short !== undefined)
-    return { rope_type: 'longrope', short_factor: short, long_factor: long, attention_factor: attention ?? 1, ...original };
-  // The file keeps only the result. All published models have these bounds, and `hasDivisors` checks it.
+    return {
+      rope_type: 'longrope',
+      short_factor: short,
+      long_factor: long,
+      attention_factor: attention ?? 1,
+      ...original,
+    };
+  // The file keeps only the result. All published models have these bounds, and `hasDivisors`
+  // checks it.
   if (ofLlama3 !== undefined)
     return {
       rope_type: 'llama3',
@@ -90,12 +117,26 @@ function ropeOf(take: Take, divisors: Divisors): Json | undefined {
     };
   if (type === 'none') return undefined;
   if (type !== 'yarn' || factor === undefined) return { rope_type: type, factor };
-  const usual = yarnAttentionFactor(factor) / yarnAttentionFactor(factor, take('rope.scaling.yarn_log_multiplier') ?? 0);
-  const bounds = { beta_fast: take('rope.scaling.yarn_beta_fast'), beta_slow: take('rope.scaling.yarn_beta_slow') };
+  const usual =
+    yarnAttentionFactor(factor) /
+    yarnAttentionFactor(factor, take('rope.scaling.yarn_log_multiplier') ?? 0);
+  const bounds = {
+    beta_fast: take('rope.scaling.yarn_beta_fast'),
+    beta_slow: take('rope.scaling.yarn_beta_slow'),
+  };
   // Ollama's keys for the attention factor. llama.cpp's come first.
-  const scales = { mscale: take('rope.scaling.mscale'), mscale_all_dim: take('rope.scaling.mscale_all_dim') };
+  const scales = {
+    mscale: take('rope.scaling.mscale'),
+    mscale_all_dim: take('rope.scaling.mscale_all_dim'),
+  };
   const isOfOllama = attention === undefined && scales.mscale !== undefined;
-  return { rope_type: type, factor, ...original, ...bounds, ...(isOfOllama ? scales : { attention_factor: (attention ?? 1) * usual }) };
+  return {
+    rope_type: type,
+    factor,
+    ...original,
+    ...bounds,
+    ...(isOfOllama ? scales : { attention_factor: (attention ?? 1) * usual }),
+  };
 }
 
 /** A setting for which llama.cpp and Ollama have a key each. A file may have both. */
@@ -113,10 +154,13 @@ interface Sizes {
 }
 
 /** The settings that one architecture alone has, in the file or built into llama.cpp. */
-const ownSettings: Partial<Record<ModelType, (take: Take, sizes: Sizes, rope: Json | undefined) => Json>> = {
+const ownSettings: Partial<
+  Record<ModelType, (take: Take, sizes: Sizes, rope: Json | undefined) => Json>
+> = {
   phi3: (take, sizes) => ({
     sliding_window: take('attention.sliding_window') || null,
-    original_max_position_embeddings: take('rope.scaling.original_context_length') ?? sizes.max_position_embeddings,
+    original_max_position_embeddings:
+      take('rope.scaling.original_context_length') ?? sizes.max_position_embeddings,
   }),
   ministral3: (take, { rope_theta }, rope) => ({
     rope_scaling: undefined,
@@ -131,12 +175,23 @@ const ownSettings: Partial<Record<ModelType, (take: Take, sizes: Sizes, rope: Js
     sliding_window: take('attention.sliding_window'),
     rope_local_base_freq: eitherOf(take, 'rope.freq_base_swa', 'rope.local.freq_base') ?? 10_000,
     // The model of 27B.
-    query_pre_attn_scalar: sizes.num_hidden_layers === 62 ? sizes.hidden_size / sizes.num_attention_heads : sizes.head_dim,
+    query_pre_attn_scalar:
+      sizes.num_hidden_layers === 62
+        ? sizes.hidden_size / sizes.num_attention_heads
+        : sizes.head_dim,
   }),
 };
 
 function hasDivisors(json: Json, divisors: readonly number[] | undefined, path: string): boolean {
   const config = parseLlamaConfig(json, path);
-  const [plain, scaled] = [ropeFrequencies({ ...config, ropeScaling: undefined }), ropeFrequencies(config)];
-  return divisors === undefined || plain.every((frequency, pair) => Math.abs(frequency / scaled[pair]! / divisors[pair]! - 1) < 1e-4);
+  const [plain, scaled] = [
+    ropeFrequencies({ ...config, ropeScaling: undefined }),
+    ropeFrequencies(config),
+  ];
+  return (
+    divisors === undefined ||
+    plain.every(
+      (frequency, pair) => Math.abs(frequency / scaled[pair]! / divisors[pair]! - 1) < 1e-4,
+    )
+  );
 }

@@ -9,21 +9,38 @@ import { cachedBaseFile } from './base-files.ts';
 import { obtainBases, type ReadPiece } from './obtain-bases.ts';
 
 const content = Buffer.from('the weights of a base, in pieces of sixteen bytes');
-const file = { name: 'model.safetensors', bytes: content.length, sha256: sha256(content), path: '/elsewhere/model.safetensors' };
+const file = {
+  name: 'model.safetensors',
+  bytes: content.length,
+  sha256: sha256(content),
+  path: '/elsewhere/model.safetensors',
+};
 
 function useEnvironment(t: TestContext, environment: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(environment)) {
     const before = process.env[name];
     process.env[name] = value;
-    t.after(() => void (before === undefined ? delete process.env[name] : (process.env[name] = before)));
+    t.after(
+      () => void (before === undefined ? delete process.env[name] : (process.env[name] = before)),
+    );
   }
 }
 
-/** Obtains the file from a coordinator that has `bytes`. Resolves with its path, and where the pieces began that were asked for. */
+/**
+ * Obtains the file from a coordinator that has `bytes`. Resolves with its path, and where the
+ * pieces began that were asked for.
+ */
 async function obtain(base: Partial<RunBases[string]> = {}, bytes = content) {
   const starts: number[] = [];
-  const read: ReadPiece = async (_, start) => (starts.push(start), bytes.subarray(start, start + 16));
-  const bases = await obtainBases({ base: { sha256: file.sha256, files: [file], ...base } }, read, () => {});
+  const read: ReadPiece = async (_, start) => (
+    starts.push(start),
+    bytes.subarray(start, start + 16)
+  );
+  const bases = await obtainBases(
+    { base: { sha256: file.sha256, files: [file], ...base } },
+    read,
+    () => {},
+  );
   return { path: bases['base']!.files[0]!.path, starts };
 }
 
@@ -48,7 +65,10 @@ test('two workers of a machine go on where a killed one stopped', async (t) => {
 
 test('a file that has changed on the coordinator is refused, and not kept', async (t) => {
   useEnvironment(t, { XDG_CACHE_HOME: scratchDirectory(t) });
-  await assert.rejects(obtain({}, Buffer.alloc(content.length)), { code: 'init-invalid', message: /arrived with another SHA-256/ });
+  await assert.rejects(obtain({}, Buffer.alloc(content.length)), {
+    code: 'init-invalid',
+    message: /arrived with another SHA-256/,
+  });
   assert.ok(!existsSync(cachedBaseFile(file)));
 });
 

@@ -22,17 +22,25 @@ import { cachedBaseFile, findBaseFile, holdsBaseFile } from './base-files.ts';
 /** Resolves with some bytes of a file, from `start` on. */
 export type ReadPiece = (file: BaseFile, start: number) => Promise<Uint8Array>;
 
-/** For how long a file must not grow before this process takes over from the one that was writing it. */
+/**
+ * For how long a file must not grow before this process takes over from the one that was writing
+ * it.
+ */
 const stalledMs = 2000;
 
 /**
- * Returns the bases with the paths that their files have here. Each is taken from the first place that has its hash: the coordinator's
- * path, the cache, the hub at the run's revision, or else the coordinator, by `read`. Throws `init-invalid` or `disk`.
+ * Returns the bases with the paths that their files have here. Each is taken from the first place
+ * that has its hash: the coordinator's path, the cache, the hub at the run's revision, or else the
+ * coordinator, by `read`. Throws `init-invalid` or `disk`.
  *
  * @example
  * const bases = await obtainBases(run.bases, pieces.read, log.info);
  */
-export async function obtainBases(bases: RunBases, read: ReadPiece, say: Logger): Promise<RunBases> {
+export async function obtainBases(
+  bases: RunBases,
+  read: ReadPiece,
+  say: Logger,
+): Promise<RunBases> {
   const obtained: Record<string, RunBase> = {};
   for (const [name, base] of Object.entries(bases)) {
     let { source } = base;
@@ -61,11 +69,16 @@ async function fromHub(source: string, file: BaseFile, say: Logger): Promise<str
   return undefined;
 }
 
-/** Fetches a file into the cache, and checks its hash. Goes on where a process that was killed has stopped. */
+/**
+ * Fetches a file into the cache, and checks its hash. Goes on where a process that was killed has
+ * stopped.
+ */
 async function receive(file: BaseFile, read: ReadPiece, say: Logger): Promise<string> {
   const path = cachedBaseFile(file);
   const partial = `${path}.partial`;
-  say(`Fetching ${file.name} of the base (${sizeText(file.bytes)}) from the coordinator, into ${dirname(path)}.`);
+  say(
+    `Fetching ${file.name} of the base (${sizeText(file.bytes)}) from the coordinator, into ${dirname(path)}.`,
+  );
   try {
     await makeDirectory(dirname(path));
     await fill(partial, file, read);
@@ -76,15 +89,22 @@ async function receive(file: BaseFile, read: ReadPiece, say: Logger): Promise<st
   } catch (error) {
     const known = diskError(error, path);
     if (!(known instanceof LockstepError) || known.code !== 'disk') throw known;
-    throw new LockstepError('disk', `${known.message} XDG_CACHE_HOME names another folder for bases.`, { cause: error });
+    throw new LockstepError(
+      'disk',
+      `${known.message} XDG_CACHE_HOME names another folder for bases.`,
+      { cause: error },
+    );
   }
   const advice = `If ${file.path} has changed on the coordinator's machine, restore it. Then start this worker again.`;
-  throw new LockstepError('init-invalid', `${file.name} of the base arrived with another SHA-256 than the run began with. ${advice}`);
+  throw new LockstepError(
+    'init-invalid',
+    `${file.name} of the base arrived with another SHA-256 than the run began with. ${advice}`,
+  );
 }
 
 /**
- * Appends the pieces that a file lacks. The workers of a machine share it without a lock, since all write the same bytes at the same places.
- * While another one makes it grow, this one only watches.
+ * Appends the pieces that a file lacks. The workers of a machine share it without a lock, since all
+ * write the same bytes at the same places. While another one makes it grow, this one only watches.
  */
 async function fill(partial: string, file: BaseFile, read: ReadPiece): Promise<void> {
   const handle = await open(partial, constants.O_WRONLY | constants.O_CREAT);

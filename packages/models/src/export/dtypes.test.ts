@@ -10,19 +10,27 @@ for (const [dtype, stored, infinity] of [
   test(`every ${dtype} stays as it is, numbers between two go to the nearer, and ties to the even one`, () => {
     const bits = Uint16Array.from({ length: infinity }, (_, index) => index);
     const values = float32Of(stored, Buffer.from(bits.buffer));
-    const rounded = (numbers: Float32Array): Uint16Array => new Uint16Array(encode(dtype, numbers).buffer);
-    const between = (share: number): Float32Array => values.slice(1).map((next, index) => values[index]! + share * (next - values[index]!));
+    const rounded = (numbers: Float32Array): Uint16Array =>
+      new Uint16Array(encode(dtype, numbers).buffer);
+    const between = (share: number): Float32Array =>
+      values.slice(1).map((next, index) => values[index]! + share * (next - values[index]!));
     assert.deepEqual(rounded(values), bits);
     assert.deepEqual(
       rounded(values.map((value) => -value)),
       bits.map((each) => each | 0x8000),
     );
-    assert.deepEqual([rounded(between(0.499)), rounded(between(0.501))], [bits.slice(0, -1), bits.slice(1)]);
+    assert.deepEqual(
+      [rounded(between(0.499)), rounded(between(0.501))],
+      [bits.slice(0, -1), bits.slice(1)],
+    );
     assert.deepEqual(
       rounded(between(0.5)),
       bits.slice(0, -1).map((each) => each + (each % 2)),
     );
-    assert.deepEqual([...rounded(Float32Array.of(limits[dtype] * (1 - 2 ** -23), limits[dtype]))], [infinity - 1, infinity]);
+    assert.deepEqual(
+      [...rounded(Float32Array.of(limits[dtype] * (1 - 2 ** -23), limits[dtype]))],
+      [infinity - 1, infinity],
+    );
   });
 
 test('q8_0 has a scale for each 32 numbers, and rounds halves away from zero', () => {

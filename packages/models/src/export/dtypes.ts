@@ -17,7 +17,9 @@ export const limits: Readonly<Record<Dtype, number>> = {
 };
 
 export function byteCount(dtype: Dtype, count: number): number {
-  return dtype === 'q8_0' ? (count / blockLength) * blockBytes : count * (dtype === 'float32' ? 4 : 2);
+  return dtype === 'q8_0'
+    ? (count / blockLength) * blockBytes
+    : count * (dtype === 'float32' ? 4 : 2);
 }
 
 /** Rounds values below the type's limit to the nearest that it has. */
@@ -26,8 +28,12 @@ export function encode(dtype: Dtype, values: Float32Array): Uint8Array {
   if (dtype === 'q8_0') return quantize(values);
   const words = new Uint32Array(values.buffer, values.byteOffset, values.length);
   const halves = new Uint16Array(values.length);
-  if (dtype === 'float16') for (let index = 0; index < words.length; index += 1) halves[index] = float16Bits(words[index]!);
-  else for (let index = 0; index < words.length; index += 1) halves[index] = shiftRounding(words[index]!, 16);
+  if (dtype === 'float16')
+    for (let index = 0; index < words.length; index += 1)
+      halves[index] = float16Bits(words[index]!);
+  else
+    for (let index = 0; index < words.length; index += 1)
+      halves[index] = shiftRounding(words[index]!, 16);
   return new Uint8Array(halves.buffer);
 }
 
@@ -36,7 +42,10 @@ function shiftRounding(bits: number, count: number): number {
   return (bits + (1 << (count - 1)) - 1 + ((bits >>> count) & 1)) >>> count;
 }
 
-/** The float16 that is nearest to the float32 with these bits. Node has Float16Array from version 24 on. */
+/**
+ * The float16 that is nearest to the float32 with these bits. Node has Float16Array from version 24
+ * on.
+ */
 function float16Bits(word: number): number {
   const sign = (word >>> 16) & 0x8000;
   // The exponent's bias is 127 in float32, and 15 in float16.
@@ -47,14 +56,18 @@ function float16Bits(word: number): number {
   return exponent < -10 ? sign : sign | shiftRounding(0x80_00_00 | fraction, 14 - exponent);
 }
 
-/** Gives the bytes that llama.cpp's own quantizer gives: so each operation is rounded to float32, and halves away from zero. */
+/**
+ * Gives the bytes that llama.cpp's own quantizer gives: so each operation is rounded to float32,
+ * and halves away from zero.
+ */
 function quantize(values: Float32Array): Uint8Array {
   const bytes = new Uint8Array(byteCount('q8_0', values.length));
   const scale = new Float32Array(1);
   const scaleWord = new Uint32Array(scale.buffer);
   for (let start = 0, at = 0; start < values.length; start += blockLength, at += blockBytes) {
     let largest = 0;
-    for (let index = start; index < start + blockLength; index += 1) largest = Math.max(largest, Math.abs(values[index]!));
+    for (let index = start; index < start + blockLength; index += 1)
+      largest = Math.max(largest, Math.abs(values[index]!));
     scale[0] = largest / 127;
     const half = float16Bits(scaleWord[0]!);
     bytes[at] = half & 0xff;

@@ -4,18 +4,30 @@ import { test } from 'node:test';
 import { wordPatterns } from '../formats/gguf-vocabulary.ts';
 import { ggufTokenizer, type TokenizerJson } from './gguf-tokenizer.ts';
 
-const metadataOf = (json: TokenizerJson, isForChats = true) => ggufTokenizer(json, 6, isForChats, (what) => assert.fail(what));
+const metadataOf = (json: TokenizerJson, isForChats = true) =>
+  ggufTokenizer(json, 6, isForChats, (what) => assert.fail(what));
 const model = { vocab: { a: 0, b: 1, ab: 2 }, merges: [['a', 'b']] };
 const nameOf = (...pretokenizers: NonNullable<TokenizerJson['pre_tokenizer']>[]): unknown =>
-  metadataOf({ model, normalizer: { type: 'NFC' }, pre_tokenizer: { type: 'Sequence', pretokenizers } })['tokenizer.ggml.pre'];
+  metadataOf({
+    model,
+    normalizer: { type: 'NFC' },
+    pre_tokenizer: { type: 'Sequence', pretokenizers },
+  })['tokenizer.ggml.pre'];
 
 test('a pre-tokenizer is named by what it does, and an unknown one is refused', () => {
-  assert.equal(nameOf({ type: 'Digits', individual_digits: true }, { type: 'ByteLevel' }), 'smollm');
-  const split = (Regex: string): unknown => nameOf({ type: 'Split', pattern: { Regex } }, { type: 'ByteLevel', use_regex: false });
+  assert.equal(
+    nameOf({ type: 'Digits', individual_digits: true }, { type: 'ByteLevel' }),
+    'smollm',
+  );
+  const split = (Regex: string): unknown =>
+    nameOf({ type: 'Split', pattern: { Regex } }, { type: 'ByteLevel', use_regex: false });
   assert.deepEqual(Object.values(wordPatterns).map(split), Object.keys(wordPatterns));
   assert.throws(() => split('\\w+'), /cuts texts by these steps: Split \\w\+, ByteLevel/);
   assert.throws(() => nameOf({ type: 'ByteLevel', add_prefix_space: true }), /after a space/);
-  assert.throws(() => metadataOf({ model: { type: 'WordPiece', vocab: {} } }), /of the type WordPiece/);
+  assert.throws(
+    () => metadataOf({ model: { type: 'WordPiece', vocab: {} } }),
+    /of the type WordPiece/,
+  );
 });
 
 test('each row of the embeddings has a token and a type', () => {
@@ -37,7 +49,9 @@ test('for SentencePiece, earlier merges have higher scores', () => {
     pre_tokenizer: { type: 'Metaspace', prepend_scheme: 'first' },
   };
   assert.deepEqual(
-    ['model', 'scores', 'token_type', 'add_space_prefix'].map((key) => metadataOf(json)[`tokenizer.ggml.${key}`]),
+    ['model', 'scores', 'token_type', 'add_space_prefix'].map(
+      (key) => metadataOf(json)[`tokenizer.ggml.${key}`],
+    ),
     ['llama', { float32: [-2, -2, -2, -2, -1, -0] }, { int32: [2, 6, 1, 1, 1, 1] }, false],
   );
   assert.equal(metadataOf(json, false)['tokenizer.ggml.add_space_prefix'], true);

@@ -1,12 +1,33 @@
-/** The files of a fine-tuned language model for other tools: an adapter for PEFT, and the merged model for transformers or llama.cpp. */
+/**
+ * The files of a fine-tuned language model for other tools: an adapter for PEFT, and the merged
+ * model for transformers or llama.cpp.
+ */
 import { dirname } from 'node:path';
-import { type BaseSpec, elementCount, LockstepError, type Manifest, type Logger, tokenizerName } from '@lockstep/shared';
-import { adapterLayer, adapterOf, mergeAdapter, tokenDeltaName, tokenMatrices } from '../families/llama/adapter.ts';
+import {
+  type BaseSpec,
+  elementCount,
+  LockstepError,
+  type Manifest,
+  type Logger,
+  tokenizerName,
+} from '@lockstep/shared';
+import {
+  adapterLayer,
+  adapterOf,
+  mergeAdapter,
+  tokenDeltaName,
+  tokenMatrices,
+} from '../families/llama/adapter.ts';
 import { languageConfigOf, parseLlamaConfig } from '../families/llama/config.ts';
 import { tensorsOfBase } from '../bases/base-files.ts';
 import { type BaseTensor, readValues } from '../bases/base-tensors.ts';
 import { readRows } from '../bases/untrained-tokens.ts';
-import { embeddingsName, languageWeightName, type LlamaWeight, llamaWeights } from '../families/llama/weights.ts';
+import {
+  embeddingsName,
+  languageWeightName,
+  type LlamaWeight,
+  llamaWeights,
+} from '../families/llama/weights.ts';
 import { weightsFile } from '../formats/published-model.ts';
 import { invalid } from '../formats/source-file.ts';
 import { isCommit, isRemote, parseSource } from '../hub/source.ts';
@@ -27,7 +48,10 @@ export interface FineTuned {
     readonly config: Readonly<Record<string, unknown>>;
     /** Its safetensors files, or its GGUF file. */
     readonly paths: readonly string[];
-    /** How the run has quantized it. Merged models have these rounded weights, to which the adapter was fitted. */
+    /**
+     * How the run has quantized it. Merged models have these rounded weights, to which the adapter
+     * was fitted.
+     */
     readonly bits?: BaseSpec['bits'];
     /** Whether its file is quantized. */
     readonly isQuantized?: boolean;
@@ -64,27 +88,45 @@ export interface ModelFiles {
   readonly multimodalBase?: string | undefined;
 }
 
-/** Names the base on which a model was trained, if that was quantized: another one, or the same in other bits, gives other numbers. */
+/**
+ * Names the base on which a model was trained, if that was quantized: another one, or the same in
+ * other bits, gives other numbers.
+ */
 export function quantizedBaseOf({ base }: Pick<FineTuned, 'base'>): string | undefined {
   if (base.isQuantized === true) return `the quantized weights of ${base.paths[0]}`;
-  const [matrix] = llamaWeights(parseLlamaConfig(base.config, 'The base model')).filter(({ module }) => module !== undefined);
+  const [matrix] = llamaWeights(parseLlamaConfig(base.config, 'The base model')).filter(
+    ({ module }) => module !== undefined,
+  );
   const bits = base.bits?.(matrix!.name);
   return bits && `${base.source ?? dirname(base.paths[0]!)}, quantized to ${bits} bits`;
 }
 
 /** The adapter alone, for `PeftModel.from_pretrained`. */
-export function peftFiles({ base, adapter: { manifest, weights }, tokenizer }: FineTuned, dtype: Dtype = 'float32'): ModelFiles {
+export function peftFiles(
+  { base, adapter: { manifest, weights }, tokenizer }: FineTuned,
+  dtype: Dtype = 'float32',
+): ModelFiles {
   const adapter = adapterOf(manifest)!;
   if (!adapter.lora)
-    throw new LockstepError('usage', 'This run has trained all weights, and no LoRA adapter. Use --format safetensors or gguf.');
+    throw new LockstepError(
+      'usage',
+      'This run has trained all weights, and no LoRA adapter. Use --format safetensors or gguf.',
+    );
   const { tokens } = adapter;
   const model = parseLlamaConfig(base.config, 'The base model');
   const matrices = tokens === undefined ? [] : tokenMatrices(model);
-  const inPeft = (name: string): string => `base_model.model.${model.isMultimodal ? name.replace(/^model\./, '$&language_model.') : name}`;
+  const inPeft = (name: string): string =>
+    `base_model.model.${model.isMultimodal ? name.replace(/^model\./, '$&language_model.') : name}`;
   const tensors = manifest.parameters.map(({ name, shape, offset }): OutputTensor => {
     const values = weights.subarray(offset, offset + elementCount(shape));
     const matrix = matrices.find((each) => name === `${adapterLayer}/${tokenDeltaName(each)}`);
-    if (matrix === undefined) return { name: inPeft(name.slice(adapterLayer.length + 1)), shape, dtype, pieces: () => [values] };
+    if (matrix === undefined)
+      return {
+        name: inPeft(name.slice(adapterLayer.length + 1)),
+        shape,
+        dtype,
+        pieces: () => [values],
+      };
     return {
       // Whatever its name says, PEFT's tensor holds the whole rows.
       name: inPeft(matrix.replace(/weight$/, 'token_adapter.trainable_tokens_delta')),
@@ -96,7 +138,8 @@ export function peftFiles({ base, adapter: { manifest, weights }, tokenizer }: F
       },
     };
   });
-  const atHub = base.source !== undefined && isRemote(base.source) ? parseSource(base.source) : undefined;
+  const atHub =
+    base.source !== undefined && isRemote(base.source) ? parseSource(base.source) : undefined;
   const config = {
     peft_type: 'LORA',
     task_type: 'CAUSAL_LM',
@@ -106,8 +149,14 @@ export function peftFiles({ base, adapter: { manifest, weights }, tokenizer }: F
     lora_alpha: adapter.alpha,
     lora_dropout: 0,
     // The part that reads images has layers of the same names.
-    target_modules: model.isMultimodal ? String.raw`.*\.language_model\..*\.(${adapter.modules.join('|')})` : adapter.modules,
-    ...(tokens && { trainable_token_indices: Object.fromEntries(matrices.map((name) => [name.split('.').at(-2)!, tokens])) }),
+    target_modules: model.isMultimodal
+      ? String.raw`.*\.language_model\..*\.(${adapter.modules.join('|')})`
+      : adapter.modules,
+    ...(tokens && {
+      trainable_token_indices: Object.fromEntries(
+        matrices.map((name) => [name.split('.').at(-2)!, tokens]),
+      ),
+    }),
     bias: 'none',
     inference_mode: true,
   };
@@ -117,15 +166,29 @@ export function peftFiles({ base, adapter: { manifest, weights }, tokenizer }: F
   };
   const texts = { 'adapter_config.json': jsonText(config), ...card, ...tokenizerFiles(tokenizer) };
   const multimodalBase = model.isMultimodal ? config.base_model_name_or_path : undefined;
-  return { weightsName: 'adapter_model.safetensors', weights: safetensorsFile(tensors), texts, multimodalBase };
+  return {
+    weightsName: 'adapter_model.safetensors',
+    weights: safetensorsFile(tensors),
+    texts,
+    multimodalBase,
+  };
 }
 
-/** The merged language model, for `AutoModelForCausalLM.from_pretrained`. Default: the base's type, or float16 for a quantized one. */
+/**
+ * The merged language model, for `AutoModelForCausalLM.from_pretrained`. Default: the base's type,
+ * or float16 for a quantized one.
+ */
 export async function transformersFiles(model: FineTuned, wanted?: Dtype): Promise<ModelFiles> {
   const { config, stored, merged } = await openBase(model);
-  const published = Object.keys(safetensorsDtypes).find((each) => safetensorsDtypes[each] === stored(embeddingsName).dtype);
+  const published = Object.keys(safetensorsDtypes).find(
+    (each) => safetensorsDtypes[each] === stored(embeddingsName).dtype,
+  );
   const dtype = wanted ?? (published as Dtype | undefined) ?? 'float16';
-  const tensors = llamaWeights(config).map((weight): OutputTensor => ({ ...weight, dtype, pieces: () => merged(weight) }));
+  const tensors = llamaWeights(config).map((weight): OutputTensor => ({
+    ...weight,
+    dtype,
+    pieces: () => merged(weight),
+  }));
   const { bos, stops } = model.tokenizer;
   const texts = {
     // transformers 5 has renamed torch_dtype.
@@ -139,16 +202,26 @@ export async function transformersFiles(model: FineTuned, wanted?: Dtype): Promi
   return { weightsName: weightsFile, weights: safetensorsFile(tensors), texts };
 }
 
-/** The merged model with its tokenizer and template in one file, for llama.cpp, and a Modelfile for Ollama. */
-export async function ggufFiles(model: FineTuned, dtype: Dtype | undefined, say: Logger): Promise<ModelFiles> {
+/**
+ * The merged model with its tokenizer and template in one file, for llama.cpp, and a Modelfile for
+ * Ollama.
+ */
+export async function ggufFiles(
+  model: FineTuned,
+  dtype: Dtype | undefined,
+  say: Logger,
+): Promise<ModelFiles> {
   const { config, merged } = await openBase(model);
   const { tokenizer, chat } = model;
   const json = JSON.parse(tokenizer.json) as TokenizerJson;
   const vocabulary = ggufTokenizer(json, config.vocabSize, chat !== undefined, refuseGguf);
   const tokens = vocabulary['tokenizer.ggml.tokens'] as readonly string[];
-  // Tools add the first token if the file says so, and then leave it out of the template. Each prompt must have it as often as in training.
+  // Tools add the first token if the file says so, and then leave it out of the template. Each
+  // prompt must have it as often as in training.
   const bosText = tokenizer.addsBos ? tokens[tokenizer.bos!]! : '';
-  const addsBos = tokenizer.addsBos && (chat?.render([{ role: 'user', content: '' }]).startsWith(bosText) ?? true);
+  const addsBos =
+    tokenizer.addsBos &&
+    (chat?.render([{ role: 'user', content: '' }]).startsWith(bosText) ?? true);
   const metadata = {
     ...llamaMetadata(config, refuseGguf),
     'general.name': ggufName(model.name, json),
@@ -171,12 +244,18 @@ export async function ggufFiles(model: FineTuned, dtype: Dtype | undefined, say:
   return {
     weightsName,
     weights,
-    texts: { Modelfile: modelfileOf({ ggufName: weightsName, chat: withoutBos, systemPrompt: model.systemPrompt, stops }, say) },
+    texts: {
+      Modelfile: modelfileOf(
+        { ggufName: weightsName, chat: withoutBos, systemPrompt: model.systemPrompt, stops },
+        say,
+      ),
+    },
   };
 }
 
 function refuseGguf(what: string): never {
-  const advice = "Export with --format safetensors, and try llama.cpp's convert_hf_to_gguf.py on that";
+  const advice =
+    "Export with --format safetensors, and try llama.cpp's convert_hf_to_gguf.py on that";
   throw new LockstepError('usage', `Lockstep cannot write GGUF for ${what}. ${advice}.`);
 }
 
@@ -190,8 +269,11 @@ function tokenizerFiles({ json, config }: FineTuned['tokenizer']): ModelFiles['t
 const pieceLength = 2 ** 18;
 
 async function openBase({ base, adapter: { manifest, weights } }: FineTuned) {
-  const tensors = new Map((await tensorsOfBase(base.paths, languageWeightName)).map((each) => [each.name, each]));
-  const stored = (name: string): BaseTensor => tensors.get(name) ?? invalid(base.paths[0]!, `it has no tensor '${name}'`);
+  const tensors = new Map(
+    (await tensorsOfBase(base.paths, languageWeightName)).map((each) => [each.name, each]),
+  );
+  const stored = (name: string): BaseTensor =>
+    tensors.get(name) ?? invalid(base.paths[0]!, `it has no tensor '${name}'`);
   const { lora } = adapterOf(manifest)!;
   return {
     config: parseLlamaConfig(base.config, base.source ?? base.paths[0]!),
@@ -200,12 +282,18 @@ async function openBase({ base, adapter: { manifest, weights } }: FineTuned) {
     async *merged({ name, shape, module }: LlamaWeight): AsyncGenerator<Float32Array> {
       const whole = stored(name);
       if (whole.shape.join() !== shape.join())
-        invalid(whole.path, `'${name}' has the shape [${whole.shape.join(', ')}], not that of config.json`);
+        invalid(
+          whole.path,
+          `'${name}' has the shape [${whole.shape.join(', ')}], not that of config.json`,
+        );
       const [rows, ...rest] = shape as [number, ...number[]];
       const isWhole = !lora || module !== undefined || rest.length === 0;
       const step = isWhole ? rows : Math.ceil(pieceLength / elementCount(rest));
       for (let first = 0; first < rows; first += step) {
-        const values = await readValues(whole, base.bits?.(name), { first, count: Math.min(step, rows - first) });
+        const values = await readValues(whole, base.bits?.(name), {
+          first,
+          count: Math.min(step, rows - first),
+        });
         yield mergeAdapter(name, values, manifest, weights, first);
       }
     },

@@ -1,4 +1,7 @@
-/** A model of the Llama family as llama.cpp wants it: its settings, and its tensors by the family's table of names. */
+/**
+ * A model of the Llama family as llama.cpp wants it: its settings, and its tensors by the family's
+ * table of names.
+ */
 import { architectures } from '../families/llama/architectures.ts';
 import type { LlamaConfig } from '../families/llama/config.ts';
 import { yarnAttentionFactor } from '../families/llama/rope-settings.ts';
@@ -15,12 +18,17 @@ const architectureOf = ({ modelType }: LlamaConfig): string => architectures[mod
 /** `refuse` gets what llama.cpp would compute otherwise, or not at all. */
 export function llamaMetadata(config: LlamaConfig, refuse: Refuse): GgufMetadata {
   const architecture = architectureOf(config);
-  if (architecture !== 'llama' && config.outputBias) refuse(`${config.modelType} with attention_bias`);
-  const stretch = config.ropeScaling?.type === 'longrope' ? Math.max(1, config.ropeScaling.factor) : 1;
+  if (architecture !== 'llama' && config.outputBias)
+    refuse(`${config.modelType} with attention_bias`);
+  const stretch =
+    config.ropeScaling?.type === 'longrope' ? Math.max(1, config.ropeScaling.factor) : 1;
   const settings: GgufMetadata = {
     block_count: config.layers,
     // llama.cpp has no window that all blocks share. Within one window, that makes no difference.
-    context_length: Math.min(Math.round(config.maxPositions * stretch), config.slidingWindow ?? Infinity),
+    context_length: Math.min(
+      Math.round(config.maxPositions * stretch),
+      config.slidingWindow ?? Infinity,
+    ),
     embedding_length: config.hiddenSize,
     feed_forward_length: config.intermediateSize,
     vocab_size: config.vocabSize,
@@ -34,25 +42,50 @@ export function llamaMetadata(config: LlamaConfig, refuse: Refuse): GgufMetadata
     ...ropeScalingOf(config, refuse),
     ...ownSettings[config.modelType]?.(config, refuse),
   };
-  const entries = Object.entries(settings).map(([key, value]) => [`${architecture}.${key}`, value] as const);
-  return { 'general.architecture': architecture, 'general.type': 'model', ...Object.fromEntries(entries) };
+  const entries = Object.entries(settings).map(
+    ([key, value]) => [`${architecture}.${key}`, value] as const,
+  );
+  return {
+    'general.architecture': architecture,
+    'general.type': 'model',
+    ...Object.fromEntries(entries),
+  };
 }
 
 /** Whether the blocks that differ are each `interval`th one, or else all but those. */
-function differsEvery({ layers, otherBlocks }: LlamaConfig, interval: number, areAllOthers: boolean): boolean {
-  const blocks = Array.from({ length: layers }, (_, block) => block).filter((block) => ((block + 1) % interval !== 0) === areAllOthers);
+function differsEvery(
+  { layers, otherBlocks }: LlamaConfig,
+  interval: number,
+  areAllOthers: boolean,
+): boolean {
+  const blocks = Array.from({ length: layers }, (_, block) => block).filter(
+    (block) => ((block + 1) % interval !== 0) === areAllOthers,
+  );
   return blocks.join() === otherBlocks?.blocks.join();
 }
 
-/** The settings that one architecture alone has. What llama.cpp has built in for it must be what the model says. */
-const ownSettings: Partial<Record<LlamaConfig['modelType'], (config: LlamaConfig, refuse: Refuse) => GgufMetadata>> = {
-  smollm3: (config, refuse) => (differsEvery(config, 4, false) ? {} : refuse('SmolLM3 with other no_rope_layers than each fourth')),
+/**
+ * The settings that one architecture alone has. What llama.cpp has built in for it must be what the
+ * model says.
+ */
+const ownSettings: Partial<
+  Record<LlamaConfig['modelType'], (config: LlamaConfig, refuse: Refuse) => GgufMetadata>
+> = {
+  smollm3: (config, refuse) =>
+    differsEvery(config, 4, false)
+      ? {}
+      : refuse('SmolLM3 with other no_rope_layers than each fourth'),
   phi3: ({ slidingWindow = 0 }) => ({ 'attention.sliding_window': slidingWindow }),
   ministral3({ queryGrowth, ropeScaling }, refuse) {
-    if (queryGrowth !== undefined && ropeScaling?.type !== 'yarn') refuse('Ministral 3 without YaRN');
+    if (queryGrowth !== undefined && ropeScaling?.type !== 'yarn')
+      refuse('Ministral 3 without YaRN');
     const beta = { float32: queryGrowth?.beta ?? 0 };
-    // Ollama has an engine of its own for this architecture, with other keys. Those of mscale stand for an attention factor of 1.
-    const mscale = ropeScaling?.type === 'yarn' && ropeScaling.attentionFactor === 1 ? { float32: 1 } : undefined;
+    // Ollama has an engine of its own for this architecture, with other keys. Those of mscale stand
+    // for an attention factor of 1.
+    const mscale =
+      ropeScaling?.type === 'yarn' && ropeScaling.attentionFactor === 1
+        ? { float32: 1 }
+        : undefined;
     return {
       'attention.temperature_scale': beta,
       'rope.scaling_beta': beta,
@@ -62,14 +95,20 @@ const ownSettings: Partial<Record<LlamaConfig['modelType'], (config: LlamaConfig
   },
   gemma3_text(config, refuse) {
     const { slidingWindow, ropeTheta, ropeScaling } = config.otherBlocks!.positions;
-    if (!differsEvery(config, 6, true)) refuse('Gemma 3 with full attention in other layers than each sixth');
+    if (!differsEvery(config, 6, true))
+      refuse('Gemma 3 with full attention in other layers than each sixth');
     if (ropeScaling !== undefined) refuse('Gemma 3 with scaled RoPE in its sliding layers');
     // llama.cpp knows the model of 27B by its 62 blocks.
     const queryScalar = config.layers === 62 ? config.hiddenSize / config.heads : config.headSize;
-    if (config.queryScalar !== queryScalar) refuse(`Gemma 3 with another query_pre_attn_scalar than ${queryScalar}`);
+    if (config.queryScalar !== queryScalar)
+      refuse(`Gemma 3 with another query_pre_attn_scalar than ${queryScalar}`);
     const theta = { float32: ropeTheta! };
     // The last key is Ollama's.
-    return { 'attention.sliding_window': slidingWindow, 'rope.freq_base_swa': theta, 'rope.local.freq_base': theta };
+    return {
+      'attention.sliding_window': slidingWindow,
+      'rope.freq_base_swa': theta,
+      'rope.local.freq_base': theta,
+    };
   },
 };
 
@@ -77,15 +116,25 @@ function ropeScalingOf(config: LlamaConfig, refuse: Refuse): GgufMetadata {
   const { ropeScaling: scaling } = config;
   if (scaling === undefined) return {};
   // A tensor holds this scaling.
-  if (scaling.type === 'llama3') return architectureOf(config) === 'llama' ? {} : refuse(`${config.modelType} with the RoPE of Llama 3`);
+  if (scaling.type === 'llama3')
+    return architectureOf(config) === 'llama'
+      ? {}
+      : refuse(`${config.modelType} with the RoPE of Llama 3`);
   if (scaling.type === 'longrope') {
     if (config.modelType !== 'phi3') refuse(`${config.modelType} with LongRoPE`);
     const { originalMaxPositions, attentionFactor } = scaling;
-    return { 'rope.scaling.original_context_length': originalMaxPositions, 'rope.scaling.attn_factor': { float32: attentionFactor } };
+    return {
+      'rope.scaling.original_context_length': originalMaxPositions,
+      'rope.scaling.attn_factor': { float32: attentionFactor },
+    };
   }
-  const shared = { 'rope.scaling.type': scaling.type, 'rope.scaling.factor': { float32: scaling.factor } };
+  const shared = {
+    'rope.scaling.type': scaling.type,
+    'rope.scaling.factor': { float32: scaling.factor },
+  };
   if (scaling.type === 'linear') return shared;
-  if (scaling.betaFast !== 32 || scaling.betaSlow !== 1) refuse('YaRN with another beta_fast than 32, or beta_slow than 1');
+  if (scaling.betaFast !== 32 || scaling.betaSlow !== 1)
+    refuse('YaRN with another beta_fast than 32, or beta_slow than 1');
   // llama.cpp multiplies the usual factor by this one.
   const unusual = scaling.attentionFactor / yarnAttentionFactor(scaling.factor);
   return {
@@ -109,7 +158,10 @@ export function llamaTensors(
       const { rotaryHeads, shape, ggufOffset } = weight;
       for await (const piece of merged(weight))
         if (ggufOffset) yield piece.map((value) => value + ggufOffset);
-        else yield rotaryHeads === undefined ? piece : pairNeighbours(piece, shape[0]!, config.headSize);
+        else
+          yield rotaryHeads === undefined
+            ? piece
+            : pairNeighbours(piece, shape[0]!, config.headSize);
     },
   }));
   const divisors = Object.entries(ropeDivisors(config)).map(([name, values]): OutputTensor => ({
@@ -124,9 +176,13 @@ export function llamaTensors(
 /** What the frequency of each pair is divided by, for the scalings that GGUF holds as tensors. */
 function ropeDivisors(config: LlamaConfig): Record<string, readonly number[]> {
   const { ropeScaling: scaling } = config;
-  if (scaling?.type === 'longrope') return { rope_factors_long: scaling.longFactors, rope_factors_short: scaling.shortFactors };
+  if (scaling?.type === 'longrope')
+    return { rope_factors_long: scaling.longFactors, rope_factors_short: scaling.shortFactors };
   if (scaling?.type !== 'llama3') return {};
-  const [plain, scaled] = [ropeFrequencies({ ...config, ropeScaling: undefined }), ropeFrequencies(config)];
+  const [plain, scaled] = [
+    ropeFrequencies({ ...config, ropeScaling: undefined }),
+    ropeFrequencies(config),
+  ];
   return { rope_freqs: plain.map((frequency, pair) => frequency / scaled[pair]!) };
 }
 
@@ -137,8 +193,9 @@ function dtypeOf(shape: readonly number[], wanted: Dtype): Dtype {
 }
 
 /**
- * Reorders the rows of each head. RoPE turns row i with row i + headSize / 2 in transformers, and row 2i with row 2i + 1 in llama.cpp's
- * Llama. Without this a model still gives plausible answers, with wrong probabilities.
+ * Reorders the rows of each head. RoPE turns row i with row i + headSize / 2 in transformers, and
+ * row 2i with row 2i + 1 in llama.cpp's Llama. Without this a model still gives plausible answers,
+ * with wrong probabilities.
  */
 function pairNeighbours(values: Float32Array, rows: number, headSize: number): Float32Array {
   const width = values.length / rows;

@@ -1,4 +1,7 @@
-/** That Ollama makes the same prompts of these templates is tested in test/long/served-chats.test.ts. */
+/**
+ * That Ollama makes the same prompts of these templates is tested in
+ * test/long/served-chats.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { modelfileOf } from './modelfile.ts';
@@ -11,16 +14,26 @@ function written(
 ): { readonly text: string; readonly warnings: string } {
   const warnings: string[] = [];
   const chat = render && { render, callsTools: false, thoughtTags: undefined, ...habits };
-  const text = modelfileOf({ ggufName: 'model.gguf', chat, systemPrompt, stops: ['<end>'] }, (sentence) => warnings.push(sentence));
+  const text = modelfileOf(
+    { ggufName: 'model.gguf', chat, systemPrompt, stops: ['<end>'] },
+    (sentence) => warnings.push(sentence),
+  );
   return { text, warnings: warnings.join() };
 }
 
-const turns: RenderPrompt = (messages) => `${messages.map(({ role, content }) => `<${role}>${content}<end>`).join('')}<assistant>`;
+const turns: RenderPrompt = (messages) =>
+  `${messages.map(({ role, content }) => `<${role}>${content}<end>`).join('')}<assistant>`;
 
 test("the template's own system prompt is used unless another is given", () => {
-  const { text, warnings } = written((messages) => (messages[0]!.role === 'system' ? '' : '<system>Be kind.<end>') + turns(messages));
+  const { text, warnings } = written(
+    (messages) => (messages[0]!.role === 'system' ? '' : '<system>Be kind.<end>') + turns(messages),
+  );
   assert.ok(text.startsWith('FROM ./model.gguf\nTEMPLATE """'));
-  assert.ok(text.includes('{{ if $.System }}<system>{{ $.System }}<end><user>{{ else }}<system>Be kind.<end><user>{{ end }}'));
+  assert.ok(
+    text.includes(
+      '{{ if $.System }}<system>{{ $.System }}<end><user>{{ else }}<system>Be kind.<end><user>{{ end }}',
+    ),
+  );
   assert.match(text, /\nPARAMETER stop "<end>"\n/);
   assert.equal(warnings, '');
 });
@@ -29,28 +42,48 @@ test('a system prompt may stand before the last question, or nowhere', () => {
   const beforeLast = written(([first, ...rest]) =>
     turns(
       first!.role === 'system'
-        ? rest.with(rest.length - 1, { role: 'user', content: `${first!.content}: ${rest.at(-1)!.content}` })
+        ? rest.with(rest.length - 1, {
+            role: 'user',
+            content: `${first!.content}: ${rest.at(-1)!.content}`,
+          })
         : [first!, ...rest],
     ),
   );
-  assert.ok(beforeLast.text.includes('{{ if $isLast }}{{ if $.System }}<end><user>{{ $.System }}: {{ else }}<end><user>{{ end }}'));
-  const nowhere = written((messages) => (messages[0]!.role === 'system' ? assert.fail() : turns(messages)));
+  assert.ok(
+    beforeLast.text.includes(
+      '{{ if $isLast }}{{ if $.System }}<end><user>{{ $.System }}: {{ else }}<end><user>{{ end }}',
+    ),
+  );
+  const nowhere = written((messages) =>
+    messages[0]!.role === 'system' ? assert.fail() : turns(messages),
+  );
   assert.deepEqual([beforeLast.warnings, nowhere.text.includes('System')], ['', false]);
   assert.match(nowhere.warnings, /no fixed place for a system prompt/);
 });
 
 test('texts that would end the template, or begin code in it, are quoted', () => {
-  assert.ok(written((messages) => `{{"""${turns(messages)}`).text.includes(String.raw`{{ "{{\x22\x22\x22<user>" }}`));
+  assert.ok(
+    written((messages) => `{{"""${turns(messages)}`).text.includes(
+      String.raw`{{ "{{\x22\x22\x22<user>" }}`,
+    ),
+  );
 });
 
 test('the system prompt of the training is the default, if it can be quoted', () => {
-  assert.ok(written(turns, 'Say "yes".\nBe brief.').text.includes('\nSYSTEM """Say "yes".\nBe brief."""\n'));
+  assert.ok(
+    written(turns, 'Say "yes".\nBe brief.').text.includes('\nSYSTEM """Say "yes".\nBe brief."""\n'),
+  );
   const { text, warnings } = written(turns, 'Say """');
-  assert.deepEqual([text.includes('SYSTEM'), /send it with each chat/.test(warnings)], [false, true]);
+  assert.deepEqual(
+    [text.includes('SYSTEM'), /send it with each chat/.test(warnings)],
+    [false, true],
+  );
 });
 
 test('a template that numbers its turns is left out with a warning, and a model without one continues the prompt', () => {
-  const { text, warnings } = written((messages) => messages.map(({ content }, index) => `${index}: ${content}`).join(''));
+  const { text, warnings } = written((messages) =>
+    messages.map(({ content }, index) => `${index}: ${content}`).join(''),
+  );
   assert.doesNotMatch(text, /TEMPLATE/);
   assert.match(warnings, /has no TEMPLATE/);
   assert.match(written(undefined).text, /TEMPLATE """\{\{ \.Prompt \}\}"""/);
@@ -62,7 +95,11 @@ test('tools and thoughts stand where Ollama looks for their tags, and calls that
     (messages, tools) =>
       (tools === undefined ? '' : JSON.stringify(tools)) +
       turns(
-        messages.map((each) => ({ ...each, content: each.content + (each.tool_calls ?? []).map((call) => write(call.function)).join('') })),
+        messages.map((each) => ({
+          ...each,
+          content:
+            each.content + (each.tool_calls ?? []).map((call) => write(call.function)).join(''),
+        })),
       );
   const { text, warnings } = written(
     calling((call) => `<call>${JSON.stringify(call)}</call>`),
@@ -81,5 +118,8 @@ test('tools and thoughts stand where Ollama looks for their tags, and calls that
     undefined,
     { callsTools: true },
   );
-  assert.deepEqual([other.text.includes('.Tools'), /Ollama will refuse tools/.test(other.warnings)], [false, true]);
+  assert.deepEqual(
+    [other.text.includes('.Tools'), /Ollama will refuse tools/.test(other.warnings)],
+    [false, true],
+  );
 });

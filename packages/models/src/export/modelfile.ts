@@ -16,7 +16,10 @@ export function modelfileOf({ ggufName, chat, systemPrompt, stops }: Model, say:
   // A Modelfile has no way to escape quotes.
   const isQuotable = systemPrompt !== undefined && !/"""|"$/.test(systemPrompt);
   if (systemPrompt !== undefined && !isQuotable)
-    say('The quotes of the system prompt cannot stand in a Modelfile: send it with each chat.', true);
+    say(
+      'The quotes of the system prompt cannot stand in a Modelfile: send it with each chat.',
+      true,
+    );
   const template = chat === undefined ? '{{ .Prompt }}' : goTemplate(chat, say);
   const lines = [
     `FROM ./${ggufName}`,

@@ -1,7 +1,15 @@
 /** Writes a file of tensors piece by piece, so that a model need not fit into memory. */
 import { rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { elementCount, LockstepError, onDisk, type Logger, temporaryPrefix, withFile, writeAt } from '@lockstep/shared';
+import {
+  elementCount,
+  LockstepError,
+  onDisk,
+  type Logger,
+  temporaryPrefix,
+  withFile,
+  writeAt,
+} from '@lockstep/shared';
 import { byteCount, type Dtype, encode, limits } from './dtypes.ts';
 
 export interface OutputTensor {
@@ -26,7 +34,8 @@ const progressEveryMs = 10_000;
 /** The offsets of tensors that follow one another, each at a multiple of `alignment`. */
 export function offsetsOf(tensors: readonly OutputTensor[], alignment: number): number[] {
   const offsets = [0];
-  for (const { dtype, shape } of tensors) offsets.push(roundUp(offsets.at(-1)! + byteCount(dtype, elementCount(shape)), alignment));
+  for (const { dtype, shape } of tensors)
+    offsets.push(roundUp(offsets.at(-1)! + byteCount(dtype, elementCount(shape)), alignment));
   return offsets;
 }
 
@@ -35,7 +44,11 @@ export function roundUp(bytes: number, alignment: number): number {
 }
 
 /** Writes a file, which is at `path` only when it is whole. Resolves with its size. */
-export async function writeTensorFile(path: string, { header, tensors, offsets }: TensorFile, say: Logger): Promise<number> {
+export async function writeTensorFile(
+  path: string,
+  { header, tensors, offsets }: TensorFile,
+  say: Logger,
+): Promise<number> {
   const temporary = join(dirname(path), `${temporaryPrefix}${basename(path)}`);
   const size = header.length + offsets.at(-1)!;
   let toldMs = performance.now();
@@ -72,6 +85,13 @@ function checkRange({ name, dtype }: OutputTensor, values: Float32Array): void {
   while (index < values.length && Math.abs(values[index]!) < limit) index += 1;
   const value = values[index];
   if (value === undefined) return;
-  if (Number.isFinite(value)) throw new LockstepError('usage', `${name} holds ${value}, which ${dtype} cannot store. Add --dtype float32.`);
-  throw new LockstepError('diverged', `${name} holds ${value}, so the model cannot be used. Export an earlier checkpoint with --step.`);
+  if (Number.isFinite(value))
+    throw new LockstepError(
+      'usage',
+      `${name} holds ${value}, which ${dtype} cannot store. Add --dtype float32.`,
+    );
+  throw new LockstepError(
+    'diverged',
+    `${name} holds ${value}, so the model cannot be used. Export an earlier checkpoint with --step.`,
+  );
 }

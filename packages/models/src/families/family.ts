@@ -2,15 +2,27 @@
 import type { Recipe, RecipeFunction } from '@lockstep/shared';
 
 export interface Family {
-  /** Its built-in recipes, by name. The source of each is the file of that name in the family's folder, unless `made` names another. */
+  /**
+   * Its built-in recipes, by name. The source of each is the file of that name in the family's
+   * folder, unless `made` names another.
+   */
   readonly recipes: Readonly<Record<string, Recipe | RecipeFunction>>;
-  /** For recipes that a function makes: the name of that function's file, and its argument. `coordinator recipe` writes them into a copy. */
+  /**
+   * For recipes that a function makes: the name of that function's file, and its argument.
+   * `coordinator recipe` writes them into a copy.
+   */
   readonly made?: Readonly<Record<string, { readonly file: string; readonly argument: unknown }>>;
-  /** How its published weights become the start of a recipe's networks. Frozen bases need none: they keep their published names. */
+  /**
+   * How its published weights become the start of a recipe's networks. Frozen bases need none: they
+   * keep their published names.
+   */
   readonly published?: PublishedForm;
 }
 
-/** Settings of the layers that published weights come from: with others, weights of the same shapes compute something else. */
+/**
+ * Settings of the layers that published weights come from: with others, weights of the same shapes
+ * compute something else.
+ */
 export interface Architecture {
   readonly heads: number | undefined;
   readonly activation: string | undefined;
@@ -22,7 +34,11 @@ export interface Translation {
   /** The name that a published tensor has in the recipe; undefined for one that is no weight. */
   nameOf(tensor: string): string | undefined;
   /** Changes the values of a weight in place, where the recipe's layer computes in another way. */
-  convert(weight: { readonly name: string; readonly shape: readonly number[]; readonly values: Float32Array }): void;
+  convert(weight: {
+    readonly name: string;
+    readonly shape: readonly number[];
+    readonly values: Float32Array;
+  }): void;
   readonly architecture: Architecture;
 }
 
@@ -30,10 +46,16 @@ export interface PublishedForm {
   /** The family's values of `model_type` in config.json. */
   readonly modelTypes: readonly string[];
   /** `refuse` throws the error for a config.json that cannot be used. */
-  translation(config: Readonly<Record<string, unknown>>, refuse: (problem: string) => never): Translation;
+  translation(
+    config: Readonly<Record<string, unknown>>,
+    refuse: (problem: string) => never,
+  ): Translation;
 }
 
-/** The recipes that one function makes from several arguments, by name. `file`: the name of the function's file. */
+/**
+ * The recipes that one function makes from several arguments, by name. `file`: the name of the
+ * function's file.
+ */
 export function madeBy<Argument>(
   file: string,
   make: (argument: Argument) => Recipe | RecipeFunction,

@@ -7,7 +7,11 @@ test('every built-in recipe keeps the rules and bears its name', () => {
   const released =
     'digits aae gan gan-seed dcgan wgan-gp conditional-gan vae classifier dense-gan diffusion flow pictures numbers points gpt distilgpt2 gpt2';
   for (const name of released.split(' ')) assert.ok(recipeNames.includes(name), name);
-  assert.equal(families.flatMap(({ recipes }) => Object.keys(recipes)).length, recipeNames.length, 'no name is in two families');
+  assert.equal(
+    families.flatMap(({ recipes }) => Object.keys(recipes)).length,
+    recipeNames.length,
+    'no name is in two families',
+  );
   for (const name of recipeNames) assert.equal(checkRecipe(builtInRecipe(name), name).name, name);
 });
 

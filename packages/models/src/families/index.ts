@@ -38,16 +38,29 @@ export const families: readonly Family[] = [
   videos,
 ];
 
-const all: Family['recipes'] = Object.fromEntries(families.flatMap(({ recipes }) => Object.entries(recipes)));
+const all: Family['recipes'] = Object.fromEntries(
+  families.flatMap(({ recipes }) => Object.entries(recipes)),
+);
 
-/** How the weights of a published model are translated. Those of no known family get GPT-2's table, which passes other names on. */
-export function publishedFormOf({ model_type: type }: Readonly<Record<string, unknown>>): PublishedForm {
-  return families.find(({ published }) => published?.modelTypes.includes(String(type)))?.published ?? gpts.published!;
+/**
+ * How the weights of a published model are translated. Those of no known family get GPT-2's table,
+ * which passes other names on.
+ */
+export function publishedFormOf({
+  model_type: type,
+}: Readonly<Record<string, unknown>>): PublishedForm {
+  return (
+    families.find(({ published }) => published?.modelTypes.includes(String(type)))?.published ??
+    gpts.published!
+  );
 }
 
 export const recipeNames: readonly string[] = Object.keys(all);
 
-/** Finds a built-in recipe or recipe function by its name, in any letter case. Throws `recipe-invalid` with the known names. */
+/**
+ * Finds a built-in recipe or recipe function by its name, in any letter case. Throws
+ * `recipe-invalid` with the known names.
+ */
 export function builtIn(name: string): Recipe | RecipeFunction {
   const known = name.toLowerCase();
   if (Object.hasOwn(all, known)) return all[known]!;
@@ -62,5 +75,7 @@ export function builtIn(name: string): Recipe | RecipeFunction {
 /** Makes a built-in recipe for the given data, or for MNIST. Throws `recipe-invalid`. */
 export function builtInRecipe(name: string, given?: Given): Recipe {
   const found = builtIn(name);
-  return isRecipeFunction(found) ? recipeFor(found, given ?? givenMnist(found.settings), `Recipe '${name}'`) : found;
+  return isRecipeFunction(found)
+    ? recipeFor(found, given ?? givenMnist(found.settings), `Recipe '${name}'`)
+    : found;
 }

@@ -2,7 +2,10 @@
 export const usualRecipes = {
   /** MNIST, and images of its size. */
   mnist: 'conv-gan',
-  /** For runs and weights that began with it, and for private runs: a gradient penalty would have them clipped one sample at a time. */
+  /**
+   * For runs and weights that began with it, and for private runs: a gradient penalty would have
+   * them clipped one sample at a time.
+   */
   denseMnist: 'gan',
   images: 'pictures',
   /** Only advised: it downloads a base. */

@@ -1,11 +1,15 @@
-/** The quantized types of GGUF files (ggml's `block_q4_0` and so on), and how a row of each becomes one of a `Quantized`, exactly. Pure. */
+/**
+ * The quantized types of GGUF files (ggml's `block_q4_0` and so on), and how a row of each becomes
+ * one of a `Quantized`, exactly. Pure.
+ */
 import type { QuantizedRow } from '@lockstep/shared';
 import type { QuantizedLayout } from './quantized.ts';
 import { float16Table } from './safetensors.ts';
 
 /**
- * Some bits of each code of a block, laid out for SIMD: `span` bytes from `at` on hold `width` bits of that many neighbours in their lowest
- * bits, and those of the next neighbours above them. When these bytes are full, the next `span` follow.
+ * Some bits of each code of a block, laid out for SIMD: `span` bytes from `at` on hold `width` bits
+ * of that many neighbours in their lowest bits, and those of the next neighbours above them. When
+ * these bytes are full, the next `span` follow.
  */
 type Plane = readonly [at: number, width: number, span: number];
 
@@ -25,23 +29,54 @@ export interface BlockType extends Omit<QuantizedLayout, 'hasOffsets'> {
 }
 
 const everyByte = 0x01_01_01_01;
-const half = (bytes: Uint8Array, at: number): number => float16Table()[bytes[at]! | (bytes[at + 1]! << 8)]!;
+const half = (bytes: Uint8Array, at: number): number =>
+  float16Table()[bytes[at]! | (bytes[at + 1]! << 8)]!;
 const signed = (byte: number): number => (byte << 24) >> 24;
-const centred = (count: number): Int8Array => Int8Array.from({ length: count }, (_, bits) => bits - count / 2);
-const nonlinear = Int8Array.of(-127, -104, -83, -65, -49, -35, -22, -10, 1, 13, 25, 38, 53, 69, 89, 113);
+const centred = (count: number): Int8Array =>
+  Int8Array.from({ length: count }, (_, bits) => bits - count / 2);
+const nonlinear = Int8Array.of(
+  -127,
+  -104,
+  -83,
+  -65,
+  -49,
+  -35,
+  -22,
+  -10,
+  1,
+  13,
+  25,
+  38,
+  53,
+  69,
+  89,
+  113,
+);
 
 /** One field of a plane. */
 function fieldOf(bytes: Uint8Array, index: number, ...[at, width, span]: Plane): number {
   const [layer, layers] = [Math.floor(index / span), 8 / width];
-  return (bytes[at + Math.floor(layer / layers) * span + (index % span)]! >> (width * (layer % layers))) & ((1 << width) - 1);
+  return (
+    (bytes[at + Math.floor(layer / layers) * span + (index % span)]! >>
+      (width * (layer % layers))) &
+    ((1 << width) - 1)
+  );
 }
 
-/** Q4_K and Q5_K have twelve bytes from `at` on for eight scales and eight minimums of six bits. `shift`: 0 for a scale, 4 for a minimum. */
+/**
+ * Q4_K and Q5_K have twelve bytes from `at` on for eight scales and eight minimums of six bits.
+ * `shift`: 0 for a scale, 4 for a minimum.
+ */
 const sixBits = (bytes: Uint8Array, at: number, group: number, shift: number): number =>
-  group < 4 ? bytes[at + shift + group]! & 63 : ((bytes[at + 4 + group]! >> shift) & 15) | ((bytes[at + shift + group - 4]! >> 6) << 4);
+  group < 4
+    ? bytes[at + shift + group]! & 63
+    : ((bytes[at + 4 + group]! >> shift) & 15) | ((bytes[at + shift + group - 4]! >> 6) << 4);
 
 const short = { blockLength: 32, groupLength: 32, scale: half } as const;
-const withMinimum = { ...short, offset: (bytes, at) => -half(bytes, at + 2) } as const satisfies Partial<BlockType>;
+const withMinimum = {
+  ...short,
+  offset: (bytes, at) => -half(bytes, at + 2),
+} as const satisfies Partial<BlockType>;
 const withSixBits = {
   blockLength: 256,
   groupLength: 32,
@@ -50,14 +85,27 @@ const withSixBits = {
 } as const satisfies Partial<BlockType>;
 const inSixteens = { blockLength: 256, groupLength: 16 } as const;
 const scaleOfQ3: OfGroup = (bytes, at, group) =>
-  half(bytes, at + 108) * (fieldOf(bytes, group, at + 96, 4, 8) + 16 * fieldOf(bytes, group, at + 104, 2, 4) - 32);
+  half(bytes, at + 108) *
+  (fieldOf(bytes, group, at + 96, 4, 8) + 16 * fieldOf(bytes, group, at + 104, 2, 4) - 32);
 const plane = (...given: Plane): Plane => given;
 
 /** By their names in llama.cpp. Codes of more than four bits take a byte. */
 export const blockTypes: Readonly<Record<string, BlockType>> = {
-  Q4_0: { ...short, bits: 4, blockBytes: 18, planes: [plane(2, 4, 16)], offset: (bytes, at) => 8 * half(bytes, at) },
+  Q4_0: {
+    ...short,
+    bits: 4,
+    blockBytes: 18,
+    planes: [plane(2, 4, 16)],
+    offset: (bytes, at) => 8 * half(bytes, at),
+  },
   Q4_1: { ...withMinimum, bits: 4, blockBytes: 20, planes: [plane(4, 4, 16)] },
-  Q5_0: { ...short, bits: 8, blockBytes: 22, planes: [plane(6, 4, 16), plane(2, 1, 1)], codes: centred(32) },
+  Q5_0: {
+    ...short,
+    bits: 8,
+    blockBytes: 22,
+    planes: [plane(6, 4, 16), plane(2, 1, 1)],
+    codes: centred(32),
+  },
   Q5_1: { ...withMinimum, bits: 8, blockBytes: 24, planes: [plane(8, 4, 16), plane(4, 1, 1)] },
   Q8_0: { ...short, bits: 8, blockBytes: 34, planes: [plane(2, 8, 32)] },
   Q2_K: {
@@ -94,7 +142,9 @@ export const blockTypes: Readonly<Record<string, BlockType>> = {
     blockBytes: 136,
     planes: [plane(8, 4, 16)],
     codes: nonlinear,
-    scale: (bytes, at, group) => half(bytes, at) * (fieldOf(bytes, group, at + 4, 4, 1) + 16 * fieldOf(bytes, group, at + 2, 2, 1) - 32),
+    scale: (bytes, at, group) =>
+      half(bytes, at) *
+      (fieldOf(bytes, group, at + 4, 4, 1) + 16 * fieldOf(bytes, group, at + 2, 2, 1) - 32),
   },
 };
 
@@ -103,11 +153,21 @@ export function layoutOf({ bits, groupLength, offset }: BlockType): QuantizedLay
 }
 
 /** Unpacks the blocks of a row. */
-export function unpackRow(type: BlockType, bytes: Uint8Array, { codes, scales, offsets }: QuantizedRow): void {
+export function unpackRow(
+  type: BlockType,
+  bytes: Uint8Array,
+  { codes, scales, offsets }: QuantizedRow,
+): void {
   const { blockLength, blockBytes, groupLength, planes, codes: table, scale, offset } = type;
-  const [view, words] = [new DataView(bytes.buffer, bytes.byteOffset, bytes.length), new Int32Array(codes.buffer).fill(0)];
-  planes.forEach((each, index) => addPlane(type, each, index === 0 ? 0 : planes[0]![1], view, words));
-  if (table !== undefined) for (let index = 0; index < codes.length; index += 1) codes[index] = table[codes[index]!]!;
+  const [view, words] = [
+    new DataView(bytes.buffer, bytes.byteOffset, bytes.length),
+    new Int32Array(codes.buffer).fill(0),
+  ];
+  planes.forEach((each, index) =>
+    addPlane(type, each, index === 0 ? 0 : planes[0]![1], view, words),
+  );
+  if (table !== undefined)
+    for (let index = 0; index < codes.length; index += 1) codes[index] = table[codes[index]!]!;
   for (let at = 0, index = 0; at < bytes.length; at += blockBytes)
     for (let group = 0; group < blockLength / groupLength; group += 1, index += 1) {
       scales[index] = scale(bytes, at, group);
@@ -115,7 +175,10 @@ export function unpackRow(type: BlockType, bytes: Uint8Array, { codes, scales, o
     }
 }
 
-/** Puts a plane's bits into the codes of a row, above the `lower` ones that they have. It takes four codes at a time, a word of each. */
+/**
+ * Puts a plane's bits into the codes of a row, above the `lower` ones that they have. It takes four
+ * codes at a time, a word of each.
+ */
 function addPlane(
   { blockLength, blockBytes }: BlockType,
   [first, width, span]: Plane,
@@ -128,9 +191,11 @@ function addPlane(
     const end = word + blockLength / 4;
     // Single bits, one after the other: the product moves four of them into a byte each.
     if (span === 1)
-      for (let bits = bytes.getInt32(at, true); word < end; bits >>>= 4) words[word++]! |= (((bits & 15) * 0x20_40_81) & mask) << lower;
+      for (let bits = bytes.getInt32(at, true); word < end; bits >>>= 4)
+        words[word++]! |= (((bits & 15) * 0x20_40_81) & mask) << lower;
     for (let from = at; word < end; from += span)
       for (let shift = 0; shift < 8; shift += width)
-        for (let byte = from; byte < from + span; byte += 4) words[word++]! |= ((bytes.getInt32(byte, true) >>> shift) & mask) << lower;
+        for (let byte = from; byte < from + span; byte += 4)
+          words[word++]! |= ((bytes.getInt32(byte, true) >>> shift) & mask) << lower;
   }
 }

@@ -1,4 +1,7 @@
-/** Reads the header of a GGUF file (https://github.com/ggml-org/ggml/blob/master/docs/gguf.md): its metadata, and where its tensors lie. */
+/**
+ * Reads the header of a GGUF file (https://github.com/ggml-org/ggml/blob/master/docs/gguf.md): its
+ * metadata, and where its tensors lie.
+ */
 import { stat } from 'node:fs/promises';
 import { elementCount, free, readAt, withFile } from '@lockstep/shared';
 import { blockTypes } from './ggml-blocks.ts';
@@ -24,7 +27,10 @@ const floatBytes: Readonly<Record<string, number>> = { F32: 4, F16: 2, BF16: 2 }
 /** The longest header that is read. With the largest vocabularies, it has 15 MB. */
 const maximumHeaderBytes = 2 ** 26;
 
-/** Whether a path holds a GGUF file. Its first bytes tell: those in Ollama's store have no extension. */
+/**
+ * Whether a path holds a GGUF file. Its first bytes tell: those in Ollama's store have no
+ * extension.
+ */
 export async function isGguf(path: string): Promise<boolean> {
   // Opening a pipe would wait for its writer.
   if ((await stat(path).catch(() => undefined))?.isFile() !== true) return false;
@@ -32,26 +38,43 @@ export async function isGguf(path: string): Promise<boolean> {
   return magic?.toString('latin1') === 'GGUF';
 }
 
-/** Throws `init-invalid` for a damaged file, and for one with a type of numbers that is not read. */
+/**
+ * Throws `init-invalid` for a damaged file, and for one with a type of numbers that is not read.
+ */
 export async function readGguf(path: string): Promise<GgufHeader> {
   const size = await sizeOf(path);
-  const head = await withFile(path, 'r', (file) => readAt(file, 0, Math.min(size, maximumHeaderBytes))).catch((error: Error) =>
-    unreadable(path, error),
-  );
-  const damaged = (what: string): never => invalid(path, `${what}: it is truncated or damaged, so fetch it again`);
+  const head = await withFile(path, 'r', (file) =>
+    readAt(file, 0, Math.min(size, maximumHeaderBytes)),
+  ).catch((error: Error) => unreadable(path, error));
+  const damaged = (what: string): never =>
+    invalid(path, `${what}: it is truncated or damaged, so fetch it again`);
   const reader = createReader(head, damaged);
   const [, version] = [reader.uint32(), reader.uint32()];
   if (version !== 2 && version !== 3)
-    invalid(path, `it is GGUF of version ${version}, and little-endian files of version 2 and 3 are read`);
+    invalid(
+      path,
+      `it is GGUF of version ${version}, and little-endian files of version 2 and 3 are read`,
+    );
   const [tensorCount, entryCount] = [reader.count(), reader.count()];
-  const metadata = new Map(Array.from({ length: entryCount }, () => [reader.string(), reader.value(reader.uint32())] as const));
+  const metadata = new Map(
+    Array.from(
+      { length: entryCount },
+      () => [reader.string(), reader.value(reader.uint32())] as const,
+    ),
+  );
   const described = Array.from({ length: tensorCount }, () => {
     const [name, rank] = [reader.string(), reader.uint32()];
     if (rank < 1 || rank > 4) damaged(`'${name}' has ${rank} axes`);
-    return { name, shape: Array.from({ length: rank }, reader.uint64).toReversed(), type: reader.uint32(), offset: reader.uint64() };
+    return {
+      name,
+      shape: Array.from({ length: rank }, reader.uint64).toReversed(),
+      type: reader.uint32(),
+      offset: reader.uint64(),
+    };
   });
   const alignment = Number(metadata.get('general.alignment') ?? 32);
-  if (!Number.isInteger(alignment) || alignment < 1) damaged(`its tensors are aligned to ${alignment} bytes`);
+  if (!Number.isInteger(alignment) || alignment < 1)
+    damaged(`its tensors are aligned to ${alignment} bytes`);
   const dataStart = alignment * Math.ceil(reader.position() / alignment);
   const tensors = described.map(({ name, shape, type, offset }): StoredTensor => {
     const dtype = typeNames[type] ?? `number ${type}`;
@@ -59,9 +82,11 @@ export async function readGguf(path: string): Promise<GgufHeader> {
       blockLength: 1,
       blockBytes: floatBytes[dtype] ?? refuseType(path, name, dtype),
     };
-    if (shape.at(-1)! % blockLength !== 0) damaged(`the rows of '${name}' are no whole blocks of ${dtype}`);
+    if (shape.at(-1)! % blockLength !== 0)
+      damaged(`the rows of '${name}' are no whole blocks of ${dtype}`);
     const [start, bytes] = [dataStart + offset, (elementCount(shape) / blockLength) * blockBytes];
-    if (start + bytes > size) damaged(`it has ${size} bytes, and '${name}' ends at ${start + bytes}`);
+    if (start + bytes > size)
+      damaged(`it has ${size} bytes, and '${name}' ends at ${start + bytes}`);
     return { name, path, dtype, shape, start, bytes };
   });
   free(head);
@@ -70,13 +95,17 @@ export async function readGguf(path: string): Promise<GgufHeader> {
 
 function refuseType(path: string, name: string, dtype: string): never {
   const known = [...Object.keys(floatBytes), ...Object.keys(blockTypes)].join(', ');
-  return invalid(path, `'${name}' has numbers of the type ${dtype}, and only ${known} are read. Take the model's file in Q4_K_M or Q8_0`);
+  return invalid(
+    path,
+    `'${name}' has numbers of the type ${dtype}, and only ${known} are read. Take the model's file in Q4_K_M or Q8_0`,
+  );
 }
 
 function createReader(head: Buffer, damaged: (what: string) => never) {
   let position = 0;
   /** Moves on by so many bytes, and returns where they begin. */
-  const take = (bytes: number): number => ((position += bytes) > head.length ? damaged('its header does not end') : position - bytes);
+  const take = (bytes: number): number =>
+    (position += bytes) > head.length ? damaged('its header does not end') : position - bytes;
   const uint32 = (): number => head.readUInt32LE(take(4));
   const uint64 = (): number => Number(head.readBigUInt64LE(take(8)));
   /** A number of things that follow, each of at least a byte. */
@@ -87,7 +116,9 @@ function createReader(head: Buffer, damaged: (what: string) => never) {
   const string = (): string => head.toString('utf8', take(count()), position);
   const list = (): GgufEntry[] => {
     const type = uint32();
-    return type === listType ? damaged('it has a list of lists') : Array.from({ length: count() }, () => value(type));
+    return type === listType
+      ? damaged('it has a list of lists')
+      : Array.from({ length: count() }, () => value(type));
   };
   /** By the numbers of the types of values. */
   const readers: readonly (() => GgufEntry)[] = [
@@ -106,6 +137,7 @@ function createReader(head: Buffer, damaged: (what: string) => never) {
     () => head.readDoubleLE(take(8)),
   ];
   const listType = readers.indexOf(list);
-  const value = (type: number): GgufEntry => readers[type]?.() ?? damaged(`its header has a value of the type ${type}`);
+  const value = (type: number): GgufEntry =>
+    readers[type]?.() ?? damaged(`its header has a value of the type ${type}`);
   return { uint32, uint64, count, string, value, position: (): number => position };
 }

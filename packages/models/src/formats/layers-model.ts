@@ -22,7 +22,9 @@ type Spec = z.infer<typeof weight>;
 const modelFile = z.object({
   format: z.string().optional(),
   modelTopology: z.unknown().optional(),
-  weightsManifest: z.array(z.object({ paths: z.array(name).max(4096), weights: z.array(weight).max(65_536) })).max(4096),
+  weightsManifest: z
+    .array(z.object({ paths: z.array(name).max(4096), weights: z.array(weight).max(65_536) }))
+    .max(4096),
 });
 
 const maximumWeightBytes = 2 ** 32;
@@ -30,7 +32,8 @@ const elementBytes = { float32: 4, int32: 4, bool: 1, uint8: 1, uint16: 2, float
 
 const convert = (format: string): string =>
   `it is a file of Keras: convert it with 'tensorflowjs_converter --input_format=${format} --output_format=tfjs_layers_model FILE FOLDER', and give the model.json that it writes`;
-const savePyTorch = 'it is a file of PyTorch: save the model with save_pretrained of transformers, and give the folder that it writes';
+const savePyTorch =
+  'it is a file of PyTorch: save the model with save_pretrained of transformers, and give the folder that it writes';
 /** Names of model files that other programs write, and how to convert these. */
 const others = [
   [/\.keras$/i, convert('keras_keras')],
@@ -38,24 +41,41 @@ const others = [
   [/\.(bin|pt|pth|ckpt)$/i, savePyTorch],
 ] as const;
 
-/** Reads the weights of a TF.js layers model. `path`: its model.json, whose topology is not used: the recipe has its own. */
+/**
+ * Reads the weights of a TF.js layers model. `path`: its model.json, whose topology is not used:
+ * the recipe has its own.
+ */
 export async function readLayersModel(path: string): Promise<NamedWeight[]> {
   for (const [ending, advice] of others) if (ending.test(path)) invalid(path, advice);
-  const { format = 'layers-model', weightsManifest, modelTopology } = await readJsonFile(path, modelFile, 'TF.js layers model');
+  const {
+    format = 'layers-model',
+    weightsManifest,
+    modelTopology,
+  } = await readJsonFile(path, modelFile, 'TF.js layers model');
   if (format !== 'layers-model')
-    invalid(path, `it is of the format '${format.slice(0, 64)}', and a layers model is needed, as tf.LayersModel.save writes it`);
+    invalid(
+      path,
+      `it is of the format '${format.slice(0, 64)}', and a layers model is needed, as tf.LayersModel.save writes it`,
+    );
   const found: NamedWeight[] = [];
   for (const { paths, weights } of weightsManifest) {
     const files: Buffer[] = [];
-    for (const file of paths) files.push(await readPlainFile(besides(path, file), maximumWeightBytes));
+    for (const file of paths)
+      files.push(await readPlainFile(besides(path, file), maximumWeightBytes));
     const bytes = Buffer.concat(files);
     const size = `its files (${paths.join(', ')}) have ${bytes.length} bytes, and`;
     let offset = 0;
     for (const spec of weights) {
-      const end = offset + elementBytes[spec.quantization?.dtype ?? spec.dtype] * elementCount(spec.shape);
-      if (end > bytes.length) invalid(path, `${size} end before weight '${spec.name}' does: save it again`);
+      const end =
+        offset + elementBytes[spec.quantization?.dtype ?? spec.dtype] * elementCount(spec.shape);
+      if (end > bytes.length)
+        invalid(path, `${size} end before weight '${spec.name}' does: save it again`);
       if (spec.group !== 'optimizer')
-        found.push({ name: spec.name, shape: spec.shape, values: decodeWeight(path, spec, Uint8Array.from(bytes.subarray(offset, end))) });
+        found.push({
+          name: spec.name,
+          shape: spec.shape,
+          values: decodeWeight(path, spec, Uint8Array.from(bytes.subarray(offset, end))),
+        });
       offset = end;
     }
     if (offset !== bytes.length) invalid(path, `${size} its weights ${offset}: save it again`);
@@ -63,18 +83,27 @@ export async function readLayersModel(path: string): Promise<NamedWeight[]> {
   return found.some(isNameless) ? inOrder(found, modelTopology) : found;
 }
 
-/** Decodes the values of a weight. Everything but plain float32 is decoded by TF.js itself, which is loaded only then. */
+/**
+ * Decodes the values of a weight. Everything but plain float32 is decoded by TF.js itself, which is
+ * loaded only then.
+ */
 function decodeWeight(path: string, spec: Spec, bytes: Uint8Array<ArrayBuffer>): Float32Array {
-  if (spec.dtype === 'float32' && spec.quantization === undefined) return flatFromLittleEndian(bytes);
+  if (spec.dtype === 'float32' && spec.quantization === undefined)
+    return flatFromLittleEndian(bytes);
   const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
   // Otherwise it prints advice to install another package.
   tf.enableProdMode();
   try {
-    const tensor = tf.io.decodeWeights(bytes.buffer, [spec as Parameters<Tf['io']['decodeWeights']>[1][number]])[spec.name]!;
+    const tensor = tf.io.decodeWeights(bytes.buffer, [
+      spec as Parameters<Tf['io']['decodeWeights']>[1][number],
+    ])[spec.name]!;
     const values = Float32Array.from(tensor.dataSync());
     tensor.dispose();
     return values;
   } catch (error) {
-    return invalid(path, `TF.js does not decode weight '${spec.name}': ${(error as Error).message}`);
+    return invalid(
+      path,
+      `TF.js does not decode weight '${spec.name}': ${(error as Error).message}`,
+    );
   }
 }

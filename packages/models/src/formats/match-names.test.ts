@@ -5,17 +5,35 @@ import type { Manifest, Parameter, StateParameter } from '@lockstep/shared';
 import { matchNames } from './match-names.ts';
 
 const initializer = { kind: 'constant', value: 0 } as const;
-const parameter = (name: string, ...shape: number[]): Parameter => ({ name, shape, offset: 0, initializer });
+const parameter = (name: string, ...shape: number[]): Parameter => ({
+  name,
+  shape,
+  offset: 0,
+  initializer,
+});
 const weight = (name: string, ...shape: number[]) => ({ name, shape, values: new Float32Array(0) });
 const topology = {
   class_name: 'Sequential',
-  config: { layers: ['in', 'norm', 'out'].map((name) => ({ class_name: 'Any', config: { name } })) },
+  config: {
+    layers: ['in', 'norm', 'out'].map((name) => ({ class_name: 'Any', config: { name } })),
+  },
 };
-const manifest = (parameters: readonly Parameter[], frozen: readonly Parameter[] = []): Manifest => {
+const manifest = (
+  parameters: readonly Parameter[],
+  frozen: readonly Parameter[] = [],
+): Manifest => {
   const state = frozen.map((each): StateParameter => ({ ...each, momentum: 1, frozen: true }));
-  return { parameters, length: 0, topology, ...(state.length === 0 ? {} : { state: { parameters: state, length: 0 } }) };
+  return {
+    parameters,
+    length: 0,
+    topology,
+    ...(state.length === 0 ? {} : { state: { parameters: state, length: 0 } }),
+  };
 };
-const matched = (weights: readonly ReturnType<typeof weight>[], wanted: Manifest): Record<string, string> =>
+const matched = (
+  weights: readonly ReturnType<typeof weight>[],
+  wanted: Manifest,
+): Record<string, string> =>
   Object.fromEntries([...matchNames(weights, wanted)].map(([name, found]) => [name, found.name]));
 
 describe('names of Keras', () => {
@@ -33,7 +51,9 @@ describe('names of Keras', () => {
     test(what, () => assert.deepEqual(matched([weight(name, 1)], wanted), { [to]: name }));
 
   test('an equal name counts more, and of two that could be meant neither is', () => {
-    assert.deepEqual(matched([weight('other/norm/beta', 1), weight('norm/beta', 1)], wanted), { 'norm/beta': 'norm/beta' });
+    assert.deepEqual(matched([weight('other/norm/beta', 1), weight('norm/beta', 1)], wanted), {
+      'norm/beta': 'norm/beta',
+    });
     assert.deepEqual(matched([weight('a/norm/beta', 1), weight('b/norm/beta', 1)], wanted), {});
   });
 });
@@ -62,7 +82,12 @@ describe('layers that TF.js has named go by their order', () => {
 
   test('and not at all where there are more or fewer, or where people chose the names', () => {
     assert.deepEqual(matched(first, wanted), {});
-    const chosen = [weight('one/kernel', 4, 4), weight('one/bias', 4), weight('two/kernel', 4, 2), weight('two/bias', 2)];
+    const chosen = [
+      weight('one/kernel', 4, 4),
+      weight('one/bias', 4),
+      weight('two/kernel', 4, 2),
+      weight('two/bias', 2),
+    ];
     assert.deepEqual(matched(chosen, wanted), {});
   });
 });

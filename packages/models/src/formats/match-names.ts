@@ -1,8 +1,9 @@
 /**
- * Finds the weight of a source for each weight of a network, by the rules of `tf.loadLayersModel` and more, since tools name them
- * differently. Keras puts the name of a recurrent layer's cell into its weights (`lstm/lstm_cell/kernel`), newer versions the name of the
- * model before all of them (`sequential/dense/kernel`) or numbers in the place of their names (`dense/0`). Layers that TF.js has named
- * (`dense_Dense1`) are matched by their order. Pure.
+ * Finds the weight of a source for each weight of a network, by the rules of `tf.loadLayersModel`
+ * and more, since tools name them differently. Keras puts the name of a recurrent layer's cell into
+ * its weights (`lstm/lstm_cell/kernel`), newer versions the name of the model before all of them
+ * (`sequential/dense/kernel`) or numbers in the place of their names (`dense/0`). Layers that TF.js
+ * has named (`dense_Dense1`) are matched by their order. Pure.
  */
 import type { Manifest, Parameter } from '@lockstep/shared';
 import type { NamedWeight } from './named-weight.ts';
@@ -13,20 +14,37 @@ export type Matches = Map<string, NamedWeight>;
 export function matchNames(weights: readonly NamedWeight[], manifest: Manifest): Matches {
   const wanted = parametersOf(manifest);
   const names = new Set(wanted.map(({ name }) => name));
-  const matches: Matches = new Map(weights.filter(({ name }) => names.has(name)).map((weight) => [weight.name, weight]));
+  const matches: Matches = new Map(
+    weights.filter(({ name }) => names.has(name)).map((weight) => [weight.name, weight]),
+  );
   const others = weights.filter(({ name }) => !names.has(name));
-  /** The name of each of the network's weights, by that name and by its number in the layer: `dense/kernel` and `dense/0`. */
+  /**
+   * The name of each of the network's weights, by that name and by its number in the layer:
+   * `dense/kernel` and `dense/0`.
+   */
   const known = new Map([
-    ...byLayer(wanted).flatMap((layer) => layer.map(({ name }, index) => [`${layerOf(name)}/${index}`, name] as const)),
+    ...byLayer(wanted).flatMap((layer) =>
+      layer.map(({ name }, index) => [`${layerOf(name)}/${index}`, name] as const),
+    ),
     ...wanted.map(({ name }) => [name, name] as const),
   ]);
-  const found = others.map((weight) => ({ weight, name: namesFor(weight.name).flatMap((each) => known.get(each) ?? [])[0] }));
+  const found = others.map((weight) => ({
+    weight,
+    name: namesFor(weight.name).flatMap((each) => known.get(each) ?? [])[0],
+  }));
   for (const { name, weight } of found)
     // If two weights fit, neither is taken.
-    if (name !== undefined && !matches.has(name) && found.filter((other) => other.name === name).length === 1) matches.set(name, weight);
+    if (
+      name !== undefined &&
+      !matches.has(name) &&
+      found.filter((other) => other.name === name).length === 1
+    )
+      matches.set(name, weight);
   const taken = new Set(matches.values());
   const nameless = byLayer(others.filter((weight) => !taken.has(weight) && isNameless(weight)));
-  const unmatched = byLayer(inOrder(wanted, manifest.topology)).filter((layer) => !layer.some(({ name }) => matches.has(name)));
+  const unmatched = byLayer(inOrder(wanted, manifest.topology)).filter(
+    (layer) => !layer.some(({ name }) => matches.has(name)),
+  );
   if (nameless.length === unmatched.length) matchLayers(matches, nameless, unmatched);
   for (const [copy, original] of copiesIn(manifest.topology))
     for (const { name } of wanted.filter((each) => each.name.startsWith(`${copy}/`))) {
@@ -36,19 +54,33 @@ export function matchNames(weights: readonly NamedWeight[], manifest: Manifest):
   return matches;
 }
 
-/** The layers whose config says `copies`, each with the layer whose given weights it takes too, as the reference of DPO does. */
+/**
+ * The layers whose config says `copies`, each with the layer whose given weights it takes too, as
+ * the reference of DPO does.
+ */
 function copiesIn(topology: unknown): [copy: string, original: string][] {
   type Layer = { readonly name: string; readonly config?: { readonly copies?: unknown } };
-  const { layers } = (topology as { readonly config?: { readonly layers?: readonly Layer[] } } | undefined)?.config ?? {};
-  return (layers ?? []).flatMap(({ name, config }) => (typeof config?.copies === 'string' ? [[name, config.copies]] : []));
+  const { layers } =
+    (topology as { readonly config?: { readonly layers?: readonly Layer[] } } | undefined)
+      ?.config ?? {};
+  return (layers ?? []).flatMap(({ name, config }) =>
+    typeof config?.copies === 'string' ? [[name, config.copies]] : [],
+  );
 }
 
 export function parametersOf({ parameters, state }: Manifest): Parameter[] {
   return [...parameters, ...(state?.parameters ?? [])];
 }
 
-/** Matches layers by their order, up to the first two that have different weights: nothing is known of the layers after them. */
-function matchLayers(matches: Matches, given: readonly (readonly NamedWeight[])[], wanted: readonly (readonly Parameter[])[]): void {
+/**
+ * Matches layers by their order, up to the first two that have different weights: nothing is known
+ * of the layers after them.
+ */
+function matchLayers(
+  matches: Matches,
+  given: readonly (readonly NamedWeight[])[],
+  wanted: readonly (readonly Parameter[])[],
+): void {
   const shapesOf = (layer: readonly (NamedWeight | Parameter)[]): string => {
     const shapes = layer.map(({ name, shape }) => `${lastOf(name)} ${shape.join()}`);
     return shapes.toSorted().join('; ');
@@ -64,12 +96,18 @@ function matchLayers(matches: Matches, given: readonly (readonly NamedWeight[])[
   }
 }
 
-/** Other names that a weight may have, the likeliest first: without the recurrent cell, without the layers around its own, without both. */
+/**
+ * Other names that a weight may have, the likeliest first: without the recurrent cell, without the
+ * layers around its own, without both.
+ */
 function namesFor(name: string): string[] {
   const words = name.replace(/:0$/, '').split('/');
   return words.slice(0, -1).flatMap((_, start) => {
     const inside = words.slice(start);
-    return [inside.join('/'), ...(inside.length > 2 ? [[...inside.slice(0, -2), inside.at(-1)].join('/')] : [])];
+    return [
+      inside.join('/'),
+      ...(inside.length > 2 ? [[...inside.slice(0, -2), inside.at(-1)].join('/')] : []),
+    ];
   });
 }
 
@@ -89,10 +127,15 @@ export function isNameless({ name }: Named): boolean {
   return /_[A-Z][A-Za-z\d]*\d$/.test(layerOf(name));
 }
 
-/** Sorts weights by their layers' order in a topology. In manifests and files, those that are not trained come last. */
+/**
+ * Sorts weights by their layers' order in a topology. In manifests and files, those that are not
+ * trained come last.
+ */
 export function inOrder<T extends Named>(weights: readonly T[], topology: unknown): T[] {
   const layers = layersOf(topology);
-  return weights.toSorted((one, other) => layers.indexOf(layerOf(one.name)) - layers.indexOf(layerOf(other.name)));
+  return weights.toSorted(
+    (one, other) => layers.indexOf(layerOf(one.name)) - layers.indexOf(layerOf(other.name)),
+  );
 }
 
 /** The name of a weight's layer: `block/dense` of `block/dense/kernel`. */
@@ -107,7 +150,11 @@ function lastOf(name: string): string {
 /** Names of layers in a topology, as `model.json` has it, in order. */
 function layersOf(topology: unknown): string[] {
   if (typeof topology !== 'object' || topology === null) return [];
-  const { class_name: className, config } = topology as { class_name?: unknown; config?: { name?: unknown } };
-  const own = typeof className === 'string' && typeof config?.name === 'string' ? [config.name] : [];
+  const { class_name: className, config } = topology as {
+    class_name?: unknown;
+    config?: { name?: unknown };
+  };
+  const own =
+    typeof className === 'string' && typeof config?.name === 'string' ? [config.name] : [];
   return [...own, ...Object.values(topology).flatMap(layersOf)];
 }

@@ -1,4 +1,7 @@
-/** Reads a LoRA adapter as PEFT saves it: `adapter_config.json` and `adapter_model.safetensors` in a folder. */
+/**
+ * Reads a LoRA adapter as PEFT saves it: `adapter_config.json` and `adapter_model.safetensors` in a
+ * folder.
+ */
 import { basename, dirname, join, resolve } from 'node:path';
 import { exists, type Settings } from '@lockstep/shared';
 import { z } from 'zod';
@@ -35,31 +38,57 @@ const configSchema = z.object({
   trainable_token_indices: z.union([ids, z.record(z.string(), ids)]).nullish(),
 });
 
-/** The name of an adapter's tensor as the language model alone would have it. Undefined if it adapts a part that reads images. */
+/**
+ * The name of an adapter's tensor as the language model alone would have it. Undefined if it adapts
+ * a part that reads images.
+ */
 export function peftWeightName(stored: string): string | undefined {
   return languageWeightName(stored.replace(/^base_model\.model\./, ''));
 }
 
-/** The adapter in a folder, without its weights. Undefined if there is none, or a whole model beside it. Throws `init-invalid`. */
+/**
+ * The adapter in a folder, without its weights. Undefined if there is none, or a whole model beside
+ * it. Throws `init-invalid`.
+ */
 export async function findPeftAdapter(place: string): Promise<PeftAdapter | undefined> {
   const folder = adapterFiles.some((name) => name === basename(place)) ? dirname(place) : place;
   const has = (name: string): Promise<boolean> => exists(join(folder, name));
-  if (!(await has(configName)) || (folder === place && ((await has(weightsFile)) || (await has(indexFile))))) return undefined;
+  if (
+    !(await has(configName)) ||
+    (folder === place && ((await has(weightsFile)) || (await has(indexFile))))
+  )
+    return undefined;
   const [path, weightsPath] = [join(folder, configName), join(folder, weightsName)];
   const config = await readJsonFile(path, configSchema, 'configuration of a PEFT adapter');
   const { peft_type: type, r: rank, lora_alpha: alpha } = config;
   const isUneven = Object.keys({ ...config.rank_pattern, ...config.alpha_pattern }).length > 0;
   const other =
-    type !== 'LORA' ? type : config.use_dora === true ? 'DoRA' : isUneven ? 'LoRA with a rank_pattern or alpha_pattern' : undefined;
-  const merge = "Merge it into its base with PEFT's merge_and_unload(), and give --init-from the folder that save_pretrained() then writes";
-  if (other !== undefined) invalid(folder, `it is an adapter of the kind ${other}, and only plain LoRA is read. ${merge}`);
+    type !== 'LORA'
+      ? type
+      : config.use_dora === true
+        ? 'DoRA'
+        : isUneven
+          ? 'LoRA with a rank_pattern or alpha_pattern'
+          : undefined;
+  const merge =
+    "Merge it into its base with PEFT's merge_and_unload(), and give --init-from the folder that save_pretrained() then writes";
+  if (other !== undefined)
+    invalid(folder, `it is an adapter of the kind ${other}, and only plain LoRA is read. ${merge}`);
   if (!(await has(weightsName)))
-    invalid(folder, `it is a LoRA adapter without ${weightsName}. Save it again with PEFT's save_pretrained(safe_serialization=True)`);
+    invalid(
+      folder,
+      `it is a LoRA adapter without ${weightsName}. Save it again with PEFT's save_pretrained(safe_serialization=True)`,
+    );
   const names = (await listTensors(weightsPath)).map(({ name }) => peftWeightName(name));
-  const adapts = (module: string): boolean => names.some((name) => name?.endsWith(`.${module}.lora_A.weight`));
+  const adapts = (module: string): boolean =>
+    names.some((name) => name?.endsWith(`.${module}.lora_A.weight`));
   const known = adapts('qkv_proj') || adapts('gate_up_proj') ? fusedModules : linearModules;
   const modules = known.filter(adapts);
-  if (modules.length === 0) invalid(folder, `it is a LoRA adapter of other layers than ${linearModules.join(', ')}. ${merge}`);
+  if (modules.length === 0)
+    invalid(
+      folder,
+      `it is a LoRA adapter of other layers than ${linearModules.join(', ')}. ${merge}`,
+    );
   const indices = config.trainable_token_indices ?? [];
   const [tokens = [], ...others] = Array.isArray(indices) ? [indices] : Object.values(indices);
   if (others.some((each) => each.join() !== tokens.join()))
@@ -80,9 +109,14 @@ export async function findPeftAdapter(place: string): Promise<PeftAdapter | unde
 }
 
 /** Like PEFT, takes a name for a folder if there is one, and else for a model of the Hub. */
-async function baseOf(folder: string, { base_model_name_or_path: name, revision }: z.infer<typeof configSchema>): Promise<string> {
-  for (const path of name ? [resolve(name), resolve(folder, name)] : []) if (await exists(path)) return path;
-  if (/^\w[\w.-]*\/\w[\w.-]*$/.test(name ?? '')) return `hf:${name}${revision ? `@${revision}` : ''}`;
+async function baseOf(
+  folder: string,
+  { base_model_name_or_path: name, revision }: z.infer<typeof configSchema>,
+): Promise<string> {
+  for (const path of name ? [resolve(name), resolve(folder, name)] : [])
+    if (await exists(path)) return path;
+  if (/^\w[\w.-]*\/\w[\w.-]*$/.test(name ?? ''))
+    return `hf:${name}${revision ? `@${revision}` : ''}`;
   const problem = name ? `whose base model is not at ${name}` : 'that names no base model';
   return invalid(
     folder,

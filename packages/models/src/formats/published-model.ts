@@ -16,13 +16,17 @@ export function isPublishedModel(path: string): boolean {
 
 /** The index of a model in several files, which names the file of each tensor. */
 const index = z.object({ weight_map: z.record(z.string().max(1024), z.string().min(1).max(512)) });
-/** Reads a model as Hugging Face publishes it. `path`: its safetensors file, or the index of several; config.json is beside it. */
+/**
+ * Reads a model as Hugging Face publishes it. `path`: its safetensors file, or the index of
+ * several; config.json is beside it.
+ */
 export async function readPublishedModel(path: string) {
   const configPath = join(dirname(path), 'config.json');
   const config = (await exists(configPath))
     ? await readJsonFile(configPath, z.record(z.string(), z.unknown()), 'config.json of a model')
     : {};
-  const refuse = (problem: string): never => invalid(configPath, `it is no config.json of a model: ${problem}`);
+  const refuse = (problem: string): never =>
+    invalid(configPath, `it is no config.json of a model: ${problem}`);
   const { nameOf, convert, architecture } = publishedFormOf(config).translation(config, refuse);
   const weights: NamedWeight[] = [];
   for (const file of await filesOf(path)) weights.push(...(await readSafetensors(file, nameOf)));

@@ -1,17 +1,26 @@
-/** Matrices in 8 or 4 bits, as workers keep them, whether a GGUF file had them so or they are quantized here. Pure. */
+/**
+ * Matrices in 8 or 4 bits, as workers keep them, whether a GGUF file had them so or they are
+ * quantized here. Pure.
+ */
 import { quantizedGroupLength, type QuantizedRow } from '@lockstep/shared';
 
 export type Bits = 4 | 8;
 
 export interface QuantizedLayout {
-  /** 8: codes are signed bytes. 4: they go from 0 to 15; the low halves of a row's bytes are the first half of its columns. */
+  /**
+   * 8: codes are signed bytes. 4: they go from 0 to 15; the low halves of a row's bytes are the
+   * first half of its columns.
+   */
   readonly bits: Bits;
   /** So many neighbours in a row share a scale, and an offset. */
   readonly groupLength: number;
   readonly hasOffsets: boolean;
 }
 
-/** Rows of a matrix. Each number is `code * scale - offset`, with both operations rounded to float32. */
+/**
+ * Rows of a matrix. Each number is `code * scale - offset`, with both operations rounded to
+ * float32.
+ */
 export interface Quantized extends QuantizedLayout {
   readonly columns: number;
   readonly codes: Uint8Array;
@@ -20,7 +29,10 @@ export interface Quantized extends QuantizedLayout {
   readonly offsets: Float32Array;
 }
 
-/** The layouts of `quantizeRow`. They are those of llama.cpp's Q4_1 and Q8_0, with scales of float32. */
+/**
+ * The layouts of `quantizeRow`. They are those of llama.cpp's Q4_1 and Q8_0, with scales of
+ * float32.
+ */
 export const ownLayouts: Readonly<Record<Bits, QuantizedLayout>> = {
   4: { bits: 4, groupLength: quantizedGroupLength, hasOffsets: true },
   8: { bits: 8, groupLength: quantizedGroupLength, hasOffsets: false },
@@ -31,28 +43,61 @@ export function bytesPerNumber({ bits, groupLength, hasOffsets }: QuantizedLayou
   return bits / 8 + (hasOffsets ? 8 : 4) / groupLength;
 }
 
-export function emptyQuantized({ bits, groupLength, hasOffsets }: QuantizedLayout, rows: number, columns: number): Quantized {
+export function emptyQuantized(
+  { bits, groupLength, hasOffsets }: QuantizedLayout,
+  rows: number,
+  columns: number,
+): Quantized {
   const groups = (rows * columns) / groupLength;
   const [scales, offsets] = [new Float32Array(groups), new Float32Array(hasOffsets ? groups : 0)];
-  return { bits, groupLength, hasOffsets, columns, codes: new Uint8Array((rows * columns * bits) / 8), scales, offsets };
+  return {
+    bits,
+    groupLength,
+    hasOffsets,
+    columns,
+    codes: new Uint8Array((rows * columns * bits) / 8),
+    scales,
+    offsets,
+  };
 }
 
-/** Writes `count` rows of a matrix from `first` on. `fill` gets the number of each among these, and writes it into `row`. */
-export function fillRows(matrix: Quantized, first: number, count: number, fill: (index: number, row: QuantizedRow) => void): void {
+/**
+ * Writes `count` rows of a matrix from `first` on. `fill` gets the number of each among these, and
+ * writes it into `row`.
+ */
+export function fillRows(
+  matrix: Quantized,
+  first: number,
+  count: number,
+  fill: (index: number, row: QuantizedRow) => void,
+): void {
   const { bits, columns, groupLength } = matrix;
   const [codes, groups, half] = [new Int8Array(columns), columns / groupLength, columns / 8];
   const [words, packed] = [new Int32Array(codes.buffer), new Int32Array(matrix.codes.buffer)];
   for (let row = first; row < first + count; row += 1) {
-    const ofRow = (all: Float32Array): Float32Array => all.subarray(row * groups, (row + 1) * groups);
+    const ofRow = (all: Float32Array): Float32Array =>
+      all.subarray(row * groups, (row + 1) * groups);
     fill(row - first, { codes, scales: ofRow(matrix.scales), offsets: ofRow(matrix.offsets) });
     if (bits === 8) packed.set(words, row * words.length);
     // Four bytes at a time.
-    else for (let index = 0; index < half; index += 1) packed[row * half + index] = words[index]! | (words[half + index]! << 4);
+    else
+      for (let index = 0; index < half; index += 1)
+        packed[row * half + index] = words[index]! | (words[half + index]! << 4);
   }
 }
 
-/** The numbers that a quantized matrix stands for, with the bits that TensorFlow computes for them. */
-export function dequantized({ bits, columns, groupLength, hasOffsets, codes, scales, offsets }: Quantized): Float32Array {
+/**
+ * The numbers that a quantized matrix stands for, with the bits that TensorFlow computes for them.
+ */
+export function dequantized({
+  bits,
+  columns,
+  groupLength,
+  hasOffsets,
+  codes,
+  scales,
+  offsets,
+}: Quantized): Float32Array {
   const values = new Float32Array(scales.length * groupLength);
   const half = columns / 2;
   if (bits === 8) values.set(new Int8Array(codes.buffer, codes.byteOffset, codes.length));

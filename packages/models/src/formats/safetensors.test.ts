@@ -1,4 +1,7 @@
-/** Files of safetensors: every type of number that weights have, and everything that can be wrong with one. */
+/**
+ * Files of safetensors: every type of number that weights have, and everything that can be wrong
+ * with one.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
@@ -30,17 +33,22 @@ test('float32, float16 and bfloat16 are read, whatever the order of the header, 
     half: halves('F16', 0x3c00, 0xc000, 0x7bff, 0x0400, 0x03ff, 0x8001, 0x8000),
     brain: halves('BF16', 0x3f80, 0xc040, 0x0001),
   };
-  writeSafetensors(path, tensors, (header) => Object.fromEntries(Object.entries(header).toReversed()));
+  writeSafetensors(path, tensors, (header) =>
+    Object.fromEntries(Object.entries(header).toReversed()),
+  );
   const read = await readSafetensors(path, (name) => (name === 'mask' ? undefined : `the/${name}`));
-  assert.deepEqual(Object.fromEntries(read.map(({ name, shape, values }) => [name, [shape, [...values]]])), {
-    'the/plain': [
-      [2, 1],
-      [1.5, -0],
-    ],
-    'the/nothing': [[0, 3], []],
-    'the/half': [[7], [1, -2, 65504, 2 ** -14, 1023 * 2 ** -24, -(2 ** -24), -0]],
-    'the/brain': [[3], [1, -3, 2 ** -133]],
-  });
+  assert.deepEqual(
+    Object.fromEntries(read.map(({ name, shape, values }) => [name, [shape, [...values]]])),
+    {
+      'the/plain': [
+        [2, 1],
+        [1.5, -0],
+      ],
+      'the/nothing': [[0, 3], []],
+      'the/half': [[7], [1, -2, 65504, 2 ** -14, 1023 * 2 ** -24, -(2 ** -24), -0]],
+      'the/brain': [[3], [1, -3, 2 ** -133]],
+    },
+  );
   await assert.rejects(readSafetensors(path, all), {
     code: 'init-invalid',
     message: /'mask' has numbers of the type BOOL, and weights are read from F32/,
@@ -55,7 +63,11 @@ test('numbers of float16 that are not finite stay so', async (t) => {
 
 test('no type of number needs TensorFlow.js, which would take memory from the coordinator', async (t) => {
   const path = pathIn(t);
-  writeSafetensors(path, { plain: float32([1], 1), half: halves('F16', 0x3c00), brain: halves('BF16', 0x3f80) });
+  writeSafetensors(path, {
+    plain: float32([1], 1),
+    half: halves('F16', 0x3c00),
+    brain: halves('BF16', 0x3f80),
+  });
   // What `require` calls, also for modules that another test has loaded.
   const { mock } = t.mock.method(Module as unknown as { _load: () => unknown }, '_load');
   assert.equal((await readSafetensors(path, all)).length, 3);
@@ -71,9 +83,17 @@ describe('refused, with the file and what is wrong:', () => {
       [name]: { ...header[name], data_offsets: offsets },
     });
   for (const [name, change, says] of [
-    ['tensors that overlap', place('other', 4, 8), /'other' is at 4 to 8, and the tensor before it ends at 8/],
+    [
+      'tensors that overlap',
+      place('other', 4, 8),
+      /'other' is at 4 to 8, and the tensor before it ends at 8/,
+    ],
     ['a gap', place('one', 0, 4), /'other' is at 8 to 12, and the tensor before it ends at 4/],
-    ['a tensor that leaves the file', place('other', 8, 16), /has \d+ bytes, and \d+ by its header: it is truncated or damaged/],
+    [
+      'a tensor that leaves the file',
+      place('other', 8, 16),
+      /has \d+ bytes, and \d+ by its header: it is truncated or damaged/,
+    ],
     ['a tensor that ends before it begins', place('other', 8, 4), /'other' is at 8 to 4/],
     ['negative offsets', place('one', -4, 8), /its header is damaged: one\.data_offsets\.0/],
     [
@@ -95,20 +115,34 @@ describe('refused, with the file and what is wrong:', () => {
     const { length } = readFileSync(path);
     for (let size = length - 1; size >= 0; size -= 1) {
       truncateSync(path, size);
-      await assert.rejects(readSafetensors(path, all), { code: 'init-invalid', message: /too few for|truncated/ });
+      await assert.rejects(readSafetensors(path, all), {
+        code: 'init-invalid',
+        message: /too few for|truncated/,
+      });
     }
   });
 
   test('other files', async (t) => {
     const path = pathIn(t);
     writeFileSync(path, 'version https://git-lfs.github.com/spec/v1\noid sha256:\n');
-    await assert.rejects(readSafetensors(path, all), { message: /it is no file of safetensors, or truncated/ });
-    writeFileSync(path, Buffer.concat([Uint8Array.of(4, 0, 0, 0, 0, 0, 0, 0), Buffer.from('text')]));
+    await assert.rejects(readSafetensors(path, all), {
+      message: /it is no file of safetensors, or truncated/,
+    });
+    writeFileSync(
+      path,
+      Buffer.concat([Uint8Array.of(4, 0, 0, 0, 0, 0, 0, 0), Buffer.from('text')]),
+    );
     await assert.rejects(readSafetensors(path, all), { message: /its header is not JSON/ });
-    await assert.rejects(readSafetensors(join(path, '..'), all), { message: /it is not a plain file/ });
-    await assert.rejects(readSafetensors(`${path}.none`, all), { message: /there is no such file/ });
+    await assert.rejects(readSafetensors(join(path, '..'), all), {
+      message: /it is not a plain file/,
+    });
+    await assert.rejects(readSafetensors(`${path}.none`, all), {
+      message: /there is no such file/,
+    });
     if (process.platform === 'win32') return;
     execFileSync('mkfifo', [`${path}.pipe`]);
-    await assert.rejects(readSafetensors(`${path}.pipe`, all), { message: /it is not a plain file/ });
+    await assert.rejects(readSafetensors(`${path}.pipe`, all), {
+      message: /it is not a plain file/,
+    });
   });
 });

@@ -1,11 +1,22 @@
 import type { FileHandle } from 'node:fs/promises';
-import { elementCount, explain, flatFromLittleEndian, readAt, valueIn, withFile } from '@lockstep/shared';
+import {
+  elementCount,
+  explain,
+  flatFromLittleEndian,
+  readAt,
+  valueIn,
+  withFile,
+} from '@lockstep/shared';
 import { z } from 'zod';
 import type { NamedWeight } from './named-weight.ts';
 import { invalid, sizeOf, unreadable } from './source-file.ts';
 
 const offset = z.int().min(0);
-const tensor = z.object({ dtype: z.string().max(16), shape: z.array(offset).max(16), data_offsets: z.tuple([offset, offset]) });
+const tensor = z.object({
+  dtype: z.string().max(16),
+  shape: z.array(offset).max(16),
+  data_offsets: z.tuple([offset, offset]),
+});
 const header = z.record(z.string().max(1024), tensor);
 type Header = z.infer<typeof header>;
 
@@ -13,7 +24,10 @@ const lengthBytes = 8;
 /** The longest header that the format allows. */
 const maximumHeaderBytes = 100_000_000;
 
-/** The size of a number in each type in which weights are read. Tensors of other types may be in the file if they are not asked for. */
+/**
+ * The size of a number in each type in which weights are read. Tensors of other types may be in the
+ * file if they are not asked for.
+ */
 const numberBytes: Readonly<Record<string, number>> = { F32: 4, F16: 2, BF16: 2 };
 
 /** Where a tensor lies in a safetensors file. */
@@ -29,17 +43,18 @@ export interface StoredTensor {
 }
 
 /**
- * Lists the tensors of a file, which holds the length of a header, the header in JSON, then the numbers of all tensors, without gaps
- * (https://github.com/huggingface/safetensors). Reads only the header.
+ * Lists the tensors of a file, which holds the length of a header, the header in JSON, then the
+ * numbers of all tensors, without gaps (https://github.com/huggingface/safetensors). Reads only the
+ * header.
  *
  * @example
  * const names = (await listTensors('model.safetensors')).map(({ name }) => name);
  */
 export async function listTensors(path: string): Promise<StoredTensor[]> {
   const size = await sizeOf(path);
-  const { tensors, start } = await withFile(path, 'r', (file) => readHeader(path, file, size)).catch((error: Error) =>
-    unreadable(path, error),
-  );
+  const { tensors, start } = await withFile(path, 'r', (file) =>
+    readHeader(path, file, size),
+  ).catch((error: Error) => unreadable(path, error));
   return Object.entries(tensors).map(
     ([
       name,
@@ -52,12 +67,22 @@ export async function listTensors(path: string): Promise<StoredTensor[]> {
   );
 }
 
-/** Throws `init-invalid` unless a tensor holds floats of a type that weights are read from, as many as its shape says. */
+/**
+ * Throws `init-invalid` unless a tensor holds floats of a type that weights are read from, as many
+ * as its shape says.
+ */
 export function checkTensor({ name, path, dtype, shape, bytes }: StoredTensor): void {
   const bytesEach = numberBytes[dtype];
-  if (bytesEach === undefined) invalid(path, `'${name}' has numbers of the type ${dtype}, and weights are read from F32, F16 and BF16`);
+  if (bytesEach === undefined)
+    invalid(
+      path,
+      `'${name}' has numbers of the type ${dtype}, and weights are read from F32, F16 and BF16`,
+    );
   if (bytes !== bytesEach * elementCount(shape))
-    invalid(path, `'${name}' has ${bytes} bytes, which are not ${dtype} numbers of the shape [${shape.join(', ')}]`);
+    invalid(
+      path,
+      `'${name}' has ${bytes} bytes, which are not ${dtype} numbers of the shape [${shape.join(', ')}]`,
+    );
 }
 
 /**
@@ -73,15 +98,28 @@ export function readTensor(stored: StoredTensor): Promise<Buffer> {
 
 /** Reads so many bytes of a file. Throws `init-invalid`. */
 export function readRange(path: string, start: number, length: number): Promise<Buffer> {
-  return withFile(path, 'r', (file) => readBytes(path, file, start, length)).catch((error: Error) => unreadable(path, error));
+  return withFile(path, 'r', (file) => readBytes(path, file, start, length)).catch((error: Error) =>
+    unreadable(path, error),
+  );
 }
 
-/** Reads weights as float32. `nameOf`: the name of the weight that a tensor holds; undefined for one that is not wanted. */
-export async function readSafetensors(path: string, nameOf: (tensor: string) => string | undefined): Promise<NamedWeight[]> {
+/**
+ * Reads weights as float32. `nameOf`: the name of the weight that a tensor holds; undefined for one
+ * that is not wanted.
+ */
+export async function readSafetensors(
+  path: string,
+  nameOf: (tensor: string) => string | undefined,
+): Promise<NamedWeight[]> {
   const weights: NamedWeight[] = [];
   for (const stored of await listTensors(path)) {
     const name = nameOf(stored.name);
-    if (name !== undefined) weights.push({ name, shape: stored.shape, values: float32Of(stored.dtype, await readTensor(stored)) });
+    if (name !== undefined)
+      weights.push({
+        name,
+        shape: stored.shape,
+        values: float32Of(stored.dtype, await readTensor(stored)),
+      });
   }
   return weights;
 }
@@ -90,11 +128,14 @@ export async function readSafetensors(path: string, nameOf: (tensor: string) => 
 let float16Values: Float32Array | undefined;
 
 export function float16Table(): Float32Array {
-  return (float16Values ??= Float32Array.from({ length: 2 ** 16 }, (_, half) => float16Value(half)));
+  return (float16Values ??= Float32Array.from({ length: 2 ** 16 }, (_, half) =>
+    float16Value(half),
+  ));
 }
 
 /**
- * Converts the bytes of a tensor to float32, which is exact. For `F32` the result shares their memory.
+ * Converts the bytes of a tensor to float32, which is exact. For `F32` the result shares their
+ * memory.
  *
  * @example
  * float32Of('BF16', Buffer.of(0x80, 0x3f)); // [1]
@@ -108,7 +149,8 @@ export function float32Of(dtype: string, bytes: Buffer): Float32Array {
     for (let index = 0; index < words.length; index += 1) words[index] = halves[index]! << 16;
     return new Float32Array(words.buffer);
   }
-  // Without TF.js, which also decodes float16 but takes twice the memory, and which the coordinator does not load otherwise.
+  // Without TF.js, which also decodes float16 but takes twice the memory, and which the coordinator
+  // does not load otherwise.
   const values = float16Table();
   const numbers = new Float32Array(halves.length);
   for (let index = 0; index < halves.length; index += 1) numbers[index] = values[halves[index]!]!;
@@ -124,13 +166,23 @@ function float16Value(bits: number): number {
   return sign * (exponent === 0 ? fraction * 2 ** -24 : (1024 + fraction) * 2 ** (exponent - 25));
 }
 
-/** Reads and checks the header. `start`: where the numbers begin. The tensors must fill the rest of the file. */
-async function readHeader(path: string, file: FileHandle, size: number): Promise<{ readonly tensors: Header; readonly start: number }> {
+/**
+ * Reads and checks the header. `start`: where the numbers begin. The tensors must fill the rest of
+ * the file.
+ */
+async function readHeader(
+  path: string,
+  file: FileHandle,
+  size: number,
+): Promise<{ readonly tensors: Header; readonly start: number }> {
   if (size < lengthBytes) invalid(path, `it has ${size} bytes, too few for a file of safetensors`);
   const length = Number((await readBytes(path, file, 0, lengthBytes)).readBigUInt64LE());
   const start = lengthBytes + length;
   if (length > maximumHeaderBytes || start > size)
-    invalid(path, `it is no file of safetensors, or truncated: its header would have ${length} bytes, and the file has ${size}`);
+    invalid(
+      path,
+      `it is no file of safetensors, or truncated: its header would have ${length} bytes, and the file has ${size}`,
+    );
   const tensors = parseHeader(path, await readBytes(path, file, lengthBytes, length));
   const inOrder = Object.entries(tensors)
     .map(([name, { data_offsets: offsets }]) => [name, ...offsets] as const)
@@ -138,23 +190,39 @@ async function readHeader(path: string, file: FileHandle, size: number): Promise
   let previousEnd = 0;
   for (const [name, begin, end] of inOrder) {
     if (begin !== previousEnd || end < begin)
-      invalid(path, `its header is damaged: '${name}' is at ${begin} to ${end}, and the tensor before it ends at ${previousEnd}`);
+      invalid(
+        path,
+        `its header is damaged: '${name}' is at ${begin} to ${end}, and the tensor before it ends at ${previousEnd}`,
+      );
     previousEnd = end;
   }
   if (start + previousEnd !== size)
-    invalid(path, `it has ${size} bytes, and ${start + previousEnd} by its header: it is truncated or damaged, so fetch it again`);
+    invalid(
+      path,
+      `it has ${size} bytes, and ${start + previousEnd} by its header: it is truncated or damaged, so fetch it again`,
+    );
   return { tensors, start };
 }
 
 function parseHeader(path: string, bytes: Buffer): Header {
   // `__metadata__` holds notes of the program that wrote the file.
-  const value = valueIn(bytes.toString(), (key, field) => (key === '__metadata__' ? undefined : field));
-  if (value === undefined) invalid(path, 'it is no file of safetensors, or damaged: its header is not JSON');
+  const value = valueIn(bytes.toString(), (key, field) =>
+    key === '__metadata__' ? undefined : field,
+  );
+  if (value === undefined)
+    invalid(path, 'it is no file of safetensors, or damaged: its header is not JSON');
   const checked = header.safeParse(value);
-  return checked.success ? checked.data : invalid(path, `its header is damaged: ${explain(checked.error)}`);
+  return checked.success
+    ? checked.data
+    : invalid(path, `its header is damaged: ${explain(checked.error)}`);
 }
 
-async function readBytes(path: string, file: FileHandle, start: number, length: number): Promise<Buffer> {
+async function readBytes(
+  path: string,
+  file: FileHandle,
+  start: number,
+  length: number,
+): Promise<Buffer> {
   const bytes = await readAt(file, start, start + length);
   return bytes.length === length ? bytes : invalid(path, 'it became shorter while it was read');
 }

@@ -10,7 +10,8 @@ const maximumJsonBytes = 64 * 2 ** 20;
 /** The path of a file that a model's file (`path`) names: in the same folder, or below it. */
 export function besides(path: string, file: string): string {
   const plain = normalize(file);
-  if (isAbsolute(plain) || plain.startsWith('..')) invalid(path, `it names the file ${file}, which is not in its folder: put it there`);
+  if (isAbsolute(plain) || plain.startsWith('..'))
+    invalid(path, `it names the file ${file}, which is not in its folder: put it there`);
   return join(dirname(path), plain);
 }
 
@@ -20,12 +21,21 @@ export async function readPlainFile(path: string, maximumBytes: number): Promise
   return readFile(path).catch((error: Error) => unreadable(path, error));
 }
 
-/** Reads a JSON file and checks it against a schema. `what`: the kind of file, as in 'TF.js layers model'. */
-export async function readJsonFile<T>(path: string, schema: z.ZodType<T>, what: string): Promise<T> {
+/**
+ * Reads a JSON file and checks it against a schema. `what`: the kind of file, as in 'TF.js layers
+ * model'.
+ */
+export async function readJsonFile<T>(
+  path: string,
+  schema: z.ZodType<T>,
+  what: string,
+): Promise<T> {
   const value = valueIn(decodeText(await readPlainFile(path, maximumJsonBytes)));
   if (value === undefined) invalid(path, 'it is not JSON (truncated, or another kind of file)');
   const checked = schema.safeParse(value);
-  return checked.success ? checked.data : invalid(path, `it is no ${what}: ${explain(checked.error)}`);
+  return checked.success
+    ? checked.data
+    : invalid(path, `it is no ${what}: ${explain(checked.error)}`);
 }
 
 /** The size of a file. Refuses anything but a plain file: a pipe could block for ever. */
@@ -36,7 +46,10 @@ export async function sizeOf(path: string): Promise<number> {
 
 export function unreadable(path: string, error: NodeJS.ErrnoException): never {
   if (error instanceof LockstepError) throw error;
-  return invalid(path, `it cannot be read: ${error.code === 'ENOENT' ? 'there is no such file' : error.message}`);
+  return invalid(
+    path,
+    `it cannot be read: ${error.code === 'ENOENT' ? 'there is no such file' : error.message}`,
+  );
 }
 
 export function invalid(path: string, problem: string): never {

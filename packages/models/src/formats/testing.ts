@@ -21,8 +21,13 @@ export function writeSafetensors(
     end += bytes.length;
     return [name, { dtype, shape, data_offsets: [end - bytes.length, end] }] as const;
   });
-  const header = Buffer.from(JSON.stringify(change({ __metadata__: { format: 'pt' }, ...Object.fromEntries(entries) })));
+  const header = Buffer.from(
+    JSON.stringify(change({ __metadata__: { format: 'pt' }, ...Object.fromEntries(entries) })),
+  );
   const length = Buffer.alloc(8);
   length.writeBigUInt64LE(BigInt(header.length));
-  writeFileSync(path, Buffer.concat([length, header, ...Object.values(tensors).map(({ bytes }) => bytes)]));
+  writeFileSync(
+    path,
+    Buffer.concat([length, header, ...Object.values(tensors).map(({ bytes }) => bytes)]),
+  );
 }

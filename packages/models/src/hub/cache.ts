@@ -1,6 +1,7 @@
 /**
- * A model's place on disk, in the layout of huggingface_hub (https://huggingface.co/docs/huggingface_hub/guides/manage-cache), so that
- * each finds what the other has fetched:
+ * A model's place on disk, in the layout of huggingface_hub
+ * (https://huggingface.co/docs/huggingface_hub/guides/manage-cache), so that each finds what the
+ * other has fetched:
  *
  *     models--OWNER--NAME/blobs/HASH               the contents of files
  *                         snapshots/COMMIT/FILE    symbolic links to blobs
@@ -10,9 +11,24 @@
  * A model whose commit is not known lies in a plain folder of Lockstep's own cache.
  */
 import { randomBytes } from 'node:crypto';
-import { constants, copyFile, link, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import {
+  constants,
+  copyFile,
+  link,
+  readFile,
+  rm,
+  stat,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import { exists, LockstepError, makeDirectory, renamePatiently, systemErrorCode } from '@lockstep/shared';
+import {
+  exists,
+  LockstepError,
+  makeDirectory,
+  renamePatiently,
+  systemErrorCode,
+} from '@lockstep/shared';
 import { hasHash } from './file-hash.ts';
 import type { Settings } from './settings.ts';
 import { defaultRevision, isCommit, type Source } from './source.ts';
@@ -20,9 +36,13 @@ import { defaultRevision, isCommit, type Source } from './source.ts';
 export function openCache({ name, revision }: Source, { cache, plainCache }: Settings) {
   const root = join(cache, `models--${name.replace('/', '--')}`);
   const ref = join(root, 'refs', revision);
-  const plainFolder = join(plainCache, revision === defaultRevision ? name : `${name}@${encodeURIComponent(revision)}`);
+  const plainFolder = join(
+    plainCache,
+    revision === defaultRevision ? name : `${name}@${encodeURIComponent(revision)}`,
+  );
   const blobOf = (hash: string): string => join(root, 'blobs', hash);
-  const missingMark = (commit: string, file: string): string => join(root, '.no_exist', commit, file);
+  const missingMark = (commit: string, file: string): string =>
+    join(root, '.no_exist', commit, file);
 
   async function lastCommit(): Promise<string | undefined> {
     const commit = (await readFile(ref, 'utf8').catch(() => '')).trim();
@@ -32,19 +52,28 @@ export function openCache({ name, revision }: Source, { cache, plainCache }: Set
   return {
     blobOf,
     lastCommit,
-    folderOf: (commit: string | undefined): string => (commit === undefined ? plainFolder : join(root, 'snapshots', commit)),
-    isMissing: (commit: string, file: string): Promise<boolean> => exists(missingMark(commit, file)),
-    noteMissing: (commit: string, file: string): Promise<void> => writeNote(missingMark(commit, file), ''),
+    folderOf: (commit: string | undefined): string =>
+      commit === undefined ? plainFolder : join(root, 'snapshots', commit),
+    isMissing: (commit: string, file: string): Promise<boolean> =>
+      exists(missingMark(commit, file)),
+    noteMissing: (commit: string, file: string): Promise<void> =>
+      writeNote(missingMark(commit, file), ''),
     async noteCommit(commit: string): Promise<void> {
       if ((await lastCommit()) !== commit) await writeNote(ref, commit);
     },
-    /** Makes a blob of the file in the plain folder, if that has the hash. The file stays: stored runs name their tokenizer by its path. */
+    /**
+     * Makes a blob of the file in the plain folder, if that has the hash. The file stays: stored
+     * runs name their tokenizer by its path.
+     */
     async adopt(file: string, hash: string): Promise<void> {
       const plain = join(plainCache, name, file);
       if (!(await exists(plain)) || !(await hasHash(plain, hash))) return;
       await placeAtomically(blobOf(hash), (temporary) => linkOrCopy(plain, temporary));
     },
-    /** Shows a blob at `path` in a snapshot. Windows allows symbolic links only to some users, and some file systems have none. */
+    /**
+     * Shows a blob at `path` in a snapshot. Windows allows symbolic links only to some users, and
+     * some file systems have none.
+     */
     async link(hash: string, path: string): Promise<void> {
       const blob = blobOf(hash);
       await placeAtomically(path, (temporary) =>
@@ -64,8 +93,14 @@ async function linkOrCopy(from: string, to: string): Promise<void> {
   await link(from, to).catch(() => copyFile(from, to, constants.COPYFILE_FICLONE));
 }
 
-/** Has `make` write a file under a name of its own, since other processes may do the same, and renames it to `path`. */
-async function placeAtomically(path: string, make: (temporary: string) => Promise<void>): Promise<void> {
+/**
+ * Has `make` write a file under a name of its own, since other processes may do the same, and
+ * renames it to `path`.
+ */
+async function placeAtomically(
+  path: string,
+  make: (temporary: string) => Promise<void>,
+): Promise<void> {
   const temporary = `${path}.${randomBytes(4).toString('hex')}.incomplete`;
   await makeDirectory(dirname(path));
   try {
@@ -76,18 +111,32 @@ async function placeAtomically(path: string, make: (temporary: string) => Promis
   }
 }
 
-/** Writes a file that only saves a later request. A cache that is shared may be read-only, and still have the whole model. */
+/**
+ * Writes a file that only saves a later request. A cache that is shared may be read-only, and still
+ * have the whole model.
+ */
 async function writeNote(path: string, text: string): Promise<void> {
   await placeAtomically(path, (temporary) => writeFile(temporary, text)).catch(() => {});
 }
 
-/** The sentence for a cache that cannot be written; other errors are returned as they are. `variable` moves that cache. */
+/**
+ * The sentence for a cache that cannot be written; other errors are returned as they are.
+ * `variable` moves that cache.
+ */
 export function cacheError(error: unknown, path: string, variable: string): unknown {
-  const cause = error instanceof LockstepError && error.code === 'disk' ? (error.cause ?? error) : error;
+  const cause =
+    error instanceof LockstepError && error.code === 'disk' ? (error.cause ?? error) : error;
   const code = systemErrorCode(cause);
   if (cause instanceof LockstepError ? cause.code !== 'disk' : code === undefined) return error;
-  const problem = code === 'ENOSPC' || code === 'EDQUOT' ? `the disk is full (${code})` : (cause as Error).message;
-  return new LockstepError('disk', `Cannot write ${path}: ${problem}. Make room there, or set ${variable} to a folder elsewhere.`, {
-    cause,
-  });
+  const problem =
+    code === 'ENOSPC' || code === 'EDQUOT'
+      ? `the disk is full (${code})`
+      : (cause as Error).message;
+  return new LockstepError(
+    'disk',
+    `Cannot write ${path}: ${problem}. Make room there, or set ${variable} to a folder elsewhere.`,
+    {
+      cause,
+    },
+  );
 }

@@ -1,4 +1,7 @@
-/** Models by name, from a hub that the tests run themselves: what is fetched, what is kept, and every way in which it can fail. */
+/**
+ * Models by name, from a hub that the tests run themselves: what is fetched, what is kept, and
+ * every way in which it can fail.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -22,7 +25,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import type { LockstepError } from '@lockstep/shared';
 import { smallDisk } from '../../../shared/src/disk/testing.ts';
-import { fetchConfig, fetchFile, fetchModel, fetchTokenizer, listWeightFiles, pinRevision } from './hugging-face.ts';
+import {
+  fetchConfig,
+  fetchFile,
+  fetchModel,
+  fetchTokenizer,
+  listWeightFiles,
+  pinRevision,
+} from './hugging-face.ts';
 import { claimPartial } from './partial-file.ts';
 import { type Files, serve, useMockHub } from './testing.ts';
 
@@ -49,7 +59,8 @@ async function setUp(t: TestContext, files: Files = tiny) {
     downloads: (): string[] => hub.requests.filter((line) => !line.startsWith('HEAD')),
     /** Answers the requests whose line begins with `start`, the next `times` times. */
     answer(start: string, respond: (response: ServerResponse) => unknown, times = Infinity): void {
-      hub.intercept = (line, response) => line.startsWith(start) && times-- > 0 && (respond(response), true);
+      hub.intercept = (line, response) =>
+        line.startsWith(start) && times-- > 0 && (respond(response), true);
     },
   };
 }
@@ -60,12 +71,18 @@ function write(folder: string, files: Files): void {
 }
 
 const weightsIn = (folder: string): Buffer => readFileSync(join(folder, 'model.safetensors'));
-const refused = (message: RegExp, code = 'init-invalid'): Promise<void> => assert.rejects(fetchModel(source, quiet), { code, message });
+const refused = (message: RegExp, code = 'init-invalid'): Promise<void> =>
+  assert.rejects(fetchModel(source, quiet), { code, message });
 
-/** Sends a third of the weights, and breaks the connection when that is on disk: `fetch` drops what it holds when a connection breaks. */
+/**
+ * Sends a third of the weights, and breaks the connection when that is on disk: `fetch` drops what
+ * it holds when a connection breaks.
+ */
 const breakOff = (blob: string) => async (response: ServerResponse) => {
-  const isOnDisk = (name: string): boolean => statSync(join(dirname(blob), name), { throwIfNoEntry: false })?.size === 1000;
-  if (response.req.headers.range !== undefined) return response.writeHead(206, { 'content-range': 'bytes 1000-2999/3000' }).end();
+  const isOnDisk = (name: string): boolean =>
+    statSync(join(dirname(blob), name), { throwIfNoEntry: false })?.size === 1000;
+  if (response.req.headers.range !== undefined)
+    return response.writeHead(206, { 'content-range': 'bytes 1000-2999/3000' }).end();
   response.writeHead(200, { 'content-length': 3000 }).write(weights.subarray(0, 1000));
   while (!readdirSync(dirname(blob)).some(isOnDisk)) await sleep(5);
   return response.destroy();
@@ -75,9 +92,17 @@ describe('the cache', () => {
   test('has the layout of huggingface_hub, and each file is downloaded once', async (t) => {
     const { hub, root, blob, commit, folder, said, say, downloads } = await setUp(t);
     assert.equal(await fetchModel(source, say), folder);
-    assert.deepEqual(downloads(), ['GET config.json', 'GET tokenizer.json', 'GET model.safetensors', 'CDN model.safetensors']);
+    assert.deepEqual(downloads(), [
+      'GET config.json',
+      'GET tokenizer.json',
+      'GET model.safetensors',
+      'CDN model.safetensors',
+    ]);
     assert.match(said[2]!, /^Fetching model\.safetensors \(3 kB\) from http:\/\/127\.0\.0\.1:\d+$/);
-    assert.deepEqual([weightsIn(folder), readFileSync(blob), readFileSync(join(root, 'refs/main'), 'utf8')], [weights, weights, commit]);
+    assert.deepEqual(
+      [weightsIn(folder), readFileSync(blob), readFileSync(join(root, 'refs/main'), 'utf8')],
+      [weights, weights, commit],
+    );
     assert.ok(existsSync(join(root, '.no_exist', commit, 'chat_template.jinja')));
     hub.asAnotherProcess();
     assert.equal(await fetchModel(source, assert.fail), folder);
@@ -92,7 +117,11 @@ describe('the cache', () => {
     const { hub } = await setUp(t);
     const caches = hub.environment.XDG_CACHE_HOME;
     delete process.env['HF_HOME'];
-    assert.ok((await fetchTokenizer(source, quiet)).startsWith(join(caches, 'huggingface', 'hub', 'models--')));
+    assert.ok(
+      (await fetchTokenizer(source, quiet)).startsWith(
+        join(caches, 'huggingface', 'hub', 'models--'),
+      ),
+    );
     process.env['HF_HUB_CACHE'] = join(caches, 'own');
     assert.ok((await fetchTokenizer(source, quiet)).startsWith(join(caches, 'own', 'models--')));
   });
@@ -106,13 +135,21 @@ describe('the cache', () => {
     ]) {
       hub.asAnotherProcess();
       answer('', respond);
-      assert.deepEqual([await fetchModel(source, say), await pinRevision(source, say)], [folder, `${source}@${commit}`]);
-      assert.match(said.splice(0).join('\n'), /^Using the cached copy in .*(does not answer|status 429).*$/);
+      assert.deepEqual(
+        [await fetchModel(source, say), await pinRevision(source, say)],
+        [folder, `${source}@${commit}`],
+      );
+      assert.match(
+        said.splice(0).join('\n'),
+        /^Using the cached copy in .*(does not answer|status 429).*$/,
+      );
     }
     hub.asAnotherProcess();
     process.env['HF_HUB_OFFLINE'] = '1';
     assert.equal(await fetchModel(source, assert.fail), folder);
-    await assert.rejects(fetchModel('hf:someone/other', say), { message: /config\.json is not in the cache .* Unset HF_HUB_OFFLINE\.$/ });
+    await assert.rejects(fetchModel('hf:someone/other', say), {
+      message: /config\.json is not in the cache .* Unset HF_HUB_OFFLINE\.$/,
+    });
     assert.deepEqual(hub.requests, []);
   });
 
@@ -120,7 +157,10 @@ describe('the cache', () => {
     const { hub, folder, plainFolder, downloads, answer } = await setUp(t);
     write(plainFolder, { ...tiny, 'config.json': '{"old":1}' });
     answer('', (response) => response.destroy());
-    assert.deepEqual([await fetchModel(source, quiet), await pinRevision(source, quiet)], [plainFolder, source]);
+    assert.deepEqual(
+      [await fetchModel(source, quiet), await pinRevision(source, quiet)],
+      [plainFolder, source],
+    );
     hub.asAnotherProcess();
     assert.equal(await fetchModel(source, quiet), folder);
     assert.deepEqual(downloads(), ['GET config.json']);
@@ -146,20 +186,35 @@ describe('revisions', () => {
     const commit = hub.publish('someone/tiny', { 'config.json': '{"pr":3}' }, 'refs/pr/3');
     assert.equal(await pinRevision(`${source}@refs/pr/3`, quiet), `${source}@${commit}`);
     for (const revision of ['v9', 'a'.repeat(40)])
-      await assert.rejects(fetchModel(`${source}@${revision}`, quiet), { message: new RegExp(`no branch, tag or commit '${revision}'`) });
+      await assert.rejects(fetchModel(`${source}@${revision}`, quiet), {
+        message: new RegExp(`no branch, tag or commit '${revision}'`),
+      });
     assert.equal(await pinRevision('some/folder', quiet), 'some/folder');
   });
 });
 
 describe('parts of a model', () => {
-  const index = JSON.stringify({ weight_map: { a: 'one.safetensors', b: 'two.safetensors', c: 'one.safetensors' } });
-  const sharded = { 'config.json': '{}', 'chat_template.jinja': '', 'model.safetensors.index.json': index, 'one.safetensors': weights };
+  const index = JSON.stringify({
+    weight_map: { a: 'one.safetensors', b: 'two.safetensors', c: 'one.safetensors' },
+  });
+  const sharded = {
+    'config.json': '{}',
+    'chat_template.jinja': '',
+    'model.safetensors.index.json': index,
+    'one.safetensors': weights,
+  };
 
   test('config, template and the sizes of shards are known before weights are downloaded', async (t) => {
     const { hub, folder, downloads } = await setUp(t, { ...sharded, 'two.safetensors': '22' });
-    assert.deepEqual(readdirSync(await fetchConfig(source, quiet)).toSorted(), ['chat_template.jinja', 'config.json']);
+    assert.deepEqual(readdirSync(await fetchConfig(source, quiet)).toSorted(), [
+      'chat_template.jinja',
+      'config.json',
+    ]);
     const files = await listWeightFiles(source, quiet);
-    assert.deepEqual([files[0], files[1]!.bytes], [{ name: 'one.safetensors', bytes: 3000, sha256 }, 2]);
+    assert.deepEqual(
+      [files[0], files[1]!.bytes],
+      [{ name: 'one.safetensors', bytes: 3000, sha256 }, 2],
+    );
     assert.ok(!downloads().some((line) => line.endsWith('.safetensors')));
     await fetchModel(source, quiet);
     assert.equal(readFileSync(join(folder, 'two.safetensors'), 'utf8'), '22');
@@ -184,7 +239,8 @@ describe('parts of a model', () => {
 
   test('one file comes with the hash that is asked for, or not at all', async (t) => {
     const { hub, commit, blob } = await setUp(t);
-    const fetch = (options: object): Promise<string> => fetchFile(`${source}@${commit}`, 'model.safetensors', quiet, options);
+    const fetch = (options: object): Promise<string> =>
+      fetchFile(`${source}@${commit}`, 'model.safetensors', quiet, options);
     await assert.rejects(fetch({ isCachedOnly: true }), { code: 'init-invalid' });
     assert.deepEqual(hub.requests, []);
     const path = await fetch({ sha256 });
@@ -201,16 +257,24 @@ describe('a download', () => {
     const { blob, folder, downloads, answer } = await setUp(t);
     answer('CDN', breakOff(blob), 1);
     await fetchModel(source, quiet);
-    assert.deepEqual([weightsIn(folder), downloads().at(-1)], [weights, 'CDN model.safetensors bytes=1000-']);
+    assert.deepEqual(
+      [weightsIn(folder), downloads().at(-1)],
+      [weights, 'CDN model.safetensors bytes=1000-'],
+    );
   });
 
   test('that keeps breaking off gives up, and the next one resumes it', async (t) => {
     const { hub, blob, folder, downloads, answer } = await setUp(t);
     answer('CDN', breakOff(blob));
-    await refused(/the connection to \S+ ended after 1 kB of model\.safetensors \(3 kB\)\. Try again: the download will resume\.$/);
+    await refused(
+      /the connection to \S+ ended after 1 kB of model\.safetensors \(3 kB\)\. Try again: the download will resume\.$/,
+    );
     hub.asAnotherProcess();
     await fetchModel(source, quiet);
-    assert.deepEqual([weightsIn(folder), downloads().at(-1)], [weights, 'CDN model.safetensors bytes=1000-']);
+    assert.deepEqual(
+      [weightsIn(folder), downloads().at(-1)],
+      [weights, 'CDN model.safetensors bytes=1000-'],
+    );
   });
 
   test('takes over from a process that is dead or silent, and starts again if what that left is damaged', async (t) => {
@@ -261,7 +325,9 @@ describe('a download', () => {
   test('waits after 429 as long as the hub asks, within limits', async (t) => {
     const { hub, said, say, answer } = await setUp(t);
     answer('HEAD', (response) => response.writeHead(429, { 'retry-after': '3600' }).end());
-    await refused(/status 429 \(too many requests\)\. Try again later, or set HF_TOKEN: accounts have higher rate limits\.$/);
+    await refused(
+      /status 429 \(too many requests\)\. Try again later, or set HF_TOKEN: accounts have higher rate limits\.$/,
+    );
     assert.equal(hub.requests.length, 1);
     for (const [headers, seconds] of [
       [{ ratelimit: '"resolvers";r=0;t=1' }, 1],
@@ -279,9 +345,16 @@ describe('a download', () => {
     const files: Files = tiny;
     process.env['HF_ENDPOINT'] = await serve(t, ({ url, method }, response) => {
       const content = files[url!.replace('/someone/tiny/resolve/main/', '')];
-      response.writeHead(method === 'HEAD' ? 405 : content === undefined ? 403 : 200, { etag: `"${'0'.repeat(64)}"` }).end(content);
+      response
+        .writeHead(method === 'HEAD' ? 405 : content === undefined ? 403 : 200, {
+          etag: `"${'0'.repeat(64)}"`,
+        })
+        .end(content);
     });
-    assert.deepEqual([await fetchModel(source, quiet), await pinRevision(source, quiet)], [plainFolder, source]);
+    assert.deepEqual(
+      [await fetchModel(source, quiet), await pinRevision(source, quiet)],
+      [plainFolder, source],
+    );
     assert.deepEqual([weightsIn(plainFolder), readdirSync(plainFolder).length], [weights, 3]);
   });
 });
@@ -310,7 +383,8 @@ describe('the token', () => {
   test('that has expired does not keep a public model away', async (t) => {
     const { hub, folder } = await setUp(t);
     process.env['HF_TOKEN'] = 'hf_expired';
-    hub.intercept = (_, response, { headers }) => headers.authorization !== undefined && (response.writeHead(401).end(), true);
+    hub.intercept = (_, response, { headers }) =>
+      headers.authorization !== undefined && (response.writeHead(401).end(), true);
     assert.equal(await fetchModel(source, quiet), folder);
   });
 
@@ -322,15 +396,21 @@ describe('the token', () => {
         assert.match(error.message, message);
         return true;
       });
-    await refusedSafely(/shows it only to some\. Check the name, set HF_TOKEN to a token that may read it, or give a folder\.$/);
+    await refusedSafely(
+      /shows it only to some\. Check the name, set HF_TOKEN to a token that may read it, or give a folder\.$/,
+    );
     write(hub.environment.HF_HOME, { token: 'hf_secret' });
     process.env['HF_TOKEN'] = 'hf_secret2';
-    await refusedSafely(/see \S+\/someone\/tiny with the account of the token in HF_TOKEN, which may have to accept conditions/);
+    await refusedSafely(
+      /see \S+\/someone\/tiny with the account of the token in HF_TOKEN, which may have to accept conditions/,
+    );
     process.env['HF_TOKEN'] = 'hf_secret and more';
     await refusedSafely(/^HF_TOKEN holds characters that no token has/, 'usage');
     process.env['HF_TOKEN'] = 'hf_secret';
     // Its description is for everybody, its weights are not.
-    answer('HEAD model.safetensors', (response) => response.writeHead(403, { 'x-error-code': 'GatedRepo' }).end());
+    answer('HEAD model.safetensors', (response) =>
+      response.writeHead(403, { 'x-error-code': 'GatedRepo' }).end(),
+    );
     await refusedSafely(/which may have to accept conditions/);
   });
 });
@@ -338,32 +418,49 @@ describe('the token', () => {
 describe('a sentence for', () => {
   test('no network', async (t) => {
     (await setUp(t)).answer('', (response) => response.destroy());
-    await refused(/^hf:someone\/tiny cannot be fetched: \S+ does not answer \([\w ]+\)\. Check the network, name its proxy in HTTPS_PROXY/);
+    await refused(
+      /^hf:someone\/tiny cannot be fetched: \S+ does not answer \([\w ]+\)\. Check the network, name its proxy in HTTPS_PROXY/,
+    );
   });
 
   test('a proxy that does not let it through', async (t) => {
     await setUp(t);
-    const proxy = createServer().on('connect', (_, socket) => socket.end('HTTP/1.1 403 Forbidden\r\n\r\n'));
+    const proxy = createServer().on('connect', (_, socket) =>
+      socket.end('HTTP/1.1 403 Forbidden\r\n\r\n'),
+    );
     await new Promise<void>((resolve) => void proxy.listen(0, '127.0.0.1', resolve));
     t.after(() => proxy.close());
     const { port } = proxy.address() as AddressInfo;
-    Object.assign(process.env, { HF_ENDPOINT: 'https://hub.example', HTTPS_PROXY: `http://ada:secret@127.0.0.1:${port}` });
-    await refused(/does not answer \(Proxy response \(403\).*\)\. Check the network and the proxy http:\/\/127\.0\.0\.1:\d+, set HF_END/);
+    Object.assign(process.env, {
+      HF_ENDPOINT: 'https://hub.example',
+      HTTPS_PROXY: `http://ada:secret@127.0.0.1:${port}`,
+    });
+    await refused(
+      /does not answer \(Proxy response \(403\).*\)\. Check the network and the proxy http:\/\/127\.0\.0\.1:\d+, set HF_END/,
+    );
   });
 
   test('a 403 from the CDN, or from a mirror', async (t) => {
     const { hub, answer } = await setUp(t);
     answer('CDN', (response) => response.writeHead(403).end());
-    await refused(/keeps model\.safetensors at another host, and (\S+) answers with the status 403\. Have your network allow \1, or set/);
+    await refused(
+      /keeps model\.safetensors at another host, and (\S+) answers with the status 403\. Have your network allow \1, or set/,
+    );
     hub.asAnotherProcess();
     answer('HEAD model.safetensors', (response) => response.writeHead(403).end());
-    await refused(/answers with the status 403 when asked for model\.safetensors\. Check what your token and your network allow/);
+    await refused(
+      /answers with the status 403 when asked for model\.safetensors\. Check what your token and your network allow/,
+    );
   });
 
   test('no such model, and one without safetensors', async (t) => {
     await setUp(t, { 'config.json': '{}', 'pytorch_model.bin': '' });
-    await refused(/it has neither model\.safetensors nor model\.safetensors\.index\.json\. Save it with save_pretrained/);
-    await assert.rejects(fetchModel('hf:someone/other', quiet), { message: /has no such model, or shows it only to some/ });
+    await refused(
+      /it has neither model\.safetensors nor model\.safetensors\.index\.json\. Save it with save_pretrained/,
+    );
+    await assert.rejects(fetchModel('hf:someone/other', quiet), {
+      message: /has no such model, or shows it only to some/,
+    });
   });
 
   test('a server in trouble', async (t) => {
@@ -375,7 +472,9 @@ describe('a sentence for', () => {
 
   test('more than the disk has room for', async (t) => {
     const { answer } = await setUp(t);
-    answer('HEAD model.safetensors', (response) => response.writeHead(200, { 'content-length': 1e15 }).end());
+    answer('HEAD model.safetensors', (response) =>
+      response.writeHead(200, { 'content-length': 1e15 }).end(),
+    );
     await refused(
       /^Cannot write \S+model\.safetensors: 1000000\.0 GB are needed, and .* free\. Make room there, or set HF_HUB_CACHE/,
       'disk',
@@ -388,16 +487,33 @@ describe('a sentence for', () => {
     const { hub } = await setUp(t);
     process.env['HF_HUB_CACHE'] = disk;
     // Its length is not known before.
-    hub.intercept = (line, response) => line.endsWith('.safetensors') && (response.write(Buffer.alloc(1e5)), response.end(), true);
-    await refused(/^Cannot write \S+model\.safetensors: the disk is full \(ENOSPC\)\. Make room there/, 'disk');
+    hub.intercept = (line, response) =>
+      line.endsWith('.safetensors') && (response.write(Buffer.alloc(1e5)), response.end(), true);
+    await refused(
+      /^Cannot write \S+model\.safetensors: the disk is full \(ENOSPC\)\. Make room there/,
+      'disk',
+    );
     assert.doesNotMatch(readdirSync(disk, { recursive: true }).join(), /incomplete/);
   });
 
   test('names and mirrors that cannot be', async (t) => {
     const { hub } = await setUp(t);
-    for (const name of ['hf:tiny', 'hf:../tiny', 'hf:a/b/c', 'hf:someone/..', 'hf:', 'hf:a/b@', 'hf:a/b@../c'])
-      await assert.rejects(fetchModel(name, quiet), { code: 'init-invalid', message: /write OWNER\/NAME or OWNER\/NAME@REVISION, as in/ });
-    await assert.rejects(fetchFile(source, '../config.json', quiet), { message: /is no file in a model's folder/ });
+    for (const name of [
+      'hf:tiny',
+      'hf:../tiny',
+      'hf:a/b/c',
+      'hf:someone/..',
+      'hf:',
+      'hf:a/b@',
+      'hf:a/b@../c',
+    ])
+      await assert.rejects(fetchModel(name, quiet), {
+        code: 'init-invalid',
+        message: /write OWNER\/NAME or OWNER\/NAME@REVISION, as in/,
+      });
+    await assert.rejects(fetchFile(source, '../config.json', quiet), {
+      message: /is no file in a model's folder/,
+    });
     process.env['HF_ENDPOINT'] = 'localhost';
     await refused(/^HF_ENDPOINT is 'localhost', which is no address of a mirror/, 'usage');
     assert.deepEqual(hub.requests, []);

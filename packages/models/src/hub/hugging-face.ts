@@ -1,4 +1,7 @@
-/** Models by their names at the Hugging Face Hub (`hf:distilbert/distilgpt2`): which of their files are fetched, and when. */
+/**
+ * Models by their names at the Hugging Face Hub (`hf:distilbert/distilgpt2`): which of their files
+ * are fetched, and when.
+ */
 import { join, relative, sep } from 'node:path';
 import { exists, type Logger, tokenizerName } from '@lockstep/shared';
 import { adapterFiles } from '../formats/peft-adapter.ts';
@@ -23,25 +26,38 @@ const optionalFiles = [
   'preprocessor_config.json',
 ];
 
-/** Turns `hf:OWNER/NAME` into `hf:OWNER/NAME@COMMIT`, which names the same files for ever. A path is returned as it is. */
+/**
+ * Turns `hf:OWNER/NAME` into `hf:OWNER/NAME@COMMIT`, which names the same files for ever. A path is
+ * returned as it is.
+ */
 export async function pinRevision(source: string, say: Logger): Promise<string> {
   return isRemote(source) ? (await openRepository(source, configFile, say)).pinned : source;
 }
 
-/** Fetches a model's config.json, tokenizer and chat template, and no weights. Resolves with their folder. */
+/**
+ * Fetches a model's config.json, tokenizer and chat template, and no weights. Resolves with their
+ * folder.
+ */
 export async function fetchConfig(source: string, say: Logger): Promise<string> {
   const repository = await openRepository(source, configFile, say);
   if (!(await repository.fetch(configFile, say)))
-    repository.refuseMissing([configFile], `it has no ${configFile}. Name a model that transformers can load`);
+    repository.refuseMissing(
+      [configFile],
+      `it has no ${configFile}. Name a model that transformers can load`,
+    );
   for (const file of optionalFiles) await repository.fetch(file, say);
   return repository.folder;
 }
 
-/** Fetches an adapter of PEFT, with its tokenizer if it has one. Resolves with their folder, or with undefined if `source` is no adapter. */
+/**
+ * Fetches an adapter of PEFT, with its tokenizer if it has one. Resolves with their folder, or with
+ * undefined if `source` is no adapter.
+ */
 export async function fetchAdapter(source: string, say: Logger): Promise<string | undefined> {
   const repository = await openRepository(source, configFile, say);
   const [config, weights] = adapterFiles;
-  if ((await repository.fetch(configFile, say)) || !(await repository.fetch(config, say))) return undefined;
+  if ((await repository.fetch(configFile, say)) || !(await repository.fetch(config, say)))
+    return undefined;
   for (const file of [weights, ...optionalFiles]) await repository.fetch(file, say);
   return repository.folder;
 }
@@ -51,7 +67,10 @@ export async function listWeightFiles(source: string, say: Logger): Promise<Weig
   const repository = await openRepository(source, configFile, say);
   const files: WeightFile[] = [];
   for (const name of await weightNames(repository, say))
-    files.push({ name, ...((await repository.describe(name, say)) ?? refuseMissing(repository, name)) });
+    files.push({
+      name,
+      ...((await repository.describe(name, say)) ?? refuseMissing(repository, name)),
+    });
   return files;
 }
 
@@ -60,15 +79,22 @@ async function weightNames(repository: Repository, say: Logger): Promise<string[
   const index = join(folder, indexFile);
   // A model in several files that is cached needs no request.
   const isCachedInParts = (await exists(index)) && !(await exists(join(folder, weightsFile)));
-  if (!isCachedInParts && (await repository.describe(weightsFile, say)) !== undefined) return [weightsFile];
+  if (!isCachedInParts && (await repository.describe(weightsFile, say)) !== undefined)
+    return [weightsFile];
   if (!(await repository.fetch(indexFile, say))) {
     const advice = 'Save it with save_pretrained of transformers, and give that folder';
-    repository.refuseMissing([weightsFile, indexFile], `it has neither ${weightsFile} nor ${indexFile}. ${advice}`);
+    repository.refuseMissing(
+      [weightsFile, indexFile],
+      `it has neither ${weightsFile} nor ${indexFile}. ${advice}`,
+    );
   }
   return (await filesOf(index)).map((path) => relative(folder, path).replaceAll(sep, '/'));
 }
 
-/** Fetches a whole model, as far as it is not cached. Resolves with the folder of its weights, config.json and tokenizer. */
+/**
+ * Fetches a whole model, as far as it is not cached. Resolves with the folder of its weights,
+ * config.json and tokenizer.
+ */
 export async function fetchModel(source: string, say: Logger): Promise<string> {
   const folder = await fetchConfig(source, say);
   for (const { name } of await listWeightFiles(source, say)) await fetchFile(source, name, say);
@@ -83,13 +109,22 @@ interface FileOptions {
 }
 
 /** Fetches one file of a model. Resolves with its path. */
-export async function fetchFile(source: string, name: string, say: Logger, { sha256, isCachedOnly }: FileOptions = {}): Promise<string> {
-  if (name.split(/[/\\]/).some((part) => part === '' || part === '..')) cannotFetch(source, `'${name}' is no file in a model's folder`);
+export async function fetchFile(
+  source: string,
+  name: string,
+  say: Logger,
+  { sha256, isCachedOnly }: FileOptions = {},
+): Promise<string> {
+  if (name.split(/[/\\]/).some((part) => part === '' || part === '..'))
+    cannotFetch(source, `'${name}' is no file in a model's folder`);
   const repository = await openRepository(source, name, say, isCachedOnly);
   if (!(await repository.fetch(name, say))) refuseMissing(repository, name);
   const path = join(repository.folder, name);
   if (sha256 !== undefined && !(await hasHash(path, sha256)))
-    cannotFetch(source, `${path} does not have the SHA-256 ${sha256}. If it was changed, remove it and the file that it links to`);
+    cannotFetch(
+      source,
+      `${path} does not have the SHA-256 ${sha256}. If it was changed, remove it and the file that it links to`,
+    );
   return path;
 }
 
@@ -97,7 +132,10 @@ export async function fetchFile(source: string, name: string, say: Logger, { sha
 export async function fetchTokenizer(source: string, say: Logger): Promise<string> {
   const repository = await openRepository(source, tokenizerName, say);
   if (!(await repository.fetch(tokenizerName, say)))
-    repository.refuseMissing([tokenizerName], `it has no ${tokenizerName}. Name another model, or a file`);
+    repository.refuseMissing(
+      [tokenizerName],
+      `it has no ${tokenizerName}. Name another model, or a file`,
+    );
   return join(repository.folder, tokenizerName);
 }
 

@@ -1,8 +1,10 @@
 /**
- * Unfinished downloads, which several processes may want at once, also on several hosts that share a disk.
+ * Unfinished downloads, which several processes may want at once, also on several hosts that share
+ * a disk.
  *
- * Each is named after the process that writes it: `FILE.lockstep-HOST-PID-RANDOM.incomplete`. Others wait while that process lives and
- * writes, and then take the file over by renaming it. So no lock is left behind by `kill -9`, and a race costs at most a second download.
+ * Each is named after the process that writes it: `FILE.lockstep-HOST-PID-RANDOM.incomplete`.
+ * Others wait while that process lives and writes, and then take the file over by renaming it. So
+ * no lock is left behind by `kill -9`, and a race costs at most a second download.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { readdir, rm, stat, writeFile } from 'node:fs/promises';
@@ -17,7 +19,10 @@ interface PartialFile {
   readonly isActive: boolean;
 }
 
-/** A file that nobody has written to for so long is taken over. On another host, that is the only sign of its writer's death. */
+/**
+ * A file that nobody has written to for so long is taken over. On another host, that is the only
+ * sign of its writer's death.
+ */
 const abandonedAfterMs = 60_000;
 const pollMs = 200;
 
@@ -25,8 +30,14 @@ const ownHost = (): string => createHash('sha256').update(hostname()).digest('he
 const pathOf = (destination: string, pid: number): string =>
   `${destination}.lockstep-${ownHost()}-${pid}-${randomBytes(4).toString('hex')}.incomplete`;
 
-/** The file to download into, with what earlier attempts left; undefined if another process has finished `destination` meanwhile. */
-export async function claimPartial(destination: string, onWait: (bytes: number) => void): Promise<string | undefined> {
+/**
+ * The file to download into, with what earlier attempts left; undefined if another process has
+ * finished `destination` meanwhile.
+ */
+export async function claimPartial(
+  destination: string,
+  onWait: (bytes: number) => void,
+): Promise<string | undefined> {
   const own = pathOf(destination, process.pid);
   for (;;) {
     const others = await partialsOf(destination);
@@ -45,7 +56,8 @@ export async function claimPartial(destination: string, onWait: (bytes: number) 
     }
     await writeFile(own, '');
     // Of processes that begin at the same moment, the one with the first name downloads.
-    if (!(await partialsOf(destination)).some(({ path, isActive }) => isActive && path < own)) return own;
+    if (!(await partialsOf(destination)).some(({ path, isActive }) => isActive && path < own))
+      return own;
     await rm(own, { force: true });
   }
 }
@@ -63,7 +75,11 @@ async function partialsOf(destination: string): Promise<PartialFile[]> {
     const facts = file === basename(destination) ? await ignoring(stat(path), 'ENOENT') : undefined;
     if (facts === undefined) continue;
     const hasWriter = pid !== '0' && (host !== ownHost() || isAlive(Number(pid)));
-    found.push({ path, bytes: facts.size, isActive: hasWriter && Math.abs(Date.now() - facts.mtimeMs) < abandonedAfterMs });
+    found.push({
+      path,
+      bytes: facts.size,
+      isActive: hasWriter && Math.abs(Date.now() - facts.mtimeMs) < abandonedAfterMs,
+    });
   }
   return found;
 }

@@ -1,4 +1,7 @@
-/** One model at one commit: decides which commit that is, and whether each file comes from the cache or from the hub. */
+/**
+ * One model at one commit: decides which commit that is, and whether each file comes from the cache
+ * or from the hub.
+ */
 import { realpath, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { exists, LockstepError, type Logger } from '@lockstep/shared';
@@ -22,9 +25,14 @@ export interface Repository {
   readonly folder: string;
   /** Size and hash of a file, without downloading it; undefined if there is no such file. */
   describe(file: string, say: Logger): Promise<FileFacts | undefined>;
-  /** Brings a file into `folder`, unless it is there. Resolves with false if there is no such file. */
+  /**
+   * Brings a file into `folder`, unless it is there. Resolves with false if there is no such file.
+   */
   fetch(file: string, say: Logger): Promise<boolean>;
-  /** Throws the error for files that are needed and were not found. `problem` is said if the hub has confirmed that. */
+  /**
+   * Throws the error for files that are needed and were not found. `problem` is said if the hub has
+   * confirmed that.
+   */
   refuseMissing(files: readonly string[], problem: string): never;
 }
 
@@ -43,11 +51,19 @@ interface State {
 
 export const configFile = 'config.json';
 
-/** What this process has opened. A branch may move at any time: all files must come from the commit that it had first. */
+/**
+ * What this process has opened. A branch may move at any time: all files must come from the commit
+ * that it had first.
+ */
 const opened = new Map<string, Repository>();
 
 /** `firstFile`: a file that the caller needs, about which the hub is asked to learn the commit. */
-export async function openRepository(source: string, firstFile: string, say: Logger, isCachedOnly = false): Promise<Repository> {
+export async function openRepository(
+  source: string,
+  firstFile: string,
+  say: Logger,
+  isCachedOnly = false,
+): Promise<Repository> {
   const read = await readSettings();
   const settings = { ...read, isOffline: read.isOffline || isCachedOnly };
   const keyOf = (name: string): string => JSON.stringify([name, settings]);
@@ -56,7 +72,12 @@ export async function openRepository(source: string, firstFile: string, say: Log
   return repository;
 }
 
-async function open(source: string, firstFile: string, settings: Settings, sayFirst: Logger): Promise<Repository> {
+async function open(
+  source: string,
+  firstFile: string,
+  settings: Settings,
+  sayFirst: Logger,
+): Promise<Repository> {
   const { name, revision } = parseSource(source);
   const [hub, cache] = [hubOf(source, name, settings), openCache({ name, revision }, settings)];
   const state: State = { settings, hub, cache, revision, answers: new Map() };
@@ -70,26 +91,45 @@ async function open(source: string, firstFile: string, settings: Settings, sayFi
       const facts = (await exists(path))
         ? { bytes: (await stat(path)).size, hash: basename(await realpath(path)) }
         : await ask(state, file, say);
-      return facts && { bytes: facts.bytes, sha256: /^[0-9a-f]{64}$/.test(facts.hash ?? '') ? facts.hash : undefined };
+      return (
+        facts && {
+          bytes: facts.bytes,
+          sha256: /^[0-9a-f]{64}$/.test(facts.hash ?? '') ? facts.hash : undefined,
+        }
+      );
     },
     fetch: async (file, say) => (await exists(join(folder, file))) || fetchInto(state, file, say),
     refuseMissing: (files, problem) => refuseMissing(state, files, problem),
   };
 }
 
-/** The commit that a branch or tag has now, or had last if the hub is not reached. Undefined: the plain folder is used. */
-async function resolveCommit(state: State, firstFile: string, say: Logger): Promise<string | undefined> {
+/**
+ * The commit that a branch or tag has now, or had last if the hub is not reached. Undefined: the
+ * plain folder is used.
+ */
+async function resolveCommit(
+  state: State,
+  firstFile: string,
+  say: Logger,
+): Promise<string | undefined> {
   const { settings, hub, cache, revision } = state;
   const last = await cache.lastCommit();
-  const isPlainBetter = !(await hasWeights(cache.folderOf(last))) && (await hasWeights(cache.folderOf(undefined)));
+  const isPlainBetter =
+    !(await hasWeights(cache.folderOf(last))) && (await hasWeights(cache.folderOf(undefined)));
   const cached = isPlainBetter ? undefined : last;
   if (settings.isOffline) return cached;
   const folder = cache.folderOf(cached);
-  const canServe = firstFile === configFile ? await hasWeights(folder) : await exists(join(folder, firstFile));
+  const canServe =
+    firstFile === configFile ? await hasWeights(folder) : await exists(join(folder, firstFile));
   try {
     // Nobody should wait for an overloaded hub to confirm what is on disk.
     const answer = await askMetadata(hub, revision, firstFile, canServe ? undefined : say);
-    if (answer.status !== 'found' && answer.commit === undefined && (canServe || firstFile === configFile)) refuseAccess(hub);
+    if (
+      answer.status !== 'found' &&
+      answer.commit === undefined &&
+      (canServe || firstFile === configFile)
+    )
+      refuseAccess(hub);
     state.answers.set(firstFile, answer);
     if (answer.commit !== undefined) await cache.noteCommit(answer.commit);
     return answer.commit;
@@ -103,13 +143,21 @@ async function resolveCommit(state: State, firstFile: string, say: Logger): Prom
 function goOffline(state: State, error: unknown, folder: string, say: Logger): void {
   if (!(error instanceof LockstepError)) throw error;
   state.failure = error;
-  say(`Using the cached copy in ${folder}; HF_HUB_OFFLINE=1 does so without asking. ${error.message}`, true);
+  say(
+    `Using the cached copy in ${folder}; HF_HUB_OFFLINE=1 does so without asking. ${error.message}`,
+    true,
+  );
 }
 
 /** What the hub says about a file that is not cached; undefined if it has none, or is not asked. */
 async function ask(state: State, file: string, say: Logger): Promise<Metadata | undefined> {
   const { settings, hub, cache, revision, commit, answers, failure } = state;
-  if (settings.isOffline || failure !== undefined || (commit !== undefined && (await cache.isMissing(commit, file)))) return undefined;
+  if (
+    settings.isOffline ||
+    failure !== undefined ||
+    (commit !== undefined && (await cache.isMissing(commit, file)))
+  )
+    return undefined;
   let answer = answers.get(file);
   try {
     answer ??= await askMetadata(hub, commit ?? revision, file, say);
@@ -121,11 +169,15 @@ async function ask(state: State, file: string, say: Logger): Promise<Metadata | 
   }
   answers.set(file, answer);
   // Only the hub itself is believed for good: it names the commit that lacks the file.
-  if (answer.status === 'missing' && commit !== undefined && answer.commit === commit) await cache.noteMissing(commit, file);
+  if (answer.status === 'missing' && commit !== undefined && answer.commit === commit)
+    await cache.noteMissing(commit, file);
   return answer.status === 'found' ? answer : undefined;
 }
 
-/** Fetches a file that is not in the model's folder, though its content may be cached. False if there is no such file. */
+/**
+ * Fetches a file that is not in the model's folder, though its content may be cached. False if
+ * there is no such file.
+ */
 async function fetchInto(state: State, file: string, say: Logger): Promise<boolean> {
   const { hub, cache, revision, commit } = state;
   const answer = await ask(state, file, say);
@@ -136,7 +188,10 @@ async function fetchInto(state: State, file: string, say: Logger): Promise<boole
   try {
     if (hash !== undefined && !(await exists(destination))) await cache.adopt(file, hash);
     if (!(await exists(destination)))
-      await download({ hub, revision: commit ?? revision, file, hash, bytes: answer.bytes, destination }, say);
+      await download(
+        { hub, revision: commit ?? revision, file, hash, bytes: answer.bytes, destination },
+        say,
+      );
     if (hash !== undefined) await cache.link(hash, path);
   } catch (error) {
     throw cacheError(error, path, commit === undefined ? 'XDG_CACHE_HOME' : 'HF_HUB_CACHE');
@@ -144,15 +199,27 @@ async function fetchInto(state: State, file: string, say: Logger): Promise<boole
   return true;
 }
 
-function refuseMissing({ settings, hub, answers, failure }: State, files: readonly string[], problem: string): never {
+function refuseMissing(
+  { settings, hub, answers, failure }: State,
+  files: readonly string[],
+  problem: string,
+): never {
   if (failure !== undefined) throw failure;
   if (settings.isOffline)
-    cannotFetch(hub.source, `${files[0]} is not in the cache (${settings.cache}), and the hub is not asked. Unset HF_HUB_OFFLINE`);
-  if (files.includes(configFile) && answers.get(configFile)?.commit === undefined) refuseAccess(hub);
+    cannotFetch(
+      hub.source,
+      `${files[0]} is not in the cache (${settings.cache}), and the hub is not asked. Unset HF_HUB_OFFLINE`,
+    );
+  if (files.includes(configFile) && answers.get(configFile)?.commit === undefined)
+    refuseAccess(hub);
   const forbidden = files.find((file) => answers.get(file)?.status === 'forbidden');
   if (forbidden === undefined) cannotFetch(hub.source, problem);
-  const advice = 'Check what your token and your network allow, or set HF_ENDPOINT to another mirror';
-  return cannotFetch(hub.source, `${hub.origin} answers with the status 403 when asked for ${forbidden}. ${advice}`);
+  const advice =
+    'Check what your token and your network allow, or set HF_ENDPOINT to another mirror';
+  return cannotFetch(
+    hub.source,
+    `${hub.origin} answers with the status 403 when asked for ${forbidden}. ${advice}`,
+  );
 }
 
 async function hasWeights(folder: string): Promise<boolean> {

@@ -1,4 +1,7 @@
-/** The hub's address, token and cache, from the environment variables and files that Python's huggingface_hub reads. */
+/**
+ * The hub's address, token and cache, from the environment variables and files that Python's
+ * huggingface_hub reads.
+ */
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { cacheFolderOfUser, homeFolder, LockstepError } from '@lockstep/shared';
@@ -18,9 +21,14 @@ export interface Settings {
 export async function readSettings(): Promise<Settings> {
   const endpoint = variable('HF_ENDPOINT') ?? 'https://huggingface.co';
   if (!URL.canParse(endpoint) || !/^https?:$/.test(new URL(endpoint).protocol))
-    throw new LockstepError('usage', `HF_ENDPOINT is '${endpoint}', which is no address of a mirror, such as https://huggingface.co.`);
+    throw new LockstepError(
+      'usage',
+      `HF_ENDPOINT is '${endpoint}', which is no address of a mirror, such as https://huggingface.co.`,
+    );
   // huggingface_hub uses ~/.cache on macOS and Windows too.
-  const home = pathIn('HF_HOME') ?? join(pathIn('XDG_CACHE_HOME') ?? join(homeFolder() ?? '/', '.cache'), 'huggingface');
+  const home =
+    pathIn('HF_HOME') ??
+    join(pathIn('XDG_CACHE_HOME') ?? join(homeFolder() ?? '/', '.cache'), 'huggingface');
   return {
     endpoint: endpoint.replace(/\/+$/, ''),
     token: await readToken(pathIn('HF_TOKEN_PATH') ?? join(home, 'token')),
@@ -34,7 +42,8 @@ export async function readSettings(): Promise<Settings> {
 async function readToken(file: string): Promise<Settings['token']> {
   const name = ['HF_TOKEN', 'HUGGING_FACE_HUB_TOKEN'].find((each) => variable(each) !== undefined);
   if (name === undefined && isSet('HF_HUB_DISABLE_IMPLICIT_TOKEN')) return undefined;
-  const value = name === undefined ? (await readFile(file, 'utf8').catch(() => '')).trim() : variable(name)!;
+  const value =
+    name === undefined ? (await readFile(file, 'utf8').catch(() => '')).trim() : variable(name)!;
   const place = name ?? file;
   // `fetch` would repeat a token with a line break in its error message.
   if (!/^[\x21-\x7e]*$/.test(value))

@@ -1,4 +1,7 @@
-/** Names of models at the Hugging Face Hub: `hf:OWNER/NAME`, or `hf:OWNER/NAME@REVISION` for a branch, tag or commit. Pure. */
+/**
+ * Names of models at the Hugging Face Hub: `hf:OWNER/NAME`, or `hf:OWNER/NAME@REVISION` for a
+ * branch, tag or commit. Pure.
+ */
 import { LockstepError } from '@lockstep/shared';
 
 export interface Source {
@@ -17,7 +20,10 @@ export function isRemote(source: string): boolean {
   return source.startsWith('hf:');
 }
 
-/** Adds `hf:` to a path that may have been meant as the name of a model; undefined if it cannot be one. */
+/**
+ * Adds `hf:` to a path that may have been meant as the name of a model; undefined if it cannot be
+ * one.
+ */
 export function asRemote(path: string): string | undefined {
   return pattern.test(`hf:${path}`) ? `hf:${path}` : undefined;
 }
@@ -28,7 +34,8 @@ export function isCommit(revision: string): boolean {
 
 export function parseSource(source: string): Source {
   const [, name, revision = defaultRevision] = pattern.exec(source) ?? [];
-  if (name === undefined) cannotFetch(source, 'write OWNER/NAME or OWNER/NAME@REVISION, as in hf:distilbert/distilgpt2');
+  if (name === undefined)
+    cannotFetch(source, 'write OWNER/NAME or OWNER/NAME@REVISION, as in hf:distilbert/distilgpt2');
   return { name, revision };
 }
 

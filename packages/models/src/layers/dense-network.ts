@@ -7,8 +7,16 @@ interface DenseSettings {
   readonly output?: Partial<Parameters<Tf['layers']['dense']>[0]>;
 }
 
-/** Creates a network of dense layers. `sizes`: length of its input, numbers of units in its hidden layers, and length of its output. */
-export function denseNetwork(tf: Tf, name: string, sizes: readonly number[], settings: DenseSettings = {}): LayersModel {
+/**
+ * Creates a network of dense layers. `sizes`: length of its input, numbers of units in its hidden
+ * layers, and length of its output.
+ */
+export function denseNetwork(
+  tf: Tf,
+  name: string,
+  sizes: readonly number[],
+  settings: DenseSettings = {},
+): LayersModel {
   const { kernelInitializer = 'glorotNormal', slope = 0, output } = settings;
   const { layers } = tf;
   return tf.sequential({
@@ -18,7 +26,10 @@ export function denseNetwork(tf: Tf, name: string, sizes: readonly number[], set
       ...sizes.slice(1, -1).flatMap((units, index) => {
         const hidden = { name: `hidden${index + 1}`, units, kernelInitializer };
         if (slope === 0) return layers.dense({ ...hidden, activation: 'relu' });
-        return [layers.dense(hidden), layers.leakyReLU({ name: `${hidden.name}-leaky`, alpha: slope })];
+        return [
+          layers.dense(hidden),
+          layers.leakyReLU({ name: `${hidden.name}-leaky`, alpha: slope }),
+        ];
       }),
       layers.dense({ name: 'output', units: sizes.at(-1)!, ...output }),
     ],

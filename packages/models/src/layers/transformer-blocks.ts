@@ -17,17 +17,41 @@ const chain = (input: Features, ...layers: { apply: (input: Features) => unknown
 const normal = (tf: Tf, stddev = 0.02) => tf.initializers.randomNormal({ mean: 0, stddev });
 
 /** Looks up a learned vector for each of some indices below `count`. */
-export function embedded(tf: Tf, indices: Features, name: string, count: number, width: number): Features {
-  return chain(indices, tf.layers.embedding({ name, inputDim: count, outputDim: width, embeddingsInitializer: normal(tf) }));
+export function embedded(
+  tf: Tf,
+  indices: Features,
+  name: string,
+  count: number,
+  width: number,
+): Features {
+  return chain(
+    indices,
+    tf.layers.embedding({
+      name,
+      inputDim: count,
+      outputDim: width,
+      embeddingsInitializer: normal(tf),
+    }),
+  );
 }
 
-/** From embeddings, which are added up, to the normalized features of the last block. All are [n, length, width]. */
-export function transformerBlocks(tf: Tf, embeddings: Features[], { layers, heads, width, dropout = 0 }: BlockSettings): Features {
+/**
+ * From embeddings, which are added up, to the normalized features of the last block. All are [n,
+ * length, width].
+ */
+export function transformerBlocks(
+  tf: Tf,
+  embeddings: Features[],
+  { layers, heads, width, dropout = 0 }: BlockSettings,
+): Features {
   const add = (...terms: Features[]): Features => tf.layers.add().apply(terms) as Features;
   const norm = (name: string) => tf.layers.layerNormalization({ name, epsilon: 1e-5 });
-  const dense = (name: string, units: number, stddev?: number) => tf.layers.dense({ name, units, kernelInitializer: normal(tf, stddev) });
-  const dropped = (name: string) => (dropout === 0 ? [] : [tf.layers.dropout({ name, rate: dropout })]);
-  // Each block adds to the features twice. Smaller initial weights keep their size independent of the number of blocks.
+  const dense = (name: string, units: number, stddev?: number) =>
+    tf.layers.dense({ name, units, kernelInitializer: normal(tf, stddev) });
+  const dropped = (name: string) =>
+    dropout === 0 ? [] : [tf.layers.dropout({ name, rate: dropout })];
+  // Each block adds to the features twice. Smaller initial weights keep their size independent of
+  // the number of blocks.
   const smaller = 0.02 / Math.sqrt(2 * layers);
 
   let features = chain(add(...embeddings), ...dropped('dropout'));

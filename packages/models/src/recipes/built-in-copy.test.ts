@@ -19,7 +19,10 @@ for (const name of recipeNames)
     const path = join(directory, `${name}.ts`);
     await writeFile(path, copyOf(name));
     const { recipe } = await loadRecipe(path);
-    assert.deepEqual(JSON.parse(JSON.stringify(recipe)), JSON.parse(JSON.stringify(builtInRecipe(name))));
+    assert.deepEqual(
+      JSON.parse(JSON.stringify(recipe)),
+      JSON.parse(JSON.stringify(builtInRecipe(name))),
+    );
     assert.deepEqual(Object.keys(recipe.networks), Object.keys(builtInRecipe(name).networks));
   });
 

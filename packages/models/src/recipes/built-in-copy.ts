@@ -1,4 +1,7 @@
-/** Copies of built-in recipes (`coordinator recipe NAME`): their source in one file, which imports Lockstep by its package name. */
+/**
+ * Copies of built-in recipes (`coordinator recipe NAME`): their source in one file, which imports
+ * Lockstep by its package name.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
@@ -6,9 +9,15 @@ import { commandFor } from '@lockstep/shared';
 import { builtInRecipe, families } from '../families/index.ts';
 import * as authoring from './authoring.ts';
 
-const sources = join(dirname(createRequire(import.meta.url).resolve('@lockstep/models/package.json')), 'src/families');
+const sources = join(
+  dirname(createRequire(import.meta.url).resolve('@lockstep/models/package.json')),
+  'src/families',
+);
 
-/** Copies a built-in recipe: returns the text of a recipe file in TypeScript. Throws `recipe-invalid` if there is no such recipe. */
+/**
+ * Copies a built-in recipe: returns the text of a recipe file in TypeScript. Throws
+ * `recipe-invalid` if there is no such recipe.
+ */
 export function copyOf(name: string): string {
   const { name: own } = builtInRecipe(name);
   const made = families.find(({ recipes }) => Object.hasOwn(recipes, own))!.made?.[own];
@@ -25,18 +34,25 @@ export function copyOf(name: string): string {
   return `${text.replace('*/\n', `*/\nimport {\n${names.join('')}} from 'lockstep';\n`)}\nexport default ${exported}${argument};\n`;
 }
 
-/** Returns a source file without its imports, followed by the files that it imports. Adds what they take from Lockstep to `imported`. */
+/**
+ * Returns a source file without its imports, followed by the files that it imports. Adds what they
+ * take from Lockstep to `imported`.
+ */
 function textOf(path: string, imported: Set<string>, copied: Set<string>): string {
   if (copied.has(path)) return '';
   copied.add(path);
   let beside = '';
   const imports = /^import (type )?\{([^}]*)\} from '([^']+)';\n/gm;
-  const text = readFileSync(path, 'utf8').replaceAll(imports, (_, type: string = '', names: string, from: string) => {
-    const isPublic = names.split(',').every((name) => Object.hasOwn(authoring, name.trim()));
-    if (from.startsWith('.') && !isPublic) beside += textOf(join(dirname(path), from), imported, copied);
-    else for (const name of names.match(/(type )?\w+/g)!) imported.add(type + name);
-    return '';
-  });
+  const text = readFileSync(path, 'utf8').replaceAll(
+    imports,
+    (_, type: string = '', names: string, from: string) => {
+      const isPublic = names.split(',').every((name) => Object.hasOwn(authoring, name.trim()));
+      if (from.startsWith('.') && !isPublic)
+        beside += textOf(join(dirname(path), from), imported, copied);
+      else for (const name of names.match(/(type )?\w+/g)!) imported.add(type + name);
+      return '';
+    },
+  );
   return text + beside;
 }
 

@@ -2,12 +2,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { defineRecipe, type RecipeGiven as Given, type Settings, settingsOf } from '@lockstep/shared';
+import {
+  defineRecipe,
+  type RecipeGiven as Given,
+  type Settings,
+  settingsOf,
+} from '@lockstep/shared';
 import { loadRecipe } from './recipe-file.ts';
 
 const file = fileURLToPath(new URL('../../../../test/fixtures/any-pictures.mjs', import.meta.url));
 const photos = (settings: Settings): Given => ({
-  data: { image: { shape: [8, 6, 3], range: [0, 1] }, label: { shape: [], dtype: 'int32', classes: 2, names: ['cat', 'dog'] } },
+  data: {
+    image: { shape: [8, 6, 3], range: [0, 1] },
+    label: { shape: [], dtype: 'int32', classes: 2, names: ['cat', 'dog'] },
+  },
   real: { shape: [8, 6, 3], range: [0, 1] },
   samples: 7,
   settings,
@@ -19,7 +27,9 @@ test('a recipe is called with what it is given, which its hash covers', async ()
   assert.deepEqual(given, photos({ width: 5 }));
   assert.equal((await loadRecipe(file, () => given)).hash, hash);
   const turned = JSON.parse(JSON.stringify(given), (_, value: unknown) =>
-    typeof value === 'object' && value !== null && !Array.isArray(value) ? Object.fromEntries(Object.entries(value).toReversed()) : value,
+    typeof value === 'object' && value !== null && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).toReversed())
+      : value,
   ) as Given;
   assert.equal((await loadRecipe(file, () => turned)).hash, hash, 'in any order of names');
   assert.notEqual((await loadRecipe(file, () => photos({ width: 6 }))).hash, hash);
@@ -32,7 +42,8 @@ test('a recipe that cannot use the data says what the data has', async () => {
     loadRecipe(file, () => without),
     {
       code: 'recipe-invalid',
-      message: /any-pictures\.mjs failed for this data in line 7: Cannot destructure.*The data has no fields\./,
+      message:
+        /any-pictures\.mjs failed for this data in line 7: Cannot destructure.*The data has no fields\./,
     },
   );
 });
@@ -40,10 +51,21 @@ test('a recipe that cannot use the data says what the data has', async () => {
 test('settings are typed as their defaults are', () => {
   const defaults = { width: 5, dropout: 0.5, name: 'x', isDeep: false };
   const set = (...each: string[]) => settingsOf(defaults, each, 'the recipe');
-  assert.deepEqual(set('width=7', 'name=a=b', 'isDeep=true'), { width: 7, dropout: 0.5, name: 'a=b', isDeep: true });
-  assert.throws(() => set('widht=7'), /--set widht=7: the recipe has the settings width=5, dropout=0.5, name=x, isDeep=false\./);
+  assert.deepEqual(set('width=7', 'name=a=b', 'isDeep=true'), {
+    width: 7,
+    dropout: 0.5,
+    name: 'a=b',
+    isDeep: true,
+  });
+  assert.throws(
+    () => set('widht=7'),
+    /--set widht=7: the recipe has the settings width=5, dropout=0.5, name=x, isDeep=false\./,
+  );
   assert.throws(() => set('width'), /given as NAME=VALUE/);
-  assert.throws(() => set('width=wide'), /--set width=wide: this setting takes a number, such as 5\./);
+  assert.throws(
+    () => set('width=wide'),
+    /--set width=wide: this setting takes a number, such as 5\./,
+  );
   assert.throws(() => set('isDeep=1'), /takes true or false/);
   assert.throws(() => settingsOf({}, ['toString=1'], 'the recipe'), /the recipe has no settings/);
 });
@@ -57,7 +79,14 @@ test('defineRecipe knows the settings', () => {
       data: { image: data.image },
       inputs: {},
       networks: { painter: (tf) => tf.sequential() },
-      phases: [{ name: 'paint', updates: 'painter', inputs: ['image'], loss: ({ image }) => ({ loss: image! }) }],
+      phases: [
+        {
+          name: 'paint',
+          updates: 'painter',
+          inputs: ['image'],
+          loss: ({ image }) => ({ loss: image! }),
+        },
+      ],
       optimizers: { painter: { kind: 'adam', learningRate: 1e-3 } },
     }),
     { width: 3 },

@@ -1,4 +1,7 @@
-/** Finds the files of imported packages, on a thread: Node 20 to 24 need a flag for `import.meta.resolve` with an importing module. */
+/**
+ * Finds the files of imported packages, on a thread: Node 20 to 24 need a flag for
+ * `import.meta.resolve` with an importing module.
+ */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 
@@ -15,8 +18,14 @@ const program = `
 export class PackageResolver {
   #thread: Worker | undefined;
 
-  /** Finds the URL of the file that an import means. One call at a time. `importer` is the URL of the importing module. */
-  async resolve(specifier: string, importer: string): Promise<{ readonly url: string } | { readonly problem: string }> {
+  /**
+   * Finds the URL of the file that an import means. One call at a time. `importer` is the URL of
+   * the importing module.
+   */
+  async resolve(
+    specifier: string,
+    importer: string,
+  ): Promise<{ readonly url: string } | { readonly problem: string }> {
     this.#thread ??= new Worker(new URL(`data:text/javascript,${encodeURIComponent(program)}`), {
       execArgv: ['--experimental-import-meta-resolve', '--no-warnings'],
     });

@@ -1,8 +1,10 @@
 /**
- * Loads the recipe that `--recipe` names, and computes its hash, which coordinator and workers compare: each machine loads its own copy.
+ * Loads the recipe that `--recipe` names, and computes its hash, which coordinator and workers
+ * compare: each machine loads its own copy.
  *
- * Each file is read once, so that the hash is that of the code which runs: modules are imported from data: URLs instead of their files, and
- * CommonJS is compiled by `compileFunction`. Stack traces show the names of the files.
+ * Each file is read once, so that the hash is that of the code which runs: modules are imported
+ * from data: URLs instead of their files, and CommonJS is compiled by `compileFunction`. Stack
+ * traces show the names of the files.
  */
 import { extname, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -30,33 +32,59 @@ import { builtIn } from '../families/index.ts';
 
 export interface LoadedRecipe {
   readonly recipe: Recipe;
-  /** SHA-256 of all files of the recipe and of what a recipe function got; for built-in recipes, see `builtInHash`. */
+  /**
+   * SHA-256 of all files of the recipe and of what a recipe function got; for built-in recipes, see
+   * `builtInHash`.
+   */
   readonly hash: string;
-  /** What stored runs of the same recipe may have instead of `hash`, if a file had other line ends or another encoding. */
+  /**
+   * What stored runs of the same recipe may have instead of `hash`, if a file had other line ends
+   * or another encoding.
+   */
   readonly formerHashes?: readonly string[];
   /** SHA-256 of the recipe's own file, if it has several: Lockstep 0.1.0 stored only this one. */
   readonly ownHash?: string;
   /** Absolute path of the recipe's file; undefined for built-in recipes. */
   readonly file?: string;
-  /** Arguments of the recipe function: a description of the data, and settings. Undefined if the recipe is not made by a function. */
+  /**
+   * Arguments of the recipe function: a description of the data, and settings. Undefined if the
+   * recipe is not made by a function.
+   */
   readonly given?: Given;
 }
 
-/** The most characters in the URLs of a recipe's modules together. The URL of a file contains those of the files that it imports. */
+/**
+ * The most characters in the URLs of a recipe's modules together. The URL of a file contains those
+ * of the files that it imports.
+ */
 const maximumLinkedLength = 16 * 1024 * 1024;
-/** The module that recipes get when they import Lockstep: authoring.ts from the sources, authoring.js from dist. */
-const authoringUrl = new URL(`authoring${extname(new URL(import.meta.url).pathname)}`, import.meta.url).href;
+/**
+ * The module that recipes get when they import Lockstep: authoring.ts from the sources,
+ * authoring.js from dist.
+ */
+const authoringUrl = new URL(
+  `authoring${extname(new URL(import.meta.url).pathname)}`,
+  import.meta.url,
+).href;
 
-/** A recipe that is found and not yet made, since a recipe function first says what it needs of the data. */
+/**
+ * A recipe that is found and not yet made, since a recipe function first says what it needs of the
+ * data.
+ */
 export interface RecipeDefinition {
   /** The defaults of its settings. Undefined for a recipe that is no function. */
   readonly settings: Settings | undefined;
   readonly needs: Needs | undefined;
-  /** Calls a recipe function, by default for MNIST, and checks the recipe. Throws `recipe-invalid`. */
+  /**
+   * Calls a recipe function, by default for MNIST, and checks the recipe. Throws `recipe-invalid`.
+   */
   make(given?: Given): LoadedRecipe;
 }
 
-/** Finds a built-in recipe by its name, or a file by its path, which has a slash or an extension. Throws `recipe-invalid`. */
+/**
+ * Finds a built-in recipe by its name, or a file by its path, which has a slash or an extension.
+ * Throws `recipe-invalid`.
+ */
 export async function openRecipe(nameOrFile: string): Promise<RecipeDefinition> {
   const isPath = /[/\\]/.test(nameOrFile) || extname(nameOrFile) !== '';
   if (isPath) return fromFile(nameOrFile);
@@ -66,19 +94,30 @@ export async function openRecipe(nameOrFile: string): Promise<RecipeDefinition> 
 }
 
 /** Finds a recipe as `openRecipe` does, and makes it. */
-export async function loadRecipe(nameOrFile: string, give: Give = givenMnist): Promise<LoadedRecipe> {
+export async function loadRecipe(
+  nameOrFile: string,
+  give: Give = givenMnist,
+): Promise<LoadedRecipe> {
   const definition = await openRecipe(nameOrFile);
-  return definition.make(definition.settings && (await give(definition.settings, definition.needs)));
+  return definition.make(
+    definition.settings && (await give(definition.settings, definition.needs)),
+  );
 }
 
-/** Loads a built-in recipe by its name. The name may come from another machine, since this never loads a file. */
+/**
+ * Loads a built-in recipe by its name. The name may come from another machine, since this never
+ * loads a file.
+ */
 export function loadBuiltInRecipe(name: string, given?: Given): LoadedRecipe {
   const subject = `Recipe '${name}'`;
   const found = builtIn(name);
-  if (!isRecipeFunction(found)) return { recipe: checkRecipe(found, subject), hash: builtInHash(found) };
+  if (!isRecipeFunction(found))
+    return { recipe: checkRecipe(found, subject), hash: builtInHash(found) };
   const gets = given ?? givenMnist(found.settings);
   const recipe = checkRecipe(recipeFor(found, gets, subject), subject);
-  const hasDefaults = Object.entries(gets.settings).every(([setting, value]) => found.settings[setting] === value);
+  const hasDefaults = Object.entries(gets.settings).every(
+    ([setting, value]) => found.settings[setting] === value,
+  );
   const own = builtInHash(recipe, gets.settings);
   const hash = hasDefaults ? own : hashWith(own, gets.settings);
   return { recipe, hash, given: gets };
@@ -88,21 +127,36 @@ async function fromFile(path: string): Promise<RecipeDefinition> {
   const { modules, hash, formerHashes, ownHash } = await readRecipeModules(path);
   const { file, subject } = modules.at(-1)!;
   const exported = await evaluate(modules);
-  if (exported === undefined) throw invalidRecipe(`${subject} has no default export: end it with 'export default { ... }'.`);
+  if (exported === undefined)
+    throw invalidRecipe(`${subject} has no default export: end it with 'export default { ... }'.`);
   if (!isRecipeFunction(exported)) {
-    const loaded = { recipe: checkRecipe(exported, subject), hash, formerHashes, ...(modules.length === 1 ? {} : { ownHash }), file };
+    const loaded = {
+      recipe: checkRecipe(exported, subject),
+      hash,
+      formerHashes,
+      ...(modules.length === 1 ? {} : { ownHash }),
+      file,
+    };
     return { settings: undefined, needs: undefined, make: () => loaded };
   }
   const settings = exported.settings ?? {};
   const make = (given = givenMnist(settings)): LoadedRecipe => {
-    const made = recipeFor(exported, given, subject, (error) => lineOf(error, pathToFileURL(file).href));
-    const hashes = { hash: hashWith(hash, given), formerHashes: formerHashes.map((each) => hashWith(each, given)) };
+    const made = recipeFor(exported, given, subject, (error) =>
+      lineOf(error, pathToFileURL(file).href),
+    );
+    const hashes = {
+      hash: hashWith(hash, given),
+      formerHashes: formerHashes.map((each) => hashWith(each, given)),
+    };
     return { recipe: checkRecipe(made, subject), ...hashes, file, given };
   };
   return { settings, needs: checkNeeds(exported, subject), make };
 }
 
-/** The files of a recipe as modules for a browser, by file name. The recipe is called `name`, and imports Lockstep from `lockstepUrl`. */
+/**
+ * The files of a recipe as modules for a browser, by file name. The recipe is called `name`, and
+ * imports Lockstep from `lockstepUrl`.
+ */
 export async function recipeModules(
   file: string,
   name: string,
@@ -110,17 +164,28 @@ export async function recipeModules(
 ): Promise<{ readonly texts: ReadonlyMap<string, string>; readonly hash: string }> {
   const { modules, hash } = await readRecipeModules(file);
   const last = modules.at(-1)!;
-  const names = new Map(modules.map((module, index) => [module.file, module === last ? name : `${index + 1}-${name}`]));
-  const urlOf = (imported: string | undefined): string => (imported === undefined ? lockstepUrl : `./${names.get(imported)}`);
-  const texts = new Map(modules.map((module) => [names.get(module.file)!, linkedText(module, urlOf)]));
+  const names = new Map(
+    modules.map((module, index) => [module.file, module === last ? name : `${index + 1}-${name}`]),
+  );
+  const urlOf = (imported: string | undefined): string =>
+    imported === undefined ? lockstepUrl : `./${names.get(imported)}`;
+  const texts = new Map(
+    modules.map((module) => [names.get(module.file)!, linkedText(module, urlOf)]),
+  );
   if (!last.code.isModule) {
     const head = `import * as lockstep from '${lockstepUrl}';\nconst module = {};\n((module, exports, require) => {`;
-    texts.set(name, `${head}${texts.get(name)}\n})(module, {}, () => lockstep);\nexport default module.exports;\n`);
+    texts.set(
+      name,
+      `${head}${texts.get(name)}\n})(module, {}, () => lockstep);\nexport default module.exports;\n`,
+    );
   }
   return { texts, hash };
 }
 
-/** Runs the files of a recipe in order, so that errors name the right one. Resolves with the default export of the last. */
+/**
+ * Runs the files of a recipe in order, so that errors name the right one. Resolves with the default
+ * export of the last.
+ */
 async function evaluate(modules: readonly RecipeModule[]): Promise<unknown> {
   const urls = urlsOf(modules);
   let exported: unknown;
@@ -148,23 +213,39 @@ function urlsOf(modules: readonly RecipeModule[]): ReadonlyMap<string | undefine
     const { file, subject, code, imports } = module;
     for (const specifier of code.specifiers) lengthLeft -= urls.get(imports.get(specifier))!.length;
     if (lengthLeft < 0)
-      throw invalidRecipe(`${subject} imports the same files through too many others: put them into fewer files, as a bundler does.`);
+      throw invalidRecipe(
+        `${subject} imports the same files through too many others: put them into fewer files, as a bundler does.`,
+      );
     // With source maps on, Node would look for the file's map beside the URL, which has no folder.
-    const text = linkedText(module, (imported) => urls.get(imported)!).replace(/\n\/\/# sourceMappingURL=\S*\s*$/, '');
+    const text = linkedText(module, (imported) => urls.get(imported)!).replace(
+      /\n\/\/# sourceMappingURL=\S*\s*$/,
+      '',
+    );
     // The line break at the end keeps tsx from taking a URL that ends in '.ts' for TypeScript.
     const withName = `${text}\n//# sourceURL=${pathToFileURL(file).href}\n`;
-    // Base64 and `encodeURIComponent` change more characters, so URLs within URLs would become longer.
-    const encoded = withName.replaceAll(/[%#?'"\\\t\n\r]/g, (each) => `%${each.charCodeAt(0).toString(16).padStart(2, '0')}`);
+    // Base64 and `encodeURIComponent` change more characters, so URLs within URLs would become
+    // longer.
+    const encoded = withName.replaceAll(
+      /[%#?'"\\\t\n\r]/g,
+      (each) => `%${each.charCodeAt(0).toString(16).padStart(2, '0')}`,
+    );
     urls.set(file, `data:text/javascript,${encoded}`);
   }
   return urls;
 }
 
 function failure(error: unknown, url: string, subject: string): LockstepError {
-  const message = (error instanceof Error ? error.message : String(error)).split('\n')[0]!.replace(/\.$/, '');
-  if (!(error instanceof SyntaxError)) return invalidRecipe(`${subject} failed while loading${lineOf(error, url)}: ${message}.`, error);
+  const message = (error instanceof Error ? error.message : String(error))
+    .split('\n')[0]!
+    .replace(/\.$/, '');
+  if (!(error instanceof SyntaxError))
+    return invalidRecipe(
+      `${subject} failed while loading${lineOf(error, url)}: ${message}.`,
+      error,
+    );
   const missing = /does not provide an export named '?(\w+)/.exec(message)?.[1];
-  if (missing === undefined) return invalidRecipe(`${subject} cannot be parsed: ${message} (${whereHint(subject)}).`, error);
+  if (missing === undefined)
+    return invalidRecipe(`${subject} cannot be parsed: ${message} (${whereHint(subject)}).`, error);
   return invalidRecipe(
     message.includes(authoringUrl)
       ? `${subject} imports '${missing}', which recipes cannot: defineRecipe is there, and types are taken by 'import type'.`
@@ -189,9 +270,14 @@ function evaluateCommonJs(text: string, url: string, subject: string): unknown {
 /** URLs of all recipe files that this process has run, as in stack traces. */
 const evaluated = new Set<string>();
 
-/** The place in a recipe that an error comes from: file and line of the innermost call, such as 'patterns.ts:48'. */
+/**
+ * The place in a recipe that an error comes from: file and line of the innermost call, such as
+ * 'patterns.ts:48'.
+ */
 export function recipePlace(error: unknown): string | undefined {
-  const frames = (error instanceof Error ? (error.stack ?? '') : '').matchAll(/(file:\/\/[^\s()]+?):(\d+):\d+/g);
+  const frames = (error instanceof Error ? (error.stack ?? '') : '').matchAll(
+    /(file:\/\/[^\s()]+?):(\d+):\d+/g,
+  );
   for (const [, url = '', line] of frames) {
     if (!evaluated.has(url)) continue;
     const path = fileURLToPath(url);
@@ -201,13 +287,18 @@ export function recipePlace(error: unknown): string | undefined {
   return undefined;
 }
 
-/** Says where in a recipe an error comes from, as a part of a sentence: ' in patterns.ts:48', or ''. */
+/**
+ * Says where in a recipe an error comes from, as a part of a sentence: ' in patterns.ts:48', or ''.
+ */
 export function whereIn(error: unknown): string {
   const place = recipePlace(error);
   return place === undefined ? '' : ` in ${place}`;
 }
 
-/** Says in which line of a file an error comes from: ' in line 12', or '' if the stack does not name the file. */
+/**
+ * Says in which line of a file an error comes from: ' in line 12', or '' if the stack does not name
+ * the file.
+ */
 function lineOf(error: unknown, url: string): string {
   const stack = error instanceof Error ? (error.stack ?? '') : '';
   const line = /^\d+/.exec(stack.split(`${url}:`)[1] ?? '')?.[0];

@@ -1,4 +1,7 @@
-/** Reads a recipe's file and all that it imports, from its folder and from packages, and computes one hash of them. */
+/**
+ * Reads a recipe's file and all that it imports, from its folder and from packages, and computes
+ * one hash of them.
+ */
 import { readFile } from 'node:fs/promises';
 import { dirname, extname, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -20,18 +23,31 @@ export interface RecipeModule {
 interface RecipeModules {
   /** All files of the recipe. Each follows those that it imports; the recipe itself is the last. */
   readonly modules: readonly RecipeModule[];
-  /** SHA-256 of the recipe's text, in UTF-8 with `\n` as line end; if there are several files, of their hashes and paths. */
+  /**
+   * SHA-256 of the recipe's text, in UTF-8 with `\n` as line end; if there are several files, of
+   * their hashes and paths.
+   */
   readonly hash: string;
-  /** Hashes that stored runs may have for the same text: up to 0.6.2 they were those of the bytes, with either line end. */
+  /**
+   * Hashes that stored runs may have for the same text: up to 0.6.2 they were those of the bytes,
+   * with either line end.
+   */
   readonly formerHashes: readonly string[];
   readonly ownHash: string;
 }
 
-/** The most bytes that all files of a recipe have together. A wrong path, such as that of a data file, is refused before it is parsed. */
+/**
+ * The most bytes that all files of a recipe have together. A wrong path, such as that of a data
+ * file, is refused before it is parsed.
+ */
 const maximumBytes = 1024 * 1024;
-const bundleIt = 'bundle what the recipe needs of the package into a file beside it (esbuild --bundle --format=esm).';
+const bundleIt =
+  'bundle what the recipe needs of the package into a file beside it (esbuild --bundle --format=esm).';
 const extensions = ['.ts', '.mts', '.mjs', '.js', '.cjs'];
-/** Endings to try for an imported file, by the ending in the import, which may be that of the compiled JavaScript, or missing. */
+/**
+ * Endings to try for an imported file, by the ending in the import, which may be that of the
+ * compiled JavaScript, or missing.
+ */
 const sourcesOf: Readonly<Record<string, readonly string[]>> = {
   '.js': ['.ts'],
   '.mjs': ['.mts'],
@@ -45,7 +61,11 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
   const packages = new PackageResolver();
   let bytesLeft = maximumBytes;
 
-  async function read(file: string, isOfPackage: boolean, importers: readonly string[]): Promise<void> {
+  async function read(
+    file: string,
+    isOfPackage: boolean,
+    importers: readonly string[],
+  ): Promise<void> {
     if (modules.has(file)) return;
     const shown = file === entry ? path : join(dirname(path), relative(folder, file));
     const subject = `${isOfPackage ? 'Package file' : 'Recipe'} ${shown}`;
@@ -65,7 +85,9 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
     for (const specifier of code.specifiers) {
       if (importable.includes(specifier)) continue;
       const isOwn = !isOfPackage && /^\.\.?\//.test(specifier);
-      const found = isOwn ? await findImported(file, specifier, folder, subject) : await findInPackage(packages, file, specifier, subject);
+      const found = isOwn
+        ? await findImported(file, specifier, folder, subject)
+        : await findInPackage(packages, file, specifier, subject);
       imports.set(specifier, found);
       await read(found, !isOwn, [...importers, file]);
     }
@@ -78,36 +100,58 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
   }
   const all = [...modules.values()];
   const hash = hashOf(folder, all, ({ bytes }) => decodeText(bytes).replaceAll('\r\n', '\n'));
-  const formerHashes = [undefined, '\n', '\r\n'].map((lineEnd) => hashOf(folder, all, (module) => checkedOut(module, lineEnd)));
+  const formerHashes = [undefined, '\n', '\r\n'].map((lineEnd) =>
+    hashOf(folder, all, (module) => checkedOut(module, lineEnd)),
+  );
   return { modules: all, hash, formerHashes, ownHash: sha256(modules.get(entry)!.bytes) };
 }
 
-/** The bytes of a file as git writes it with this line end. Git does not write the files of packages. */
+/**
+ * The bytes of a file as git writes it with this line end. Git does not write the files of
+ * packages.
+ */
 function checkedOut({ bytes, isOfPackage }: RecipeModule, lineEnd: string | undefined): Buffer {
-  return lineEnd === undefined || isOfPackage ? bytes : Buffer.from(bytes.toString('latin1').replaceAll(/\r?\n/g, lineEnd), 'latin1');
+  return lineEnd === undefined || isOfPackage
+    ? bytes
+    : Buffer.from(bytes.toString('latin1').replaceAll(/\r?\n/g, lineEnd), 'latin1');
 }
 
-/** Hash of a recipe's files, and of which file each import finds. Package files are numbered, since their paths differ between machines. */
-function hashOf(folder: string, modules: readonly RecipeModule[], contentOf: (module: RecipeModule) => string | Buffer): string {
+/**
+ * Hash of a recipe's files, and of which file each import finds. Package files are numbered, since
+ * their paths differ between machines.
+ */
+function hashOf(
+  folder: string,
+  modules: readonly RecipeModule[],
+  contentOf: (module: RecipeModule) => string | Buffer,
+): string {
   if (modules.length === 1) return sha256(contentOf(modules[0]!));
   const names = new Map(
     modules.map(({ file, isOfPackage }, index) => [
       file,
-      isOfPackage ? `package file ${index}${extname(file)}` : relative(folder, file).split(sep).join('/'),
+      isOfPackage
+        ? `package file ${index}${extname(file)}`
+        : relative(folder, file).split(sep).join('/'),
     ]),
   );
   const lines = modules.map((module) => `${names.get(module.file)} ${sha256(contentOf(module))}\n`);
   const found = modules.flatMap(({ file, imports }) =>
-    [...imports].map(([specifier, imported]) => `${names.get(file)} imports ${specifier} from ${names.get(imported)}\n`),
+    [...imports].map(
+      ([specifier, imported]) =>
+        `${names.get(file)} imports ${specifier} from ${names.get(imported)}\n`,
+    ),
   );
   const all = modules.some(({ isOfPackage }) => isOfPackage) ? [...lines, ...found] : lines;
   return sha256(`recipe of ${lines.length} files\n${all.toSorted().join('')}`);
 }
 
 function checkPackageFile({ isModule, pieces }: RecipeCode, subject: string): void {
-  if (!isModule) throw invalidRecipe(`${subject} is CommonJS, without 'import' and 'export': ${bundleIt}`);
+  if (!isModule)
+    throw invalidRecipe(`${subject} is CommonJS, without 'import' and 'export': ${bundleIt}`);
   if (pieces.some((piece) => /\bprocess\.\w/.test(piece)))
-    throw invalidRecipe(`${subject} reads 'process', which differs between machines and is not in an exported page: ${bundleIt}`);
+    throw invalidRecipe(
+      `${subject} reads 'process', which differs between machines and is not in an exported page: ${bundleIt}`,
+    );
 }
 
 const reasons: Readonly<Record<string, string>> = {
@@ -118,37 +162,76 @@ const reasons: Readonly<Record<string, string>> = {
 
 async function readSource(file: string, subject: string): Promise<Buffer> {
   if (!extensions.includes(extname(file)))
-    throw invalidRecipe(`${subject} is not JavaScript or TypeScript: its name must end in ${extensions.join(', ')}.`);
+    throw invalidRecipe(
+      `${subject} is not JavaScript or TypeScript: its name must end in ${extensions.join(', ')}.`,
+    );
   return readFile(file).catch((error: NodeJS.ErrnoException) => {
-    throw invalidRecipe(`${subject} cannot be read: ${reasons[error.code ?? ''] ?? error.message}.`, error);
+    throw invalidRecipe(
+      `${subject} cannot be read: ${reasons[error.code ?? ''] ?? error.message}.`,
+      error,
+    );
   });
 }
 
-async function findImported(from: string, specifier: string, folder: string, subject: string): Promise<string> {
+async function findImported(
+  from: string,
+  specifier: string,
+  folder: string,
+  subject: string,
+): Promise<string> {
   const file = resolve(dirname(from), specifier);
   if (!file.startsWith(folder + sep))
-    throw invalidRecipe(`${subject} imports '${specifier}', which is not in or below the folder of the recipe: move it there.`);
+    throw invalidRecipe(
+      `${subject} imports '${specifier}', which is not in or below the folder of the recipe: move it there.`,
+    );
   const extension = extensions.includes(extname(file)) ? extname(file) : '';
-  if (extension === '.cjs') throw invalidRecipe(`${subject} imports '${specifier}', which is CommonJS: write it with 'export'.`);
+  if (extension === '.cjs')
+    throw invalidRecipe(
+      `${subject} imports '${specifier}', which is CommonJS: write it with 'export'.`,
+    );
   const stem = file.slice(0, file.length - extension.length);
-  const candidates = [...(extension === '' ? [] : [file]), ...(sourcesOf[extension] ?? []).map((each) => stem + each)];
+  const candidates = [
+    ...(extension === '' ? [] : [file]),
+    ...(sourcesOf[extension] ?? []).map((each) => stem + each),
+  ];
   for (const candidate of candidates) if (await exists(candidate)) return candidate;
   const isOther = extension === '' && (await exists(file));
-  const problem = isOther ? 'which is no file of JavaScript or TypeScript: export what it holds from one' : 'but there is no such file';
+  const problem = isOther
+    ? 'which is no file of JavaScript or TypeScript: export what it holds from one'
+    : 'but there is no such file';
   throw invalidRecipe(`${subject} imports '${specifier}', ${problem}.`);
 }
 
-async function findInPackage(packages: PackageResolver, from: string, specifier: string, subject: string): Promise<string> {
+async function findInPackage(
+  packages: PackageResolver,
+  from: string,
+  specifier: string,
+  subject: string,
+): Promise<string> {
   const resolved = await packages.resolve(specifier, pathToFileURL(from).href);
   if ('problem' in resolved) {
     const why = resolved.problem.split('\n')[0]!.replace(/ imported from .*$/, '');
-    throw invalidRecipe(`${subject} imports '${specifier}', which Node does not find: ${why}. Is it installed where the recipe is?`);
+    throw invalidRecipe(
+      `${subject} imports '${specifier}', which Node does not find: ${why}. Is it installed where the recipe is?`,
+    );
   }
-  if (!resolved.url.startsWith('file:')) throw invalidRecipe(`${subject} imports '${specifier}', which is ${resolved.url}. ${rule}`);
+  if (!resolved.url.startsWith('file:'))
+    throw invalidRecipe(`${subject} imports '${specifier}', which is ${resolved.url}. ${rule}`);
   return fileURLToPath(resolved.url);
 }
 
-/** The module's text, with each import replaced by the URL of its file, or of Lockstep (`urlOf(undefined)`). */
-export function linkedText({ code, imports }: RecipeModule, urlOf: (file: string | undefined) => string): string {
-  return code.pieces.map((piece, index) => (index === 0 ? '' : urlOf(imports.get(code.specifiers[index - 1]!))) + piece).join('');
+/**
+ * The module's text, with each import replaced by the URL of its file, or of Lockstep
+ * (`urlOf(undefined)`).
+ */
+export function linkedText(
+  { code, imports }: RecipeModule,
+  urlOf: (file: string | undefined) => string,
+): string {
+  return code.pieces
+    .map(
+      (piece, index) =>
+        (index === 0 ? '' : urlOf(imports.get(code.specifiers[index - 1]!))) + piece,
+    )
+    .join('');
 }

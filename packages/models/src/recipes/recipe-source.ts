@@ -1,7 +1,9 @@
 /**
- * Removes the types from a recipe's text, and finds its imports. Only those that the recipe's hash can cover are allowed.
+ * Removes the types from a recipe's text, and finds its imports. Only those that the recipe's hash
+ * can cover are allowed.
  *
- * swc's type stripper, which Node uses too, replaces types with spaces, so lines keep their numbers, and TypeScript runs on Node 20.
+ * swc's type stripper, which Node uses too, replaces types with spaces, so lines keep their
+ * numbers, and TypeScript runs on Node 20.
  */
 import { isBuiltin } from 'node:module';
 import { parse } from 'es-module-lexer';
@@ -15,12 +17,21 @@ export interface RecipeCode {
 }
 
 /** The names by which recipes may import Lockstep. */
-export const importable: readonly string[] = ['lockstep', '@lockstep/coordinator', '@lockstep/shared'];
+export const importable: readonly string[] = [
+  'lockstep',
+  '@lockstep/coordinator',
+  '@lockstep/shared',
+];
 
 export const rule = `A recipe may import files in or below its folder, by relative paths; packages that are ES modules and use nothing of Node; and, for defineRecipe, ${importable.join(', ')}. Copy what else it needs into a file beside it, or bundle both.`;
 
-export async function readRecipeSource(source: string, extension: string, subject: string): Promise<RecipeCode> {
-  const code = extension === '.ts' || extension === '.mts' ? await withoutTypes(source, subject) : source;
+export async function readRecipeSource(
+  source: string,
+  extension: string,
+  subject: string,
+): Promise<RecipeCode> {
+  const code =
+    extension === '.ts' || extension === '.mts' ? await withoutTypes(source, subject) : source;
   const [imports, , , hasModuleSyntax] = lex(code, subject);
   const pieces: string[] = [];
   const specifiers: string[] = [];
@@ -36,7 +47,9 @@ export async function readRecipeSource(source: string, extension: string, subjec
       !/^(\/|[a-z][a-z\d+.-]*:)/i.test(specifier);
     if (!isAllowed) {
       const name = specifier === null ? 'something' : `'${specifier.slice(0, 128)}'`;
-      throw invalidRecipe(`${subject} ${type === 'import-meta' ? 'uses import.meta' : `imports ${name}`} in line ${line}. ${rule}`);
+      throw invalidRecipe(
+        `${subject} ${type === 'import-meta' ? 'uses import.meta' : `imports ${name}`} in line ${line}. ${rule}`,
+      );
     }
     if (specifier.startsWith('@tensorflow/'))
       throw invalidRecipe(
@@ -47,18 +60,27 @@ export async function readRecipeSource(source: string, extension: string, subjec
     end = next;
   }
   pieces.push(code.slice(end));
-  return { pieces, specifiers, isModule: extension === '.mjs' || extension === '.mts' || hasModuleSyntax };
+  return {
+    pieces,
+    specifiers,
+    isModule: extension === '.mjs' || extension === '.mts' || hasModuleSyntax,
+  };
 }
 
 function lex(code: string, subject: string): ReturnType<typeof parse> {
   try {
     return parse(code);
   } catch (error) {
-    throw memoryError(error) ?? invalidRecipe(`${subject} cannot be parsed (${whereHint(subject)}).`, error);
+    throw (
+      memoryError(error) ??
+      invalidRecipe(`${subject} cannot be parsed (${whereHint(subject)}).`, error)
+    );
   }
 }
 
-/** Says how to find a syntax error: Node tells its line in a module only on its own command line. */
+/**
+ * Says how to find a syntax error: Node tells its line in a module only on its own command line.
+ */
 export function whereHint(subject: string): string {
   return `'node --check ${subject.replace(/^Recipe |^Package file /, '')}' shows where`;
 }

@@ -1,4 +1,7 @@
-/** Files and directories that are either whole or absent, and disk errors as sentences. The names of unfinished ones begin with `.tmp-`. */
+/**
+ * Files and directories that are either whole or absent, and disk errors as sentences. The names of
+ * unfinished ones begin with `.tmp-`.
+ */
 import { type FileHandle, mkdir, open, readdir, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { type Clock, systemClock } from '../program/clock.ts';
@@ -11,7 +14,9 @@ const removedPrefix = `${temporaryPrefix}removed-`;
 
 export const isTemporary = (name: string): boolean => name.startsWith(temporaryPrefix);
 
-/** Turns errors of the operating system into LockstepError `disk`, naming `path`. Other errors pass. */
+/**
+ * Turns errors of the operating system into LockstepError `disk`, naming `path`. Other errors pass.
+ */
 export async function onDisk<T>(path: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
@@ -25,24 +30,40 @@ export function diskError(error: unknown, path: string): unknown {
   const code = systemErrorCode(error);
   if (code === undefined) return error;
   const [, verb, problem, advice] = problems.find(([codes]) => codes.test(code))!;
-  return new LockstepError('disk', `Cannot ${verb} ${path}: ${problem} (${code}). ${advice}.`, { cause: error });
+  return new LockstepError('disk', `Cannot ${verb} ${path}: ${problem} (${code}). ${advice}.`, {
+    cause: error,
+  });
 }
 
-/** Resolves with undefined if work on files fails with one of these error codes, such as `ENOENT`. Other errors pass. */
-export async function ignoring<T>(work: Promise<T>, ...codes: readonly string[]): Promise<T | undefined> {
+/**
+ * Resolves with undefined if work on files fails with one of these error codes, such as `ENOENT`.
+ * Other errors pass.
+ */
+export async function ignoring<T>(
+  work: Promise<T>,
+  ...codes: readonly string[]
+): Promise<T | undefined> {
   return work.catch((error: unknown) => {
     if (codes.includes(systemErrorCode(error) ?? '')) return undefined;
     throw error;
   });
 }
 
-/** Whether work on files succeeds; false if it fails with one of these error codes. Other errors pass. */
-export async function succeeds(work: Promise<unknown>, ...codes: readonly string[]): Promise<boolean> {
+/**
+ * Whether work on files succeeds; false if it fails with one of these error codes. Other errors
+ * pass.
+ */
+export async function succeeds(
+  work: Promise<unknown>,
+  ...codes: readonly string[]
+): Promise<boolean> {
   const succeeded = work.then(() => true);
   return (await ignoring(succeeded, ...codes)) === true;
 }
 
-/** The code of an error of the operating system, such as `ENOSPC`; undefined for any other error. */
+/**
+ * The code of an error of the operating system, such as `ENOSPC`; undefined for any other error.
+ */
 export function systemErrorCode(error: unknown): string | undefined {
   if (!(error instanceof Error) || !('code' in error) || !('errno' in error)) return undefined;
   return typeof error.code === 'string' ? error.code : undefined;
@@ -53,26 +74,48 @@ const move = 'choose another --run-dir';
 const forbidden =
   system.renameWaitsMs.length === 0
     ? (['this user has no permission', `Change its owner or mode, or ${move}`] as const)
-    : (['another program holds it, or this user has no permission', `Close that program, or ${move}`] as const);
-/** Parts of error messages, by the operating system's error code: a verb, the problem and the advice. */
+    : ([
+        'another program holds it, or this user has no permission',
+        `Close that program, or ${move}`,
+      ] as const);
+/**
+ * Parts of error messages, by the operating system's error code: a verb, the problem and the
+ * advice.
+ */
 const problems = [
   [/^(ENOSPC|EDQUOT)$/, 'write', 'the disk is full', 'Free space there'],
   [/^EROFS$/, 'write', 'its file system is read-only', `Mount it writable, or ${move}`],
   [/^EBUSY$/, 'use', 'another program holds it', `Close that program, or ${move}`],
   [/^(EACCES|EPERM)$/, 'use', ...forbidden],
   [/^EIO$/, 'use', 'the disk reports an input/output error', `Check the disk, or ${move}`],
-  [/^(EMFILE|ENFILE)$/, 'open', 'too many open files', unixAdvice('Raise the limit (ulimit -n)', 'End other programs')],
-  [/^(ENOTDIR|EEXIST)$/, 'use', 'there is a file where a directory is needed', `Move it away, or ${move}`],
+  [
+    /^(EMFILE|ENFILE)$/,
+    'open',
+    'too many open files',
+    unixAdvice('Raise the limit (ulimit -n)', 'End other programs'),
+  ],
+  [
+    /^(ENOTDIR|EEXIST)$/,
+    'use',
+    'there is a file where a directory is needed',
+    `Move it away, or ${move}`,
+  ],
   [/^ENOENT$/, 'use', 'it, or its folder, is gone', `Put it back, or ${move}`],
   [/^/, 'use', 'the operating system reports an error', `Remove the cause, or ${move}`],
 ] as const;
 
-/** Makes a directory and its parents. Resolves with the outermost that was made; undefined if all were there. Throws `disk`. */
+/**
+ * Makes a directory and its parents. Resolves with the outermost that was made; undefined if all
+ * were there. Throws `disk`.
+ */
 export async function makeDirectory(path: string): Promise<string | undefined> {
   return onDisk(path, () => makeWithParents(resolve(path)));
 }
 
-/** Makes a directory with its parents. Node's `recursive` never ends in a directory that takes no others, as /proc. */
+/**
+ * Makes a directory with its parents. Node's `recursive` never ends in a directory that takes no
+ * others, as /proc.
+ */
 async function makeWithParents(path: string): Promise<string | undefined> {
   if (await isDirectory(path)) return undefined;
   const firstMade = dirname(path) === path ? undefined : await makeWithParents(dirname(path));
@@ -81,7 +124,10 @@ async function makeWithParents(path: string): Promise<string | undefined> {
   } catch (error) {
     const code = systemErrorCode(error);
     if (code === 'ENOENT')
-      throw new LockstepError('disk', `Cannot make ${path}: nothing can be made in ${dirname(path)}. Choose a directory on a disk.`);
+      throw new LockstepError(
+        'disk',
+        `Cannot make ${path}: nothing can be made in ${dirname(path)}. Choose a directory on a disk.`,
+      );
     // Another process was faster.
     if (code !== 'EEXIST' || !(await stat(path)).isDirectory()) throw error;
     return firstMade;
@@ -93,8 +139,14 @@ export async function isDirectory(path: string): Promise<boolean> {
   return (await stat(path).catch(() => undefined))?.isDirectory() === true;
 }
 
-/** Writes or replaces a file: at every moment `path` is the old file or the whole new one, power loss included. */
-export async function writeFileAtomically(path: string, content: Uint8Array | string | AsyncIterable<string>): Promise<void> {
+/**
+ * Writes or replaces a file: at every moment `path` is the old file or the whole new one, power
+ * loss included.
+ */
+export async function writeFileAtomically(
+  path: string,
+  content: Uint8Array | string | AsyncIterable<string>,
+): Promise<void> {
   await throughTemporary(path, async (temporary) => {
     await write(temporary, content);
     await sync(temporary);
@@ -113,8 +165,9 @@ interface Writing {
 }
 
 /**
- * Writes a directory of files, replacing whatever is at `path`. A replaced directory is moved aside only when the new one is complete on
- * disk; `sweepTemporaries` moves it back if the process died between the two renames.
+ * Writes a directory of files, replacing whatever is at `path`. A replaced directory is moved aside
+ * only when the new one is complete on disk; `sweepTemporaries` moves it back if the process died
+ * between the two renames.
  */
 export async function writeDirectoryAtomically(
   path: string,
@@ -135,7 +188,10 @@ export async function writeDirectoryAtomically(
 }
 
 /** Has `work` write files at a temporary path beside `path`, and removes them if it fails. */
-async function throughTemporary(path: string, work: (temporary: string) => Promise<void>): Promise<void> {
+async function throughTemporary(
+  path: string,
+  work: (temporary: string) => Promise<void>,
+): Promise<void> {
   const temporary = join(dirname(path), `${temporaryPrefix}${basename(path)}`);
   await onDisk(path, async () => {
     try {
@@ -173,19 +229,27 @@ export async function removeDirectory(path: string): Promise<void> {
   });
 }
 
-/** Removes what a killed process left unfinished in a directory. Only for the process that holds the run directory's lock. */
+/**
+ * Removes what a killed process left unfinished in a directory. Only for the process that holds the
+ * run directory's lock.
+ */
 export async function sweepTemporaries(directory: string): Promise<void> {
   await onDisk(directory, async () => {
     const names = await readdir(directory);
     for (const name of names.filter(isTemporary)) {
       const wanted = name.startsWith(replacedPrefix) ? name.slice(replacedPrefix.length) : '';
-      if (wanted !== '' && !names.includes(wanted)) await renamePatiently(join(directory, name), join(directory, wanted));
+      if (wanted !== '' && !names.includes(wanted))
+        await renamePatiently(join(directory, name), join(directory, wanted));
       else await removeAll(join(directory, name));
     }
   });
 }
 
-export async function withFile<T>(path: string, flags: string, work: (file: FileHandle) => Promise<T>): Promise<T> {
+export async function withFile<T>(
+  path: string,
+  flags: string,
+  work: (file: FileHandle) => Promise<T>,
+): Promise<T> {
   const file = await open(path, flags);
   try {
     return await work(file);
@@ -194,11 +258,19 @@ export async function withFile<T>(path: string, flags: string, work: (file: File
   }
 }
 
-/** Writes a file, with its content in one piece: after each piece, it would wait until the main thread has time. */
-async function write(path: string, content: Uint8Array | string | AsyncIterable<string>): Promise<void> {
+/**
+ * Writes a file, with its content in one piece: after each piece, it would wait until the main
+ * thread has time.
+ */
+async function write(
+  path: string,
+  content: Uint8Array | string | AsyncIterable<string>,
+): Promise<void> {
   await withFile(path, 'w', async (file) => {
     let position = 0;
-    for await (const piece of typeof content === 'string' || content instanceof Uint8Array ? [content] : content) {
+    for await (const piece of typeof content === 'string' || content instanceof Uint8Array
+      ? [content]
+      : content) {
       const bytes = typeof piece === 'string' ? Buffer.from(piece) : piece;
       await writeAt(file, bytes, position);
       position += bytes.length;
@@ -207,7 +279,8 @@ async function write(path: string, content: Uint8Array | string | AsyncIterable<
 }
 
 export async function writeAt(file: FileHandle, bytes: Uint8Array, start: number): Promise<void> {
-  for (let done = 0; done < bytes.length;) done += (await file.write(bytes, done, bytes.length - done, start + done)).bytesWritten;
+  for (let done = 0; done < bytes.length;)
+    done += (await file.write(bytes, done, bytes.length - done, start + done)).bytesWritten;
 }
 
 /** The most bytes that Linux reads from a file in one call. */
@@ -219,16 +292,24 @@ export async function readAt(file: FileHandle, start: number, end: number): Prom
   const bytes = Buffer.from(new ArrayBuffer(end - start));
   let done = 0;
   for (let read = 1; read > 0 && done < bytes.length; done += read)
-    read = (await file.read(bytes, done, Math.min(bytes.length - done, maximumReadBytes), start + done)).bytesRead;
+    read = (
+      await file.read(bytes, done, Math.min(bytes.length - done, maximumReadBytes), start + done)
+    ).bytesRead;
   return bytes.subarray(0, done);
 }
 
-/** Makes the content of a file survive power loss. Linux also reports here what it could not write since the file was closed. */
+/**
+ * Makes the content of a file survive power loss. Linux also reports here what it could not write
+ * since the file was closed.
+ */
 export async function sync(path: string): Promise<void> {
   await withFile(path, 'r+', (file) => file.sync());
 }
 
-/** Makes renames in a directory survive power loss, where its file system can: some (network, FUSE) cannot, and say so. */
+/**
+ * Makes renames in a directory survive power loss, where its file system can: some (network, FUSE)
+ * cannot, and say so.
+ */
 export async function syncDirectory(path: string): Promise<void> {
   if (!system.syncsDirectories) return;
   const synced = withFile(path, 'r', (directory) => directory.sync());
@@ -240,11 +321,21 @@ function removeAll(path: string): Promise<void> {
   return rm(path, { recursive: true, force: true, maxRetries: system.renameWaitsMs.length });
 }
 
-/** Pauses between attempts to write to a disk that fails. Some schedulers kill a program 30 seconds after they have asked it to stop. */
+/**
+ * Pauses between attempts to write to a disk that fails. Some schedulers kill a program 30 seconds
+ * after they have asked it to stop.
+ */
 const waitsMs = [1000, 2000, 4000, 8000];
 
-/** Repeats work on files a few times if it fails with `disk`: somebody may make room. `say` is called before each pause. */
-export async function persistently<T>(work: () => Promise<T>, say: (sentence: string) => void, clock: Clock = systemClock): Promise<T> {
+/**
+ * Repeats work on files a few times if it fails with `disk`: somebody may make room. `say` is
+ * called before each pause.
+ */
+export async function persistently<T>(
+  work: () => Promise<T>,
+  say: (sentence: string) => void,
+  clock: Clock = systemClock,
+): Promise<T> {
   for (const waitMs of waitsMs) {
     try {
       return await work();

@@ -4,7 +4,10 @@ import { LockstepError } from '../program/errors.ts';
 import { persistently } from './files.ts';
 
 /** Time that passes at once. */
-const clock = { nowMs: () => 0, after: (_: number, callback: () => void) => (queueMicrotask(callback), { cancel: () => {} }) };
+const clock = {
+  nowMs: () => 0,
+  after: (_: number, callback: () => void) => (queueMicrotask(callback), { cancel: () => {} }),
+};
 
 test('what a full disk refuses is tried again, and said each time', async () => {
   const said: string[] = [];
@@ -15,7 +18,10 @@ test('what a full disk refuses is tried again, and said each time', async () => 
     return 'written';
   };
   assert.equal(await persistently(work, (sentence) => said.push(sentence), clock), 'written');
-  assert.deepEqual(said, ['The disk is full. Trying again in 1 s.', 'The disk is full. Trying again in 2 s.']);
+  assert.deepEqual(said, [
+    'The disk is full. Trying again in 1 s.',
+    'The disk is full. Trying again in 2 s.',
+  ]);
 });
 
 test('a disk that stays full is told in the end; what is no matter of the disk at once', async () => {

@@ -10,11 +10,16 @@ export function scratchDirectory(t: TestContext): string {
   return directory;
 }
 
-/** A mounted tmpfs of `kibibytes`, unmounted after the test. Undefined, with the test skipped, if this user has no right to mount. */
+/**
+ * A mounted tmpfs of `kibibytes`, unmounted after the test. Undefined, with the test skipped, if
+ * this user has no right to mount.
+ */
 export function smallDisk(t: TestContext, kibibytes: number): string | undefined {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-small-disk-'));
   try {
-    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${kibibytes}k`, 'tmpfs', directory], { stdio: 'ignore' });
+    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${kibibytes}k`, 'tmpfs', directory], {
+      stdio: 'ignore',
+    });
   } catch {
     rmSync(directory, { recursive: true });
     t.skip('no right to mount a small tmpfs');

@@ -1,7 +1,8 @@
 export interface BackendTraits {
   /**
-   * What each worker computes on. `cpu`: one core. `nvidia-gpu`: one GPU, chosen by index or UUID. `any-gpu`: one of any vendor, chosen by
-   * index, which local workers share, since equal GPUs cannot be told apart.
+   * What each worker computes on. `cpu`: one core. `nvidia-gpu`: one GPU, chosen by index or UUID.
+   * `any-gpu`: one of any vendor, chosen by index, which local workers share, since equal GPUs
+   * cannot be told apart.
    */
   readonly runsOn: 'cpu' | 'nvidia-gpu' | 'any-gpu';
   readonly hasXla: boolean;
@@ -30,7 +31,10 @@ export const autoBackends = backendNames.filter((name) => backendTable[name].tri
 export const autoGpuBackend = autoBackends.find((name) => backendTable[name].runsOn !== 'cpu')!;
 export const backendChoices: readonly BackendChoice[] = ['auto', ...backendNames];
 
-export function runsOn<Device extends BackendTraits['runsOn']>(name: BackendName, device: Device): name is BackendOn<Device> {
+export function runsOn<Device extends BackendTraits['runsOn']>(
+  name: BackendName,
+  device: Device,
+): name is BackendOn<Device> {
   return backendTable[name].runsOn === device;
 }
 
@@ -39,9 +43,14 @@ export function backendsWhere(has: (traits: BackendTraits) => boolean): string {
   return backendNames.filter((name) => has(backendTable[name])).join(' or ');
 }
 
-/** What the defaults of a run depend on. `webgpu` has those of CPUs: it has not been measured on GPUs. */
+/**
+ * What the defaults of a run depend on. `webgpu` has those of CPUs: it has not been measured on
+ * GPUs.
+ */
 export type DeviceKind = 'cpu' | 'gpu';
 
 export function deviceKindOf(backend: string): DeviceKind {
-  return backendNames.some((name) => name === backend && runsOn(name, 'nvidia-gpu')) ? 'gpu' : 'cpu';
+  return backendNames.some((name) => name === backend && runsOn(name, 'nvidia-gpu'))
+    ? 'gpu'
+    : 'cpu';
 }

@@ -13,15 +13,20 @@ test('a GPU runs code of its own generation up to its own step; newer generation
     '10.0': 'compiles',
     '12.0': 'compiles',
   };
-  for (const [capability, fit] of Object.entries(fits)) assert.equal(tensorflowFit(capability), fit, capability);
+  for (const [capability, fit] of Object.entries(fits))
+    assert.equal(tensorflowFit(capability), fit, capability);
 });
 
 test('cuDNN has no code for GPUs before 7.5 from version 9.11 on', () => {
-  assert.deepEqual([cudnnFits('9.28.0.42', '7.0'), cudnnFits('9.28.0.42', '7.5'), cudnnFits('9.10.2.21', '7.0')], [false, true, true]);
+  assert.deepEqual(
+    [cudnnFits('9.28.0.42', '7.0'), cudnnFits('9.28.0.42', '7.5'), cudnnFits('9.10.2.21', '7.0')],
+    [false, true, true],
+  );
 });
 
 test('the driver that a GPU needs, which depends on its generation', () => {
-  const needed = (driver: string): unknown[] => [undefined, '8.9', '9.0', '12.0'].map((gpu) => newerDriverNeeded(driver, gpu));
+  const needed = (driver: string): unknown[] =>
+    [undefined, '8.9', '9.0', '12.0'].map((gpu) => newerDriverNeeded(driver, gpu));
   assert.deepEqual(needed('470.82.01'), ['525.60', '525.60', '555', '570']);
   assert.deepEqual(needed('535.161.08'), [undefined, undefined, '555', '570']);
   assert.deepEqual(needed('555.42.06'), [undefined, undefined, undefined, '570']);
@@ -30,7 +35,12 @@ test('the driver that a GPU needs, which depends on its generation', () => {
 
 test('versions are compared by number', () => {
   assert.deepEqual(
-    [isOlder('9.9', '9.11'), isOlder('9.11', '9.11'), isOlder('10.0', '9.11'), isOlder('570.26', '570')],
+    [
+      isOlder('9.9', '9.11'),
+      isOlder('9.11', '9.11'),
+      isOlder('10.0', '9.11'),
+      isOlder('570.26', '570'),
+    ],
     [true, false, false, false],
   );
 });

@@ -1,8 +1,10 @@
 /**
- * GPUs and drivers on which the libraries of `lockstep-native --cuda` run. A GPU runs machine code of its own major version, up to its own minor
- * version. For newer GPUs the driver compiles TensorFlow's intermediate code (PTX) at its first use.
+ * GPUs and drivers on which the libraries of `lockstep-native --cuda` run. A GPU runs machine code
+ * of its own major version, up to its own minor version. For newer GPUs the driver compiles
+ * TensorFlow's intermediate code (PTX) at its first use.
  *
- * Sources: tensorflow/python/platform/build_info.py of TensorFlow's wheel 2.21.0, NVIDIA's support matrix of cuDNN, and CUDA's release notes.
+ * Sources: tensorflow/python/platform/build_info.py of TensorFlow's wheel 2.21.0, NVIDIA's support
+ * matrix of cuDNN, and CUDA's release notes.
  */
 
 /** Compute capabilities of GPUs for which TensorFlow's wheel has machine code. */
@@ -14,21 +16,30 @@ export const oldestForNewCudnn = '7.5';
 /** Oldest driver that supports CUDA 12. */
 const oldestDriver = '525.60';
 /**
- * Oldest drivers for newer GPUs. From 9.0 on, TensorFlow's element-wise kernels are intermediate code of CUDA 12.5, which older drivers cannot
- * read. Drivers before 570 support no GPU from 10.0 on.
+ * Oldest drivers for newer GPUs. From 9.0 on, TensorFlow's element-wise kernels are intermediate
+ * code of CUDA 12.5, which older drivers cannot read. Drivers before 570 support no GPU from 10.0
+ * on.
  */
 const oldestDriverFrom = [
   { computeCapability: '10.0', driver: '570' },
   { computeCapability: '9.0', driver: '555' },
 ] as const;
 
-/** Makes the driver's cache of compiled kernels as large as it can be. The default is too small for TensorFlow and cuDNN. */
+/**
+ * Makes the driver's cache of compiled kernels as large as it can be. The default is too small for
+ * TensorFlow and cuDNN.
+ */
 export const cudaCacheEnvironment = { CUDA_CACHE_MAXSIZE: String(2 ** 32) } as const;
 
-/** Whether TensorFlow runs on a GPU with this compute capability; `compiles`: after up to half an hour of compiling. */
+/**
+ * Whether TensorFlow runs on a GPU with this compute capability; `compiles`: after up to half an
+ * hour of compiling.
+ */
 export function tensorflowFit(computeCapability: string): 'ready' | 'compiles' | 'none' {
   const [major] = computeCapability.split('.');
-  const isReady = machineCodeOf.some((code) => code.split('.')[0] === major && !isOlder(computeCapability, code));
+  const isReady = machineCodeOf.some(
+    (code) => code.split('.')[0] === major && !isOlder(computeCapability, code),
+  );
   if (isReady) return 'ready';
   return isOlder(computeCapability, machineCodeOf.at(-1)!) ? 'none' : 'compiles';
 }
@@ -37,9 +48,14 @@ export function cudnnFits(cudnnVersion: string, computeCapability: string): bool
   return isOlder(cudnnVersion, newCudnn) || !isOlder(computeCapability, oldestForNewCudnn);
 }
 
-/** Returns the oldest driver that supports a GPU, if `driver` is older. One that does not report the compute capability is too old. */
+/**
+ * Returns the oldest driver that supports a GPU, if `driver` is older. One that does not report the
+ * compute capability is too old.
+ */
 export function newerDriverNeeded(driver: string, computeCapability = '0'): string | undefined {
-  const oldest = oldestDriverFrom.find((from) => !isOlder(computeCapability, from.computeCapability))?.driver ?? oldestDriver;
+  const oldest =
+    oldestDriverFrom.find((from) => !isOlder(computeCapability, from.computeCapability))?.driver ??
+    oldestDriver;
   return isOlder(driver, oldest) ? oldest : undefined;
 }
 

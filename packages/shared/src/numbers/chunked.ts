@@ -1,11 +1,20 @@
-/** Long work on flats as a generator: where it yields, the process can handle other events. That depends on lengths alone. */
+/**
+ * Long work on flats as a generator: where it yields, the process can handle other events. That
+ * depends on lengths alone.
+ */
 export type Chunked<T> = Generator<undefined, T, undefined>;
 
 /** Elements in a part of long work: a few milliseconds' worth, and whole blocks of the kernels. */
 export const partLength = 2 ** 20;
 
-/** Calls `work` for each part of a long array, from element `start` to `end`. Parts begin at multiples of `partLength`. */
-export function* inParts(length: number, work: (start: number, end: number) => void): Chunked<void> {
+/**
+ * Calls `work` for each part of a long array, from element `start` to `end`. Parts begin at
+ * multiples of `partLength`.
+ */
+export function* inParts(
+  length: number,
+  work: (start: number, end: number) => void,
+): Chunked<void> {
   for (let start = 0; start < length; start += partLength) {
     if (start > 0) yield;
     work(start, Math.min(length, start + partLength));

@@ -3,8 +3,10 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { portableCosSin, portableLog, portablePow } from './portable-math.ts';
 
-const between = (min: number, max: number) => fc.integer({ min: 0, max: 2 ** 30 }).map((part) => min + ((max - min) * part) / 2 ** 30);
-const isNear = (found: number, wanted: number, scale = 1): boolean => Math.abs(found - wanted) <= 1e-14 * scale;
+const between = (min: number, max: number) =>
+  fc.integer({ min: 0, max: 2 ** 30 }).map((part) => min + ((max - min) * part) / 2 ** 30);
+const isNear = (found: number, wanted: number, scale = 1): boolean =>
+  Math.abs(found - wanted) <= 1e-14 * scale;
 const often = { numRuns: 2000 };
 
 test('cosine and sine are those of Math, up to the angles of a context of a million tokens', () => {
@@ -18,7 +20,14 @@ test('cosine and sine are those of Math, up to the angles of a context of a mill
 
 test('logarithms and powers are those of Math', () => {
   const holds = (base: number, exponent: number): boolean =>
-    isNear(portableLog(base), Math.log(base)) && isNear(portablePow(base, exponent), base ** exponent, base ** exponent);
-  fc.assert(fc.property(fc.oneof(between(0.001, 3), between(3, 1e7)), between(-1, 1), holds), often);
-  assert.deepEqual([portableLog(1), portablePow(10_000, 0), portableLog(0), portableLog(Infinity)], [0, 1, NaN, NaN]);
+    isNear(portableLog(base), Math.log(base)) &&
+    isNear(portablePow(base, exponent), base ** exponent, base ** exponent);
+  fc.assert(
+    fc.property(fc.oneof(between(0.001, 3), between(3, 1e7)), between(-1, 1), holds),
+    often,
+  );
+  assert.deepEqual(
+    [portableLog(1), portablePow(10_000, 0), portableLog(0), portableLog(Infinity)],
+    [0, 1, NaN, NaN],
+  );
 });

@@ -1,9 +1,13 @@
 /**
- * Elementary functions with the same bits on every system. The last bits of `Math.cos`, `Math.log`, `**` and their like differ between
- * processors and between versions of Node; those of + - * / do not. Results are within 1e-14 of the true ones, relative to 1 or themselves.
+ * Elementary functions with the same bits on every system. The last bits of `Math.cos`, `Math.log`,
+ * `**` and their like differ between processors and between versions of Node; those of + - * / do
+ * not. Results are within 1e-14 of the true ones, relative to 1 or themselves.
  */
 
-/** pi / 2 as the sum of two numbers. The first has 33 bits, so its product with a number of quarter turns up to 2^20 is exact. */
+/**
+ * pi / 2 as the sum of two numbers. The first has 33 bits, so its product with a number of quarter
+ * turns up to 2^20 is exact.
+ */
 const [quarterTurnHigh, quarterTurnLow] = [1.5707963267341256, 6.077100506506192e-11];
 
 /** Cosine and sine of an angle. */
@@ -22,7 +26,8 @@ export function portableCosSin(angle: number): readonly [cos: number, sin: numbe
 }
 
 /**
- * The natural logarithm of a positive, finite number; NaN for others. Unlike `Math.log`, it has the same bits on every system.
+ * The natural logarithm of a positive, finite number; NaN for others. Unlike `Math.log`, it has the
+ * same bits on every system.
  *
  * @example
  * import { portableLog } from 'lockstep';

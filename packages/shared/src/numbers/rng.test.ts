@@ -1,4 +1,7 @@
-/** What the rest of Lockstep relies on: rows that do not depend on who draws them, with the distribution that they should have. */
+/**
+ * What the rest of Lockstep relies on: rows that do not depend on who draws them, with the
+ * distribution that they should have.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
@@ -8,7 +11,10 @@ import { inputRows, normals, permutation, sequence, streams, uniform } from './r
 
 const seeds = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 
-/** Pearson's statistic against equal expectations: about `bins - 1`, with deviation sqrt(2 * (bins - 1)). */
+/**
+ * Pearson's statistic against equal expectations: about `bins - 1`, with deviation sqrt(2 * (bins -
+ * 1)).
+ */
 function chiSquare(counts: readonly number[]): number {
   const expected = counts.reduce((sum, count) => sum + count, 0) / counts.length;
   return counts.reduce((sum, count) => sum + (count - expected) ** 2 / expected, 0);
@@ -17,7 +23,10 @@ function chiSquare(counts: readonly number[]): number {
 /** Within five deviations of what uniform counts give. */
 function assertEven(counts: readonly number[]): void {
   const freedom = counts.length - 1;
-  assert.ok(chiSquare(counts) < freedom + 5 * Math.sqrt(2 * freedom), `counts are not even: ${counts.join(' ')}`);
+  assert.ok(
+    chiSquare(counts) < freedom + 5 * Math.sqrt(2 * freedom),
+    `counts are not even: ${counts.join(' ')}`,
+  );
 }
 
 test('a sequence is the blocks of its counter, keyed by both words of the seed', () => {
@@ -98,17 +107,28 @@ test('input rows do not depend on how the batch is cut', () => {
 test('seed (both words), stream, round and position each change a row', () => {
   const rows = (seed: number, stream: number, round: number, position: number): string =>
     inputRows({ shape: [8], distribution: 'normal' }, seed, stream, round, position, 1).join();
-  const drawn = [rows(1, 2, 3, 4), rows(2, 2, 3, 4), rows(1 + 2 ** 32, 2, 3, 4), rows(1, 3, 3, 4), rows(1, 2, 4, 4), rows(1, 2, 3, 5)];
+  const drawn = [
+    rows(1, 2, 3, 4),
+    rows(2, 2, 3, 4),
+    rows(1 + 2 ** 32, 2, 3, 4),
+    rows(1, 3, 3, 4),
+    rows(1, 2, 4, 4),
+    rows(1, 2, 3, 5),
+  ];
   assert.equal(new Set(drawn).size, drawn.length);
 });
 
 test('a row is the sequence of its position, whatever its length', () => {
   for (const length of [1, 2, 3, 7, 100, 2049]) {
-    const rows = (distribution: 'normal' | 'uniform'): Float32Array => inputRows({ shape: [length], distribution }, 9, 8, 7, 6, 3);
+    const rows = (distribution: 'normal' | 'uniform'): Float32Array =>
+      inputRows({ shape: [length], distribution }, 9, 8, 7, 6, 3);
     const [ofNormals, ofUniforms] = [rows('normal'), rows('uniform')];
     for (let row = 0; row < 3; row += 1) {
       const [forNormals, forUniforms] = [sequence(9, 8, 7, 6 + row), sequence(9, 8, 7, 6 + row)];
-      const expected = Float32Array.from(normals(forNormals, length + (length % 2))).subarray(0, length);
+      const expected = Float32Array.from(normals(forNormals, length + (length % 2))).subarray(
+        0,
+        length,
+      );
       assert.deepEqual(ofNormals.subarray(row * length, (row + 1) * length), expected);
       assert.deepEqual(
         ofUniforms.subarray(row * length, (row + 1) * length),
@@ -138,21 +158,33 @@ test('so have rows of all coordinates: words that wrap, odd lengths, rows longer
   for (const distribution of ['normal', 'uniform'] as const) {
     for (const seed of [0, 42, 2 ** 32 + 5, Number.MAX_SAFE_INTEGER]) {
       for (const [stream, round, start, count, length] of draws) {
-        hash.update(new Uint8Array(inputRows({ shape: [length], distribution }, seed, stream, round, start, count).buffer));
+        hash.update(
+          new Uint8Array(
+            inputRows({ shape: [length], distribution }, seed, stream, round, start, count).buffer,
+          ),
+        );
       }
     }
   }
-  assert.equal(hash.digest('hex'), '3dac87f6baa004f660bb3e566882a21d27363fcb4b68892dbe74c7241536dee4');
+  assert.equal(
+    hash.digest('hex'),
+    '3dac87f6baa004f660bb3e566882a21d27363fcb4b68892dbe74c7241536dee4',
+  );
 });
 
 test('a permutation holds every index once', () => {
-  const property = fc.property(seeds, fc.nat({ max: 1000 }), fc.nat({ max: 300 }), (seed, epoch, length) => {
-    const order = permutation(seed, streams.permutation, epoch, length);
-    assert.deepEqual(
-      [...order].toSorted((a, b) => a - b),
-      Array.from({ length }, (_, index) => index),
-    );
-  });
+  const property = fc.property(
+    seeds,
+    fc.nat({ max: 1000 }),
+    fc.nat({ max: 300 }),
+    (seed, epoch, length) => {
+      const order = permutation(seed, streams.permutation, epoch, length);
+      assert.deepEqual(
+        [...order].toSorted((a, b) => a - b),
+        Array.from({ length }, (_, index) => index),
+      );
+    },
+  );
   fc.assert(property);
 });
 

@@ -1,14 +1,26 @@
 /**
- * Counter-based randomness: every number is a pure function of (seed, stream, round, position), so it does not matter who draws it, or when.
+ * Counter-based randomness: every number is a pure function of (seed, stream, round, position), so
+ * it does not matter who draws it, or when.
  *
- * The generator is Philox4x32-10 (Salmon, Moraes, Dror, Shaw: "Parallel random numbers: as easy as 1, 2, 3", SC 2011); normals are Box & Muller's
- * (1958). Both run in WebAssembly, with the same bits on every machine and every Node. Normals use their own logarithm, sine and cosine: ECMAScript
- * leaves the bits of Math's to the engine, and Node's builds for macOS on ARM64 have changed them (nodejs/node issues 56796 and 59095).
+ * The generator is Philox4x32-10 (Salmon, Moraes, Dror, Shaw: "Parallel random numbers: as easy as
+ * 1, 2, 3", SC 2011); normals are Box & Muller's (1958). Both run in WebAssembly, with the same
+ * bits on every machine and every Node. Normals use their own logarithm, sine and cosine:
+ * ECMAScript leaves the bits of Math's to the engine, and Node's builds for macOS on ARM64 have
+ * changed them (nodejs/node issues 56796 and 59095).
  */
-import { type Coordinates, type Distribution, drawRows, drawWords, normalsOf } from './kernels/noise.ts';
+import {
+  type Coordinates,
+  type Distribution,
+  drawRows,
+  drawWords,
+  normalsOf,
+} from './kernels/noise.ts';
 import { elementCount } from './shape.ts';
 
-/** A stream of random numbers for each purpose. Declared inputs use `inputs + index`, layers `layers + draw`. */
+/**
+ * A stream of random numbers for each purpose. Declared inputs use `inputs + index`, layers
+ * `layers + draw`.
+ */
 export const streams = {
   initialWeights: 0x1000,
   permutation: 0x2000,
@@ -61,8 +73,18 @@ export interface RowSpec {
   readonly distribution: Distribution;
 }
 
-/** Draws rows of a recipe's random input, from batch position `start` on. Each depends on (seed, stream, round, position) alone. */
-export function inputRows(spec: RowSpec, seed: number, stream: number, round: number, start: number, count: number): Float32Array {
+/**
+ * Draws rows of a recipe's random input, from batch position `start` on. Each depends on (seed,
+ * stream, round, position) alone.
+ */
+export function inputRows(
+  spec: RowSpec,
+  seed: number,
+  stream: number,
+  round: number,
+  start: number,
+  count: number,
+): Float32Array {
   const length = elementCount(spec.shape);
   const rows = new Float32Array(count * length);
   drawRows(rows, spec.distribution, length, coordinatesOf(seed, stream, round, start));
@@ -70,7 +92,12 @@ export function inputRows(spec: RowSpec, seed: number, stream: number, round: nu
 }
 
 /** A random order of the numbers 0..length-1 (Fisher & Yates). */
-export function permutation(seed: number, stream: number, epoch: number, length: number): Uint32Array {
+export function permutation(
+  seed: number,
+  stream: number,
+  epoch: number,
+  length: number,
+): Uint32Array {
   const next = sequence(seed, stream, epoch, 0);
   const order = Uint32Array.from({ length }, (_, index) => index);
   for (let last = length - 1; last > 0; last -= 1) {
@@ -91,7 +118,10 @@ function below(next: () => number, bound: number): number {
   }
 }
 
-/** The key and counter of Philox. A seed is a safe integer of at least 0: its low and high words are the key. */
+/**
+ * The key and counter of Philox. A seed is a safe integer of at least 0: its low and high words are
+ * the key.
+ */
 export function coordinatesOf(seed: number, stream: number, a: number, b: number): Coordinates {
   return { key: [seed, Math.floor(seed / 2 ** 32)], counter: [a, b, stream] };
 }

@@ -9,7 +9,10 @@ export function sha256(content: Uint8Array | string): string {
   return createHash('sha256').update(content).digest('hex');
 }
 
-/** `sha256` with pauses in which the process handles other events. The bytes must not change meanwhile. */
+/**
+ * `sha256` with pauses in which the process handles other events. The bytes must not change
+ * meanwhile.
+ */
 export async function sha256InPieces(content: Uint8Array): Promise<string> {
   const hash = createHash('sha256');
   for (let start = 0; start < content.byteLength; start += pieceBytes) {

@@ -1,36 +1,62 @@
-/** Element-wise work on flats that several threads can share. They cut it between parts, which changes no bit. */
+/**
+ * Element-wise work on flats that several threads can share. They cut it between parts, which
+ * changes no bit.
+ */
 import type { UpdateKernel } from './kernels/resident.ts';
 import { inParts, type Chunked } from './chunked.ts';
 import type { Rounded } from './wire-format.ts';
 
 /** Element-wise work on arrays of one length, as data that can be sent to other threads. */
 export type Task =
-  /** Adds arrays: `target` = the sum of `sources`, from the left, each sum rounded as `rounded` says. */
-  | { readonly do: 'sum'; readonly flats: readonly [target: Float32Array, ...sources: Float32Array[]]; readonly rounded: Rounded }
+  /**
+   * Adds arrays: `target` = the sum of `sources`, from the left, each sum rounded as `rounded`
+   * says.
+   */
+  | {
+      readonly do: 'sum';
+      readonly flats: readonly [target: Float32Array, ...sources: Float32Array[]];
+      readonly rounded: Rounded;
+    }
   | { readonly do: 'copy'; readonly flats: readonly [target: Float32Array, source: Float32Array] }
   | UpdateTask;
 
 export interface UpdateTask {
   readonly do: 'update';
-  /** Arrays of the update. `slots`: the optimizer's state, in the order of the kernel's arguments, then the weights' average, if any. */
-  readonly flats: readonly [weights: Float32Array, gradient: Float32Array, ...slots: Float32Array[]];
+  /**
+   * Arrays of the update. `slots`: the optimizer's state, in the order of the kernel's arguments,
+   * then the weights' average, if any.
+   */
+  readonly flats: readonly [
+    weights: Float32Array,
+    gradient: Float32Array,
+    ...slots: Float32Array[],
+  ];
   readonly kernel: UpdateKernel;
   /** The optimizer's constants: the kernel's parameters after the number of elements. */
   readonly constants: readonly number[];
-  /** Clipping: the gradient's elements are limited to [-limit, limit] first. Undefined: no clipping. */
+  /**
+   * Clipping: the gradient's elements are limited to [-limit, limit] first. Undefined: no clipping.
+   */
   readonly limit: number | undefined;
   /** How far the moving average of the weights moves towards them, as a share of the difference. */
   readonly averageShare?: number;
 }
 
 export interface Threads {
-  /** Calls `work` for all parts of an array, or other threads do some by `task`, which must compute the same. Returns when all are done. */
+  /**
+   * Calls `work` for all parts of an array, or other threads do some by `task`, which must compute
+   * the same. Returns when all are done.
+   */
   share(length: number, work: (start: number, end: number) => void, task: Task): Chunked<void>;
 }
 
 export const oneThread: Threads = { share: (length, work) => inParts(length, work) };
 
-export function* copyWith(threads: Threads, flat: Float32Array, copy: Float32Array = new Float32Array(flat.length)): Chunked<Float32Array> {
+export function* copyWith(
+  threads: Threads,
+  flat: Float32Array,
+  copy: Float32Array = new Float32Array(flat.length),
+): Chunked<Float32Array> {
   const work = (start: number, end: number): void => copy.set(flat.subarray(start, end), start);
   yield* threads.share(flat.length, work, { do: 'copy', flats: [copy, flat] });
   return copy;

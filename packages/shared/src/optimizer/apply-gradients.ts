@@ -1,5 +1,13 @@
-/** Where a summed gradient becomes new weights, in the coordinator and in replicas: it is checked and clipped, and the optimizers apply it. */
-import { squaredDifference, squaredNorm, squaredNormInBlocks, squaredNormInParts } from '../numbers/kernels/sums.ts';
+/**
+ * Where a summed gradient becomes new weights, in the coordinator and in replicas: it is checked
+ * and clipped, and the optimizers apply it.
+ */
+import {
+  squaredDifference,
+  squaredNorm,
+  squaredNormInBlocks,
+  squaredNormInParts,
+} from '../numbers/kernels/sums.ts';
 import { inParts, partLength, type Chunked } from '../numbers/chunked.ts';
 import { oneThread, type Threads } from '../numbers/share.ts';
 import { type Manifest, movedLength } from '../numbers/tensor/manifest.ts';
@@ -19,7 +27,10 @@ export interface TrainedNetwork {
   readonly state: Float32Array | undefined;
 }
 
-/** How an update changed one network: the norms of its gradient and of the change, and the learning rate. */
+/**
+ * How an update changed one network: the norms of its gradient and of the change, and the learning
+ * rate.
+ */
 export interface UpdatedNetwork {
   readonly name: string;
   /** L2 norm of the gradient before clipping. */
@@ -32,9 +43,15 @@ export interface UpdatedNetwork {
 export interface ApplyOptions {
   /** Completed training steps, which the learning rate depends on. */
   readonly step: number;
-  /** What the gradient is multiplied by first, but not the batch statistics behind it (`BatchStats.factor`). Default: 1. */
+  /**
+   * What the gradient is multiplied by first, but not the batch statistics behind it
+   * (`BatchStats.factor`). Default: 1.
+   */
   readonly factor?: number | undefined;
-  /** Whether to find the L2 norm of the change of the weights, which costs a copy of the weights, part by part. */
+  /**
+   * Whether to find the L2 norm of the change of the weights, which costs a copy of the weights,
+   * part by part.
+   */
   readonly isMeasured?: boolean | undefined;
   /** Whether norms are summed as a GPU can (`squaredNormInBlocks`). */
   readonly isNormInBlocks?: boolean | undefined;
@@ -46,26 +63,52 @@ interface HostOptions<Network> extends ApplyOptions {
   readonly beforeChange?: (network: Network) => Chunked<void>;
 }
 
-/** Updates networks with the summed gradients and batch statistics. Undefined if any is not finite: no network was changed then. */
+/**
+ * Updates networks with the summed gradients and batch statistics. Undefined if any is not finite:
+ * no network was changed then.
+ */
 export function* applyGradients<Network extends TrainedNetwork>(
   networks: readonly Network[],
   recipe: Pick<Recipe, 'optimizers'>,
   gradient: Float32Array,
-  { step, factor = 1, isMeasured = false, isNormInBlocks = false, threads = oneThread, beforeChange }: HostOptions<Network>,
+  {
+    step,
+    factor = 1,
+    isMeasured = false,
+    isNormInBlocks = false,
+    threads = oneThread,
+    beforeChange,
+  }: HostOptions<Network>,
 ): Chunked<UpdatedNetwork[] | undefined> {
   let start = 0;
-  // One pass finds the norm, which is finite exactly if the gradient is. Another clips on the way into the optimizer.
+  // One pass finds the norm, which is finite exactly if the gradient is. Another clips on the way
+  // into the optimizer.
   const updates: { network: Network; own: Float32Array; gradientNorm: number }[] = [];
   for (const network of networks) {
     const own = gradient.subarray(start, (start += network.manifest.length));
     if (factor !== 1) yield* multiply(own, factor);
-    updates.push({ network, own, gradientNorm: Math.sqrt(yield* (isNormInBlocks ? squaredNormInBlocks : squaredNormInParts)(own)) });
+    updates.push({
+      network,
+      own,
+      gradientNorm: Math.sqrt(
+        yield* (isNormInBlocks ? squaredNormInBlocks : squaredNormInParts)(own),
+      ),
+    });
   }
   const states = networks.flatMap(({ manifest, state }) => {
     if (manifest.state === undefined) return [];
-    return [{ state: state!, layout: manifest.state, moments: gradient.subarray(start, (start += movedLength(manifest.state))) }];
+    return [
+      {
+        state: state!,
+        layout: manifest.state,
+        moments: gradient.subarray(start, (start += movedLength(manifest.state))),
+      },
+    ];
   });
-  const norms = [...updates.map(({ gradientNorm }) => gradientNorm), ...states.map(({ moments }) => squaredNorm(moments))];
+  const norms = [
+    ...updates.map(({ gradientNorm }) => gradientNorm),
+    ...states.map(({ moments }) => squaredNorm(moments)),
+  ];
   if (!norms.every(Number.isFinite)) return undefined;
   for (const { state, layout, moments } of states) moveState(state, layout, moments);
   const updated: UpdatedNetwork[] = [];
@@ -78,7 +121,12 @@ export function* applyGradients<Network extends TrainedNetwork>(
     begun.complete();
     yield* constrain(network.manifest, network.weights);
     const updateNorm = squares === undefined ? undefined : Math.sqrt(squares);
-    updated.push({ name: network.name, gradientNorm, updateNorm, learningRate: network.optimizer.rateAt?.(step) });
+    updated.push({
+      name: network.name,
+      gradientNorm,
+      updateNorm,
+      learningRate: network.optimizer.rateAt?.(step),
+    });
   }
   return updated;
 }
@@ -90,8 +138,13 @@ function* multiply(flat: Float32Array, factor: number): Chunked<void> {
   });
 }
 
-/** Changes weights by `change`, part by part. Returns the sum of squares of what was added to them. */
-function* measured(weights: Float32Array, change: (start: number, end: number) => void): Chunked<number> {
+/**
+ * Changes weights by `change`, part by part. Returns the sum of squares of what was added to them.
+ */
+function* measured(
+  weights: Float32Array,
+  change: (start: number, end: number) => void,
+): Chunked<number> {
   let squares = 0;
   // One for all parts: several would be as much garbage as the network.
   const before = new Float32Array(Math.min(partLength, weights.length));

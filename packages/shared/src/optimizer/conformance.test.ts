@@ -13,23 +13,43 @@ const specs: Readonly<Record<string, OptimizerSpec>> = {
   'adam, beta1 0.5': { kind: 'adam', learningRate: 2e-4, beta1: 0.5, epsilon: 1e-8 },
   'adam, no momentum': { kind: 'adam', learningRate: 1e-3, beta1: 0, beta2: 0.9 },
   adamw: { kind: 'adamw', learningRate: 1e-3 },
-  'adamw, all given': { kind: 'adamw', learningRate: 1e-2, beta1: 0.8, beta2: 0.99, epsilon: 1e-6, weightDecay: 0.1 },
+  'adamw, all given': {
+    kind: 'adamw',
+    learningRate: 1e-2,
+    beta1: 0.8,
+    beta2: 0.99,
+    epsilon: 1e-6,
+    weightDecay: 0.1,
+  },
   rmsprop: { kind: 'rmsprop', learningRate: 1e-3 },
-  'rmsprop, momentum': { kind: 'rmsprop', learningRate: 1e-3, decay: 0.99, momentum: 0.9, epsilon: 1e-5 },
+  'rmsprop, momentum': {
+    kind: 'rmsprop',
+    learningRate: 1e-3,
+    decay: 0.99,
+    momentum: 0.9,
+    epsilon: 1e-5,
+  },
   sgd: { kind: 'sgd', learningRate: 0.1 },
   'sgd, with an average': { kind: 'sgd', learningRate: 0.1, average: { decay: 0.9 } },
   'adam, with an average': { kind: 'adam', learningRate: 1e-3, average: { decay: 0.999 } },
-  'adam, reduced on a plateau': { kind: 'adam', learningRate: 1e-3, reduceOnPlateau: { metric: 'loss' } },
+  'adam, reduced on a plateau': {
+    kind: 'adam',
+    learningRate: 1e-3,
+    reduceOnPlateau: { metric: 'loss' },
+  },
   'sgd, momentum': { kind: 'sgd', learningRate: 0.1, momentum: 0.9 },
 };
 
 const length = 37;
-const normals = (round: number): Float32Array => inputRows({ shape: [length], distribution: 'normal' }, 5, streams.inputs, round, 0, 1);
+const normals = (round: number): Float32Array =>
+  inputRows({ shape: [length], distribution: 'normal' }, 5, streams.inputs, round, 0, 1);
 const bitsOf = (flat: Float32Array): Uint32Array => new Uint32Array(flat.slice().buffer);
 const isResumeInvalid =
   (pattern: RegExp) =>
   (error: unknown): boolean =>
-    error instanceof LockstepError && error.code === 'resume-invalid' && pattern.test(error.message);
+    error instanceof LockstepError &&
+    error.code === 'resume-invalid' &&
+    pattern.test(error.message);
 
 for (const [name, spec] of Object.entries(specs)) {
   test(`${name}: saved and restored, it equals one that was never interrupted, bit for bit`, () => {
@@ -39,7 +59,10 @@ for (const [name, spec] of Object.entries(specs)) {
       const resumed = createTrained(spec, straight.weights);
       // Through JSON, as a checkpoint holds scalars.
       const { slots, scalars } = straight.state();
-      resumed.restore({ slots, scalars: JSON.parse(JSON.stringify(scalars)) as Record<string, number> });
+      resumed.restore({
+        slots,
+        scalars: JSON.parse(JSON.stringify(scalars)) as Record<string, number>,
+      });
       for (let step = savedAfter + 1; step <= 30; step += 1) {
         straight.apply(normals(step));
         resumed.apply(normals(step));
@@ -52,7 +75,8 @@ for (const [name, spec] of Object.entries(specs)) {
   test(`${name}: goes against the gradient, leaves the gradient alone, and a zero gradient at the start changes nothing but by decay`, () => {
     const [optimizer, still] = [createTrained(spec, normals(0)), createTrained(spec, normals(0))];
     for (const each of [optimizer, still]) each.apply(new Float32Array(length));
-    const keep = spec.kind === 'adamw' ? Math.fround(1 - spec.learningRate * (spec.weightDecay ?? 0.01)) : 1;
+    const keep =
+      spec.kind === 'adamw' ? Math.fround(1 - spec.learningRate * (spec.weightDecay ?? 0.01)) : 1;
     assert.deepEqual(
       optimizer.weights,
       normals(0).map((weight) => weight * keep),
@@ -61,16 +85,22 @@ for (const [name, spec] of Object.entries(specs)) {
     optimizer.apply(gradient);
     still.apply(new Float32Array(length));
     assert.deepEqual(gradient, normals(1));
-    optimizer.weights.forEach((weight, index) => assert.equal(Math.sign(weight - still.weights[index]!), -Math.sign(gradient[index]!)));
+    optimizer.weights.forEach((weight, index) =>
+      assert.equal(Math.sign(weight - still.weights[index]!), -Math.sign(gradient[index]!)),
+    );
   });
 
   test(`${name}: clipValue clips each element, and a schedule multiplies the rate of its step`, () => {
     const clipValue = 0.5;
     const schedule = { kind: 'step', every: 2, factor: 0.25 } as const;
     const given = createTrained({ ...spec, clipValue, schedule }, normals(0));
-    const byHand = [1, 0.25].map((factor) => createTrained({ ...spec, learningRate: spec.learningRate * factor }, normals(0)));
+    const byHand = [1, 0.25].map((factor) =>
+      createTrained({ ...spec, learningRate: spec.learningRate * factor }, normals(0)),
+    );
     for (const [step, optimizer] of [byHand[0]!, byHand[0]!, byHand[1]!].entries()) {
-      const clipped = normals(step + 1).map((value) => Math.max(-clipValue, Math.min(clipValue, value)));
+      const clipped = normals(step + 1).map((value) =>
+        Math.max(-clipValue, Math.min(clipValue, value)),
+      );
       if (step === 2) {
         optimizer.weights.set(given.weights);
         optimizer.restore(given.state());
@@ -83,7 +113,8 @@ for (const [name, spec] of Object.entries(specs)) {
 
   test(`${name}: an update in parts has the bits of one at once`, () => {
     const long = partLength * 2 + 13;
-    const rows = (round: number): Float32Array => inputRows({ shape: [long], distribution: 'normal' }, 5, streams.inputs, round, 0, 1);
+    const rows = (round: number): Float32Array =>
+      inputRows({ shape: [long], distribution: 'normal' }, 5, streams.inputs, round, 0, 1);
     const [parted, whole] = [createTrained(spec, rows(0)), createTrained(spec, rows(0))];
     for (const round of [1, 2]) {
       const gradient = rows(round);
@@ -133,17 +164,24 @@ for (const [name, spec] of Object.entries(specs)) {
     optimizer.apply(normals(1));
     const own = structuredClone(optimizer.state());
     const strangers: [OptimizerState, RegExp][] = [
-      [{ ...own, slots: { ...own.slots, other: new Float32Array(length) } }, /it holds the slots .*other/],
+      [
+        { ...own, slots: { ...own.slots, other: new Float32Array(length) } },
+        /it holds the slots .*other/,
+      ],
       [{ ...own, scalars: { ...own.scalars, other: 1 } }, /it holds the scalars .*other/],
     ];
     for (const slot of Object.keys(own.slots)) {
-      strangers.push([{ ...own, slots: { ...own.slots, [slot]: new Float32Array(length + 1) } }, /has 38 elements, expected 37/]);
+      strangers.push([
+        { ...own, slots: { ...own.slots, [slot]: new Float32Array(length + 1) } },
+        /has 38 elements, expected 37/,
+      ]);
     }
     for (const scalar of Object.keys(own.scalars)) {
       strangers.push([{ ...own, scalars: { ...own.scalars, [scalar]: Number.NaN } }, /is NaN/]);
       strangers.push([{ ...own, scalars: { ...own.scalars, [scalar]: 0.1 } }, /not a float32/]);
     }
-    for (const [state, pattern] of strangers) assert.throws(() => optimizer.restore(state), isResumeInvalid(pattern));
+    for (const [state, pattern] of strangers)
+      assert.throws(() => optimizer.restore(state), isResumeInvalid(pattern));
     assert.deepEqual(optimizer.state(), own);
   });
 
@@ -171,7 +209,8 @@ test('adamw without decay has the bits of adam', () => {
     createTrained({ kind: 'adam', ...settings }, normals(0)),
     createTrained({ kind: 'adamw', ...settings, weightDecay: 0 }, normals(0)),
   ];
-  for (let step = 1; step <= 30; step += 1) for (const each of [adam, adamw]) each.apply(normals(step));
+  for (let step = 1; step <= 30; step += 1)
+    for (const each of [adam, adamw]) each.apply(normals(step));
   assert.deepEqual(bitsOf(adamw.weights), bitsOf(adam.weights));
   assert.deepEqual(adamw.state(), adam.state());
 });

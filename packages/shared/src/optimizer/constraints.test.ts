@@ -9,7 +9,11 @@ import { constrain } from './constraints.ts';
 const initializer = { kind: 'constant', value: 0 } as const;
 
 /** Behind another parameter, which has none. */
-function constrained(weights: Float32Array, shape: readonly number[], constraint: Constraint): Float32Array {
+function constrained(
+  weights: Float32Array,
+  shape: readonly number[],
+  constraint: Constraint,
+): Float32Array {
   const parameters = [
     { name: 'first', shape: [2], offset: 0, initializer },
     { name: 'second', shape, offset: 2, initializer, constraint },
@@ -23,8 +27,16 @@ function constrained(weights: Float32Array, shape: readonly number[], constraint
 
 for (const [name, own, theirs] of [
   ['non-negative', { kind: 'non-negative' }, () => tf.constraints.nonNeg()],
-  ['unit norm', { kind: 'norm', min: 1, max: 1, rate: 1 }, (axis: number) => tf.constraints.unitNorm({ axis })],
-  ['largest norm', { kind: 'norm', min: 0, max: 1.5, rate: 1 }, (axis: number) => tf.constraints.maxNorm({ maxValue: 1.5, axis })],
+  [
+    'unit norm',
+    { kind: 'norm', min: 1, max: 1, rate: 1 },
+    (axis: number) => tf.constraints.unitNorm({ axis }),
+  ],
+  [
+    'largest norm',
+    { kind: 'norm', min: 0, max: 1.5, rate: 1 },
+    (axis: number) => tf.constraints.maxNorm({ maxValue: 1.5, axis }),
+  ],
   [
     'norms within bounds, by half',
     { kind: 'norm', min: 1, max: 1.5, rate: 0.5 },
@@ -34,7 +46,10 @@ for (const [name, own, theirs] of [
   test(`${name}: what TF.js makes of the same weights, along every axis`, async () => {
     await tf.setBackend('cpu');
     const shape = [3, 4, 2];
-    const weights = Float32Array.from({ length: elementCount(shape) }, (_, index) => Math.sin(index * index) * (1 + (index % 3)));
+    const weights = Float32Array.from(
+      { length: elementCount(shape) },
+      (_, index) => Math.sin(index * index) * (1 + (index % 3)),
+    );
     for (const axis of shape.keys()) {
       const found = constrained(weights, shape, own.kind === 'norm' ? { ...own, axis } : own);
       const wanted = theirs(axis).apply(tf.tensor(weights, shape)).dataSync();

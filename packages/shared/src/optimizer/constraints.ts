@@ -1,6 +1,7 @@
 /**
- * Constraints of weights, applied after each update: those of tfjs-layers, with its epsilon. Sums are in float64 and in the order of the
- * elements, and each weight is rounded once: the same bits on every machine.
+ * Constraints of weights, applied after each update: those of tfjs-layers, with its epsilon. Sums
+ * are in float64 and in the order of the elements, and each weight is rounded once: the same bits
+ * on every machine.
  */
 import { inParts, type Chunked } from '../numbers/chunked.ts';
 import { elementCount } from '../numbers/shape.ts';
@@ -15,7 +16,8 @@ export function* constrain({ parameters }: Layout, weights: Float32Array): Chunk
     if (constraint.kind === 'norm') yield* boundNorms(values, shape, constraint);
     else
       yield* inParts(values.length, (start, end) => {
-        for (let index = start; index < end; index += 1) values[index] = Math.max(0, values[index]!);
+        for (let index = start; index < end; index += 1)
+          values[index] = Math.max(0, values[index]!);
       });
   }
 }
@@ -29,7 +31,8 @@ function* boundNorms(
   const inner = elementCount(shape.slice(axis + 1));
   const squares = new Float64Array(values.length / along);
   yield* inRows(values.length, along, inner, (start, end, norm, step) => {
-    for (let index = start, at = norm; index < end; index += 1, at += step) squares[at]! += values[index]! * values[index]!;
+    for (let index = start, at = norm; index < end; index += 1, at += step)
+      squares[at]! += values[index]! * values[index]!;
   });
   const scales = squares.map((square) => {
     const norm = Math.sqrt(square);
@@ -39,11 +42,15 @@ function* boundNorms(
     return (rate * wanted + (1 - rate) * norm) / (norm + epsilon);
   });
   yield* inRows(values.length, along, inner, (start, end, norm, step) => {
-    for (let index = start, at = norm; index < end; index += 1, at += step) values[index] = values[index]! * scales[at]!;
+    for (let index = start, at = norm; index < end; index += 1, at += step)
+      values[index] = values[index]! * scales[at]!;
   });
 }
 
-/** Calls `work` for each run of adjacent weights: `norm` is the index of the first one's norm, the next one's is `norm + step`. */
+/**
+ * Calls `work` for each run of adjacent weights: `norm` is the index of the first one's norm, the
+ * next one's is `norm + step`.
+ */
 function* inRows(
   length: number,
   along: number,
@@ -56,7 +63,12 @@ function* inRows(
     for (let start = from; start < to;) {
       const row = Math.floor(start / rowLength);
       const end = Math.min(to, (row + 1) * rowLength);
-      work(start, end, inner === 1 ? row : Math.floor(row / along) * inner + start - row * inner, step);
+      work(
+        start,
+        end,
+        inner === 1 ? row : Math.floor(row / along) * inner + start - row * inner,
+        step,
+      );
       start = end;
     }
   });

@@ -1,6 +1,7 @@
 /**
- * An optimizer that also keeps the exponential moving average of the weights (Polyak & Juditsky 1992; for the pictures of GANs: Yazıcı et
- * al., "The unusual effectiveness of averaging in GAN training", ICLR 2019).
+ * An optimizer that also keeps the exponential moving average of the weights (Polyak & Juditsky
+ * 1992; for the pictures of GANs: Yazıcı et al., "The unusual effectiveness of averaging in GAN
+ * training", ICLR 2019).
  *
  * Order of operations after every update, each one rounded to float32 (`f`):
  *
@@ -14,13 +15,22 @@ import { moveAverage } from '../numbers/kernels/resident.ts';
 import type { AverageSpec } from '../recipe/optimizers.ts';
 import { type Optimizer, refuseState } from './optimizer.ts';
 
-/** Makes an optimizer keep a moving average of the weights too. `average`: a copy of the weights, which it starts from. */
-export function averaging(optimizer: Optimizer, { decay, warmup }: AverageSpec, average: Float32Array): Optimizer {
+/**
+ * Makes an optimizer keep a moving average of the weights too. `average`: a copy of the weights,
+ * which it starts from.
+ */
+export function averaging(
+  optimizer: Optimizer,
+  { decay, warmup }: AverageSpec,
+  average: Float32Array,
+): Optimizer {
   return {
     ...optimizer,
     average,
     begin(weights, gradient, options) {
-      const share = Math.fround(Math.max(1 - decay, warmup === true ? 9 / (10 + (options?.step ?? 0)) : 0));
+      const share = Math.fround(
+        Math.max(1 - decay, warmup === true ? 9 / (10 + (options?.step ?? 0)) : 0),
+      );
       const { task, part, complete } = optimizer.begin(weights, gradient, options);
       return {
         task: { ...task, flats: [...task.flats, average], averageShare: share },
@@ -37,9 +47,13 @@ export function averaging(optimizer: Optimizer, { decay, warmup }: AverageSpec, 
     },
     restore({ slots, scalars }) {
       const { average: saved, ...others } = slots;
-      if (saved === undefined) return refuseState(optimizer.kind, 'it holds no average of the weights');
+      if (saved === undefined)
+        return refuseState(optimizer.kind, 'it holds no average of the weights');
       if (saved.length !== average.length)
-        return refuseState(optimizer.kind, `slot "average" has ${saved.length} elements, expected ${average.length}`);
+        return refuseState(
+          optimizer.kind,
+          `slot "average" has ${saved.length} elements, expected ${average.length}`,
+        );
       optimizer.restore({ slots: others, scalars });
       average.set(saved);
     },

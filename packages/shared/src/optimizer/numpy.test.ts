@@ -1,4 +1,7 @@
-/** Optimizers, clipping and schedules against NumPy in float64: test/fixtures/optimizers.py wrote what they must give. */
+/**
+ * Optimizers, clipping and schedules against NumPy in float64: test/fixtures/optimizers.py wrote
+ * what they must give.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -11,21 +14,39 @@ import { createOptimizer } from './update-rules.ts';
 interface Fixture {
   readonly initial: readonly number[];
   readonly gradients: readonly (readonly number[])[];
-  readonly optimizers: readonly { readonly spec: OptimizerSpec; readonly weights: readonly number[] }[];
-  readonly schedules: readonly { readonly schedule: Schedule; readonly factors: readonly (readonly [step: number, factor: number])[] }[];
+  readonly optimizers: readonly {
+    readonly spec: OptimizerSpec;
+    readonly weights: readonly number[];
+  }[];
+  readonly schedules: readonly {
+    readonly schedule: Schedule;
+    readonly factors: readonly (readonly [step: number, factor: number])[];
+  }[];
 }
 const file = new URL('../../../../test/fixtures/optimizers.json', import.meta.url);
-const { initial, gradients, optimizers, schedules } = JSON.parse(readFileSync(file, 'utf8')) as Fixture;
+const { initial, gradients, optimizers, schedules } = JSON.parse(
+  readFileSync(file, 'utf8'),
+) as Fixture;
 
 /** Through `applyGradients`, which clips by norm. */
 function train(spec: OptimizerSpec): Float32Array {
   const recipe = { optimizers: { only: spec } };
   const { length } = initial;
-  const parameters = [{ name: 'w', shape: [length], offset: 0, initializer: { kind: 'constant', value: 0 } }] as const;
+  const parameters = [
+    { name: 'w', shape: [length], offset: 0, initializer: { kind: 'constant', value: 0 } },
+  ] as const;
   const weights = Float32Array.from(initial);
   const optimizer = atOnce(createOptimizer(spec, weights));
-  const network = { name: 'only', manifest: { parameters, length, topology: {} }, weights, optimizer, state: undefined };
-  gradients.forEach((gradient, step) => assert.ok(atOnce(applyGradients([network], recipe, Float32Array.from(gradient), { step }))));
+  const network = {
+    name: 'only',
+    manifest: { parameters, length, topology: {} },
+    weights,
+    optimizer,
+    state: undefined,
+  };
+  gradients.forEach((gradient, step) =>
+    assert.ok(atOnce(applyGradients([network], recipe, Float32Array.from(gradient), { step }))),
+  );
   return network.weights;
 }
 
@@ -55,6 +76,9 @@ test('a cosine has the bits that it has everywhere', () => {
   const factors = Array.from({ length: 8 }, (_, step) => scheduleFactor(schedule, step));
   assert.deepEqual(
     factors,
-    [1, 0.9504844339512095, 0.8117449009293667, 0.6112604669781573, 0.38873953302184283, 0.18825509907063326, 0.04951556604879048, 0],
+    [
+      1, 0.9504844339512095, 0.8117449009293667, 0.6112604669781573, 0.38873953302184283,
+      0.18825509907063326, 0.04951556604879048, 0,
+    ],
   );
 });

@@ -1,6 +1,7 @@
 /**
- * An optimizer: the update of one network's weights, and a state that a checkpoint can hold without knowing the optimizer. Every operation
- * is rounded to float32, in the order that each update rule gives: resuming gives the bits of a run that never stopped.
+ * An optimizer: the update of one network's weights, and a state that a checkpoint can hold without
+ * knowing the optimizer. Every operation is rounded to float32, in the order that each update rule
+ * gives: resuming gives the bits of a run that never stopped.
  */
 import { kernelCall, type ResidentFlats, type UpdateKernel } from '../numbers/kernels/resident.ts';
 import type { UpdateTask } from '../numbers/share.ts';
@@ -9,7 +10,9 @@ import type { OptimizerKind, OptimizerSpec } from '../recipe/optimizers.ts';
 import { createPlateau, type Plateau } from './plateau.ts';
 import { scheduleFactor } from './schedule.ts';
 
-/** What an optimizer remembers from one update to the next. Names are part of the checkpoint format. */
+/**
+ * What an optimizer remembers from one update to the next. Names are part of the checkpoint format.
+ */
 export interface OptimizerState {
   readonly slots: Readonly<Record<string, Float32Array>>;
   /** Single numbers by name, such as `accBeta1` of Adam. Each is a float32 value. */
@@ -25,24 +28,41 @@ export interface Optimizer {
   /** The learning rate after so many completed steps; absent where it never changes. */
   readonly rateAt?: (step: number) => number;
   readonly plateau?: Plateau;
-  /** Begins an update of `weights`, in place, along `gradient`, which stays as it is. Nothing changes before `part` is called. */
+  /**
+   * Begins an update of `weights`, in place, along `gradient`, which stays as it is. Nothing
+   * changes before `part` is called.
+   */
   begin(weights: Float32Array, gradient: Float32Array, options?: UpdateOptions): Update;
-  /** Moves the scalars on as an update does: for one whose arrays are updated elsewhere, in a replica or on a GPU. */
+  /**
+   * Moves the scalars on as an update does: for one whose arrays are updated elsewhere, in a
+   * replica or on a GPU.
+   */
   complete(): void;
-  /** The optimizer's state as it is now: the slots are no copies, and change with the next update. */
+  /**
+   * The optimizer's state as it is now: the slots are no copies, and change with the next update.
+   */
   state(): OptimizerState;
-  /** Copies a saved state into the optimizer. Throws `resume-invalid`, and changes nothing, if the state does not fit. */
+  /**
+   * Copies a saved state into the optimizer. Throws `resume-invalid`, and changes nothing, if the
+   * state does not fit.
+   */
   restore(state: OptimizerState): void;
 }
 
 export interface UpdateOptions {
-  /** The factor that clips the gradient: each element is multiplied by it, and the product rounded to float32. Default: 1. */
+  /**
+   * The factor that clips the gradient: each element is multiplied by it, and the product rounded
+   * to float32. Default: 1.
+   */
   readonly scale?: number;
   readonly step?: number;
 }
 
 export interface Update {
-  /** Updates the weights from element `start`, a multiple of `blockLength`, to `end`. Each is to be updated once, in any order. */
+  /**
+   * Updates the weights from element `start`, a multiple of `blockLength`, to `end`. Each is to be
+   * updated once, in any order.
+   */
   part(start: number, end: number): void;
   /** The update as a task for another thread, which does the same work as `part`. */
   readonly task: UpdateTask;
@@ -51,17 +71,29 @@ export interface Update {
 
 /** The arithmetic that distinguishes one kind of optimizer (such as Adam) from another. */
 export interface Rule {
-  /** Chooses the kernel of the next update, and its parameters. `rate`: the learning rate, in float64. */
-  step(scale: number, rate: number): { readonly kernel: UpdateKernel; readonly constants: readonly number[] };
+  /**
+   * Chooses the kernel of the next update, and its parameters. `rate`: the learning rate, in
+   * float64.
+   */
+  step(
+    scale: number,
+    rate: number,
+  ): { readonly kernel: UpdateKernel; readonly constants: readonly number[] };
   complete?(): void;
 }
 
-/** The factor that clips a gradient by its L2 norm (Pascanu, Mikolov, Bengio, ICML 2013): f(limit / norm) above the limit, else 1. */
+/**
+ * The factor that clips a gradient by its L2 norm (Pascanu, Mikolov, Bengio, ICML 2013): f(limit /
+ * norm) above the limit, else 1.
+ */
 export function clipScale(norm: number, limit: number | undefined): number {
   return limit !== undefined && norm > limit ? Math.fround(limit / norm) : 1;
 }
 
-/** Creates an optimizer from the arithmetic of its kind. `resident` and `scalars` are the state at the start, which updates change. */
+/**
+ * Creates an optimizer from the arithmetic of its kind. `resident` and `scalars` are the state at
+ * the start, which updates change.
+ */
 export function optimizerFrom(
   spec: OptimizerSpec,
   resident: ResidentFlats<string>,
@@ -73,7 +105,9 @@ export function optimizerFrom(
   const addresses = Object.values(resident.addresses);
   const plateau = reduceOnPlateau && createPlateau(reduceOnPlateau, scalars);
   const rateAt = (step: number): number =>
-    learningRate * (schedule === undefined ? 1 : scheduleFactor(schedule, step)) * (plateau?.factor() ?? 1);
+    learningRate *
+    (schedule === undefined ? 1 : scheduleFactor(schedule, step)) *
+    (plateau?.factor() ?? 1);
   const complete = (): void => {
     rule.complete?.();
     plateau?.changed();
@@ -89,7 +123,13 @@ export function optimizerFrom(
       const update = kernelCall(kernel, addresses, constants);
       return {
         part: (start, end) => resident.update(weights, gradient, update, limit, start, end),
-        task: { do: 'update', flats: [weights, gradient, ...Object.values(slots)], kernel, constants, limit },
+        task: {
+          do: 'update',
+          flats: [weights, gradient, ...Object.values(slots)],
+          kernel,
+          constants,
+          limit,
+        },
         complete,
       };
     },
@@ -110,14 +150,17 @@ export function refuseState(kind: string, what: string): never {
 }
 
 function checkState(kind: string, own: OptimizerState, saved: OptimizerState): void {
-  const names = (record: Readonly<Record<string, unknown>>): string => Object.keys(record).toSorted().join(', ') || 'none';
+  const names = (record: Readonly<Record<string, unknown>>): string =>
+    Object.keys(record).toSorted().join(', ') || 'none';
   for (const part of ['slots', 'scalars'] as const)
     if (names(own[part]) !== names(saved[part]))
       refuseState(kind, `it holds the ${part} ${names(saved[part])}, expected ${names(own[part])}`);
   for (const [name, { length }] of Object.entries(own.slots)) {
     const found = saved.slots[name]!.length;
-    if (found !== length) refuseState(kind, `slot "${name}" has ${found} elements, expected ${length}`);
+    if (found !== length)
+      refuseState(kind, `slot "${name}" has ${found} elements, expected ${length}`);
   }
   for (const [name, value] of Object.entries(saved.scalars))
-    if (!Number.isFinite(value) || Math.fround(value) !== value) refuseState(kind, `scalar "${name}" is ${value}, not a float32 number`);
+    if (!Number.isFinite(value) || Math.fround(value) !== value)
+      refuseState(kind, `scalar "${name}" is ${value}, not a float32 number`);
 }

@@ -1,5 +1,6 @@
 /**
- * A learning rate that is lowered where an evaluation has stopped getting better (`reduceOnPlateau` of a recipe's optimizer).
+ * A learning rate that is lowered where an evaluation has stopped getting better (`reduceOnPlateau`
+ * of a recipe's optimizer).
  *
  * Order of operations, each one rounded to float32 (`f`), so that the state fits into a checkpoint:
  *
@@ -16,22 +17,41 @@ export type Plateau = ReturnType<typeof createPlateau>;
 
 const f = Math.fround;
 
-/** Creates what lowers a learning rate when a metric stops getting better. Keeps its state in `scalars`, those of the optimizer. */
+/**
+ * Creates what lowers a learning rate when a metric stops getting better. Keeps its state in
+ * `scalars`, those of the optimizer.
+ */
 export function createPlateau(settings: ReduceOnPlateau, scalars: Record<string, number>) {
   const { patience = 10, factor = 0.1, to = 0 } = settings;
   const judged = judgedMetric(settings.metric)!;
-  const state = Object.assign(scalars, { plateauFactor: 1, plateauBest: 0, plateauHasBest: 0, plateauWorse: 0, plateauHasJudged: 0 });
+  const state = Object.assign(scalars, {
+    plateauFactor: 1,
+    plateauBest: 0,
+    plateauHasBest: 0,
+    plateauWorse: 0,
+    plateauHasJudged: 0,
+  });
   const isBetter = (value: number): boolean =>
     Number.isFinite(value) &&
-    (state.plateauHasBest === 0 || (judged.order === 'min' ? value < state.plateauBest : value > state.plateauBest));
+    (state.plateauHasBest === 0 ||
+      (judged.order === 'min' ? value < state.plateauBest : value > state.plateauBest));
   return {
     /** The factor by which the learning rate is multiplied: 1 until it is lowered. */
     factor: (): number => state.plateauFactor,
-    /** Notes that the weights were updated: the next evaluation is one of another step. To be called after each update. */
+    /**
+     * Notes that the weights were updated: the next evaluation is one of another step. To be called
+     * after each update.
+     */
     changed: (): void => void (state.plateauHasJudged = 0),
-    /** Whether one of the evaluations since the last update had the metric that the learning rate follows. */
+    /**
+     * Whether one of the evaluations since the last update had the metric that the learning rate
+     * follows.
+     */
     hasJudged: (): boolean => state.plateauHasJudged === 1,
-    /** Returns whether an evaluation lowers the learning rate. Only the first of a step that has the metric counts. */
+    /**
+     * Returns whether an evaluation lowers the learning rate. Only the first of a step that has the
+     * metric counts.
+     */
     take(line: Parameters<typeof judgedValue>[1]): boolean {
       const value = judgedValue(judged, line);
       if (value === undefined || state.plateauHasJudged === 1) return false;
@@ -45,7 +65,10 @@ export function createPlateau(settings: ReduceOnPlateau, scalars: Record<string,
       state.plateauWorse += 1;
       if (state.plateauWorse < patience) return false;
       const before = state.plateauFactor;
-      Object.assign(state, { plateauWorse: 0, plateauFactor: Math.max(f(to), f(before * f(factor))) });
+      Object.assign(state, {
+        plateauWorse: 0,
+        plateauFactor: Math.max(f(to), f(before * f(factor))),
+      });
       return state.plateauFactor < before;
     },
   };

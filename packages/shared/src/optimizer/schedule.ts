@@ -1,14 +1,20 @@
 /**
- * The factor of a learning rate, as a function of the completed steps: in float64, in the order written here. The cosine is computed here
- * too, since ECMAScript leaves the bits of `Math.cos` to the engine.
+ * The factor of a learning rate, as a function of the completed steps: in float64, in the order
+ * written here. The cosine is computed here too, since ECMAScript leaves the bits of `Math.cos` to
+ * the engine.
  */
 import type { Schedule } from '../recipe/optimizers.ts';
 import type { Recipe } from '../recipe/recipe.ts';
 
 const isOpen = (schedule: Schedule | undefined): boolean =>
-  schedule !== undefined && (schedule.kind === 'linear' || schedule.kind === 'cosine') && schedule.steps === undefined;
+  schedule !== undefined &&
+  (schedule.kind === 'linear' || schedule.kind === 'cosine') &&
+  schedule.steps === undefined;
 
-/** Whether a learning rate schedule of the recipe has no length of its own, and spans the run, however long that is. */
+/**
+ * Whether a learning rate schedule of the recipe has no length of its own, and spans the run,
+ * however long that is.
+ */
 export function spansRun({ optimizers }: Pick<Recipe, 'optimizers'>): boolean {
   return Object.values(optimizers).some(({ schedule }) => isOpen(schedule));
 }
@@ -16,14 +22,24 @@ export function spansRun({ optimizers }: Pick<Recipe, 'optimizers'>): boolean {
 /** The recipe with `steps` as the length of each learning rate schedule that spans the run. */
 export function withScheduleSteps(recipe: Recipe, steps: number): Recipe {
   const optimizers = Object.entries(recipe.optimizers).map(([name, spec]) =>
-    isOpen(spec.schedule) ? [name, { ...spec, schedule: { ...spec.schedule, steps } }] : [name, spec],
+    isOpen(spec.schedule)
+      ? [name, { ...spec, schedule: { ...spec.schedule, steps } }]
+      : [name, spec],
   );
   return { ...recipe, optimizers: Object.fromEntries(optimizers) as Recipe['optimizers'] };
 }
 
-/** After how many steps the learning rate is 0 for good, as float32 has it; undefined if it is not by step `totalSteps`, the run's last. */
-export function stepsUntilZero(schedule: Schedule, rate: number, totalSteps: number): number | undefined {
-  const isZero = (step: number): boolean => Math.fround(rate * scheduleFactor(schedule, step)) === 0;
+/**
+ * After how many steps the learning rate is 0 for good, as float32 has it; undefined if it is not
+ * by step `totalSteps`, the run's last.
+ */
+export function stepsUntilZero(
+  schedule: Schedule,
+  rate: number,
+  totalSteps: number,
+): number | undefined {
+  const isZero = (step: number): boolean =>
+    Math.fround(rate * scheduleFactor(schedule, step)) === 0;
   if (!isZero(totalSteps - 1)) return undefined;
   // From the warm-up on no schedule rises.
   let [above, zero] = [schedule.warmupSteps ?? 0, totalSteps - 1];
@@ -35,7 +51,10 @@ export function stepsUntilZero(schedule: Schedule, rate: number, totalSteps: num
   return zero;
 }
 
-/** The factor of the learning rate, in [0, 1]. `step`: completed steps, so 0 in the rounds of the first step. */
+/**
+ * The factor of the learning rate, in [0, 1]. `step`: completed steps, so 0 in the rounds of the
+ * first step.
+ */
 export function scheduleFactor(schedule: Schedule, step: number): number {
   const { warmupSteps = 0 } = schedule;
   if (step < warmupSteps) return (step + 1) / warmupSteps;
@@ -56,13 +75,21 @@ export function scheduleFactor(schedule: Schedule, step: number): number {
 }
 
 /** How far a learning rate schedule has come: 0 at the end of the warm-up, 1 from step `end` on. */
-function progress(step: number, start: number, { steps: end }: { readonly steps?: number | undefined }): number {
-  if (end === undefined) throw new Error('a schedule that spans the run was not told how long that is');
+function progress(
+  step: number,
+  start: number,
+  { steps: end }: { readonly steps?: number | undefined },
+): number {
+  if (end === undefined)
+    throw new Error('a schedule that spans the run was not told how long that is');
   // A short run may end within the warm-up.
   return end <= start ? 1 : Math.min(1, (step - start) / (end - start));
 }
 
-/** cos(pi * share) for a share in [0, 1], within 1e-15: Taylor's series up to x^18 in Horner's form, for arguments up to pi / 4. */
+/**
+ * cos(pi * share) for a share in [0, 1], within 1e-15: Taylor's series up to x^18 in Horner's form,
+ * for arguments up to pi / 4.
+ */
 function cosineOfPi(share: number): number {
   if (share > 0.5) return -cosineOfPi(1 - share);
   if (share > 0.25) {
@@ -73,14 +100,20 @@ function cosineOfPi(share: number): number {
   return series(x * x, 18);
 }
 
-/** Taylor's series of sin(x) / x (odd `last`) or cos(x), for z = x^2: 1 - z/(n(n-1)) (... (1 - z/(k(k-1)))) with k = `last`. */
+/**
+ * Taylor's series of sin(x) / x (odd `last`) or cos(x), for z = x^2: 1 - z/(n(n-1)) (... (1 -
+ * z/(k(k-1)))) with k = `last`.
+ */
 function series(z: number, last: number): number {
   let sum = 1;
   for (let k = last; k > 1; k -= 2) sum = 1 - (sum * z) / (k * (k - 1));
   return sum;
 }
 
-/** Raises `base` to a whole power by repeated squaring. Its bits are the same everywhere, unlike those of `Math.pow`. */
+/**
+ * Raises `base` to a whole power by repeated squaring. Its bits are the same everywhere, unlike
+ * those of `Math.pow`.
+ */
 function power(base: number, exponent: number): number {
   let result = 1;
   let square = base;

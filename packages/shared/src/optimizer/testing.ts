@@ -6,12 +6,22 @@ import { createOptimizer } from './update-rules.ts';
 
 export interface Trained extends Optimizer {
   readonly weights: Float32Array;
-  /** Updates the weights from element `start` to `end` along a gradient. The part that reaches the end completes the update. */
-  apply(gradient: Float32Array, options?: UpdateOptions & { readonly start?: number; readonly end?: number }): void;
+  /**
+   * Updates the weights from element `start` to `end` along a gradient. The part that reaches the
+   * end completes the update.
+   */
+  apply(
+    gradient: Float32Array,
+    options?: UpdateOptions & { readonly start?: number; readonly end?: number },
+  ): void;
 }
 
 /** Creates an optimizer that comes with weights, which start as a copy of `initial`. */
-export function createTrained(spec: OptimizerSpec, initial: Float32Array, learningRateOverride?: number): Trained {
+export function createTrained(
+  spec: OptimizerSpec,
+  initial: Float32Array,
+  learningRateOverride?: number,
+): Trained {
   const weights = initial.slice();
   const optimizer = atOnce(createOptimizer(spec, weights, learningRateOverride));
   return {

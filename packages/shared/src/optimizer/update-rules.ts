@@ -1,6 +1,7 @@
 /**
- * The arithmetic of every optimizer, by kind. Settings are checked already (`recipe/optimizers.ts`). Clipping is
- * the caller's part (`apply-gradients.ts`), which reports the norm before it.
+ * The arithmetic of every optimizer, by kind. Settings are checked already
+ * (`recipe/optimizers.ts`). Clipping is the caller's part (`apply-gradients.ts`), which reports the
+ * norm before it.
  */
 import { createResidentFlats, type ResidentFlats } from '../numbers/kernels/resident.ts';
 import type { Chunked } from '../numbers/chunked.ts';
@@ -13,15 +14,30 @@ type SpecOf<Kind extends OptimizerKind> = Extract<OptimizerSpec, { kind: Kind }>
 
 type Create<Spec> = (spec: Spec, weights: Float32Array) => Optimizer;
 
-const updateRules: { readonly [Kind in OptimizerKind]: Create<SpecOf<Kind>> } = { adam, adamw, rmsprop, sgd };
+const updateRules: { readonly [Kind in OptimizerKind]: Create<SpecOf<Kind>> } = {
+  adam,
+  adamw,
+  rmsprop,
+  sgd,
+};
 
-/** Creates a recipe's optimizer for a network with these weights. `learningRateOverride` (`--learning-rate`) replaces the recipe's. */
-export function* createOptimizer(spec: OptimizerSpec, weights: Float32Array, learningRateOverride?: number): Chunked<Optimizer> {
-  const resolved = learningRateOverride === undefined ? spec : { ...spec, learningRate: learningRateOverride };
+/**
+ * Creates a recipe's optimizer for a network with these weights. `learningRateOverride`
+ * (`--learning-rate`) replaces the recipe's.
+ */
+export function* createOptimizer(
+  spec: OptimizerSpec,
+  weights: Float32Array,
+  learningRateOverride?: number,
+): Chunked<Optimizer> {
+  const resolved =
+    learningRateOverride === undefined ? spec : { ...spec, learningRate: learningRateOverride };
   // Each function takes the spec of its own kind, which TypeScript cannot know here.
   const create = updateRules[resolved.kind] as Create<OptimizerSpec>;
   const optimizer = create(resolved, weights);
-  return resolved.average === undefined ? optimizer : averaging(optimizer, resolved.average, yield* copyInParts(weights));
+  return resolved.average === undefined
+    ? optimizer
+    : averaging(optimizer, resolved.average, yield* copyInParts(weights));
 }
 
 const f = Math.fround;
@@ -30,11 +46,13 @@ const stateFor = (weights: Float32Array, slots: readonly string[]): ResidentFlat
   createResidentFlats(weights.length, slots, weights);
 
 /**
- * Adam (Kingma & Ba, "Adam: a method for stochastic optimization", ICLR 2015, algorithm 1) as TF.js 4.22 has it: epsilon outside the
- * square root, beta^t by repeated multiplication, defaults beta1 0.9, beta2 0.999, epsilon 1e-7.
+ * Adam (Kingma & Ba, "Adam: a method for stochastic optimization", ICLR 2015, algorithm 1) as TF.js
+ * 4.22 has it: epsilon outside the square root, beta^t by repeated multiplication, defaults beta1
+ * 0.9, beta2 0.999, epsilon 1e-7.
  *
- * Order of operations, each one rounded to float32 (`f` below); constants are rounded once, the differences after a float64 subtraction.
- * TF.js's `cpu` backend computes in the same order and gives the same bits.
+ * Order of operations, each one rounded to float32 (`f` below); constants are rounded once, the
+ * differences after a float64 subtraction. TF.js's `cpu` backend computes in the same order and
+ * gives the same bits.
  *
  *     b1 = f(beta1)  b2 = f(beta2)  c1 = f(1 - beta1)  c2 = f(1 - beta2)  e = f(epsilon)
  *     at the start           accBeta1 = b1, accBeta2 = b2, m = v = 0
@@ -52,22 +70,30 @@ function adam(spec: SpecOf<'adam'>, weights: Float32Array): Optimizer {
 }
 
 /**
- * AdamW (Loshchilov & Hutter, "Decoupled weight decay regularization", ICLR 2019, algorithm 2): Adam, with every weight multiplied by
- * keep = f(1 - rate * weightDecay) as well. `rate` includes the schedule, as in PyTorch and Keras, so that decay stops where learning does.
+ * AdamW (Loshchilov & Hutter, "Decoupled weight decay regularization", ICLR 2019, algorithm 2):
+ * Adam, with every weight multiplied by keep = f(1 - rate * weightDecay) as well. `rate` includes
+ * the schedule, as in PyTorch and Keras, so that decay stops where learning does.
  */
 function adamw(spec: SpecOf<'adamw'>, weights: Float32Array): Optimizer {
   const { weightDecay = 0.01 } = spec;
   return adamWith(spec, weights, (rate) => f(1 - rate * weightDecay));
 }
 
-function adamWith(spec: SpecOf<'adam' | 'adamw'>, weights: Float32Array, keepAt: (rate: number) => number): Optimizer {
+function adamWith(
+  spec: SpecOf<'adam' | 'adamw'>,
+  weights: Float32Array,
+  keepAt: (rate: number) => number,
+): Optimizer {
   const { beta1 = 0.9, beta2 = 0.999, epsilon = 1e-7 } = spec;
   const [b1, b2, c1, c2, e] = [f(beta1), f(beta2), f(1 - beta1), f(1 - beta2), f(epsilon)];
   const scalars = { accBeta1: b1, accBeta2: b2 };
   return optimizerFrom(spec, stateFor(weights, ['m', 'v']), scalars, {
     step(scale, rate) {
       const [r1, r2] = [f(1 - scalars.accBeta1), f(1 - scalars.accBeta2)];
-      return { kernel: 'adam', constants: [scale, b1, b2, c1, c2, r1, r2, e, -f(rate), keepAt(rate)] };
+      return {
+        kernel: 'adam',
+        constants: [scale, b1, b2, c1, c2, r1, r2, e, -f(rate), keepAt(rate)],
+      };
     },
     complete() {
       scalars.accBeta1 = f(scalars.accBeta1 * b1);
@@ -77,10 +103,12 @@ function adamWith(spec: SpecOf<'adam' | 'adamw'>, weights: Float32Array, keepAt:
 }
 
 /**
- * RMSProp (Tieleman & Hinton, "Neural networks for machine learning", lecture 6.5, 2012) as TF.js 4.22 has it: epsilon inside the square
- * root, the rate inside the velocity, defaults decay 0.9, momentum 0, epsilon 1e-7.
+ * RMSProp (Tieleman & Hinton, "Neural networks for machine learning", lecture 6.5, 2012) as TF.js
+ * 4.22 has it: epsilon inside the square root, the rate inside the velocity, defaults decay 0.9,
+ * momentum 0, epsilon 1e-7.
  *
- * Order of operations, each one rounded to float32 (`f`); TF.js's `cpu` backend computes in the same order and gives the same bits.
+ * Order of operations, each one rounded to float32 (`f`); TF.js's `cpu` backend computes in the
+ * same order and gives the same bits.
  *
  *     d = f(decay)  c = f(1 - decay)  e = f(epsilon)  mu = f(momentum)
  *     once an update         lr = f(rate)
@@ -104,9 +132,11 @@ function rmsprop(spec: SpecOf<'rmsprop'>, weights: Float32Array): Optimizer {
 }
 
 /**
- * Plain gradient descent, with classical momentum when asked for, as TF.js 4.22 has both (`tf.train.sgd`, `tf.train.momentum`).
+ * Plain gradient descent, with classical momentum when asked for, as TF.js 4.22 has both
+ * (`tf.train.sgd`, `tf.train.momentum`).
  *
- * Order of operations, each one rounded to float32 (`f`); TF.js's `cpu` backend computes in the same order and gives the same bits.
+ * Order of operations, each one rounded to float32 (`f`); TF.js's `cpu` backend computes in the
+ * same order and gives the same bits.
  *
  *     mu = f(momentum)
  *     once an update         lr = f(rate)
@@ -121,6 +151,8 @@ function sgd(spec: SpecOf<'sgd'>, weights: Float32Array): Optimizer {
   const mu = f(momentum);
   const resident = stateFor(weights, mu === 0 ? [] : ['velocity']);
   const step: Rule['step'] = (scale, rate) =>
-    mu === 0 ? { kernel: 'descend', constants: [scale, -f(rate)] } : { kernel: 'descendWithMomentum', constants: [scale, mu, -f(rate)] };
+    mu === 0
+      ? { kernel: 'descend', constants: [scale, -f(rate)] }
+      : { kernel: 'descendWithMomentum', constants: [scale, mu, -f(rate)] };
   return optimizerFrom(spec, resident, {}, { step });
 }

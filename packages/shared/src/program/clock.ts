@@ -2,7 +2,10 @@
 export interface Clock {
   /** Milliseconds since any fixed moment. Never goes back. */
   nowMs(): number;
-  /** Runs `callback` once, after `delayMs` or a little later; with 0, after the events that have arrived are handled. */
+  /**
+   * Runs `callback` once, after `delayMs` or a little later; with 0, after the events that have
+   * arrived are handled.
+   */
   after(delayMs: number, callback: () => void): Timer;
 }
 

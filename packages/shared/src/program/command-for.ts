@@ -1,4 +1,7 @@
-/** How advice names one of Lockstep's programs: by a command that works where, and in the way that, this process was started. */
+/**
+ * How advice names one of Lockstep's programs: by a command that works where, and in the way that,
+ * this process was started.
+ */
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { delimiter, dirname, join, relative } from 'node:path';
@@ -7,7 +10,11 @@ import { system } from './system.ts';
 
 export type ProgramName = keyof typeof packageOf;
 
-const packageOf = { coordinator: 'coordinator', worker: 'worker', 'lockstep-native': 'tensorflow' } as const;
+const packageOf = {
+  coordinator: 'coordinator',
+  worker: 'worker',
+  'lockstep-native': 'tensorflow',
+} as const;
 
 export interface Surroundings {
   readonly environment: NodeJS.ProcessEnv;
@@ -15,8 +22,9 @@ export interface Surroundings {
 }
 
 /**
- * The words that start a program: `coordinator` if the PATH leads to it, else `npx --no -- coordinator` within a project that has it, else
- * `node` and its file. Without `--no`, npx would download a stranger's package of that name.
+ * The words that start a program: `coordinator` if the PATH leads to it, else
+ * `npx --no -- coordinator` within a project that has it, else `node` and its file. Without `--no`,
+ * npx would download a stranger's package of that name.
  */
 export function commandFor(
   name: ProgramName,
@@ -25,8 +33,11 @@ export function commandFor(
   const throughNpx = `npx --no -- ${name}`;
   // npm adds the project's programs to the PATH of what it starts. The user's shell may lack them.
   if (environment['npm_execpath'] !== undefined) return throughNpx;
-  const packages = dirname(dirname(createRequire(import.meta.url).resolve('@lockstep/shared/package.json')));
-  const isOurs = (file: string | undefined): boolean => file?.startsWith(join(packages, '/')) === true;
+  const packages = dirname(
+    dirname(createRequire(import.meta.url).resolve('@lockstep/shared/package.json')),
+  );
+  const isOurs = (file: string | undefined): boolean =>
+    file?.startsWith(join(packages, '/')) === true;
   if (isOurs(firstProgram(name, (environment['PATH'] ?? '').split(delimiter)))) return name;
   const file = join(packages, packageOf[name], 'bin', `${name}.js`);
   if (isOurs(firstProgram(name, projectFolders(directory))) || !existsSync(file)) return throughNpx;
@@ -36,16 +47,31 @@ export function commandFor(
 
 /** The folders in which npx looks for programs. */
 function projectFolders(directory: string): string[] {
-  return [join(directory, 'node_modules/.bin'), ...(dirname(directory) === directory ? [] : projectFolders(dirname(directory)))];
+  return [
+    join(directory, 'node_modules/.bin'),
+    ...(dirname(directory) === directory ? [] : projectFolders(dirname(directory))),
+  ];
 }
 
-/** The script behind the first program of this name. For Windows, npm writes batch files that name it. */
+/**
+ * The script behind the first program of this name. For Windows, npm writes batch files that name
+ * it.
+ */
 function firstProgram(name: string, folders: readonly string[]): string | undefined {
   const isBatch = system.shell === 'powershell';
-  const found = folders.map((folder) => join(folder, isBatch ? `${name}.cmd` : name)).find((path) => existsSync(path));
+  const found = folders
+    .map((folder) => join(folder, isBatch ? `${name}.cmd` : name))
+    .find((path) => existsSync(path));
   if (found === undefined) return undefined;
   try {
-    return realpathSync(isBatch ? join(dirname(found), /"%~?dp0%?\\([^"]+\.js)"/.exec(readFileSync(found, 'utf8'))?.[1] ?? '') : found);
+    return realpathSync(
+      isBatch
+        ? join(
+            dirname(found),
+            /"%~?dp0%?\\([^"]+\.js)"/.exec(readFileSync(found, 'utf8'))?.[1] ?? '',
+          )
+        : found,
+    );
   } catch {
     return undefined;
   }

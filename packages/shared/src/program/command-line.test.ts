@@ -13,27 +13,43 @@ test('a list takes several words, and may be repeated', async () => {
     ['--places', 'a', 'b', '--number', '3'],
     ['--places', 'a', '--number', '3', '--places', 'b'],
   ])
-    assert.deepEqual(checkGiven(table, await parseCommandLine(argv, table, usage)), { places: ['a', 'b'], number: 3 });
+    assert.deepEqual(checkGiven(table, await parseCommandLine(argv, table, usage)), {
+      places: ['a', 'b'],
+      number: 3,
+    });
   assert.throws(() => checkGiven(table, { places: [] }), { code: 'usage' });
   assert.throws(() => checkGiven(table, { places: [''] }), { code: 'usage' });
 });
 
 test('of another flag that is repeated the last one counts', async () => {
   const table = { name: { describe: 'a name', check: text }, number } as const;
-  assert.deepEqual(await parseCommandLine(['--name', 'a', '--name', 'b'], table, usage), { name: 'b' });
+  assert.deepEqual(await parseCommandLine(['--name', 'a', '--name', 'b'], table, usage), {
+    name: 'b',
+  });
 
-  assert.deepEqual(await parseCommandLine(['--number', '2', '--number', '1'], table, usage), { number: 1 });
+  assert.deepEqual(await parseCommandLine(['--number', '2', '--number', '1'], table, usage), {
+    number: 1,
+  });
   assert.deepEqual(await parseCommandLine(['--number', ''], table, usage), { number: '' });
   const places = { describe: 'places', check: listOf(text) } as const;
   const argv = ['--places', 'a', '--name', 'a', '--number', '2', '--name', 'b', '--number', '1'];
-  assert.deepEqual(await parseCommandLine(argv, { ...table, places }, usage), { places: ['a'], name: 'b', number: 1 });
+  assert.deepEqual(await parseCommandLine(argv, { ...table, places }, usage), {
+    places: ['a'],
+    name: 'b',
+    number: 1,
+  });
 });
 
 test('what is no number is shown as it was typed', async () => {
   const table = { number } as const;
   for (const typed of ['0,001', '1k', 'NaN'])
-    assert.throws(() => checkGiven(table, { number: typed }), { code: 'usage', message: new RegExp(`not '${typed}'`) });
-  assert.deepEqual(await parseCommandLine(['--number', '0,001'], table, usage), { number: '0,001' });
+    assert.throws(() => checkGiven(table, { number: typed }), {
+      code: 'usage',
+      message: new RegExp(`not '${typed}'`),
+    });
+  assert.deepEqual(await parseCommandLine(['--number', '0,001'], table, usage), {
+    number: '0,001',
+  });
 });
 
 test('a ~ that the shell has left in a path is the home directory', () => {
@@ -69,7 +85,10 @@ test('flags are read as they are written in shells and in config.json', async ()
   }
   for (const [line, sentence] of [
     ['--nmae a', 'Unknown argument: nmae. Did you mean --name? See program --help all.'],
-    ['--bach-size 3', 'Unknown argument: bach-size. Did you mean --batch-size? See program --help all.'],
+    [
+      '--bach-size 3',
+      'Unknown argument: bach-size. Did you mean --batch-size? See program --help all.',
+    ],
     ['-lr 3', 'Unknown argument: -lr. Options begin with two hyphens. See program --help all.'],
     ['—name a', 'Unknown argument: —name. Options begin with two hyphens. See program --help all.'],
     ['--constructor', 'Unknown argument: constructor. See program --help all.'],
@@ -78,5 +97,9 @@ test('flags are read as they are written in shells and in config.json', async ()
     ['--name', 'Not enough arguments following: name. See program --help all.'],
     ['--name --is-on', 'Not enough arguments following: name. See program --help all.'],
   ] as const)
-    await assert.rejects(parseCommandLine(line.split(' '), table, usage), { code: 'usage', message: sentence }, line);
+    await assert.rejects(
+      parseCommandLine(line.split(' '), table, usage),
+      { code: 'usage', message: sentence },
+      line,
+    );
 });

@@ -3,10 +3,21 @@ import { closestNames } from './closest-names.ts';
 import { createParser } from './create-parser.ts';
 import { LockstepError } from './errors.ts';
 import { helpText, type ProgramUsage } from './help.ts';
-import { type Check, checkGiven, defaultsOf, flagOf, type GivenOptions, type OptionTable, type ValuesOf } from './option-table.ts';
+import {
+  type Check,
+  checkGiven,
+  defaultsOf,
+  flagOf,
+  type GivenOptions,
+  type OptionTable,
+  type ValuesOf,
+} from './option-table.ts';
 import { version } from './version.ts';
 
-/** Reads a command line, and returns the value of every option: as it was typed, and checked, or its default. */
+/**
+ * Reads a command line, and returns the value of every option: as it was typed, and checked, or its
+ * default.
+ */
 export async function readOptions<Table extends OptionTable>(
   argv: readonly string[],
   table: Table,
@@ -16,8 +27,9 @@ export async function readOptions<Table extends OptionTable>(
 }
 
 /**
- * Reads a command line, and returns only what was typed. Throws `usage` for an unknown flag, and for one without its value.
- * For --help and --version it prints the answer and ends the process, whatever else the line has.
+ * Reads a command line, and returns only what was typed. Throws `usage` for an unknown flag, and
+ * for one without its value. For --help and --version it prints the answer and ends the process,
+ * whatever else the line has.
  */
 export async function parseCommandLine<Table extends OptionTable>(
   argv: readonly string[],
@@ -29,25 +41,48 @@ export async function parseCommandLine<Table extends OptionTable>(
   for (const [name, { check }] of Object.entries(table)) {
     const flag = flagOf(name).slice(2);
     // Numbers are declared as strings: yargs adds up the values of a repeated number if the last is 1.
-    const kind = check.type === 'boolean' ? { boolean: true } : { string: true, array: check.type === 'list', requiresArg: true };
+    const kind =
+      check.type === 'boolean'
+        ? { boolean: true }
+        : { string: true, array: check.type === 'list', requiresArg: true };
     parser.option(flag, { ...kind, alias: flag === name ? [] : name });
   }
   parser.fail((message) => {
-    throw new LockstepError('usage', `${explain(message, argv, table)} See ${usage.name} --help all.`);
+    throw new LockstepError(
+      'usage',
+      `${explain(message, argv, table)} See ${usage.name} --help all.`,
+    );
   });
   return givenOf(table, parser.parseSync());
 }
 
-/** Removes the quotes of --name="value", which remain where no shell reads the line, as in the `args` of a container. */
+/**
+ * Removes the quotes of --name="value", which remain where no shell reads the line, as in the
+ * `args` of a container.
+ */
 function withoutQuotes(word: string): string {
   return word.replace(/^(--[\w-]+=)(["'])(.*)\2$/s, '$1$3');
 }
 
-/** Prints the help or the version and ends the process, if the command line asks for one of them. */
-async function answerHelp(argv: readonly string[], table: OptionTable, usage: ProgramUsage): Promise<void> {
-  const parser = (await createParser(argv)).parserConfiguration({ 'unknown-options-as-args': true });
+/**
+ * Prints the help or the version and ends the process, if the command line asks for one of them.
+ */
+async function answerHelp(
+  argv: readonly string[],
+  table: OptionTable,
+  usage: ProgramUsage,
+): Promise<void> {
+  const parser = (await createParser(argv)).parserConfiguration({
+    'unknown-options-as-args': true,
+  });
   const asked = parser.string('help').boolean('version').parseSync();
-  if (asked.help !== undefined) print(await helpText(table, usage, { showsAll: asked.help === 'all', columns: process.stdout.columns }));
+  if (asked.help !== undefined)
+    print(
+      await helpText(table, usage, {
+        showsAll: asked.help === 'all',
+        columns: process.stdout.columns,
+      }),
+    );
   if (asked.version === true) print(version);
 }
 
@@ -60,7 +95,9 @@ function print(text: string): never {
 function explain(message: string, argv: readonly string[], table: OptionTable): string {
   const sentence = message.split('\n')[0]!.replace(/\.$/, '');
   // yargs takes -lr for l and r. Editors and web pages turn two hyphens into a dash.
-  const dashed = sentence.startsWith('Unknown') ? argv.find((word) => /^[-–—][a-z][\w-]/i.test(word)) : undefined;
+  const dashed = sentence.startsWith('Unknown')
+    ? argv.find((word) => /^[-–—][a-z][\w-]/i.test(word))
+    : undefined;
   if (dashed !== undefined) return `Unknown argument: ${dashed}. Options begin with two hyphens.`;
   const flags = Object.keys(table)
     .filter((name) => table[name]!.isHidden !== true)
@@ -70,12 +107,20 @@ function explain(message: string, argv: readonly string[], table: OptionTable): 
   return meant === undefined ? `${sentence}.` : `${sentence}. Did you mean --${meant}?`;
 }
 
-function givenOf<Table extends OptionTable>(table: Table, parsed: Readonly<Record<string, unknown>>): GivenOptions<Table> {
+function givenOf<Table extends OptionTable>(
+  table: Table,
+  parsed: Readonly<Record<string, unknown>>,
+): GivenOptions<Table> {
   const typed = Object.entries(table).filter(([name]) => parsed[name] !== undefined);
-  return Object.fromEntries(typed.map(([name, { check }]) => [name, valueOf(check.type, parsed[name])])) as GivenOptions<Table>;
+  return Object.fromEntries(
+    typed.map(([name, { check }]) => [name, valueOf(check.type, parsed[name])]),
+  ) as GivenOptions<Table>;
 }
 
-/** Returns the value of an option that was typed: the last one of a repeated flag, or all values of a list. */
+/**
+ * Returns the value of an option that was typed: the last one of a repeated flag, or all values of
+ * a list.
+ */
 function valueOf(type: Check['type'], given: unknown): unknown {
   if (type === 'list') return given;
   const last: unknown = Array.isArray(given) ? given.at(-1) : given;

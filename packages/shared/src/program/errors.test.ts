@@ -4,13 +4,18 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { errorTable, isErrorCode, LockstepError } from './errors.ts';
 
-const document = readFileSync(new URL('../../../../docs/reference/exit-codes.md', import.meta.url), 'utf8');
+const document = readFileSync(
+  new URL('../../../../docs/reference/exit-codes.md', import.meta.url),
+  'utf8',
+);
 
 test('docs/reference/exit-codes.md lists exactly the codes of the table, with their meanings, in order', () => {
   const rows = document.split('\n').filter((line) => /^\| \d+ \| `/.test(line));
   assert.deepEqual(
     rows,
-    Object.entries(errorTable).map(([name, { exitCode, meaning }]) => `| ${exitCode} | \`${name}\` | ${meaning} |`),
+    Object.entries(errorTable).map(
+      ([name, { exitCode, meaning }]) => `| ${exitCode} | \`${name}\` | ${meaning} |`,
+    ),
   );
 });
 
@@ -23,5 +28,6 @@ test('exit codes are distinct, and are neither success, nor a bug in Lockstep, n
 test('an error carries its exit code, and only names of the table are codes', () => {
   assert.equal(new LockstepError('diverged', 'The loss is NaN.').exitCode, 19);
   assert.ok(isErrorCode('usage'));
-  for (const name of ['toString', '__proto__', 'Usage', '']) assert.equal(isErrorCode(name), false, name);
+  for (const name of ['toString', '__proto__', 'Usage', ''])
+    assert.equal(isErrorCode(name), false, name);
 });

@@ -52,12 +52,19 @@ test('help is as wide as the terminal, from 80 to 120 columns', async () => {
   ] as const) {
     const lines = (await helpText(table, usage, { showsAll: true, columns })).split('\n');
     const longest = Math.max(...lines.map((line) => line.length));
-    assert.ok(longest <= width && longest > width - 10, `${longest} characters in ${columns} columns`);
+    assert.ok(
+      longest <= width && longest > width - 10,
+      `${longest} characters in ${columns} columns`,
+    );
   }
 });
 
 test('a long path is not broken', async () => {
   const path = '/folder'.repeat(20);
-  const text = await helpText(table, { ...usage, purpose: `Installs into ${path} once.` }, { showsAll: false, columns: 80 });
+  const text = await helpText(
+    table,
+    { ...usage, purpose: `Installs into ${path} once.` },
+    { showsAll: false, columns: 80 },
+  );
   assert.ok(text.includes(path), text);
 });

@@ -32,20 +32,38 @@ interface HelpRequest {
 type Row = readonly [label: string, text: string];
 
 const [leastColumns, mostColumns] = [80, 120];
-/** Most characters of a flag with its placeholder. A longer placeholder, such as a list of choices, stands above the description. */
+/**
+ * Most characters of a flag with its placeholder. A longer placeholder, such as a list of choices,
+ * stands above the description.
+ */
 const longestLabel = 22;
 
-export async function helpText(table: OptionTable, usage: ProgramUsage, { showsAll, columns = 0 }: HelpRequest): Promise<string> {
+export async function helpText(
+  table: OptionTable,
+  usage: ProgramUsage,
+  { showsAll, columns = 0 }: HelpRequest,
+): Promise<string> {
   const { name, synopsis = '[OPTIONS]', purpose, commands = {}, examples } = usage;
   // yargs breaks a word that is longer than a line, and a broken path cannot be copied.
-  const width = Math.max(leastColumns, Math.min(columns, mostColumns), ...purpose.split(/\s/).map((word) => word.length));
-  const parser = (await createParser([])).scriptName('').wrap(width).usage(`Usage: ${name} ${synopsis}\n\n${purpose}`);
-  for (const [command, description] of Object.entries(commands)) parser.command(command, description);
+  const width = Math.max(
+    leastColumns,
+    Math.min(columns, mostColumns),
+    ...purpose.split(/\s/).map((word) => word.length),
+  );
+  const parser = (await createParser([]))
+    .scriptName('')
+    .wrap(width)
+    .usage(`Usage: ${name} ${synopsis}\n\n${purpose}`);
+  for (const [command, description] of Object.entries(commands))
+    parser.command(command, description);
   const sections = sectionsOf(table, usage, showsAll);
-  const labelWidth = Math.max(...sections.flatMap(({ rows }) => rows.map(([label]) => label.length)));
+  const labelWidth = Math.max(
+    ...sections.flatMap(({ rows }) => rows.map(([label]) => label.length)),
+  );
   for (const { title, rows } of sections) {
     for (const [label, text] of rows) {
-      // yargs has no placeholders, so they are part of the key. Keys of one length give all groups the same columns.
+      // yargs has no placeholders, so they are part of the key. Keys of one length give all groups
+      // the same columns.
       const key = label.padEnd(labelWidth).slice('--'.length);
       parser.describe(key, text).group(key, `${title}:`);
     }
@@ -55,14 +73,23 @@ export async function helpText(table: OptionTable, usage: ProgramUsage, { showsA
   return withManualPages(await parser.getHelp());
 }
 
-function sectionsOf(table: OptionTable, usage: ProgramUsage, showsAll: boolean): { title: string; rows: readonly Row[] }[] {
+function sectionsOf(
+  table: OptionTable,
+  usage: ProgramUsage,
+  showsAll: boolean,
+): { title: string; rows: readonly Row[] }[] {
   const visible = Object.keys(table).filter((option) => table[option]!.isHidden !== true);
   const groups = usage.groups ?? [{ title: 'Options', common: visible }];
   const shown = groups.map(({ title, common, others = [] }) => ({
     title,
-    rows: (showsAll ? [...common, ...others] : common).map((option) => rowOf(option, table[option]!)),
+    rows: (showsAll ? [...common, ...others] : common).map((option) =>
+      rowOf(option, table[option]!),
+    ),
   }));
-  const help = usage.groups === undefined || showsAll ? 'Show this text' : `Show this text; --help all shows all ${visible.length} options`;
+  const help =
+    usage.groups === undefined || showsAll
+      ? 'Show this text'
+      : `Show this text; --help all shows all ${visible.length} options`;
   const own: readonly Row[] = [
     ['--help', help],
     ['--version', 'Show the version'],
@@ -70,7 +97,10 @@ function sectionsOf(table: OptionTable, usage: ProgramUsage, showsAll: boolean):
   return [...shown, { title: 'Help', rows: own }];
 }
 
-function rowOf(name: string, { describe, default: value, defaultDescription, check, ...spec }: OptionSpec): Row {
+function rowOf(
+  name: string,
+  { describe, default: value, defaultDescription, check, ...spec }: OptionSpec,
+): Row {
   const flag = flagOf(name);
   const usual = defaultDescription ?? value;
   const text = usual === undefined ? describe : `${describe} (default: ${usual})`;

@@ -6,7 +6,11 @@ import type { LogLevel } from './log.ts';
 function recorder(options: { level?: LogLevel; name?: string; isTTY?: boolean } = {}) {
   const lines: string[] = [];
   const { level = 'info', name, isTTY } = options;
-  const log = createLog({ level, ...(name === undefined ? {} : { name }), destination: { write: (text) => lines.push(text), isTTY } });
+  const log = createLog({
+    level,
+    ...(name === undefined ? {} : { name }),
+    destination: { write: (text) => lines.push(text), isTTY },
+  });
   return { log, lines };
 }
 
@@ -21,7 +25,10 @@ describe('log lines', () => {
   test('carry the name and the fields', () => {
     const { log, lines } = recorder({ name: 'worker-3' });
     log.warn('Slow.', { round: 7, msg: 'kept', level: 1, time: 'noon' });
-    assert.match(lines[0]!, /^\S+ WARN worker-3: Slow\. \{"round":7,"msg":"kept","level":1,"time":"noon"\}\n$/);
+    assert.match(
+      lines[0]!,
+      /^\S+ WARN worker-3: Slow\. \{"round":7,"msg":"kept","level":1,"time":"noon"\}\n$/,
+    );
   });
 
   test('below the level are not written', () => {

@@ -1,10 +1,16 @@
-/** Log lines for people: `13:05:01 INFO message {"field":1}`, one bounded line per entry, written before the call returns. */
+/**
+ * Log lines for people: `13:05:01 INFO message {"field":1}`, one bounded line per entry, written
+ * before the call returns.
+ */
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
 export type LogLevel = (typeof logLevels)[number];
 
 export type LogFields = Readonly<Record<string, unknown>>;
 
-/** Functions that write a line to the log. They need no `this`, and never throw or wait for a reader. */
+/**
+ * Functions that write a line to the log. They need no `this`, and never throw or wait for a
+ * reader.
+ */
 export type Log = Readonly<Record<LogLevel, (sentence: string, fields?: LogFields) => void>>;
 
 export interface LogDestination {
@@ -48,16 +54,25 @@ export function bothLogs(first: Log, second: Log): Log {
   });
 }
 
-function layOut(level: LogLevel, name: string | undefined, sentence: string, fields: LogFields | undefined): string {
+function layOut(
+  level: LogLevel,
+  name: string | undefined,
+  sentence: string,
+  fields: LogFields | undefined,
+): string {
   const time = new Date().toTimeString().slice(0, 8);
   const from = name === undefined ? '' : `${name}: `;
   const rest = fields === undefined ? '' : ` ${serialise(fields)}`;
   return cut(`${time} ${level.toUpperCase()} ${from}${cut(sentence)}${rest}`);
 }
 
-/** Cuts a text to the length of a line. Replaces control characters, with which others could forge lines or control the terminal. */
+/**
+ * Cuts a text to the length of a line. Replaces control characters, with which others could forge
+ * lines or control the terminal.
+ */
 function cut(text: string): string {
-  const bounded = text.length > maximumLineLength ? `${text.slice(0, maximumLineLength - 1)}…` : text;
+  const bounded =
+    text.length > maximumLineLength ? `${text.slice(0, maximumLineLength - 1)}…` : text;
   return bounded.replaceAll(/[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu, ' ');
 }
 

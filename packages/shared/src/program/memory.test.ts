@@ -14,7 +14,9 @@ test('errors of memory are told apart from all others', () => {
   ])
     assert.match(
       memoryError(new RangeError(message))!.message,
-      process.platform === 'win32' ? /does not give the memory/ : /does not give the memory .*ulimit -v/,
+      process.platform === 'win32'
+        ? /does not give the memory/
+        : /does not give the memory .*ulimit -v/,
     );
   for (const other of [
     new RangeError('Invalid array length'),

@@ -1,7 +1,10 @@
 import { LockstepError } from './errors.ts';
 import { unixAdvice } from './system.ts';
 
-/** Messages of failed allocations: of arrays, and of WebAssembly, which reserves gigabytes of addresses for a little memory. */
+/**
+ * Messages of failed allocations: of arrays, and of WebAssembly, which reserves gigabytes of
+ * addresses for a little memory.
+ */
 const refusals = /allocation failed|(could not|cannot) allocate .*memory|out of memory/i;
 
 /** Returns an error for people if an allocation failed; undefined for other errors. */

@@ -1,10 +1,15 @@
-/** Tables of options, from which come flags, help, defaults and types; and checks for their values. */
+/**
+ * Tables of options, from which come flags, help, defaults and types; and checks for their values.
+ */
 import { LockstepError } from './errors.ts';
 import { homeFolder } from './user-folders.ts';
 
 /** Returns the value of a flag in its final type, or throws an error that names the flag. */
 export type Check<Value = unknown> = ((flag: string, value: unknown) => Value) & {
-  /** How the value is typed; undefined: as one word. A `list` takes several words, and may be repeated. */
+  /**
+   * How the value is typed; undefined: as one word. A `list` takes several words, and may be
+   * repeated.
+   */
   readonly type?: 'number' | 'boolean' | 'list';
   /** What --help shows as the value, such as N in `--workers N`. */
   readonly placeholder?: string;
@@ -24,11 +29,18 @@ export interface OptionSpec {
 
 export type OptionTable = Readonly<Record<string, OptionSpec>>;
 
-/** Checked values of a table's options. An option without a default may be undefined. Switches are off by default. */
+/**
+ * Checked values of a table's options. An option without a default may be undefined. Switches are
+ * off by default.
+ */
 export type ValuesOf<Table extends OptionTable> = {
   readonly [Name in keyof Table]:
     | ReturnType<Table[Name]['check']>
-    | (Table[Name] extends { readonly default: string | number } | { readonly check: { readonly type: 'boolean' } } ? never : undefined);
+    | (Table[Name] extends
+        | { readonly default: string | number }
+        | { readonly check: { readonly type: 'boolean' } }
+        ? never
+        : undefined);
 };
 
 /** Unchecked values of the options that were given. */
@@ -39,26 +51,39 @@ export function flagOf(name: string): string {
   return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 
-export function checkGiven<Table extends OptionTable>(table: Table, given: GivenOptions<Table>): Partial<ValuesOf<Table>> {
+export function checkGiven<Table extends OptionTable>(
+  table: Table,
+  given: GivenOptions<Table>,
+): Partial<ValuesOf<Table>> {
   const present = Object.entries(given).filter(([, value]) => value !== undefined);
   const checked = present.map(([name, value]) => [name, table[name]!.check(flagOf(name), value)]);
   return Object.fromEntries(checked) as Partial<ValuesOf<Table>>;
 }
 
 export function defaultsOf<Table extends OptionTable>(table: Table): ValuesOf<Table> {
-  const defaults = Object.entries(table).map(([name, spec]) => [name, spec.check.type === 'boolean' ? false : spec.default]);
+  const defaults = Object.entries(table).map(([name, spec]) => [
+    name,
+    spec.check.type === 'boolean' ? false : spec.default,
+  ]);
   return Object.fromEntries(defaults) as ValuesOf<Table>;
 }
 
 const within = (minimum: number, maximum: number, isWhole: boolean) =>
   Object.assign(
     (flag: string, value: unknown): number => {
-      const fits = typeof value === 'number' && value >= minimum && value <= maximum && (!isWhole || Number.isInteger(value));
+      const fits =
+        typeof value === 'number' &&
+        value >= minimum &&
+        value <= maximum &&
+        (!isWhole || Number.isInteger(value));
       if (fits) return value;
       const kind = isWhole ? 'a whole number' : 'a number';
       const isQuoted = typeof value === 'string' && /^-?\d+(\.\d+)?(e-?\d+)?$/i.test(value);
       const given = isQuoted ? `the text "${value}": leave out the quotes` : `'${String(value)}'`;
-      throw new LockstepError('usage', `${flag} takes ${kind} from ${minimum} to ${maximum}, not ${given}.`);
+      throw new LockstepError(
+        'usage',
+        `${flag} takes ${kind} from ${minimum} to ${maximum}, not ${given}.`,
+      );
     },
     { type: 'number', placeholder: 'N' } as const,
   );
@@ -80,31 +105,55 @@ export function durationMs(duration: Duration): number {
 function durationOf(value: unknown): Duration | undefined {
   if (typeof value !== 'string' || !/^\d{1,9}(\.\d{1,3})?[smh]$/.test(value)) return undefined;
   const duration = value as Duration;
-  return durationMs(duration) >= unitsMs.s && durationMs(duration) <= longestMs ? duration : undefined;
+  return durationMs(duration) >= unitsMs.s && durationMs(duration) <= longestMs
+    ? duration
+    : undefined;
 }
 
 const maximumSteps = 2 ** 31;
 
-const stepsOr = <Other>(placeholder: string, meaning: string, read: (value: unknown) => Other | undefined) =>
+const stepsOr = <Other>(
+  placeholder: string,
+  meaning: string,
+  read: (value: unknown) => Other | undefined,
+) =>
   Object.assign(
     (flag: string, value: unknown): number | Other => {
       const steps = typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value;
-      if (typeof steps === 'number' && Number.isInteger(steps) && steps >= 0 && steps <= maximumSteps) return steps;
+      if (
+        typeof steps === 'number' &&
+        Number.isInteger(steps) &&
+        steps >= 0 &&
+        steps <= maximumSteps
+      )
+        return steps;
       const other = read(value);
       if (other !== undefined) return other;
-      throw new LockstepError('usage', `${flag} takes a number of steps up to ${maximumSteps}, or ${meaning}, not '${String(value)}'.`);
+      throw new LockstepError(
+        'usage',
+        `${flag} takes a number of steps up to ${maximumSteps}, or ${meaning}, not '${String(value)}'.`,
+      );
     },
     { placeholder: `N|${placeholder}` },
   );
-export const stepsOrTime = stepsOr('TIME', 'a time from 1s to 168h such as 90s, 5m or 1.5h', durationOf);
-export const stepsOrEpoch = stepsOr('epoch', 'epoch', (value) => (value === 'epoch' ? value : undefined));
+export const stepsOrTime = stepsOr(
+  'TIME',
+  'a time from 1s to 168h such as 90s, 5m or 1.5h',
+  durationOf,
+);
+export const stepsOrEpoch = stepsOr('epoch', 'epoch', (value) =>
+  value === 'epoch' ? value : undefined,
+);
 
 export const choice = <T extends string>(choices: readonly T[]) =>
   Object.assign(
     (flag: string, value: unknown): T => {
       const found = choices.find((each) => each === value);
       if (found !== undefined) return found;
-      throw new LockstepError('usage', `${flag} takes one of ${choices.join(', ')}, not '${String(value)}'.`);
+      throw new LockstepError(
+        'usage',
+        `${flag} takes one of ${choices.join(', ')}, not '${String(value)}'.`,
+      );
     },
     { placeholder: choices.join('|') },
   );
@@ -123,13 +172,19 @@ export const listOf = <T>(check: Check<T>) =>
     { type: 'list' } as const,
   );
 
-/** Checks a path. A ~ at its beginning becomes the home directory, since shells leave it in `--run-dir=~/x` and in `NETWORK=~/x`. */
+/**
+ * Checks a path. A ~ at its beginning becomes the home directory, since shells leave it in
+ * `--run-dir=~/x` and in `NETWORK=~/x`.
+ */
 export const filePath = Object.assign(
   (flag: string, value: unknown): string =>
     text(flag, value).replace(/^([\w-]+=)?~(?=[/\\]|$)/, (_, name = '') => {
       const home = homeFolder();
       if (home !== undefined) return name + home;
-      throw new LockstepError('usage', `${flag} '${String(value)}': this user has no home directory. Write the whole path.`);
+      throw new LockstepError(
+        'usage',
+        `${flag} '${String(value)}': this user has no home directory. Write the whole path.`,
+      );
     }),
   { placeholder: 'PATH' },
 );
@@ -141,7 +196,10 @@ export const matching =
     throw new LockstepError('usage', `${flag} takes ${meaning}, not '${String(value)}'.`);
   };
 
-/** Checks a network address: tcp://HOST:PORT or ipc://PATH. HOST may be a name, an IPv4 or [IPv6] address, or * where a server listens. */
+/**
+ * Checks a network address: tcp://HOST:PORT or ipc://PATH. HOST may be a name, an IPv4 or [IPv6]
+ * address, or * where a server listens.
+ */
 export const address = Object.assign(
   (flag: string, value: unknown): string => {
     const given = text(flag, value);
@@ -149,7 +207,10 @@ export const address = Object.assign(
     if (tcp !== null && Number(tcp[2]) <= 65535) return given;
     // The kernel's limit on unix socket paths is 108 bytes with the closing zero.
     if (/^ipc:\/\/.+/.test(given) && Buffer.byteLength(given) - 'ipc://'.length < 108) return given;
-    throw new LockstepError('usage', `${flag} takes tcp://HOST:PORT or ipc://PATH (a path under 108 bytes), not '${given}'.`);
+    throw new LockstepError(
+      'usage',
+      `${flag} takes tcp://HOST:PORT or ipc://PATH (a path under 108 bytes), not '${given}'.`,
+    );
   },
   { placeholder: 'ADDRESS' },
 );

@@ -39,16 +39,20 @@ describe('standard output of a program', () => {
     assert.equal(code, 42, errors);
   });
 
-  test('on a full disk does not end the process', { skip: existsSync('/dev/full') ? false : 'no /dev/full here' }, async () => {
-    const full = openSync('/dev/full', 'w');
-    const child = spawn(process.execPath, flags, { stdio: ['pipe', full, 'pipe'] });
-    closeSync(full);
-    let errors = '';
-    child.stderr!.on('data', (data: Buffer) => (errors += data.toString()));
-    await once(child.stderr!, 'data');
-    child.stdin!.write('go\n');
-    const [code] = await once(child, 'close');
-    assert.equal(errors, 'ready ENOSPC');
-    assert.equal(code, 42, errors);
-  });
+  test(
+    'on a full disk does not end the process',
+    { skip: existsSync('/dev/full') ? false : 'no /dev/full here' },
+    async () => {
+      const full = openSync('/dev/full', 'w');
+      const child = spawn(process.execPath, flags, { stdio: ['pipe', full, 'pipe'] });
+      closeSync(full);
+      let errors = '';
+      child.stderr!.on('data', (data: Buffer) => (errors += data.toString()));
+      await once(child.stderr!, 'data');
+      child.stdin!.write('go\n');
+      const [code] = await once(child, 'close');
+      assert.equal(errors, 'ready ENOSPC');
+      assert.equal(code, 42, errors);
+    },
+  );
 });

@@ -12,8 +12,15 @@ const doctor = (): string => `'${commandFor('coordinator')} doctor'`;
 /** Errors whose message also names `coordinator doctor`. */
 const examined: readonly ErrorCode[] = ['backend-unavailable', 'gpu-unavailable'];
 
-/** Runs a program and returns its exit code. Prints one sentence for a LockstepError, and a stack for a bug; `record` gets the same text. */
-export async function runProgram(name: string, main: () => Promise<number>, record: (text: string) => void = () => {}): Promise<number> {
+/**
+ * Runs a program and returns its exit code. Prints one sentence for a LockstepError, and a stack
+ * for a bug; `record` gets the same text.
+ */
+export async function runProgram(
+  name: string,
+  main: () => Promise<number>,
+  record: (text: string) => void = () => {},
+): Promise<number> {
   outliveOutput();
   const say = (text: string): void => {
     process.stderr.write(text);
@@ -24,7 +31,9 @@ export async function runProgram(name: string, main: () => Promise<number>, reco
   } catch (thrown) {
     const error = memoryError(thrown) ?? thrown;
     if (error instanceof LockstepError) {
-      const more = examined.includes(error.code) ? ` ${doctor()} says what this machine can train with.` : '';
+      const more = examined.includes(error.code)
+        ? ` ${doctor()} says what this machine can train with.`
+        : '';
       say(`${name}: ${withManualPages(error.message)}${more}\n`);
       return error.exitCode;
     }

@@ -1,4 +1,6 @@
-/** The progress of a download: a bar on a terminal, elsewhere a line in the log every few seconds. */
+/**
+ * The progress of a download: a bar on a terminal, elsewhere a line in the log every few seconds.
+ */
 import type { Logger } from './logger.ts';
 
 export interface ProgressBar {
@@ -14,7 +16,12 @@ const barColumns = 24;
 const eraseLine = '\r\u001b[K';
 
 /** `isWanted`: false gives lines on a terminal too. */
-export function createProgressBar(file: string, say: Logger, isWanted = true, terminal: NodeJS.WriteStream = process.stderr): ProgressBar {
+export function createProgressBar(
+  file: string,
+  say: Logger,
+  isWanted = true,
+  terminal: NodeJS.WriteStream = process.stderr,
+): ProgressBar {
   const hasBar = terminal.isTTY && process.env['TERM'] !== 'dumb' && isWanted;
   const startMs = performance.now();
   let [shownMs, isShown] = [startMs, false];
@@ -28,7 +35,13 @@ export function createProgressBar(file: string, say: Logger, isWanted = true, te
       const text = progressText(done, bytes, ((done - first) * 1000) / (nowMs - startMs));
       if (!hasBar) return say(`Fetching ${file}: ${text}`);
       const filled = Math.floor((barColumns * done) / (bytes ?? Infinity));
-      terminal.write(eraseLine + `[${'#'.repeat(filled).padEnd(barColumns, '.')}] ${text}`.slice(0, (terminal.columns || 80) - 1));
+      terminal.write(
+        eraseLine +
+          `[${'#'.repeat(filled).padEnd(barColumns, '.')}] ${text}`.slice(
+            0,
+            (terminal.columns || 80) - 1,
+          ),
+      );
       isShown = true;
     },
     clear() {
@@ -39,7 +52,11 @@ export function createProgressBar(file: string, say: Logger, isWanted = true, te
 }
 
 /** '120 MB of 269 MB, 40 MB/s, 4 s left'. */
-export function progressText(done: number, bytes: number | undefined, bytesPerSecond: number): string {
+export function progressText(
+  done: number,
+  bytes: number | undefined,
+  bytesPerSecond: number,
+): string {
   const amount = bytes === undefined ? sizeText(done) : `${sizeText(done)} of ${sizeText(bytes)}`;
   const seconds = Math.ceil(((bytes ?? NaN) - done) / bytesPerSecond);
   const left = seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
@@ -48,5 +65,7 @@ export function progressText(done: number, bytes: number | undefined, bytesPerSe
 
 export function sizeText(bytes: number): string {
   if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`;
-  return bytes < 1e9 ? `${(bytes / 1e6).toFixed(bytes < 1e7 ? 1 : 0)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
+  return bytes < 1e9
+    ? `${(bytes / 1e6).toFixed(bytes < 1e7 ? 1 : 0)} MB`
+    : `${(bytes / 1e9).toFixed(1)} GB`;
 }

@@ -5,8 +5,9 @@ const F_SETFD = 2;
 const standardStreams = [0, 1, 2];
 
 /**
- * Starts this program again in the same process, with other environment variables, for libraries that read them only while they load. Returns only
- * if the system refuses, or koffi has no binary for it. Node has such a function from release 22 on.
+ * Starts this program again in the same process, with other environment variables, for libraries
+ * that read them only while they load. Returns only if the system refuses, or koffi has no binary
+ * for it. Node has such a function from release 22 on.
  */
 export function replaceProcess(environment: NodeJS.ProcessEnv): void {
   const library = loadKoffi()?.load(null);
@@ -15,7 +16,9 @@ export function replaceProcess(environment: NodeJS.ProcessEnv): void {
   const execve = library.func('int execve(const char *, const char **, const char **)');
   // By default Node lets terminals close here.
   for (const descriptor of standardStreams) fcntl(descriptor, F_SETFD, 0);
-  const variables = Object.entries(environment).flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${value}`]));
+  const variables = Object.entries(environment).flatMap(([name, value]) =>
+    value === undefined ? [] : [`${name}=${value}`],
+  );
   const words = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   execve(process.execPath, [...words, null], [...variables, null]);
 }

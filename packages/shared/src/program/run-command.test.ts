@@ -9,7 +9,11 @@ const commandNamed =
     got.push([name, argv]);
     return 7;
   };
-const commands = { train: commandNamed('train'), plan: commandNamed('plan'), fail: () => Promise.reject(new RangeError('its own')) };
+const commands = {
+  train: commandNamed('train'),
+  plan: commandNamed('plan'),
+  fail: () => Promise.reject(new RangeError('its own')),
+};
 const table = { program: 'program', commands, defaultCommand: 'train' } as const;
 
 test('the first word names the command; without one it is the default', async () => {

@@ -1,4 +1,7 @@
-/** Chooses among the commands of a program, with yargs. Each command reads its own options, once its code is loaded. */
+/**
+ * Chooses among the commands of a program, with yargs. Each command reads its own options, once its
+ * code is loaded.
+ */
 import { createParser } from './create-parser.ts';
 import { LockstepError } from './errors.ts';
 
@@ -12,8 +15,14 @@ export interface CommandTable<Name extends string> {
   readonly defaultCommand: NoInfer<Name>;
 }
 
-/** Runs the command that the first word names, and resolves with its exit code. Throws `usage` if there is no such command. */
-export async function runCommand<Name extends string>(table: CommandTable<Name>, argv: readonly string[]): Promise<number> {
+/**
+ * Runs the command that the first word names, and resolves with its exit code. Throws `usage` if
+ * there is no such command.
+ */
+export async function runCommand<Name extends string>(
+  table: CommandTable<Name>,
+  argv: readonly string[],
+): Promise<number> {
   const { program, commands, defaultCommand } = table;
   const names = Object.keys(commands) as Name[];
   // Only the first word can be a command: in `--recipe sample`, the second is a value.
@@ -22,7 +31,12 @@ export async function runCommand<Name extends string>(table: CommandTable<Name>,
   let exitCode!: Promise<number>;
   for (const name of names) {
     const command = name === defaultCommand ? [name, '$0'] : name;
-    parser.command(command, false, {}, () => void (exitCode = commands[name](argv.slice(words.length))));
+    parser.command(
+      command,
+      false,
+      {},
+      () => void (exitCode = commands[name](argv.slice(words.length))),
+    );
   }
   parser
     .strict()

@@ -5,24 +5,38 @@ import { system } from './system.ts';
 
 export interface Stop {
   readonly reason: string;
-  /** Error code to end with, which tells schedulers that the run is not finished. Ctrl-C has none. */
+  /**
+   * Error code to end with, which tells schedulers that the run is not finished. Ctrl-C has none.
+   */
   readonly code?: Extract<ErrorCode, 'stopped'>;
   /** Whether peers wait for a process that replaces this one. After SIGUSR2 the whole job ends. */
   readonly isPause?: true;
 }
 
-/** How a program ends after each signal. SIGUSR2 announces a preemption, and does not count as the first of two signals. */
-const meanings = { SIGINT: {}, SIGTERM: { code: 'stopped', isPause: true }, SIGUSR2: { code: 'stopped' } } as const;
+/**
+ * How a program ends after each signal. SIGUSR2 announces a preemption, and does not count as the
+ * first of two signals.
+ */
+const meanings = {
+  SIGINT: {},
+  SIGTERM: { code: 'stopped', isPause: true },
+  SIGUSR2: { code: 'stopped' },
+} as const;
 
 /**
- * Resolves at the first signal that asks the program to stop. A second Ctrl-C or SIGTERM ends the process with 128 + the signal's number, as shells
- * report it. SIGHUP, which comes when the terminal closes, is ignored: Node undoes `nohup`, and cannot tell whether it was used.
- * Windows kills a process a few seconds after its console has closed, so there the program stops as after SIGTERM, which Windows lacks.
+ * Resolves at the first signal that asks the program to stop. A second Ctrl-C or SIGTERM ends the
+ * process with 128 + the signal's number, as shells report it. SIGHUP, which comes when the
+ * terminal closes, is ignored: Node undoes `nohup`, and cannot tell whether it was used. Windows
+ * kills a process a few seconds after its console has closed, so there the program stops as after
+ * SIGTERM, which Windows lacks.
  */
 export function stopSignals(log: Pick<Log, 'info' | 'warn'>): Promise<Stop> {
   return new Promise((resolve) => {
     process.on('SIGHUP', () => {
-      if (system.hasSignals) return log.info('SIGHUP received and ignored: closing the terminal does not stop this process. SIGTERM does.');
+      if (system.hasSignals)
+        return log.info(
+          'SIGHUP received and ignored: closing the terminal does not stop this process. SIGTERM does.',
+        );
       log.warn('The console was closed: stopping.');
       resolve({ reason: 'stopped since its console was closed', ...meanings.SIGTERM });
     });

@@ -4,7 +4,10 @@ import { z } from 'zod';
 const failure = z.object({ code: z.enum(errorCodes), reason: z.string().max(4000) });
 export type Failure = Readonly<z.infer<typeof failure>>;
 
-/** Reports a worker's last error to the coordinator that spawned it, if one did: the worker may fail before it has sent a HELLO. */
+/**
+ * Reports a worker's last error to the coordinator that spawned it, if one did: the worker may fail
+ * before it has sent a HELLO.
+ */
 export async function tellParent(error: LockstepError): Promise<void> {
   if (!process.connected) return;
   const message: Failure = { code: error.code, reason: error.message.slice(0, 4000) };

@@ -23,7 +23,12 @@ try {
 }
 `;
   const outfile = join(directory, 'bundle.mjs');
-  const stdin = { contents, loader: 'ts', resolveDir: import.meta.dirname, sourcefile: 'example.ts' } as const;
+  const stdin = {
+    contents,
+    loader: 'ts',
+    resolveDir: import.meta.dirname,
+    sourcefile: 'example.ts',
+  } as const;
   buildSync({ stdin, bundle: true, platform: 'node', format: 'esm', outfile, sourcemap: true });
   // A process of its own: the loader of the tests has maps itself.
   const stack = execFileSync(process.execPath, [outfile], { encoding: 'utf8' });

@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { portablePath, renamePatiently } from './system.ts';
 
-/** Makes renames fail with these codes, one after the other, and then succeed. Returns the codes that are left. */
+/**
+ * Makes renames fail with these codes, one after the other, and then succeed. Returns the codes
+ * that are left.
+ */
 function failRenames(t: TestContext, codes: string[]): string[] {
   t.mock.method(promises, 'rename', async () => {
     if (codes.length > 0) throw Object.assign(new Error('refused'), { code: codes.shift() });
@@ -32,5 +35,8 @@ test('a rename fails after its last pause, and at once for another reason than a
 });
 
 test('a stored path has the same separators on every system', () => {
-  assert.equal(portablePath(join('checkpoints', 'step-1', 'weights')), 'checkpoints/step-1/weights');
+  assert.equal(
+    portablePath(join('checkpoints', 'step-1', 'weights')),
+    'checkpoints/step-1/weights',
+  );
 });

@@ -1,6 +1,7 @@
 /**
- * What differs between Linux, macOS and Windows. No other source asks which system it runs on (a lint rule enforces this): it asks
- * `system` for the trait that it depends on, or calls a function of this file.
+ * What differs between Linux, macOS and Windows. No other source asks which system it runs on (a
+ * lint rule enforces this): it asks `system` for the trait that it depends on, or calls a function
+ * of this file.
  */
 import type { ChildProcess } from 'node:child_process';
 import { rename } from 'node:fs/promises';
@@ -11,11 +12,20 @@ export interface System {
   readonly name: string;
   /** Whether /proc and util-linux are there: CPU affinity, `coordinator chaos`. */
   readonly isLinux: boolean;
-  /** Whether TensorFlow has a library for this system and processor, which `lockstep-native` installs. */
+  /**
+   * Whether TensorFlow has a library for this system and processor, which `lockstep-native`
+   * installs.
+   */
   readonly hasNativeBackends: boolean;
-  /** Whether a process can be sent SIGTERM or SIGSTOP, and has a process group. Windows can only kill it. */
+  /**
+   * Whether a process can be sent SIGTERM or SIGSTOP, and has a process group. Windows can only
+   * kill it.
+   */
   readonly hasSignals: boolean;
-  /** The shell that printed commands are written for. A `posix` one comes with tools such as gunzip, iconv and ulimit. */
+  /**
+   * The shell that printed commands are written for. A `posix` one comes with tools such as gunzip,
+   * iconv and ulimit.
+   */
   readonly shell: 'posix' | 'powershell';
   /** The functions that the system offers to C, and so to koffi. */
   readonly api: 'posix' | 'win32';
@@ -27,13 +37,23 @@ export interface System {
   readonly ignoresCase: boolean;
   /** Whether a directory can be flushed to disk (fsync). */
   readonly syncsDirectories: boolean;
-  /** Pauses between attempts to rename. Windows refuses while a reader, such as a virus scanner, has the file or one below it open. */
+  /**
+   * Pauses between attempts to rename. Windows refuses while a reader, such as a virus scanner, has
+   * the file or one below it open.
+   */
   readonly renameWaitsMs: readonly number[];
   /** What `--backend webgpu` needs to find a GPU. */
   readonly webgpuNeeds: string;
 }
 
-const unix = { hasSignals: true, shell: 'posix', api: 'posix', python: 'python3', syncsDirectories: true, renameWaitsMs: [] } as const;
+const unix = {
+  hasSignals: true,
+  shell: 'posix',
+  api: 'posix',
+  python: 'python3',
+  syncsDirectories: true,
+  renameWaitsMs: [],
+} as const;
 
 export const systems = {
   linux: {
@@ -71,7 +91,10 @@ export const systems = {
   },
 } as const satisfies Partial<Record<NodeJS.Platform, System>>;
 
-/** The system that this process runs on. One that the table lacks, such as FreeBSD, is a Unix without Linux's additions. */
+/**
+ * The system that this process runs on. One that the table lacks, such as FreeBSD, is a Unix
+ * without Linux's additions.
+ */
 export const system: System = (systems as Partial<Record<string, System>>)[process.platform] ?? {
   ...systems.darwin,
   name: process.platform,
@@ -80,33 +103,53 @@ export const system: System = (systems as Partial<Record<string, System>>)[proce
   webgpuNeeds: "the GPU's driver",
 };
 
-/** The system and the processor as Node names them, such as `linux-x64`: the key of files that are built for both. */
+/**
+ * The system and the processor as Node names them, such as `linux-x64`: the key of files that are
+ * built for both.
+ */
 export const systemTarget = `${process.platform}-${process.arch}`;
 
-/** Writes a relative path with `/`, as it must be in hashes, stored files, URLs and the keys of a bucket. */
+/**
+ * Writes a relative path with `/`, as it must be in hashes, stored files, URLs and the keys of a
+ * bucket.
+ */
 export function portablePath(path: string): string {
   return path.replaceAll(sep, '/');
 }
 
-/** Advice that names a tool of Unix (gunzip, iconv, jq, ulimit), as a part of a sentence; `otherwise` on Windows, which has none of them. */
+/**
+ * Advice that names a tool of Unix (gunzip, iconv, jq, ulimit), as a part of a sentence;
+ * `otherwise` on Windows, which has none of them.
+ */
 export function unixAdvice(advice: string, otherwise = ''): string {
   return system.shell === 'posix' ? advice : otherwise;
 }
 
-/** Renames a file or directory, as node:fs does, but waits a few seconds for readers that keep Windows from it. */
-export async function renamePatiently(from: string, to: string, waitsMs: readonly number[] = system.renameWaitsMs): Promise<void> {
+/**
+ * Renames a file or directory, as node:fs does, but waits a few seconds for readers that keep
+ * Windows from it.
+ */
+export async function renamePatiently(
+  from: string,
+  to: string,
+  waitsMs: readonly number[] = system.renameWaitsMs,
+): Promise<void> {
   for (const waitMs of waitsMs) {
     try {
       return await rename(from, to);
     } catch (error) {
-      if (!['EPERM', 'EACCES', 'EBUSY'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+      if (!['EPERM', 'EACCES', 'EBUSY'].includes((error as NodeJS.ErrnoException).code ?? ''))
+        throw error;
       await sleep(waitMs);
     }
   }
   await rename(from, to);
 }
 
-/** Kills a child that was started `detached`, with the processes that it has started. Does nothing if it has ended. */
+/**
+ * Kills a child that was started `detached`, with the processes that it has started. Does nothing
+ * if it has ended.
+ */
 export function killWithChildren(child: ChildProcess): void {
   // Windows has no process groups, but ends the children of a Node process with it.
   if (!system.hasSignals) return void child.kill('SIGKILL');

@@ -8,14 +8,20 @@ import { assignShards } from './shards.ts';
 const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index);
 const even = (workers: number): number[] => range(workers).map(() => 1);
 const flats = (assigned: readonly number[][], shardCount: number): number =>
-  assigned.reduce((sum, shards) => sum + (shards.length === 0 ? 0 : cover(shards, shardCount).length), 0);
+  assigned.reduce(
+    (sum, shards) => sum + (shards.length === 0 ? 0 : cover(shards, shardCount).length),
+    0,
+  );
 const ones = (value: number): number => value.toString(2).replaceAll('0', '').length;
 
 const cases = fc.integer({ min: 1, max: 70 }).chain((shardCount) =>
   fc.record({
     shardCount: fc.constant(shardCount),
     waiting: fc.subarray(range(shardCount), { minLength: 1 }),
-    slowness: fc.array(fc.constantFrom<number>(0.5, 1, 1, 1.6, 5, 100), { minLength: 1, maxLength: 12 }),
+    slowness: fc.array(fc.constantFrom<number>(0.5, 1, 1, 1.6, 5, 100), {
+      minLength: 1,
+      maxLength: 12,
+    }),
   }),
 );
 
@@ -33,7 +39,10 @@ describe('assignment', () => {
             shards,
             shards.toSorted((a, b) => a - b),
           );
-        assert.equal(assigned.filter((shards) => shards.length > 0).length, Math.min(slowness.length, waiting.length));
+        assert.equal(
+          assigned.filter((shards) => shards.length > 0).length,
+          Math.min(slowness.length, waiting.length),
+        );
       }),
     );
   });
@@ -43,7 +52,8 @@ describe('assignment', () => {
       fc.property(cases, fc.nat(), ({ shardCount, waiting, slowness }, choice) => {
         const worker = choice % slowness.length;
         const faster = slowness.with(worker, slowness[worker]! / 3);
-        const count = (all: readonly number[]): number => assignShards(waiting, all, shardCount)[worker]!.length;
+        const count = (all: readonly number[]): number =>
+          assignShards(waiting, all, shardCount)[worker]!.length;
         assert.ok(count(faster) >= count(slowness));
       }),
     );
@@ -57,7 +67,8 @@ describe('assignment', () => {
         const last = times.indexOf(Math.max(...times));
         // One shard is the least that anybody gets.
         if (sizes[last] === 1) return;
-        for (const [worker, size] of sizes.entries()) if (worker !== last) assert.ok((size + 1) * slowness[worker]! >= times[last]!);
+        for (const [worker, size] of sizes.entries())
+          if (worker !== last) assert.ok((size + 1) * slowness[worker]! >= times[last]!);
       }),
     );
   });

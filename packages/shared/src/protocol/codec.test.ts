@@ -2,7 +2,13 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { Packr } from 'msgpackr';
-import { decode, encode, maximumHeaderBytes, maximumManifestsBytes, messagesBeforeCompiling } from './codec.ts';
+import {
+  decode,
+  encode,
+  maximumHeaderBytes,
+  maximumManifestsBytes,
+  messagesBeforeCompiling,
+} from './codec.ts';
 import { cut } from './transport/pieces.ts';
 import { slices } from './mesh-messages.ts';
 import { type Message, protocolVersion, toCoordinator, toWorker } from './messages.ts';
@@ -11,14 +17,27 @@ const fence = { runId: 'r', term: 1, peer: 'i', round: 3 };
 const payload = { carrier: 'inline', lengths: [2], checksums: [7] } as const;
 const hash = 'a'.repeat(64);
 const manifest = {
-  parameters: [{ name: 'l/kernel', shape: [2, 3], offset: 0, initializer: { kind: 'uniform', min: -1, max: 1 } }],
+  parameters: [
+    {
+      name: 'l/kernel',
+      shape: [2, 3],
+      offset: 0,
+      initializer: { kind: 'uniform', min: -1, max: 1 },
+    },
+  ],
   length: 6,
   topology: { class_name: 'Sequential' },
 };
 
 const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
   hello: { type: 'hello', peer: 'i', name: 'w', host: 'h', pid: 1, backend: 'wasm', device: 'cpu' },
-  ready: { type: 'ready', ...fence, manifests: { g: manifest as never }, fingerprint: hash, carrier: 'shm' },
+  ready: {
+    type: 'ready',
+    ...fence,
+    manifests: { g: manifest as never },
+    fingerprint: hash,
+    carrier: 'shm',
+  },
   result: {
     type: 'result',
     ...fence,
@@ -39,7 +58,13 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
   welcome: {
     type: 'welcome',
     ...fence,
-    run: { recipe: { name: 'gan', hash }, seed: 2 ** 53 - 1, batchSize: 8, shardCount: 4, execution: 'graph' },
+    run: {
+      recipe: { name: 'gan', hash },
+      seed: 2 ** 53 - 1,
+      batchSize: 8,
+      shardCount: 4,
+      execution: 'graph',
+    },
   },
   refuse: { type: 'refuse', ...fence, code: 'refused', reason: 'x' },
   work: {
@@ -56,18 +81,44 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
     payload: { ...payload, lengths: [2] },
   },
   bye: { type: 'bye', ...fence, ended: true, reason: 'x' },
-  slices: { type: 'slices', ...fence, loan: 7, stage: 'scatter', segment: 0, nodes: [{ level: 1, index: 0 }], outcomes: [], payload },
+  slices: {
+    type: 'slices',
+    ...fence,
+    loan: 7,
+    stage: 'scatter',
+    segment: 0,
+    nodes: [{ level: 1, index: 0 }],
+    outcomes: [],
+    payload,
+  },
   loan: {
     type: 'loan',
     ...fence,
     loan: 7,
     members: [{ peer: 'w', contact: { address: 'tcp://a:1' } }],
-    networks: [{ name: 'g', optimizer: { kind: 'adam', learningRate: 0.1, beta1: 0.5 }, slots: ['m', 'v'], scalars: { accBeta1: 0.25 } }],
+    networks: [
+      {
+        name: 'g',
+        optimizer: { kind: 'adam', learningRate: 0.1, beta1: 0.5 },
+        slots: ['m', 'v'],
+        scalars: { accBeta1: 0.25 },
+      },
+    ],
     timeoutMs: 1,
     segmentBytes: 8,
     payload,
   },
-  round: { type: 'round', ...fence, loan: 7, step: 1, phase: 0, updates: ['g'], shards: [0], sampleBytes: 0, payload },
+  round: {
+    type: 'round',
+    ...fence,
+    loan: 7,
+    step: 1,
+    phase: 0,
+    updates: ['g'],
+    shards: [0],
+    sampleBytes: 0,
+    payload,
+  },
   recall: { type: 'recall', ...fence, loan: 7 },
   report: {
     type: 'report',
@@ -83,8 +134,11 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
   stopped: { type: 'stopped', ...fence, loan: 7, cause: 'absent', hasReplica: true, absent: ['b'] },
 };
 const schemaOf = (type: Message['type']) =>
-  [toCoordinator, toWorker].find(({ options }) => options.some(({ shape }) => shape.type.value === type)) ?? slices;
-const decodeAny = (type: Message['type'], frames: readonly Uint8Array[]) => decode<Message>(schemaOf(type) as never, frames);
+  [toCoordinator, toWorker].find(({ options }) =>
+    options.some(({ shape }) => shape.type.value === type),
+  ) ?? slices;
+const decodeAny = (type: Message['type'], frames: readonly Uint8Array[]) =>
+  decode<Message>(schemaOf(type) as never, frames);
 const packr = new Packr({ useRecords: false });
 
 describe('codec', () => {
@@ -99,7 +153,12 @@ describe('codec', () => {
       for (const field of Object.keys(message).filter((key) => key !== 'type')) {
         const broken = decodeAny(
           type,
-          encode({ ...message, [field]: ['run', 'seconds', 'metrics'].includes(field) ? 'no' : { no: Symbol.iterator.toString() } }),
+          encode({
+            ...message,
+            [field]: ['run', 'seconds', 'metrics'].includes(field)
+              ? 'no'
+              : { no: Symbol.iterator.toString() },
+          }),
         );
         assert.equal(broken.ok, false, field);
         assert.match((broken as { reason: string }).reason, new RegExp(field));
@@ -108,50 +167,105 @@ describe('codec', () => {
   }
 
   test('HELLO may say where metrics are served, as an address and nothing else', () => {
-    const hello = (metricsAddress: string) => decode(toCoordinator, encode({ ...examples.hello, metricsAddress }));
-    for (const address of ['127.0.0.1:9464', 'host-1.example:1', '[::1]:65535']) assert.ok(hello(address).ok, address);
-    for (const address of ['http://a:1', 'a:1/path', 'a', 'a:', ':1', 'a:1 b:2', 'a@b:1', `${'a'.repeat(400)}:1`])
+    const hello = (metricsAddress: string) =>
+      decode(toCoordinator, encode({ ...examples.hello, metricsAddress }));
+    for (const address of ['127.0.0.1:9464', 'host-1.example:1', '[::1]:65535'])
+      assert.ok(hello(address).ok, address);
+    for (const address of [
+      'http://a:1',
+      'a:1/path',
+      'a',
+      'a:',
+      ':1',
+      'a:1 b:2',
+      'a@b:1',
+      `${'a'.repeat(400)}:1`,
+    ])
       assert.match((hello(address) as { reason: string }).reason, /metricsAddress/, address);
   });
 
   test('a worker of a mesh is reached over tcp, at an address and nothing else', () => {
-    const ready = (address: string) => decode(toCoordinator, encode({ ...examples.ready, contact: { address } }));
-    for (const address of ['tcp://10.0.0.1:5555', 'tcp://[::1]:1']) assert.ok(ready(address).ok, address);
-    for (const address of ['ipc:///run/other.sock', 'inproc://x', 'tcp://a/b', '', `tcp://${'a'.repeat(400)}:1`])
+    const ready = (address: string) =>
+      decode(toCoordinator, encode({ ...examples.ready, contact: { address } }));
+    for (const address of ['tcp://10.0.0.1:5555', 'tcp://[::1]:1'])
+      assert.ok(ready(address).ok, address);
+    for (const address of [
+      'ipc:///run/other.sock',
+      'inproc://x',
+      'tcp://a/b',
+      '',
+      `tcp://${'a'.repeat(400)}:1`,
+    ])
       assert.match((ready(address) as { reason: string }).reason, /contact\.address/, address);
   });
 
   test('another protocol version is distinguished from nonsense', () => {
     const other = decode(toWorker, [packr.pack([protocolVersion + 1, { anything: true }])]);
-    assert.deepEqual({ ok: other.ok, version: (other as { version?: number }).version }, { ok: false, version: protocolVersion + 1 });
+    assert.deepEqual(
+      { ok: other.ok, version: (other as { version?: number }).version },
+      { ok: false, version: protocolVersion + 1 },
+    );
     assert.equal((decode(toWorker, [packr.pack('x')]) as { version?: number }).version, undefined);
   });
 
   test('refuses no frames, an oversized header and a header that is not msgpack', () => {
     assert.deepEqual(decode(toWorker, []), { ok: false, reason: 'no header frame' });
-    assert.match((decode(toWorker, [new Uint8Array(maximumHeaderBytes + 1)]) as { reason: string }).reason, /65537 bytes/);
-    assert.match((decode(toWorker, [new Uint8Array([0x92])]) as { reason: string }).reason, /not msgpack/);
+    assert.match(
+      (decode(toWorker, [new Uint8Array(maximumHeaderBytes + 1)]) as { reason: string }).reason,
+      /65537 bytes/,
+    );
+    assert.match(
+      (decode(toWorker, [new Uint8Array([0x92])]) as { reason: string }).reason,
+      /not msgpack/,
+    );
   });
 
   test('does not send a header that the other side would refuse', () => {
-    assert.throws(() => encode({ ...examples.bye, reason: 'x'.repeat(maximumHeaderBytes) }), /at most 65536/);
+    assert.throws(
+      () => encode({ ...examples.bye, reason: 'x'.repeat(maximumHeaderBytes) }),
+      /at most 65536/,
+    );
     const text = 'x'.repeat(maximumManifestsBytes);
-    assert.throws(() => encode({ ...examples.ready, manifests: { g: { ...manifest, topology: { text } } as never } }), /at most 16777216/);
+    assert.throws(
+      () =>
+        encode({
+          ...examples.ready,
+          manifests: { g: { ...manifest, topology: { text } } as never },
+        }),
+      /at most 16777216/,
+    );
   });
 
   test('takes networks of thousands of layers, and the losses of as many shards and metrics as there may be', () => {
-    const layers = Array.from({ length: 2000 }, (_, index) => ({ class_name: 'Dense', config: { name: `layer-${index}`, units: 8 } }));
-    const ready = { ...examples.ready, manifests: { g: { ...manifest, topology: { layers } } as never } };
-    assert.deepEqual(decode(toCoordinator, cut(encode(ready))), { ok: true, message: ready, frames: [] });
-    const metrics = Object.fromEntries(Array.from({ length: 32 }, (_, index) => [String(index).padStart(128, 'm'), 0.1]));
+    const layers = Array.from({ length: 2000 }, (_, index) => ({
+      class_name: 'Dense',
+      config: { name: `layer-${index}`, units: 8 },
+    }));
+    const ready = {
+      ...examples.ready,
+      manifests: { g: { ...manifest, topology: { layers } } as never },
+    };
+    assert.deepEqual(decode(toCoordinator, cut(encode(ready))), {
+      ok: true,
+      message: ready,
+      frames: [],
+    });
+    const metrics = Object.fromEntries(
+      Array.from({ length: 32 }, (_, index) => [String(index).padStart(128, 'm'), 0.1]),
+    );
     const outcomes = Array.from({ length: 1024 }, (_, shard) => ({ shard, loss: 0.1, metrics }));
     const result = { ...examples.result, outcomes };
-    assert.deepEqual(decode(toCoordinator, cut(encode(result))), { ok: true, message: result, frames: [] });
+    assert.deepEqual(decode(toCoordinator, cut(encode(result))), {
+      ok: true,
+      message: result,
+      frames: [],
+    });
   });
 
   test('refuses a long field that is missing, too long or not msgpack', () => {
     const [header] = encode(examples.result);
-    const reasonOf = (...frames: Uint8Array[]): string => (decode(toCoordinator, cut([header!, ...frames])) as { reason: string }).reason;
+    const reasonOf = (...frames: Uint8Array[]): string =>
+      (decode(toCoordinator, cut([header!, ...frames])) as { reason: string }).reason;
     assert.equal(reasonOf(), 'no frame with outcomes');
     assert.match(reasonOf(new Uint8Array(9 * 1024 * 1024)), /^outcomes of 9437184 bytes$/);
     assert.equal(reasonOf(new Uint8Array([0x92])), 'outcomes that are not msgpack');
@@ -164,24 +278,47 @@ describe('codec', () => {
       return { ...examples.ready, manifests: { g: { ...manifest, topology } as never } };
     };
     assert.equal(decode(toCoordinator, cut(encode(readyOf(100)))).ok, true);
-    assert.match((decode(toCoordinator, cut(encode(readyOf(1000)))) as { reason: string }).reason, /topology is nested too deeply/);
+    assert.match(
+      (decode(toCoordinator, cut(encode(readyOf(1000)))) as { reason: string }).reason,
+      /topology is nested too deeply/,
+    );
   });
 
   test('refuses bytes where a list is wanted', () => {
     const header = packr.pack([protocolVersion, { ...examples.need, networks: new Uint8Array(3) }]);
-    assert.match((decode(toCoordinator, [header]) as { reason: string }).reason, /malformed message/);
+    assert.match(
+      (decode(toCoordinator, [header]) as { reason: string }).reason,
+      /malformed message/,
+    );
   });
 
   test('a schema that was compiled takes and refuses what it did before, with the same words', () => {
     for (const [type, message] of Object.entries(examples) as [Message['type'], Message][]) {
       const busy = schemaOf(type);
-      for (let count = 0; count < messagesBeforeCompiling; count += 1) decodeAny(type, encode(message));
-      const values = [undefined, null, -1, 0.5, 2 ** 53, Number.NaN, '', 'x'.repeat(200), [], [-1], {}, new Uint8Array(1)];
+      for (let count = 0; count < messagesBeforeCompiling; count += 1)
+        decodeAny(type, encode(message));
+      const values = [
+        undefined,
+        null,
+        -1,
+        0.5,
+        2 ** 53,
+        Number.NaN,
+        '',
+        'x'.repeat(200),
+        [],
+        [-1],
+        {},
+        new Uint8Array(1),
+      ];
       const changed = [...Object.keys(message).slice(1), 'unknown'].flatMap((field) =>
         values.map((value) => ({ ...message, [field]: value })),
       );
       for (const each of [message, ...changed])
-        assert.deepEqual(decodeAny(type, encode(each)), decode<Message>(busy.clone() as never, encode(each)));
+        assert.deepEqual(
+          decodeAny(type, encode(each)),
+          decode<Message>(busy.clone() as never, encode(each)),
+        );
     }
   });
 
@@ -200,7 +337,8 @@ describe('codec', () => {
       });
     fc.assert(
       fc.property(fc.oneof(mutated, fc.uint8Array({ maxLength: 300 })), (header) => {
-        for (const schema of [toCoordinator, toWorker]) assert.equal(typeof decode(schema as never, [header, header]).ok, 'boolean');
+        for (const schema of [toCoordinator, toWorker])
+          assert.equal(typeof decode(schema as never, [header, header]).ok, 'boolean');
       }),
       { numRuns: 2000 },
     );

@@ -1,6 +1,7 @@
 /**
- * From messages to bytes and back: frame 0 is `[protocolVersion, message]` in msgpack. One field of READY, RESULT and SLICES, which may be long, is
- * frame 1. The other frames are the carrier's. Nothing that a peer sends passes this file unchecked.
+ * From messages to bytes and back: frame 0 is `[protocolVersion, message]` in msgpack. One field of
+ * READY, RESULT and SLICES, which may be long, is frame 1. The other frames are the carrier's.
+ * Nothing that a peer sends passes this file unchecked.
  */
 import { Packr, Unpackr } from 'msgpackr';
 import { z } from 'zod';
@@ -13,15 +14,23 @@ import type { Frames, Pieces } from './transport/transport.ts';
 export const maximumHeaderBytes = 64 * 1024;
 
 /**
- * Greatest size of the description of all networks (their manifests) in a message. A layer takes about one KB. A worker refuses a recipe
- * whose networks take more.
+ * Greatest size of the description of all networks (their manifests) in a message. A layer takes
+ * about one KB. A worker refuses a recipe whose networks take more.
  */
 export const maximumManifestsBytes = 16 * 1024 * 1024;
-/** Greatest size of the losses and metrics in a worker's answer. 1024 shards, each with 32 metrics of the longest names, take 5 MiB. */
+/**
+ * Greatest size of the losses and metrics in a worker's answer. 1024 shards, each with 32 metrics
+ * of the longest names, take 5 MiB.
+ */
 const maximumOutcomesBytes = 8 * 1024 * 1024;
 
-/** Fields that are sent in a frame of their own, by message type: some options and recipes make them too long for a header. */
-const longFields: Readonly<Partial<Record<string, { readonly field: string; readonly maximumBytes: number }>>> = {
+/**
+ * Fields that are sent in a frame of their own, by message type: some options and recipes make them
+ * too long for a header.
+ */
+const longFields: Readonly<
+  Partial<Record<string, { readonly field: string; readonly maximumBytes: number }>>
+> = {
   ready: { field: 'manifests', maximumBytes: maximumManifestsBytes },
   result: { field: 'outcomes', maximumBytes: maximumOutcomesBytes },
   slices: { field: 'outcomes', maximumBytes: maximumOutcomesBytes },
@@ -32,11 +41,17 @@ const options = { useRecords: false, skipValues: [undefined] };
 const packr = new Packr(options);
 
 /** A message to be encoded. Its optional fields may also be undefined: they are left out. */
-export type Draft<M> = M extends unknown ? { readonly [K in keyof M]: object extends Pick<M, K> ? M[K] | undefined : M[K] } : never;
+export type Draft<M> = M extends unknown
+  ? { readonly [K in keyof M]: object extends Pick<M, K> ? M[K] | undefined : M[K] }
+  : never;
 
 export function encode(message: Draft<Message>, frames: Frames = []): Frames {
   const long = longFields[message.type];
-  if (long === undefined) return [bounded('header', message.type, [protocolVersion, message], maximumHeaderBytes), ...frames];
+  if (long === undefined)
+    return [
+      bounded('header', message.type, [protocolVersion, message], maximumHeaderBytes),
+      ...frames,
+    ];
   const { [long.field]: value, ...rest } = message as Readonly<Record<string, unknown>>;
   const header = bounded('header', message.type, [protocolVersion, rest], maximumHeaderBytes);
   return [header, bounded(long.field, message.type, value, long.maximumBytes), ...frames];
@@ -45,7 +60,9 @@ export function encode(message: Draft<Message>, frames: Frames = []): Frames {
 function bounded(what: string, type: string, value: unknown, maximumBytes: number): Uint8Array {
   const bytes = packr.pack(value);
   if (bytes.length <= maximumBytes) return bytes;
-  throw new Error(`The ${what} of ${type} takes ${bytes.length} bytes; at most ${maximumBytes} may be sent.`);
+  throw new Error(
+    `The ${what} of ${type} takes ${bytes.length} bytes; at most ${maximumBytes} may be sent.`,
+  );
 }
 
 /** The number of bytes that the description of the networks takes in a worker's READY message. */
@@ -56,34 +73,48 @@ export function manifestsBytes(manifests: Manifests): number {
 export type Decoded<M> =
   /** A valid message. `frames`: its tensors, each frame in pieces. */
   | { readonly ok: true; readonly message: M; readonly frames: readonly Pieces[] }
-  /** A message that cannot be used. `version`: the sender's, if it speaks another protocol version. */
+  /**
+   * A message that cannot be used. `version`: the sender's, if it speaks another protocol version.
+   */
   | { readonly ok: false; readonly reason: string; readonly version?: number };
 
-/** Decodes and checks a received message. Never throws: what a peer sends is not an error of this program. */
+/**
+ * Decodes and checks a received message. Never throws: what a peer sends is not an error of this
+ * program.
+ */
 export function decode<M>(schema: z.ZodType<M>, pieces: Pieces): Decoded<M> {
   const frames = framesOf(pieces);
   const header = frames[0]?.[0];
   if (header === undefined) return { ok: false, reason: 'no header frame' };
   // A header is one piece: a longer one is too long in any case.
-  if (header.length > maximumHeaderBytes) return { ok: false, reason: `a header of ${header.length} bytes` };
+  if (header.length > maximumHeaderBytes)
+    return { ok: false, reason: `a header of ${header.length} bytes` };
   const envelope = unpacked(header);
   if (envelope === undefined) return { ok: false, reason: 'a header that is not msgpack' };
   if (!Array.isArray(envelope) || envelope.length !== 2 || typeof envelope[0] !== 'number')
     return { ok: false, reason: 'a header that is not [version, message]' };
   const [version, message] = envelope as [number, unknown];
-  if (version !== protocolVersion) return { ok: false, reason: `protocol version ${version}, not ${protocolVersion}`, version };
+  if (version !== protocolVersion)
+    return { ok: false, reason: `protocol version ${version}, not ${protocolVersion}`, version };
   const whole = withLongField(message, frames[1]);
   if (typeof whole === 'string') return { ok: false, reason: whole };
   const parsed = checked(compiledOnceBusy(schema), whole.message);
-  if ('fault' in parsed) return { ok: false, reason: `a malformed message: ${parsed.fault}`.slice(0, 200) };
+  if ('fault' in parsed)
+    return { ok: false, reason: `a malformed message: ${parsed.fault}`.slice(0, 200) };
   return { ok: true, message: parsed.message, frames: frames.slice(whole.framesRead) };
 }
 
-/** Messages after which a schema is compiled. That makes a check three times as fast, and takes as long as some hundred of them. */
+/**
+ * Messages after which a schema is compiled. That makes a check three times as fast, and takes as
+ * long as some hundred of them.
+ */
 export const messagesBeforeCompiling = 100;
 const uses = new WeakMap<z.ZodType, { count: number; schema: z.ZodType }>();
 
-/** Returns a schema as it is at first, and compiled into one function once many messages have been checked with it. */
+/**
+ * Returns a schema as it is at first, and compiled into one function once many messages have been
+ * checked with it.
+ */
 function compiledOnceBusy<M>(schema: z.ZodType<M>): z.ZodType<M> {
   let used = uses.get(schema);
   if (used === undefined) uses.set(schema, (used = { count: 0, schema }));
@@ -92,8 +123,8 @@ function compiledOnceBusy<M>(schema: z.ZodType<M>): z.ZodType<M> {
 }
 
 /**
- * Checks a message against its schema, and catches what Zod itself throws: over bytes where a list is wanted (it cannot freeze them), and
- * over more levels than the stack holds.
+ * Checks a message against its schema, and catches what Zod itself throws: over bytes where a list
+ * is wanted (it cannot freeze them), and over more levels than the stack holds.
  */
 function checked<M>(schema: z.ZodType<M>, message: unknown): { message: M } | { fault: string } {
   try {
@@ -107,18 +138,25 @@ function checked<M>(schema: z.ZodType<M>, message: unknown): { message: M } | { 
 }
 
 /**
- * Puts the field that has a frame of its own back into the message, if its type has one. Returns a string if something is wrong with it.
+ * Puts the field that has a frame of its own back into the message, if its type has one. Returns a
+ * string if something is wrong with it.
  */
-function withLongField(header: unknown, pieces: Pieces | undefined): { message: unknown; framesRead: number } | string {
+function withLongField(
+  header: unknown,
+  pieces: Pieces | undefined,
+): { message: unknown; framesRead: number } | string {
   const type: unknown = (header as { type?: unknown } | null | undefined)?.type;
-  const long = typeof type === 'string' && Object.hasOwn(longFields, type) ? longFields[type] : undefined;
+  const long =
+    typeof type === 'string' && Object.hasOwn(longFields, type) ? longFields[type] : undefined;
   if (long === undefined) return { message: header, framesRead: 1 };
   const { field, maximumBytes } = long;
   if (pieces === undefined) return `no frame with ${field}`;
   const frame = join(pieces);
   if (frame.length > maximumBytes) return `${field} of ${frame.length} bytes`;
   const value = unpacked(frame);
-  return value === undefined ? `${field} that are not msgpack` : { message: { ...(header as object), [field]: value }, framesRead: 2 };
+  return value === undefined
+    ? `${field} that are not msgpack`
+    : { message: { ...(header as object), [field]: value }, framesRead: 2 };
 }
 
 function unpacked(bytes: Uint8Array): unknown {

@@ -8,7 +8,9 @@ export interface ExportedRun {
   readonly given?: Given;
   /** Name of the recipe's module, a file beside this one. Absent if the recipe is built in. */
   readonly recipeFile?: string;
-  /** The recipe's frozen bases, by name. `from`: `hf:OWNER/NAME@COMMIT`, or a folder of the export. */
+  /**
+   * The recipe's frozen bases, by name. `from`: `hf:OWNER/NAME@COMMIT`, or a folder of the export.
+   */
   readonly bases?: Readonly<Record<string, { readonly sha256: string; readonly from: string }>>;
   readonly step: number;
   /** The run's random seed. With the number of a picture or text, it decides the noise. */
@@ -32,8 +34,16 @@ export interface ExportedRun {
     readonly isCropped: boolean;
     /** The names of the classes, if they have any. */
     readonly names: readonly string[];
-    /** The converted weights of each base: a file of float32 in little-endian order, and their shapes in the order of the file. */
-    readonly bases: Readonly<Record<string, { readonly file: string; readonly shapes: Readonly<Record<string, readonly number[]>> }>>;
+    /**
+     * The converted weights of each base: a file of float32 in little-endian order, and their
+     * shapes in the order of the file.
+     */
+    readonly bases: Readonly<
+      Record<
+        string,
+        { readonly file: string; readonly shapes: Readonly<Record<string, readonly number[]>> }
+      >
+    >;
   };
   /** How text becomes tokens, for a recipe of text. */
   readonly texts?: {

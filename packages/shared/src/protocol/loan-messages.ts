@@ -1,25 +1,44 @@
 /**
- * The messages of a loan, in which workers keep replicas of the model and update it themselves. LOAN begins it, each ROUND is answered by a
- * REPORT, and a WORK with the task `return` fetches the model back. RECALL and STOPPED end it before its time.
+ * The messages of a loan, in which workers keep replicas of the model and update it themselves.
+ * LOAN begins it, each ROUND is answered by a REPORT, and a WORK with the task `return` fetches the
+ * model back. RECALL and STOPPED end it before its time.
  */
 import { z } from 'zod';
 import type { OptimizerSpec } from '../recipe/optimizers.ts';
 import { maximumNetworks } from '../recipe/recipe-rules.ts';
 import { payload } from './carrier/payload.ts';
 import { maximumMembers, member } from './mesh-messages.ts';
-import { anyNumber, count, fence, flag, listOf, name, networkNames, whole } from './message-fields.ts';
+import {
+  anyNumber,
+  count,
+  fence,
+  flag,
+  listOf,
+  name,
+  networkNames,
+  whole,
+} from './message-fields.ts';
 import { maximumShards } from './run-settings.ts';
 import { workTimes } from './work-messages.ts';
 
-/** Number of a loan. Loans and WORKs are numbered together, and a later one ends the loan before it. */
+/**
+ * Number of a loan. Loans and WORKs are numbered together, and a later one ends the loan before it.
+ */
 const loanId = count;
 
-/** An optimizer as the run has it: with the learning rate of `--learning-rate`, and a schedule that knows the run's length. */
-const optimizerSpec = z.looseObject({ kind: name, learningRate: z.number() }) as unknown as z.ZodType<OptimizerSpec>;
+/**
+ * An optimizer as the run has it: with the learning rate of `--learning-rate`, and a schedule that
+ * knows the run's length.
+ */
+const optimizerSpec = z.looseObject({
+  kind: name,
+  learningRate: z.number(),
+}) as unknown as z.ZodType<OptimizerSpec>;
 
 /**
- * LOAN, from the coordinator: train with a replica of the model as it is before this round. The payload holds, network by network, the
- * weights, the optimizer's slots and the state. It is empty for a worker whose replica from the last loan is that model.
+ * LOAN, from the coordinator: train with a replica of the model as it is before this round. The
+ * payload holds, network by network, the weights, the optimizer's slots and the state. It is empty
+ * for a worker whose replica from the last loan is that model.
  */
 export const loan = z.object({
   type: z.literal('loan'),
@@ -27,7 +46,12 @@ export const loan = z.object({
   loan: loanId,
   members: listOf(member, maximumMembers),
   networks: listOf(
-    z.object({ name, optimizer: optimizerSpec, slots: listOf(name, 8), scalars: z.record(name, z.number()) }),
+    z.object({
+      name,
+      optimizer: optimizerSpec,
+      slots: listOf(name, 8),
+      scalars: z.record(name, z.number()),
+    }),
     maximumNetworks,
   ),
   /** The longest that a member waits for another, beyond the time of its own computing. */
@@ -41,7 +65,10 @@ export const loan = z.object({
 });
 export type Loan = z.infer<typeof loan>;
 
-/** ROUND, from the coordinator, a few rounds ahead: compute these shards, add up with the others, update. The payload holds the samples. */
+/**
+ * ROUND, from the coordinator, a few rounds ahead: compute these shards, add up with the others,
+ * update. The payload holds the samples.
+ */
 export const round = z.object({
   type: z.literal('round'),
   ...fence,
@@ -62,14 +89,21 @@ export const round = z.object({
 });
 export type RoundMessage = z.infer<typeof round>;
 
-/** RECALL, from the coordinator: train no further. Answered by STOPPED, unless that is on its way. */
+/**
+ * RECALL, from the coordinator: train no further. Answered by STOPPED, unless that is on its way.
+ */
 export const recall = z.object({ type: z.literal('recall'), ...fence, loan: loanId });
 export type Recall = z.infer<typeof recall>;
 
-/** A time that a member measured. The bound keeps sums finite, as the counters of metrics need them. */
+/**
+ * A time that a member measured. The bound keeps sums finite, as the counters of metrics need them.
+ */
 const seconds = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
 
-/** REPORT, from each member after each round: its replica is updated. Losses and norms are the whole batch's, and equal for all members. */
+/**
+ * REPORT, from each member after each round: its replica is updated. Losses and norms are the whole
+ * batch's, and equal for all members.
+ */
 export const report = z.object({
   type: z.literal('report'),
   ...fence,
@@ -88,8 +122,17 @@ export const report = z.object({
   ),
   /** How many shards this member computed. */
   shards: whole.max(maximumShards),
-  /** Its time for the round. `exchange` includes waiting for the others, and `reduce`, the additions. */
-  seconds: z.object({ idle: seconds, compute: seconds, exchange: seconds, reduce: seconds, apply: seconds }),
+  /**
+   * Its time for the round. `exchange` includes waiting for the others, and `reduce`, the
+   * additions.
+   */
+  seconds: z.object({
+    idle: seconds,
+    compute: seconds,
+    exchange: seconds,
+    reduce: seconds,
+    apply: seconds,
+  }),
   /** Bytes of tensors that it sent to other members in messages. */
   sentBytes: count,
   times: workTimes.exactOptional(),
@@ -97,13 +140,17 @@ export const report = z.object({
 export type RoundReport = z.infer<typeof report>;
 
 /**
- * Why a member has stopped. `not-finite`: the round's loss or gradient. `absent`: others sent nothing usable in time. `damaged`: tensors
- * from the coordinator were, or are no longer there. `no-replica`: it cannot go on with the last loan's, and needs the model.
+ * Why a member has stopped. `not-finite`: the round's loss or gradient. `absent`: others sent
+ * nothing usable in time. `damaged`: tensors from the coordinator were, or are no longer there.
+ * `no-replica`: it cannot go on with the last loan's, and needs the model.
  */
 export const stopCauses = ['recalled', 'not-finite', 'absent', 'damaged', 'no-replica'] as const;
 export type StopCause = (typeof stopCauses)[number];
 
-/** STOPPED, from a member: it trains no further in this loan. With `hasReplica`, it holds the model as it is before this round. */
+/**
+ * STOPPED, from a member: it trains no further in this loan. With `hasReplica`, it holds the model
+ * as it is before this round.
+ */
 export const stopped = z.object({
   type: z.literal('stopped'),
   ...fence,

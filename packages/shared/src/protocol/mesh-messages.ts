@@ -11,7 +11,10 @@ export const contact = z.object({
     .string()
     .max(300)
     .regex(/^(tcp|memory):\/\/[\w.:[\]%-]+$/),
-  /** The worker's public key for connections from other workers, made anew each time it starts. Absent in a run without keys. */
+  /**
+   * The worker's public key for connections from other workers, made anew each time it starts.
+   * Absent in a run without keys.
+   */
   publicKey: z.string().length(40).exactOptional(),
 });
 export type Contact = Readonly<z.infer<typeof contact>>;
@@ -24,13 +27,17 @@ export const member = z.object({ peer: name, contact: contact.exactOptional() })
 export type Member = Readonly<z.infer<typeof member>>;
 
 /**
- * What members send each other, in this order. Once a loan: `offer`, their shared memory, and `accept`, whether they could open the
- * receiver's. In each round, segment by segment: `scatter`, the receiver's slice of their sums, and `gather`, their own slice of the total.
+ * What members send each other, in this order. Once a loan: `offer`, their shared memory, and
+ * `accept`, whether they could open the receiver's. In each round, segment by segment: `scatter`,
+ * the receiver's slice of their sums, and `gather`, their own slice of the total.
  */
 export const exchangeStages = ['offer', 'accept', 'scatter', 'gather'] as const;
 export type ExchangeStage = (typeof exchangeStages)[number];
 
-/** SLICES, from each member of a loan to every other, `peer` being the sender. For `scatter`, the payload holds an array for each node. */
+/**
+ * SLICES, from each member of a loan to every other, `peer` being the sender. For `scatter`, the
+ * payload holds an array for each node.
+ */
 export const slices = z.object({
   type: z.literal('slices'),
   ...fence,

@@ -1,4 +1,7 @@
-/** Fields that several messages of the protocol have. Everything is bounded, since a peer may send anything. */
+/**
+ * Fields that several messages of the protocol have. Everything is bounded, since a peer may send
+ * anything.
+ */
 import { z } from 'zod';
 import { maximumNetworks } from '../recipe/recipe-rules.ts';
 import { maximumShards } from './run-settings.ts';
@@ -10,7 +13,8 @@ export const sentence = z.string().max(maximumSentence);
 export const count = z.int().min(0);
 export const whole = z.int().min(1);
 export const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
-export const listOf = <T extends z.ZodType>(item: T, maximum: number) => z.array(item).max(maximum).readonly();
+export const listOf = <T extends z.ZodType>(item: T, maximum: number) =>
+  z.array(item).max(maximum).readonly();
 export const networkNames = listOf(name, maximumNetworks);
 /** Schema of a field that is true or absent. */
 export const flag = z.literal(true).exactOptional();
@@ -22,10 +26,14 @@ export const anyNumber = z.custom<number>((value) => typeof value === 'number');
 export const region = z.object({ pid: count, descriptor: count, token: z.string().length(32) });
 
 /** Nodes of the tree in which gradients are summed. */
-export const nodes = listOf(z.object({ level: z.int().min(0).max(32), index: count }), maximumShards);
+export const nodes = listOf(
+  z.object({ level: z.int().min(0).max(32), index: count }),
+  maximumShards,
+);
 
 /**
- * Fields that say where a message belongs: its run, coordinator, worker and round. A receiver acts on it only if they match what it knows.
+ * Fields that say where a message belongs: its run, coordinator, worker and round. A receiver acts
+ * on it only if they match what it knows.
  */
 export const fence = {
   runId: name,

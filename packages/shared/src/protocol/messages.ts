@@ -1,21 +1,32 @@
 /**
- * Every message of the protocol: who sends it, when, and what comes back. WORK and RESULT are in `work-messages.ts`, those of a
- * loan in `loan-messages.ts` and `mesh-messages.ts`. Types are inferred from these schemas.
+ * Every message of the protocol: who sends it, when, and what comes back. WORK and RESULT are in
+ * `work-messages.ts`, those of a loan in `loan-messages.ts` and `mesh-messages.ts`. Types are
+ * inferred from these schemas.
  *
- * A message is a header (the fields here, in msgpack; READY's manifests and RESULT's outcomes have a frame of their own) and the frames that
- * its `payload` describes.
+ * A message is a header (the fields here, in msgpack; READY's manifests and RESULT's outcomes have
+ * a frame of their own) and the frames that its `payload` describes.
  */
 import { z } from 'zod';
 import { manifestSchema } from '../numbers/tensor/manifest.ts';
 import { carrierNames } from './carrier/payload.ts';
 import { loan, recall, report, round, stopped } from './loan-messages.ts';
 import { contact, type Slices } from './mesh-messages.ts';
-import { count, type Fence, fence, flag, name, networkNames, region, sentence, sha256 } from './message-fields.ts';
+import {
+  count,
+  type Fence,
+  fence,
+  flag,
+  name,
+  networkNames,
+  region,
+  sentence,
+  sha256,
+} from './message-fields.ts';
 import { result, work } from './work-messages.ts';
 
 /**
- * Version of the protocol between coordinator and workers. Rises with any change that an older peer would misread. The codec puts it into
- * every header.
+ * Version of the protocol between coordinator and workers. Rises with any change that an older peer
+ * would misread. The codec puts it into every header.
  */
 export const protocolVersion = 13;
 
@@ -28,7 +39,10 @@ const hello = z.object({
   pid: count,
   backend: name,
   device: name,
-  /** When the process started, in milliseconds since 1970 by its host's clock: of two workers with one name, the newer one stays. */
+  /**
+   * When the process started, in milliseconds since 1970 by its host's clock: of two workers with
+   * one name, the newer one stays.
+   */
   startedMs: z.number().min(0).exactOptional(),
   /** The worker's shared memory, for the coordinator to open. Absent where there is none. */
   region: region.exactOptional(),
@@ -45,15 +59,25 @@ const ready = z.object({
   type: z.literal('ready'),
   ...fence,
   manifests: z.record(name, manifestSchema),
-  /** SHA-256 over every phase's gradient from fixed inputs on the run's shapes: workers with equal fingerprints compute equal bits. */
+  /**
+   * SHA-256 over every phase's gradient from fixed inputs on the run's shapes: workers with equal
+   * fingerprints compute equal bits.
+   */
   fingerprint: sha256,
-  /** How tensors travel: `shm`, shared memory, if the worker could open the region of the WELCOME. */
+  /**
+   * How tensors travel: `shm`, shared memory, if the worker could open the region of the WELCOME.
+   */
   carrier: z.enum(carrierNames),
   /** Where other members of a loan reach this worker, if the WELCOME asked for that. */
   contact: contact.exactOptional(),
-  /** Whether its device needs norms of gradients summed block by block. The first worker decides that for the run. */
+  /**
+   * Whether its device needs norms of gradients summed block by block. The first worker decides
+   * that for the run.
+   */
   isNormInBlocks: flag,
-  /** Whether it would keep a replica of the model on its GPU. Others keep one in the host's memory. */
+  /**
+   * Whether it would keep a replica of the model on its GPU. Others keep one in the host's memory.
+   */
   hasDeviceReplica: flag,
   /** Why it would not, if its GPU should be able to: a warning for people. */
   replicaFault: sentence.exactOptional(),
@@ -63,10 +87,21 @@ const ready = z.object({
   remark: sentence.exactOptional(),
 });
 
-/** SEGMENT, a worker's answer to FETCH: the part of a result's array that was asked for, in a frame. */
-const segment = z.object({ type: z.literal('segment'), ...fence, workId: count, flat: count, start: count });
+/**
+ * SEGMENT, a worker's answer to FETCH: the part of a result's array that was asked for, in a frame.
+ */
+const segment = z.object({
+  type: z.literal('segment'),
+  ...fence,
+  workId: count,
+  flat: count,
+  start: count,
+});
 
-/** NEED, from a worker instead of RESULT: I lack these networks' weights, or tensors of the WORK. Send them and the WORK again. */
+/**
+ * NEED, from a worker instead of RESULT: I lack these networks' weights, or tensors of the WORK.
+ * Send them and the WORK again.
+ */
 const need = z.object({
   type: z.literal('need'),
   ...fence,
@@ -76,40 +111,87 @@ const need = z.object({
   damaged: flag,
 });
 
-/** TOKEN, from a worker before the RESULT of a text that is streamed (`writing.streams`): the token with this index in its first text. */
+/**
+ * TOKEN, from a worker before the RESULT of a text that is streamed (`writing.streams`): the token
+ * with this index in its first text.
+ */
 const token = z.object({ type: z.literal('token'), ...fence, index: count, token: count });
 
-/** READ, from a worker between WELCOME and READY: send the piece of a base's file that begins at byte `start`. Answered by PIECE. */
+/**
+ * READ, from a worker between WELCOME and READY: send the piece of a base's file that begins at
+ * byte `start`. Answered by PIECE.
+ */
 const read = z.object({ type: z.literal('read'), ...fence, file: sha256, start: count });
 
-/** LEAVE, from a worker: I am leaving, for this reason. With `hasLoan`, it stays until BYE, or a few seconds, to return the model. */
-const leave = z.object({ type: z.literal('leave'), ...fence, code: name, reason: sentence, hasLoan: flag });
+/**
+ * LEAVE, from a worker: I am leaving, for this reason. With `hasLoan`, it stays until BYE, or a few
+ * seconds, to return the model.
+ */
+const leave = z.object({
+  type: z.literal('leave'),
+  ...fence,
+  code: name,
+  reason: sentence,
+  hasLoan: flag,
+});
 
-export const toCoordinator = z.discriminatedUnion('type', [hello, ready, result, segment, need, token, read, report, stopped, leave]);
+export const toCoordinator = z.discriminatedUnion('type', [
+  hello,
+  ready,
+  result,
+  segment,
+  need,
+  token,
+  read,
+  report,
+  stopped,
+  leave,
+]);
 export type ToCoordinator = z.infer<typeof toCoordinator>;
 
-/** WELCOME, the coordinator's answer to HELLO, with the run's settings. Answered by READY or LEAVE. */
+/**
+ * WELCOME, the coordinator's answer to HELLO, with the run's settings. Answered by READY or LEAVE.
+ */
 const welcome = z.object({
   type: z.literal('welcome'),
   ...fence,
-  /** The run's settings. The worker checks them itself (`readRunSettings`), so that it can say in LEAVE what it does not understand. */
+  /**
+   * The run's settings. The worker checks them itself (`readRunSettings`), so that it can say in
+   * LEAVE what it does not understand.
+   */
   run: z.record(name, z.unknown()).readonly(),
   /**
-   * The coordinator's shared memory, for the worker to open. Present if the coordinator could open the worker's: both use shared memory if
-   * the worker can open this one too.
+   * The coordinator's shared memory, for the worker to open. Present if the coordinator could open
+   * the worker's: both use shared memory if the worker can open this one too.
    */
   region: region.exactOptional(),
-  /** Whether workers also connect to one another: this one is to listen for others, and to say in READY where. */
+  /**
+   * Whether workers also connect to one another: this one is to listen for others, and to say in
+   * READY where.
+   */
   isMesh: flag,
 });
 
 /** REFUSE, from the coordinator: you cannot take part. The worker prints the sentence and ends. */
 const refuse = z.object({ type: z.literal('refuse'), ...fence, code: name, reason: sentence });
 
-/** FETCH, from the coordinator after a RESULT whose arrays the worker keeps: send these bytes of one of them. Answered by SEGMENT. */
-const fetch = z.object({ type: z.literal('fetch'), ...fence, workId: count, flat: count, start: count, bytes: count });
+/**
+ * FETCH, from the coordinator after a RESULT whose arrays the worker keeps: send these bytes of one
+ * of them. Answered by SEGMENT.
+ */
+const fetch = z.object({
+  type: z.literal('fetch'),
+  ...fence,
+  workId: count,
+  flat: count,
+  start: count,
+  bytes: count,
+});
 
-/** PIECE, the coordinator's answer to READ: bytes of the file in a frame, with their `checksum`; or the `problem` why there are none. */
+/**
+ * PIECE, the coordinator's answer to READ: bytes of the file in a frame, with their `checksum`; or
+ * the `problem` why there are none.
+ */
 const piece = z.object({
   type: z.literal('piece'),
   ...fence,
@@ -122,7 +204,17 @@ const piece = z.object({
 /** BYE, from the coordinator: the run is over (`ended`), or wait and say HELLO again. */
 const bye = z.object({ type: z.literal('bye'), ...fence, ended: z.boolean(), reason: sentence });
 
-export const toWorker = z.discriminatedUnion('type', [welcome, refuse, work, loan, round, recall, fetch, piece, bye]);
+export const toWorker = z.discriminatedUnion('type', [
+  welcome,
+  refuse,
+  work,
+  loan,
+  round,
+  recall,
+  fetch,
+  piece,
+  bye,
+]);
 export type ToWorker = z.infer<typeof toWorker>;
 
 export type Message = ToCoordinator | ToWorker | Slices;
@@ -139,5 +231,8 @@ export type Read = z.infer<typeof read>;
 export type Piece = z.infer<typeof piece>;
 export type Fetch = z.infer<typeof fetch>;
 
-/** The content of a message, without its type, its tensors and the fields that say where it belongs (`Fence`). */
+/**
+ * The content of a message, without its type, its tensors and the fields that say where it belongs
+ * (`Fence`).
+ */
 export type Body<M> = Omit<M, 'type' | keyof Fence | 'payload'>;

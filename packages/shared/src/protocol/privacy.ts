@@ -1,4 +1,6 @@
-/** The settings of a run with differential privacy (docs/guides/privacy.md). None of them is secret. */
+/**
+ * The settings of a run with differential privacy (docs/guides/privacy.md). None of them is secret.
+ */
 import { z } from 'zod';
 
 const positive = z.number().positive();
@@ -12,7 +14,9 @@ export const privacySchema = z
     maxGradNorm: positive,
     /** The standard deviation of the noise in a sum of gradients, divided by `maxGradNorm`. */
     noiseMultiplier: positive,
-    /** The number of training samples. Each is in a batch with the probability batchSize / samples. */
+    /**
+     * The number of training samples. Each is in a batch with the probability batchSize / samples.
+     */
     samples: z.int().min(1),
     /** The noise multiplier of the statistics of a table's columns, if any were computed. */
     statisticsNoise: positive.exactOptional(),
@@ -20,7 +24,10 @@ export const privacySchema = z
   .readonly();
 export type Privacy = z.infer<typeof privacySchema>;
 
-/** The most samples in a batch of Poisson sampling with this expected size. More are drawn with a probability below e^-120. */
+/**
+ * The most samples in a batch of Poisson sampling with this expected size. More are drawn with a
+ * probability below e^-120.
+ */
 export function largestBatch(batchSize: number): number {
   return batchSize + Math.ceil(16 * Math.sqrt(batchSize)) + 100;
 }

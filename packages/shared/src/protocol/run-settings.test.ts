@@ -2,9 +2,20 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { newestArithmetic, readRunSettings } from './run-settings.ts';
 
-const given = { data: { image: { shape: [2, 2], range: [0, 1] } }, samples: 4, settings: { width: 8 } };
+const given = {
+  data: { image: { shape: [2, 2], range: [0, 1] } },
+  samples: 4,
+  settings: { width: 8 },
+};
 const recipe = { name: 'gan', hash: 'a'.repeat(64), given };
-const run = { recipe, seed: 1, batchSize: 8, shardCount: 4, execution: 'graph', arithmetic: newestArithmetic };
+const run = {
+  recipe,
+  seed: 1,
+  batchSize: 8,
+  shardCount: 4,
+  execution: 'graph',
+  arithmetic: newestArithmetic,
+};
 
 test('known settings are read as they were sent', () => {
   assert.deepEqual(readRunSettings(run), { settings: run });
@@ -21,6 +32,9 @@ test('an unknown setting or value is named, at any depth', () => {
     [{ recipe: { ...recipe, given: { ...given, weights: [1] } } }, 'recipe.given.weights = [1]'],
   ] as const)
     assert.deepEqual(readRunSettings({ ...run, ...change }), { unknown });
-  const withGamma = readRunSettings({ ...run, recipe: { ...recipe, given: { ...given, data: { image } } } });
+  const withGamma = readRunSettings({
+    ...run,
+    recipe: { ...recipe, given: { ...given, data: { image } } },
+  });
   assert.match((withGamma as { unknown: string }).unknown, /^recipe\.given\.data\.image.*gamma/);
 });

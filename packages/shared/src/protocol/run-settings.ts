@@ -1,22 +1,33 @@
-/** What decides a run's numbers besides its data: part of the coordinator's plan, and sent to every worker unchanged. */
+/**
+ * What decides a run's numbers besides its data: part of the coordinator's plan, and sent to every
+ * worker unchanged.
+ */
 import { z } from 'zod';
 import { runBasesSchema } from '../recipe/base.ts';
 import { givenSchema } from '../recipe/recipe-rules.ts';
 import { wireFormats } from '../numbers/wire-format.ts';
 import { privacySchema } from './privacy.ts';
 
-/** How workers run a phase: operation by operation, as one graph, or as a graph that XLA compiles. Last bits may differ between them. */
+/**
+ * How workers run a phase: operation by operation, as one graph, or as a graph that XLA compiles.
+ * Last bits may differ between them.
+ */
 export const executions = ['eager', 'graph', 'xla'] as const;
 export type Execution = (typeof executions)[number];
 
-/** What happens to a training round whose loss or gradient is not finite, even when repeated: end the run, or leave the round out. */
+/**
+ * What happens to a training round whose loss or gradient is not finite, even when repeated: end
+ * the run, or leave the round out.
+ */
 export const nonfinitePolicies = ['stop', 'skip'] as const;
 export type NonfinitePolicy = (typeof nonfinitePolicies)[number];
 
 /**
- * Precision of matrix products and convolutions. `float32`: all 23 bits behind the point. `tf32`: a GPU with TF32 may leave out 13 of them,
- * and is several times as fast. `bf16`: factors and products are rounded to bfloat16, on every device. `half`: 16 bits as far as the
- * device has them (`tensorflow/src/backends/compile/mixed-precision.ts`). Weights, sums of gradients and updates are always float32.
+ * Precision of matrix products and convolutions. `float32`: all 23 bits behind the point. `tf32`: a
+ * GPU with TF32 may leave out 13 of them, and is several times as fast. `bf16`: factors and
+ * products are rounded to bfloat16, on every device. `half`: 16 bits as far as the device has them
+ * (`tensorflow/src/backends/compile/mixed-precision.ts`). Weights, sums of gradients and updates
+ * are always float32.
  */
 export const precisions = ['float32', 'tf32', 'bf16', 'half'] as const;
 export type Precision = (typeof precisions)[number];
@@ -25,33 +36,45 @@ export type Precision = (typeof precisions)[number];
 export const formerPrecision: Precision = 'float32';
 
 /**
- * The newest version of how workers compute. Each gives other results than the one before, mostly in their last bits:
+ * The newest version of how workers compute. Each gives other results than the one before, mostly
+ * in their last bits:
  *
- * 1: TensorFlow uses its oneDNN kernels only where it does so by itself, on processors with AVX-512.
- * 2: It uses them on every processor. Some gradients take a shorter way (`tensorflow/src/backends/gradients.ts`), and layer normalization repeats
+ * 1: TensorFlow uses its oneDNN kernels only where it does so by itself, on processors with
+ * AVX-512.
+ * 2: It uses them on every processor. Some gradients take a shorter way
+ * (`tensorflow/src/backends/gradients.ts`), and layer normalization repeats
  *    nothing.
- * 3: Embeddings gather rows, and add up their gradients row by row, where they were products with one-hot matrices. GELU takes a shorter way.
- * 4: Gradients within a loss are differentiated in full. Before, what passes through the results of tanh, sigmoid, exp or softmax was left out.
+ * 3: Embeddings gather rows, and add up their gradients row by row, where they were products with
+ * one-hot matrices. GELU takes a shorter way. 4: Gradients within a loss are differentiated in
+ * full. Before, what passes through the results of tanh, sigmoid, exp or softmax was left out.
  *    On wasm, whole numbers are computed as such, and a `concat` that would cut others to whole ones is refused.
- * 5: On cuda, shards are added on the GPU, without elements below 2^-103, and it makes large noise normal. Batch normalization is fused,
+ * 5: On cuda, shards are added on the GPU, without elements below 2^-103, and it makes large noise
+ * normal. Batch normalization is fused,
  *    and embeddings add rows by segment.
  *    Everywhere, calls and gradients that TF.js gets wrong are corrected or refused (`tensorflow/src/backends/corrections.ts`).
  *    Without a GPU, the fingerprint covers two generated images instead of a grid.
- * 6: On cuda, the norm of a gradient is summed block by block, so that a GPU can keep the model and update it. Large normal noise
+ * 6: On cuda, the norm of a gradient is summed block by block, so that a GPU can keep the model and
+ * update it. Large normal noise
  *    has the bits of a CPU. With TensorFlow, the largest matrices of a base are multiplied in slices.
  *    XLA compiles a phase in one piece, recomputes what a recipe does, and leaves products to cuBLAS.
  *
- * A run keeps the version it began with. One that names none began with 1, before there was a choice.
+ * A run keeps the version it began with. One that names none began with 1, before there was a
+ * choice.
  */
 export const newestArithmetic = 6;
-/** The first arithmetic in which a GPU adds its shards itself, and has the kernels that CPUs have. */
+/**
+ * The first arithmetic in which a GPU adds its shards itself, and has the kernels that CPUs have.
+ */
 export const gpuArithmetic = 5;
 /** The first in which it can also update the weights. */
 export const replicaArithmetic = 6;
 /** The first in which XLA gets graphs and flags that suit it. */
 export const xlaArithmetic = 6;
 
-/** Environment variable with the version of arithmetic that a worker prepares for before it knows the run. Default: the newest. */
+/**
+ * Environment variable with the version of arithmetic that a worker prepares for before it knows
+ * the run. Default: the newest.
+ */
 export const arithmeticVariable = 'LOCKSTEP_ARITHMETIC';
 
 export const maximumShards = 4096;
@@ -59,8 +82,8 @@ export const maximumShards = 4096;
 const whole = z.int().min(1);
 
 /**
- * A new setting is optional, and absent in runs that do not use it: workers of earlier releases then take part in those runs, and refuse the
- * others (`readRunSettings`).
+ * A new setting is optional, and absent in runs that do not use it: workers of earlier releases
+ * then take part in those runs, and refuse the others (`readRunSettings`).
  */
 const runSettings = z
   .object({
@@ -74,7 +97,10 @@ const runSettings = z
       .readonly(),
     /** The files of the recipe's frozen bases, if it has any. */
     bases: runBasesSchema.exactOptional(),
-    /** The workers only generate, and compute no fingerprint: that takes longer than most samples. Never stored. */
+    /**
+     * The workers only generate, and compute no fingerprint: that takes longer than most samples.
+     * Never stored.
+     */
     generatesOnly: z.literal(true).exactOptional(),
     seed: z.int().min(0),
     batchSize: whole.max(2 ** 20),
@@ -82,13 +108,19 @@ const runSettings = z
     execution: z.enum(executions),
     /** What happens to a round whose loss or gradient is not finite. Absent: `stop`. */
     onNonfinite: z.enum(nonfinitePolicies).exactOptional(),
-    /** Number format that gradients, their sums and perhaps weights travel in (`wireFormats`). Absent: `float32`. */
+    /**
+     * Number format that gradients, their sums and perhaps weights travel in (`wireFormats`).
+     * Absent: `float32`.
+     */
     wire: z.enum(wireFormats).exactOptional(),
     /** Version of how workers compute (`newestArithmetic`). Absent: 1. */
     arithmetic: z.int().min(2).max(newestArithmetic).exactOptional(),
     /** Precision of matrix products and convolutions. Absent: `formerPrecision`. */
     precision: z.enum(precisions).exactOptional(),
-    /** Steps that the run was begun with, where a schedule of learning rates spans them: a run that is made longer keeps its bits. */
+    /**
+     * Steps that the run was begun with, where a schedule of learning rates spans them: a run that
+     * is made longer keeps its bits.
+     */
     scheduleSteps: whole.exactOptional(),
     /** Steps between evaluations, where learning rates depend on them. */
     evaluateEvery: whole.exactOptional(),
@@ -99,18 +131,24 @@ const runSettings = z
 export type RunSettings = z.infer<typeof runSettings>;
 
 /**
- * Checks the settings that a coordinator sent. A worker that skipped a setting, or guessed the meaning of a value, would train another
- * model than was asked for. So anything unknown, at any depth, is returned as `unknown`, in words for people.
+ * Checks the settings that a coordinator sent. A worker that skipped a setting, or guessed the
+ * meaning of a value, would train another model than was asked for. So anything unknown, at any
+ * depth, is returned as `unknown`, in words for people.
  *
  * @example
  * readRunSettings({ ...run, arithmetic: 99 }); // { unknown: 'arithmetic = 99' }
  */
-export function readRunSettings(sent: unknown): { readonly settings: RunSettings } | { readonly unknown: string } {
+export function readRunSettings(
+  sent: unknown,
+): { readonly settings: RunSettings } | { readonly unknown: string } {
   try {
     const { data, error } = runSettings.safeParse(sent);
     const path = error === undefined ? skippedPath(sent, data) : pathOf(error.issues[0]!);
     if (path === undefined) return { settings: data! };
-    const value = path.reduce<unknown>((within, key) => (within as Record<PropertyKey, unknown> | undefined)?.[key], sent);
+    const value = path.reduce<unknown>(
+      (within, key) => (within as Record<PropertyKey, unknown> | undefined)?.[key],
+      sent,
+    );
     return { unknown: `${path.join('.')} = ${JSON.stringify(value) ?? 'nothing'}`.slice(0, 200) };
   } catch (error) {
     // Zod throws over bytes where a list is wanted, and over more levels than the stack holds.
@@ -122,11 +160,16 @@ function pathOf(issue: z.core.$ZodIssue): readonly PropertyKey[] {
   return issue.code === 'unrecognized_keys' ? [...issue.path, issue.keys[0]!] : issue.path;
 }
 
-/** The path of the first field that was sent and is missing after parsing: Zod drops the fields that a schema does not name. */
+/**
+ * The path of the first field that was sent and is missing after parsing: Zod drops the fields that
+ * a schema does not name.
+ */
 function skippedPath(sent: unknown, parsed: unknown): readonly string[] | undefined {
   if (typeof sent !== 'object' || sent === null) return undefined;
   for (const [key, value] of Object.entries(sent)) {
-    const below = Object.hasOwn(parsed as object, key) ? skippedPath(value, (parsed as Record<string, unknown>)[key]) : [];
+    const below = Object.hasOwn(parsed as object, key)
+      ? skippedPath(value, (parsed as Record<string, unknown>)[key])
+      : [];
     if (below !== undefined) return [key, ...below];
   }
   return undefined;

@@ -13,7 +13,9 @@ test('shards cover the batch without gap or overlap', () => {
     assert.equal(sizes.length, shardCount);
     assert.equal(starts.length, shardCount);
     assert.equal(starts[0], 0);
-    starts.forEach((start, shard) => assert.equal(start + sizes[shard]!, starts[shard + 1] ?? batchSize));
+    starts.forEach((start, shard) =>
+      assert.equal(start + sizes[shard]!, starts[shard + 1] ?? batchSize),
+    );
   });
   fc.assert(property);
 });

@@ -1,9 +1,15 @@
-/** How a global batch is cut into shards, by its size and their number alone, and how workers share them, which has no influence on the bits. */
+/**
+ * How a global batch is cut into shards, by its size and their number alone, and how workers share
+ * them, which has no influence on the bits.
+ */
 import { childrenOf, cover, shardsUnder, type TreeNode } from '../numbers/tensor/tree.ts';
 
 /** Samples in a shard, unless the run says otherwise: fewer do not keep a GPU busy. */
 export const usualShardSamples = 64;
-/** Shards of a small batch, and of a recipe's batch for GPUs: each further one costs a single GPU the launches of all its kernels. */
+/**
+ * Shards of a small batch, and of a recipe's batch for GPUs: each further one costs a single GPU
+ * the launches of all its kernels.
+ */
 export const fewestUsualShards = 4;
 const maxUsualShards = 64;
 
@@ -35,11 +41,16 @@ export function shardStarts(batchSize: number, shardCount: number): number[] {
 }
 
 /**
- * Assigns shards to workers, so that all are done at the same time. As far as possible, each gets whole subtrees of the tree in which
- * gradients are summed, since it sends one array for each. `slowness`: how many times longer than usual each worker takes for a shard.
- * Returns each worker's shards, ascending. With more workers than shards, the slowest get none.
+ * Assigns shards to workers, so that all are done at the same time. As far as possible, each gets
+ * whole subtrees of the tree in which gradients are summed, since it sends one array for each.
+ * `slowness`: how many times longer than usual each worker takes for a shard. Returns each worker's
+ * shards, ascending. With more workers than shards, the slowest get none.
  */
-export function assignShards(waiting: readonly number[], slowness: readonly number[], shardCount: number): number[][] {
+export function assignShards(
+  waiting: readonly number[],
+  slowness: readonly number[],
+  shardCount: number,
+): number[][] {
   if (slowness.length === 0) return [];
   const left = quotasOf(waiting.length, slowness);
   const assigned: number[][] = slowness.map(() => []);
@@ -58,21 +69,34 @@ export function assignShards(waiting: readonly number[], slowness: readonly numb
 
 /** How many shards each worker gets, so that the last one is done as early as possible. */
 function quotasOf(count: number, slowness: readonly number[]): number[] {
-  const takers = [...slowness.keys()].toSorted((a, b) => slowness[a]! - slowness[b]!).slice(0, count);
+  const takers = [...slowness.keys()]
+    .toSorted((a, b) => slowness[a]! - slowness[b]!)
+    .slice(0, count);
   const quotas = slowness.map(() => 0);
   for (const taker of takers) quotas[taker] = 1;
   for (let given = takers.length; given < count; given += 1) {
     let next = takers[0]!;
-    for (const taker of takers) if ((quotas[taker]! + 1) * slowness[taker]! < (quotas[next]! + 1) * slowness[next]!) next = taker;
+    for (const taker of takers)
+      if ((quotas[taker]! + 1) * slowness[taker]! < (quotas[next]! + 1) * slowness[next]!)
+        next = taker;
     quotas[next]! += 1;
   }
   return quotas;
 }
 
-/** Takes the largest subtree with at most `limit` shards, from the smallest unassigned one that has it. Returns what is left, too. */
-function takeSubtree(free: readonly TreeNode[], limit: number, shardCount: number): { readonly node: TreeNode; readonly free: TreeNode[] } {
-  const size = (node: TreeNode): number => Math.min(shardCount, (node.index + 1) * 2 ** node.level) - node.index * 2 ** node.level;
-  const firstWithin = (node: TreeNode): TreeNode => (size(node) <= limit ? node : firstWithin(childrenOf(node, shardCount)[0]!));
+/**
+ * Takes the largest subtree with at most `limit` shards, from the smallest unassigned one that has
+ * it. Returns what is left, too.
+ */
+function takeSubtree(
+  free: readonly TreeNode[],
+  limit: number,
+  shardCount: number,
+): { readonly node: TreeNode; readonly free: TreeNode[] } {
+  const size = (node: TreeNode): number =>
+    Math.min(shardCount, (node.index + 1) * 2 ** node.level) - node.index * 2 ** node.level;
+  const firstWithin = (node: TreeNode): TreeNode =>
+    size(node) <= limit ? node : firstWithin(childrenOf(node, shardCount)[0]!);
   let from = 0;
   for (const [index, node] of free.entries()) {
     const gain = size(firstWithin(node)) - size(firstWithin(free[from]!));

@@ -1,10 +1,23 @@
-/** WORK and RESULT: the messages of every training step. Evaluations and pictures are ordered and answered with them, too. */
+/**
+ * WORK and RESULT: the messages of every training step. Evaluations and pictures are ordered and
+ * answered with them, too.
+ */
 import { z } from 'zod';
 import { mostWords } from '../recipe/captions.ts';
 import { maximumSources } from '../recipe/styles.ts';
 import { maximumPrompt } from '../text/texts.ts';
 import { payload } from './carrier/payload.ts';
-import { anyNumber, count, fence, flag, listOf, name, networkNames, nodes, whole } from './message-fields.ts';
+import {
+  anyNumber,
+  count,
+  fence,
+  flag,
+  listOf,
+  name,
+  networkNames,
+  nodes,
+  whole,
+} from './message-fields.ts';
 import { maximumShards } from './run-settings.ts';
 
 /** Most pictures in one answer: half a gigabyte with the largest pictures in use. */
@@ -15,7 +28,10 @@ export const maximumWritten = 2 ** 16;
 /** What a worker can be asked for. `return`: its replica of the model, at the end of a loan. */
 export const tasks = ['gradient', 'generate', 'evaluate', 'return'] as const;
 
-/** Number of a WORK message, since the coordinator's start: an answer counts for exactly the WORK it names. */
+/**
+ * Number of a WORK message, since the coordinator's start: an answer counts for exactly the WORK it
+ * names.
+ */
 const workId = count;
 
 /** What is done with the styles of generated images (see `Styling`). */
@@ -39,7 +55,11 @@ const writing = z
     topP: z.number().min(0).max(1).exactOptional(),
     end: count.exactOptional(),
     minLength: count.exactOptional(),
-    morePrompts: z.array(z.array(count).min(1).max(maximumPrompt).readonly()).max(8).readonly().exactOptional(),
+    morePrompts: z
+      .array(z.array(count).min(1).max(maximumPrompt).readonly())
+      .max(8)
+      .readonly()
+      .exactOptional(),
     stops: z.array(count).max(8).readonly().exactOptional(),
     withBase: z.boolean().exactOptional(),
     streams: z.boolean().exactOptional(),
@@ -47,16 +67,20 @@ const writing = z
   .readonly();
 
 /**
- * WORK, from the coordinator: compute. The payload holds the weights of `sends`, then those of `states` and `averages`, then the samples of
- * `shards` in shard order (`sampleBlocks`), filled up to whole float32, if the phase or evaluation reads data. A `generate` with samples
- * and no `strength` asks for what the recipe's `describe` says of them, instead of pictures.
+ * WORK, from the coordinator: compute. The payload holds the weights of `sends`, then those of
+ * `states` and `averages`, then the samples of `shards` in shard order (`sampleBlocks`), filled up
+ * to whole float32, if the phase or evaluation reads data. A `generate` with samples and no
+ * `strength` asks for what the recipe's `describe` says of them, instead of pictures.
  */
 export const work = z.object({
   type: z.literal('work'),
   ...fence,
   workId,
   task: z.enum(tasks),
-  /** Which phase or evaluation of the recipe to compute: an index into recipe.phases or, for `evaluate`, recipe.evaluations. */
+  /**
+   * Which phase or evaluation of the recipe to compute: an index into recipe.phases or, for
+   * `evaluate`, recipe.evaluations.
+   */
   phase: count,
   shards: listOf(count, maximumShards),
   /** How many pictures to draw, texts to write or samples to describe, for `generate`. */
@@ -68,28 +92,48 @@ export const work = z.object({
     .exactOptional(),
   /** Number of a set of pictures, for `generate`: each set has noise of its own. Absent: 0. */
   pictureSet: count.exactOptional(),
-  /** For the task `generate`: the class of all pictures, or the words of their caption. Absent: each row of a grid has its own. */
+  /**
+   * For the task `generate`: the class of all pictures, or the words of their caption. Absent: each
+   * row of a grid has its own.
+   */
   pictureClass: z.union([count, listOf(count, mostWords)]).exactOptional(),
-  /** Whether the pictures in each row of a grid change gradually from the first to the last, for `generate`. */
+  /**
+   * Whether the pictures in each row of a grid change gradually from the first to the last, for
+   * `generate`.
+   */
   interpolates: flag,
   /** For `generate` with a recipe that has `styles`: what is done with them. */
   styling: styling.exactOptional(),
   writing: writing.exactOptional(),
-  /** For `generate` with the recipe's `edit`: how much changes. The samples are the bytes of one image, then a 0 or 1 for each pixel. */
+  /**
+   * For `generate` with the recipe's `edit`: how much changes. The samples are the bytes of one
+   * image, then a 0 or 1 for each pixel.
+   */
   strength: z.number().min(0).max(1).exactOptional(),
   /** The version of each network's weights to compute with. */
   versions: z.record(name, count),
   /** Networks whose weights are sent with this message. */
   sends: networkNames,
-  /** Networks of `sends` whose state is sent too, if any: moving averages, then frozen weights if the worker has no earlier version. */
+  /**
+   * Networks of `sends` whose state is sent too, if any: moving averages, then frozen weights if
+   * the worker has no earlier version.
+   */
   states: networkNames.exactOptional(),
-  /** Networks to use with average weights, which are sent with this message, if any, for `generate` and `evaluate`. */
+  /**
+   * Networks to use with average weights, which are sent with this message, if any, for `generate`
+   * and `evaluate`.
+   */
   averages: networkNames.exactOptional(),
   /** Size of the samples in this message; 0 if there are none. */
   sampleBytes: count,
-  /** Where the batch begins in the run's stream of samples, for a worker that reads samples itself. */
+  /**
+   * Where the batch begins in the run's stream of samples, for a worker that reads samples itself.
+   */
   samplePosition: count.exactOptional(),
-  /** For a round of a private run that reads data: how many samples its batch has, and the seed of its random inputs. */
+  /**
+   * For a round of a private run that reads data: how many samples its batch has, and the seed of
+   * its random inputs.
+   */
   poisson: z
     .object({ samples: count.max(2 ** 21), seed: count })
     .readonly()
@@ -111,7 +155,10 @@ export const shardOutcome = z.object({
 });
 export type ShardOutcome = z.infer<typeof shardOutcome>;
 
-/** Times at which a worker received, computed and answered a WORK: milliseconds of its own monotonic clock. */
+/**
+ * Times at which a worker received, computed and answered a WORK: milliseconds of its own monotonic
+ * clock.
+ */
 export const workTimes = z.object({
   received: z.number(),
   started: z.number(),
@@ -127,8 +174,9 @@ export const workTimes = z.object({
 export type WorkTimes = Readonly<z.infer<typeof workTimes>>;
 
 /**
- * RESULT, a worker's answer to WORK. The payload of a `gradient` holds one sum of gradients for each of `nodes`; of a `generate`, the
- * pictures; of an `evaluate`, nothing; of a `return`, the arrays of LOAN without frozen weights.
+ * RESULT, a worker's answer to WORK. The payload of a `gradient` holds one sum of gradients for
+ * each of `nodes`; of a `generate`, the pictures; of an `evaluate`, nothing; of a `return`, the
+ * arrays of LOAN without frozen weights.
  */
 export const result = z.object({
   type: z.literal('result'),

@@ -1,10 +1,16 @@
-/** Random changes to images, differentiable so that GANs can change generated images too (Zhao et al. 2020, arXiv:2006.10738). */
+/**
+ * Random changes to images, differentiable so that GANs can change generated images too (Zhao et
+ * al. 2020, arXiv:2006.10738).
+ */
 import type { Phase, PhaseContext, RealSpec, Recipe, Tensor, Tf } from './recipe.ts';
 
 export interface Augmentation {
   /** Mirrors half of the images, left to right. */
   readonly flip?: boolean;
-  /** The largest random shift of an image, as a share of height and width. The gap is filled with the pixels at the edge. */
+  /**
+   * The largest random shift of an image, as a share of height and width. The gap is filled with
+   * the pixels at the edge.
+   */
   readonly shift?: number;
   /** The largest random change in an image's size, as a share of the size. */
   readonly zoom?: number;
@@ -12,17 +18,22 @@ export interface Augmentation {
   readonly colour?: number;
 }
 
-/** The number of uniform random numbers that `augment` takes for each image. Recipes declare an input of this length. */
+/**
+ * The number of uniform random numbers that `augment` takes for each image. Recipes declare an
+ * input of this length.
+ */
 export const augmentationDice = 7;
 
 /**
- * Changes images [n, height, width, channels] by uniform random numbers `dice`, [n, augmentationDice]. `range` holds black and white.
+ * Changes images [n, height, width, channels] by uniform random numbers `dice`, [n,
+ * augmentationDice]. `range` holds black and white.
  *
  * @example
  * import { augment, type PhaseContext } from 'lockstep';
  *
  * // The recipe has the input dice: { shape: [augmentationDice], distribution: 'uniform' }.
- * const realScores = ({ tf, networks, real, dice }: PhaseContext<'discriminator', 'real' | 'dice'>) =>
+ * const realScores = ({ tf, networks, real, dice }: PhaseContext<'discriminator', 'real' | 'dice'>)
+ * =>
  *   networks.discriminator(augment(tf, real, dice, { flip: true, shift: 0.1, colour: 0.5 }));
  */
 export function augment(
@@ -33,24 +44,37 @@ export function augment(
   [black, white]: readonly [number, number] = [0, 1],
 ): Tensor {
   const [count, height, width, channels] = pictures.shape as [number, number, number, number];
-  /** One of the random numbers `dice` of each image, scaled to the range from -1 to 1: [n, 1, 1]. */
-  const die = (index: number): Tensor => tf.reshape(tf.sub(tf.mul(tf.slice(dice, [0, index], [-1, 1]), 2), 1), [-1, 1, 1]);
+  /**
+   * One of the random numbers `dice` of each image, scaled to the range from -1 to 1: [n, 1, 1].
+   */
+  const die = (index: number): Tensor =>
+    tf.reshape(tf.sub(tf.mul(tf.slice(dice, [0, index], [-1, 1]), 2), 1), [-1, 1, 1]);
   let changed = pictures;
   if (flip || shift > 0 || zoom > 0) {
     const scale = tf.add(tf.mul(die(3), zoom), 1);
-    const mirrored = flip ? tf.mul(scale, tf.sub(1, tf.mul(tf.cast(tf.greater(die(0), 0), 'float32'), 2))) : scale;
+    const mirrored = flip
+      ? tf.mul(scale, tf.sub(1, tf.mul(tf.cast(tf.greater(die(0), 0), 'float32'), 2)))
+      : scale;
     const rows = resampling(tf, height, scale, tf.mul(die(1), shift * height));
     const columns = resampling(tf, width, mirrored, tf.mul(die(2), shift * width));
-    const moved = tf.reshape(tf.matMul(rows, tf.reshape(changed, [count, height, width * channels])), [count, height, width, channels]);
-    const transposed = tf.reshape(tf.transpose(moved, [0, 2, 1, 3]), [count, width, height * channels]);
-    changed = tf.transpose(tf.reshape(tf.matMul(columns, transposed), [count, width, height, channels]), [0, 2, 1, 3]);
+    const moved = tf.reshape(
+      tf.matMul(rows, tf.reshape(changed, [count, height, width * channels])),
+      [count, height, width, channels],
+    );
+    const transposed = tf.reshape(tf.transpose(moved, [0, 2, 1, 3]), [
+      count,
+      width,
+      height * channels,
+    ]);
+    changed = tf.transpose(
+      tf.reshape(tf.matMul(columns, transposed), [count, width, height, channels]),
+      [0, 2, 1, 3],
+    );
   }
   if (colour <= 0) return changed;
-  const [brightness, saturation, contrast] = [4, 5, 6].map((index) => tf.expandDims(tf.mul(die(index), colour), 1)) as [
-    Tensor,
-    Tensor,
-    Tensor,
-  ];
+  const [brightness, saturation, contrast] = [4, 5, 6].map((index) =>
+    tf.expandDims(tf.mul(die(index), colour), 1),
+  ) as [Tensor, Tensor, Tensor];
   const lit = tf.add(changed, tf.mul(brightness, (white - black) / 2));
   const grey = tf.mean(lit, 3, true);
   const coloured = tf.add(grey, tf.mul(tf.sub(lit, grey), tf.add(saturation, 1)));
@@ -58,23 +82,44 @@ export function augment(
   return tf.add(level, tf.mul(tf.sub(coloured, level), tf.add(tf.mul(contrast, 0.5), 1)));
 }
 
-/** Matrices [n, size, size] that scale images around the middle and shift them, along one axis. They repeat the pixels at the edges. */
+/**
+ * Matrices [n, size, size] that scale images around the middle and shift them, along one axis. They
+ * repeat the pixels at the edges.
+ */
 function resampling(tf: Tf, size: number, scale: Tensor, shift: Tensor): Tensor {
   const middle = (size - 1) / 2;
   const positions = tf.range(0, size);
   // Whole pixels, since interpolation would blur images that are only shifted.
   const steps = tf.floor(tf.add(shift, 0.5));
-  const from = tf.add(tf.add(tf.mul(tf.reshape(tf.sub(positions, middle), [1, size, 1]), scale), steps), middle);
-  return tf.relu(tf.sub(1, tf.abs(tf.sub(tf.clipByValue(from, 0, size - 1), tf.reshape(positions, [1, 1, size])))));
+  const from = tf.add(
+    tf.add(tf.mul(tf.reshape(tf.sub(positions, middle), [1, size, 1]), scale), steps),
+    middle,
+  );
+  return tf.relu(
+    tf.sub(
+      1,
+      tf.abs(tf.sub(tf.clipByValue(from, 0, size - 1), tf.reshape(positions, [1, 1, size]))),
+    ),
+  );
 }
 
-/** Carries out the `augment` of the recipe's fields: each gets a random input, and the losses that read the field get changed images. */
+/**
+ * Carries out the `augment` of the recipe's fields: each gets a random input, and the losses that
+ * read the field get changed images.
+ */
 export function withAugmentation(recipe: Recipe): Recipe {
-  const specs = [...Object.entries(recipe.data ?? {}), ...(recipe.real === undefined ? [] : [['real', recipe.real] as const])];
-  const fields = specs.filter((entry): entry is [string, RealSpec & { augment: Augmentation }] => 'augment' in entry[1]);
+  const specs = [
+    ...Object.entries(recipe.data ?? {}),
+    ...(recipe.real === undefined ? [] : [['real', recipe.real] as const]),
+  ];
+  const fields = specs.filter(
+    (entry): entry is [string, RealSpec & { augment: Augmentation }] => 'augment' in entry[1],
+  );
   if (fields.length === 0) return recipe;
   const diceOf = (field: string): string => `augment ${field}`;
-  const dice = fields.map(([name]) => [diceOf(name), { shape: [augmentationDice], distribution: 'uniform' }] as const);
+  const dice = fields.map(
+    ([name]) => [diceOf(name), { shape: [augmentationDice], distribution: 'uniform' }] as const,
+  );
   const phaseOf = (phase: Phase): Phase => {
     const read = fields.filter(([name]) => phase.inputs.includes(name));
     if (read.length === 0) return phase;
@@ -84,10 +129,20 @@ export function withAugmentation(recipe: Recipe): Recipe {
       loss(context) {
         const inputs: Record<string, unknown> = { ...context };
         for (const [name, { augment: change, range }] of read)
-          inputs[name] = augment(context.tf, inputs[name] as Tensor, inputs[diceOf(name)] as Tensor, change, range);
+          inputs[name] = augment(
+            context.tf,
+            inputs[name] as Tensor,
+            inputs[diceOf(name)] as Tensor,
+            change,
+            range,
+          );
         return phase.loss(inputs as PhaseContext<string, string, string>);
       },
     };
   };
-  return { ...recipe, inputs: { ...recipe.inputs, ...Object.fromEntries(dice) }, phases: recipe.phases.map(phaseOf) };
+  return {
+    ...recipe,
+    inputs: { ...recipe.inputs, ...Object.fromEntries(dice) },
+    phases: recipe.phases.map(phaseOf),
+  };
 }

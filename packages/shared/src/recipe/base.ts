@@ -1,20 +1,36 @@
-/** Bases: pretrained models that a recipe computes with and never trains. They are inputs of a run, like its data. */
+/**
+ * Bases: pretrained models that a recipe computes with and never trains. They are inputs of a run,
+ * like its data.
+ */
 import type { Tensor } from '@tensorflow/tfjs';
 import { z } from 'zod';
 
 /** Where a base of a recipe comes from. `--init-from` overrides it. */
 export interface BaseSpec {
-  /** `hf:OWNER/NAME`, or the path of a folder, a safetensors or a GGUF file, relative to the recipe's file. Without it, `--init-from` is needed. */
+  /**
+   * `hf:OWNER/NAME`, or the path of a folder, a safetensors or a GGUF file, relative to the
+   * recipe's file. Without it, `--init-from` is needed.
+   */
   readonly from?: string;
-  /** Whether only losses and evaluations use it. An export then leaves it out, and has a page for browsers. */
+  /**
+   * Whether only losses and evaluations use it. An export then leaves it out, and has a page for
+   * browsers.
+   */
   readonly onlyInTraining?: boolean;
-  /** The name by which the recipe knows a published weight. Undefined leaves the weight out, so that it takes no memory. */
+  /**
+   * The name by which the recipe knows a published weight. Undefined leaves the weight out, so that
+   * it takes no memory.
+   */
   readonly rename?: (published: string) => string | undefined;
-  /** The bits to which a matrix is quantized while it is loaded, by its name. Undefined keeps it as it is, as are those of a quantized file. */
+  /**
+   * The bits to which a matrix is quantized while it is loaded, by its name. Undefined keeps it as
+   * it is, as are those of a quantized file.
+   */
   readonly bits?: (name: string) => 4 | 8 | undefined;
   /**
-   * Turns the published weights into those that the recipe computes with, once in each worker: other layouts, folded layers. It must be
-   * pure. All weights are float32 in memory for it, so it is not for large models.
+   * Turns the published weights into those that the recipe computes with, once in each worker:
+   * other layouts, folded layers. It must be pure. All weights are float32 in memory for it, so it
+   * is not for large models.
    */
   readonly convert?: (published: BaseWeights) => BaseWeights;
 }
@@ -26,15 +42,21 @@ export interface BaseWeight {
 export type BaseWeights = Readonly<Record<string, BaseWeight>>;
 
 /**
- * The frozen weights of a base, by the names that they have in its files. Recipes find it among their `networks`.
+ * The frozen weights of a base, by the names that they have in its files. Recipes find it among
+ * their `networks`.
  *
- * @example
- * const features = base.linear(base.embedding(tokens, 'model.embed_tokens.weight'), 'model.layers.0.mlp.up_proj.weight');
+ * @example const features = base.linear(base.embedding(tokens, 'model.embed_tokens.weight'),
+ * 'model.layers.0.mlp.up_proj.weight');
  */
 export interface Base {
-  /** Computes x W^T, as PyTorch's `linear` does: x is [..., inputs], the matrix W [outputs, inputs]. */
+  /**
+   * Computes x W^T, as PyTorch's `linear` does: x is [..., inputs], the matrix W [outputs, inputs].
+   */
   linear(x: Tensor, name: string): Tensor;
-  /** Computes x W: the backward pass of `linear`, and the product of models that store their matrices as [inputs, outputs]. */
+  /**
+   * Computes x W: the backward pass of `linear`, and the product of models that store their
+   * matrices as [inputs, outputs].
+   */
   linearTransposed(x: Tensor, name: string): Tensor;
   /** Looks up rows of a matrix: [...ids.shape, columns]. */
   embedding(ids: Tensor, name: string): Tensor;
@@ -75,6 +97,8 @@ const base = z.object({
 });
 export type RunBase = z.infer<typeof base>;
 
-/** Schema of the bases of a run, by their names in the recipe, as WELCOME and config.json have them. */
+/**
+ * Schema of the bases of a run, by their names in the recipe, as WELCOME and config.json have them.
+ */
 export const runBasesSchema = z.record(z.string().min(1).max(64), base).readonly();
 export type RunBases = z.infer<typeof runBasesSchema>;

@@ -13,7 +13,9 @@ type Rows = readonly (readonly number[])[];
 
 function run(heads: number, samples: readonly Rows[]): number[][][] {
   const layer = causalAttention(tf, { heads });
-  return tf.tidy(() => (layer.apply(tf.tensor3d(samples as number[][][])) as Tensor).arraySync() as number[][][]);
+  return tf.tidy(
+    () => (layer.apply(tf.tensor3d(samples as number[][][])) as Tensor).arraySync() as number[][][],
+  );
 }
 
 /** Each position alone, as the formula has it. */
@@ -25,16 +27,29 @@ function plain(heads: number, rows: Rows): number[][] {
       const first = Math.floor(column / size) * size;
       const seen = rows.slice(0, position + 1);
       const dot = (other: readonly number[]): number =>
-        Array.from({ length: size }, (_, index) => row[first + index]! * other[width + first + index]!).reduce((sum, each) => sum + each);
+        Array.from(
+          { length: size },
+          (_, index) => row[first + index]! * other[width + first + index]!,
+        ).reduce((sum, each) => sum + each);
       const shares = seen.map((other) => Math.exp(dot(other) / Math.sqrt(size)));
       const all = shares.reduce((sum, share) => sum + share);
-      return seen.reduce((sum, other, index) => sum + (shares[index]! / all) * other[2 * width + column]!, 0);
+      return seen.reduce(
+        (sum, other, index) => sum + (shares[index]! / all) * other[2 * width + column]!,
+        0,
+      );
     }),
   );
 }
 
 function normalRows(length: number, width: number, stream: number): Rows {
-  const values = inputRows({ shape: [width], distribution: 'normal' }, 1, streams.fingerprint, stream, 0, length);
+  const values = inputRows(
+    { shape: [width], distribution: 'normal' },
+    1,
+    streams.fingerprint,
+    stream,
+    0,
+    length,
+  );
   return Array.from({ length }, (_, row) => [...values.subarray(row * width, (row + 1) * width)]);
 }
 
@@ -42,20 +57,25 @@ test('each position takes from itself and those before it, by the formula', () =
   const samples = [normalRows(5, 18, 0), normalRows(5, 18, 1)];
   for (const heads of [1, 2, 3]) {
     const wanted = samples.map((rows) => plain(heads, rows)).flat(2);
-    for (const [index, value] of run(heads, samples).flat(2).entries()) assert.ok(Math.abs(value - wanted[index]!) < 1e-5);
+    for (const [index, value] of run(heads, samples).flat(2).entries())
+      assert.ok(Math.abs(value - wanted[index]!) < 1e-5);
   }
 });
 
 test('what comes later changes nothing', () => {
   const length = 6;
   fc.assert(
-    fc.property(fc.integer({ min: 1, max: length - 1 }), fc.integer({ min: 1, max: 1000 }), (kept, stream) => {
-      const text = normalRows(length, 12, 0);
-      const other = [...text.slice(0, kept), ...normalRows(length - kept, 12, stream)];
-      const [found, changed] = run(2, [text, other]);
-      assert.deepEqual(changed!.slice(0, kept), found!.slice(0, kept));
-      assert.notDeepEqual(changed, found);
-    }),
+    fc.property(
+      fc.integer({ min: 1, max: length - 1 }),
+      fc.integer({ min: 1, max: 1000 }),
+      (kept, stream) => {
+        const text = normalRows(length, 12, 0);
+        const other = [...text.slice(0, kept), ...normalRows(length - kept, 12, stream)];
+        const [found, changed] = run(2, [text, other]);
+        assert.deepEqual(changed!.slice(0, kept), found!.slice(0, kept));
+        assert.notDeepEqual(changed, found);
+      },
+    ),
     { numRuns: 30 },
   );
 });
@@ -69,11 +89,16 @@ test('an exported network with it loads once it is registered', async () => {
     ],
   });
   const copy = await tf.models.modelFromJSON(
-    JSON.parse(model.toJSON() as unknown as string) as Parameters<typeof tf.models.modelFromJSON>[0],
+    JSON.parse(model.toJSON() as unknown as string) as Parameters<
+      typeof tf.models.modelFromJSON
+    >[0],
   );
   copy.setWeights(model.getWeights());
   const input = tf.ones([1, 3, 4]);
-  assert.deepEqual((copy.predict(input) as Tensor).arraySync(), (model.predict(input) as Tensor).arraySync());
+  assert.deepEqual(
+    (copy.predict(input) as Tensor).arraySync(),
+    (model.predict(input) as Tensor).arraySync(),
+  );
 });
 
 test('a width that heads cannot share is refused', () => {

@@ -1,6 +1,7 @@
 /**
- * Causal self-attention with several heads (Vaswani et al. 2017, section 3.2) as a layer of TensorFlow.js without weights: from the query,
- * key and value of each position, [n, length, 3 * width], to [n, length, width].
+ * Causal self-attention with several heads (Vaswani et al. 2017, section 3.2) as a layer of
+ * TensorFlow.js without weights: from the query, key and value of each position, [n, length, 3 *
+ * width], to [n, length, width].
  */
 import type { layers } from '@tensorflow/tfjs';
 import { modulatedConv2dClass } from './modulated-conv2d.ts';
@@ -15,8 +16,9 @@ interface CausalAttentionSettings {
 }
 
 /**
- * Makes a layer of multi-head self-attention in which each position sees itself and earlier ones. It has no weights: it takes query, key
- * and value side by side, [n, length, 3 * width], and returns [n, length, width].
+ * Makes a layer of multi-head self-attention in which each position sees itself and earlier ones.
+ * It has no weights: it takes query, key and value side by side, [n, length, 3 * width], and
+ * returns [n, length, width].
  *
  * @example
  * import { causalAttention, type Tf } from 'lockstep';
@@ -31,7 +33,8 @@ export function causalAttention(tf: Tf, settings: CausalAttentionSettings): Laye
 }
 
 /**
- * Lets `tf.loadLayersModel` load exported networks that have causal self-attention, modulated convolutions, or the activation `gelu_new`.
+ * Lets `tf.loadLayersModel` load exported networks that have causal self-attention, modulated
+ * convolutions, or the activation `gelu_new`.
  *
  * @example
  * import * as tf from '@tensorflow/tfjs';
@@ -43,7 +46,8 @@ export function causalAttention(tf: Tf, settings: CausalAttentionSettings): Laye
 export function registerLayers(tf: Tf): void {
   classFor(tf);
   modulatedConv2dClass(tf);
-  // TensorFlow.js converts the names in a model.json to camel case, and then does not know this one.
+  // TensorFlow.js converts the names in a model.json to camel case, and then does not know this
+  // one.
   const { classNameMap } = tf.serialization.SerializationMap.getMap();
   classNameMap['geluNew'] ??= classNameMap['gelu_new']!;
 }
@@ -77,11 +81,18 @@ function classFor(tf: Tf): LayerClass {
     }
 
     /** Computes the layer's output from position `start` on. */
-    override call(inputs: Tensor | Tensor[], { start = 0 }: { readonly start?: number } = {}): Tensor {
+    override call(
+      inputs: Tensor | Tensor[],
+      { start = 0 }: { readonly start?: number } = {},
+    ): Tensor {
       // The second derivative of softmax is wrong in TensorFlow.js, and nothing says so.
       if (tf.engine().state.gradientDepth > 1)
-        throw new Error(`layer '${this.name}' is attention, which cannot be differentiated twice, as a gradient within a loss needs`);
-      return tf.tidy(() => attend(tf, Array.isArray(inputs) ? inputs[0]! : inputs, this.heads, start));
+        throw new Error(
+          `layer '${this.name}' is attention, which cannot be differentiated twice, as a gradient within a loss needs`,
+        );
+      return tf.tidy(() =>
+        attend(tf, Array.isArray(inputs) ? inputs[0]! : inputs, this.heads, start),
+      );
     }
 
     override getConfig(): ReturnType<Layer['getConfig']> {
@@ -97,12 +108,20 @@ function attend(tf: Tf, input: Tensor, heads: number, start: number): Tensor {
   const [count, length, all] = input.shape as [number, number, number];
   const width = all / 3;
   const size = width / heads;
-  const byHead = (part: Tensor): Tensor => tf.transpose(tf.reshape(part, [count, length, heads, size]), [0, 2, 1, 3]);
+  const byHead = (part: Tensor): Tensor =>
+    tf.transpose(tf.reshape(part, [count, length, heads, size]), [0, 2, 1, 3]);
   const [queries, key, value] = tf.split(input, 3, 2).map(byHead) as [Tensor, Tensor, Tensor];
   const query = start === 0 ? queries : tf.slice(queries, [0, 0, start, 0]);
-  const isLater = tf.greater(tf.range(0, length), tf.reshape(tf.range(start, length), [length - start, 1]));
+  const isLater = tf.greater(
+    tf.range(0, length),
+    tf.reshape(tf.range(start, length), [length - start, 1]),
+  );
   const scores = tf.matMul(tf.mul(query, 1 / Math.sqrt(size)), key, false, true);
   // The exponential of -1e9 is 0, so later positions get no attention.
   const attention = tf.softmax(tf.add(scores, tf.mul(tf.cast(isLater, 'float32'), -1e9)));
-  return tf.reshape(tf.transpose(tf.matMul(attention, value), [0, 2, 1, 3]), [count, length - start, width]);
+  return tf.reshape(tf.transpose(tf.matMul(attention, value), [0, 2, 1, 3]), [
+    count,
+    length - start,
+    width,
+  ]);
 }

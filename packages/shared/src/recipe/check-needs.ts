@@ -5,16 +5,25 @@ import type { Needs } from './needs.ts';
 import type { RecipeFunction } from './recipe.ts';
 
 /** Checks the needs that a recipe function declares. Throws `recipe-invalid`. */
-export function checkNeeds({ needs, settings = {} }: Partial<RecipeFunction>, subject: string): Needs | undefined {
+export function checkNeeds(
+  { needs, settings = {} }: Partial<RecipeFunction>,
+  subject: string,
+): Needs | undefined {
   const setting = (type: string) =>
-    z.string().refine((name) => typeof settings[name] === type, `no setting of the type ${type} has this name`);
+    z
+      .string()
+      .refine(
+        (name) => typeof settings[name] === type,
+        `no setting of the type ${type} has this name`,
+      );
   const method = z.custom((value) => typeof value === 'function', 'it must be a function');
   const schema = z.strictObject({
     halfPrecision: z.boolean(),
     settingsOnGpu: z
       .record(z.string(), z.unknown())
       .refine(
-        (values) => Object.entries(values).every(([name, value]) => typeof value === typeof settings[name]),
+        (values) =>
+          Object.entries(values).every(([name, value]) => typeof value === typeof settings[name]),
         'each must have the name and the type of a setting',
       ),
     classes: z.boolean(),

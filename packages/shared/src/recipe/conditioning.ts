@@ -18,18 +18,30 @@ interface Condition {
   readonly captions?: CaptionSpec;
 }
 
-/** The classes or captions that a recipe's model draws images for. It has neither if it is not conditional. */
-export function conditionOf({ conditionedOn, data }: Pick<Recipe, 'conditionedOn' | 'data'>): Condition {
+/**
+ * The classes or captions that a recipe's model draws images for. It has neither if it is not
+ * conditional.
+ */
+export function conditionOf({
+  conditionedOn,
+  data,
+}: Pick<Recipe, 'conditionedOn' | 'data'>): Condition {
   if (conditionedOn === undefined) return {};
   const spec = data![conditionedOn] as ClassSpec | CaptionSpec;
-  return spec.shape.length === 0 ? { classes: spec as ClassSpec } : { captions: spec as CaptionSpec };
+  return spec.shape.length === 0
+    ? { classes: spec as ClassSpec }
+    : { captions: spec as CaptionSpec };
 }
 
-/** The number of images in a grid: by default, each class or example caption has the same number of rows. */
+/**
+ * The number of images in a grid: by default, each class or example caption has the same number of
+ * rows.
+ */
 export function gridPictures(recipe: Drawn): number {
   const { classes, captions } = conditionOf(recipe);
   const kinds = classes?.classes ?? Math.max(1, captions?.examples?.length ?? 0);
-  const rows = kinds > usualRows ? Math.min(kinds, mostRows) : kinds * Math.floor(usualRows / kinds);
+  const rows =
+    kinds > usualRows ? Math.min(kinds, mostRows) : kinds * Math.floor(usualRows / kinds);
   return (recipe.gridRows ?? rows) * gridColumns;
 }
 
@@ -39,14 +51,23 @@ function wantedInRow({ classes, captions }: Condition, row: number): Wanted {
   return examples[row % examples.length] ?? [];
 }
 
-/** The class or caption of images `start` to `start + count` of a grid, by the field's name: `wanted`, or that of the image's row. */
-export function conditionRows(recipe: Drawn, start: number, count: number, wanted?: Wanted): Readonly<Record<string, Int32Array>> {
+/**
+ * The class or caption of images `start` to `start + count` of a grid, by the field's name:
+ * `wanted`, or that of the image's row.
+ */
+export function conditionRows(
+  recipe: Drawn,
+  start: number,
+  count: number,
+  wanted?: Wanted,
+): Readonly<Record<string, Int32Array>> {
   const { conditionedOn, data } = recipe;
   if (conditionedOn === undefined) return {};
   const length = data![conditionedOn]!.shape[0] ?? 1;
   const values = new Int32Array(count * length);
   for (let index = 0; index < count; index += 1) {
-    const own = wanted ?? wantedInRow(conditionOf(recipe), Math.floor((start + index) / gridColumns));
+    const own =
+      wanted ?? wantedInRow(conditionOf(recipe), Math.floor((start + index) / gridColumns));
     values.set([own].flat().slice(0, length), index * length);
   }
   return { [conditionedOn]: values };
@@ -56,9 +77,12 @@ export function conditionRows(recipe: Drawn, start: number, count: number, wante
 export function rowNames(recipe: Drawn): readonly string[] | undefined {
   const condition = conditionOf(recipe);
   const { classes, captions } = condition;
-  if ((classes === undefined || classes.classes < 2) && captions?.examples === undefined) return undefined;
+  if ((classes === undefined || classes.classes < 2) && captions?.examples === undefined)
+    return undefined;
   return Array.from({ length: gridPictures(recipe) / gridColumns }, (_, row) => {
     const wanted = wantedInRow(condition, row);
-    return typeof wanted === 'number' ? (classes!.names?.[wanted] ?? String(wanted)) : captionOf(wanted, captions!);
+    return typeof wanted === 'number'
+      ? (classes!.names?.[wanted] ?? String(wanted))
+      : captionOf(wanted, captions!);
   });
 }

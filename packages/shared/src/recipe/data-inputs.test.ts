@@ -16,5 +16,7 @@ test('pixel 0 becomes the first number of the range and 255 the second, exactly,
 
 test('pixels map linearly', () => {
   const pixels = Uint8Array.from({ length: 256 }, (_, pixel) => pixel);
-  realRows({ range: [-1, 1] }, pixels).forEach((value, pixel) => assert.ok(Math.abs(value - (pixel / 127.5 - 1)) < 1e-7));
+  realRows({ range: [-1, 1] }, pixels).forEach((value, pixel) =>
+    assert.ok(Math.abs(value - (pixel / 127.5 - 1)) < 1e-7),
+  );
 });

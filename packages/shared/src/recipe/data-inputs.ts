@@ -1,4 +1,7 @@
-/** The fields that a recipe reads, and their places in WORK messages. Coordinator and workers both derive them from the recipe. */
+/**
+ * The fields that a recipe reads, and their places in WORK messages. Coordinator and workers both
+ * derive them from the recipe.
+ */
 import { lookUp } from '../numbers/kernels/look-up.ts';
 import { elementCount } from '../numbers/shape.ts';
 import type { DataSpec, NumberSpec, Phase, RealSpec, Recipe } from './recipe.ts';
@@ -12,7 +15,10 @@ export const realName = 'real';
 export interface DataInput {
   readonly name: string;
   readonly spec: DataSpec;
-  /** Position of the field among those that the recipe reads. It selects the random samples for a worker's fingerprint. */
+  /**
+   * Position of the field among those that the recipe reads. It selects the random samples for a
+   * worker's fingerprint.
+   */
   readonly index: number;
   /** Type of the field's elements in messages to workers. */
   readonly dtype: DataType;
@@ -24,7 +30,10 @@ export interface DataSpecs {
   readonly data?: Recipe['data'];
 }
 
-/** Lists the fields that a recipe reads: `real`, if the recipe has it, then `data`, in the recipe's order. */
+/**
+ * Lists the fields that a recipe reads: `real`, if the recipe has it, then `data`, in the recipe's
+ * order.
+ */
 export function dataInputs(recipe: DataSpecs): DataInput[] {
   const real: [string, DataSpec][] = recipe.real === undefined ? [] : [[realName, recipe.real]];
   return [...real, ...Object.entries(recipe.data ?? {})].map(([name, spec], index) => {
@@ -38,13 +47,21 @@ export function dataInputsOf(recipe: Recipe, { inputs }: Pick<Phase, 'inputs'>):
 }
 
 /** The field of images that a recipe reads: `real`, or the first field with a range. */
-export function pictureInput(recipe: Recipe): (DataInput & { readonly spec: RealSpec }) | undefined {
-  return dataInputs(recipe).find((input): input is DataInput & { readonly spec: RealSpec } => 'range' in input.spec);
+export function pictureInput(
+  recipe: Recipe,
+): (DataInput & { readonly spec: RealSpec }) | undefined {
+  return dataInputs(recipe).find(
+    (input): input is DataInput & { readonly spec: RealSpec } => 'range' in input.spec,
+  );
 }
 
-/** The field of a recipe's data that gives generated samples their shape: rows of its `columns`, images, or else the first field of float32. */
+/**
+ * The field of a recipe's data that gives generated samples their shape: rows of its `columns`,
+ * images, or else the first field of float32.
+ */
 export function sampleInput(recipe: Recipe): Pick<DataInput, 'name' | 'spec'> | undefined {
-  if (recipe.columns !== undefined) return { name: 'row', spec: { shape: [recipe.columns.length], dtype: 'float32' } };
+  if (recipe.columns !== undefined)
+    return { name: 'row', spec: { shape: [recipe.columns.length], dtype: 'float32' } };
   return pictureInput(recipe) ?? dataInputs(recipe).find(({ dtype }) => dtype === 'float32');
 }
 
@@ -55,7 +72,10 @@ export interface SampleBlock {
   readonly end: number;
 }
 
-/** Computes where each field's bytes lie among the samples of a WORK message: from a multiple of 4 on, as typed arrays need it. */
+/**
+ * Computes where each field's bytes lie among the samples of a WORK message: from a multiple of 4
+ * on, as typed arrays need it.
+ */
 export function sampleBlocks(inputs: readonly DataInput[], rows: number): SampleBlock[] {
   let end = 0;
   return inputs.map((input) => {
@@ -77,12 +97,18 @@ export function pixelTable({ range }: Pick<RealSpec, 'range'>): Float32Array {
   if (!pixelTables.has(range))
     pixelTables.set(
       range,
-      Float32Array.from({ length: 256 }, (_, pixel) => (first * (255 - pixel) + last * pixel) / 255),
+      Float32Array.from(
+        { length: 256 },
+        (_, pixel) => (first * (255 - pixel) + last * pixel) / 255,
+      ),
     );
   return pixelTables.get(range)!;
 }
 
-/** Scales pixels from bytes to the range that the recipe gives, into `rows`. Bytes 0 and 255 become exactly its two numbers. */
+/**
+ * Scales pixels from bytes to the range that the recipe gives, into `rows`. Bytes 0 and 255 become
+ * exactly its two numbers.
+ */
 export function realRows(
   spec: Pick<RealSpec, 'range'>,
   pixels: Uint8Array,
@@ -92,10 +118,16 @@ export function realRows(
   return rows;
 }
 
-/** The most elements of a sample for which means and deviations are computed, since these travel in the header of a message. */
+/**
+ * The most elements of a sample for which means and deviations are computed, since these travel in
+ * the header of a message.
+ */
 export const maximumStandardized = 256;
 
-/** Standardizes numbers into `rows`: subtracts the mean and divides by the deviation. Computed in float64 and rounded once. */
+/**
+ * Standardizes numbers into `rows`: subtracts the mean and divides by the deviation. Computed in
+ * float64 and rounded once.
+ */
 export function standardized(
   { mean, deviation }: Pick<NumberSpec, 'mean' | 'deviation'>,
   values: Float32Array,
@@ -103,6 +135,7 @@ export function standardized(
 ): Float32Array {
   const [means, deviations] = [[mean!].flat(), [deviation!].flat()];
   for (let index = 0; index < values.length; index += 1)
-    rows[index] = (values[index]! - means[index % means.length]!) / deviations[index % deviations.length]!;
+    rows[index] =
+      (values[index]! - means[index % means.length]!) / deviations[index % deviations.length]!;
   return rows;
 }

@@ -1,15 +1,24 @@
-/** Recipe functions, and what they get. The coordinator sends it to the workers, so all machines make the same recipe. */
+/**
+ * Recipe functions, and what they get. The coordinator sends it to the workers, so all machines
+ * make the same recipe.
+ */
 import { sha256 } from '../numbers/sha256.ts';
 import { invalidRecipe } from './invalid-recipe.ts';
 import type { Needs } from './needs.ts';
 import type { Given, Recipe, RecipeFunction, Settings } from './recipe.ts';
 
-/** Returns what a recipe function gets: a description of the data, and the settings, from their defaults and its needs. */
+/**
+ * Returns what a recipe function gets: a description of the data, and the settings, from their
+ * defaults and its needs.
+ */
 export type Give = (settings: Settings, needs: Needs | undefined) => Given | Promise<Given>;
 
 export function givenMnist(settings: Settings): Given {
   return {
-    data: { image: { shape: [28, 28, 1], range: [0, 1] }, label: { shape: [], dtype: 'int32', classes: 10 } },
+    data: {
+      image: { shape: [28, 28, 1], range: [0, 1] },
+      label: { shape: [], dtype: 'int32', classes: 10 },
+    },
     real: { shape: [28, 28, 1], range: [0, 1] },
     samples: 60_000,
     settings,
@@ -20,7 +29,10 @@ export function isRecipeFunction(value: unknown): value is RecipeFunction {
   return typeof value === 'function';
 }
 
-/** The settings of a recipe function: its defaults, changed by `--set` arguments such as 'width=64'. Throws `recipe-invalid`. */
+/**
+ * The settings of a recipe function: its defaults, changed by `--set` arguments such as 'width=64'.
+ * Throws `recipe-invalid`.
+ */
 export function settingsOf(defaults: Settings, set: readonly string[], subject: string): Settings {
   const settings: Record<string, Settings[string]> = { ...defaults };
   for (const argument of set) {
@@ -29,7 +41,9 @@ export function settingsOf(defaults: Settings, set: readonly string[], subject: 
     if (!Object.hasOwn(defaults, name)) {
       const names = Object.entries(defaults).map(([known, usual]) => `${known}=${usual}`);
       const has = names.length === 0 ? 'no settings' : `the settings ${names.join(', ')}`;
-      throw invalidRecipe(`--set ${argument}: ${subject} has ${has}${end < 0 ? '; a setting is given as NAME=VALUE' : ''}.`);
+      throw invalidRecipe(
+        `--set ${argument}: ${subject} has ${has}${end < 0 ? '; a setting is given as NAME=VALUE' : ''}.`,
+      );
     }
     const usual = defaults[name]!;
     const parsed = parseAs(usual, value);
@@ -42,28 +56,49 @@ export function settingsOf(defaults: Settings, set: readonly string[], subject: 
   return settings;
 }
 
-/** Parses the value of a setting as the type of its default, `usual`; undefined if it is not of this type. */
+/**
+ * Parses the value of a setting as the type of its default, `usual`; undefined if it is not of this
+ * type.
+ */
 function parseAs(usual: Settings[string], text: string): Settings[string] | undefined {
   if (typeof usual === 'string') return text;
-  if (typeof usual === 'boolean') return text === 'true' ? true : text === 'false' ? false : undefined;
+  if (typeof usual === 'boolean')
+    return text === 'true' ? true : text === 'false' ? false : undefined;
   return text.trim() === '' || !Number.isFinite(Number(text)) ? undefined : Number(text);
 }
 
-/** Calls a recipe function and returns its recipe. Throws `recipe-invalid`; `lineOf` finds the line in the recipe's file. */
-export function recipeFor(make: RecipeFunction, given: Given, subject: string, lineOf: (error: unknown) => string = () => ''): Recipe {
+/**
+ * Calls a recipe function and returns its recipe. Throws `recipe-invalid`; `lineOf` finds the line
+ * in the recipe's file.
+ */
+export function recipeFor(
+  make: RecipeFunction,
+  given: Given,
+  subject: string,
+  lineOf: (error: unknown) => string = () => '',
+): Recipe {
   let lacksBase = false;
   // Not enumerable: a function may go through all that it is given.
-  const watched = given.base === undefined ? Object.defineProperty({ ...given }, 'base', { get: () => void (lacksBase = true) }) : given;
+  const watched =
+    given.base === undefined
+      ? Object.defineProperty({ ...given }, 'base', { get: () => void (lacksBase = true) })
+      : given;
   try {
     const recipe = make(watched);
     for (const [name, spec] of Object.entries(recipe.data ?? {}) as [string, unknown][])
       if (spec === undefined) throw new Error(`its field '${name}' is undefined`);
     return recipe;
   } catch (error) {
-    const message = (error instanceof Error ? error.message : String(error)).split('\n')[0]!.replace(/\.$/, '');
-    const advice = 'It reads `base`: name a pretrained model that has a config.json, with --init-from hf:OWNER/NAME or a folder';
-    if (lacksBase && error instanceof TypeError) throw invalidRecipe(`${subject} failed${lineOf(error)}: ${message}. ${advice}.`, error);
-    const fields = Object.entries(given.data).map(([name, { shape }]) => (shape.length === 0 ? name : `${name} (${shape.join(' x ')})`));
+    const message = (error instanceof Error ? error.message : String(error))
+      .split('\n')[0]!
+      .replace(/\.$/, '');
+    const advice =
+      'It reads `base`: name a pretrained model that has a config.json, with --init-from hf:OWNER/NAME or a folder';
+    if (lacksBase && error instanceof TypeError)
+      throw invalidRecipe(`${subject} failed${lineOf(error)}: ${message}. ${advice}.`, error);
+    const fields = Object.entries(given.data).map(([name, { shape }]) =>
+      shape.length === 0 ? name : `${name} (${shape.join(' x ')})`,
+    );
     throw invalidRecipe(
       `${subject} failed for this data${lineOf(error)}: ${message}. The data has ${fields.join(', ') || 'no fields'}.`,
       error,
@@ -71,7 +106,10 @@ export function recipeFor(make: RecipeFunction, given: Given, subject: string, l
   }
 }
 
-/** The hash of a recipe that a function made: of the function's own hash, and its arguments in any order. */
+/**
+ * The hash of a recipe that a function made: of the function's own hash, and its arguments in any
+ * order.
+ */
 export function hashWith(hash: string, given: unknown): string {
   return sha256(`${hash} given ${JSON.stringify(sorted(given))}`);
 }

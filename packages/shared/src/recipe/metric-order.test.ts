@@ -7,12 +7,14 @@ const orders = {
     crossEntropy logLoss wer fid meanDistance`,
   max: `accuracy val_acc top5 top5Accuracy auc rocAUC AUC f1 F1 f1_score score precision recall recallAt10 mAP mIoU IoU psnr ssim r2 elbo
     logLikelihood neg_mean_squared_error`,
-  unknown: 'reconstruction brierScore foo size ratio label entropy chance penaltyScore smell macerated',
+  unknown:
+    'reconstruction brierScore foo size ratio label entropy chance penaltyScore smell macerated',
 };
 
 test('the names of the field say which values are better, and others say nothing', () => {
   for (const [order, names] of Object.entries(orders))
-    for (const name of names.trim().split(/\s+/)) assert.equal(orderOfMetric(name) ?? 'unknown', order, name);
+    for (const name of names.trim().split(/\s+/))
+      assert.equal(orderOfMetric(name) ?? 'unknown', order, name);
 });
 
 test('an option keeps the order it is given, learns it from the name, or asks for it', () => {
@@ -20,13 +22,17 @@ test('an option keeps the order it is given, learns it from the name, or asks fo
   assert.equal(ordered('val/foo:min'), 'val/foo:min');
   assert.equal(ordered('accuracy:min'), 'accuracy:min');
   assert.equal(ordered('test/val_mae'), 'test/val_mae:min');
-  assert.throws(() => ordered('reconstruction'), { code: 'usage', message: /Give reconstruction:min or reconstruction:max/ });
+  assert.throws(() => ordered('reconstruction'), {
+    code: 'usage',
+    message: /Give reconstruction:min or reconstruction:max/,
+  });
   for (const value of ['', 'a b', 'x:most', 3])
     assert.throws(() => ordered(value), { code: 'usage', message: /takes the name of a metric/ });
 });
 
 test('val_loss is the loss of held-out data, unless a metric has that name itself', () => {
-  const valueOf = (metric: string, metrics: Record<string, number>) => judgedValue(judgedMetric(metric)!, { evaluation: 'test', metrics });
+  const valueOf = (metric: string, metrics: Record<string, number>) =>
+    judgedValue(judgedMetric(metric)!, { evaluation: 'test', metrics });
   assert.equal(valueOf('val_loss', { loss: 1 }), 1);
   assert.equal(valueOf('test/val_loss', { loss: 1, val_loss: 2 }), 2);
   assert.equal(valueOf('val_accuracy', { loss: 1 }), undefined);

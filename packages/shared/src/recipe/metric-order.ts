@@ -1,13 +1,22 @@
-/** Whether more or less of a metric is better. Names like `reconstruction` do not say it, so the user has to: `reconstruction:min`. */
+/**
+ * Whether more or less of a metric is better. Names like `reconstruction` do not say it, so the
+ * user has to: `reconstruction:min`.
+ */
 import { LockstepError } from '../program/errors.ts';
 
 type MetricOrder = 'min' | 'max';
 
-/** Matches a metric as options name it: `EVALUATION/METRIC:ORDER`; evaluation and order are optional. */
+/**
+ * Matches a metric as options name it: `EVALUATION/METRIC:ORDER`; evaluation and order are
+ * optional.
+ */
 export const metricPattern = /^(?:([A-Za-z][\w-]*)\/)?([A-Za-z]\w*)(?::(min|max))?$/;
 
 export interface JudgedMetric {
-  /** Name of the evaluation that has the metric. Undefined: the first evaluation of a step that has it. */
+  /**
+   * Name of the evaluation that has the metric. Undefined: the first evaluation of a step that has
+   * it.
+   */
   readonly evaluation: string | undefined;
   readonly name: string;
   readonly order: MetricOrder;
@@ -24,30 +33,44 @@ const gains = wordsOf(`
   purity silhouette reward top
 `);
 
-/** Whether less or more of a metric is better, by the words of its name (`valMAE`, `val_mae`). Undefined if they say nothing, or both. */
+/**
+ * Whether less or more of a metric is better, by the words of its name (`valMAE`, `val_mae`).
+ * Undefined if they say nothing, or both.
+ */
 export function orderOfMetric(name: string): MetricOrder | undefined {
   const parts = name
     .replace(/([a-z\d])([A-Z])/g, '$1_$2')
     .replace(/([A-Z])([A-Z][a-z])/g, '$1_$2')
     .toLowerCase()
     .split('_');
-  const words = [name.toLowerCase(), ...parts].flatMap((word) => [word, word.replace(/s$/, ''), word.replace(/\d+$/, '')]);
+  const words = [name.toLowerCase(), ...parts].flatMap((word) => [
+    word,
+    word.replace(/s$/, ''),
+    word.replace(/\d+$/, ''),
+  ]);
   const isCost = /loss|error/i.test(name) || words.some((word) => costs.has(word));
   const isGain = words.some((word) => gains.has(word));
   // `negativeLogLikelihood` is a cost, and scikit-learn's `neg_mean_squared_error` a gain.
-  if (parts.includes('negative') || parts.includes('neg')) return isGain ? 'min' : isCost ? 'max' : undefined;
+  if (parts.includes('negative') || parts.includes('neg'))
+    return isGain ? 'min' : isCost ? 'max' : undefined;
   if (/loss|error/i.test(name)) return 'min';
   return isCost === isGain ? undefined : isCost ? 'min' : 'max';
 }
 
-/** Parses a metric's name, and whether less or more of it is better: `test/loss`, `distance:min`. Undefined if either is unknown. */
+/**
+ * Parses a metric's name, and whether less or more of it is better: `test/loss`, `distance:min`.
+ * Undefined if either is unknown.
+ */
 export function judgedMetric(text: string): JudgedMetric | undefined {
   const [, evaluation, name = '', given] = metricPattern.exec(text) ?? [];
   const order = (given as MetricOrder | undefined) ?? orderOfMetric(name);
   return order === undefined ? undefined : { evaluation, name, order };
 }
 
-/** The metric's value in an evaluation; undefined if it has none. `val_loss` means `loss`, as in Keras. */
+/**
+ * The metric's value in an evaluation; undefined if it has none. `val_loss` means `loss`, as in
+ * Keras.
+ */
 export function judgedValue(
   { evaluation, name }: JudgedMetric,
   found: { readonly evaluation: string; readonly metrics: Readonly<Record<string, number>> },
@@ -56,7 +79,10 @@ export function judgedValue(
   return found.metrics[Object.hasOwn(found.metrics, name) ? name : name.replace(/^val_/, '')];
 }
 
-/** Adds to an option's metric whether less or more of it is better, for config.json: `accuracy` becomes `accuracy:max`. Throws `usage`. */
+/**
+ * Adds to an option's metric whether less or more of it is better, for config.json: `accuracy`
+ * becomes `accuracy:max`. Throws `usage`.
+ */
 export function orderedMetric(flag: string, value: unknown): string {
   const [metric, , , given] = (typeof value === 'string' && metricPattern.exec(value)) || [];
   if (metric === undefined)

@@ -1,4 +1,7 @@
-/** StyleGAN2's modulated convolution (Karras et al. 2020, arXiv:1912.04958, section 2.2) as a layer of TensorFlow.js. */
+/**
+ * StyleGAN2's modulated convolution (Karras et al. 2020, arXiv:1912.04958, section 2.2) as a layer
+ * of TensorFlow.js.
+ */
 import type { layers, LayerVariable } from '@tensorflow/tfjs';
 import type { Tensor, Tensor4D, Tf } from './recipe.ts';
 
@@ -9,17 +12,24 @@ interface ModulatedConv2dSettings {
   readonly name?: string;
   readonly filters: number;
   readonly kernelSize: number;
-  /** Whether each output channel is scaled back to the variance of the input. Default true; StyleGAN2's toRGB layers do without. */
+  /**
+   * Whether each output channel is scaled back to the variance of the input. Default true;
+   * StyleGAN2's toRGB layers do without.
+   */
   readonly demodulate?: boolean;
 }
 
-/** What the weights beside the kernel are multiplied by when they are used: they learn more slowly by these factors. */
+/**
+ * What the weights beside the kernel are multiplied by when they are used: they learn more slowly
+ * by these factors.
+ */
 const gains = { style: 0.5, bias: 0.2, noise: 0.1 };
 
 /**
- * Makes a convolution whose input channels are scaled by a style. It takes features [n, height, width, channels], a style [n, length]
- * and, if there is a third input, noise [n, height, width, 1] or larger, which it adds with a learned strength. The learning rate is
- * equalized: kernels begin with a deviation of 1, and want a rate of about 0.03.
+ * Makes a convolution whose input channels are scaled by a style. It takes features [n, height,
+ * width, channels], a style [n, length] and, if there is a third input, noise [n, height, width, 1]
+ * or larger, which it adds with a learned strength. The learning rate is equalized: kernels begin
+ * with a deviation of 1, and want a rate of about 0.03.
  *
  * @example
  * import { modulatedConv2d, type Tf } from 'lockstep';
@@ -35,7 +45,10 @@ export function modulatedConv2d(tf: Tf, settings: ModulatedConv2dSettings): Laye
 
 const classes = new WeakMap<Tf, LayerClass>();
 
-/** Defines the layer for this instance of TensorFlow.js, once, and registers it for `tf.loadLayersModel`. */
+/**
+ * Defines the layer for this instance of TensorFlow.js, once, and registers it for
+ * `tf.loadLayersModel`.
+ */
 export function modulatedConv2dClass(tf: Tf): LayerClass {
   const known = classes.get(tf);
   if (known !== undefined) return known;
@@ -54,11 +67,21 @@ export function modulatedConv2dClass(tf: Tf): LayerClass {
     override build(shapes: number[][]): void {
       const [features, style, noise] = shapes;
       if (features?.length !== 4 || style?.length !== 2)
-        throw new Error(`layer '${this.name}' takes a list of features [n, height, width, channels] and a style [n, length]`);
+        throw new Error(
+          `layer '${this.name}' takes a list of features [n, height, width, channels] and a style [n, length]`,
+        );
       const { filters, kernelSize } = this.settings;
-      const [normal, zeros] = [tf.initializers.randomNormal({ stddev: 1 }), tf.initializers.zeros()];
+      const [normal, zeros] = [
+        tf.initializers.randomNormal({ stddev: 1 }),
+        tf.initializers.zeros(),
+      ];
       this.variables = [
-        this.addWeight('kernel', [kernelSize, kernelSize, features[3]!, filters], 'float32', normal),
+        this.addWeight(
+          'kernel',
+          [kernelSize, kernelSize, features[3]!, filters],
+          'float32',
+          normal,
+        ),
         this.addWeight('bias', [filters], 'float32', zeros),
         this.addWeight('style_kernel', [style[1]!, features[3]!], 'float32', normal),
         this.addWeight('style_bias', [features[3]!], 'float32', zeros),
@@ -85,16 +108,32 @@ export function modulatedConv2dClass(tf: Tf): LayerClass {
   return ModulatedConv2D as unknown as LayerClass;
 }
 
-/** Scales the input and the output where the paper scales the kernel: the result is the same, and all samples share one convolution. */
-function convolve(tf: Tf, inputs: readonly Tensor[], weights: readonly Tensor[], demodulate: boolean): Tensor {
+/**
+ * Scales the input and the output where the paper scales the kernel: the result is the same, and
+ * all samples share one convolution.
+ */
+function convolve(
+  tf: Tf,
+  inputs: readonly Tensor[],
+  weights: readonly Tensor[],
+  demodulate: boolean,
+): Tensor {
   const [features, style, noise] = inputs as [Tensor4D, Tensor, Tensor?];
-  const [kernel, bias, styleKernel, styleBias, noiseStrength] = weights as [Tensor4D, Tensor, Tensor, Tensor, Tensor];
+  const [kernel, bias, styleKernel, styleBias, noiseStrength] = weights as [
+    Tensor4D,
+    Tensor,
+    Tensor,
+    Tensor,
+    Tensor,
+  ];
   const [count, height, width, channels] = features.shape;
   const byChannel = (values: Tensor): Tensor => tf.reshape(values, [count, 1, 1, -1]);
 
   const affine = tf.mul(tf.matMul(style, styleKernel), gains.style / Math.sqrt(style.shape[1]!));
   const scales = tf.add(affine, tf.add(tf.mul(styleBias, gains.bias), 1));
-  const used = demodulate ? kernel : tf.div<Tensor4D>(kernel, Math.sqrt(kernel.shape[0] * kernel.shape[1] * channels));
+  const used = demodulate
+    ? kernel
+    : tf.div<Tensor4D>(kernel, Math.sqrt(kernel.shape[0] * kernel.shape[1] * channels));
   let sums: Tensor = tf.conv2d(tf.mul<Tensor4D>(features, byChannel(scales)), used, 1, 'same');
   if (demodulate) {
     const variances = tf.matMul(tf.square(scales), tf.sum(tf.square(kernel), [0, 1]));
@@ -103,5 +142,11 @@ function convolve(tf: Tf, inputs: readonly Tensor[], weights: readonly Tensor[],
   }
   const biased = tf.add(sums, tf.mul(bias, gains.bias));
   if (noise === undefined) return biased;
-  return tf.add(biased, tf.mul(tf.slice(noise, [0, 0, 0, 0], [count, height, width, 1]), tf.mul(noiseStrength, gains.noise)));
+  return tf.add(
+    biased,
+    tf.mul(
+      tf.slice(noise, [0, 0, 0, 0], [count, height, width, 1]),
+      tf.mul(noiseStrength, gains.noise),
+    ),
+  );
 }

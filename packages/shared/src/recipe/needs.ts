@@ -1,28 +1,62 @@
-/** What a recipe function declares of itself, so that the coordinator can prepare its data before it is called. */
+/**
+ * What a recipe function declares of itself, so that the coordinator can prepare its data before it
+ * is called.
+ */
 import type { GivenBase } from './base.ts';
 import type { Given, Settings } from './recipe.ts';
 
-/** The third argument of `defineRecipe`. Where a need is a name, it is that of a setting, so that `--set` changes it. */
+/**
+ * The third argument of `defineRecipe`. Where a need is a name, it is that of a setting, so that
+ * `--set` changes it.
+ */
 export interface Needs<S extends Settings = Settings> {
-  /** The recipe classifies by `data.label`: one-hot labels are read as classes, and data with a single class is refused. */
+  /**
+   * The recipe classifies by `data.label`: one-hot labels are read as classes, and data with a
+   * single class is refused.
+   */
   readonly classes?: boolean;
-  /** The recipe predicts a column of a table, `given.target`. A setting of this name chooses the column, and then holds its field. */
+  /**
+   * The recipe predicts a column of a table, `given.target`. A setting of this name chooses the
+   * column, and then holds its field.
+   */
   readonly target?: boolean | (keyof S & string);
-  /** The recipe gets the bounds and missing values of a table's columns, `given.columns`; with 'counts', their whole distributions. */
+  /**
+   * The recipe gets the bounds and missing values of a table's columns, `given.columns`; with
+   * 'counts', their whole distributions.
+   */
   readonly columns?: boolean | 'counts';
-  /** The recipe learns `music`, `sound` or `video`: files that could also be something else, such as GIFs, are read as that. */
+  /**
+   * The recipe learns `music`, `sound` or `video`: files that could also be something else, such as
+   * GIFs, are read as that.
+   */
   readonly medium?: string;
-  /** The longest side, in pixels, to which images are scaled down if `--picture-size` gives no size. */
+  /**
+   * The longest side, in pixels, to which images are scaled down if `--picture-size` gives no size.
+   */
   readonly largestSide?: number | (keyof S & string);
-  /** The recipe fine-tunes the language model of `--init-from`, on chats or texts that are packed into rows. May throw for wrong settings. */
-  readonly packedRows?: (given: { readonly base: GivenBase; readonly settings: Settings }) => RowLengths;
-  /** With `packedRows`: the setting with the ids of tokens whose rows are trained. 'auto' becomes those of the chat template that the base has never trained, or 'none'. */
+  /**
+   * The recipe fine-tunes the language model of `--init-from`, on chats or texts that are packed
+   * into rows. May throw for wrong settings.
+   */
+  readonly packedRows?: (given: {
+    readonly base: GivenBase;
+    readonly settings: Settings;
+  }) => RowLengths;
+  /**
+   * With `packedRows`: the setting with the ids of tokens whose rows are trained. 'auto' becomes
+   * those of the chat template that the base has never trained, or 'none'.
+   */
   readonly untrainedTokens?: keyof S & string;
   /** On GPUs, the recipe trains with `--precision half` unless another is given. */
   readonly halfPrecision?: boolean;
-  /** Other defaults of settings, such as a larger width, where the recipe's `onGpu` holds and no `--init-from` gives the model its size. */
+  /**
+   * Other defaults of settings, such as a larger width, where the recipe's `onGpu` holds and no
+   * `--init-from` gives the model its size.
+   */
   readonly settingsOnGpu?: Partial<S>;
-  /** The memory of a worker. A run that would not fit is refused before any weights are downloaded. */
+  /**
+   * The memory of a worker. A run that would not fit is refused before any weights are downloaded.
+   */
   readonly memory?: MemoryNeed;
 }
 
@@ -30,11 +64,17 @@ export interface Needs<S extends Settings = Settings> {
 export interface RowLengths {
   readonly length: number | undefined;
   readonly maximum: number;
-  /** Whether rows hold pairs of a chosen and a rejected answer, with the fields `prompts` and `answers`. */
+  /**
+   * Whether rows hold pairs of a chosen and a rejected answer, with the fields `prompts` and
+   * `answers`.
+   */
   readonly hasPairs?: boolean;
 }
 
-/** A matrix of a base with more numbers is widened to float32 in slices of a quarter of this. That decides the last bits of its gradient. */
+/**
+ * A matrix of a base with more numbers is widened to float32 in slices of a quarter of this. That
+ * decides the last bits of its gradient.
+ */
 export const largestWholeMatrix = 2 ** 26;
 
 /** What a worker computes at a time. */
@@ -53,8 +93,14 @@ export interface MemoryNeed {
   readonly bytes: (given: Given, shard: ShardShape) => number;
   /** What is trained, as a sentence for the log. */
   readonly summary?: (given: Given) => string;
-  /** The setting for gradient checkpointing: 'true' or 'false', or 'auto', which becomes 'true' if memory is short. */
+  /**
+   * The setting for gradient checkpointing: 'true' or 'false', or 'auto', which becomes 'true' if
+   * memory is short.
+   */
   readonly recompute?: string;
-  /** Changes that need less memory, the mildest first: the flags to advise, and what the recipe would then be given. */
+  /**
+   * Changes that need less memory, the mildest first: the flags to advise, and what the recipe
+   * would then be given.
+   */
   readonly savings?: (given: Given) => readonly (readonly [flags: string, given: Given])[];
 }

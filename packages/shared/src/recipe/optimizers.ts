@@ -2,7 +2,10 @@
 import { z } from 'zod';
 import { judgedMetric } from './metric-order.ts';
 
-/** Checks a number after rounding it to float32, as the arithmetic uses it: 1e-50 becomes 0, and 0.99999999 becomes 1. */
+/**
+ * Checks a number after rounding it to float32, as the arithmetic uses it: 1e-50 becomes 0, and
+ * 0.99999999 becomes 1.
+ */
 const float32 = (meaning: string, fits: (rounded: number) => boolean): z.ZodNumber =>
   z.number().refine((value) => fits(Math.fround(value)), {
     error: ({ input }) => `must be a float32 number ${meaning}, not '${String(input)}'`,
@@ -12,14 +15,26 @@ const fraction = float32('at least 0 and below 1', (value) => value >= 0 && valu
 
 const steps = z.int().min(1).max(1e9);
 const warmupSteps = { warmupSteps: steps.optional() };
-/** Settings of schedules that lower the learning rate to the factor `to` (default 0) at step `steps` of the run (default: the last). */
-const decay = { ...warmupSteps, steps: steps.optional(), to: float32('from 0 to 1', (value) => value >= 0 && value <= 1).optional() };
-/** How the learning rate changes: by a factor, which rises linearly to 1 during the warm-up. The schedule follows. */
+/**
+ * Settings of schedules that lower the learning rate to the factor `to` (default 0) at step `steps`
+ * of the run (default: the last).
+ */
+const decay = {
+  ...warmupSteps,
+  steps: steps.optional(),
+  to: float32('from 0 to 1', (value) => value >= 0 && value <= 1).optional(),
+};
+/**
+ * How the learning rate changes: by a factor, which rises linearly to 1 during the warm-up. The
+ * schedule follows.
+ */
 const schedule = z
   .discriminatedUnion('kind', [
     z.strictObject({ kind: z.literal('constant'), ...warmupSteps }),
     z.strictObject({ kind: z.literal('linear'), ...decay }),
-    /** Lowers the learning rate along half a cosine (Loshchilov & Hutter 2017, without restarts). */
+    /**
+     * Lowers the learning rate along half a cosine (Loshchilov & Hutter 2017, without restarts).
+     */
     z.strictObject({ kind: z.literal('cosine'), ...decay }),
     z.strictObject({
       kind: z.literal('step'),
@@ -28,16 +43,26 @@ const schedule = z
       factor: float32('above 0 and at most 1', (value) => value > 0 && value <= 1),
     }),
   ])
-  .refine((value) => !('steps' in value) || value.steps === undefined || (value.warmupSteps ?? 0) < value.steps, {
-    path: ['steps'],
-    error: 'must be more than warmupSteps, which are part of them',
-  });
+  .refine(
+    (value) =>
+      !('steps' in value) || value.steps === undefined || (value.warmupSteps ?? 0) < value.steps,
+    {
+      path: ['steps'],
+      error: 'must be more than warmupSteps, which are part of them',
+    },
+  );
 
 export type Schedule = Readonly<z.infer<typeof schedule>>;
 
-/** Lowers the learning rate, also one with a schedule, when a metric stops improving, as Keras' ReduceLROnPlateau does. */
+/**
+ * Lowers the learning rate, also one with a schedule, when a metric stops improving, as Keras'
+ * ReduceLROnPlateau does.
+ */
 const reduceOnPlateau = z.strictObject({
-  /** Metric that has to improve, such as `test/loss`; `distance:min` if its name does not say whether more or less is better. */
+  /**
+   * Metric that has to improve, such as `test/loss`; `distance:min` if its name does not say
+   * whether more or less is better.
+   */
   metric: z.string().refine((value) => judgedMetric(value) !== undefined, {
     error: ({ input }) =>
       `must be a metric of an evaluation whose name says what is better, or end with :min or :max, not '${String(input)}'`,
@@ -54,7 +79,10 @@ export type ReduceOnPlateau = Readonly<z.infer<typeof reduceOnPlateau>>;
 
 const average = z.strictObject({
   decay: fraction,
-  /** Keeps the decay at most (1 + step) / (10 + step), as TensorFlow's `num_updates` does: early averages forget the initial weights. */
+  /**
+   * Keeps the decay at most (1 + step) / (10 + step), as TensorFlow's `num_updates` does: early
+   * averages forget the initial weights.
+   */
   warmup: z.boolean().optional(),
 });
 
@@ -64,11 +92,19 @@ const common = {
   learningRate: positive,
   schedule: schedule.optional(),
   reduceOnPlateau: reduceOnPlateau.optional(),
-  /** Gradient clipping: the largest L2 norm of the network's gradient. Larger gradients are scaled down to it. */
+  /**
+   * Gradient clipping: the largest L2 norm of the network's gradient. Larger gradients are scaled
+   * down to it.
+   */
   clipNorm: positive.optional(),
-  /** Clips each element of the gradient to [-clipValue, clipValue]. Not together with `clipNorm`. */
+  /**
+   * Clips each element of the gradient to [-clipValue, clipValue]. Not together with `clipNorm`.
+   */
   clipValue: positive.optional(),
-  /** Keeps an exponential moving average (EMA) of the weights, which grids, evaluations and exported models use. Each update changes it by 1 - decay. */
+  /**
+   * Keeps an exponential moving average (EMA) of the weights, which grids, evaluations and exported
+   * models use. Each update changes it by 1 - decay.
+   */
   average: average.optional(),
 };
 
@@ -93,7 +129,9 @@ export const optimizer = z
       /** Each update shrinks all weights by the learning rate times this. Default 0.01. */
       weightDecay: float32('at least 0', (value) => value >= 0 && value < Infinity).optional(),
     }),
-    /** RMSProp, as in TensorFlow.js (Tieleman & Hinton 2012), with epsilon inside the square root. */
+    /**
+     * RMSProp, as in TensorFlow.js (Tieleman & Hinton 2012), with epsilon inside the square root.
+     */
     z.strictObject({
       kind: z.literal('rmsprop'),
       ...common,

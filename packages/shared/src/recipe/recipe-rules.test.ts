@@ -14,7 +14,10 @@ function good(): Record<string, unknown> {
     batchSize: 64,
     epochs: 0.5,
     real: { shape: [28, 28, 1], range: [0, 1] },
-    data: { image: { shape: [784], range: [0, 1] }, label: { shape: [], dtype: 'int32', classes: 10 } },
+    data: {
+      image: { shape: [784], range: [0, 1] },
+      label: { shape: [], dtype: 'int32', classes: 10 },
+    },
     inputs: { z: { shape: [10], distribution: 'uniform' } },
     networks: { g: loss, d: loss },
     phases: [
@@ -71,22 +74,50 @@ const cases: readonly [path: (string | number)[], value: unknown, says: RegExp][
   [['real', 'range'], [1, 1], /real\.range must be two different numbers/],
   [['real', 'range'], [0], /real\.range /],
   [['real', 'shape', 0], -1, /real\.shape\[0\] cannot be '-1'/],
-  [['inputs', 'z', 'distribution'], 'gaussian', /inputs\.z\.distribution cannot be 'gaussian': .*normal/],
-  [['inputs', 'tf'], { shape: [1], distribution: 'normal' }, /inputs\.tf has a reserved name \(real, step, tf, networks\)/],
+  [
+    ['inputs', 'z', 'distribution'],
+    'gaussian',
+    /inputs\.z\.distribution cannot be 'gaussian': .*normal/,
+  ],
+  [
+    ['inputs', 'tf'],
+    { shape: [1], distribution: 'normal' },
+    /inputs\.tf has a reserved name \(real, step, tf, networks\)/,
+  ],
   [['networks', 'a/b'], loss, /networks\["a\/b"\] has a bad name/],
   [['networks', 'g'], 'dense', /networks\.g must be a function/],
   [['networks'], {}, /networks must name 1 to 32/],
   [['phases'], [], /phases cannot be this list/],
-  [['phases', 0, 'updates'], 'x', /phases\[0\]\.updates names no network: 'x' \(networks are g, d\)/],
-  [['phases', 0, 'updates'], ['g', 'x'], /phases\[0\]\.updates\[1\] names no network: 'x' \(networks are g, d\)/],
+  [
+    ['phases', 0, 'updates'],
+    'x',
+    /phases\[0\]\.updates names no network: 'x' \(networks are g, d\)/,
+  ],
+  [
+    ['phases', 0, 'updates'],
+    ['g', 'x'],
+    /phases\[0\]\.updates\[1\] names no network: 'x' \(networks are g, d\)/,
+  ],
   [['phases', 0, 'updates'], ['g', 'g'], /phases\[0\]\.updates\[1\] names 'g' twice/],
-  [['phases', 0, 'updates'], [], /phases\[0\]\.updates must be the name of a network, or a list of names/],
+  [
+    ['phases', 0, 'updates'],
+    [],
+    /phases\[0\]\.updates must be the name of a network, or a list of names/,
+  ],
   [['phases', 0, 'updates'], undefined, /phases\[0\]\.updates /],
   [['phases', 1, 'name'], 'critic', /phases\[1\]\.name 'critic' is used twice/],
-  [['phases', 0, 'inputs', 1], 'y', /phases\[0\]\.inputs\[1\] names no input: 'y' \(inputs are real, image, label, step, z\)/],
+  [
+    ['phases', 0, 'inputs', 1],
+    'y',
+    /phases\[0\]\.inputs\[1\] names no input: 'y' \(inputs are real, image, label, step, z\)/,
+  ],
   [['phases', 0, 'inputs', 1], 'real', /phases\[0\]\.inputs\[1\] names 'real' twice/],
   [['phases', 1, 'inputs'], [], /phases\[1\]\.inputs must name at least one/],
-  [['phases', 1, 'inputs'], ['step'], /phases\[1\]\.inputs must name at least one input with samples/],
+  [
+    ['phases', 1, 'inputs'],
+    ['step'],
+    /phases\[1\]\.inputs must name at least one input with samples/,
+  ],
   [['inputs', 'step'], { shape: [1], distribution: 'normal' }, /inputs\.step has a reserved name/],
   [['phases', 0, 'repeat'], 0, /phases\[0\]\.repeat cannot be '0'/],
   [['phases', 0, 'repeats'], 2, /phases\[0\] has a field that recipes do not have: 'repeats'/],
@@ -95,44 +126,132 @@ const cases: readonly [path: (string | number)[], value: unknown, says: RegExp][
   [['optimizers', 'g'], undefined, /optimizers\.g is missing: every network needs one/],
   [['optimizers', 'h'], { kind: 'sgd', learningRate: 1 }, /optimizers\.h belongs to no network/],
   [['optimizers', 'g', 'kind'], 'lion', /optimizers\.g\.kind cannot be 'lion': .*adam.*sgd/],
-  [['optimizers', 'g', 'learningRate'], 0, /optimizers\.g\.learningRate must be a float32 number above 0, not '0'/],
+  [
+    ['optimizers', 'g', 'learningRate'],
+    0,
+    /optimizers\.g\.learningRate must be a float32 number above 0, not '0'/,
+  ],
   [['optimizers', 'g', 'learningRate'], NaN, /optimizers\.g\.learningRate cannot be 'NaN'/],
-  [['optimizers', 'g', 'learningRate'], 1e39, /optimizers\.g\.learningRate must be a float32 number above 0, not '1e\+39'/],
+  [
+    ['optimizers', 'g', 'learningRate'],
+    1e39,
+    /optimizers\.g\.learningRate must be a float32 number above 0, not '1e\+39'/,
+  ],
   [['optimizers', 'g', 'clipNorm'], -1, /optimizers\.g\.clipNorm must be .* above 0, not '-1'/],
-  [['spectralNormalization'], ['x'], /spectralNormalization names no network: 'x' \(networks are g, d\)/],
-  [['optimizers', 'g', 'average'], { decay: 1 }, /optimizers\.g\.average\.decay must be a float32 number at least 0 and below 1, not '1'/],
-  [['optimizers', 'g', 'beta1'], 1, /optimizers\.g\.beta1 must be a float32 number at least 0 and below 1, not '1'/],
-  [['optimizers', 'g', 'beta2'], 0.99999999999, /optimizers\.g\.beta2 must be .*, not '0\.99999999999'/],
+  [
+    ['spectralNormalization'],
+    ['x'],
+    /spectralNormalization names no network: 'x' \(networks are g, d\)/,
+  ],
+  [
+    ['optimizers', 'g', 'average'],
+    { decay: 1 },
+    /optimizers\.g\.average\.decay must be a float32 number at least 0 and below 1, not '1'/,
+  ],
+  [
+    ['optimizers', 'g', 'beta1'],
+    1,
+    /optimizers\.g\.beta1 must be a float32 number at least 0 and below 1, not '1'/,
+  ],
+  [
+    ['optimizers', 'g', 'beta2'],
+    0.99999999999,
+    /optimizers\.g\.beta2 must be .*, not '0\.99999999999'/,
+  ],
   [['optimizers', 'g', 'epsilon'], 1e-60, /optimizers\.g\.epsilon must be .* above 0, not '1e-60'/],
   [['optimizers', 'g', 'clipValue'], 0, /optimizers\.g\.clipValue must be .* above 0, not '0'/],
   [['optimizers', 'g', 'schedule'], 'cosine', /optimizers\.g\.schedule cannot be 'cosine': /],
-  [['optimizers', 'g', 'schedule'], { kind: 'exponential' }, /optimizers\.g\.schedule\.kind cannot be 'exponential': .*cosine/],
-  [['optimizers', 'g', 'schedule'], { kind: 'step', factor: 0.5 }, /optimizers\.g\.schedule\.every is missing/],
-  [['optimizers', 'g', 'schedule'], { kind: 'linear', steps: 5, to: 2 }, /schedule\.to must be .* from 0 to 1, not '2'/],
-  [['optimizers', 'g', 'schedule'], { kind: 'linear', steps: 5, warmupSteps: 5 }, /schedule\.steps must be more than warmupSteps/],
-  [['optimizers', 'g', 'schedule'], { kind: 'step', every: 0.5, factor: 0.5 }, /schedule\.every must be a whole number/],
-  [['optimizers', 'g', 'schedule'], { kind: 'constant', steps: 5 }, /schedule has a field that recipes do not have: 'steps'/],
+  [
+    ['optimizers', 'g', 'schedule'],
+    { kind: 'exponential' },
+    /optimizers\.g\.schedule\.kind cannot be 'exponential': .*cosine/,
+  ],
+  [
+    ['optimizers', 'g', 'schedule'],
+    { kind: 'step', factor: 0.5 },
+    /optimizers\.g\.schedule\.every is missing/,
+  ],
+  [
+    ['optimizers', 'g', 'schedule'],
+    { kind: 'linear', steps: 5, to: 2 },
+    /schedule\.to must be .* from 0 to 1, not '2'/,
+  ],
+  [
+    ['optimizers', 'g', 'schedule'],
+    { kind: 'linear', steps: 5, warmupSteps: 5 },
+    /schedule\.steps must be more than warmupSteps/,
+  ],
+  [
+    ['optimizers', 'g', 'schedule'],
+    { kind: 'step', every: 0.5, factor: 0.5 },
+    /schedule\.every must be a whole number/,
+  ],
+  [
+    ['optimizers', 'g', 'schedule'],
+    { kind: 'constant', steps: 5 },
+    /schedule has a field that recipes do not have: 'steps'/,
+  ],
   [
     ['optimizers', 'g', 'reduceOnPlateau'],
     { metric: 'foo' },
     /reduceOnPlateau\.metric must be a metric .* or end with :min or :max, not 'foo'/,
   ],
-  [['optimizers', 'g', 'reduceOnPlateau'], { metric: 'loss', factor: 1 }, /reduceOnPlateau\.factor must be .* below 1, not '1'/],
-  [['optimizers', 'd'], { kind: 'adamw', learningRate: 1, weightDecay: -1 }, /optimizers\.d\.weightDecay must be .* at least 0, not '-1'/],
-  [['optimizers', 'd'], { kind: 'rmsprop', learningRate: 1, decay: 1 }, /optimizers\.d\.decay must be .* below 1, not '1'/],
-  [['optimizers', 'd'], { kind: 'sgd', learningRate: 1, clipNorm: 1, clipValue: 1 }, /d\.clipValue cannot be used with clipNorm/],
+  [
+    ['optimizers', 'g', 'reduceOnPlateau'],
+    { metric: 'loss', factor: 1 },
+    /reduceOnPlateau\.factor must be .* below 1, not '1'/,
+  ],
+  [
+    ['optimizers', 'd'],
+    { kind: 'adamw', learningRate: 1, weightDecay: -1 },
+    /optimizers\.d\.weightDecay must be .* at least 0, not '-1'/,
+  ],
+  [
+    ['optimizers', 'd'],
+    { kind: 'rmsprop', learningRate: 1, decay: 1 },
+    /optimizers\.d\.decay must be .* below 1, not '1'/,
+  ],
+  [
+    ['optimizers', 'd'],
+    { kind: 'sgd', learningRate: 1, clipNorm: 1, clipValue: 1 },
+    /d\.clipValue cannot be used with clipNorm/,
+  ],
   [['optimizers', 'd', 'momentum'], -0.1, /optimizers\.d\.momentum must be .*, not '-0\.1'/],
-  [['optimizers', 'd', 'beta1'], 0.5, /optimizers\.d has a field that recipes do not have: 'beta1'/],
+  [
+    ['optimizers', 'd', 'beta1'],
+    0.5,
+    /optimizers\.d has a field that recipes do not have: 'beta1'/,
+  ],
   [['optimizers', 'd', 'momentum'], NaN, /optimizers\.d\.momentum cannot be 'NaN'/],
-  [['evaluations', 0, 'split'], 'valid', /evaluations\[0\]\.split cannot be 'valid': .*train.*test/],
+  [
+    ['evaluations', 0, 'split'],
+    'valid',
+    /evaluations\[0\]\.split cannot be 'valid': .*train.*test/,
+  ],
   [['evaluations', 0, 'metrics'], undefined, /evaluations\[0\]\.metrics must be a function/],
-  [['evaluations', 0, 'inputs'], ['z'], /evaluations\[0\]\.inputs must name 'real' or a field of data/],
-  [['evaluations', 0, 'inputs', 2], 'step', /evaluations\[0\]\.inputs\[2\] names no input: 'step' \(inputs are real, image, label, z\)/],
+  [
+    ['evaluations', 0, 'inputs'],
+    ['z'],
+    /evaluations\[0\]\.inputs must name 'real' or a field of data/,
+  ],
+  [
+    ['evaluations', 0, 'inputs', 2],
+    'step',
+    /evaluations\[0\]\.inputs\[2\] names no input: 'step' \(inputs are real, image, label, z\)/,
+  ],
   [['evaluations', 1, 'name'], 'test', /evaluations\[1\]\.name 'test' is used twice/],
-  [['describe', 'input'], 'label', /describe\.input names no images: 'label' must be a field of data with a range, or 'real'/],
+  [
+    ['describe', 'input'],
+    'label',
+    /describe\.input names no images: 'label' must be a field of data with a range, or 'real'/,
+  ],
   [['describe', 'classes'], 1, /describe\.classes cannot be '1'/],
   [['generate'], 1, /generate must be a function/],
-  [['data', 'image'], { shape: [784] }, /data\.image must have a range \(for bytes\) or a dtype \(for numbers\)/],
+  [
+    ['data', 'image'],
+    { shape: [784] },
+    /data\.image must have a range \(for bytes\) or a dtype \(for numbers\)/,
+  ],
   [['data', 'image', 'dtype'], 'int32', /data\.image must have a range .* or a dtype/],
   [['data', 'image', 'classes'], 10, /data\.image has classes, which only dtype int32 can have/],
   [['data', 'label', 'dtype'], 'int64', /data\.label\.dtype cannot be 'int64': .*int32.*float32/],
@@ -162,9 +281,18 @@ test('a recipe that writes says which tokens it continues', () => {
   const written = { continues: 'tokens', context: 8, logits: loss };
   checkRecipe(recipe(written), 'x');
   assert.match(refusal(recipe({ ...written, context: 0 })), /generate.context cannot be '0'/);
-  assert.match(refusal(recipe({ ...written, logits: undefined })), /generate.logits must be a function/);
-  assert.match(refusal(recipe({ ...written, continues: 'text' })), /generate.continues names no field of tokens: 'text'/);
-  assert.match(refusal(recipe(written, 'float32')), /generate.continues names no field of tokens: 'tokens'/);
+  assert.match(
+    refusal(recipe({ ...written, logits: undefined })),
+    /generate.logits must be a function/,
+  );
+  assert.match(
+    refusal(recipe({ ...written, continues: 'text' })),
+    /generate.continues names no field of tokens: 'text'/,
+  );
+  assert.match(
+    refusal(recipe(written, 'float32')),
+    /generate.continues names no field of tokens: 'tokens'/,
+  );
 });
 
 test('real, data and generate may be left out, and pictures need a field that says what they look like', () => {
@@ -172,8 +300,14 @@ test('real, data and generate may be left out, and pictures need a field that sa
   const label = { label: { shape: [], dtype: 'int32' } };
   const phases = [{ name: 'only', updates: 'd', inputs: ['label'], loss }];
   checkRecipe({ ...rest, phases, data: label }, 'x');
-  assert.match(refusal({ ...rest, phases, data: label, generate: loss }), /generate needs real, or a field of data with a range/);
-  checkRecipe({ ...rest, phases, data: { ...label, image: { shape: [4], range: [0, 1] } }, generate: loss }, 'x');
+  assert.match(
+    refusal({ ...rest, phases, data: label, generate: loss }),
+    /generate needs real, or a field of data with a range/,
+  );
+  checkRecipe(
+    { ...rest, phases, data: { ...label, image: { shape: [4], range: [0, 1] } }, generate: loss },
+    'x',
+  );
 });
 
 test('a network named like a built-in property of objects still needs its optimizer', () => {

@@ -1,4 +1,7 @@
-/** Checks a recipe. Unknown fields are refused, since a misspelt one (`repeats` for `repeat`) would silently change the training. */
+/**
+ * Checks a recipe. Unknown fields are refused, since a misspelt one (`repeats` for `repeat`) would
+ * silently change the training.
+ */
 import { z } from 'zod';
 import { LockstepError } from '../program/errors.ts';
 import { maximumBases } from './base.ts';
@@ -8,7 +11,12 @@ import { optimizer } from './optimizers.ts';
 import { type Given, type Recipe, stepName, textGenerator } from './recipe.ts';
 
 /** Names in a recipe, which become directories, metric labels and JSON keys. */
-const name = z.string().regex(/^[A-Za-z][A-Za-z0-9_-]{0,63}$/, 'must be 1 to 64 letters, digits, _ or -, starting with a letter');
+const name = z
+  .string()
+  .regex(
+    /^[A-Za-z][A-Za-z0-9_-]{0,63}$/,
+    'must be 1 to 64 letters, digits, _ or -, starting with a letter',
+  );
 const whole = (minimum: number, maximum: number): z.ZodInt => z.int().min(minimum).max(maximum);
 const shape = z
   .array(whole(1, 2 ** 20))
@@ -21,15 +29,27 @@ const maximumInputs = 16;
 export const maximumFields = 256;
 export const maximumNetworks = 32;
 
-function record<T extends z.ZodType>(value: T, minimum: number, maximum: number, what: string): z.ZodRecord<typeof name, T> {
+function record<T extends z.ZodType>(
+  value: T,
+  minimum: number,
+  maximum: number,
+  what: string,
+): z.ZodRecord<typeof name, T> {
   const isWithin = (count: number): boolean => count >= minimum && count <= maximum;
-  return z.record(name, value).refine((all) => isWithin(Object.keys(all).length), `must name ${minimum} to ${maximum} ${what}`);
+  return z
+    .record(name, value)
+    .refine(
+      (all) => isWithin(Object.keys(all).length),
+      `must name ${minimum} to ${maximum} ${what}`,
+    );
 }
 
 const phase = z.strictObject({
   name,
   updates: z.custom<string | string[]>(
-    (value) => typeof value === 'string' || (Array.isArray(value) && value.length > 0 && value.every((each) => typeof each === 'string')),
+    (value) =>
+      typeof value === 'string' ||
+      (Array.isArray(value) && value.length > 0 && value.every((each) => typeof each === 'string')),
     'must be the name of a network, or a list of names',
   ),
   repeat: whole(1, 1000).optional(),
@@ -46,9 +66,20 @@ const evaluation = z.strictObject({
   summarize: method.optional(),
 });
 
-const describe = z.strictObject({ input: z.string(), features: whole(1, 2 ** 16), classes: whole(2, 2 ** 16), outputs: method });
-const predict = z.strictObject({ target: z.string(), inputs: z.array(z.string()).min(1).max(maximumFields), output: method });
-const decode = z.strictObject({ isChat: z.boolean(), cacheShapes: method, step: method }).optional();
+const describe = z.strictObject({
+  input: z.string(),
+  features: whole(1, 2 ** 16),
+  classes: whole(2, 2 ** 16),
+  outputs: method,
+});
+const predict = z.strictObject({
+  target: z.string(),
+  inputs: z.array(z.string()).min(1).max(maximumFields),
+  output: method,
+});
+const decode = z
+  .strictObject({ isChat: z.boolean(), cacheShapes: method, step: method })
+  .optional();
 const text = z.strictObject({
   continues: z.string(),
   context: whole(1, 2 ** 16),
@@ -56,9 +87,13 @@ const text = z.strictObject({
   logits: method,
   decode,
 });
-const range = z.tuple([z.number(), z.number()]).refine(([low, high]) => low !== high, 'must be two different numbers');
+const range = z
+  .tuple([z.number(), z.number()])
+  .refine(([low, high]) => low !== high, 'must be two different numbers');
 const share = z.number().min(0).max(1).optional();
-const augment = z.strictObject({ flip: z.boolean().optional(), shift: share, zoom: share, colour: share }).optional();
+const augment = z
+  .strictObject({ flip: z.boolean().optional(), shift: share, zoom: share, colour: share })
+  .optional();
 /** The mean or the deviation of a field: one number, or one for each element of a sample. */
 const stats = z.union([z.number(), z.array(z.number()).max(maximumStandardized)]);
 
@@ -80,16 +115,27 @@ const field = z
     deviation: stats.optional(),
     medium: z.looseObject({ kind: name }).optional(),
   })
-  .refine(({ range, dtype }) => (range === undefined) !== (dtype === undefined), 'must have a range (for bytes) or a dtype (for numbers)')
-  .refine(({ dtype, classes }) => classes === undefined || dtype === 'int32', 'has classes, which only dtype int32 can have')
   .refine(
-    ({ augment, range, shape }) => augment === undefined || (range !== undefined && shape.length === 3),
+    ({ range, dtype }) => (range === undefined) !== (dtype === undefined),
+    'must have a range (for bytes) or a dtype (for numbers)',
+  )
+  .refine(
+    ({ dtype, classes }) => classes === undefined || dtype === 'int32',
+    'has classes, which only dtype int32 can have',
+  )
+  .refine(
+    ({ augment, range, shape }) =>
+      augment === undefined || (range !== undefined && shape.length === 3),
     'has augment, which only images of shape [height, width, channels] with a range can have',
   )
-  .refine(({ names, classes }) => names === undefined || names.length === classes, 'must have as many names as classes')
+  .refine(
+    ({ names, classes }) => names === undefined || names.length === classes,
+    'must have as many names as classes',
+  )
   .refine(
     ({ standardize, dtype, mean, deviation }) =>
-      standardize !== true || (dtype === 'float32' && mean !== undefined && deviation !== undefined),
+      standardize !== true ||
+      (dtype === 'float32' && mean !== undefined && deviation !== undefined),
     'has standardize, which needs the mean and the deviation of the data: make the recipe a function, ({ data }) => ({ ... }), and the field { ...data.NAME, standardize: true }',
   )
   .refine(
@@ -110,7 +156,12 @@ export const givenSchema = z
     real: field.exactOptional(),
     samples: z.int().min(0),
     target: z
-      .object({ field: name, column: z.string(), classCounts: z.array(z.int().min(0)).exactOptional(), least: z.number().exactOptional() })
+      .object({
+        field: name,
+        column: z.string(),
+        classCounts: z.array(z.int().min(0)).exactOptional(),
+        least: z.number().exactOptional(),
+      })
       .exactOptional(),
     epsilon: z.number().positive().exactOptional(),
     columns: z
@@ -119,16 +170,38 @@ export const givenSchema = z
           name: z.string(),
           field: name,
           hasMissing: z.boolean(),
-          numbers: z.object({ low: z.number(), high: z.number(), areWhole: z.boolean(), hasZeros: z.boolean() }).exactOptional(),
+          numbers: z
+            .object({
+              low: z.number(),
+              high: z.number(),
+              areWhole: z.boolean(),
+              hasZeros: z.boolean(),
+            })
+            .exactOptional(),
           counts: z.array(z.int().min(1)).exactOptional(),
-          ranges: z.object({ lows: z.array(z.number()), highs: z.array(z.number()), decimals: z.int() }).exactOptional(),
-          calendar: z.object({ weekdays: z.array(z.int()).length(7), hours: z.array(z.int()).length(24).exactOptional() }).exactOptional(),
+          ranges: z
+            .object({ lows: z.array(z.number()), highs: z.array(z.number()), decimals: z.int() })
+            .exactOptional(),
+          calendar: z
+            .object({
+              weekdays: z.array(z.int()).length(7),
+              hours: z.array(z.int()).length(24).exactOptional(),
+            })
+            .exactOptional(),
           format: numberFormat.exactOptional(),
         }),
       )
       .exactOptional(),
-    settings: z.record(z.string().max(128), z.union([z.number(), z.string().max(4096), z.boolean()])),
-    base: z.object({ config: z.record(z.string(), z.unknown()), quantizedBytes: z.int().min(0).exactOptional() }).exactOptional(),
+    settings: z.record(
+      z.string().max(128),
+      z.union([z.number(), z.string().max(4096), z.boolean()]),
+    ),
+    base: z
+      .object({
+        config: z.record(z.string(), z.unknown()),
+        quantizedBytes: z.int().min(0).exactOptional(),
+      })
+      .exactOptional(),
   })
   .transform((value) => value as unknown as Given);
 
@@ -148,7 +221,12 @@ const fields = z.strictObject({
     .optional(),
   data: record(field, 0, maximumFields, 'fields').optional(),
   real: z.strictObject({ shape, range, augment }).optional(),
-  inputs: record(z.strictObject({ shape, distribution: z.enum(['normal', 'uniform']) }), 0, maximumInputs, 'inputs'),
+  inputs: record(
+    z.strictObject({ shape, distribution: z.enum(['normal', 'uniform']) }),
+    0,
+    maximumInputs,
+    'inputs',
+  ),
   networks: record(method, 1, maximumNetworks, 'networks'),
   bases: record(
     z.strictObject({
@@ -168,14 +246,26 @@ const fields = z.strictObject({
   edit: method.optional(),
   spectralNormalization: z.array(name).max(maximumNetworks).optional(),
   generate: method.optional(),
-  styles: z.strictObject({ inputs: z.array(z.string()).min(1).max(maximumInputs), map: method, synthesize: method }).optional(),
+  styles: z
+    .strictObject({
+      inputs: z.array(z.string()).min(1).max(maximumInputs),
+      map: method,
+      synthesize: method,
+    })
+    .optional(),
   featureNames: z.array(z.string()).optional(),
   warnsOfCopies: z.boolean().optional(),
   describe: describe.optional(),
   predict: predict.optional(),
   conditionedOn: z.string().optional(),
   columns: z
-    .array(z.strictObject({ name: z.string(), names: z.array(z.string()).optional(), format: numberFormat.optional() }))
+    .array(
+      z.strictObject({
+        name: z.string(),
+        names: z.array(z.string()).optional(),
+        format: numberFormat.optional(),
+      }),
+    )
     .min(1)
     .optional(),
   gridRows: whole(1, 64).optional(),
@@ -183,16 +273,25 @@ const fields = z.strictObject({
 const textFields = fields.extend({ generate: text });
 type Fields = z.infer<typeof fields> | z.infer<typeof textFields>;
 
-/** Throws `recipe-invalid` if a value is no recipe, with a sentence that begins with `subject`, such as "Recipe 'gan'". */
+/**
+ * Throws `recipe-invalid` if a value is no recipe, with a sentence that begins with `subject`, such
+ * as "Recipe 'gan'".
+ */
 export function checkRecipe(value: unknown, subject: string): Recipe {
   const fail = (field: string, problem: string): never => {
-    throw new LockstepError('recipe-invalid', `${subject}: ${field === '' ? 'the default export' : field} ${problem}.`);
+    throw new LockstepError(
+      'recipe-invalid',
+      `${subject}: ${field === '' ? 'the default export' : field} ${problem}.`,
+    );
   };
   const generate = (value as Partial<Recipe> | null | undefined)?.generate;
   const parsed = (typeof generate === 'object' ? textFields : fields).safeParse(value);
   if (!parsed.success) {
     const issue = parsed.error.issues[0]!;
-    const found = issue.path.reduce<unknown>((inside, key) => (inside as Record<PropertyKey, unknown> | null | undefined)?.[key], value);
+    const found = issue.path.reduce<unknown>(
+      (inside, key) => (inside as Record<PropertyKey, unknown> | null | undefined)?.[key],
+      value,
+    );
     return fail(z.core.toDotPath(issue.path), problemOf(issue, found));
   }
   checkNames(parsed.data, fail);
@@ -200,94 +299,168 @@ export function checkRecipe(value: unknown, subject: string): Recipe {
   return value as Recipe;
 }
 
-/** Throws if a recipe refers to a network, an input or a field that it does not have, or uses a name twice, or a reserved one. */
+/**
+ * Throws if a recipe refers to a network, an input or a field that it does not have, or uses a name
+ * twice, or a reserved one.
+ */
 function checkNames(recipe: Fields, fail: (field: string, problem: string) => never): void {
-  const { data = {}, phases, evaluations = [], optimizers, spectralNormalization = [], describe, conditionedOn } = recipe;
+  const {
+    data = {},
+    phases,
+    evaluations = [],
+    optimizers,
+    spectralNormalization = [],
+    describe,
+    conditionedOn,
+  } = recipe;
   const [networks, inputs] = [Object.keys(recipe.networks), Object.keys(recipe.inputs)];
   const samples = [...(recipe.real === undefined ? [] : [realName]), ...Object.keys(data)];
 
   const reserved = [realName, stepName, 'tf', 'networks'];
   for (const [field, names] of Object.entries({ data: Object.keys(data), inputs }))
-    for (const name of names) if (reserved.includes(name)) fail(`${field}.${name}`, `has a reserved name (${reserved.join(', ')})`);
-  for (const name of inputs) if (Object.hasOwn(data, name)) fail(`data.${name}`, 'has the same name as one of the inputs');
-  for (const name of Object.keys(recipe.bases ?? {})) if (networks.includes(name)) fail(`bases.${name}`, 'has the same name as a network');
+    for (const name of names)
+      if (reserved.includes(name))
+        fail(`${field}.${name}`, `has a reserved name (${reserved.join(', ')})`);
+  for (const name of inputs)
+    if (Object.hasOwn(data, name)) fail(`data.${name}`, 'has the same name as one of the inputs');
+  for (const name of Object.keys(recipe.bases ?? {}))
+    if (networks.includes(name)) fail(`bases.${name}`, 'has the same name as a network');
 
   const written = textGenerator(recipe as unknown as Recipe);
   if (written !== undefined && data[written.continues]?.classes === undefined)
-    fail('generate.continues', `names no field of tokens: '${written.continues}' must be a field of data with dtype int32 and classes`);
-  if (recipe.generate !== undefined && written === undefined && sampleInput(recipe as unknown as Recipe) === undefined)
-    fail('generate', 'needs real, or a field of data with a range or of float32, which says what samples look like');
-  if (describe !== undefined && !samples.some((name) => name === describe.input && (name === realName || data[name]!.range !== undefined)))
-    fail('describe.input', `names no images: '${describe.input}' must be a field of data with a range, or 'real'`);
+    fail(
+      'generate.continues',
+      `names no field of tokens: '${written.continues}' must be a field of data with dtype int32 and classes`,
+    );
+  if (
+    recipe.generate !== undefined &&
+    written === undefined &&
+    sampleInput(recipe as unknown as Recipe) === undefined
+  )
+    fail(
+      'generate',
+      'needs real, or a field of data with a range or of float32, which says what samples look like',
+    );
+  if (
+    describe !== undefined &&
+    !samples.some(
+      (name) => name === describe.input && (name === realName || data[name]!.range !== undefined),
+    )
+  )
+    fail(
+      'describe.input',
+      `names no images: '${describe.input}' must be a field of data with a range, or 'real'`,
+    );
   if (conditionedOn !== undefined) {
     const field = data[conditionedOn];
     const isClass = field?.classes !== undefined && field.shape.length === 0;
     const isCaption = field?.names !== undefined && field.shape.length === 1;
-    const wanted = 'must be a field of data with shape [] and classes, or the field of captions that the recipe is given';
-    if (!isClass && !isCaption) fail('conditionedOn', `names neither classes nor captions: '${conditionedOn}' ${wanted}`);
+    const wanted =
+      'must be a field of data with shape [] and classes, or the field of captions that the recipe is given';
+    if (!isClass && !isCaption)
+      fail('conditionedOn', `names neither classes nor captions: '${conditionedOn}' ${wanted}`);
   }
 
-  /** Throws unless each network or input that a part of the recipe names is `known`, and named once. */
-  const checkList = (field: string, names: string | readonly string[], kind: 'network' | 'input', known: readonly string[]): void =>
+  /**
+   * Throws unless each network or input that a part of the recipe names is `known`, and named once.
+   */
+  const checkList = (
+    field: string,
+    names: string | readonly string[],
+    kind: 'network' | 'input',
+    known: readonly string[],
+  ): void =>
     [names].flat().forEach((name, index) => {
       const path = typeof names === 'string' ? field : `${field}[${index}]`;
-      if (!known.includes(name)) fail(path, `names no ${kind}: '${name}' (${kind}s are ${known.join(', ')})`);
+      if (!known.includes(name))
+        fail(path, `names no ${kind}: '${name}' (${kind}s are ${known.join(', ')})`);
       if (names.indexOf(name) !== index) fail(path, `names '${name}' twice`);
     });
   for (const network of networks)
-    if (!Object.hasOwn(optimizers, network)) fail(`optimizers.${network}`, 'is missing: every network needs one');
+    if (!Object.hasOwn(optimizers, network))
+      fail(`optimizers.${network}`, 'is missing: every network needs one');
   for (const [network, { average }] of Object.entries(optimizers)) {
-    if (!networks.includes(network)) fail(`optimizers.${network}`, `belongs to no network (networks are ${networks.join(', ')})`);
+    if (!networks.includes(network))
+      fail(`optimizers.${network}`, `belongs to no network (networks are ${networks.join(', ')})`);
     if (average !== undefined && networks.includes(`${network}-average`))
-      fail(`optimizers.${network}.average`, `is exported as '${network}-average', the name of another network`);
+      fail(
+        `optimizers.${network}.average`,
+        `is exported as '${network}-average', the name of another network`,
+      );
   }
-  for (const network of spectralNormalization) checkList('spectralNormalization', network, 'network', networks);
+  for (const network of spectralNormalization)
+    checkList('spectralNormalization', network, 'network', networks);
 
   phases.forEach(({ updates, inputs: read }, index) => {
     checkList(`phases[${index}].updates`, updates, 'network', networks);
     if (read.every((input) => input === stepName))
-      fail(`phases[${index}].inputs`, 'must name at least one input with samples, or its loss has nothing to average over');
+      fail(
+        `phases[${index}].inputs`,
+        'must name at least one input with samples, or its loss has nothing to average over',
+      );
     checkList(`phases[${index}].inputs`, read, 'input', [...samples, stepName, ...inputs]);
   });
   evaluations.forEach(({ inputs: read }, index) => {
     if (!read.some((input) => samples.includes(input)))
-      fail(`evaluations[${index}].inputs`, "must name 'real' or a field of data: an evaluation goes through the samples of a split");
+      fail(
+        `evaluations[${index}].inputs`,
+        "must name 'real' or a field of data: an evaluation goes through the samples of a split",
+      );
     checkList(`evaluations[${index}].inputs`, read, 'input', [...samples, ...inputs]);
   });
   if (recipe.predict !== undefined) {
     const { target, inputs: read } = recipe.predict;
     checkList('predict.inputs', read, 'input', samples);
     if (data[target]?.dtype === undefined || data[target].shape.length > 0)
-      fail('predict.target', `names no number or class: '${target}' must be a field of data with shape [] and a dtype`);
+      fail(
+        'predict.target',
+        `names no number or class: '${target}' must be a field of data with shape [] and a dtype`,
+      );
   }
   for (const [field, named] of Object.entries({ phases, evaluations }))
     named.forEach(({ name }, index) => {
-      if (named.findIndex((other) => other.name === name) !== index) fail(`${field}[${index}].name`, `'${name}' is used twice`);
+      if (named.findIndex((other) => other.name === name) !== index)
+        fail(`${field}[${index}].name`, `'${name}' is used twice`);
     });
 }
 
 /** Throws if a recipe has fields that are for generators of images, and is none. */
 function checkImageFields(recipe: Fields, fail: (field: string, problem: string) => never): void {
   for (const field of ['styles', 'warnsOfCopies', 'edit'] as const)
-    if (recipe[field] && (typeof recipe.generate !== 'function' || pictureInput(recipe as unknown as Recipe) === undefined))
+    if (
+      recipe[field] &&
+      (typeof recipe.generate !== 'function' ||
+        pictureInput(recipe as unknown as Recipe) === undefined)
+    )
       fail(field, 'is for recipes that generate images');
-  if (recipe.edit !== undefined && pictureInput(recipe as unknown as Recipe)!.spec.shape.length !== 3)
+  if (
+    recipe.edit !== undefined &&
+    pictureInput(recipe as unknown as Recipe)!.spec.shape.length !== 3
+  )
     fail('edit', 'needs images of the shape [height, width, channels]');
   for (const input of recipe.styles?.inputs ?? [])
-    if (!Object.hasOwn(recipe.inputs, input)) fail('styles.inputs', `names no random input: '${input}'`);
+    if (!Object.hasOwn(recipe.inputs, input))
+      fail('styles.inputs', `names no random input: '${input}'`);
 }
 
-/** Says what is wrong with a field of a recipe: the end of a sentence that begins with the field's name. */
+/**
+ * Says what is wrong with a field of a recipe: the end of a sentence that begins with the field's
+ * name.
+ */
 function problemOf(issue: z.core.$ZodIssue, found: unknown): string {
-  if (issue.code === 'unrecognized_keys') return `has a field that recipes do not have: ${issue.keys.map((key) => `'${key}'`).join(', ')}`;
-  if (issue.code === 'invalid_key') return `has a bad name: it ${issue.issues[0]?.message ?? 'is malformed'}`;
+  if (issue.code === 'unrecognized_keys')
+    return `has a field that recipes do not have: ${issue.keys.map((key) => `'${key}'`).join(', ')}`;
+  if (issue.code === 'invalid_key')
+    return `has a bad name: it ${issue.issues[0]?.message ?? 'is malformed'}`;
   if (issue.code === 'custom' || issue.code === 'invalid_format') return issue.message;
   if (found === undefined) return 'is missing';
-  if (issue.code === 'invalid_type' && issue.expected === 'int') return `must be a whole number, not ${shown(found)}`;
+  if (issue.code === 'invalid_type' && issue.expected === 'int')
+    return `must be a whole number, not ${shown(found)}`;
   return `cannot be ${shown(found)}: ${issue.message.replace(/^[^:.]*[:.] /, '').toLowerCase()}`;
 }
 
 function shown(value: unknown): string {
-  if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') return `'${String(value).slice(0, 64)}'`;
+  if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean')
+    return `'${String(value).slice(0, 64)}'`;
   return `this ${Array.isArray(value) ? 'list' : value === null ? 'null' : typeof value}`;
 }

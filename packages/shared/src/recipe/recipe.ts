@@ -1,4 +1,7 @@
-/** The types of recipes. TensorFlow.js is a parameter, `tf`: so the coordinator reads recipes without it, and they run on every backend. */
+/**
+ * The types of recipes. TensorFlow.js is a parameter, `tf`: so the coordinator reads recipes
+ * without it, and they run on every backend.
+ */
 import type * as TensorFlow from '@tensorflow/tfjs';
 import type { Augmentation } from './augment.ts';
 import type { Base, BaseSpec, GivenBase } from './base.ts';
@@ -13,38 +16,57 @@ export type LayersModel = TensorFlow.LayersModel;
 
 /** A network of the recipe, which losses call with its inputs. */
 export interface Apply {
-  /** Returns the output, or a list if the model has several: `const [mean, logVariance] = networks.encoder(real)`. */
-  // A builder's type does not tell how many outputs its model has, so by default it is both. An author may say more: <[Tensor, Tensor]>.
+  /**
+   * Returns the output, or a list if the model has several: `const [mean, logVariance] =
+   * networks.encoder(real)`.
+   */
+  // A builder's type does not tell how many outputs its model has, so by default it is both. An
+  // author may say more: <[Tensor, Tensor]>.
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller states it.
-  <Output extends Tensor | readonly Tensor[] = Tensor & Iterable<Tensor>>(...inputs: readonly Tensor[]): Output;
+  <Output extends Tensor | readonly Tensor[] = Tensor & Iterable<Tensor>>(
+    ...inputs: readonly Tensor[]
+  ): Output;
   /** The network's weights by name, such as `hidden1/kernel`, for losses that depend on them. */
   readonly weights: Readonly<Record<string, Tensor>>;
   /** Those with `trainable: false`. */
   readonly frozenWeights: Readonly<Record<string, Tensor>>;
 }
 
-/** A random input: each sample of a batch gets numbers of its own, which depend on the run's seed. */
+/**
+ * A random input: each sample of a batch gets numbers of its own, which depend on the run's seed.
+ */
 export interface InputSpec {
   /** Shape of one sample of this random input of the recipe, without the batch axis. */
   readonly shape: readonly number[];
-  /** Distribution of the random numbers. `normal`: mean 0, deviation 1. `uniform`: from 0 to below 1. */
+  /**
+   * Distribution of the random numbers. `normal`: mean 0, deviation 1. `uniform`: from 0 to below 1.
+   */
   readonly distribution: 'normal' | 'uniform';
 }
 
-/** How music, sound or video became the numbers of a field: `kind`, and what that kind has chosen, such as a sample rate. Plain JSON. */
+/**
+ * How music, sound or video became the numbers of a field: `kind`, and what that kind has chosen,
+ * such as a sample rate. Plain JSON.
+ */
 export interface MediumFormat {
   readonly kind: string;
 }
 
 /** A field of bytes, such as the pixels of images. Networks get it as float32. */
 export interface RealSpec {
-  /** Shape of the field in one sample, without the batch axis. The data may have another shape with as many elements. */
+  /**
+   * Shape of the field in one sample, without the batch axis. The data may have another shape with
+   * as many elements.
+   */
   readonly shape: readonly number[];
   /** The numbers that bytes 0 and 255 become. Those between are scaled linearly. */
   readonly range: readonly [number, number];
   /** Random changes to the images of each training batch. Evaluations get them unchanged. */
   readonly augment?: Augmentation;
-  /** For a spectrogram or a clip, as a recipe function gets it. Samples like this field are written as sound or video. */
+  /**
+   * For a spectrogram or a clip, as a recipe function gets it. Samples like this field are written
+   * as sound or video.
+   */
   readonly medium?: MediumFormat;
 }
 
@@ -54,19 +76,30 @@ export interface NumberSpec {
   readonly shape: readonly number[];
   /** Type of the numbers. `int32` reads data of uint8 and int32, `float32` data of float32. */
   readonly dtype: 'int32' | 'float32';
-  /** Number of classes, for int32: values are 0 to `classes` - 1. Data with other values is refused. */
+  /**
+   * Number of classes, for int32: values are 0 to `classes` - 1. Data with other values is refused.
+   */
   readonly classes?: number;
   readonly names?: readonly string[];
   /** Captions that grids are generated for, one for each row, as the classes of their words. */
   readonly examples?: readonly (readonly number[])[];
-  /** Replaces missing values: a number, or the mean of the column. Without it, data with missing values is refused. */
+  /**
+   * Replaces missing values: a number, or the mean of the column. Without it, data with missing
+   * values is refused.
+   */
   readonly missing?: number | 'mean';
   /** Whether numbers of float32 are standardized: subtracts `mean` and divides by `deviation`. */
   readonly standardize?: boolean;
-  /** Mean of the field's training values: a number, or one for each element of a sample. Recipe functions get it in their `data`. */
+  /**
+   * Mean of the field's training values: a number, or one for each element of a sample. Recipe
+   * functions get it in their `data`.
+   */
   readonly mean?: number | readonly number[];
   readonly deviation?: number | readonly number[];
-  /** For the tokens of music, as a recipe function gets it. What continues this field is written as MIDI. */
+  /**
+   * For the tokens of music, as a recipe function gets it. What continues this field is written as
+   * MIDI.
+   */
   readonly medium?: MediumFormat;
 }
 
@@ -77,7 +110,10 @@ export interface ClassSpec extends NumberSpec {
   readonly classes: number;
 }
 
-/** A field of the data that holds captions: the words of each sample. Each word is a class, and 0 is no word. */
+/**
+ * A field of the data that holds captions: the words of each sample. Each word is a class, and 0 is
+ * no word.
+ */
 export interface CaptionSpec extends NumberSpec {
   /** A single dimension: the most words of a caption. */
   readonly shape: readonly [number];
@@ -97,97 +133,167 @@ type Context<N extends string, Inputs extends string, B extends string> = {
   readonly networks: Readonly<Record<N, Apply> & Record<B, Base>>;
 } & Readonly<Record<Inputs, Tensor>>;
 
-/** What a loss gets: the inputs that its phase names, with the samples on the first axis, and the number of completed steps. */
-export type PhaseContext<N extends string, I extends string, D extends string = never, B extends string = never> = Context<
-  N,
-  I | D | 'real',
-  B
-> & {
+/**
+ * What a loss gets: the inputs that its phase names, with the samples on the first axis, and the
+ * number of completed steps.
+ */
+export type PhaseContext<
+  N extends string,
+  I extends string,
+  D extends string = never,
+  B extends string = never,
+> = Context<N, I | D | 'real', B> & {
   readonly step: Scalar;
 };
-export type GenerateContext<N extends string, I extends string, B extends string = never> = Context<N, I, B>;
-/** What the metrics of an evaluation are computed from. Layers behave as in inference: dropout does nothing. */
-export type EvaluationContext<N extends string, I extends string, D extends string = never, B extends string = never> = Context<
+export type GenerateContext<N extends string, I extends string, B extends string = never> = Context<
   N,
-  I | D | 'real',
+  I,
   B
 >;
-export type DescribeContext<N extends string, D extends string, B extends string = never> = Context<N, D | 'real', B>;
+/**
+ * What the metrics of an evaluation are computed from. Layers behave as in inference: dropout does
+ * nothing.
+ */
+export type EvaluationContext<
+  N extends string,
+  I extends string,
+  D extends string = never,
+  B extends string = never,
+> = Context<N, I | D | 'real', B>;
+export type DescribeContext<N extends string, D extends string, B extends string = never> = Context<
+  N,
+  D | 'real',
+  B
+>;
 
 export interface PhaseResult {
   /** The value to minimize: a scalar, the mean over the samples. */
   readonly loss: Tensor;
   /** Further metrics to be logged, each a mean over the samples. */
   readonly metrics?: Readonly<Record<string, Tensor>>;
-  /** What the loss was divided by, if not by the number of samples, such as `tf.sum(mask)`. With 0, loss and metrics are ignored. */
+  /**
+   * What the loss was divided by, if not by the number of samples, such as `tf.sum(mask)`. With 0,
+   * loss and metrics are ignored.
+   */
   readonly weight?: Tensor;
 }
 
 /** An update of one network, or of several with the same loss. */
-export interface Phase<N extends string = string, I extends string = string, D extends string = string, B extends string = never> {
+export interface Phase<
+  N extends string = string,
+  I extends string = string,
+  D extends string = string,
+  B extends string = never,
+> {
   readonly name: string;
   readonly updates: N | readonly N[];
   /** Number of updates in each step, each with a batch of its own. Default 1. */
   readonly repeat?: number;
   /** What the loss reads: 'real', 'step', and names from the recipe's `data` and `inputs`. */
   readonly inputs: readonly (I | D | 'real' | 'step')[];
-  /** Computes the loss. Must give the same bits for the same inputs: random numbers come from `inputs` alone. */
+  /**
+   * Computes the loss. Must give the same bits for the same inputs: random numbers come from
+   * `inputs` alone.
+   */
   readonly loss: (context: PhaseContext<N, I, D, B>) => PhaseResult;
 }
 
-/** Metrics over all samples of a split (`--evaluate-every`), with averaged weights where optimizers keep an average. */
-export interface EvaluationSpec<N extends string = string, I extends string = string, D extends string = string, B extends string = never> {
+/**
+ * Metrics over all samples of a split (`--evaluate-every`), with averaged weights where optimizers
+ * keep an average.
+ */
+export interface EvaluationSpec<
+  N extends string = string,
+  I extends string = string,
+  D extends string = string,
+  B extends string = never,
+> {
   readonly name: string;
   /** The split of the data that is evaluated. Default `test`. */
   readonly split?: 'train' | 'test';
-  /** What `metrics` reads: 'real' or names from the recipe's `data`, one at least, and names from its `inputs`. */
+  /**
+   * What `metrics` reads: 'real' or names from the recipe's `data`, one at least, and names from
+   * its `inputs`.
+   */
   readonly inputs: readonly (I | D | 'real')[];
   /** Computes the metrics: means over the samples that it gets, which are a part of the split. */
   readonly metrics: (context: EvaluationContext<N, I, D, B>) => Readonly<Record<string, Tensor>>;
   /** What the metrics were divided by, if not by the number of samples. */
   readonly weight?: (context: EvaluationContext<N, I, D, B>) => Tensor;
-  /** Computes the metrics to report from the means over the whole split, for those that are no means, such as a recall or an F1 score. */
-  readonly summarize?: (means: Readonly<Record<string, number>>) => Readonly<Record<string, number>>;
+  /**
+   * Computes the metrics to report from the means over the whole split, for those that are no
+   * means, such as a recall or an F1 score.
+   */
+  readonly summarize?: (
+    means: Readonly<Record<string, number>>,
+  ) => Readonly<Record<string, number>>;
 }
 
 /** How a model answers for new samples (`coordinator predict`). */
-export interface PredictSpec<N extends string = string, D extends string = string, B extends string = never> {
+export interface PredictSpec<
+  N extends string = string,
+  D extends string = string,
+  B extends string = never,
+> {
   /** The field of `data` that is predicted: a class, or a number. */
   readonly target: D;
   /** The fields that `output` reads: columns of a table, or one field of images. */
   readonly inputs: readonly (D | 'real')[];
-  /** Computes the logits of the target's classes, [n, classes], or its number as losses get it, [n] or [n, 1]. */
+  /**
+   * Computes the logits of the target's classes, [n, classes], or its number as losses get it, [n]
+   * or [n, 1].
+   */
   readonly output: (context: DescribeContext<N, D, B>) => Tensor;
 }
 
 /** How a language model generates text, token by token. */
-export interface TextSpec<N extends string = string, D extends string = string, B extends string = never> {
+export interface TextSpec<
+  N extends string = string,
+  D extends string = string,
+  B extends string = never,
+> {
   /** The field of tokens that the model continues. Its `classes` are the size of the vocabulary. */
   readonly continues: D;
   /** The most tokens that the model sees at once. */
   readonly context: number;
   /**
-   * How many of the oldest tokens are dropped at once when a text outgrows the context. Default 1: all tokens move each time, and are computed
-   * again. With more, that happens once in so many tokens, and the model sees fewer in between.
+   * How many of the oldest tokens are dropped at once when a text outgrows the context. Default 1:
+   * all tokens move each time, and are computed again. With more, that happens once in so many
+   * tokens, and the model sees fewer in between.
    */
   readonly stride?: number;
-  /** Logits of the token after each of the tokens [n, length]: float32 [n, length, vocabulary]. Later tokens must have no effect. */
+  /**
+   * Logits of the token after each of the tokens [n, length]: float32 [n, length, vocabulary].
+   * Later tokens must have no effect.
+   */
   readonly logits: (context: DescribeContext<N, D, B>) => Tensor;
-  /** For an adapter on a pretrained model, which is that model again when all trained weights are zero: generates in place of `logits`. */
+  /**
+   * For an adapter on a pretrained model, which is that model again when all trained weights are
+   * zero: generates in place of `logits`.
+   */
   readonly decode?: DecodeSpec<N, B>;
 }
 
 /** Generation with a KV cache of a fixed size, so that all steps have the same shapes. */
 export interface DecodeSpec<N extends string = string, B extends string = never> {
-  /** Whether a prompt is a message, which goes through the model's chat template, or else the beginning of a text. */
+  /**
+   * Whether a prompt is a message, which goes through the model's chat template, or else the
+   * beginning of a text.
+   */
   readonly isChat: boolean;
-  /** The shapes of the cache's tensors for one text of up to `capacity` tokens. They are float32, and begin as zeros. */
+  /**
+   * The shapes of the cache's tensors for one text of up to `capacity` tokens. They are float32,
+   * and begin as zeros.
+   */
   readonly cacheShapes: (capacity: number) => readonly (readonly number[])[];
   /**
-   * Reads further `tokens` of each text, at their `positions`: both int32 [n, length], with the position -1 for padding before them. Returns
-   * the logits of the next token, [n, vocabulary], and the cache with these tokens in it.
+   * Reads further `tokens` of each text, at their `positions`: both int32 [n, length], with the
+   * position -1 for padding before them. Returns the logits of the next token, [n, vocabulary], and
+   * the cache with these tokens in it.
    */
-  readonly step: (context: Context<N, 'tokens' | 'positions', B> & { readonly cache: readonly Tensor[] }) => {
+  readonly step: (
+    context: Context<N, 'tokens' | 'positions', B> & { readonly cache: readonly Tensor[] },
+  ) => {
     readonly logits: Tensor;
     readonly cache: readonly Tensor[];
   };
@@ -197,30 +303,51 @@ export interface DecodeSpec<N extends string = string, B extends string = never>
 export interface EditSource {
   /** [1, height, width, channels], in the range of the recipe's images. */
   readonly image: Tensor;
-  /** For inpainting, [1, height, width, 1]: 1 where the image may change, and 0 where it is kept. */
+  /**
+   * For inpainting, [1, height, width, 1]: 1 where the image may change, and 0 where it is kept.
+   */
   readonly mask?: Tensor | undefined;
   /** How much of it changes, from 0 to 1. */
   readonly strength: number;
 }
 
 /** How a classifier scores the images of other models (`coordinator evaluate --classifier`). */
-export interface DescribeSpec<N extends string = string, D extends string = string, B extends string = never> {
+export interface DescribeSpec<
+  N extends string = string,
+  D extends string = string,
+  B extends string = never,
+> {
   /** Name of the field of images that the classifier reads, or 'real'. */
   readonly input: D | 'real';
   /** Length of an image's feature vector. */
   readonly features: number;
   readonly classes: number;
-  /** Computes the feature vectors and the logits of images: float32 [n, features] and [n, classes]. */
-  readonly outputs: (context: DescribeContext<N, D, B>) => { readonly features: Tensor; readonly logits: Tensor };
+  /**
+   * Computes the feature vectors and the logits of images: float32 [n, features] and [n, classes].
+   */
+  readonly outputs: (context: DescribeContext<N, D, B>) => {
+    readonly features: Tensor;
+    readonly logits: Tensor;
+  };
 }
 
-/** `generate` of a style-based generator in two halves, for `coordinator sample --truncation`, `--mix` and `--path`, and the exported page. */
-export interface StylesSpec<N extends string = string, I extends string = string, C extends string = string, B extends string = never> {
+/**
+ * `generate` of a style-based generator in two halves, for `coordinator sample --truncation`,
+ * `--mix` and `--path`, and the exported page.
+ */
+export interface StylesSpec<
+  N extends string = string,
+  I extends string = string,
+  C extends string = string,
+  B extends string = never,
+> {
   /** The random inputs that `map` reads. The page's sliders move these alone. */
   readonly inputs: readonly I[];
   /** Computes a style for each image, [n, length], from what `generate` gets. */
   readonly map: (context: GenerateContext<N, I | C, B>) => Tensor;
-  /** Generates images from the random inputs and two styles, which are equal unless they are mixed. */
+  /**
+   * Generates images from the random inputs and two styles, which are equal unless they are mixed.
+   */
   readonly synthesize: (context: GenerateContext<N, I | 'coarse' | 'fine', B>) => Tensor;
 }
 
@@ -236,12 +363,16 @@ export interface Recipe<
   readonly batchSize: number;
   /** Number of epochs that a run trains, if `--epochs` does not say it. */
   readonly epochs: number;
-  /** `star`: with several workers the coordinator averages the gradients, unless `--topology` says otherwise. It changes no bit. */
+  /**
+   * `star`: with several workers the coordinator averages the gradients, unless `--topology` says
+   * otherwise. It changes no bit.
+   */
   readonly topology?: 'star';
   /**
-   * Defaults on NVIDIA GPUs, which need more samples at a time than a CPU: they hold for a run without `--batch-size`. `shards`: 4.
-   * `mostShards`: with much data, batch and shards double up to this many. `learningRate`: the default of `--learning-rate`, which grows
-   * with the square root of the batch when that doubles.
+   * Defaults on NVIDIA GPUs, which need more samples at a time than a CPU: they hold for a run
+   * without `--batch-size`. `shards`: 4. `mostShards`: with much data, batch and shards double up
+   * to this many. `learningRate`: the default of `--learning-rate`, which grows with the square
+   * root of the batch when that doubles.
    */
   readonly onGpu?: {
     readonly batchSize: number;
@@ -255,9 +386,14 @@ export interface Recipe<
   /** The first field of images, whatever its name. Losses read it as `real`. */
   readonly real?: RealSpec;
   readonly inputs: Readonly<Record<I, InputSpec>>;
-  /** Functions that create the networks. Layers must have names, since checkpoints and exported models name the weights by them. */
+  /**
+   * Functions that create the networks. Layers must have names, since checkpoints and exported
+   * models name the weights by them.
+   */
   readonly networks: Readonly<Record<N, (tf: Tf) => LayersModel | Promise<LayersModel>>>;
-  /** Pretrained models that are never trained. The recipe's functions find them among `networks`. */
+  /**
+   * Pretrained models that are never trained. The recipe's functions find them among `networks`.
+   */
   readonly bases?: Readonly<Record<B, BaseSpec>>;
   readonly phases: readonly Phase<NoInfer<N>, NoInfer<I>, NoInfer<D>, NoInfer<B>>[];
   readonly optimizers: Readonly<Record<NoInfer<N>, OptimizerSpec>>;
@@ -265,27 +401,46 @@ export interface Recipe<
   /** Networks whose kernels are divided by their largest singular value (Miyato et al. 2018). */
   readonly spectralNormalization?: readonly NoInfer<N>[];
   /**
-   * Generates samples [n, ...shape] from random inputs: images like `real` or the first field of `data` with a range, or else numbers like the
-   * first field of float32. For text, an object. Without it, the run makes no grids.
+   * Generates samples [n, ...shape] from random inputs: images like `real` or the first field of
+   * `data` with a range, or else numbers like the first field of float32. For text, an object.
+   * Without it, the run makes no grids.
    */
-  readonly generate?: ((context: GenerateContext<N, NoInfer<I | C>, NoInfer<B>>) => Tensor) | TextSpec<N, NoInfer<D>, NoInfer<B>>;
+  readonly generate?:
+    | ((context: GenerateContext<N, NoInfer<I | C>, NoInfer<B>>) => Tensor)
+    | TextSpec<N, NoInfer<D>, NoInfer<B>>;
   /** Generates images as `generate` does, but from a given one: variations of it, or inpainting. */
-  readonly edit?: (context: GenerateContext<N, NoInfer<I | C>, NoInfer<B>>, source: EditSource) => Tensor;
-  /** A field of `data` with classes or captions. `generate` gets the class or caption of each sample to generate, by the field's name. */
+  readonly edit?: (
+    context: GenerateContext<N, NoInfer<I | C>, NoInfer<B>>,
+    source: EditSource,
+  ) => Tensor;
+  /**
+   * A field of `data` with classes or captions. `generate` gets the class or caption of each sample
+   * to generate, by the field's name.
+   */
   readonly conditionedOn?: C;
   readonly styles?: StylesSpec<NoInfer<N>, NoInfer<I>, NoInfer<C>, NoInfer<B>>;
-  /** Whether each grid is compared with the training images, for a warning when the model begins to copy them. */
+  /**
+   * Whether each grid is compared with the training images, for a warning when the model begins to
+   * copy them.
+   */
   readonly warnsOfCopies?: boolean;
   readonly describe?: DescribeSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
   readonly predict?: PredictSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
-  /** The columns of a table whose rows `generate` returns, as [n, columns]: numbers, indices of categories, and NaN for missing values. */
+  /**
+   * The columns of a table whose rows `generate` returns, as [n, columns]: numbers, indices of
+   * categories, and NaN for missing values.
+   */
   readonly columns?: readonly GeneratedColumn[];
   /**
-   * A name for each element of the vector in which networks read or write several fields side by side, such as `town=Celle`. `--init-from`
-   * matches weights by them when columns or categories have changed. Default: the inputs of `predict`, with classes one-hot.
+   * A name for each element of the vector in which networks read or write several fields side by
+   * side, such as `town=Celle`. `--init-from` matches weights by them when columns or categories
+   * have changed. Default: the inputs of `predict`, with classes one-hot.
    */
   readonly featureNames?: readonly string[];
-  /** Number of rows in a grid, of `gridColumns` images each. Default 8, or a multiple of the number of classes. */
+  /**
+   * Number of rows in a grid, of `gridColumns` images each. Default 8, or a multiple of the number
+   * of classes.
+   */
   readonly gridRows?: number;
 }
 
@@ -298,7 +453,9 @@ export interface GeneratedColumn {
 
 export { gridColumns, gridPictures } from './conditioning.ts';
 
-export function pictureGenerator({ generate }: Pick<Recipe, 'generate'>): Exclude<Recipe['generate'], TextSpec> {
+export function pictureGenerator({
+  generate,
+}: Pick<Recipe, 'generate'>): Exclude<Recipe['generate'], TextSpec> {
   return typeof generate === 'function' ? generate : undefined;
 }
 
@@ -324,40 +481,78 @@ export interface GivenData {
   readonly [field: string]: DataSpec;
 }
 
-/** A column of a table, as its histogram describes it. In a private run that has noise, and leaves out what few samples have. */
+/**
+ * A column of a table, as its histogram describes it. In a private run that has noise, and leaves
+ * out what few samples have.
+ */
 export interface GivenColumn {
   /** The column's name in the table, and that of its field. */
   readonly name: string;
   readonly field: string;
-  /** Whether values are missing or, in a private run, of categories that are too rare to be named. */
+  /**
+   * Whether values are missing or, in a private run, of categories that are too rare to be named.
+   */
   readonly hasMissing: boolean;
-  /** For a column of numbers: bounds of its usual values, whether they are whole, and whether 0 is a usual one beside these. */
-  readonly numbers?: { readonly low: number; readonly high: number; readonly areWhole: boolean; readonly hasZeros: boolean };
-  /** For a recipe that needs `columns: 'counts'`: the rows of each category or bin, and last those without a value if `hasMissing`. */
+  /**
+   * For a column of numbers: bounds of its usual values, whether they are whole, and whether 0 is a
+   * usual one beside these.
+   */
+  readonly numbers?: {
+    readonly low: number;
+    readonly high: number;
+    readonly areWhole: boolean;
+    readonly hasZeros: boolean;
+  };
+  /**
+   * For a recipe that needs `columns: 'counts'`: the rows of each category or bin, and last those
+   * without a value if `hasMissing`.
+   */
   readonly counts?: readonly number[];
-  /** For such a recipe, in place of `numbers`: the first and the last number of each bin, and the decimals of those between. Dates are days. */
-  readonly ranges?: { readonly lows: readonly number[]; readonly highs: readonly number[]; readonly decimals: number };
-  /** For a column of dates in such a recipe: the rows of each weekday from Monday on, and of each hour if it has times. */
+  /**
+   * For such a recipe, in place of `numbers`: the first and the last number of each bin, and the
+   * decimals of those between. Dates are days.
+   */
+  readonly ranges?: {
+    readonly lows: readonly number[];
+    readonly highs: readonly number[];
+    readonly decimals: number;
+  };
+  /**
+   * For a column of dates in such a recipe: the rows of each weekday from Monday on, and of each
+   * hour if it has times.
+   */
   readonly calendar?: { readonly weekdays: readonly number[]; readonly hours?: readonly number[] };
   readonly format?: NumberFormat;
 }
 
 /** How the numbers of a column are written. */
 export interface NumberFormat {
-  /** The digits before the decimal point, filled with leading zeros, and those behind it, filled with trailing ones. */
+  /**
+   * The digits before the decimal point, filled with leading zeros, and those behind it, filled
+   * with trailing ones.
+   */
   readonly digits?: number;
   readonly decimals?: number;
-  /** The numbers are days since 1970, written as 2021-04-13, 2021-04-13 15:00, 2021-04-13 15:30, 15:30 or 15:30:59. */
+  /**
+   * The numbers are days since 1970, written as 2021-04-13, 2021-04-13 15:00, 2021-04-13 15:30,
+   * 15:30 or 15:30:59.
+   */
   readonly date?: 'day' | 'hour' | 'minute' | 'time' | 'seconds';
 }
 
-/** What a recipe function gets. It is stored with the run, so that workers and resumed runs make the same recipe. */
+/**
+ * What a recipe function gets. It is stored with the run, so that workers and resumed runs make the
+ * same recipe.
+ */
 export interface Given<S extends Settings = Settings> {
   readonly data: GivenData;
   readonly real: RealSpec;
   /** Number of samples in the training split. */
   readonly samples: number;
-  /** The column of a table that is predicted, for a recipe that needs a `target`. `classCounts`: the training samples of each class. */
+  /**
+   * The column of a table that is predicted, for a recipe that needs a `target`. `classCounts`: the
+   * training samples of each class.
+   */
   readonly target?: {
     readonly field: string;
     readonly column: string;
@@ -381,9 +576,11 @@ export interface RecipeFunction<S extends Settings = Settings> {
   readonly needs?: Needs;
 }
 
-// Both cases have one return type: with a type for each, the compiler would not mark a typo where it is.
+// Both cases have one return type: with a type for each, the compiler would not mark a typo where
+// it is.
 /**
- * Returns the recipe or recipe function that it is given, so that editors check it: each network, input and field must exist.
+ * Returns the recipe or recipe function that it is given, so that editors check it: each network,
+ * input and field must exist.
  *
  * @example
  * import { defineRecipe } from 'lockstep';
@@ -417,22 +614,30 @@ export function defineRecipe<
   const B extends string = never,
 >(recipe: Recipe<N, I, D, C, B> | ((given: Given) => Recipe)): Recipe & RecipeFunction;
 /**
- * Defines a recipe as a function of the data and of settings. `settings` holds their defaults, which `--set width=128` changes. `needs`
- * says how the data is to be prepared for it, such as `{ classes: true }` for a classifier.
+ * Defines a recipe as a function of the data and of settings. `settings` holds their defaults,
+ * which `--set width=128` changes. `needs` says how the data is to be prepared for it, such as
+ * `{ classes: true }` for a classifier.
  *
  * @example
  * import { defineRecipe, type Recipe } from 'lockstep';
  *
- * declare function autoencoder(shape: readonly number[], width: number): Recipe;
- * export default defineRecipe(({ data, settings }) => autoencoder(data['image']!.shape, settings.width), { width: 64 });
+ * declare function autoencoder(shape: readonly number[], width: number): Recipe; export default
+ * defineRecipe(({ data, settings }) => autoencoder(data['image']!.shape, settings.width), { width:
+ * 64 });
  */
 export function defineRecipe<S extends Settings>(
   make: (given: Given<S>) => Recipe,
   settings: S,
   needs?: Needs<NoInfer<S>>,
 ): RecipeFunction<S>;
-export function defineRecipe(recipe: object | ((given: Given) => Recipe), settings: Settings = {}, needs?: Needs): object {
-  return typeof recipe === 'function' ? Object.assign((given: Given) => recipe(given), { settings }, needs && { needs }) : recipe;
+export function defineRecipe(
+  recipe: object | ((given: Given) => Recipe),
+  settings: Settings = {},
+  needs?: Needs,
+): object {
+  return typeof recipe === 'function'
+    ? Object.assign((given: Given) => recipe(given), { settings }, needs && { needs })
+    : recipe;
 }
 
 /** The networks that a phase updates, in the order of their gradients in the phase's flat array. */

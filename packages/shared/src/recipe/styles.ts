@@ -1,4 +1,7 @@
-/** What can be done with the styles of a recipe that has `styles`: truncation, style mixing, and paths between images. */
+/**
+ * What can be done with the styles of a recipe that has `styles`: truncation, style mixing, and
+ * paths between images.
+ */
 
 /** The most images whose styles are mixed, or that a path visits. */
 export const maximumSources = 32;
@@ -13,13 +16,19 @@ export interface Styling {
   readonly arrangement?: Arrangement;
 }
 
-/** `mix`: a table of so many coarse styles by as many fine ones. `path`: a loop through so many images. */
+/**
+ * `mix`: a table of so many coarse styles by as many fine ones. `path`: a loop through so many
+ * images.
+ */
 export interface Arrangement {
   readonly kind: 'mix' | 'path';
   readonly sources: number;
 }
 
-/** An image between two others, by their numbers: how far its coarse and its fine style are from the first, from 0 to 1. */
+/**
+ * An image between two others, by their numbers: how far its coarse and its fine style are from the
+ * first, from 0 to 1.
+ */
 export interface Blend {
   readonly from: number;
   readonly to: number;
@@ -32,8 +41,8 @@ export function unblended(image: number): Blend {
 }
 
 /**
- * The images of an arrangement, in order. A table of mixed styles has the source of each fine style above its column, and that of each
- * coarse style before its row; its corner repeats image 0.
+ * The images of an arrangement, in order. A table of mixed styles has the source of each fine style
+ * above its column, and that of each coarse style before its row; its corner repeats image 0.
  */
 export function blendsOf({ kind, sources }: Arrangement): Blend[] {
   if (kind === 'path')
@@ -46,7 +55,11 @@ export function blendsOf({ kind, sources }: Arrangement): Blend[] {
   return Array.from({ length: side * side }, (_, cell) => {
     const [row, column] = [Math.floor(cell / side), cell % side];
     const [from, to] = [Math.max(0, row - 1), sources + column - 1];
-    return column === 0 ? unblended(from) : row === 0 ? unblended(to) : { from, to, coarse: 0, fine: 1 };
+    return column === 0
+      ? unblended(from)
+      : row === 0
+        ? unblended(to)
+        : { from, to, coarse: 0, fine: 1 };
   });
 }
 
@@ -61,13 +74,17 @@ export function lerp(from: Float32Array, to: Float32Array, share: number): Float
 }
 
 export function meanOf(vectors: readonly Float32Array[]): Float32Array {
-  return vectors[0]!.map((_, index) => vectors.reduce((sum, vector) => sum + vector[index]!, 0) / vectors.length);
+  return vectors[0]!.map(
+    (_, index) => vectors.reduce((sum, vector) => sum + vector[index]!, 0) / vectors.length,
+  );
 }
 
 /** Cuts values [count, ...] into their rows. */
 export function splitRows(values: Float32Array, count: number): Float32Array[] {
   const length = values.length / count;
-  return Array.from({ length: count }, (_, row) => values.subarray(row * length, (row + 1) * length));
+  return Array.from({ length: count }, (_, row) =>
+    values.subarray(row * length, (row + 1) * length),
+  );
 }
 
 export function joinRows(rows: readonly Float32Array[]): Float32Array {

@@ -13,9 +13,22 @@ const recipe = {
 const bytes = (text: string): number[] => [...Buffer.from(text)];
 
 test('a worker gets the end of the prompt, and the text has all of it', () => {
-  const { writing, texts } = textFormat(recipe, byteTokenizer, { ...usualTexts, prompt: 'Once upon', length: 3 });
-  assert.deepEqual(writing, { prompt: bytes('upon'), length: 3, temperature: 0.8, topK: 40, end: 0 });
-  assert.deepEqual(texts(Float32Array.from([...bytes(' a '), ...bytes('me'), 0])), ['Once upon a ', 'Once uponme']);
+  const { writing, texts } = textFormat(recipe, byteTokenizer, {
+    ...usualTexts,
+    prompt: 'Once upon',
+    length: 3,
+  });
+  assert.deepEqual(writing, {
+    prompt: bytes('upon'),
+    length: 3,
+    temperature: 0.8,
+    topK: 40,
+    end: 0,
+  });
+  assert.deepEqual(texts(Float32Array.from([...bytes(' a '), ...bytes('me'), 0])), [
+    'Once upon a ',
+    'Once uponme',
+  ]);
 });
 
 test('without a prompt a text begins like a line, which it does not show', () => {
@@ -27,7 +40,8 @@ test('without a prompt a text begins like a line, which it does not show', () =>
 test('what is no whole character is left out: a text is cut anywhere', () => {
   const { textOf } = textFormat(recipe, byteTokenizer, { ...usualTexts, prompt: 'Hi' });
   const family = bytes(' 👨‍👩');
-  for (const length of [2, 4, 5, 8, 10]) assert.equal(textOf(family.slice(0, length)), length < 5 ? 'Hi ' : 'Hi 👨');
+  for (const length of [2, 4, 5, 8, 10])
+    assert.equal(textOf(family.slice(0, length)), length < 5 ? 'Hi ' : 'Hi 👨');
   assert.equal(textOf([0x9f, ...family]), 'Hi 👨‍👩');
 });
 
@@ -39,7 +53,11 @@ test('a space that a tokenizer leaves out at the beginning comes between prompt 
     encode: (text) => text.split(' ').map((word) => words.indexOf(word)),
     decode: (tokens) => [...tokens].map((token) => words[token]).join(' '),
   };
-  const { writing, texts } = textFormat(recipe, tokenizer, { ...usualTexts, prompt: 'a', length: 2 });
+  const { writing, texts } = textFormat(recipe, tokenizer, {
+    ...usualTexts,
+    prompt: 'a',
+    length: 2,
+  });
   assert.ok(!('end' in writing));
   assert.deepEqual(texts(Float32Array.of(1, 0)), ['a dog a']);
 });

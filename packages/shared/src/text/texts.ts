@@ -1,4 +1,7 @@
-/** Text generation: from a prompt to the request for a worker, and from the worker's tokens to text. Runs in browsers too. */
+/**
+ * Text generation: from a prompt to the request for a worker, and from the worker's tokens to text.
+ * Runs in browsers too.
+ */
 import { LockstepError } from '../program/errors.ts';
 import { type NumberSpec, type Recipe, textGenerator } from '../recipe/recipe.ts';
 import { byteTokenizer, type Tokenizer } from './tokenizer.ts';
@@ -12,7 +15,10 @@ export interface Writing {
   readonly prompt: readonly number[];
   /** The most tokens to generate. */
   readonly length: number;
-  /** How random the text is: logits are divided by this number. With 0, the most likely token is chosen. */
+  /**
+   * How random the text is: logits are divided by this number. With 0, the most likely token is
+   * chosen.
+   */
   readonly temperature: number;
   /** Each token is chosen among this many of the most likely ones. */
   readonly topK?: number;
@@ -20,9 +26,15 @@ export interface Writing {
   readonly topP?: number;
   /** The token that ends a text. */
   readonly end?: number;
-  /** The fewest tokens to generate before `end` may be chosen. Not for recipes with `generate.decode`. */
+  /**
+   * The fewest tokens to generate before `end` may be chosen. Not for recipes with
+   * `generate.decode`.
+   */
   readonly minLength?: number;
-  /** The rest is for recipes with `generate.decode`. Further prompts: the texts take `prompt` and these in turn. */
+  /**
+   * The rest is for recipes with `generate.decode`. Further prompts: the texts take `prompt` and
+   * these in turn.
+   */
   readonly morePrompts?: readonly (readonly number[])[];
   /** Other tokens that end a text. They are replaced by `end`. */
   readonly stops?: readonly number[];
@@ -33,14 +45,23 @@ export interface Writing {
 }
 
 /** The prompt and the settings with which a user asks for generated text. */
-export interface TextRequest extends Required<Pick<Writing, 'length' | 'temperature' | 'topK'>>, Pick<Writing, 'topP' | 'minLength'> {
+export interface TextRequest
+  extends
+    Required<Pick<Writing, 'length' | 'temperature' | 'topK'>>,
+    Pick<Writing, 'topP' | 'minLength'> {
   readonly prompt: string;
 }
 
-/** Default settings of generated text, for `coordinator sample` and the page beside an exported model. */
+/**
+ * Default settings of generated text, for `coordinator sample` and the page beside an exported
+ * model.
+ */
 export const usualTexts: TextRequest = { prompt: '', length: 200, temperature: 0.8, topK: 40 };
 
-/** Matches incomplete characters: at the end, where a text is cut, and within it, if a model of bytes has learned little. */
+/**
+ * Matches incomplete characters: at the end, where a text is cut, and within it, if a model of
+ * bytes has learned little.
+ */
 const incomplete = /\u200d?\ufffd*$|\ufffd/g;
 
 export interface TextFormat {
@@ -51,12 +72,20 @@ export interface TextFormat {
   texts(tokens: Float32Array): string[];
 }
 
-/** Converts a user's request for text to one for a worker, and tokens to text. Throws `usage` if the model lacks a token of the prompt. */
-export function textFormat(recipe: Recipe, tokenizer: Tokenizer, { prompt, ...asked }: TextRequest): TextFormat {
+/**
+ * Converts a user's request for text to one for a worker, and tokens to text. Throws `usage` if the
+ * model lacks a token of the prompt.
+ */
+export function textFormat(
+  recipe: Recipe,
+  tokenizer: Tokenizer,
+  { prompt, ...asked }: TextRequest,
+): TextFormat {
   const { continues, context } = textGenerator(recipe)!;
   const { classes: vocabulary } = recipe.data![continues] as NumberSpec;
   const { endOfText: end } = tokenizer;
-  // Published models begin a text after the end of another. A model of bytes may have seen one text alone, so it begins a line.
+  // Published models begin a text after the end of another. A model of bytes may have seen one text
+  // alone, so it begins a line.
   const first = tokenizer === byteTokenizer || end === undefined ? tokenizer.encode('\n') : [end];
   const start = prompt === '' ? first : tokenizer.encode(prompt);
   const unknown = start.find((token) => token >= vocabulary!);
@@ -70,11 +99,17 @@ export function textFormat(recipe: Recipe, tokenizer: Tokenizer, { prompt, ...as
     const written = tokens.includes(end!) ? tokens.slice(0, tokens.indexOf(end!)) : tokens;
     // Decoded together, since some tokenizers put a space before a token only if others precede it.
     const all = tokenizer.decode([...start, ...written]);
-    const added = all.startsWith(decodedPrompt) ? all.slice(decodedPrompt.length) : tokenizer.decode(written);
+    const added = all.startsWith(decodedPrompt)
+      ? all.slice(decodedPrompt.length)
+      : tokenizer.decode(written);
     return prompt + added.replaceAll(incomplete, '');
   };
   return {
-    writing: { ...asked, prompt: start.slice(-Math.min(context, maximumPrompt)), ...(end === undefined ? {} : { end }) },
+    writing: {
+      ...asked,
+      prompt: start.slice(-Math.min(context, maximumPrompt)),
+      ...(end === undefined ? {} : { end }),
+    },
     textOf,
     texts: (tokens) =>
       Array.from({ length: tokens.length / asked.length }, (_, text) =>

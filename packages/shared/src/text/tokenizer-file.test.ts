@@ -35,10 +35,17 @@ test('a file gives tokens, their text, and the one that ends a text', async () =
 test('two files from before there was one give the same tokens', async () => {
   const vocab = JSON.stringify(Object.fromEntries(vocabulary.map((token, id) => [token, id])));
   const parts = tokenizerOfParts(vocab, '#version: 0.2\r\nh i\r\nĠ hi\r\n')!;
-  const [one, two] = [await parseTokenizer(file(), 'tokenizer.json'), await parseTokenizer(parts, 'vocab.json')];
+  const [one, two] = [
+    await parseTokenizer(file(), 'tokenizer.json'),
+    await parseTokenizer(parts, 'vocab.json'),
+  ];
   const text = 'hi hi  hi\nü<|endoftext|>i';
-  assert.deepEqual([two.encode(text), two.endOfText, two.decode(two.encode(text))], [one.encode(text), one.endOfText, text]);
-  for (const other of ['{"</w>": 1}', 'null', '']) assert.equal(tokenizerOfParts(other, ''), undefined);
+  assert.deepEqual(
+    [two.encode(text), two.endOfText, two.decode(two.encode(text))],
+    [one.encode(text), one.endOfText, text],
+  );
+  for (const other of ['{"</w>": 1}', 'null', ''])
+    assert.equal(tokenizerOfParts(other, ''), undefined);
 });
 
 test('a token that is put behind every text ends it', async () => {
@@ -49,10 +56,21 @@ test('a token that is put behind every text ends it', async () => {
 });
 
 test('what is no tokenizer is refused with its path', async () => {
-  for (const text of ['', '{}', 'null', '[1]', '{"model": 3}', file({ merges: 3 }), file({ type: 'None', vocab: null })]) {
+  for (const text of [
+    '',
+    '{}',
+    'null',
+    '[1]',
+    '{"model": 3}',
+    file({ merges: 3 }),
+    file({ type: 'None', vocab: null }),
+  ]) {
     await assert.rejects(parseTokenizer(text, '/models/tokenizer.json'), (error) => {
       assert.ok(error instanceof LockstepError, text);
-      assert.match(error.message, /^\/models\/tokenizer\.json: this is not a readable tokenizer: .+\. Give a tokenizer\.json/);
+      assert.match(
+        error.message,
+        /^\/models\/tokenizer\.json: this is not a readable tokenizer: .+\. Give a tokenizer\.json/,
+      );
       return true;
     });
   }

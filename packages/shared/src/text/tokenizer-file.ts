@@ -10,7 +10,10 @@ export const textEndings = ['<|endoftext|>', '</s>', '<|end_of_text|>', '<eos>']
 /** Special tokens of GPT-2, RoBERTa and similar models. */
 const special = [...textEndings, '<s>', '<pad>', '<unk>', '<mask>'];
 
-/** Converts GPT-2's older files, vocab.json and merges.txt, to tokenizer.json. Undefined if tokens are not bytes, with 'Ġ' for a space. */
+/**
+ * Converts GPT-2's older files, vocab.json and merges.txt, to tokenizer.json. Undefined if tokens
+ * are not bytes, with 'Ġ' for a space.
+ */
 export function tokenizerOfParts(vocabulary: string, merges: string): string | undefined {
   let vocab: Readonly<Record<string, unknown>>;
   try {
@@ -22,7 +25,9 @@ export function tokenizerOfParts(vocabulary: string, merges: string): string | u
   const byteLevel = { type: 'ByteLevel', add_prefix_space: false, trim_offsets: true };
   const pairs = merges.split(/\r?\n/).filter((line) => line !== '' && !line.startsWith('#version'));
   return JSON.stringify({
-    added_tokens: special.flatMap((content) => (Object.hasOwn(vocab, content) ? [{ id: vocab[content], content, special: true }] : [])),
+    added_tokens: special.flatMap((content) =>
+      Object.hasOwn(vocab, content) ? [{ id: vocab[content], content, special: true }] : [],
+    ),
     normalizer: null,
     pre_tokenizer: byteLevel,
     post_processor: byteLevel,
@@ -31,7 +36,10 @@ export function tokenizerOfParts(vocabulary: string, merges: string): string | u
   });
 }
 
-/** Creates the tokenizer of a tokenizer.json. Special tokens in a text (`<|endoftext|>`) are read as such. Throws `data-invalid`. */
+/**
+ * Creates the tokenizer of a tokenizer.json. Special tokens in a text (`<|endoftext|>`) are read as
+ * such. Throws `data-invalid`.
+ */
 export async function parseTokenizer(text: string, path: string): Promise<Tokenizer> {
   const { Tokenizer: Parsed } = await import('@huggingface/tokenizers');
   const refuse = (cause: unknown): never => {
@@ -45,23 +53,29 @@ export async function parseTokenizer(text: string, path: string): Promise<Tokeni
   try {
     const stored = JSON.parse(text) as { readonly model?: { readonly unk_token?: string | null } };
     const parsed = new Parsed(stored, { unk_token: stored.model?.unk_token });
-    const encode = (part: string, isWhole = false): number[] => parsed.encode(part, { add_special_tokens: isWhole }).ids;
+    const encode = (part: string, isWhole = false): number[] =>
+      parsed.encode(part, { add_special_tokens: isWhole }).ids;
     // Some tokenizers add a token at the end of a whole text.
     const last = encode('a', true).at(-1);
     const added = last === encode('a').at(-1) ? undefined : last;
     return {
       vocabulary: parsed.model!.vocab.length,
-      endOfText: textEndings.map((name) => parsed.token_to_id(name)).find((token) => token !== undefined) ?? added,
+      endOfText:
+        textEndings.map((name) => parsed.token_to_id(name)).find((token) => token !== undefined) ??
+        added,
       encode(part) {
         const tokens = encode(part);
         // Contrary to the types, this happens.
-        if (tokens.includes(undefined as unknown as number)) refuse('it has no token for a word of the text, and none for unknown words');
+        if (tokens.includes(undefined as unknown as number))
+          refuse('it has no token for a word of the text, and none for unknown words');
         return tokens;
       },
       decode(tokens) {
         // A network may know more tokens than the tokenizer.
         const known = [...tokens].filter((token) => parsed.id_to_token(token) !== undefined);
-        return known.length === 0 ? '' : parsed.decode(known, { clean_up_tokenization_spaces: false });
+        return known.length === 0
+          ? ''
+          : parsed.decode(known, { clean_up_tokenization_spaces: false });
       },
     };
   } catch (cause) {

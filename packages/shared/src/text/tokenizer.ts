@@ -10,7 +10,9 @@ export interface Tokenizer {
   decode(tokens: Iterable<number>): string;
 }
 
-/** The tokenizer whose tokens are the bytes of UTF-8. Byte 0 ends a text, since no text contains it. */
+/**
+ * The tokenizer whose tokens are the bytes of UTF-8. Byte 0 ends a text, since no text contains it.
+ */
 export const byteTokenizer: Tokenizer = {
   vocabulary: 256,
   endOfText: 0,

@@ -1,6 +1,7 @@
 /**
- * The arithmetic of a run (`shared/src/protocol/run-settings.ts`) decides which kernels TensorFlow and XLA use, and they read that once, while it
- * loads. A worker loads it before it knows the run: it loads it for new runs, and starts itself again for an older one.
+ * The arithmetic of a run (`shared/src/protocol/run-settings.ts`) decides which kernels TensorFlow
+ * and XLA use, and they read that once, while it loads. A worker loads it before it knows the run:
+ * it loads it for new runs, and starts itself again for an older one.
  */
 import {
   arithmeticVariable,
@@ -17,29 +18,49 @@ import {
 const environment = { ...process.env };
 const loadedArithmetic = Number(environment[arithmeticVariable]) || newestArithmetic;
 
-/** Whether this process makes TensorFlow use oneDNN. For runs with the oldest arithmetic (1), TensorFlow or the user decides. */
+/**
+ * Whether this process makes TensorFlow use oneDNN. For runs with the oldest arithmetic (1),
+ * TensorFlow or the user decides.
+ */
 export const usesOneDnn = loadedArithmetic > 1;
-export const kernelEnvironment: Readonly<Record<string, string>> = usesOneDnn ? { TF_ENABLE_ONEDNN_OPTS: '1' } : {};
+export const kernelEnvironment: Readonly<Record<string, string>> = usesOneDnn
+  ? { TF_ENABLE_ONEDNN_OPTS: '1' }
+  : {};
 
 /** Whether this process gives XLA its flags for a GPU. */
 export const tunesXla = loadedArithmetic >= xlaArithmetic;
 
 export interface Restart {
-  /** Checks that the loaded TensorFlow has the kernels for the run. Throws `stopped` if this program has to start again. */
+  /**
+   * Checks that the loaded TensorFlow has the kernels for the run. Throws `stopped` if this program
+   * has to start again.
+   */
   check(run: Pick<RunSettings, 'arithmetic'> & Partial<Pick<RunSettings, 'execution'>>): void;
-  /** Starts this program again if it ended for the reason that `check` threw. Throws `backend-unavailable` if it cannot. */
+  /**
+   * Starts this program again if it ended for the reason that `check` threw. Throws
+   * `backend-unavailable` if it cannot.
+   */
   after(reason: string): void;
 }
 
-/** Returns the means to restart this program for a run's older arithmetic. `isRepeatable`: whether it could read its input again. */
+/**
+ * Returns the means to restart this program for a run's older arithmetic. `isRepeatable`: whether
+ * it could read its input again.
+ */
 export function createRestart(backend: string, isRepeatable: boolean): Restart {
   let wanted = loadedArithmetic;
   const reason = (): string => `it starts again, for the arithmetic ${wanted} of this run`;
   return {
     check({ arithmetic = 1, execution }) {
       // TensorFlow has the choice of oneDNN only on Linux.
-      const hasOtherKernels = backend === ('tensorflow' satisfies BackendName) && system.isLinux && arithmetic > 1 !== usesOneDnn;
-      const hasOtherFlags = backend === ('cuda' satisfies BackendName) && execution === 'xla' && arithmetic >= xlaArithmetic !== tunesXla;
+      const hasOtherKernels =
+        backend === ('tensorflow' satisfies BackendName) &&
+        system.isLinux &&
+        arithmetic > 1 !== usesOneDnn;
+      const hasOtherFlags =
+        backend === ('cuda' satisfies BackendName) &&
+        execution === 'xla' &&
+        arithmetic >= xlaArithmetic !== tunesXla;
       wanted = hasOtherKernels || hasOtherFlags ? arithmetic : loadedArithmetic;
       if (wanted !== loadedArithmetic) throw new LockstepError('stopped', reason());
     },

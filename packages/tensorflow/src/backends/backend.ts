@@ -10,7 +10,10 @@ export interface PhaseInputs {
 }
 
 export interface PhaseOutputs {
-  /** The gradient of the phase's loss in one array: that of each updated network, one after the other, in manifest order. */
+  /**
+   * The gradient of the phase's loss in one array: that of each updated network, one after the
+   * other, in manifest order.
+   */
   readonly gradient: Tensor;
   /** For a backend with `readInto`, the gradient may stay in parts: these follow `gradient`. */
   readonly rest?: Tensor[];
@@ -37,7 +40,10 @@ export interface CopiedBytes {
   fromDevice: number;
 }
 
-/** Pixels are uploaded as a quarter of their float32: each byte in the elements of `packed` stands for `table[byte]`. */
+/**
+ * Pixels are uploaded as a quarter of their float32: each byte in the elements of `packed` stands
+ * for `table[byte]`.
+ */
 export interface PackedImages {
   readonly packed: Tensor;
   readonly table: Float32Array;
@@ -45,38 +51,65 @@ export interface PackedImages {
 }
 
 /** A tree of additions. Its leaves are gradients of shards, and earlier sums. */
-export type Terms = { readonly gradient: Tensor } | { readonly sum: Tensor } | { readonly left: Terms; readonly right: Terms };
+export type Terms =
+  | { readonly gradient: Tensor }
+  | { readonly sum: Tensor }
+  | { readonly left: Terms; readonly right: Terms };
 
-/** What calls on a device have computed: tensors that stay there, and float32 tensors whose values the host needs. */
+/**
+ * What calls on a device have computed: tensors that stay there, and float32 tensors whose values
+ * the host needs.
+ */
 export interface CallResults {
   readonly kept: readonly Tensor[];
   readonly read: readonly Tensor[];
 }
 
 export interface CombinedCalls {
-  /** Makes the calls for other inputs of the same shapes. Returns new tensors for `kept`, and the values of `read`. */
-  readonly run: (inputs: readonly Tensor[]) => { readonly kept: Tensor[]; readonly values: Float32Array[] };
+  /**
+   * Makes the calls for other inputs of the same shapes. Returns new tensors for `kept`, and the
+   * values of `read`.
+   */
+  readonly run: (inputs: readonly Tensor[]) => {
+    readonly kept: Tensor[];
+    readonly values: Float32Array[];
+  };
   readonly close: () => void;
 }
 
-export type Combine = (inputs: readonly Tensor[], makeCalls: () => Promise<CallResults>) => Promise<CombinedCalls>;
+export type Combine = (
+  inputs: readonly Tensor[],
+  makeCalls: () => Promise<CallResults>,
+) => Promise<CombinedCalls>;
 
-/** What a device with memory of its own offers, so that the host waits for it seldom. Tensors stay there until they are downloaded. */
+/**
+ * What a device with memory of its own offers, so that the host waits for it seldom. Tensors stay
+ * there until they are downloaded.
+ */
 export interface Accelerator {
-  /** Makes a function one graph for each set of input shapes. One that cannot be recorded runs eagerly. */
+  /**
+   * Makes a function one graph for each set of input shapes. One that cannot be recorded runs
+   * eagerly.
+   */
   readonly compile: (eager: TensorFunction) => Replayed;
-  /** Copies those of these float32 tensors to the device that are not there yet, in one transfer. */
+  /**
+   * Copies those of these float32 tensors to the device that are not there yet, in one transfer.
+   */
   upload(tensors: readonly Tensor[]): void;
   /** Reads float32 tensors in one transfer. The caller frees the arrays. */
   download(tensors: readonly Tensor[]): Float32Array[];
   /** Turns images into numbers, all in one call. */
   lookUp(images: readonly PackedImages[]): Tensor[];
-  /** Adds, in one call, with the bits of `sumInto`. A shard's gradient is first treated as by `flushTiny`, then as by `roundFlat`. */
+  /**
+   * Adds, in one call, with the bits of `sumInto`. A shard's gradient is first treated as by
+   * `flushTiny`, then as by `roundFlat`.
+   */
   sum(terms: Terms, rounded: Rounded): Tensor;
   /**
-   * Runs `makeCalls` once, and returns one graph that does the same. It may call phases, `lookUp` and `sum`, on `inputs`, which are on the
-   * device, and on earlier results. Throws `numerics-mismatch` if the graph gives other bits. Absent with XLA, which would
-   * compile each phase again.
+   * Runs `makeCalls` once, and returns one graph that does the same. It may call phases, `lookUp`
+   * and `sum`, on `inputs`, which are on the device, and on earlier results. Throws
+   * `numerics-mismatch` if the graph gives other bits. Absent with XLA, which would compile each
+   * phase again.
    */
   readonly combine: Combine | undefined;
   /** Loads Lockstep's own kernels, once. Throws the driver's error if it does not take them. */
@@ -92,20 +125,40 @@ export interface Backend {
   readonly remark?: string;
   /** A warning that the run's settings do not suit the device. */
   readonly warning?: string;
-  /** The number of bytes that phases have copied so far. Absent if they compute in the host's memory. */
+  /**
+   * The number of bytes that phases have copied so far. Absent if they compute in the host's
+   * memory.
+   */
   readonly copied?: Readonly<CopiedBytes> | undefined;
   /** Absent if the backend computes in the host's memory, and for eager runs. */
   readonly accelerator?: Accelerator | undefined;
-  /** Copies the elements of float32 tensors into an array, one after the other. Present where that saves a copy: TensorFlow on a CPU. */
+  /**
+   * Copies the elements of float32 tensors into an array, one after the other. Present where that
+   * saves a copy: TensorFlow on a CPU.
+   */
   readonly readInto?: ((flat: Float32Array, tensors: readonly Tensor[]) => void) | undefined;
-  /** Returns the phase in the form that runs fastest here: an eager backend returns it unchanged. */
+  /**
+   * Returns the phase in the form that runs fastest here: an eager backend returns it unchanged.
+   */
   compile(eager: PhaseFunction): PhaseFunction;
-  /** Makes a function faster that is called often with the same shapes; the bits stay. Absent for eager runs, and if unsupported. */
+  /**
+   * Makes a function faster that is called often with the same shapes; the bits stay. Absent for
+   * eager runs, and if unsupported.
+   */
   replay?: ((eager: TensorFunction) => Replayed) | undefined;
-  /** This backend with phases compiled by XLA (`--execution xla`). Absent if it has no XLA. Throws `backend-unavailable`. */
+  /**
+   * This backend with phases compiled by XLA (`--execution xla`). Absent if it has no XLA. Throws
+   * `backend-unavailable`.
+   */
   withXla?(arithmetic?: number): Backend;
-  /** This backend with products and convolutions in `--precision`, for the whole process. Absent if they are always float32. */
+  /**
+   * This backend with products and convolutions in `--precision`, for the whole process. Absent if
+   * they are always float32.
+   */
   withPrecision?(precision: Precision): Backend;
-  /** Part of the fingerprint: workers with different modes never compute for one run, even if their bits agree. */
+  /**
+   * Part of the fingerprint: workers with different modes never compute for one run, even if their
+   * bits agree.
+   */
   readonly mode?: string;
 }

@@ -1,6 +1,7 @@
 /**
- * Corrects calls that kernels of TF.js answer wrongly without an error: each is computed by other operations, or refused. All other calls
- * keep their kernels, and so their bits. `test/numerics/operation-properties.ts` finds such calls.
+ * Corrects calls that kernels of TF.js answer wrongly without an error: each is computed by other
+ * operations, or refused. All other calls keep their kernels, and so their bits.
+ * `test/numerics/operation-properties.ts` finds such calls.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 
@@ -16,7 +17,8 @@ interface Call<Attributes> {
 
 /** A size for each axis of an image or a volume, or one for all. */
 type Sizes = number | readonly number[];
-const along = (sizes: Sizes, axis: number): number => (typeof sizes === 'number' ? sizes : sizes[axis]!);
+const along = (sizes: Sizes, axis: number): number =>
+  typeof sizes === 'number' ? sizes : sizes[axis]!;
 
 interface Pooling {
   readonly filterSize: Sizes;
@@ -30,28 +32,47 @@ type Correction = (call: Call<never>) => Tensor | undefined;
 const changed = (inputs: Inputs, change: (input: Tensor) => Tensor): Inputs =>
   Object.assign(
     Array.isArray(inputs) ? [] : {},
-    Object.fromEntries(Object.entries(inputs).map(([name, input]) => [name, input && change(input)])),
+    Object.fromEntries(
+      Object.entries(inputs).map(([name, input]) => [name, input && change(input)]),
+    ),
   );
-const someAre = (inputs: Inputs, dtype: string): boolean => Object.values(inputs).some((input) => input?.dtype === dtype);
+const someAre = (inputs: Inputs, dtype: string): boolean =>
+  Object.values(inputs).some((input) => input?.dtype === dtype);
 
-/** For kernels that read the bits of int32 or bool as float32, or cut their results to that type. */
+/**
+ * For kernels that read the bits of int32 or bool as float32, or cut their results to that type.
+ */
 function asFloats({ tf, inputs, run }: Call<unknown>): Tensor | undefined {
-  return someAre(inputs, 'int32') || someAre(inputs, 'bool') ? run(changed(inputs, (input) => tf.cast(input, 'float32'))) : undefined;
+  return someAre(inputs, 'int32') || someAre(inputs, 'bool')
+    ? run(changed(inputs, (input) => tf.cast(input, 'float32')))
+    : undefined;
 }
 
 /** For kernels that move elements, and take each to have four bytes. */
 function boolsAsFloats({ tf, inputs, run }: Call<unknown>): Tensor | undefined {
   const { condition: _, ...elements } = inputs;
   if (!Object.values(elements).every(({ dtype }) => dtype === 'bool')) return undefined;
-  return tf.cast(run({ ...inputs, ...changed(elements, (input) => tf.cast(input, 'float32')) }), 'bool');
+  return tf.cast(
+    run({ ...inputs, ...changed(elements, (input) => tf.cast(input, 'float32')) }),
+    'bool',
+  );
 }
 
 /** For kernels that count axes from the first alone. */
-function axisFromFirst({ inputs, attributes, run }: Call<{ readonly axis: number }>): Tensor | undefined {
-  return attributes.axis < 0 ? run(inputs, { ...attributes, axis: attributes.axis + inputs['x']!.rank }) : undefined;
+function axisFromFirst({
+  inputs,
+  attributes,
+  run,
+}: Call<{ readonly axis: number }>): Tensor | undefined {
+  return attributes.axis < 0
+    ? run(inputs, { ...attributes, axis: attributes.axis + inputs['x']!.rank })
+    : undefined;
 }
 
-/** Whether a kernel that goes through the elements of `small` again and again broadcasts it to `shape`: it must be its last axes. */
+/**
+ * Whether a kernel that goes through the elements of `small` again and again broadcasts it to
+ * `shape`: it must be its last axes.
+ */
 function isTrailing(small: Tensor | undefined, shape: readonly number[]): boolean {
   const sizes =
     small?.shape.slice(
@@ -60,30 +81,54 @@ function isTrailing(small: Tensor | undefined, shape: readonly number[]): boolea
         small.shape.findIndex((size) => size !== 1),
       ),
     ) ?? [];
-  return small === undefined || small.size === 1 || sizes.join() === shape.slice(-sizes.length).join();
+  return (
+    small === undefined || small.size === 1 || sizes.join() === shape.slice(-sizes.length).join()
+  );
 }
 
-const forAll = (kernels: string, correction: Correction): [string, Correction][] => kernels.split(' ').map((name) => [name, correction]);
+const forAll = (kernels: string, correction: Correction): [string, Correction][] =>
+  kernels.split(' ').map((name) => [name, correction]);
 
 const corrections = new Map<string, Correction>([
-  ...forAll('Acos Acosh Asin Asinh Atan Atan2 Atanh Cosh Expm1 IsFinite IsInf IsNan Selu Sinh', asFloats),
+  ...forAll(
+    'Acos Acosh Asin Asinh Atan Atan2 Atanh Cosh Expm1 IsFinite IsInf IsNan Selu Sinh',
+    asFloats,
+  ),
   ...forAll('Cumprod Cumsum', axisFromFirst),
   ['AddN', (call) => (someAre(call.inputs, 'bool') ? asFloats(call) : undefined)],
-  ['Step', (call: Call<{ alpha: number }>) => (Number.isInteger(call.attributes.alpha) ? undefined : asFloats(call))],
-  ['ClipByValue', (call: Call<object>) => (Object.values(call.attributes).some((bound: number) => bound % 1) ? asFloats(call) : undefined)],
+  [
+    'Step',
+    (call: Call<{ alpha: number }>) =>
+      Number.isInteger(call.attributes.alpha) ? undefined : asFloats(call),
+  ],
+  [
+    'ClipByValue',
+    (call: Call<object>) =>
+      Object.values(call.attributes).some((bound: number) => bound % 1)
+        ? asFloats(call)
+        : undefined,
+  ],
   ['Round', ({ tf, inputs: { x } }) => (x!.dtype === 'int32' ? tf.clone(x!) : undefined)],
   [
     'Cast',
     ({ tf, inputs: { x }, attributes }: Call<{ dtype: string }>) =>
-      attributes.dtype === 'bool' && x!.dtype !== 'bool' ? tf.notEqual(x!, tf.scalar(0, x!.dtype)) : undefined,
+      attributes.dtype === 'bool' && x!.dtype !== 'bool'
+        ? tf.notEqual(x!, tf.scalar(0, x!.dtype))
+        : undefined,
   ],
 ]);
 
-/** Corrections for the kernels of TF.js's own backends. Those of TensorFlow are right there, and so check them. */
+/**
+ * Corrections for the kernels of TF.js's own backends. Those of TensorFlow are right there, and so
+ * check them.
+ */
 const correctionsOfTfjs = new Map<string, Correction>([
   [
     'Prelu',
-    ({ tf, inputs: { x, alpha } }) => (isTrailing(alpha, x!.shape) ? undefined : tf.sub(tf.relu(x!), tf.mul(alpha!, tf.relu(tf.neg(x!))))),
+    ({ tf, inputs: { x, alpha } }) =>
+      isTrailing(alpha, x!.shape)
+        ? undefined
+        : tf.sub(tf.relu(x!), tf.mul(alpha!, tf.relu(tf.neg(x!)))),
   ],
   ['FusedBatchNorm', normalizedByBroadcasting],
   ['BatchMatMul', productOfBroadcast],
@@ -101,7 +146,9 @@ const correctionsOfWasm = new Map<string, Correction>([
   [
     'Conv3DBackpropFilterV2',
     ({ attributes }: Call<{ strides: Sizes }>) =>
-      [attributes.strides].flat().some((stride) => stride > 1) ? refuseOnWasm('the gradient of conv3d with strides') : undefined,
+      [attributes.strides].flat().some((stride) => stride > 1)
+        ? refuseOnWasm('the gradient of conv3d with strides')
+        : undefined,
   ],
   ...forAll('AvgPoolGrad AvgPool3DGrad', gradientOfPaddedMeans),
   // Lockstep's own products broadcast.
@@ -111,18 +158,25 @@ const correctionsOfWasm = new Map<string, Correction>([
   [
     'OneHot',
     ({ tf, inputs, attributes, run }: Call<{ dtype: string }>) =>
-      attributes.dtype === 'bool' ? tf.cast(run(inputs, { ...attributes, dtype: 'int32' }), 'bool') : undefined,
+      attributes.dtype === 'bool'
+        ? tf.cast(run(inputs, { ...attributes, dtype: 'int32' }), 'bool')
+        : undefined,
   ],
 ]);
 
-const refuseOnWasm = (what: string): never => refuse(`${what} is wrong in TF.js's wasm backend: use --backend tensorflow`);
+const refuseOnWasm = (what: string): never =>
+  refuse(`${what} is wrong in TF.js's wasm backend: use --backend tensorflow`);
 
 function refuse(problem: string): never {
   throw new Error(problem);
 }
 
-/** Kernels of `wasm` that divide by a size of zero, or leave their result unwritten. Sums of no float32 are right. */
-const needingElements = /^(All|Any|ArgMax|ArgMin|Cumprod|Cumsum|Max|Mean|Min|Prelu|Prod|Select|StridedSlice|Sum|TopK)$/;
+/**
+ * Kernels of `wasm` that divide by a size of zero, or leave their result unwritten. Sums of no
+ * float32 are right.
+ */
+const needingElements =
+  /^(All|Any|ArgMax|ArgMin|Cumprod|Cumsum|Max|Mean|Min|Prelu|Prod|Select|StridedSlice|Sum|TopK)$/;
 
 function checkElements(name: string, x: Tensor): void {
   if (x.size === 0 && !(name === 'Sum' && x.dtype === 'float32'))
@@ -133,96 +187,164 @@ function checkElements(name: string, x: Tensor): void {
 function sliceOfPositions({ tf, inputs: { x }, run }: Call<unknown>): Tensor | undefined {
   if (x!.dtype === 'float32') return undefined;
   if (x!.size > 2 ** 24) refuseOnWasm(`tf.stridedSlice of so many ${x!.dtype}`);
-  return tf.gather(tf.reshape(x!, [-1]), tf.cast(run({ x: tf.reshape(tf.range(0, x!.size), x!.shape) }), 'int32'));
+  return tf.gather(
+    tf.reshape(x!, [-1]),
+    tf.cast(run({ x: tf.reshape(tf.range(0, x!.size), x!.shape) }), 'int32'),
+  );
 }
 
-/** With `batchDims`, the kernel takes other rows than it is asked for. So all batches become one list of rows. */
-function gatherInBatches({ tf, inputs, attributes }: Call<{ axis: number; batchDims: number }>): Tensor | undefined {
+/**
+ * With `batchDims`, the kernel takes other rows than it is asked for. So all batches become one
+ * list of rows.
+ */
+function gatherInBatches({
+  tf,
+  inputs,
+  attributes,
+}: Call<{ axis: number; batchDims: number }>): Tensor | undefined {
   const [x, indices, { batchDims }] = [inputs['x']!, inputs['indices']!, attributes];
   if (batchDims === 0) return undefined;
   const [axis] = tf.util.parseAxisParam(attributes.axis, x.shape) as [number];
-  const { batchSize, outerSize, dimSize, sliceSize, outputShape } = tf.backend_util.segment_util.collectGatherOpShapeInfo(
-    x,
-    indices,
-    axis,
-    batchDims,
-  );
+  const { batchSize, outerSize, dimSize, sliceSize, outputShape } =
+    tf.backend_util.segment_util.collectGatherOpShapeInfo(x, indices, axis, batchDims);
   if (x.size === 0 || indices.size === 0) return tf.zeros(outputShape, x.dtype);
   const own = tf.reshape(indices, [batchSize, 1, -1]);
-  const firstRows = tf.reshape(tf.range(0, batchSize * outerSize * dimSize, dimSize, 'int32'), [batchSize, outerSize, 1]);
+  const firstRows = tf.reshape(tf.range(0, batchSize * outerSize * dimSize, dimSize, 'int32'), [
+    batchSize,
+    outerSize,
+    1,
+  ]);
   // An index out of range must not reach the rows of its neighbour: the kernel refuses -1.
   const isInside = tf.logicalAnd(tf.greaterEqual(own, 0), tf.less(own, dimSize));
   const rows = tf.where(isInside, tf.add(own, firstRows), tf.scalar(-1, 'int32'));
   return tf.reshape(tf.gather(tf.reshape(x, [-1, sliceSize]), tf.reshape(rows, [-1])), outputShape);
 }
 
-/** A mean leaves out the padding in its window, and the kernels divide its gradient by the whole window all the same. */
+/**
+ * A mean leaves out the padding in its window, and the kernels divide its gradient by the whole
+ * window all the same.
+ */
 function gradientOfPaddedMeans({ tf, inputs, attributes, run }: Call<Pooling>): Tensor | undefined {
   const [dy, sides] = [inputs['dy']!, inputs['input']!.shape.slice(1, -1)];
   const { filterSize, strides, pad } = attributes;
   const factors = sides.map((side, axis) => {
-    const [window, stride, count] = [along(filterSize, axis), along(strides, axis), dy.shape[axis + 1]!];
+    const [window, stride, count] = [
+      along(filterSize, axis),
+      along(strides, axis),
+      dy.shape[axis + 1]!,
+    ];
     const same = Math.floor(Math.max(0, (count - 1) * stride + window - side) / 2);
-    const before = Array.isArray(pad) ? pad[axis + 1]![0]! : pad === 'same' ? same : pad === 'valid' ? 0 : pad;
+    const before = Array.isArray(pad)
+      ? pad[axis + 1]![0]!
+      : pad === 'same'
+        ? same
+        : pad === 'valid'
+          ? 0
+          : pad;
     const inside = (start: number): number => Math.min(side, start + window) - Math.max(0, start);
-    return Array.from({ length: count }, (_, position) => window / Math.max(1, inside(position * stride - before)));
+    return Array.from(
+      { length: count },
+      (_, position) => window / Math.max(1, inside(position * stride - before)),
+    );
   });
   if (factors.flat().every((factor) => factor === 1)) return undefined;
   const scaled = factors.reduce(
-    (product, values, axis) => tf.mul(product, tf.tensor(values, [values.length, ...sides.slice(axis).fill(1)])),
+    (product, values, axis) =>
+      tf.mul(product, tf.tensor(values, [values.length, ...sides.slice(axis).fill(1)])),
     dy,
   );
   return run({ ...inputs, dy: scaled });
 }
 
-function normalizedByBroadcasting({ tf, inputs, attributes }: Call<{ varianceEpsilon: number }>): Tensor | undefined {
+function normalizedByBroadcasting({
+  tf,
+  inputs,
+  attributes,
+}: Call<{ varianceEpsilon: number }>): Tensor | undefined {
   const { x, mean, variance, scale, offset } = inputs;
   if ([mean, variance, scale, offset].every((each) => isTrailing(each, x!.shape))) return undefined;
-  const normalized = tf.mul(tf.sub(x!, mean!), tf.rsqrt(tf.add(variance!, attributes.varianceEpsilon)));
+  const normalized = tf.mul(
+    tf.sub(x!, mean!),
+    tf.rsqrt(tf.add(variance!, attributes.varianceEpsilon)),
+  );
   return tf.add(tf.mul(normalized, scale ?? 1), offset ?? 0);
 }
 
-/** The kernels take the matrices of the smaller factor in turn, which is right only if its axes are the last of the other's. */
+/**
+ * The kernels take the matrices of the smaller factor in turn, which is right only if its axes are
+ * the last of the other's.
+ */
 function productOfBroadcast({ tf, inputs, run }: Call<unknown>): Tensor | undefined {
   const factors = [inputs['a']!, inputs['b']!];
   if (factors.every(({ rank }) => rank <= 3)) return undefined;
-  const batch = tf.backend_util.assertAndGetBroadcastShape(...(factors.map(({ shape }) => shape.slice(0, -2)) as [number[], number[]]));
+  const batch = tf.backend_util.assertAndGetBroadcastShape(
+    ...(factors.map(({ shape }) => shape.slice(0, -2)) as [number[], number[]]),
+  );
   const wholeShapes = factors.map(({ shape }) => [...batch, ...shape.slice(-2)]);
   if (factors.every((factor, index) => isTrailing(factor, wholeShapes[index]!))) return undefined;
   const [a, b] = factors.map((factor, index) => tf.broadcastTo(factor, wholeShapes[index]!));
   return run({ ...inputs, a: a!, b: b! });
 }
 
-/** Where windows leave out elements, the kernels pad by a negative number, and so begin elsewhere than TensorFlow's. */
+/**
+ * Where windows leave out elements, the kernels pad by a negative number, and so begin elsewhere
+ * than TensorFlow's.
+ */
 function refuseSkippingWindows({ inputs: { filter }, attributes }: Call<Pooling>): undefined {
   if (
     attributes.pad === 'same' &&
-    [0, 1, 2].some((axis) => along(filter?.shape ?? attributes.filterSize, axis) < along(attributes.strides, axis))
+    [0, 1, 2].some(
+      (axis) =>
+        along(filter?.shape ?? attributes.filterSize, axis) < along(attributes.strides, axis),
+    )
   )
     refuse(
       "a convolution or pooling in three dimensions with 'same' is wrong on this backend if a stride is longer than the window: use 'valid'",
     );
 }
 
-/** Kernels that move a window over images or volumes. Without a position for it, they write beyond their result, or return their input. */
-const sliding = /^(Fused)?(Depthwise)?Conv[23][Dd](Native)?$|^(Avg|Max)Pool(3D|WithArgmax)?$|^Dilation2D$/;
+/**
+ * Kernels that move a window over images or volumes. Without a position for it, they write beyond
+ * their result, or return their input.
+ */
+const sliding =
+  /^(Fused)?(Depthwise)?Conv[23][Dd](Native)?$|^(Avg|Max)Pool(3D|WithArgmax)?$|^Dilation2D$/;
 
 function checkWindow(
   name: string,
   { x, filter }: Inputs,
-  { pad, filterSize, strides, dilations, dataFormat }: Pooling & { dilations?: Sizes | null; dataFormat?: string },
+  {
+    pad,
+    filterSize,
+    strides,
+    dilations,
+    dataFormat,
+  }: Pooling & { dilations?: Sizes | null; dataFormat?: string },
 ): void {
-  const sides = dataFormat === 'NCHW' || dataFormat === 'NCDHW' ? x!.shape.slice(2) : x!.shape.slice(1, -1);
-  const window = sides.map((_, axis) => (along(filter?.shape ?? filterSize, axis) - 1) * along(dilations ?? 1, axis) + 1);
-  if (typeof pad === 'number' && sides.length === 2 && (window[0] !== window[1] || along(strides, 0) !== along(strides, 1)))
+  const sides =
+    dataFormat === 'NCHW' || dataFormat === 'NCDHW' ? x!.shape.slice(2) : x!.shape.slice(1, -1);
+  const window = sides.map(
+    (_, axis) => (along(filter?.shape ?? filterSize, axis) - 1) * along(dilations ?? 1, axis) + 1,
+  );
+  if (
+    typeof pad === 'number' &&
+    sides.length === 2 &&
+    (window[0] !== window[1] || along(strides, 0) !== along(strides, 1))
+  )
     refuse(
       `with a number as its padding, ${name} of TF.js takes the height of its window and of its strides for the width too: use tf.pad and 'valid'`,
     );
   if (typeof pad === 'number' && filter === undefined && pad >= Math.min(...window))
-    refuse(`${name} would have windows of padding alone: use a padding below the size of the window`);
+    refuse(
+      `${name} would have windows of padding alone: use a padding below the size of the window`,
+    );
   const added = (axis: number): number =>
     Array.isArray(pad) ? pad[axis + (dataFormat === 'NCHW' ? 2 : 1)]!.reduce((sum, each) => sum + each) : typeof pad === 'number' ? 2 * pad : 0; // prettier-ignore
-  if (x!.size > 0 && (pad === 'same' || sides.every((side, axis) => side + added(axis) >= window[axis]!))) return;
+  if (
+    x!.size > 0 &&
+    (pad === 'same' || sides.every((side, axis) => side + added(axis) >= window[axis]!))
+  )
+    return;
   refuse(
     `${name} has no pixel to compute: its window of ${window.join(' x ')} does not fit into an input of shape [${x!.shape.join(', ')}]. Use larger images, fewer layers that shrink them, or the padding 'same'`,
   );
@@ -236,7 +358,10 @@ interface Engine {
 /** The first arithmetic with corrections. Runs that began earlier go on as they were. */
 const firstCorrected = 5;
 
-/** Has TF.js compute as a run of this arithmetic. Corrections lie above kernels and tape, so they hold on every backend, and what they call has its gradient. */
+/**
+ * Has TF.js compute as a run of this arithmetic. Corrections lie above kernels and tape, so they
+ * hold on every backend, and what they call has its gradient.
+ */
 export function setCorrections(tf: Tf, arithmetic: number): void {
   const engine = tf.engine() as unknown as Engine;
   // An own property hides the class's method; deleting it restores the method.
@@ -245,15 +370,20 @@ export function setCorrections(tf: Tf, arithmetic: number): void {
   const runKernel = engine.runKernel!.bind(engine);
   engine.runKernel = (name, inputs, attributes) => {
     if (sliding.test(name)) checkWindow(name, inputs, attributes as Pooling);
-    if (name.endsWith('MatMul') && [inputs['a'], inputs['b']].some((factor) => factor?.shape.slice(0, -2).includes(0)))
+    if (
+      name.endsWith('MatMul') &&
+      [inputs['a'], inputs['b']].some((factor) => factor?.shape.slice(0, -2).includes(0))
+    )
       refuse('TF.js cannot multiply a batch of no matrices');
     const { backendName } = engine;
-    if (backendName === 'wasm' && needingElements.test(name)) for (const input of Object.values(inputs)) checkElements(name, input);
+    if (backendName === 'wasm' && needingElements.test(name))
+      for (const input of Object.values(inputs)) checkElements(name, input);
     const correct =
       corrections.get(name) ??
       (backendName === 'wasm' ? correctionsOfWasm.get(name) : undefined) ??
       (backendName === 'tensorflow' ? undefined : correctionsOfTfjs.get(name));
-    const run = (own: Inputs, ownAttributes: object | undefined = attributes): Tensor => runKernel(name, own, ownAttributes);
+    const run = (own: Inputs, ownAttributes: object | undefined = attributes): Tensor =>
+      runKernel(name, own, ownAttributes);
     return correct?.({ tf, inputs, attributes: attributes as never, run }) ?? run(inputs);
   };
 }

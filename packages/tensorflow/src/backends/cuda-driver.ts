@@ -1,4 +1,7 @@
-/** What Lockstep asks of NVIDIA's driver itself, past TensorFlow: whether it starts, its version, pinned memory, and the calls of `accelerator/gpu.ts`. */
+/**
+ * What Lockstep asks of NVIDIA's driver itself, past TensorFlow: whether it starts, its version,
+ * pinned memory, and the calls of `accelerator/gpu.ts`.
+ */
 import { loadKoffi, LockstepError } from '@lockstep/shared';
 import type { Staging } from './accelerator/transfers.ts';
 
@@ -6,10 +9,13 @@ const library = 'libcuda.so.1';
 /** cuMemHostAlloc's flag for memory that is pinned for every context. */
 const portable = 1;
 
-/** Returns the driver's function of a C prototype without its result, which is an error's number. */
+/**
+ * Returns the driver's function of a C prototype without its result, which is an error's number.
+ */
 export type Driver = (prototype: string) => (...given: unknown[]) => number;
 
-export const nvidiaDriver: Driver = (prototype) => openKoffi().load(library).func(`int ${prototype}`);
+export const nvidiaDriver: Driver = (prototype) =>
+  openKoffi().load(library).func(`int ${prototype}`);
 
 function openKoffi(): NonNullable<ReturnType<typeof loadKoffi>> {
   const koffi = loadKoffi();
@@ -32,9 +38,13 @@ export function driverError(driver: Driver, prototype: string, result: number): 
   return new Error(`${prototype.split('(')[0]} gives ${name[0] ?? `error ${result}`}`);
 }
 
-const call = (prototype: string, ...given: unknown[]): void => checked(nvidiaDriver, prototype)(...given);
+const call = (prototype: string, ...given: unknown[]): void =>
+  checked(nvidiaDriver, prototype)(...given);
 
-/** Says why NVIDIA's driver cannot be used, such as 'cuInit gives CUDA_ERROR_NO_DEVICE'; undefined if it starts. */
+/**
+ * Says why NVIDIA's driver cannot be used, such as 'cuInit gives CUDA_ERROR_NO_DEVICE'; undefined
+ * if it starts.
+ */
 export function driverFault(): string | undefined {
   try {
     call('cuInit(unsigned int)', 0);
@@ -44,7 +54,10 @@ export function driverFault(): string | undefined {
   }
 }
 
-/** Whether the driver starts, and supports no CUDA 12. TensorFlow for CUDA 12 would end the process while it loads. */
+/**
+ * Whether the driver starts, and supports no CUDA 12. TensorFlow for CUDA 12 would end the process
+ * while it loads.
+ */
 export function isBeforeCuda12(): boolean {
   if (driverFault() !== undefined) return false;
   const version = [0];
@@ -52,7 +65,10 @@ export function isBeforeCuda12(): boolean {
   return version[0]! < 12_000;
 }
 
-/** The compute capability of the one GPU that this process sees, such as 7.5. 0 if the driver cannot be asked. */
+/**
+ * The compute capability of the one GPU that this process sees, such as 7.5. 0 if the driver cannot
+ * be asked.
+ */
 export function computeCapability(): number {
   if (driverFault() !== undefined) return 0;
   const [major, minor] = [75, 76].map((attribute) => {
@@ -64,8 +80,9 @@ export function computeCapability(): number {
 }
 
 /**
- * Returns pinned memory, which a GPU reads and writes by itself. From other memory the driver copies piece by piece, through a buffer of its
- * own. The memory grows to the largest request, and is used again.
+ * Returns pinned memory, which a GPU reads and writes by itself. From other memory the driver
+ * copies piece by piece, through a buffer of its own. The memory grows to the largest request, and
+ * is used again.
  */
 export function pinnedStaging(): Staging {
   const address: unknown[] = [null];

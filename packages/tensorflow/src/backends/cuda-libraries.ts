@@ -1,8 +1,10 @@
 /**
- * Makes TensorFlow use the CUDA that `lockstep-native --cuda` has installed, whatever the system has.
+ * Makes TensorFlow use the CUDA that `lockstep-native --cuda` has installed, whatever the system
+ * has.
  *
- * TensorFlow opens libraries by their names. Its search path lacks cuSOLVER's folder, without which it takes no GPU, and LD_LIBRARY_PATH
- * comes before that path. But a library that is loaded already is found first: so each is loaded here, by its path.
+ * TensorFlow opens libraries by their names. Its search path lacks cuSOLVER's folder, without which
+ * it takes no GPU, and LD_LIBRARY_PATH comes before that path. But a library that is loaded already
+ * is found first: so each is loaded here, by its path.
  */
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -14,16 +16,22 @@ import { addXlaFlags } from './compile/xla.ts';
 import { driverFault } from './cuda-driver.ts';
 
 /**
- * Loads the CUDA libraries of a build, before TensorFlow is, and returns whether it did. Throws `backend-unavailable` with the one that is
- * missing or does not load.
+ * Loads the CUDA libraries of a build, before TensorFlow is, and returns whether it did. Throws
+ * `backend-unavailable` with the one that is missing or does not load.
  */
 export function useCudaLibraries(build: string): boolean {
   const files = cudaFiles(build);
   const refuse = (problem: string): never => {
-    throw new LockstepError('backend-unavailable', `Backend cuda: ${problem}. Run '${nativeCommand('cuda')}'.`);
+    throw new LockstepError(
+      'backend-unavailable',
+      `Backend cuda: ${problem}. Run '${nativeCommand('cuda')}'.`,
+    );
   };
   const missing = files.filter((file) => !existsSync(file));
-  if (missing.length > 0) refuse(`TensorFlow needs ${missing.join(', ')}, which ${missing.length === 1 ? 'is' : 'are'} missing`);
+  if (missing.length > 0)
+    refuse(
+      `TensorFlow needs ${missing.join(', ')}, which ${missing.length === 1 ? 'is' : 'are'} missing`,
+    );
   // Images are built on machines without a driver, which cuDNN needs to load.
   if (files.length === 0 || driverFault() !== undefined) return false;
   addXlaFlags([`--xla_gpu_cuda_data_dir="${join(build, 'nvidia/cuda_nvcc')}"`]);

@@ -10,7 +10,11 @@ const compiled: PhaseFunction = () => assert.fail('no phase runs here');
 const fused: PhaseFunction = () => assert.fail('no phase runs here');
 
 const plain: Backend = { name: 'plain', device: '', tf: {} as Tf, compile: () => compiled };
-const able: Backend = { ...plain, name: 'able', withXla: () => ({ ...plain, mode: 'xla', compile: () => fused }) };
+const able: Backend = {
+  ...plain,
+  name: 'able',
+  withXla: () => ({ ...plain, mode: 'xla', compile: () => fused }),
+};
 
 test('the run decides how phases run', () => {
   assert.equal(backendFor({ execution: 'eager' }, able).compile(eager), eager);
@@ -21,9 +25,16 @@ test('the run decides how phases run', () => {
 });
 
 test('the run decides how exact products are', () => {
-  const precise: Backend = { ...plain, withPrecision: (precision) => ({ ...able, name: precision }) };
+  const precise: Backend = {
+    ...plain,
+    withPrecision: (precision) => ({ ...able, name: precision }),
+  };
   assert.equal(backendFor({ execution: 'graph' }, precise).name, 'float32');
-  assert.equal(backendFor({ execution: 'xla', precision: 'bf16' }, { ...precise, withPrecision: () => able }).mode, 'xla');
+  assert.equal(
+    backendFor({ execution: 'xla', precision: 'bf16' }, { ...precise, withPrecision: () => able })
+      .mode,
+    'xla',
+  );
   // Without TF32, float32 is what a run with TF32 computes.
   assert.equal(backendFor({ execution: 'graph', precision: 'tf32' }, plain), plain);
   assert.throws(

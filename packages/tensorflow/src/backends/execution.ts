@@ -1,15 +1,33 @@
-/** A backend as a run uses it. The coordinator decides (`--execution`, `--precision`), since all workers must compute the same bits. */
-import { backendsWhere, type BackendTraits, formerPrecision, LockstepError, type RunSettings } from '@lockstep/shared';
+/**
+ * A backend as a run uses it. The coordinator decides (`--execution`, `--precision`), since all
+ * workers must compute the same bits.
+ */
+import {
+  backendsWhere,
+  type BackendTraits,
+  formerPrecision,
+  LockstepError,
+  type RunSettings,
+} from '@lockstep/shared';
 import type { Backend } from './backend.ts';
 
-/** Sets the backend to compute as the run demands. Throws 'backend-unavailable' if the run needs XLA or bfloat16 and it has none. */
+/**
+ * Sets the backend to compute as the run demands. Throws 'backend-unavailable' if the run needs XLA
+ * or bfloat16 and it has none.
+ */
 export function backendFor(
-  { execution, precision = formerPrecision, arithmetic = 1 }: Pick<RunSettings, 'execution' | 'precision' | 'arithmetic'>,
+  {
+    execution,
+    precision = formerPrecision,
+    arithmetic = 1,
+  }: Pick<RunSettings, 'execution' | 'precision' | 'arithmetic'>,
   backend: Backend,
 ): Backend {
-  if (backend.withPrecision === undefined && precision === 'bf16') return refuse(backend, '--precision bf16', 'hasBfloat16');
+  if (backend.withPrecision === undefined && precision === 'bf16')
+    return refuse(backend, '--precision bf16', 'hasBfloat16');
   const precise = backend.withPrecision?.(precision) ?? backend;
-  if (execution === 'eager') return { ...precise, compile: (eager) => eager, replay: undefined, accelerator: undefined };
+  if (execution === 'eager')
+    return { ...precise, compile: (eager) => eager, replay: undefined, accelerator: undefined };
   if (execution === 'graph') return precise;
   return precise.withXla?.(arithmetic) ?? refuse(backend, '--execution xla', 'hasXla');
 }

@@ -35,8 +35,14 @@ test('slices of a quantized matrix are widened one after the other, and gathered
     node(`${name}-scaled`, 'Mul', `${name}-bytes`, 'scales'),
     node(name, 'MatMul', 'x', `${name}-scaled`),
   ];
-  const gathered = [node('rows', 'GatherV2', 'packed'), node('embeddings', 'Bitcast', 'rows'), node('y', 'MatMul', 'x', 'embeddings')];
-  const { nodes } = widenedLate({ nodes: [node('x', 'Neg'), ...slice('first'), ...slice('second'), ...gathered] });
+  const gathered = [
+    node('rows', 'GatherV2', 'packed'),
+    node('embeddings', 'Bitcast', 'rows'),
+    node('y', 'MatMul', 'x', 'embeddings'),
+  ];
+  const { nodes } = widenedLate({
+    nodes: [node('x', 'Neg'), ...slice('first'), ...slice('second'), ...gathered],
+  });
   assert.deepEqual(
     nodes.filter(({ op }) => op === 'Bitcast').map(({ input }) => input.slice(1)),
     [['^x'], ['^x', '^first'], []],

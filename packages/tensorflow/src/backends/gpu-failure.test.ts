@@ -6,19 +6,31 @@ const cuda = { name: 'cuda' };
 
 /** What TensorFlow says of one broken GPU, by the call that meets the fault first. */
 const ofBrokenGpu = {
-  'an element-wise kernel': "Invalid TF_Status: 13\nMessage: 'cuLaunchKernel(function)' failed with 'CUDA_ERROR_ECC_UNCORRECTABLE'",
-  'a product in a function': 'Invalid TF_Status: 13\nMessage: {{function_node lockstep_17}} \n\t [[{{node op6}}]]',
-  'a product in a session': 'Session fail to run with error: 2 root error(s) found.\n  (0) INTERNAL: \n\t [[{{node op6}}]]',
+  'an element-wise kernel':
+    "Invalid TF_Status: 13\nMessage: 'cuLaunchKernel(function)' failed with 'CUDA_ERROR_ECC_UNCORRECTABLE'",
+  'a product in a function':
+    'Invalid TF_Status: 13\nMessage: {{function_node lockstep_17}} \n\t [[{{node op6}}]]',
+  'a product in a session':
+    'Session fail to run with error: 2 root error(s) found.\n  (0) INTERNAL: \n\t [[{{node op6}}]]',
 };
 
 for (const [call, message] of Object.entries(ofBrokenGpu))
   test(`a GPU that fails in ${call} gets one line that says what to check`, () => {
     const error = gpuFailure(new Error(message), cuda);
     assert.equal(error?.code, 'compute-failed');
-    assert.match(error.message, /^The GPU (has|may have) failed \(.+\)\. Check it with 'nvidia-smi -q'.*$/);
+    assert.match(
+      error.message,
+      /^The GPU (has|may have) failed \(.+\)\. Check it with 'nvidia-smi -q'.*$/,
+    );
   });
 
 test('neither a wrong argument nor an error on the CPU is blamed on a GPU', () => {
-  assert.equal(gpuFailure(new Error('Invalid TF_Status: 3\nMessage: Incompatible shapes'), cuda), undefined);
-  assert.equal(gpuFailure(new Error(ofBrokenGpu['a product in a function']), { name: 'tensorflow' }), undefined);
+  assert.equal(
+    gpuFailure(new Error('Invalid TF_Status: 3\nMessage: Incompatible shapes'), cuda),
+    undefined,
+  );
+  assert.equal(
+    gpuFailure(new Error(ofBrokenGpu['a product in a function']), { name: 'tensorflow' }),
+    undefined,
+  );
 });

@@ -8,8 +8,15 @@ import { setGradients } from './gradients.ts';
 const tf = await referenceTf();
 const size = fc.integer({ min: 1, max: 3 });
 
-/** Of a sum that weights every element of the result differently, with whole numbers, so that no way rounds. */
-function gradient(areOurs: boolean, shape: readonly number[], compute: (x: Tensor) => Tensor): Float32Array {
+/**
+ * Of a sum that weights every element of the result differently, with whole numbers, so that no way
+ * rounds.
+ */
+function gradient(
+  areOurs: boolean,
+  shape: readonly number[],
+  compute: (x: Tensor) => Tensor,
+): Float32Array {
   setGradients(tf, areOurs ? newestArithmetic : 1);
   const weighted = (x: Tensor): Tensor => {
     const result = compute(x);
@@ -36,10 +43,12 @@ test("the gradient of tile is TF.js's, for any shape and repetitions", () => {
 });
 
 test('the gradient of an enlarged picture adds up the copies of each pixel', () => {
-  const enlarged = (x: Tensor): Tensor => tf.image.resizeNearestNeighbor(x as ReturnType<typeof tf.tensor4d>, [4, 2]);
+  const enlarged = (x: Tensor): Tensor =>
+    tf.image.resizeNearestNeighbor(x as ReturnType<typeof tf.tensor4d>, [4, 2]);
   // Rows of 2 pixels with 1 channel; each pixel has 2 copies, one under the other.
   assert.deepEqual([...gradient(true, [1, 2, 2, 1], enlarged)], [0 + 2, 1 + 3, 4 + 6, 5 + 7]);
-  const shrunk = (x: Tensor): Tensor => tf.image.resizeNearestNeighbor(x as ReturnType<typeof tf.tensor4d>, [3, 3]);
+  const shrunk = (x: Tensor): Tensor =>
+    tf.image.resizeNearestNeighbor(x as ReturnType<typeof tf.tensor4d>, [3, 3]);
   assert.deepEqual(gradient(true, [1, 2, 2, 1], shrunk), gradient(false, [1, 2, 2, 1], shrunk));
 });
 
@@ -47,7 +56,9 @@ test('the gradient of an enlarged picture adds up the copies of each pixel', () 
 const penaltyOn =
   (compute: (x: Tensor) => Tensor) =>
   (x: Tensor): Tensor =>
-    tf.sum(tf.square(tf.grad((inner: Tensor) => tf.sum(tf.mul(compute(inner), tf.range(1, 4))))(x)));
+    tf.sum(
+      tf.square(tf.grad((inner: Tensor) => tf.sum(tf.mul(compute(inner), tf.range(1, 4))))(x)),
+    );
 
 for (const name of ['tanh', 'sigmoid', 'exp', 'softmax', 'logSoftmax', 'softplus'] as const)
   test(`a penalty on the slope of ${name} has the gradient that its differences say`, () => {
@@ -57,20 +68,29 @@ for (const name of ['tanh', 'sigmoid', 'exp', 'softmax', 'logSoftmax', 'softplus
     const gradient = tf.grad(penalty)(tf.tensor1d(at)).dataSync();
     const size = 1e-2;
     for (const [index, slope] of gradient.entries()) {
-      const [below, above] = [-size, size].map((step) => penalty(tf.tensor1d(at.with(index, at[index]! + step))).dataSync()[0]!);
+      const [below, above] = [-size, size].map(
+        (step) => penalty(tf.tensor1d(at.with(index, at[index]! + step))).dataSync()[0]!,
+      );
       const difference = (above! - below!) / (2 * size);
-      assert.ok(Math.abs(difference - slope) < 0.01 * Math.max(1, Math.abs(slope)), `${index}: ${slope}, not ${difference}`);
+      assert.ok(
+        Math.abs(difference - slope) < 0.01 * Math.max(1, Math.abs(slope)),
+        `${index}: ${slope}, not ${difference}`,
+      );
     }
   });
 
 test('a loss of TF.js whose second derivative would be wrong is refused within a gradient', () => {
   setGradients(tf, newestArithmetic);
-  const loss = (x: Tensor): Tensor => tf.losses.softmaxCrossEntropy(tf.tensor2d([[0, 1]]), tf.reshape(x, [1, 2]));
+  const loss = (x: Tensor): Tensor =>
+    tf.losses.softmaxCrossEntropy(tf.tensor2d([[0, 1]]), tf.reshape(x, [1, 2]));
   assert.equal(
     tf
       .grad(loss)(tf.ones([2]))
       .dataSync()[0],
     0.5,
   );
-  assert.throws(() => tf.grad((x: Tensor) => tf.sum(tf.square(tf.grad(loss)(x))))(tf.ones([2])), /use tf\.logSoftmax/);
+  assert.throws(
+    () => tf.grad((x: Tensor) => tf.sum(tf.square(tf.grad(loss)(x))))(tf.ones([2])),
+    /use tf\.logSoftmax/,
+  );
 });

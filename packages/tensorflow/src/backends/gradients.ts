@@ -4,23 +4,34 @@ import type { Tensor, Tf } from '@lockstep/shared';
 type Gradient = ReturnType<Tf['getGradient']>;
 type GradientOf = (tf: Tf, stock: Gradient) => Gradient['gradFunc'];
 
-/** Gradient of `tile`, and so of `broadcastTo`: one sum over all repetitions. TF.js adds up a slice for each. */
+/**
+ * Gradient of `tile`, and so of `broadcastTo`: one sum over all repetitions. TF.js adds up a slice
+ * for each.
+ */
 const tileGradient: GradientOf =
   (tf) =>
-  (dy, [x], attributes) => ({ x: () => sumOfRepetitions(tf, dy as Tensor, x!.shape, attributes['reps'] as number[]) });
+  (dy, [x], attributes) => ({
+    x: () => sumOfRepetitions(tf, dy as Tensor, x!.shape, attributes['reps'] as number[]),
+  });
 
-/** Gradient of enlarging pictures by whole factors (`upSampling2d`). TensorFlow's own does not repeat its bits on GPUs. */
+/**
+ * Gradient of enlarging pictures by whole factors (`upSampling2d`). TensorFlow's own does not
+ * repeat its bits on GPUs.
+ */
 const resizeGradient: GradientOf = (tf, stock) => (dy, saved, attributes) => {
   const [from, to] = [saved[0]!.shape, (dy as Tensor).shape];
   const factors: [number, number] = [to[1]! / from[1]!, to[2]! / from[2]!];
-  if (attributes['alignCorners'] === true || !factors.every(Number.isInteger)) return stock.gradFunc(dy, saved, attributes);
-  const averages = (): Tensor => tf.avgPool(dy as ReturnType<Tf['tensor4d']>, factors, factors, 'valid');
+  if (attributes['alignCorners'] === true || !factors.every(Number.isInteger))
+    return stock.gradFunc(dy, saved, attributes);
+  const averages = (): Tensor =>
+    tf.avgPool(dy as ReturnType<Tf['tensor4d']>, factors, factors, 'valid');
   return { images: () => tf.mul(averages(), factors[0] * factors[1]) };
 };
 
 /**
- * The gradient of an operation that is linear along each of some axes: `dy` times the transposed matrix of each. `matrixOf` makes the
- * matrix [after, before] of an axis from the identity, by the operation itself, and returns undefined for axes that stay.
+ * The gradient of an operation that is linear along each of some axes: `dy` times the transposed
+ * matrix of each. `matrixOf` makes the matrix [after, before] of an axis from the identity, by the
+ * operation itself, and returns undefined for axes that stay.
  */
 function linearGradient(
   tf: Tf,
@@ -33,28 +44,43 @@ function linearGradient(
     if (matrix === undefined) return gradient;
     const order = [...shape.keys()].with(axis, shape.length - 1).with(shape.length - 1, axis);
     const moved = tf.transpose(gradient, order);
-    const rows = tf.matMul(tf.reshape(moved, [-1, moved.shape.at(-1)!]), tf.reshape(matrix, [-1, size]));
+    const rows = tf.matMul(
+      tf.reshape(moved, [-1, moved.shape.at(-1)!]),
+      tf.reshape(matrix, [-1, size]),
+    );
     return tf.transpose(tf.reshape(rows, moved.shape.with(shape.length - 1, size)), order);
   }, dy);
 }
 
 /**
- * TF.js's gradients of resizing ignore `halfPixelCenters`, and with `alignCorners` divide by zero for a side of one pixel. Enlarging by
- * whole factors to the nearest pixel is the same with any centres.
+ * TF.js's gradients of resizing ignore `halfPixelCenters`, and with `alignCorners` divide by zero
+ * for a side of one pixel. Enlarging by whole factors to the nearest pixel is the same with any
+ * centres.
  */
 const centredResizeGradient =
   (resize: 'resizeBilinear' | 'resizeNearestNeighbor'): GradientOf =>
   (tf, former) =>
   (dy, saved, attributes) => {
     const [from, to] = [saved[0]!.shape, (dy as Tensor).shape];
-    const isRepeating = resize === 'resizeNearestNeighbor' && [1, 2].every((axis) => Number.isInteger(to[axis]! / from[axis]!));
-    const [alignCorners, halfPixelCenters] = [attributes['alignCorners'] === true, attributes['halfPixelCenters'] === true];
+    const isRepeating =
+      resize === 'resizeNearestNeighbor' &&
+      [1, 2].every((axis) => Number.isInteger(to[axis]! / from[axis]!));
+    const [alignCorners, halfPixelCenters] = [
+      attributes['alignCorners'] === true,
+      attributes['halfPixelCenters'] === true,
+    ];
     const hasOnePixel = [from[1], from[2], to[1], to[2]].includes(1);
-    if (!(halfPixelCenters && !isRepeating) && !(alignCorners && hasOnePixel)) return former.gradFunc(dy, saved, attributes);
+    if (!(halfPixelCenters && !isRepeating) && !(alignCorners && hasOnePixel))
+      return former.gradFunc(dy, saved, attributes);
     const matrixOf = (identity: () => Tensor, axis: number): Tensor | undefined =>
       from[axis] === to[axis]
         ? undefined
-        : tf.image[resize](tf.expandDims<ReturnType<Tf['tensor3d']>>(identity(), 1), [to[axis]!, 1], alignCorners, halfPixelCenters);
+        : tf.image[resize](
+            tf.expandDims<ReturnType<Tf['tensor3d']>>(identity(), 1),
+            [to[axis]!, 1],
+            alignCorners,
+            halfPixelCenters,
+          );
     return { images: () => linearGradient(tf, dy as Tensor, from, matrixOf) };
   };
 
@@ -62,7 +88,10 @@ const centredResizeGradient =
 const mirrorPadGradient: GradientOf =
   (tf) =>
   (dy, [x], attributes) => {
-    const { paddings, mode } = attributes as unknown as { paddings: [number, number][]; mode: 'reflect' | 'symmetric' };
+    const { paddings, mode } = attributes as unknown as {
+      paddings: [number, number][];
+      mode: 'reflect' | 'symmetric';
+    };
     const matrixOf = (identity: () => Tensor, axis: number): Tensor | undefined =>
       paddings[axis]!.every((each) => each === 0) ? undefined : tf.mirrorPad(identity(), [paddings[axis]!, [0, 0]], mode); // prettier-ignore
     return { x: () => linearGradient(tf, dy as Tensor, x!.shape, matrixOf) };
@@ -70,18 +99,30 @@ const mirrorPadGradient: GradientOf =
 
 /** TF.js's gradient is transposed unless the sums go along the last axis. */
 const cumsumGradient: GradientOf = (tf) => (dy, _, attributes) => {
-  const { axis, exclusive, reverse } = attributes as unknown as { axis: number; exclusive: boolean; reverse: boolean };
+  const { axis, exclusive, reverse } = attributes as unknown as {
+    axis: number;
+    exclusive: boolean;
+    reverse: boolean;
+  };
   return { x: () => tf.cumsum(dy as Tensor, axis, exclusive, !reverse) };
 };
 
-/** Whole numbers change in steps, so their gradient is zero. TF.js's are those of a division and of a copy. */
+/**
+ * Whole numbers change in steps, so their gradient is zero. TF.js's are those of a division and of
+ * a copy.
+ */
 const floorDivGradient: GradientOf =
   (tf) =>
   (_, [a, b]) => ({ a: () => tf.zeros(a!.shape), b: () => tf.zeros(b!.shape) });
 const castGradient: GradientOf = (tf, former) => (dy, saved, attributes) =>
-  attributes['dtype'] === 'int32' ? { x: () => tf.zeros((dy as Tensor).shape) } : former.gradFunc(dy, saved, attributes);
+  attributes['dtype'] === 'int32'
+    ? { x: () => tf.zeros((dy as Tensor).shape) }
+    : former.gradFunc(dy, saved, attributes);
 
-/** Our gradients: the kernel, the first arithmetic that has it, and what it makes of the gradient before it. */
+/**
+ * Our gradients: the kernel, the first arithmetic that has it, and what it makes of the gradient
+ * before it.
+ */
 const gradients: readonly (readonly [string, number, GradientOf])[] = [
   ['Tile', 2, tileGradient],
   ['ResizeNearestNeighbor', 2, resizeGradient],
@@ -93,30 +134,44 @@ const gradients: readonly (readonly [string, number, GradientOf])[] = [
   ['Cast', 5, castGradient],
 ];
 
-/** Operations that give true or false, with the names of their inputs. Their gradient is zero; TF.js refuses to differentiate them. */
+/**
+ * Operations that give true or false, with the names of their inputs. Their gradient is zero; TF.js
+ * refuses to differentiate them.
+ */
 const decisions = {
   ...Object.fromEntries(
-    ['Equal', 'NotEqual', 'Greater', 'Less', 'LessEqual', 'LogicalAnd', 'LogicalOr'].map((kernel) => [kernel, ['a', 'b']]),
+    ['Equal', 'NotEqual', 'Greater', 'Less', 'LessEqual', 'LogicalAnd', 'LogicalOr'].map(
+      (kernel) => [kernel, ['a', 'b']],
+    ),
   ),
   ...Object.fromEntries(['LogicalNot', 'Any', 'All'].map((kernel) => [kernel, ['x']])),
 };
 
 const stockGradients = new WeakMap<Tf, ReadonlyMap<string, Gradient>>();
 
-/** Registers the gradients of an arithmetic: a run keeps the one it began with (`shared/src/protocol/run-settings.ts`). */
+/**
+ * Registers the gradients of an arithmetic: a run keeps the one it began with
+ * (`shared/src/protocol/run-settings.ts`).
+ */
 export function setGradients(tf: Tf, arithmetic: number): void {
   if (!stockGradients.has(tf)) passDecisions(tf);
-  const stock = stockGradients.get(tf) ?? new Map(gradients.map(([kernel]) => [kernel, tf.getGradient(kernel)]));
+  const stock =
+    stockGradients.get(tf) ??
+    new Map(gradients.map(([kernel]) => [kernel, tf.getGradient(kernel)]));
   stockGradients.set(tf, stock);
   const own = new Map(stock);
   for (const [kernel, first, gradientOf] of gradients)
-    if (arithmetic >= first) own.set(kernel, { ...own.get(kernel)!, gradFunc: gradientOf(tf, own.get(kernel)!) });
+    if (arithmetic >= first)
+      own.set(kernel, { ...own.get(kernel)!, gradFunc: gradientOf(tf, own.get(kernel)!) });
   for (const gradient of own.values()) tf.registerGradient(gradient);
   orderTape(tf, arithmetic > 3);
 }
 
 interface Engine {
-  readonly state: { readonly gradientDepth: number; readonly activeTape: { readonly outputs: readonly Tensor[] }[] };
+  readonly state: {
+    readonly gradientDepth: number;
+    readonly activeTape: { readonly outputs: readonly Tensor[] }[];
+  };
   addTapeNode?(
     name: string,
     inputs: object,
@@ -128,8 +183,9 @@ interface Engine {
 }
 
 /**
- * Makes TF.js's tape list an operation before the copies of its results that its gradient reads. TF.js lists them first, and so takes them for
- * constants: of a gradient within a loss, such as a penalty on the slope of a network with tanh, it would differentiate only a part.
+ * Makes TF.js's tape list an operation before the copies of its results that its gradient reads.
+ * TF.js lists them first, and so takes them for constants: of a gradient within a loss, such as a
+ * penalty on the slope of a network with tanh, it would differentiate only a part.
  */
 function orderTape(tf: Tf, isOrdered: boolean): void {
   const engine = tf.engine() as unknown as Engine;
@@ -141,7 +197,9 @@ function orderTape(tf: Tf, isOrdered: boolean): void {
     const { activeTape: tape, gradientDepth } = engine.state;
     // Its gradient reads what is neither its input nor its result.
     if (gradientDepth > 1 && name === 'softmaxCrossEntropy__op' && saved.length > 0)
-      throw new Error('tf.losses.softmaxCrossEntropy cannot be differentiated twice, as a gradient within a loss needs: use tf.logSoftmax');
+      throw new Error(
+        'tf.losses.softmaxCrossEntropy cannot be differentiated twice, as a gradient within a loss needs: use tf.logSoftmax',
+      );
     add(name, inputs, outputs, gradient, saved, ...rest);
     let place = tape.length - 1;
     while (place > 0 && saved.includes(tape[place - 1]!.outputs[0]!)) place -= 1;
@@ -153,13 +211,21 @@ function passDecisions(tf: Tf): void {
   for (const [kernelName, inputsToSave] of Object.entries(decisions)) {
     if ((tf.getGradient(kernelName) as Gradient | undefined) !== undefined) continue;
     const gradFunc: Gradient['gradFunc'] = (_dy, saved) =>
-      Object.fromEntries(inputsToSave.map((name, index) => [name, () => tf.zeros(saved[index]!.shape)]));
+      Object.fromEntries(
+        inputsToSave.map((name, index) => [name, () => tf.zeros(saved[index]!.shape)]),
+      );
     tf.registerGradient({ kernelName, inputsToSave, gradFunc });
   }
 }
 
-function sumOfRepetitions(tf: Tf, dy: Tensor, shape: readonly number[], repetitions: readonly number[]): Tensor {
-  // Axes of repetitions and of elements alternate. Neighbours of one kind are merged: few backends have fast sums over many axes.
+function sumOfRepetitions(
+  tf: Tf,
+  dy: Tensor,
+  shape: readonly number[],
+  repetitions: readonly number[],
+): Tensor {
+  // Axes of repetitions and of elements alternate. Neighbours of one kind are merged: few backends
+  // have fast sums over many axes.
   const axes: { isRepeated: boolean; size: number }[] = [];
   const add = (isRepeated: boolean, size: number): void => {
     if (size === 1) return;

@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type BackendName, backendNames, DriverError, type Gpu, LockstepError, type Tf } from '@lockstep/shared';
+import {
+  type BackendName,
+  backendNames,
+  DriverError,
+  type Gpu,
+  LockstepError,
+  type Tf,
+} from '@lockstep/shared';
 import type { Backend } from './backend.ts';
 import { loadBackend, type Loaders } from './index.ts';
 
@@ -8,7 +15,8 @@ const gpus: Gpu[] = [
   { index: 0, uuid: 'GPU-a', name: 'first' },
   { index: 1, uuid: 'GPU-b', name: 'second' },
 ];
-const missing = (backend: string) => new LockstepError('backend-unavailable', `${backend} is missing`);
+const missing = (backend: string) =>
+  new LockstepError('backend-unavailable', `${backend} is missing`);
 
 /** Loaders that work, except where told otherwise, and record what was tried. */
 function loaders(broken: Partial<Record<keyof Loaders, Error>>, visible: Gpu[] = gpus) {
@@ -23,7 +31,10 @@ function loaders(broken: Partial<Record<keyof Loaders, Error>>, visible: Gpu[] =
     if (broken.findGpus !== undefined) throw broken.findGpus;
     return visible;
   };
-  const all = { findGpus, ...Object.fromEntries(backendNames.map((name) => [name, loader(name)])) } as unknown as Loaders;
+  const all = {
+    findGpus,
+    ...Object.fromEntries(backendNames.map((name) => [name, loader(name)])),
+  } as unknown as Loaders;
   return { tried, all };
 }
 
@@ -59,7 +70,11 @@ describe('loadBackend auto', () => {
       ['missing', 'debug'],
       ['broken', 'warn'],
     ] as const) {
-      const { skipped } = await loadBackend('auto', undefined, loaders({ findGpus: new DriverError(fault, 'no answer') }).all);
+      const { skipped } = await loadBackend(
+        'auto',
+        undefined,
+        loaders({ findGpus: new DriverError(fault, 'no answer') }).all,
+      );
       assert.deepEqual(skipped, [{ backend: 'cuda', reason: 'no answer', level }]);
     }
   });
@@ -67,12 +82,18 @@ describe('loadBackend auto', () => {
   it('tries tensorflow next when the package for GPUs is missing, and warns that the GPU stays idle', async () => {
     const { tried, all } = loaders({ cuda: missing('cuda') });
     const { backend, skipped } = await loadBackend('auto', undefined, all);
-    assert.deepEqual([backend.name, tried, skipped[0]!.level], ['tensorflow', ['cuda 0', 'tensorflow'], 'warn']);
+    assert.deepEqual(
+      [backend.name, tried, skipped[0]!.level],
+      ['tensorflow', ['cuda 0', 'tensorflow'], 'warn'],
+    );
   });
 
   it('takes wasm where the TensorFlow for GPUs was loaded and computes on the CPU', async () => {
     const second = new LockstepError('backend-unavailable', 'can hold only one');
-    const { tried, all } = loaders({ cuda: new LockstepError('gpu-unavailable', 'computes on the CPU'), tensorflow: second });
+    const { tried, all } = loaders({
+      cuda: new LockstepError('gpu-unavailable', 'computes on the CPU'),
+      tensorflow: second,
+    });
     const { backend, skipped } = await loadBackend('auto', undefined, all);
     assert.deepEqual([backend.name, tried], ['wasm', ['cuda 0', 'tensorflow', 'wasm']]);
     assert.deepEqual(
@@ -82,7 +103,11 @@ describe('loadBackend auto', () => {
   });
 
   it('never takes webgpu, not even when nothing else works', async () => {
-    const { tried, all } = loaders({ cuda: missing('cuda'), tensorflow: missing('tensorflow'), wasm: missing('wasm') });
+    const { tried, all } = loaders({
+      cuda: missing('cuda'),
+      tensorflow: missing('tensorflow'),
+      wasm: missing('wasm'),
+    });
     await assert.rejects(loadBackend('auto', undefined, all), /wasm is missing/);
     assert.deepEqual(tried, ['cuda 0', 'tensorflow', 'wasm']);
   });
@@ -105,13 +130,18 @@ describe('loadBackend with --gpu', () => {
   });
 
   it('is the number of an adapter for webgpu, and asks no NVIDIA driver', async () => {
-    const { tried, all } = loaders({ findGpus: new LockstepError('gpu-unavailable', 'no nvidia-smi') });
+    const { tried, all } = loaders({
+      findGpus: new LockstepError('gpu-unavailable', 'no nvidia-smi'),
+    });
     assert.equal((await loadBackend('webgpu', '1', all)).backend.name, 'webgpu');
     assert.deepEqual(tried, ['webgpu 1']);
   });
 
   it('is refused with a backend for the CPU', async () => {
-    await assert.rejects(loadBackend('wasm', '0', loaders({}).all), /a GPU was chosen for the CPU backend wasm/);
+    await assert.rejects(
+      loadBackend('wasm', '0', loaders({}).all),
+      /a GPU was chosen for the CPU backend wasm/,
+    );
   });
 });
 
@@ -122,13 +152,19 @@ describe('loadBackend by name', () => {
       assert.equal((await loadBackend(choice, undefined, all)).backend.name, choice);
       assert.equal(tried.length, 1);
       const broken = loaders({ [choice]: missing(choice) });
-      await assert.rejects(loadBackend(choice, undefined, broken.all), new RegExp(`${choice} is missing`));
+      await assert.rejects(
+        loadBackend(choice, undefined, broken.all),
+        new RegExp(`${choice} is missing`),
+      );
       assert.equal(broken.tried.length, 1);
     }
   });
 
   it('cuda without a driver fails as a GPU problem', async () => {
     const { all } = loaders({ findGpus: new LockstepError('gpu-unavailable', 'no nvidia-smi') });
-    await assert.rejects(loadBackend('cuda', undefined, all), (error: LockstepError) => error.code === 'gpu-unavailable');
+    await assert.rejects(
+      loadBackend('cuda', undefined, all),
+      (error: LockstepError) => error.code === 'gpu-unavailable',
+    );
   });
 });

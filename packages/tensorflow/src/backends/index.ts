@@ -18,7 +18,10 @@ import type { Backend } from './backend.ts';
 export interface Skipped {
   readonly backend: BackendName;
   readonly reason: string;
-  /** The level at which `reason` is logged: `warn` if the machine has a GPU, or may have one, that stays idle. */
+  /**
+   * The level at which `reason` is logged: `warn` if the machine has a GPU, or may have one, that
+   * stays idle.
+   */
   readonly level: 'debug' | 'warn';
 }
 
@@ -32,7 +35,10 @@ export type Loaders = { readonly findGpus: () => Promise<Gpu[]> } & {
 } & {
   readonly [Name in BackendOn<'nvidia-gpu'>]: (gpu: Gpu) => Promise<Backend>;
 } & {
-  /** Loads a backend for GPUs of any vendor. Takes the adapter's number; undefined means the first GPU. */
+  /**
+   * Loads a backend for GPUs of any vendor. Takes the adapter's number; undefined means the first
+   * GPU.
+   */
   readonly [Name in BackendOn<'any-gpu'>]: (adapter: number | undefined) => Promise<Backend>;
 };
 
@@ -44,14 +50,29 @@ export const ownLoaders: Loaders = {
   webgpu: async (adapter) => (await import('./webgpu.ts')).loadWebgpu(adapter),
 };
 
-/** Loads a backend; `auto` takes the first that works. With `gpu` (`--gpu`) it uses that GPU, or throws `gpu-unavailable`. */
-export async function loadBackend(choice: BackendChoice, gpu: string | undefined, loaders: Loaders = ownLoaders): Promise<LoadedBackend> {
+/**
+ * Loads a backend; `auto` takes the first that works. With `gpu` (`--gpu`) it uses that GPU, or
+ * throws `gpu-unavailable`.
+ */
+export async function loadBackend(
+  choice: BackendChoice,
+  gpu: string | undefined,
+  loaders: Loaders = ownLoaders,
+): Promise<LoadedBackend> {
   if (choice === 'auto' && gpu === undefined) return firstThatWorks(loaders);
-  return { backend: await loadOne(choice === 'auto' ? autoGpuBackend : choice, gpu, loaders), skipped: [] };
+  return {
+    backend: await loadOne(choice === 'auto' ? autoGpuBackend : choice, gpu, loaders),
+    skipped: [],
+  };
 }
 
-async function loadOne(name: BackendName, gpu: string | undefined, loaders: Loaders): Promise<Backend> {
-  if (runsOn(name, 'nvidia-gpu')) return loaders[name](chooseGpu(await loaders.findGpus(), gpu ?? '0'));
+async function loadOne(
+  name: BackendName,
+  gpu: string | undefined,
+  loaders: Loaders,
+): Promise<Backend> {
+  if (runsOn(name, 'nvidia-gpu'))
+    return loaders[name](chooseGpu(await loaders.findGpus(), gpu ?? '0'));
   if (runsOn(name, 'any-gpu')) return loaders[name](gpu === undefined ? undefined : Number(gpu));
   if (gpu !== undefined) throw new Error(`a GPU was chosen for the CPU backend ${name}`);
   return loaders[name]();
@@ -68,7 +89,10 @@ async function firstThatWorks(loaders: Loaders): Promise<LoadedBackend> {
     } catch (error) {
       // Any other error is a bug in Lockstep.
       if (!(error instanceof LockstepError)) throw error;
-      const isIdle = error instanceof DriverError ? error.fault !== 'missing' : runsOn(name, 'nvidia-gpu') && gpus.length > 0;
+      const isIdle =
+        error instanceof DriverError
+          ? error.fault !== 'missing'
+          : runsOn(name, 'nvidia-gpu') && gpus.length > 0;
       const level = isIdle ? 'warn' : 'debug';
       skipped.push({ backend: name, reason: error.message, level });
       failure = error;

@@ -1,4 +1,7 @@
-/** Recorded phases on wasm: the bits of eager execution, what cannot be recorded runs eagerly, and nothing is left behind. */
+/**
+ * Recorded phases on wasm: the bits of eager execution, what cannot be recorded runs eagerly, and
+ * nothing is left behind.
+ */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import type { Tensor, Tf } from '@lockstep/shared';
@@ -20,9 +23,15 @@ type Loss = (weights: readonly Tensor[], inputs: PhaseInputs['inputs']) => Tenso
 const phaseOf =
   (loss: Loss): PhaseFunction =>
   ({ weights, inputs }) => {
-    const { value, grads } = tf.valueAndGrads((...parameters: Tensor[]) => loss(parameters, inputs))([...weights['network']!]);
+    const { value, grads } = tf.valueAndGrads((...parameters: Tensor[]) =>
+      loss(parameters, inputs),
+    )([...weights['network']!]);
     const gradient = tf.concat(grads.map((each) => each.reshape([-1])));
-    return { gradient, loss: value, metrics: { first: value, parameter: weights['network']![0]!.max() } };
+    return {
+      gradient,
+      loss: value,
+      metrics: { first: value, parameter: weights['network']![0]!.max() },
+    };
   };
 
 /** New numbers for each round. */
@@ -33,14 +42,18 @@ function run(phase: PhaseFunction, round: number, rows = 6): number[] {
       Array.from({ length: rows }, (_, index) => (index * (round + 1)) % 4),
       'int32',
     );
-    const { gradient, loss, metrics } = phase({ weights: { network }, inputs: { x: normal(tf, [rows, 5], 10 * round + 2), label } });
+    const { gradient, loss, metrics } = phase({
+      weights: { network },
+      inputs: { x: normal(tf, [rows, 5], 10 * round + 2), label },
+    });
     return [gradient, loss, ...Object.values(metrics)].flatMap((tensor) => [...tensor.dataSync()]);
   });
 }
 
 const logits: Loss = ([kernel, bias], { x }) => tf.add(tf.matMul(x!, kernel!), bias!);
 const losses: Readonly<Record<string, Loss>> = {
-  'a classifier': (weights, inputs) => tf.losses.softmaxCrossEntropy(tf.oneHot(inputs['label']!, 4), logits(weights, inputs)),
+  'a classifier': (weights, inputs) =>
+    tf.losses.softmaxCrossEntropy(tf.oneHot(inputs['label']!, 4), logits(weights, inputs)),
   'one embedding, cut and joined again': ([kernel, bias], { label }) => {
     const [left, right] = tf.split(tf.gather(kernel!, label!), 2, 1);
     return tf.mean(tf.square(tf.sub(tf.concat([right!, left!], 1), bias!)));
@@ -56,7 +69,8 @@ for (const [name, loss] of Object.entries(losses))
     const eager = phaseOf(loss);
     let calls = 0;
     const compiled = backend.compile((inputs) => ((calls += 1), eager(inputs)));
-    for (const [round, rows] of [6, 6, 3, 6, 3].entries()) assert.deepEqual(run(compiled, round, rows), run(eager, round, rows));
+    for (const [round, rows] of [6, 6, 3, 6, 3].entries())
+      assert.deepEqual(run(compiled, round, rows), run(eager, round, rows));
     assert.equal(calls, 4, 'two recordings for each shape');
     compiled.close!();
   });
@@ -65,7 +79,11 @@ test('a loss that reads values, draws numbers or has a course of its own runs ea
   let calls = 0;
   const cases: Readonly<Record<string, () => Loss>> = {
     'reads a value': () => (weights, inputs) =>
-      tf.mean(inputs['x']!.dataSync()[0]! > 0 ? tf.sin(logits(weights, inputs)) : tf.cos(logits(weights, inputs))),
+      tf.mean(
+        inputs['x']!.dataSync()[0]! > 0
+          ? tf.sin(logits(weights, inputs))
+          : tf.cos(logits(weights, inputs)),
+      ),
     'reads what it has computed': () => (weights, inputs) => {
       const found = logits(weights, inputs);
       return tf.mean(tf.mul(found, tf.max(found).arraySync() as number));
@@ -76,7 +94,8 @@ test('a loss that reads values, draws numbers or has a course of its own runs ea
     },
     'goes its own way': () => {
       calls = 0;
-      return (weights, inputs) => tf.mean((calls += 1) % 2 === 0 ? tf.sin(logits(weights, inputs)) : logits(weights, inputs));
+      return (weights, inputs) =>
+        tf.mean((calls += 1) % 2 === 0 ? tf.sin(logits(weights, inputs)) : logits(weights, inputs));
     },
   };
   for (const [name, make] of Object.entries(cases)) {
@@ -95,18 +114,25 @@ test('a loss that reads values, draws numbers or has a course of its own runs ea
 });
 
 test('an error of the phase is its own, before and after it was recorded, and leaves nothing behind', () => {
-  const phase = backend.compile(phaseOf(([kernel, bias], { label }) => tf.mean(tf.add(tf.gather(kernel!, label!), bias!))));
+  const phase = backend.compile(
+    phaseOf(([kernel, bias], { label }) => tf.mean(tf.add(tf.gather(kernel!, label!), bias!))),
+  );
   const given = (row: number): PhaseInputs => ({
     weights: { network: [tf.ones([2, 4]), tf.ones([4])] },
     inputs: { label: tf.tensor1d([0, row], 'int32') },
   });
   const tensors = tf.memory().numTensors;
   assert.throws(() => tf.tidy(() => void phase(given(7))), /index value 7 is not in \[0, 1\]/);
-  const again = backend.compile(phaseOf(([kernel, bias], { label }) => tf.mean(tf.add(tf.gather(kernel!, label!), bias!))));
+  const again = backend.compile(
+    phaseOf(([kernel, bias], { label }) => tf.mean(tf.add(tf.gather(kernel!, label!), bias!))),
+  );
   tf.tidy(() => void again(given(1)));
   const ids = (tf.backend() as BackendWasm).numDataIds();
   assert.throws(() => tf.tidy(() => void again(given(7))), /index value 7 is not in \[0, 1\]/);
-  assert.deepEqual([tf.memory().numTensors, (tf.backend() as BackendWasm).numDataIds()], [tensors, ids]);
+  assert.deepEqual(
+    [tf.memory().numTensors, (tf.backend() as BackendWasm).numDataIds()],
+    [tensors, ids],
+  );
 });
 
 test('memory does not grow, whatever the shapes, and constants go with the phase', () => {

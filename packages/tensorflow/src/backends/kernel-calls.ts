@@ -1,4 +1,7 @@
-/** Phases on wasm as lists of the kernel calls of eager execution: the same bits, without the time of TF.js's layers and tape. */
+/**
+ * Phases on wasm as lists of the kernel calls of eager execution: the same bits, without the time
+ * of TF.js's layers and tape.
+ */
 import type { Tf } from '@lockstep/shared';
 import type { KernelFunc, TensorInfo } from '@tensorflow/tfjs';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
@@ -22,8 +25,13 @@ export function kernelCalls(tf: Tf): Recorder<KernelCall> {
   };
 }
 
-function watchKernels(tf: Tf, ran: Parameters<Recorder<KernelCall>['watch']>[0]): ReturnType<Recorder<KernelCall>['watch']> {
-  const kernels = tf.getKernelsForBackend('wasm').map((kernel) => ({ kernel, run: kernel.kernelFunc }));
+function watchKernels(
+  tf: Tf,
+  ran: Parameters<Recorder<KernelCall>['watch']>[0],
+): ReturnType<Recorder<KernelCall>['watch']> {
+  const kernels = tf
+    .getKernelsForBackend('wasm')
+    .map((kernel) => ({ kernel, run: kernel.kernelFunc }));
   let isRunning = false;
   for (const { kernel, run } of kernels) {
     kernel.kernelFunc = (parameters) => {
@@ -47,7 +55,10 @@ function watchKernels(tf: Tf, ran: Parameters<Recorder<KernelCall>['watch']>[0])
   };
 }
 
-/** One call of a TF.js kernel in a recorded function. Its parameters are made once: only data ids change. */
+/**
+ * One call of a TF.js kernel in a recorded function. Its parameters are made once: only data ids
+ * change.
+ */
 interface Step {
   readonly run: KernelFunc;
   readonly parameters: Parameters<KernelFunc>[0];
@@ -63,7 +74,11 @@ const infoOf = ({ shape, dtype }: Use, dataId: object = {}): TensorInfo => ({
   dtype: dtype as TensorInfo['dtype'],
 });
 
-function openCalls(tf: Tf, backend: BackendWasm, { inputCount, slotCount, steps: recorded, outputs }: Recording<KernelCall>): Session {
+function openCalls(
+  tf: Tf,
+  backend: BackendWasm,
+  { inputCount, slotCount, steps: recorded, outputs }: Recording<KernelCall>,
+): Session {
   const data = Array<object | undefined>(slotCount).fill(undefined);
   const free = (slot: number): void => {
     if (data[slot] !== undefined) backend.disposeData(data[slot]);
@@ -73,23 +88,37 @@ function openCalls(tf: Tf, backend: BackendWasm, { inputCount, slotCount, steps:
   const constants: number[] = [];
   const computed = new Set(recorded.flatMap((step) => ('call' in step ? step.results : [])));
   const steps: Step[] = [];
-  // From the last step to the first, so that `needed` has the slots that later steps need. Steps whose results nothing needs are left out.
+  // From the last step to the first, so that `needed` has the slots that later steps need. Steps
+  // whose results nothing needs are left out.
   for (const step of recorded.toReversed()) {
     if ('values' in step) {
       if (!needed.has(step.slot)) continue;
       constants.push(step.slot);
-      data[step.slot] = backend.write(step.values, [...step.shape], step.dtype as TensorInfo['dtype']);
+      data[step.slot] = backend.write(
+        step.values,
+        [...step.shape],
+        step.dtype as TensorInfo['dtype'],
+      );
       continue;
     }
     const { call, inputs, results } = step;
     if (!results.some((slot) => needed.has(slot))) continue;
     const infos = inputs.map((use) => use && infoOf(use));
-    const given = inputs.flatMap((use, index) => (use === undefined ? [] : [{ slot: use.slot, info: infos[index]! }]));
+    const given = inputs.flatMap((use, index) =>
+      use === undefined ? [] : [{ slot: use.slot, info: infos[index]! }],
+    );
     const touched = new Set([...results, ...given.map(({ slot }) => slot)]);
     const freed = [...touched].filter((slot) => computed.has(slot) && !needed.has(slot));
     for (const { slot } of given) needed.add(slot);
-    const named = call.names === undefined ? infos : Object.fromEntries(call.names.map((name, index) => [name, infos[index]]));
-    const parameters = { inputs: named, backend, ...(call.attributes && { attrs: call.attributes }) } as Step['parameters'];
+    const named =
+      call.names === undefined
+        ? infos
+        : Object.fromEntries(call.names.map((name, index) => [name, infos[index]]));
+    const parameters = {
+      inputs: named,
+      backend,
+      ...(call.attributes && { attrs: call.attributes }),
+    } as Step['parameters'];
     steps.push({ run: call.run, parameters, given, results, freed });
   }
   steps.reverse();
@@ -100,7 +129,8 @@ function openCalls(tf: Tf, backend: BackendWasm, { inputCount, slotCount, steps:
         for (const { run, parameters, given, results, freed } of steps) {
           for (const { slot, info } of given) info.dataId = data[slot]!;
           const result = run(parameters);
-          if (Array.isArray(result)) result.forEach(({ dataId }, output) => (data[results[output]!] = dataId));
+          if (Array.isArray(result))
+            result.forEach(({ dataId }, output) => (data[results[output]!] = dataId));
           else data[results[0]!] = result.dataId;
           for (const slot of freed) free(slot);
         }

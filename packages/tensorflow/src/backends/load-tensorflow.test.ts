@@ -17,8 +17,16 @@ test('a program gets a tf with which model.fit trains convolutions', async () =>
       tf.layers.dense({ units: 1, activation: 'sigmoid' }),
     ],
   });
-  model.compile({ optimizer: tf.train.adam(0.05), loss: 'binaryCrossentropy', metrics: ['accuracy'] });
-  const { history } = await model.fit(pictures, brightness, { batchSize: 32, epochs: 15, verbose: 0 });
+  model.compile({
+    optimizer: tf.train.adam(0.05),
+    loss: 'binaryCrossentropy',
+    metrics: ['accuracy'],
+  });
+  const { history } = await model.fit(pictures, brightness, {
+    batchSize: 32,
+    epochs: 15,
+    verbose: 0,
+  });
   const losses = history['loss'] as number[];
   assert.ok(losses.at(-1)! < 0.7 * losses[0]!, losses.join());
 });
@@ -30,7 +38,10 @@ test('its gradients are the repaired ones, also after it has computed for an old
   const gradient = (): number[] =>
     Array.from(
       tf
-        .grad((x) => tf.image.resizeBilinear(x as typeof image, [1, 4], false, true))(image, weights)
+        .grad((x) => tf.image.resizeBilinear(x as typeof image, [1, 4], false, true))(
+          image,
+          weights,
+        )
         .dataSync(),
     );
   // The four pixels have 1, 3/4, 1/4 and 0 of the first one.

@@ -5,14 +5,18 @@ import { loadTensorflow } from './tensorflow.ts';
 import { useArithmetic } from './use-arithmetic.ts';
 
 export interface TensorFlowOptions {
-  /** What TF.js computes with. Default: `auto`, the first that works of an NVIDIA GPU, TensorFlow on the CPU, and WebAssembly. */
+  /**
+   * What TF.js computes with. Default: `auto`, the first that works of an NVIDIA GPU, TensorFlow on
+   * the CPU, and WebAssembly.
+   */
   readonly backend?: BackendChoice;
   readonly gpu?: number;
 }
 
 /**
- * Loads TF.js and returns it as `tf`, which computes with all cores, and has the repaired operations and gradients that workers train
- * with. Throws LockstepError `backend-unavailable` or `gpu-unavailable`.
+ * Loads TF.js and returns it as `tf`, which computes with all cores, and has the repaired
+ * operations and gradients that workers train with. Throws LockstepError `backend-unavailable` or
+ * `gpu-unavailable`.
  *
  * @example
  * import { loadTensorFlow } from 'lockstep';
@@ -20,9 +24,16 @@ export interface TensorFlowOptions {
  * const tf = await loadTensorFlow({ backend: 'wasm' });
  * tf.matMul(tf.ones([2, 3]), tf.ones([3, 2])).print();
  */
-export async function loadTensorFlow({ backend: choice = 'auto', gpu }: TensorFlowOptions = {}): Promise<Tf> {
+export async function loadTensorFlow({
+  backend: choice = 'auto',
+  gpu,
+}: TensorFlowOptions = {}): Promise<Tf> {
   const loaders = { ...ownLoaders, tensorflow: () => loadTensorflow(availableParallelism()) };
-  const { backend } = await loadBackend(choice, gpu === undefined ? undefined : String(gpu), loaders);
+  const { backend } = await loadBackend(
+    choice,
+    gpu === undefined ? undefined : String(gpu),
+    loaders,
+  );
   useArithmetic(backend.tf, newestArithmetic);
   return backend.tf;
 }

@@ -21,10 +21,24 @@ describe('loadNativePackage', () => {
   });
 
   it('sets threads and determinism before the library can read them', async () => {
-    await assert.rejects(loadNativePackage('cuda', '@lockstep/absent', { LOCKSTEP_TEST_EXTRA: 'x' }));
-    const { TF_NUM_INTRAOP_THREADS, TF_NUM_INTEROP_THREADS, OMP_NUM_THREADS, TF_DETERMINISTIC_OPS, LOCKSTEP_TEST_EXTRA } = process.env;
+    await assert.rejects(
+      loadNativePackage('cuda', '@lockstep/absent', { LOCKSTEP_TEST_EXTRA: 'x' }),
+    );
+    const {
+      TF_NUM_INTRAOP_THREADS,
+      TF_NUM_INTEROP_THREADS,
+      OMP_NUM_THREADS,
+      TF_DETERMINISTIC_OPS,
+      LOCKSTEP_TEST_EXTRA,
+    } = process.env;
     assert.deepEqual(
-      [TF_NUM_INTRAOP_THREADS, TF_NUM_INTEROP_THREADS, OMP_NUM_THREADS, TF_DETERMINISTIC_OPS, LOCKSTEP_TEST_EXTRA],
+      [
+        TF_NUM_INTRAOP_THREADS,
+        TF_NUM_INTEROP_THREADS,
+        OMP_NUM_THREADS,
+        TF_DETERMINISTIC_OPS,
+        LOCKSTEP_TEST_EXTRA,
+      ],
       ['1', '1', '1', '1', 'x'],
     );
   });
@@ -34,13 +48,25 @@ describe('a second TensorFlow', () => {
   it('is not loaded into the process', async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'lockstep-'));
     t.after(() => rmSync(folder, { recursive: true }));
-    const [first, second] = ['first', 'second'].map((name) => join(folder, `${name}.cjs`)) as [string, string];
+    const [first, second] = ['first', 'second'].map((name) => join(folder, `${name}.cjs`)) as [
+      string,
+      string,
+    ];
     writeFileSync(first, '');
-    writeFileSync(second, `require('node:fs').writeFileSync(${JSON.stringify(join(folder, 'loaded'))}, '')`);
-    await assert.rejects(loadNativePackage('cuda', first), /first\.cjs does not load \(Backend name 'tensorflow' not found/);
+    writeFileSync(
+      second,
+      `require('node:fs').writeFileSync(${JSON.stringify(join(folder, 'loaded'))}, '')`,
+    );
+    await assert.rejects(
+      loadNativePackage('cuda', first),
+      /first\.cjs does not load \(Backend name 'tensorflow' not found/,
+    );
     await assert.rejects(loadNativePackage('tensorflow', second), (error: LockstepError) => {
       assert.equal(error.code, 'backend-unavailable');
-      return error.message === `Backend tensorflow: this process has loaded the TensorFlow of ${first}, and can hold only one.`;
+      return (
+        error.message ===
+        `Backend tensorflow: this process has loaded the TensorFlow of ${first}, and can hold only one.`
+      );
     });
     assert.equal(existsSync(join(folder, 'loaded')), false);
   });
@@ -50,23 +76,38 @@ describe('whyNotLoaded', () => {
   const failure = (message: string, code?: string) => Object.assign(new Error(message), { code });
 
   it('distinguishes the causes', () => {
-    assert.equal(whyNotLoaded('p', failure("Cannot find module 'p'\nRequire stack:", 'MODULE_NOT_FOUND')), 'is not installed');
+    assert.equal(
+      whyNotLoaded('p', failure("Cannot find module 'p'\nRequire stack:", 'MODULE_NOT_FOUND')),
+      'is not installed',
+    );
     assert.match(
       whyNotLoaded('p', failure("Cannot find module 'other'\nRequire stack:", 'MODULE_NOT_FOUND')),
       /does not load \(Cannot find module 'other'\)/,
     );
     assert.match(
-      whyNotLoaded('p', failure('The Node.js native addon module (tfjs_binding.node) can not be found at path: x')),
+      whyNotLoaded(
+        'p',
+        failure('The Node.js native addon module (tfjs_binding.node) can not be found at path: x'),
+      ),
       /has no TensorFlow yet/,
     );
-    const missingLibrary = failure('libtensorflow.so.2: cannot open shared object file', 'ERR_DLOPEN_FAILED');
-    assert.match(whyNotLoaded('p', missingLibrary), /cannot load \(libtensorflow\.so\.2: cannot open/);
+    const missingLibrary = failure(
+      'libtensorflow.so.2: cannot open shared object file',
+      'ERR_DLOPEN_FAILED',
+    );
+    assert.match(
+      whyNotLoaded('p', missingLibrary),
+      /cannot load \(libtensorflow\.so\.2: cannot open/,
+    );
   });
 });
 
 describe('restoreUtilFunctions', () => {
   it('restores the functions that Node 23 removed', () => {
-    const util: { isNullOrUndefined?: (value: unknown) => boolean; isArray?: (value: unknown) => boolean } = {};
+    const util: {
+      isNullOrUndefined?: (value: unknown) => boolean;
+      isArray?: (value: unknown) => boolean;
+    } = {};
     restoreUtilFunctions(util);
     assert.deepEqual(
       [null, undefined, 0, ''].map((value) => util.isNullOrUndefined!(value)),
@@ -80,19 +121,35 @@ describe('restoreUtilFunctions', () => {
 });
 
 describe('gpuProblem', () => {
-  const library = (isUsingGpuDevice: boolean | undefined, relu = (): unknown => ({ dataSync: () => [3] })) =>
-    ({ backend: () => ({ isUsingGpuDevice }), tidy: (run: () => unknown) => run(), scalar: () => 0, add: () => 0, relu }) as unknown as Tf;
+  const library = (
+    isUsingGpuDevice: boolean | undefined,
+    relu = (): unknown => ({ dataSync: () => [3] }),
+  ) =>
+    ({
+      backend: () => ({ isUsingGpuDevice }),
+      tidy: (run: () => unknown) => run(),
+      scalar: () => 0,
+      add: () => 0,
+      relu,
+    }) as unknown as Tf;
 
-  it('is none for a library that computes on the GPU', () => assert.equal(gpuProblem(library(true)), undefined));
+  it('is none for a library that computes on the GPU', () =>
+    assert.equal(gpuProblem(library(true)), undefined));
 
   it('names a library that fell back to the CPU', () => {
-    for (const isOnGpu of [false, undefined]) assert.match(gpuProblem(library(isOnGpu))!, /computes on the CPU/);
+    for (const isOnGpu of [false, undefined])
+      assert.match(gpuProblem(library(isOnGpu))!, /computes on the CPU/);
   });
 
   it("passes on why TensorFlow's kernels do not run", () => {
     const relu = (): never => {
-      throw new Error("Invalid TF_Status: 13\nMessage: 'cuLaunchKernel(...)' failed with 'CUDA_ERROR_INVALID_HANDLE'");
+      throw new Error(
+        "Invalid TF_Status: 13\nMessage: 'cuLaunchKernel(...)' failed with 'CUDA_ERROR_INVALID_HANDLE'",
+      );
     };
-    assert.match(gpuProblem(library(true, relu))!, /kernels do not run \('cuLaunchKernel.*CUDA_ERROR_INVALID_HANDLE'\)$/);
+    assert.match(
+      gpuProblem(library(true, relu))!,
+      /kernels do not run \('cuLaunchKernel.*CUDA_ERROR_INVALID_HANDLE'\)$/,
+    );
   });
 });

@@ -1,28 +1,47 @@
 import { createRequire } from 'node:module';
 import { LockstepError, system, type Tf } from '@lockstep/shared';
 import { requireTfjsNode } from '../binding/require-tfjs-node.ts';
-import { findInstallation, findPackage, type Installation, nativeCommand, type NativeKind } from '../store/installation.ts';
+import {
+  findInstallation,
+  findPackage,
+  type Installation,
+  nativeCommand,
+  type NativeKind,
+} from '../store/installation.ts';
 import { tuneKernels } from './tensorflow-kernels/index.ts';
 import { backendName } from './tensorflow-kernels/node-op.ts';
 
 const require = createRequire(import.meta.url);
 
-/** TensorFlow reads these while it loads. The number of threads decides bits, and Lockstep runs one process per core. */
+/**
+ * TensorFlow reads these while it loads. The number of threads decides bits, and Lockstep runs one
+ * process per core.
+ */
 const fixedEnvironment = {
   TF_NUM_INTRAOP_THREADS: '1',
   TF_NUM_INTEROP_THREADS: '1',
   OMP_NUM_THREADS: '1',
   TF_DETERMINISTIC_OPS: '1',
-  // Else it plans oneDNN's kernel for the gradient of each convolution's filter anew in every step. The bits are the same.
+  // Else it plans oneDNN's kernel for the gradient of each convolution's filter anew in every step.
+  // The bits are the same.
   TF_MKL_OPTIMIZE_PRIMITIVE_MEMUSE: 'false',
 } as const;
-/** The level of TensorFlow's log, unless the user has set one: it shows errors, and hides warnings and informational messages. */
+/**
+ * The level of TensorFlow's log, unless the user has set one: it shows errors, and hides warnings
+ * and informational messages.
+ */
 const defaultLogLevel = '2';
 
-/** The package whose TensorFlow this process has loaded. A second TensorFlow would share its symbols. */
+/**
+ * The package whose TensorFlow this process has loaded. A second TensorFlow would share its
+ * symbols.
+ */
 let loadedPackage: string | undefined;
 
-/** Loads an npm package with TensorFlow as the backend of TF.js, with the kernels for `tunedFor`. Throws `backend-unavailable`. */
+/**
+ * Loads an npm package with TensorFlow as the backend of TF.js, with the kernels for `tunedFor`.
+ * Throws `backend-unavailable`.
+ */
 export async function loadNativePackage(
   backend: NativeKind,
   packageName: string,
@@ -47,16 +66,22 @@ export async function loadNativePackage(
     tuneKernels(tf, tunedFor);
     return tf;
   } catch (error) {
-    // Both packages register their kernels under one name before they look for their addon. The next one would warn about each.
-    for (const { kernelName } of tf.getKernelsForBackend(backendName)) tf.unregisterKernel(kernelName, backendName);
-    throw new LockstepError('backend-unavailable', sentenceOn(backend, packageName, error), { cause: error });
+    // Both packages register their kernels under one name before they look for their addon. The
+    // next one would warn about each.
+    for (const { kernelName } of tf.getKernelsForBackend(backendName))
+      tf.unregisterKernel(kernelName, backendName);
+    throw new LockstepError('backend-unavailable', sentenceOn(backend, packageName, error), {
+      cause: error,
+    });
   }
 }
 
 function sentenceOn(backend: NativeKind, packageName: string, error: unknown): string {
   const others = 'choose --backend wasm, or --backend webgpu for the GPU';
-  if (backend === 'cuda' && !system.isLinux) return `Backend cuda needs Linux. On ${system.name}, ${others}.`;
-  if (!system.hasNativeBackends) return `Backend ${backend}: TensorFlow has no library for ${system.name} on ${process.arch}; ${others}.`;
+  if (backend === 'cuda' && !system.isLinux)
+    return `Backend cuda needs Linux. On ${system.name}, ${others}.`;
+  if (!system.hasNativeBackends)
+    return `Backend ${backend}: TensorFlow has no library for ${system.name} on ${process.arch}; ${others}.`;
   return `Backend ${backend}: ${packageName} ${whyNotLoaded(packageName, error)}. Run '${nativeCommand(backend)}', or choose --backend wasm.`;
 }
 
@@ -65,13 +90,20 @@ export function whyNotLoaded(packageName: string, error: unknown): string {
   const { code } = error as { code?: unknown };
   const message = error instanceof Error ? error.message : String(error);
   const line = (message.split('\n')[0] ?? '').trim().slice(0, 200);
-  if ((code === 'MODULE_NOT_FOUND' || code === 'ERR_MODULE_NOT_FOUND') && message.includes(`'${packageName}'`)) return 'is not installed';
+  if (
+    (code === 'MODULE_NOT_FOUND' || code === 'ERR_MODULE_NOT_FOUND') &&
+    message.includes(`'${packageName}'`)
+  )
+    return 'is not installed';
   if (message.includes('native addon module')) return 'has no TensorFlow yet';
   if (code === 'ERR_DLOPEN_FAILED') return `has an addon that this machine cannot load (${line})`;
   return `does not load (${line})`;
 }
 
-/** Restores two functions of `util` that Node 23 removed and tfjs-node 4.22 calls (tensorflow/tfjs#8425, merged, never released). */
+/**
+ * Restores two functions of `util` that Node 23 removed and tfjs-node 4.22 calls
+ * (tensorflow/tfjs#8425, merged, never released).
+ */
 export function restoreUtilFunctions(util: Record<string, unknown>): void {
   util['isNullOrUndefined'] = (value: unknown): boolean => value === null || value === undefined;
   util['isArray'] = Array.isArray;

@@ -6,11 +6,25 @@ import { tfjsNodeBackend } from './compile/backend.ts';
 import { loadNativePackage } from './native-library.ts';
 import { gainsFromPadding, withPaddedProducts } from './padded-products.ts';
 
-/** Loads TensorFlow for the CPU. The number of threads decides bits, and stays until the process ends. Throws `backend-unavailable`. */
+/**
+ * Loads TensorFlow for the CPU. The number of threads decides bits, and stays until the process
+ * ends. Throws `backend-unavailable`.
+ */
 export async function loadTensorflow(threads = 1): Promise<Backend> {
   // GPUs are hidden: the library would take one that another worker uses.
-  const threadCounts = { TF_NUM_INTRAOP_THREADS: String(threads), OMP_NUM_THREADS: String(threads) };
-  const tf = await loadNativePackage('tensorflow', '@tensorflow/tfjs-node', { ...noGpuEnvironment, ...kernelEnvironment, ...threadCounts });
-  const backend = tfjsNodeBackend('tensorflow', `CPU, ${threads === 1 ? 'one thread' : `${threads} threads`} (TensorFlow)`, tf);
+  const threadCounts = {
+    TF_NUM_INTRAOP_THREADS: String(threads),
+    OMP_NUM_THREADS: String(threads),
+  };
+  const tf = await loadNativePackage('tensorflow', '@tensorflow/tfjs-node', {
+    ...noGpuEnvironment,
+    ...kernelEnvironment,
+    ...threadCounts,
+  });
+  const backend = tfjsNodeBackend(
+    'tensorflow',
+    `CPU, ${threads === 1 ? 'one thread' : `${threads} threads`} (TensorFlow)`,
+    tf,
+  );
   return usesOneDnn && gainsFromPadding() ? withPaddedProducts(backend) : backend;
 }

@@ -8,15 +8,25 @@ import { commandFor, LockstepError } from '@lockstep/shared';
 const names = [
   ['_ZN3tsl32enable_tensor_float_32_executionEb', '_ZN3tsl33tensor_float_32_execution_enabledEv'],
   // Until 2.12.
-  ['_ZN10tensorflow32enable_tensor_float_32_executionEb', '_ZN10tensorflow33tensor_float_32_execution_enabledEv'],
+  [
+    '_ZN10tensorflow32enable_tensor_float_32_executionEb',
+    '_ZN10tensorflow33tensor_float_32_execution_enabledEv',
+  ],
 ] as const;
 
-/** Allows or forbids TF32 to the TensorFlow that this process has loaded. Throws `backend-unavailable` if it cannot be forbidden. */
+/**
+ * Allows or forbids TF32 to the TensorFlow that this process has loaded. Throws
+ * `backend-unavailable` if it cannot be forbidden.
+ */
 export function allowTf32(isAllowed: boolean): void {
-  const loaded = /\S*libtensorflow_framework\.so\S*/.exec(readFileSync('/proc/self/maps', 'utf8'))?.[0];
+  const loaded = /\S*libtensorflow_framework\.so\S*/.exec(
+    readFileSync('/proc/self/maps', 'utf8'),
+  )?.[0];
   for (const [set, get] of names) {
     try {
-      const library = (createRequire(import.meta.url)('koffi') as typeof koffi).load(loaded ?? 'libtensorflow_framework.so');
+      const library = (createRequire(import.meta.url)('koffi') as typeof koffi).load(
+        loaded ?? 'libtensorflow_framework.so',
+      );
       library.func(`void ${set}(bool)`)(isAllowed);
       if (library.func(`bool ${get}()`)() === isAllowed) return;
     } catch {

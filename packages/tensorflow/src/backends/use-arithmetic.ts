@@ -7,8 +7,9 @@ import { setGpuArithmetic } from './tensorflow-kernels/index.ts';
 const current = new WeakMap<Tf, number>();
 
 /**
- * Gives TF.js all repairs of an arithmetic (`shared/src/protocol/run-settings.ts`), and takes later ones away: a run keeps the one that it
- * began with. Returns the arithmetic that it had before. The first is TF.js as it comes.
+ * Gives TF.js all repairs of an arithmetic (`shared/src/protocol/run-settings.ts`), and takes later
+ * ones away: a run keeps the one that it began with. Returns the arithmetic that it had before. The
+ * first is TF.js as it comes.
  */
 export function useArithmetic(tf: Tf, arithmetic: number): number {
   const before = current.get(tf) ?? 1;

@@ -1,4 +1,7 @@
-/** Backend `wasm`: TF.js's WebAssembly backend with SIMD and replaced kernels (`wasm-kernels/`), on one thread. It runs wherever Node does. */
+/**
+ * Backend `wasm`: TF.js's WebAssembly backend with SIMD and replaced kernels (`wasm-kernels/`), on
+ * one thread. It runs wherever Node does.
+ */
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { LockstepError, type Tf } from '@lockstep/shared';
@@ -11,7 +14,10 @@ import { repairKernels } from '../wasm-kernels/index.ts';
 const packageName = '@tensorflow/tfjs-backend-wasm';
 const require = createRequire(import.meta.url);
 
-/** Loads TF.js's WebAssembly backend. Throws `backend-unavailable` if the package is missing or its WebAssembly does not start. */
+/**
+ * Loads TF.js's WebAssembly backend. Throws `backend-unavailable` if the package is missing or its
+ * WebAssembly does not start.
+ */
 export async function loadWasm(): Promise<Backend> {
   const tf = await startWasm();
   repairKernels(tf);
@@ -29,10 +35,13 @@ async function startWasm(): Promise<Tf> {
   try {
     const tf = require('@tensorflow/tfjs') as Tf;
     const wasm = require(packageName) as typeof TensorFlowWasm;
-    // By default TF.js looks beside the calling script, which may be a bundle or in another package.
+    // By default TF.js looks beside the calling script, which may be a bundle or in another
+    // package.
     wasm.setWasmPaths(`${path.dirname(require.resolve(packageName))}${path.sep}`);
-    if ((await tf.env().getAsync('WASM_HAS_SIMD_SUPPORT')) !== true) throw new Error('this engine has no WebAssembly SIMD');
-    if (!(await withoutListeners(() => tf.setBackend('wasm')))) throw new Error('its WebAssembly module did not start');
+    if ((await tf.env().getAsync('WASM_HAS_SIMD_SUPPORT')) !== true)
+      throw new Error('this engine has no WebAssembly SIMD');
+    if (!(await withoutListeners(() => tf.setBackend('wasm'))))
+      throw new Error('its WebAssembly module did not start');
     return tf;
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message.split('\n')[0] : String(cause);
@@ -41,7 +50,10 @@ async function startWasm(): Promise<Tf> {
   }
 }
 
-/** Removes the process listeners that `start` adds: Emscripten's would print 60 kB, a file of one line, before any uncaught error. */
+/**
+ * Removes the process listeners that `start` adds: Emscripten's would print 60 kB, a file of one
+ * line, before any uncaught error.
+ */
 async function withoutListeners<T>(start: () => Promise<T>): Promise<T> {
   const events = ['uncaughtException', 'unhandledRejection'] as const;
   const before = events.flatMap((event) => process.rawListeners(event));
@@ -50,6 +62,7 @@ async function withoutListeners<T>(start: () => Promise<T>): Promise<T> {
   } finally {
     for (const event of events)
       for (const listener of process.rawListeners(event))
-        if (!before.includes(listener)) process.removeListener(event, listener as (...parameters: unknown[]) => void);
+        if (!before.includes(listener))
+          process.removeListener(event, listener as (...parameters: unknown[]) => void);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Opens a WebGPU adapter by its number. Dawn for Node has no list of adapters: asked for a name that no adapter has, it answers with an
- * error that lists all names (npm webgpu's README documents this). It opens the first adapter whose name contains the wanted text.
+ * Opens a WebGPU adapter by its number. Dawn for Node has no list of adapters: asked for a name
+ * that no adapter has, it answers with an error that lists all names (npm webgpu's README documents
+ * this). It opens the first adapter whose name contains the wanted text.
  */
 import { LockstepError, manualPage, system } from '@lockstep/shared';
 
@@ -13,7 +14,10 @@ export interface GpuAdapter {
 
 export interface GpuDevice {
   readonly lost: Promise<{ readonly message: string }>;
-  addEventListener(type: 'uncapturederror', listener: (event: { readonly error: { readonly message: string } }) => void): void;
+  addEventListener(
+    type: 'uncapturederror',
+    listener: (event: { readonly error: { readonly message: string } }) => void,
+  ): void;
   destroy(): void;
 }
 
@@ -21,14 +25,19 @@ export interface GpuEntry {
   requestAdapter(options: object): Promise<GpuAdapter | null>;
 }
 
-/** Creates a WebGPU implementation: the function `create` of npm's package webgpu. Flags are 'key=value'. */
+/**
+ * Creates a WebGPU implementation: the function `create` of npm's package webgpu. Flags are
+ * 'key=value'.
+ */
 export type CreateGpu = (flags: readonly string[]) => GpuEntry;
 
 export interface OpenAdapter {
   /** The WebGPU implementation, which must be kept for as long as the device is used. */
   readonly entry: GpuEntry;
   readonly adapter: GpuAdapter;
-  /** The GPU's name for people: 'AMD Radeon RX 7900 XTX (RADV NAVI31), radv Mesa 25.0 (adapter 0)'. */
+  /**
+   * The GPU's name for people: 'AMD Radeon RX 7900 XTX (RADV NAVI31), radv Mesa 25.0 (adapter 0)'.
+   */
   readonly device: string;
   /** A sentence for the log, if other adapters cannot be told apart from this one. */
   readonly remark?: string;
@@ -38,14 +47,22 @@ const fastest = { powerPreference: 'high-performance' } as const;
 const unusedName = 'no adapter has this name';
 
 /**
- * Opens the GPU `wanted`, by default the first. `allowSoftware`: also one that computes on the CPU, for tests. Throws `backend-unavailable`
- * if there is no adapter at all, otherwise `gpu-unavailable`.
+ * Opens the GPU `wanted`, by default the first. `allowSoftware`: also one that computes on the CPU,
+ * for tests. Throws `backend-unavailable` if there is no adapter at all, otherwise
+ * `gpu-unavailable`.
  */
-export async function openAdapter(create: CreateGpu, wanted: number | undefined, allowSoftware: boolean): Promise<OpenAdapter> {
+export async function openAdapter(
+  create: CreateGpu,
+  wanted: number | undefined,
+  allowSoftware: boolean,
+): Promise<OpenAdapter> {
   const names = await adapterNames(create);
   if (names.length === 0) throw new LockstepError('backend-unavailable', noAdapter());
   if (wanted !== undefined) checkReachable(names, wanted);
-  const candidates = wanted === undefined ? [...names.keys()].filter((index) => openedFor(names, index) === index) : [wanted];
+  const candidates =
+    wanted === undefined
+      ? [...names.keys()].filter((index) => openedFor(names, index) === index)
+      : [wanted];
   let software: OpenAdapter | undefined;
   for (const index of candidates) {
     const open = await openByName(create, names, index);
@@ -66,14 +83,19 @@ export async function adapterNames(create: CreateGpu): Promise<string[]> {
     return [];
   } catch (cause) {
     const answer = cause instanceof Error ? cause.message : String(cause);
-    const names = [...answer.matchAll(/^ \* backend: '\w+', name: '(.*)'$/gm)].map((match) => match[1]!);
+    const names = [...answer.matchAll(/^ \* backend: '\w+', name: '(.*)'$/gm)].map(
+      (match) => match[1]!,
+    );
     if (names.length > 0) return names;
     const sentence = `Backend webgpu: Dawn does not list its adapters (${answer.split('\n')[0]}).`;
     throw new LockstepError('backend-unavailable', sentence, { cause });
   }
 }
 
-/** The number of the GPU adapter that Dawn, which chooses by name, opens for the name of adapter `index`. */
+/**
+ * The number of the GPU adapter that Dawn, which chooses by name, opens for the name of adapter
+ * `index`.
+ */
 function openedFor(names: readonly string[], index: number): number {
   return names.findIndex((name) => name.includes(names[index]!));
 }
@@ -82,7 +104,8 @@ function checkReachable(names: readonly string[], wanted: number): void {
   const refuse = (problem: string): never => {
     throw new LockstepError('gpu-unavailable', `--gpu ${wanted}: ${problem}`);
   };
-  if (names[wanted] === undefined) refuse(`there is no such WebGPU adapter. Available: ${describe(names, [...names.keys()])}.`);
+  if (names[wanted] === undefined)
+    refuse(`there is no such WebGPU adapter. Available: ${describe(names, [...names.keys()])}.`);
   const opened = openedFor(names, wanted);
   if (opened === wanted) return;
   refuse(
@@ -91,11 +114,19 @@ function checkReachable(names: readonly string[], wanted: number): void {
   );
 }
 
-async function openByName(create: CreateGpu, names: readonly string[], index: number): Promise<OpenAdapter> {
+async function openByName(
+  create: CreateGpu,
+  names: readonly string[],
+  index: number,
+): Promise<OpenAdapter> {
   const name = names[index]!;
   const entry = create([`adapter=${name}`]);
   const adapter = await entry.requestAdapter(fastest);
-  if (adapter === null) throw new LockstepError('gpu-unavailable', `Backend webgpu: adapter ${index} (${name}) is gone. Start again.`);
+  if (adapter === null)
+    throw new LockstepError(
+      'gpu-unavailable',
+      `Backend webgpu: adapter ${index} (${name}) is gone. Start again.`,
+    );
   const { description, isFallbackAdapter } = adapter.info;
   const fullName = [name, description].filter((part) => part !== '').join(', ');
   const device = `${fullName} (adapter ${index}${isFallbackAdapter ? ', software' : ''})`;

@@ -1,10 +1,19 @@
-/** Backend `webgpu`: a GPU of any vendor through npm `webgpu` (Dawn: Vulkan, Metal or Direct3D 12) and @tensorflow/tfjs-backend-webgpu. */
+/**
+ * Backend `webgpu`: a GPU of any vendor through npm `webgpu` (Dawn: Vulkan, Metal or Direct3D 12)
+ * and @tensorflow/tfjs-backend-webgpu.
+ */
 import { createRequire } from 'node:module';
 import { LockstepError, system, type Tf } from '@lockstep/shared';
 import { installCommand } from './install-command.ts';
 import type { Backend, PhaseFunction } from './backend.ts';
 import { whyNotLoaded } from './native-library.ts';
-import { type CreateGpu, type GpuAdapter, type GpuDevice, type GpuEntry, openAdapter } from './webgpu-adapters.ts';
+import {
+  type CreateGpu,
+  type GpuAdapter,
+  type GpuDevice,
+  type GpuEntry,
+  openAdapter,
+} from './webgpu-adapters.ts';
 
 const dawnPackage = 'webgpu';
 const tfjsPackage = '@tensorflow/tfjs-backend-webgpu';
@@ -12,7 +21,10 @@ const tfjsPackage = '@tensorflow/tfjs-backend-webgpu';
 const tfjsName = 'webgpu';
 const require = createRequire(import.meta.url);
 
-/** The limits of a WebGPU device that are raised, as TF.js itself would. WebGPU's defaults allow 128 MiB per tensor. */
+/**
+ * The limits of a WebGPU device that are raised, as TF.js itself would. WebGPU's defaults allow 128
+ * MiB per tensor.
+ */
 const wantedLimits = [
   'maxBufferSize',
   'maxStorageBufferBindingSize',
@@ -22,7 +34,10 @@ const wantedLimits = [
   'maxComputeInvocationsPerWorkgroup',
 ] as const;
 
-/** WebGPU implementations, kept from the garbage collector: Dawn ends the process if one is collected while its device is used. */
+/**
+ * WebGPU implementations, kept from the garbage collector: Dawn ends the process if one is
+ * collected while its device is used.
+ */
 const entriesInUse: GpuEntry[] = [];
 
 interface Dawn {
@@ -38,9 +53,15 @@ interface TfjsBackend {
 
 type WebGpuBackend = new (device: GpuDevice, info: GpuAdapter['info']) => TfjsBackend;
 
-/** Loads TF.js on the GPU with the number `wanted`, or the first one. Throws `backend-unavailable` or `gpu-unavailable`. */
+/**
+ * Loads TF.js on the GPU with the number `wanted`, or the first one. Throws `backend-unavailable`
+ * or `gpu-unavailable`.
+ */
 export async function loadWebgpu(wanted: number | undefined): Promise<Backend> {
-  const { create, globals } = await loadPackage<Dawn>(dawnPackage, () => import(dawnPackage) as Promise<Dawn>);
+  const { create, globals } = await loadPackage<Dawn>(
+    dawnPackage,
+    () => import(dawnPackage) as Promise<Dawn>,
+  );
   const allowSoftware = process.env['LOCKSTEP_WEBGPU_SOFTWARE'] === '1';
   const { entry, adapter, device: name, remark } = await openAdapter(create, wanted, allowSoftware);
   entriesInUse.push(entry);
@@ -48,15 +69,26 @@ export async function loadWebgpu(wanted: number | undefined): Promise<Backend> {
   const fault = watch(device, name);
   Object.assign(globalThis, globals);
   const tf = require('@tensorflow/tfjs') as Tf;
-  const { WebGPUBackend } = await loadPackage<{ WebGPUBackend: WebGpuBackend }>(tfjsPackage, async () => require(tfjsPackage));
+  const { WebGPUBackend } = await loadPackage<{ WebGPUBackend: WebGpuBackend }>(
+    tfjsPackage,
+    async () => require(tfjsPackage),
+  );
   const backend = withNavigatorGpu(entry, () => new WebGPUBackend(device, adapter.info));
   reportFaults(backend, fault);
-  // By default TF.js computes small tensors in JavaScript, which reads synchronously and gives different bits.
+  // By default TF.js computes small tensors in JavaScript, which reads synchronously and gives
+  // different bits.
   tf.env().set('WEBGPU_CPU_FORWARD', false);
   if (tf.findBackend(tfjsName) !== null) tf.removeBackend(tfjsName);
   tf.registerBackend(tfjsName, () => backend as unknown as ReturnType<Tf['backend']>);
-  if (!(await tf.setBackend(tfjsName))) throw new LockstepError('backend-unavailable', `Backend webgpu: ${tfjsPackage} did not start.`);
-  return { name: 'webgpu', device: name, tf, compile: (eager) => guarded(fault, eager), ...(remark === undefined ? {} : { remark }) };
+  if (!(await tf.setBackend(tfjsName)))
+    throw new LockstepError('backend-unavailable', `Backend webgpu: ${tfjsPackage} did not start.`);
+  return {
+    name: 'webgpu',
+    device: name,
+    tf,
+    compile: (eager) => guarded(fault, eager),
+    ...(remark === undefined ? {} : { remark }),
+  };
 }
 
 async function loadPackage<T>(packageName: string, load: () => Promise<T>): Promise<T> {
@@ -64,40 +96,62 @@ async function loadPackage<T>(packageName: string, load: () => Promise<T>): Prom
     return await load();
   } catch (cause) {
     // On macOS and Windows, a binary that is there and does not load lacks a part of the system.
-    const lacksLibrary = !system.isLinux && (cause as NodeJS.ErrnoException).code === 'ERR_DLOPEN_FAILED';
+    const lacksLibrary =
+      !system.isLinux && (cause as NodeJS.ErrnoException).code === 'ERR_DLOPEN_FAILED';
     const cure = `${lacksLibrary ? `Install ${system.webgpuNeeds}` : `Run '${installCommand(packageName)}'`}, or choose --backend wasm.`;
-    throw new LockstepError('backend-unavailable', `Backend webgpu: ${packageName} ${whyNotLoaded(packageName, cause)}. ${cure}`, {
-      cause,
-    });
+    throw new LockstepError(
+      'backend-unavailable',
+      `Backend webgpu: ${packageName} ${whyNotLoaded(packageName, cause)}. ${cure}`,
+      {
+        cause,
+      },
+    );
   }
 }
 
 async function openDevice(adapter: GpuAdapter, name: string): Promise<GpuDevice> {
   try {
     return await adapter.requestDevice({
-      requiredLimits: Object.fromEntries(wantedLimits.map((limit) => [limit, adapter.limits[limit]!])),
+      requiredLimits: Object.fromEntries(
+        wantedLimits.map((limit) => [limit, adapter.limits[limit]!]),
+      ),
     });
   } catch (error) {
-    throw new LockstepError('gpu-unavailable', `Backend webgpu: ${name} provides no device: ${firstLine(error)}`, { cause: error });
+    throw new LockstepError(
+      'gpu-unavailable',
+      `Backend webgpu: ${name} provides no device: ${firstLine(error)}`,
+      { cause: error },
+    );
   }
 }
 
 /** Returns the first error of the GPU, if any. All later results are invalid. */
 type Fault = () => LockstepError | undefined;
 
-/** Watches a GPU for errors, which WebGPU reports apart from calls: a tensor whose allocation failed would read as zeros. */
+/**
+ * Watches a GPU for errors, which WebGPU reports apart from calls: a tensor whose allocation failed
+ * would read as zeros.
+ */
 function watch(device: GpuDevice, name: string): Fault {
   let fault: LockstepError | undefined;
   device.addEventListener('uncapturederror', ({ error }) => {
-    fault ??= new LockstepError('compute-failed', `The GPU failed (${name}): ${firstLine(error)}`, { cause: error });
+    fault ??= new LockstepError('compute-failed', `The GPU failed (${name}): ${firstLine(error)}`, {
+      cause: error,
+    });
   });
   void device.lost.then(({ message }) => {
-    fault ??= new LockstepError('compute-failed', `The GPU was lost (${name}): ${firstLine({ message })}. Start the worker again.`);
+    fault ??= new LockstepError(
+      'compute-failed',
+      `The GPU was lost (${name}): ${firstLine({ message })}. Start the worker again.`,
+    );
   });
   return () => fault;
 }
 
-/** Makes reading a tensor throw the GPU's error: reads wait for the GPU, and could return values that were never computed. */
+/**
+ * Makes reading a tensor throw the GPU's error: reads wait for the GPU, and could return values
+ * that were never computed.
+ */
 function reportFaults(backend: TfjsBackend, fault: Fault): void {
   const read = backend.read.bind(backend);
   const readSync = backend.readSync.bind(backend);
@@ -135,12 +189,16 @@ function guarded(fault: Fault, eager: PhaseFunction): PhaseFunction {
   };
 }
 
-/** Sets `navigator.gpu`, which TF.js looks for, while `make` runs only: other libraries take a navigator for a browser. */
+/**
+ * Sets `navigator.gpu`, which TF.js looks for, while `make` runs only: other libraries take a
+ * navigator for a browser.
+ */
 function withNavigatorGpu<T>(gpu: object, make: () => T): T {
   // Node 20 has no navigator, and later versions have one without `gpu`.
   const own = (globalThis as { navigator?: object }).navigator;
   const navigator = own ?? {};
-  if (own === undefined) Object.defineProperty(globalThis, 'navigator', { value: navigator, configurable: true });
+  if (own === undefined)
+    Object.defineProperty(globalThis, 'navigator', { value: navigator, configurable: true });
   Object.defineProperty(navigator, 'gpu', { value: gpu, configurable: true });
   try {
     return make();
@@ -150,7 +208,10 @@ function withNavigatorGpu<T>(gpu: object, make: () => T): T {
   }
 }
 
-/** The first line of an error's message. WebGPU's errors are not `Error`s, and some have an empty message. */
+/**
+ * The first line of an error's message. WebGPU's errors are not `Error`s, and some have an empty
+ * message.
+ */
 function firstLine(error: unknown): string {
   const { message } = error as { message?: unknown };
   const text = typeof message === 'string' ? message.trim() : String(error);

@@ -1,4 +1,7 @@
-/** What tfjs-node expects of its addon, on TensorFlow's C interface through koffi: nothing is compiled. */
+/**
+ * What tfjs-node expects of its addon, on TensorFlow's C interface through koffi: nothing is
+ * compiled.
+ */
 import type { Tensor, Tf } from '@lockstep/shared';
 import { attributeTypes, dataTypes, type Pointer } from './c-api.ts';
 import { createFunctions, createSessions, type Functions, type Sessions } from './graphs.ts';
@@ -19,7 +22,12 @@ export interface Binding extends Constants, Sessions, Functions {
   readonly tensorDataSync: Tensors['read'];
   readonly deleteTensor: Tensors['remove'];
   readonly getNumOfTensors: Tensors['count'];
-  readonly executeOp: (name: string, attributes: readonly OpAttribute[], inputIds: readonly number[], outputCount: number) => Description[];
+  readonly executeOp: (
+    name: string,
+    attributes: readonly OpAttribute[],
+    inputIds: readonly number[],
+    outputCount: number,
+  ) => Description[];
 }
 
 /** Loads TensorFlow from its libraries (see `openCApi`), once in a process. */
@@ -41,7 +49,9 @@ export function openBinding(libraries: readonly string[]): Binding {
     getNumOfTensors: tensors.count,
     executeOp(name, attributes, inputIds, outputCount) {
       const inputs = inputIds.map(tensors.get);
-      return execute(runtime, name, attributes, inputs, outputCount).map((handle) => tensors.adopt(handle, inputs));
+      return execute(runtime, name, attributes, inputs, outputCount).map((handle) =>
+        tensors.adopt(handle, inputs),
+      );
     },
   };
 }
@@ -51,22 +61,36 @@ interface BoundBackend {
   getInputTensorIds(tensors: readonly Tensor[]): number[];
 }
 
-/** The binding that `tf` computes with. Undefined on other backends, and on the addon that tfjs-node's own install script builds. */
+/**
+ * The binding that `tf` computes with. Undefined on other backends, and on the addon that
+ * tfjs-node's own install script builds.
+ */
 export function bindingOf(tf: Tf): Binding | undefined {
   const { binding } = tf.backend() as { readonly binding?: Partial<Binding> };
   return binding?.runtime === undefined ? undefined : (binding as Binding);
 }
 
-/** The TFE_TensorHandle of a tensor, valid until that is disposed. One that is still in JavaScript goes to the device first. */
+/**
+ * The TFE_TensorHandle of a tensor, valid until that is disposed. One that is still in JavaScript
+ * goes to the device first.
+ */
 export function tensorHandle(tf: Tf, tensor: Tensor): Pointer {
   const backend = tf.backend() as unknown as BoundBackend;
   return backend.binding.tensors.get(backend.getInputTensorIds([tensor])[0]!).handle;
 }
 
-/** Copies the elements of float32 tensors on the CPU into an array, one after the other. Throws unless they fill it. */
+/**
+ * Copies the elements of float32 tensors on the CPU into an array, one after the other. Throws
+ * unless they fill it.
+ */
 export function readInto(tf: Tf, flat: Float32Array, tensors: readonly Tensor[]): void {
-  if (tensors.some(({ dtype }) => dtype !== 'float32') || tensors.reduce((sum, { size }) => sum + size, 0) !== flat.length)
-    throw new Error(`These tensors do not have the ${flat.length} float32 numbers that they are read as`);
+  if (
+    tensors.some(({ dtype }) => dtype !== 'float32') ||
+    tensors.reduce((sum, { size }) => sum + size, 0) !== flat.length
+  )
+    throw new Error(
+      `These tensors do not have the ${flat.length} float32 numbers that they are read as`,
+    );
   const { c, status, checked, copy } = bindingOf(tf)!.runtime;
   let start = 0;
   for (const tensor of tensors.filter(({ size }) => size > 0)) {

@@ -1,4 +1,7 @@
-/** TensorFlow's C interface, called through koffi: the functions that the binding needs, and their errors as exceptions. */
+/**
+ * TensorFlow's C interface, called through koffi: the functions that the binding needs, and their
+ * errors as exceptions.
+ */
 import type { LibraryHandle } from 'koffi';
 import { loadKoffi, system } from '@lockstep/shared';
 import { loadLibrary } from './load-library.ts';
@@ -29,7 +32,10 @@ export const attributeTypes = {
   TF_ATTR_SHAPE: 5,
 } as const;
 
-/** As in tensorflow/c/c_api.h and tensorflow/c/eager/c_api.h, with `void *` for every opaque type. A TF_Status comes last. */
+/**
+ * As in tensorflow/c/c_api.h and tensorflow/c/eager/c_api.h, with `void *` for every opaque type. A
+ * TF_Status comes last.
+ */
 const prototypes = [
   'str TF_Version()',
   'void *TF_NewStatus()',
@@ -110,33 +116,55 @@ interface Results {
   readonly 'size_t ': number;
 }
 
-/** The functions by their names, with the results that their prototypes state. After a failure, a pointer is null. */
+/**
+ * The functions by their names, with the results that their prototypes state. After a failure, a
+ * pointer is null.
+ */
 export type CFunctions = {
-  readonly [Each in (typeof prototypes)[number] as Each extends `${string}TF${infer Name}(${string}` ? `TF${Name}` : never]: (
+  readonly [
+    Each in (typeof prototypes)[number] as Each extends `${string}TF${infer Name}(${string}`
+      ? `TF${Name}`
+      : never
+  ]: (
     ...parameters: unknown[]
   ) => Each extends `${infer Result extends keyof Results}TF${string}` ? Results[Result] : never;
 };
 
 export interface CApi {
-  /** TensorFlow's library, for further functions (`func`) and symbols (`symbol`), also those of libtensorflow_framework. */
+  /**
+   * TensorFlow's library, for further functions (`func`) and symbols (`symbol`), also those of
+   * libtensorflow_framework.
+   */
   readonly library: LibraryHandle;
   readonly c: CFunctions;
   /** The TF_Status to give every call. */
   readonly status: Pointer;
-  /** Returns `result` if `status` is OK. Else it clears `status`, and throws an Error with `prefix` and TensorFlow's message. */
+  /**
+   * Returns `result` if `status` is OK. Else it clears `status`, and throws an Error with `prefix`
+   * and TensorFlow's message.
+   */
   readonly checked: <Result>(result: Result, prefix?: string) => Result;
   readonly addressOf: (values: ArrayBufferView) => Pointer;
   /** A deallocator for TF_NewTensor: a function of C that has no effect, whatever it is given. */
   readonly doNothing: Pointer;
   /** C's memcpy. */
-  readonly copy: (to: Pointer | ArrayBufferView, from: Pointer | ArrayBufferView, bytes: number) => void;
+  readonly copy: (
+    to: Pointer | ArrayBufferView,
+    from: Pointer | ArrayBufferView,
+    bytes: number,
+  ) => void;
 }
 
-/** Loads libraries in this order. The last has the C interface, and needs the others. Throws a plain Error if one does not load. */
+/**
+ * Loads libraries in this order. The last has the C interface, and needs the others. Throws a plain
+ * Error if one does not load.
+ */
 export function openCApi(paths: readonly string[]): CApi {
   const library = withoutLoadNotices(() => paths.map(loadLibrary)).at(-1)!;
   const koffi = loadKoffi()!;
-  const c = Object.fromEntries(prototypes.map((each) => [/TFE?_\w+/.exec(each)![0], library.func(each)])) as unknown as CFunctions;
+  const c = Object.fromEntries(
+    prototypes.map((each) => [/TFE?_\w+/.exec(each)![0], library.func(each)]),
+  ) as unknown as CFunctions;
   const status = c.TF_NewStatus();
   return {
     library,
@@ -152,6 +180,8 @@ export function openCApi(paths: readonly string[]): CApi {
     },
     addressOf: koffi.address,
     doNothing: library.symbol('TF_Version') as Pointer,
-    copy: koffi.load(system.api === 'win32' ? 'msvcrt.dll' : null).func('void memcpy(void *, const void *, size_t)'),
+    copy: koffi
+      .load(system.api === 'win32' ? 'msvcrt.dll' : null)
+      .func('void memcpy(void *, const void *, size_t)'),
   };
 }

@@ -1,8 +1,10 @@
 /**
- * Runs graphs, in two ways. A session takes its inputs from the host and returns its outputs there. A function of the eager context, which
- * is what `tf.function` makes in Python, is run like any operation, by its name: so its inputs and outputs stay on the GPU.
+ * Runs graphs, in two ways. A session takes its inputs from the host and returns its outputs there.
+ * A function of the eager context, which is what `tf.function` makes in Python, is run like any
+ * operation, by its name: so its inputs and outputs stay on the GPU.
  *
- * Lists of names have commas between them, and a name is `node` or `node:output`. What fails throws TensorFlow's error.
+ * Lists of names have commas between them, and a name is `node` or `node:output`. What fails throws
+ * TensorFlow's error.
  */
 import type { Pointer } from './c-api.ts';
 import type { Runtime } from './runtime.ts';
@@ -10,17 +12,29 @@ import { type Description, handleOf, type Tensors } from './tensors.ts';
 
 export interface Sessions {
   readonly loadSavedModel: (directory: string, tags: string) => number;
-  readonly runSavedModel: (id: number, inputIds: readonly number[], inputNames: string, outputNames: string) => Description[];
+  readonly runSavedModel: (
+    id: number,
+    inputIds: readonly number[],
+    inputNames: string,
+    outputNames: string,
+  ) => Description[];
   readonly deleteSavedModel: (id: number) => void;
   readonly getNumOfSavedModels: () => number;
 }
 
 export interface Functions {
   /**
-   * Adds a GraphDef as the function `name`. Its placeholders `inputNames` become the arguments, and `outputNames` the results.
-   * `staysWhole`: whether it remains a function of its own inside graphs that call it. TensorFlow inlines any other.
+   * Adds a GraphDef as the function `name`. Its placeholders `inputNames` become the arguments, and
+   * `outputNames` the results. `staysWhole`: whether it remains a function of its own inside graphs
+   * that call it. TensorFlow inlines any other.
    */
-  readonly addFunction: (name: string, graphDef: Uint8Array, inputNames: string, outputNames: string, staysWhole?: boolean) => void;
+  readonly addFunction: (
+    name: string,
+    graphDef: Uint8Array,
+    inputNames: string,
+    outputNames: string,
+    staysWhole?: boolean,
+  ) => void;
   readonly removeFunction: (name: string) => void;
 }
 
@@ -56,7 +70,18 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
   return {
     loadSavedModel(directory, tags) {
       const [options, graph, list] = [c.TF_NewSessionOptions(), c.TF_NewGraph(), tags.split(',')];
-      const session = guarded(() => c.TF_LoadSessionFromSavedModel(options, null, directory, list, list.length, graph, null, status));
+      const session = guarded(() =>
+        c.TF_LoadSessionFromSavedModel(
+          options,
+          null,
+          directory,
+          list,
+          list.length,
+          graph,
+          null,
+          status,
+        ),
+      );
       c.TF_DeleteSessionOptions(options);
       if (session === null) c.TF_DeleteGraph(graph);
       checked(session, 'Failed to load SavedModel: ');
@@ -67,13 +92,30 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
     runSavedModel(id, inputIds, inputNames, outputNames) {
       const model = modelOf(id);
       const [from, to] = [portsOf(model, inputNames), portsOf(model, outputNames)];
-      if (from.count !== inputIds.length) throw new Error(`The graph takes ${from.count} inputs, and is given ${inputIds.length}.`);
+      if (from.count !== inputIds.length)
+        throw new Error(`The graph takes ${from.count} inputs, and is given ${inputIds.length}.`);
       const inputs = inputIds.map(tensors.get);
       const [given, results] = [new BigUint64Array(from.count), new BigUint64Array(to.count)];
       try {
-        inputs.forEach(({ handle }, index) => (given[index] = checked(c.TFE_TensorHandleResolve(handle, status))));
+        inputs.forEach(
+          ({ handle }, index) =>
+            (given[index] = checked(c.TFE_TensorHandleResolve(handle, status))),
+        );
         guarded(() =>
-          c.TF_SessionRun(model.session, null, from.array, given, from.count, to.array, results, to.count, null, 0, null, status),
+          c.TF_SessionRun(
+            model.session,
+            null,
+            from.array,
+            given,
+            from.count,
+            to.array,
+            results,
+            to.count,
+            null,
+            0,
+            null,
+            status,
+          ),
         );
         checked(undefined, 'Session fail to run with error: ');
       } finally {
@@ -107,7 +149,10 @@ export function createFunctions(runtime: Runtime): Functions {
       let made: Pointer | null = null;
       try {
         checked(c.TF_GraphImportGraphDef(graph, definition, options, status), '');
-        const [from, to] = [findPorts(runtime, graph, inputNames), findPorts(runtime, graph, outputNames)];
+        const [from, to] = [
+          findPorts(runtime, graph, inputNames),
+          findPorts(runtime, graph, outputNames),
+        ];
         made = c.TF_GraphToFunction(
           graph,
           name,
@@ -124,7 +169,17 @@ export function createFunctions(runtime: Runtime): Functions {
           status,
         );
         checked(made, '');
-        if (staysWhole) checked(c.TF_FunctionSetAttrValueProto(made, '_noinline', trueAttribute, trueAttribute.length, status), '');
+        if (staysWhole)
+          checked(
+            c.TF_FunctionSetAttrValueProto(
+              made,
+              '_noinline',
+              trueAttribute,
+              trueAttribute.length,
+              status,
+            ),
+            '',
+          );
         checked(c.TFE_ContextAddFunction(context, made, status), '');
       } finally {
         c.TF_DeleteFunction(made);

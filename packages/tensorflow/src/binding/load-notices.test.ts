@@ -7,7 +7,8 @@ const notices = [
   'WARNING: All log messages before absl::InitializeLog() is called are written to STDERR\n',
   'I0000 00:00:1798564212.869651    7500 port.cc:153] oneDNN custom operations are on. You may see slightly different numerical results.\n',
 ].join('');
-const warning = 'W0000 00:00:1798564212.869700    7500 port.cc:149]   a warning with \\n, * and $HOME\n';
+const warning =
+  'W0000 00:00:1798564212.869700    7500 port.cc:149]   a warning with \\n, * and $HOME\n';
 
 /** Runs a process whose load writes this text to standard error, and then runs the code `end`. */
 function load(text: string, end: string, level = '2'): SpawnSyncReturns<string> {
@@ -19,7 +20,10 @@ function load(text: string, end: string, level = '2'): SpawnSyncReturns<string> 
     } catch {}
     writeSync(2, 'later\\n');`;
   const args = ['--conditions=source', '--import', 'tsx', '--input-type=module', '--eval', program];
-  return spawnSync(process.execPath, args, { encoding: 'utf8', env: { ...process.env, TF_CPP_MIN_LOG_LEVEL: level } });
+  return spawnSync(process.execPath, args, {
+    encoding: 'utf8',
+    env: { ...process.env, TF_CPP_MIN_LOG_LEVEL: level },
+  });
 }
 
 describe('while TensorFlow loads', { skip: !system.isLinux && 'needs Linux' }, () => {
@@ -28,7 +32,10 @@ describe('while TensorFlow loads', { skip: !system.isLinux && 'needs Linux' }, (
   });
 
   test('the last words of a process that dies appear', () => {
-    assert.equal(load(`${notices}F0000 no AVX`, "process.kill(process.pid, 'SIGKILL');").stderr, 'F0000 no AVX\n');
+    assert.equal(
+      load(`${notices}F0000 no AVX`, "process.kill(process.pid, 'SIGKILL');").stderr,
+      'F0000 no AVX\n',
+    );
   });
 
   test('TF_CPP_MIN_LOG_LEVEL=0 shows the notices', () => {

@@ -9,7 +9,10 @@ export interface OpAttribute {
   readonly value: unknown;
 }
 
-/** Where TFE_Execute leaves its results, and their number. They are kept, since making a typed array takes longer than a call. */
+/**
+ * Where TFE_Execute leaves its results, and their number. They are kept, since making a typed array
+ * takes longer than a call.
+ */
 let results = new BigUint64Array(16);
 const resultCount = new Int32Array(1);
 
@@ -37,7 +40,11 @@ export function execute(
   }
 }
 
-function setAttribute({ c, status, checked }: Runtime, op: Pointer, { name, type, value }: OpAttribute): void {
+function setAttribute(
+  { c, status, checked }: Runtime,
+  op: Pointer,
+  { name, type, value }: OpAttribute,
+): void {
   const isList = Array.isArray(value);
   switch (type) {
     case attributeTypes.TF_ATTR_TYPE:
@@ -45,13 +52,21 @@ function setAttribute({ c, status, checked }: Runtime, op: Pointer, { name, type
     case attributeTypes.TF_ATTR_STRING:
       return c.TFE_OpSetAttrString(op, name, value, Buffer.byteLength(value as string));
     case attributeTypes.TF_ATTR_INT:
-      return isList ? c.TFE_OpSetAttrIntList(op, name, value, value.length) : c.TFE_OpSetAttrInt(op, name, value);
+      return isList
+        ? c.TFE_OpSetAttrIntList(op, name, value, value.length)
+        : c.TFE_OpSetAttrInt(op, name, value);
     case attributeTypes.TF_ATTR_FLOAT:
-      return isList ? c.TFE_OpSetAttrFloatList(op, name, value, value.length) : c.TFE_OpSetAttrFloat(op, name, value);
+      return isList
+        ? c.TFE_OpSetAttrFloatList(op, name, value, value.length)
+        : c.TFE_OpSetAttrFloat(op, name, value);
     case attributeTypes.TF_ATTR_BOOL:
-      return isList ? c.TFE_OpSetAttrBoolList(op, name, value, value.length) : c.TFE_OpSetAttrBool(op, name, value);
+      return isList
+        ? c.TFE_OpSetAttrBoolList(op, name, value, value.length)
+        : c.TFE_OpSetAttrBool(op, name, value);
     case attributeTypes.TF_ATTR_SHAPE:
-      return checked(c.TFE_OpSetAttrShape(op, name, value, (value as readonly number[]).length, status));
+      return checked(
+        c.TFE_OpSetAttrShape(op, name, value, (value as readonly number[]).length, status),
+      );
     default:
       throw new Error(`Unhandled TF_AttrType: ${type}`);
   }

@@ -24,15 +24,21 @@ export function openRuntime(libraries: readonly string[]): Runtime {
   c.TFE_DeleteContextOptions(options);
   const devices = checked(c.TFE_ContextListDevices(context, status));
   const indices = Array.from({ length: c.TF_DeviceListCount(devices) }, (_, index) => index);
-  const lastGpu = indices.findLast((index) => c.TF_DeviceListType(devices, index, status) === 'GPU');
+  const lastGpu = indices.findLast(
+    (index) => c.TF_DeviceListType(devices, index, status) === 'GPU',
+  );
   const gpu = lastGpu === undefined ? undefined : c.TF_DeviceListName(devices, lastGpu, status);
   c.TF_DeleteDeviceList(devices);
   return { ...api, context, gpu, guarded };
 }
 
-/** On Windows, TensorFlow's `getenv` reads a copy of the environment that the C runtime made when it was loaded, and that Node never changes. */
+/**
+ * On Windows, TensorFlow's `getenv` reads a copy of the environment that the C runtime made when it
+ * was loaded, and that Node never changes.
+ */
 function passEnvironment(): void {
   const set = loadLibrary('ucrtbase.dll').func('int _wputenv_s(str16, str16)');
-  // Names that begin with = are the current folders of drives. The runtime ends the process for those.
+  // Names that begin with = are the current folders of drives. The runtime ends the process for
+  // those.
   for (const [name, value] of Object.entries(process.env)) if (/^\w+$/.test(name)) set(name, value);
 }

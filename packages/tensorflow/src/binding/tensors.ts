@@ -1,10 +1,12 @@
 /**
  * TensorFlow's tensors, by the numbers under which tfjs-node knows them.
  *
- * On the CPU, TensorFlow reads an array in place if it begins at a multiple of 64 bytes, and copies any other. It cannot tell us when it has
- * let go of such memory: a callback into JavaScript from one of its threads would wait for the main thread, which waits for them. So a
- * tensor keeps the array that it borrows alive, and so does each result that lies in it, as those of Reshape, Identity and Slice do.
- * Whoever lets TensorFlow keep a tensor in another way, as in a resource variable, must keep its array.
+ * On the CPU, TensorFlow reads an array in place if it begins at a multiple of 64 bytes, and copies
+ * any other. It cannot tell us when it has let go of such memory: a callback into JavaScript from
+ * one of its threads would wait for the main thread, which waits for them. So a tensor keeps the
+ * array that it borrows alive, and so does each result that lies in it, as those of Reshape,
+ * Identity and Slice do. Whoever lets TensorFlow keep a tensor in another way, as in a resource
+ * variable, must keep its array.
  */
 import { dataTypes, type Pointer } from './c-api.ts';
 import { execute } from './operations.ts';
@@ -30,8 +32,15 @@ export interface Description {
 }
 
 export interface Tensors {
-  /** Makes a tensor of an array, or of strings as their bytes. A 64-bit integer is two elements of an Int32Array. */
-  readonly create: (shape: readonly number[], type: number, values: ArrayBufferView | readonly Uint8Array[]) => number;
+  /**
+   * Makes a tensor of an array, or of strings as their bytes. A 64-bit integer is two elements of
+   * an Int32Array.
+   */
+  readonly create: (
+    shape: readonly number[],
+    type: number,
+    values: ArrayBufferView | readonly Uint8Array[],
+  ) => number;
   /** Takes over the handle of a result, which may lie in the memory of `inputs`. */
   readonly adopt: (handle: Pointer, inputs?: readonly Held[]) => Description;
   readonly get: (id: number) => Held;
@@ -41,16 +50,18 @@ export interface Tensors {
   readonly count: () => number;
 }
 
-const { TF_FLOAT, TF_INT32, TF_UINT8, TF_STRING, TF_COMPLEX64, TF_INT64, TF_BOOL, TF_RESOURCE } = dataTypes;
+const { TF_FLOAT, TF_INT32, TF_UINT8, TF_STRING, TF_COMPLEX64, TF_INT64, TF_BOOL, TF_RESOURCE } =
+  dataTypes;
 
 /** The array that a tensor of each type is made of, and the bytes of one element. */
-const sources: Readonly<Record<number, { readonly array: string; readonly elementBytes: number }>> = {
-  [TF_FLOAT]: { array: 'Float32Array', elementBytes: 4 },
-  [TF_INT32]: { array: 'Int32Array', elementBytes: 4 },
-  [TF_INT64]: { array: 'Int32Array', elementBytes: 8 },
-  [TF_UINT8]: { array: 'Uint8Array', elementBytes: 1 },
-  [TF_BOOL]: { array: 'Uint8Array', elementBytes: 1 },
-};
+const sources: Readonly<Record<number, { readonly array: string; readonly elementBytes: number }>> =
+  {
+    [TF_FLOAT]: { array: 'Float32Array', elementBytes: 4 },
+    [TF_INT32]: { array: 'Int32Array', elementBytes: 4 },
+    [TF_INT64]: { array: 'Int32Array', elementBytes: 8 },
+    [TF_UINT8]: { array: 'Uint8Array', elementBytes: 1 },
+    [TF_BOOL]: { array: 'Uint8Array', elementBytes: 1 },
+  };
 
 /** The array that a tensor of each type is read as. */
 const readAs: Readonly<Record<number, new (buffer: ArrayBuffer) => ArrayBufferView>> = {
@@ -64,7 +75,10 @@ const readAs: Readonly<Record<number, new (buffer: ArrayBuffer) => ArrayBufferVi
 };
 
 const TF_VARIANT = 21;
-/** Types whose elements are objects of C++. They lie in no array, and TensorFlow ends the process if it is asked for their address. */
+/**
+ * Types whose elements are objects of C++. They lie in no array, and TensorFlow ends the process if
+ * it is asked for their address.
+ */
 const objectTypes: ReadonlySet<number> = new Set([TF_STRING, TF_RESOURCE, TF_VARIANT]);
 
 /** sizeof(TF_TString). */
@@ -85,12 +99,17 @@ export function createTensors(runtime: Runtime): Tensors {
   };
   return {
     create: (shape, type, values) =>
-      hold(ArrayBuffer.isView(values) ? fromArray(runtime, shape, type, values) : fromStrings(runtime, shape, values)),
+      hold(
+        ArrayBuffer.isView(values)
+          ? fromArray(runtime, shape, type, values)
+          : fromStrings(runtime, shape, values),
+      ),
     adopt(handle, inputs = []) {
       const shape: number[] = [];
       const rank = c.TFE_TensorHandleNumDims(handle, status);
       if (rank < 0) checked(undefined);
-      for (let axis = 0; axis < rank; axis += 1) shape.push(c.TFE_TensorHandleDim(handle, axis, status));
+      for (let axis = 0; axis < rank; axis += 1)
+        shape.push(c.TFE_TensorHandleDim(handle, axis, status));
       const dtype = c.TFE_TensorHandleDataType(handle);
       const borrowed = objectTypes.has(dtype) ? undefined : borrowedBy(runtime, handle, inputs);
       return { id: hold({ handle, borrowed }), shape, dtype };
@@ -105,10 +124,16 @@ export function createTensors(runtime: Runtime): Tensors {
   };
 }
 
-function fromArray(runtime: Runtime, shape: readonly number[], type: number, values: ArrayBufferView): Held {
+function fromArray(
+  runtime: Runtime,
+  shape: readonly number[],
+  type: number,
+  values: ArrayBufferView,
+): Held {
   const { c, status, checked, gpu } = runtime;
   const bytes = checkedBytes(shape, type, values);
-  // Kernels for GPUs want int32 on the host. It is copied there: asking whether a result lies in it would wait for the device.
+  // Kernels for GPUs want int32 on the host. It is copied there: asking whether a result lies in it
+  // would wait for the device.
   if (bytes === 0 || (gpu !== undefined && type === TF_INT32)) {
     const tensor = c.TF_AllocateTensor(type, shape, shape.length, bytes);
     if (bytes > 0) runtime.copy(c.TF_TensorData(tensor), values, bytes);
@@ -118,17 +143,31 @@ function fromArray(runtime: Runtime, shape: readonly number[], type: number, val
   const tensor = c.TF_NewTensor(type, shape, shape.length, start, bytes, runtime.doNothing, null);
   const isBorrowed = c.TF_TensorData(tensor) === start;
   const handle = handleOf(runtime, tensor);
-  if (gpu === undefined) return { handle, borrowed: isBorrowed ? { values, start, end: start + BigInt(bytes) } : undefined };
+  if (gpu === undefined)
+    return {
+      handle,
+      borrowed: isBorrowed ? { values, start, end: start + BigInt(bytes) } : undefined,
+    };
   // It returns when the copy is done.
   const onDevice = c.TFE_TensorHandleCopyToDevice(handle, runtime.context, gpu, status);
   c.TFE_DeleteTensorHandle(handle);
   return { handle: checked(onDevice), borrowed: undefined };
 }
 
-/** TensorFlow never frees strings that the C interface has made, but it does free its own copy of them. */
-function fromStrings(runtime: Runtime, shape: readonly number[], values: readonly Uint8Array[]): Held {
+/**
+ * TensorFlow never frees strings that the C interface has made, but it does free its own copy of
+ * them.
+ */
+function fromStrings(
+  runtime: Runtime,
+  shape: readonly number[],
+  values: readonly Uint8Array[],
+): Held {
   const { c } = runtime;
-  if (values.length !== sizeOf(shape)) throw new Error(`A tensor of shape [${shape.join()}] cannot be made of ${values.length} strings`);
+  if (values.length !== sizeOf(shape))
+    throw new Error(
+      `A tensor of shape [${shape.join()}] cannot be made of ${values.length} strings`,
+    );
   const tensor = c.TF_AllocateTensor(TF_STRING, shape, shape.length, values.length * stringBytes);
   const strings = stringsOf(runtime, tensor);
   strings.forEach((each, index) => {
@@ -146,7 +185,10 @@ function fromStrings(runtime: Runtime, shape: readonly number[], values: readonl
 
 function stringsOf({ c }: Runtime, tensor: Pointer): Pointer[] {
   const start = c.TF_TensorData(tensor);
-  return Array.from({ length: c.TF_TensorByteSize(tensor) / stringBytes }, (_, index) => start + BigInt(index * stringBytes));
+  return Array.from(
+    { length: c.TF_TensorByteSize(tensor) / stringBytes },
+    (_, index) => start + BigInt(index * stringBytes),
+  );
 }
 
 function read(runtime: Runtime, handle: Pointer): ArrayBufferView | Uint8Array[] {
@@ -160,7 +202,9 @@ function read(runtime: Runtime, handle: Pointer): ArrayBufferView | Uint8Array[]
   const tensor = checked(c.TFE_TensorHandleResolve(handle, status));
   try {
     if (type === TF_STRING)
-      return stringsOf(runtime, tensor).map((each) => new Uint8Array(copyOf(c.TF_StringGetDataPointer(each), c.TF_StringGetSize(each))));
+      return stringsOf(runtime, tensor).map(
+        (each) => new Uint8Array(copyOf(c.TF_StringGetDataPointer(each), c.TF_StringGetSize(each))),
+      );
     const TypedArray = readAs[type];
     if (TypedArray === undefined) throw new Error(`Unhandled TF_DataType: ${type}`);
     return new TypedArray(copyOf(c.TF_TensorData(tensor), c.TF_TensorByteSize(tensor)));
@@ -170,7 +214,11 @@ function read(runtime: Runtime, handle: Pointer): ArrayBufferView | Uint8Array[]
 }
 
 /** The array of an input that a result lies in, if any. */
-function borrowedBy({ c, status, checked }: Runtime, result: Pointer, inputs: readonly Held[]): Borrowed | undefined {
+function borrowedBy(
+  { c, status, checked }: Runtime,
+  result: Pointer,
+  inputs: readonly Held[],
+): Borrowed | undefined {
   let start: Pointer | undefined;
   for (const { borrowed } of inputs) {
     if (borrowed === undefined) continue;
@@ -187,14 +235,20 @@ export function handleOf({ c, status, checked }: Runtime, tensor: Pointer): Poin
   return checked(handle);
 }
 
-const sizeOf = (shape: readonly number[]): number => shape.reduce((product, size) => product * size, 1);
+const sizeOf = (shape: readonly number[]): number =>
+  shape.reduce((product, size) => product * size, 1);
 
-/** The bytes of a tensor. Throws unless the array has just those: TensorFlow would read beyond its end. */
+/**
+ * The bytes of a tensor. Throws unless the array has just those: TensorFlow would read beyond its
+ * end.
+ */
 function checkedBytes(shape: readonly number[], type: number, values: ArrayBufferView): number {
   const source = sources[type];
   const array = (values as Uint8Array)[Symbol.toStringTag];
   if (source?.array !== array) throw new Error(`Tensor type does not match ${array}`);
   const bytes = sizeOf(shape) * source.elementBytes;
   if (bytes === values.byteLength) return bytes;
-  throw new Error(`Shape does not match typed-array: [${shape.join()}] needs ${bytes} bytes, and it has ${values.byteLength}`);
+  throw new Error(
+    `Shape does not match typed-array: [${shape.join()}] needs ${bytes} bytes, and it has ${values.byteLength}`,
+  );
 }

@@ -1,13 +1,25 @@
 /** The flags of `lockstep-native`, and its help. */
-import { commandFor, filePath, LockstepError, type OptionTable, type ProgramUsage, readOptions, truth } from '@lockstep/shared';
+import {
+  commandFor,
+  filePath,
+  LockstepError,
+  type OptionTable,
+  type ProgramUsage,
+  readOptions,
+  truth,
+} from '@lockstep/shared';
 import { storeDirectory } from '../store/store-directory.ts';
 import { Failure } from './failure.ts';
 import type { Request } from './install.ts';
 
 const table = {
-  cuda: { describe: 'Install for NVIDIA GPUs on Linux, with CUDA and cuDNN (3.4 GB to download)', check: truth },
+  cuda: {
+    describe: 'Install for NVIDIA GPUs on Linux, with CUDA and cuDNN (3.4 GB to download)',
+    check: truth,
+  },
   libtensorflow: {
-    describe: "Use the TensorFlow in DIR instead of downloading one: its C library, or the 'tensorflow' folder of Python",
+    describe:
+      "Use the TensorFlow in DIR instead of downloading one: its C library, or the 'tensorflow' folder of Python",
     placeholder: 'DIR',
     check: filePath,
   },
@@ -25,19 +37,25 @@ function describeUsage(): ProgramUsage {
     examples: [
       [name, 'install for the CPU'],
       [`${name} --cuda`, 'install for NVIDIA GPUs'],
-      [`${name} --libtensorflow /opt/libtensorflow`, 'use a TensorFlow that is already on this machine'],
+      [
+        `${name} --libtensorflow /opt/libtensorflow`,
+        'use a TensorFlow that is already on this machine',
+      ],
     ],
   };
 }
 
 /** Reads what to install. Throws a Failure with exit code 2 for a wrong command line. */
 export async function readArguments(argv: readonly string[]): Promise<Request> {
-  // Only this program has -h. As an alias in yargs, it would also be found in a mistyped flag such as -hosts.
+  // Only this program has -h. As an alias in yargs, it would also be found in a mistyped flag such
+  // as -hosts.
   const words = argv.map((word) => (word === '-h' ? '--help' : word));
   try {
     const { cuda, libtensorflow, force } = await readOptions(words, table, describeUsage());
     return { kind: cuda ? 'cuda' : 'tensorflow', libtensorflow, force };
   } catch (cause) {
-    throw cause instanceof LockstepError ? new Failure(cause.message, { exitCode: cause.exitCode, cause }) : cause;
+    throw cause instanceof LockstepError
+      ? new Failure(cause.message, { exitCode: cause.exitCode, cause })
+      : cause;
   }
 }

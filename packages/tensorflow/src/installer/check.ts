@@ -1,4 +1,7 @@
-/** Trains one step with a fresh installation, in a process of its own: whatever is wrong with it cannot hurt this one. */
+/**
+ * Trains one step with a fresh installation, in a process of its own: whatever is wrong with it
+ * cannot hurt this one.
+ */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { system } from '@lockstep/shared';
@@ -27,9 +30,13 @@ export async function tryInstallation(
   say: (line: string) => void,
 ): Promise<Trial> {
   say('Training one step with it');
-  if (compiled !== undefined) say(`The driver compiles TensorFlow for ${compiled}, once, which may take half an hour`);
+  if (compiled !== undefined)
+    say(`The driver compiles TensorFlow for ${compiled}, once, which may take half an hour`);
   let passed = 0;
-  const timer = compiled === undefined ? undefined : setInterval(() => say(`Still compiling after ${(passed += 1)} min`), 60_000);
+  const timer =
+    compiled === undefined
+      ? undefined
+      : setInterval(() => say(`Still compiling after ${(passed += 1)} min`), 60_000);
   const minutes = compiled === undefined ? usualMinutes : compilingMinutes;
   const outcome = await run(process.execPath, [child, kind, directory, ...libraries], {
     timeoutMs: minutes * 60_000,
@@ -41,12 +48,19 @@ export async function tryInstallation(
 }
 
 function sentenceOn({ timedOut, signal, status, errors }: Outcome, minutes: number): string {
-  if (timedOut) return `This TensorFlow did not train one step within ${minutes} minutes; it was not installed.`;
+  if (timedOut)
+    return `This TensorFlow did not train one step within ${minutes} minutes; it was not installed.`;
   if (signal === 'SIGILL' || status === STATUS_ILLEGAL_INSTRUCTION)
     return "This processor lacks instructions that TensorFlow's wheel needs (AVX); build TensorFlow for it and use --libtensorflow DIR.";
-  if (signal !== null) return `This TensorFlow ended with ${signal} while training one step; it was not installed.`;
+  if (signal !== null)
+    return `This TensorFlow ended with ${signal} while training one step; it was not installed.`;
   const lines = errors.trim().split('\n');
-  const reason = (lines.find((line) => /^\w*Error: /.test(line)) ?? lines.at(-1)!).replace(/^\w*Error: /, '').trim();
-  const guess = system.api === 'win32' ? ' (Smart App Control or a virus scanner may have refused its DLLs, which are not signed)' : '';
+  const reason = (lines.find((line) => /^\w*Error: /.test(line)) ?? lines.at(-1)!)
+    .replace(/^\w*Error: /, '')
+    .trim();
+  const guess =
+    system.api === 'win32'
+      ? ' (Smart App Control or a virus scanner may have refused its DLLs, which are not signed)'
+      : '';
   return `This TensorFlow could not train one step, so it was not installed: ${reason || `exit code ${status}`}${guess}`;
 }

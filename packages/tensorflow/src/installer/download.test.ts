@@ -28,18 +28,27 @@ const page = `<a href="../../files/other.whl">o</a><a href='../../files/${encode
 type Sender = (response: ServerResponse, start: number, path: string) => unknown;
 
 function head(response: ServerResponse, start: number): ServerResponse {
-  const range = start > 0 && { 'content-range': `bytes ${start}-${content.length - 1}/${content.length}` };
-  return response.writeHead(start > 0 ? 206 : 200, { 'content-length': content.length - start, ...range });
+  const range = start > 0 && {
+    'content-range': `bytes ${start}-${content.length - 1}/${content.length}`,
+  };
+  return response.writeHead(start > 0 ? 206 : 200, {
+    'content-length': content.length - start,
+    ...range,
+  });
 }
 
 /** Sends 5,000 bytes, and ends the connection when they are on the client's disk. */
 async function sendPart(response: ServerResponse, start: number, path: string): Promise<void> {
   head(response, start).write(content.subarray(start, start + 5000));
-  while (!response.closed && statSync(path, { throwIfNoEntry: false })?.size !== start + 5000) await setTimeout(5);
+  while (!response.closed && statSync(path, { throwIfNoEntry: false })?.size !== start + 5000)
+    await setTimeout(5);
   response.destroy();
 }
 
-async function setUp(t: TestContext, send: Sender = (response, start) => head(response, start).end(content.subarray(start))) {
+async function setUp(
+  t: TestContext,
+  send: Sender = (response, start) => head(response, start).end(content.subarray(start)),
+) {
   const requests: IncomingMessage[] = [];
   const server = createServer((request, response) => {
     requests.push(request);
@@ -54,11 +63,27 @@ async function setUp(t: TestContext, send: Sender = (response, start) => head(re
     server.close().closeAllConnections();
     return rm(folder, { recursive: true });
   });
-  const [host, directory, lines] = [`127.0.0.1:${(server.address() as AddressInfo).port}`, join(folder, 'download'), [] as string[]];
+  const [host, directory, lines] = [
+    `127.0.0.1:${(server.address() as AddressInfo).port}`,
+    join(folder, 'download'),
+    [] as string[],
+  ];
   await mkdir(directory);
-  const download = async (variables: NodeJS.ProcessEnv = {}, signal = new AbortController().signal): Promise<void> => {
-    const sources = await openSources({ PIP_CONFIG_FILE: '/dev/null', PIP_INDEX_URL: `http://${host}/simple`, ...variables }, signal);
-    await downloadWheels([wheel], { directory, sources, signal, say: (line) => void lines.push(line), waitsMs: [0, 0] });
+  const download = async (
+    variables: NodeJS.ProcessEnv = {},
+    signal = new AbortController().signal,
+  ): Promise<void> => {
+    const sources = await openSources(
+      { PIP_CONFIG_FILE: '/dev/null', PIP_INDEX_URL: `http://${host}/simple`, ...variables },
+      signal,
+    );
+    await downloadWheels([wheel], {
+      directory,
+      sources,
+      signal,
+      say: (line) => void lines.push(line),
+      waitsMs: [0, 0],
+    });
     assert.deepEqual(await readFile(join(directory, file)), content);
   };
   return { host, folder, path: join(directory, file), requests, lines, download };
@@ -74,7 +99,10 @@ test('what an earlier process left is resumed, also at a server without ranges, 
   await writeFile(path, content.subarray(0, 20_000));
   await download();
   assert.equal(requests.at(-1)!.headers.range, 'bytes=20000-');
-  assert.match(lines[0]!, /^Downloading some-thing 1\.0 \(30 kB\) from http:\S+, resuming after 20 kB$/);
+  assert.match(
+    lines[0]!,
+    /^Downloading some-thing 1\.0 \(30 kB\) from http:\S+, resuming after 20 kB$/,
+  );
   await download();
   assert.equal(requests.length, 2, 'a whole file is not asked for');
   await writeFile(path, Buffer.alloc(20_000));
@@ -120,7 +148,10 @@ test("a mirror's password goes with every request to it, and into no message", a
     message.startsWith(`${file} is not at http://${host}/empty/some-thing/; `),
   );
   await download({ ...missing, PIP_EXTRA_INDEX_URL: `http://${host}/simple/` });
-  assert.deepEqual(new Set(requests.map(({ headers }) => headers.authorization)), new Set([`Basic ${btoa('ada:s@cret')}`]));
+  assert.deepEqual(
+    new Set(requests.map(({ headers }) => headers.authorization)),
+    new Set([`Basic ${btoa('ada:s@cret')}`]),
+  );
   assert.doesNotMatch(lines.join(), /cret/);
 });
 

@@ -1,4 +1,7 @@
-/** Downloads pinned wheels. What has arrived stays on disk, so that a broken connection, Ctrl-C or a kill costs nothing. */
+/**
+ * Downloads pinned wheels. What has arrived stays on disk, so that a broken connection, Ctrl-C or a
+ * kill costs nothing.
+ */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { appendFile, mkdir, rm, stat } from 'node:fs/promises';
@@ -28,7 +31,10 @@ export async function downloadedBytes(directory: string, { file }: Wheel): Promi
 }
 
 /** Afterwards each wheel lies in the directory under its name, and has its hash. */
-export async function downloadWheels(wheels: readonly Wheel[], downloads: Downloads): Promise<void> {
+export async function downloadWheels(
+  wheels: readonly Wheel[],
+  downloads: Downloads,
+): Promise<void> {
   const bar = createProgressBar('TensorFlow', downloads.say);
   const say = (line: string): void => {
     bar.clear();
@@ -38,23 +44,35 @@ export async function downloadWheels(wheels: readonly Wheel[], downloads: Downlo
   try {
     for (const [index, wheel] of wheels.entries()) {
       const before = totalBytes(wheels.slice(0, index));
-      await downloadWheel(wheel, { ...downloads, say }, (done) => bar.update(before + done, totalBytes(wheels)));
+      await downloadWheel(wheel, { ...downloads, say }, (done) =>
+        bar.update(before + done, totalBytes(wheels)),
+      );
     }
   } finally {
     bar.clear();
   }
 }
 
-async function downloadWheel(wheel: Wheel, downloads: Downloads, onProgress: OnProgress): Promise<void> {
+async function downloadWheel(
+  wheel: Wheel,
+  downloads: Downloads,
+  onProgress: OnProgress,
+): Promise<void> {
   const path = join(downloads.directory, wheel.file);
   const isResumed = (await downloadedBytes(downloads.directory, wheel)) > 0;
   await fill(wheel, downloads, onProgress);
   const hash = createHash('sha256');
-  for await (const piece of createReadStream(path, { highWaterMark: 2 ** 20, signal: downloads.signal })) hash.update(piece as Buffer);
+  for await (const piece of createReadStream(path, {
+    highWaterMark: 2 ** 20,
+    signal: downloads.signal,
+  }))
+    hash.update(piece as Buffer);
   if (hash.digest('hex') === wheel.sha256) return;
   await rm(path);
   if (!isResumed)
-    throw new Failure(`The downloaded ${wheel.file} is not the file that was pinned (its SHA-256 differs); check the mirror or the proxy.`);
+    throw new Failure(
+      `The downloaded ${wheel.file} is not the file that was pinned (its SHA-256 differs); check the mirror or the proxy.`,
+    );
   // A power loss may have damaged what was there.
   downloads.say(`${wheel.file} has the wrong hash after resuming; downloading all of it again`);
   await downloadWheel(wheel, downloads, onProgress);
@@ -78,14 +96,23 @@ async function fill(wheel: Wheel, downloads: Downloads, onProgress: OnProgress):
   }
 }
 
-/** Writes what one request brings. Ends at the pinned size: of a file that is longer, the hash will tell. */
-async function receive(wheel: Wheel, { directory, sources, say }: Downloads, onProgress: OnProgress): Promise<void> {
+/**
+ * Writes what one request brings. Ends at the pinned size: of a file that is longer, the hash will
+ * tell.
+ */
+async function receive(
+  wheel: Wheel,
+  { directory, sources, say }: Downloads,
+  onProgress: OnProgress,
+): Promise<void> {
   const path = join(directory, wheel.file);
   const address = await sources.find(wheel);
   const { start, pieces } = await sources.open(address, await downloadedBytes(directory, wheel));
   const from = address.protocol === 'file:' ? shown(new URL('.', address)) : address.origin;
   const resuming = start === 0 ? '' : `, resuming after ${sizeText(start)}`;
-  say(`Downloading ${wheel.name} ${wheel.version} (${sizeText(wheel.bytes)}) from ${from}${resuming}`);
+  say(
+    `Downloading ${wheel.name} ${wheel.version} (${sizeText(wheel.bytes)}) from ${from}${resuming}`,
+  );
   await appendFile(path, '');
   await withFile(path, 'r+', async (handle) => {
     await handle.truncate(start);
@@ -99,7 +126,10 @@ async function receive(wheel: Wheel, { directory, sources, say }: Downloads, onP
 }
 
 /** Tells a connection that breaks from a disk that fails. */
-async function* unbroken(pieces: AsyncIterable<Uint8Array>, from: string): AsyncIterable<Uint8Array> {
+async function* unbroken(
+  pieces: AsyncIterable<Uint8Array>,
+  from: string,
+): AsyncIterable<Uint8Array> {
   try {
     yield* pieces;
   } catch (cause) {

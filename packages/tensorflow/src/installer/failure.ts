@@ -1,11 +1,17 @@
 /** The one kind of error that `lockstep-native` shows a person: a sentence. */
 import { LockstepError, stackOf } from '@lockstep/shared';
 
-/** What is wrong and what to do about it, in one sentence. Exit code 2: the command line; 1: everything else. */
+/**
+ * What is wrong and what to do about it, in one sentence. Exit code 2: the command line; 1:
+ * everything else.
+ */
 export class Failure extends Error {
   readonly exitCode: number;
 
-  constructor(sentence: string, { exitCode = 1, cause }: { readonly exitCode?: number; readonly cause?: unknown } = {}) {
+  constructor(
+    sentence: string,
+    { exitCode = 1, cause }: { readonly exitCode?: number; readonly cause?: unknown } = {},
+  ) {
     super(sentence, { cause });
     this.name = 'Failure';
     this.exitCode = exitCode;
@@ -20,10 +26,14 @@ const fileSentences: Readonly<Record<string, (where: string) => string>> = {
   EDQUOT: (where) => `The disk quota is used up${where}; free some space and run it again.`,
   EACCES: denied,
   EPERM: denied,
-  EROFS: (where) => `The file system is read-only${where}; set LOCKSTEP_NATIVE_DIR to a folder that can be written.`,
+  EROFS: (where) =>
+    `The file system is read-only${where}; set LOCKSTEP_NATIVE_DIR to a folder that can be written.`,
 };
 
-/** The sentence for any error. A programmer's error keeps its stack, because a sentence would hide where it is. */
+/**
+ * The sentence for any error. A programmer's error keeps its stack, because a sentence would hide
+ * where it is.
+ */
 export function sentenceFor(error: unknown): string {
   if (error instanceof Failure || error instanceof LockstepError) return error.message;
   const { code = '', path } = error as NodeJS.ErrnoException;

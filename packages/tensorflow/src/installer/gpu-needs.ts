@@ -1,5 +1,15 @@
-/** What the GPUs of this machine ask for: a cuDNN that has code for them, time for the driver to compile TensorFlow's, a driver that can. */
-import { cudaCacheEnvironment, cudnnFits, installedGpus, newerDriverNeeded, noGpuEnvironment, tensorflowFit } from '@lockstep/shared';
+/**
+ * What the GPUs of this machine ask for: a cuDNN that has code for them, time for the driver to
+ * compile TensorFlow's, a driver that can.
+ */
+import {
+  cudaCacheEnvironment,
+  cudnnFits,
+  installedGpus,
+  newerDriverNeeded,
+  noGpuEnvironment,
+  tensorflowFit,
+} from '@lockstep/shared';
 import { cudnnForOlderGpus, type Wheel } from './pins.ts';
 
 export interface Needs {
@@ -19,19 +29,32 @@ export async function chooseWheels(wheels: readonly Wheel[]): Promise<Needs> {
   const usual = wheels.find(({ name }) => name === cudnnForOlderGpus.name);
   if (usual === undefined) return { wheels };
   // Images are often built on machines without a GPU.
-  const gpus = (await installedGpus(process.env).catch(() => [])).flatMap(({ name, driver, computeCapability }) =>
-    computeCapability === undefined ? [] : [{ name, driver, computeCapability }],
+  const gpus = (await installedGpus(process.env).catch(() => [])).flatMap(
+    ({ name, driver, computeCapability }) =>
+      computeCapability === undefined ? [] : [{ name, driver, computeCapability }],
   );
-  const older = gpus.find(({ computeCapability }) => !cudnnFits(usual.version, computeCapability))?.name;
-  const chosen = { wheels: older === undefined ? wheels : wheels.map((wheel) => (wheel === usual ? cudnnForOlderGpus : wheel)), older };
+  const older = gpus.find(
+    ({ computeCapability }) => !cudnnFits(usual.version, computeCapability),
+  )?.name;
+  const chosen = {
+    wheels:
+      older === undefined
+        ? wheels
+        : wheels.map((wheel) => (wheel === usual ? cudnnForOlderGpus : wheel)),
+    older,
+  };
   for (const { name, driver, computeCapability } of gpus) {
     const needed = driver === undefined ? undefined : newerDriverNeeded(driver, computeCapability);
     if (needed === undefined) continue;
     const outdated = `${name} needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}: update it before you train.`;
     return { ...chosen, outdated, environment: noGpuEnvironment };
   }
-  const compiled = gpus.find(({ computeCapability }) => tensorflowFit(computeCapability) === 'compiles')?.name;
-  // By itself it compiles each kernel when that is first used: in the first minutes of a training, while others wait.
-  const environment = compiled === undefined ? {} : { CUDA_MODULE_LOADING: 'EAGER', ...cudaCacheEnvironment };
+  const compiled = gpus.find(
+    ({ computeCapability }) => tensorflowFit(computeCapability) === 'compiles',
+  )?.name;
+  // By itself it compiles each kernel when that is first used: in the first minutes of a training,
+  // while others wait.
+  const environment =
+    compiled === undefined ? {} : { CUDA_MODULE_LOADING: 'EAGER', ...cudaCacheEnvironment };
   return { ...chosen, compiled, environment };
 }

@@ -1,4 +1,7 @@
-/** The order of things: check the machine, get TensorFlow, train a step with it, and only then replace what was there. */
+/**
+ * The order of things: check the machine, get TensorFlow, train a step with it, and only then
+ * replace what was there.
+ */
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -48,17 +51,29 @@ export async function install(request: Request, context: Context): Promise<void>
     const wasIncomplete = await supplyPackages(kind, say);
     const current = force ? undefined : await wholeRecord(kind);
     if (current !== undefined && isMetBy(current))
-      return say(`${wasIncomplete ? 'Done' : 'Nothing to do'}: ${place} is TensorFlow ${current.tensorflow}.`);
-    const record = await replaceFolder(kind, async (directory): Promise<TensorFlowRecord & Trial> => {
-      const libraries = await obtain(directory);
-      signal.throwIfAborted();
-      const trial = await tryInstallation(kind, { directory, libraries }, needs, say);
-      const files = await describeFiles(directory, [...libraries, ...cudaFiles(directory)]);
-      return { ...trial, wheels, libraries: files.slice(0, libraries.length).map(({ path }) => path), files };
-    });
+      return say(
+        `${wasIncomplete ? 'Done' : 'Nothing to do'}: ${place} is TensorFlow ${current.tensorflow}.`,
+      );
+    const record = await replaceFolder(
+      kind,
+      async (directory): Promise<TensorFlowRecord & Trial> => {
+        const libraries = await obtain(directory);
+        signal.throwIfAborted();
+        const trial = await tryInstallation(kind, { directory, libraries }, needs, say);
+        const files = await describeFiles(directory, [...libraries, ...cudaFiles(directory)]);
+        return {
+          ...trial,
+          wheels,
+          libraries: files.slice(0, libraries.length).map(({ path }) => path),
+          files,
+        };
+      },
+    );
     say(`Done: ${place} is TensorFlow ${record.tensorflow}.`);
     if (kind === 'cuda' && !record.gpu)
-      say(`No GPU was usable just now (${record.problem}), so the step was trained on the CPU; --backend cuda will need one.`);
+      say(
+        `No GPU was usable just now (${record.problem}), so the step was trained on the CPU; --backend cuda will need one.`,
+      );
     say(`New runs take it by themselves, as --backend ${kind}.`);
   });
 }
@@ -73,21 +88,40 @@ async function makePlan({ kind, libtensorflow }: Request, context: Context): Pro
   const needs = await chooseWheels(pin.wheels);
   if (needs.outdated !== undefined) context.say(needs.outdated);
   const other = needs.wheels.find((wheel) => !pin.wheels.includes(wheel));
-  if (other !== undefined) context.say(`${needs.older} needs an older cuDNN than other GPUs: taking ${other.version}`);
+  if (other !== undefined)
+    context.say(`${needs.older} needs an older cuDNN than other GPUs: taking ${other.version}`);
   const wheels = needs.wheels.map(({ name, version }) => ({ name, version }));
   return {
     needs,
     wheels,
     // The libraries tell systems apart, which may share a project: Windows and its WSL.
-    isMetBy: (record) => isDeepStrictEqual(record.wheels, wheels) && record.files.some(({ path }) => pin.libraries.includes(path)),
-    obtain: (directory) => obtainPinned({ ...pin, wheels: needs.wheels }, join(storeDirectory(), `${kind}.download`), directory, context),
+    isMetBy: (record) =>
+      isDeepStrictEqual(record.wheels, wheels) &&
+      record.files.some(({ path }) => pin.libraries.includes(path)),
+    obtain: (directory) =>
+      obtainPinned(
+        { ...pin, wheels: needs.wheels },
+        join(storeDirectory(), `${kind}.download`),
+        directory,
+        context,
+      ),
   };
 }
 
-async function obtainPinned(pin: Pin, downloads: string, directory: string, { say, signal }: Context): Promise<string[]> {
+async function obtainPinned(
+  pin: Pin,
+  downloads: string,
+  directory: string,
+  { say, signal }: Context,
+): Promise<string[]> {
   const left = await Promise.all(pin.wheels.map((wheel) => downloadedBytes(downloads, wheel)));
   await checkSpace(left.reduce((needed, bytes) => needed - bytes, pin.diskBytes));
-  await downloadWheels(pin.wheels, { directory: downloads, sources: await openSources(process.env, signal), say, signal });
+  await downloadWheels(pin.wheels, {
+    directory: downloads,
+    sources: await openSources(process.env, signal),
+    say,
+    signal,
+  });
   say('Unpacking');
   for (const { file } of pin.wheels) {
     await unpackWheel(join(downloads, file), pin.libraries, directory, signal);
@@ -97,6 +131,9 @@ async function obtainPinned(pin: Pin, downloads: string, directory: string, { sa
   const libraries = pin.libraries.map((member) => join(directory, member));
   if (pin.pythonDll === undefined) return libraries;
   const standIn = join(directory, pin.pythonDll);
-  await writeFile(standIn, standInDll(pin.pythonDll, await importedNames(libraries.at(-1)!, pin.pythonDll)));
+  await writeFile(
+    standIn,
+    standInDll(pin.pythonDll, await importedNames(libraries.at(-1)!, pin.pythonDll)),
+  );
   return [standIn, ...libraries];
 }

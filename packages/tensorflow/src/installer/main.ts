@@ -1,4 +1,6 @@
-/** `lockstep-native`: the command line, what is printed, the exit code, and stopping on a signal. */
+/**
+ * `lockstep-native`: the command line, what is printed, the exit code, and stopping on a signal.
+ */
 import { readArguments } from './arguments.ts';
 import { Failure, sentenceFor } from './failure.ts';
 import { install } from './install.ts';
@@ -9,7 +11,11 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const stopped = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, () => {
-    stopped.abort(new Failure(`Stopped by ${signal}; what was installed before is untouched, and the download will resume.`));
+    stopped.abort(
+      new Failure(
+        `Stopped by ${signal}; what was installed before is untouched, and the download will resume.`,
+      ),
+    );
     killChildren();
   });
 }

@@ -6,7 +6,9 @@ import { npmPins } from './npm-packages.ts';
 import { pins } from './pins.ts';
 
 test("the store's copies of packages are those of package-lock.json", () => {
-  const { packages } = JSON.parse(readFileSync(new URL('../../../../package-lock.json', import.meta.url), 'utf8')) as {
+  const { packages } = JSON.parse(
+    readFileSync(new URL('../../../../package-lock.json', import.meta.url), 'utf8'),
+  ) as {
     packages: Record<string, { version: string; integrity: string }>;
   };
   for (const [name, [version, sha512]] of Object.entries(npmPins)) {

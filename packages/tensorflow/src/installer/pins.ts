@@ -1,7 +1,9 @@
 /**
- * The files that are downloaded: wheels of PyPI, of which only C libraries are used, so that any Python's wheel serves.
+ * The files that are downloaded: wheels of PyPI, of which only C libraries are used, so that any
+ * Python's wheel serves.
  *
- * To move to another TensorFlow, take names, sizes and hashes from its page at PyPI, and run test/native and test/systems.
+ * To move to another TensorFlow, take names, sizes and hashes from its page at PyPI, and run
+ * test/native and test/systems.
  */
 import { systemTarget } from '@lockstep/shared';
 import type { NativeKind } from '../store/installation.ts';
@@ -32,14 +34,20 @@ function wheel(file: string, bytes: number, sha256: string): Wheel {
 
 const onLinux = ['tensorflow/libtensorflow_framework.so.2', 'tensorflow/libtensorflow_cc.so.2'];
 
-/** In the place of the pinned one, where there is a GPU of compute capability 5.0 to 7.2. It has code for the others up to 12.0 too. */
+/**
+ * In the place of the pinned one, where there is a GPU of compute capability 5.0 to 7.2. It has
+ * code for the others up to 12.0 too.
+ */
 export const cudnnForOlderGpus = wheel(
   'nvidia_cudnn_cu12-9.10.2.21-py3-none-manylinux_2_27_x86_64.whl',
   706_758_467,
   '949452be657fa16687d0930933f032835951ef0892b37d2d53824d1a84dc97a8',
 );
 
-/** By kind and `systemTarget`. There is no tensorflow-cpu for arm64, where the plain wheel is without CUDA. */
+/**
+ * By kind and `systemTarget`. There is no tensorflow-cpu for arm64, where the plain wheel is
+ * without CUDA.
+ */
 export const pins: Readonly<Record<NativeKind, Readonly<Partial<Record<string, Pin>>>>> = {
   tensorflow: {
     'linux-x64': {
@@ -72,7 +80,10 @@ export const pins: Readonly<Record<NativeKind, Readonly<Partial<Record<string, P
           '56ecd7d47429acbe1df2694d50b75bf9fc3995ac92cb367cd9af6c4780ead712',
         ),
       ],
-      libraries: ['tensorflow/libtensorflow_framework.2.dylib', 'tensorflow/libtensorflow_cc.2.dylib'],
+      libraries: [
+        'tensorflow/libtensorflow_framework.2.dylib',
+        'tensorflow/libtensorflow_cc.2.dylib',
+      ],
       diskBytes: 1.4e9,
     },
     'win32-x64': {
@@ -163,7 +174,8 @@ export const pins: Readonly<Record<NativeKind, Readonly<Partial<Record<string, P
   },
 };
 
-export const totalBytes = (wheels: readonly Wheel[]): number => wheels.reduce((sum, { bytes }) => sum + bytes, 0);
+export const totalBytes = (wheels: readonly Wheel[]): number =>
+  wheels.reduce((sum, { bytes }) => sum + bytes, 0);
 
 /** How much `lockstep-native` downloads. Undefined if it has nothing for this machine. */
 export function downloadBytes(kind: NativeKind): number | undefined {

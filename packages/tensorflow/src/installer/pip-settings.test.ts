@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { readPipSettings } from './pip-settings.ts';
 
-const indexesOf = (environment: NodeJS.ProcessEnv): string[] => readPipSettings(environment).indexes.map(({ href }) => href);
+const indexesOf = (environment: NodeJS.ProcessEnv): string[] =>
+  readPipSettings(environment).indexes.map(({ href }) => href);
 
 test('without settings the index is PyPI, and with no-index there is none', () => {
   assert.deepEqual(indexesOf({ PIP_CONFIG_FILE: '/dev/null' }), ['https://pypi.org/simple']);
@@ -24,12 +25,21 @@ test("the environment wins over the named file, and that over the user's, as Not
     'extra-index-url =',
     '  http://a.test/',
   ];
-  writeFileSync(join(HOME, 'pip/pip.ini'), [...lines, '\thttp://b.test/', '[search]', 'index-url = http://search.test/'].join('\r\n'));
+  writeFileSync(
+    join(HOME, 'pip/pip.ini'),
+    [...lines, '\thttp://b.test/', '[search]', 'index-url = http://search.test/'].join('\r\n'),
+  );
   const PIP_CONFIG_FILE = join(HOME, 'named.conf');
-  writeFileSync(PIP_CONFIG_FILE, '[global]\n  proxy = proxy.test:3128\n  index-url = http://named.test/\n');
+  writeFileSync(
+    PIP_CONFIG_FILE,
+    '[global]\n  proxy = proxy.test:3128\n  index-url = http://named.test/\n',
+  );
   const extras = ['http://a.test/', 'http://b.test/'];
   assert.deepEqual(indexesOf({ HOME }), ['http://user.test/', ...extras]);
   assert.deepEqual(indexesOf({ HOME, PIP_CONFIG_FILE }), ['http://named.test/', ...extras]);
-  assert.deepEqual(indexesOf({ HOME, PIP_CONFIG_FILE, PIP_INDEX_URL: 'http://variable.test/' }), ['http://variable.test/', ...extras]);
+  assert.deepEqual(indexesOf({ HOME, PIP_CONFIG_FILE, PIP_INDEX_URL: 'http://variable.test/' }), [
+    'http://variable.test/',
+    ...extras,
+  ]);
   assert.equal(readPipSettings({ HOME, PIP_CONFIG_FILE }).proxy, 'proxy.test:3128');
 });

@@ -1,4 +1,7 @@
-/** Where pip would look for wheels: its settings are how a company's mirror is usually named. pip itself is not needed. */
+/**
+ * Where pip would look for wheels: its settings are how a company's mirror is usually named. pip
+ * itself is not needed.
+ */
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +12,10 @@ import { Failure } from './failure.ts';
 export interface PipSettings {
   /** `find-links`: folders with wheels, or pages with links to them. */
   readonly links: readonly URL[];
-  /** `index-url` and `extra-index-url`, which have a page for each project (PEP 503). None with `no-index`. */
+  /**
+   * `index-url` and `extra-index-url`, which have a page for each project (PEP 503). None with
+   * `no-index`.
+   */
   readonly indexes: readonly URL[];
   readonly proxy: string | undefined;
   /** `cert`: the file of the certificates to trust. */
@@ -39,13 +45,19 @@ export function readPipSettings(environment: NodeJS.ProcessEnv): PipSettings {
   };
 }
 
-/** pip's files on all systems: the machine's, the user's, the virtual environment's, and the named one. Later ones win. */
+/**
+ * pip's files on all systems: the machine's, the user's, the virtual environment's, and the named
+ * one. Later ones win.
+ */
 function configFiles({ PIP_CONFIG_FILE: named, ...environment }: NodeJS.ProcessEnv): string[] {
   if (named === '/dev/null' || named === 'nul') return [];
   const home = environment['HOME'] ?? homedir();
-  const below = (folder: string | undefined, ...names: string[]): string[] => (folder ? names.map((name) => join(folder, name)) : []);
+  const below = (folder: string | undefined, ...names: string[]): string[] =>
+    folder ? names.map((name) => join(folder, name)) : [];
   return [
-    ...(environment['XDG_CONFIG_DIRS'] ?? '/etc/xdg').split(':').flatMap((folder) => below(folder, 'pip/pip.conf')),
+    ...(environment['XDG_CONFIG_DIRS'] ?? '/etc/xdg')
+      .split(':')
+      .flatMap((folder) => below(folder, 'pip/pip.conf')),
     '/etc/pip.conf',
     '/Library/Application Support/pip/pip.conf',
     ...below(environment['PROGRAMDATA'] ?? environment['ProgramData'], 'pip/pip.ini'),
@@ -85,7 +97,10 @@ function parseConfig(text: string): Map<string, string> {
 }
 
 function urlOf(place: string, setting: string): URL {
-  if (!/^(https?|file):/i.test(place)) return pathToFileURL(place.replace(/^~(?=[/\\])/, homedir()));
+  if (!/^(https?|file):/i.test(place))
+    return pathToFileURL(place.replace(/^~(?=[/\\])/, homedir()));
   if (URL.canParse(place)) return new URL(place);
-  throw new Failure(`pip's setting ${setting} is no valid address; correct it, in pip's files or in the environment.`);
+  throw new Failure(
+    `pip's setting ${setting} is no valid address; correct it, in pip's files or in the environment.`,
+  );
 }

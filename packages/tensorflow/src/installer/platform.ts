@@ -6,8 +6,16 @@ import { type Pin, pins } from './pins.ts';
 
 /** The glibc that the wheels were linked against: their tag is manylinux_2_27. */
 const oldestGlibc = [2, 27] as const;
-/** What TensorFlow's DLL imports from Microsoft's Visual C++ runtime, which Windows does not come with. */
-const visualCppRuntime = ['vcruntime140.dll', 'vcruntime140_1.dll', 'msvcp140.dll', 'msvcp140_1.dll'];
+/**
+ * What TensorFlow's DLL imports from Microsoft's Visual C++ runtime, which Windows does not come
+ * with.
+ */
+const visualCppRuntime = [
+  'vcruntime140.dll',
+  'vcruntime140_1.dll',
+  'msvcp140.dll',
+  'msvcp140_1.dll',
+];
 const instead = 'use --backend wasm, which needs nothing';
 
 export function pinFor(kind: NativeKind): Pin {
@@ -33,18 +41,27 @@ function whyNoPin(kind: NativeKind): string {
     const others = system.api === 'win32' ? 'run Lockstep in WSL 2, or use' : 'use';
     return `TensorFlow with CUDA exists only for Linux on x64, and this is ${here}; ${others} --backend webgpu for the GPU.`;
   }
-  const rosetta = systemTarget === 'darwin-x64' ? "if this Mac has Apple's processor, install Node for arm64, and else " : '';
+  const rosetta =
+    systemTarget === 'darwin-x64'
+      ? "if this Mac has Apple's processor, install Node for arm64, and else "
+      : '';
   return `TensorFlow has no library for ${here}; ${rosetta}${instead}.`;
 }
 
 function checkGlibc(): void {
   // Or the report looks up names, for seconds.
   Object.assign(process.report, { excludeNetwork: true });
-  const glibc = (process.report.getReport() as { header: { glibcVersionRuntime?: string } }).header.glibcVersionRuntime;
-  if (glibc === undefined) throw new Failure(`TensorFlow's wheels need glibc and this system has another C library (musl?); ${instead}.`);
+  const glibc = (process.report.getReport() as { header: { glibcVersionRuntime?: string } }).header
+    .glibcVersionRuntime;
+  if (glibc === undefined)
+    throw new Failure(
+      `TensorFlow's wheels need glibc and this system has another C library (musl?); ${instead}.`,
+    );
   const [major = 0, minor = 0] = glibc.split('.').map(Number);
   if (major < oldestGlibc[0] || (major === oldestGlibc[0] && minor < oldestGlibc[1]))
-    throw new Failure(`TensorFlow's wheels need glibc ${oldestGlibc.join('.')} or newer and this system has ${glibc}; ${instead}.`);
+    throw new Failure(
+      `TensorFlow's wheels need glibc ${oldestGlibc.join('.')} or newer and this system has ${glibc}; ${instead}.`,
+    );
 }
 
 function checkVisualCppRuntime(): void {
@@ -53,7 +70,10 @@ function checkVisualCppRuntime(): void {
       loadKoffi()!.load(name);
     } catch (cause) {
       const cure = 'install https://aka.ms/vs/17/release/vc_redist.x64.exe, and run it again';
-      throw new Failure(`TensorFlow needs Microsoft's Visual C++ runtime, and this system lacks its ${name}; ${cure}.`, { cause });
+      throw new Failure(
+        `TensorFlow needs Microsoft's Visual C++ runtime, and this system lacks its ${name}; ${cure}.`,
+        { cause },
+      );
     }
   }
 }

@@ -22,15 +22,30 @@ export function killChildren(): void {
   for (const child of running) killWithChildren(child);
 }
 
-/** Runs a program to its end. Never throws: a program that does not exist or ran too long is an outcome like any other. */
-export function run(command: string, args: readonly string[], options: SpawnOptions & { readonly timeoutMs: number }): Promise<Outcome> {
+/**
+ * Runs a program to its end. Never throws: a program that does not exist or ran too long is an
+ * outcome like any other.
+ */
+export function run(
+  command: string,
+  args: readonly string[],
+  options: SpawnOptions & { readonly timeoutMs: number },
+): Promise<Outcome> {
   return new Promise((resolve) => {
     // A group of its own, so that a time limit also ends what the program has started.
-    const child = spawn(command, args, { ...options, detached: system.hasSignals, stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(command, args, {
+      ...options,
+      detached: system.hasSignals,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
     running.add(child);
     let [output, errors, timedOut] = ['', '', false];
-    child.stdout.setEncoding('utf8').on('data', (text: string) => (output = (output + text).slice(-keptCharacters)));
-    child.stderr.setEncoding('utf8').on('data', (text: string) => (errors = (errors + text).slice(-keptCharacters)));
+    child.stdout
+      .setEncoding('utf8')
+      .on('data', (text: string) => (output = (output + text).slice(-keptCharacters)));
+    child.stderr
+      .setEncoding('utf8')
+      .on('data', (text: string) => (errors = (errors + text).slice(-keptCharacters)));
     const timer = setTimeout(() => {
       timedOut = true;
       killWithChildren(child);
@@ -38,7 +53,16 @@ export function run(command: string, args: readonly string[], options: SpawnOpti
     const finish = (outcome: Partial<Outcome>): void => {
       clearTimeout(timer);
       running.delete(child);
-      resolve({ ok: false, missing: false, timedOut, status: null, signal: null, output, errors, ...outcome });
+      resolve({
+        ok: false,
+        missing: false,
+        timedOut,
+        status: null,
+        signal: null,
+        output,
+        errors,
+        ...outcome,
+      });
     };
     child.on('error', ({ code, message }: NodeJS.ErrnoException) =>
       finish({ missing: code === 'ENOENT' || code === 'EACCES', errors: message }),

@@ -1,13 +1,21 @@
 /**
- * TensorFlow's DLL for Windows imports some 200 names from Python's, which its C interface never uses. Windows loads it only if they exist.
- * So it gets a DLL without any code, in which each name is the same page of zeros: a call would end the process at once.
+ * TensorFlow's DLL for Windows imports some 200 names from Python's, which its C interface never
+ * uses. Windows loads it only if they exist. So it gets a DLL without any code, in which each name
+ * is the same page of zeros: a call would end the process at once.
  *
- * Fields are named as in Microsoft's specification of the PE format. An RVA is an address relative to the start of the loaded DLL.
+ * Fields are named as in Microsoft's specification of the PE format. An RVA is an address relative
+ * to the start of the loaded DLL.
  */
 import { withFile } from '@lockstep/shared';
 
 const pageBytes = 4096;
-const [coffHeaderBytes, optionalHeaderBytes, sectionHeaderBytes, importEntryBytes, exportDirectoryBytes] = [20, 240, 40, 20, 40];
+const [
+  coffHeaderBytes,
+  optionalHeaderBytes,
+  sectionHeaderBytes,
+  importEntryBytes,
+  exportDirectoryBytes,
+] = [20, 240, 40, 20, 40];
 
 /** The names that the 64-bit DLL at `path` imports from the DLL `from`. */
 export function importedNames(path: string, from: string): Promise<string[]> {
@@ -26,20 +34,25 @@ export function importedNames(path: string, from: string): Promise<string[]> {
       return read(section.position + rva - section.rva, bytes);
     };
     const numberAt = async (rva: number): Promise<number> => (await readAt(rva, 4)).readUInt32LE();
-    const textAt = async (rva: number): Promise<string> => (await readAt(rva, 256)).toString('latin1').split('\0')[0]!;
+    const textAt = async (rva: number): Promise<string> =>
+      (await readAt(rva, 256)).toString('latin1').split('\0')[0]!;
 
     const names: string[] = [];
     const importTable = headers.readUInt32LE(optional + 120);
     for (let entry = importTable; (await numberAt(entry + 12)) !== 0; entry += importEntryBytes) {
       if ((await textAt(await numberAt(entry + 12))).toLowerCase() !== from) continue;
       // Its lookup table has the RVA of each name, which follows a hint of two bytes.
-      for (let slot = await numberAt(entry); (await numberAt(slot)) !== 0; slot += 8) names.push(await textAt((await numberAt(slot)) + 2));
+      for (let slot = await numberAt(entry); (await numberAt(slot)) !== 0; slot += 8)
+        names.push(await textAt((await numberAt(slot)) + 2));
     }
     return names;
   });
 }
 
-/** The bytes of a DLL that exports these names. It has a page of headers and one section: the zeros, then the tables. Positions equal RVAs. */
+/**
+ * The bytes of a DLL that exports these names. It has a page of headers and one section: the zeros,
+ * then the tables. Positions equal RVAs.
+ */
 export function standInDll(dllName: string, exported: readonly string[]): Buffer {
   // Windows looks names up by bisection.
   const names = exported.toSorted();

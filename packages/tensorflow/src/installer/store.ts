@@ -1,10 +1,28 @@
 /**
- * Changes the store. Each of its folders, such as `tensorflow`, is whole and checked: a new one is made beside it, as `tensorflow-XXXXXX`,
- * and then takes its name. No link is made, since Windows wants a privilege for that.
+ * Changes the store. Each of its folders, such as `tensorflow`, is whole and checked: a new one is
+ * made beside it, as `tensorflow-XXXXXX`, and then takes its name. No link is made, since Windows
+ * wants a privilege for that.
  */
-import { chmod, mkdir, mkdtemp, readdir, readFile, readlink, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  readlink,
+  rm,
+  stat,
+  statfs,
+  writeFile,
+} from 'node:fs/promises';
 import { basename, isAbsolute, join, relative, resolve } from 'node:path';
-import { portablePath, renamePatiently, sizeText, succeeds, systemErrorCode } from '@lockstep/shared';
+import {
+  portablePath,
+  renamePatiently,
+  sizeText,
+  succeeds,
+  systemErrorCode,
+} from '@lockstep/shared';
 import { type BuildRecord, readRecord, type TensorFlowRecord } from '../store/installation.ts';
 import { storeDirectory } from '../store/store-directory.ts';
 import { Failure } from './failure.ts';
@@ -17,13 +35,23 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** Runs `work` as the only process that changes the folder `name`. A lock whose process has died is taken over. */
-export async function exclusively<Result>(name: string, work: () => Promise<Result>): Promise<Result> {
+/**
+ * Runs `work` as the only process that changes the folder `name`. A lock whose process has died is
+ * taken over.
+ */
+export async function exclusively<Result>(
+  name: string,
+  work: () => Promise<Result>,
+): Promise<Result> {
   await mkdir(storeDirectory(), { recursive: true });
   // Whoever's project it lies in.
   await writeFile(join(storeDirectory(), '.gitignore'), '*\n');
   const lock = join(storeDirectory(), `${name}.lock`);
-  for (let attempt = 0; !(await succeeds(writeFile(lock, `${process.pid}\n`, { flag: 'wx' }), 'EEXIST')); attempt += 1) {
+  for (
+    let attempt = 0;
+    !(await succeeds(writeFile(lock, `${process.pid}\n`, { flag: 'wx' }), 'EEXIST'));
+    attempt += 1
+  ) {
     const owner = Number(await readFile(lock, 'utf8').catch(() => ''));
     if (attempt > 3 || (owner > 0 && isAlive(owner))) {
       const problem = `Another process (${owner}) is installing ${join(storeDirectory(), name)}`;
@@ -39,12 +67,16 @@ export async function exclusively<Result>(name: string, work: () => Promise<Resu
   }
 }
 
-/** Removes folders that were interrupted or replaced. Up to 0.7.2, `name` is a link to one of them, which stays. */
+/**
+ * Removes folders that were interrupted or replaced. Up to 0.7.2, `name` is a link to one of them,
+ * which stays.
+ */
 async function sweep(name: string): Promise<void> {
   const linked = basename(await readlink(join(storeDirectory(), name)).catch(() => ''));
   for (const each of await readdir(storeDirectory())) {
     // What a running worker keeps Windows or NFS from removing goes next time.
-    if (each.startsWith(`${name}-`) && each !== linked) await rm(join(storeDirectory(), each), { recursive: true }).catch(() => {});
+    if (each.startsWith(`${name}-`) && each !== linked)
+      await rm(join(storeDirectory(), each), { recursive: true }).catch(() => {});
   }
 }
 
@@ -52,23 +84,39 @@ async function sweep(name: string): Promise<void> {
 export async function wholeRecord(name: string): Promise<TensorFlowRecord | undefined> {
   const record = readRecord(name);
   for (const { path, bytes } of record?.files ?? []) {
-    if ((await stat(resolve(storeDirectory(), name, path)).catch(() => undefined))?.size !== bytes) return undefined;
+    if ((await stat(resolve(storeDirectory(), name, path)).catch(() => undefined))?.size !== bytes)
+      return undefined;
   }
   return record;
 }
 
-/** Describes files for the record of `directory`. Those within it get relative paths, so that the store can be moved. */
-export function describeFiles(directory: string, paths: readonly string[]): Promise<BuildRecord['files']> {
+/**
+ * Describes files for the record of `directory`. Those within it get relative paths, so that the
+ * store can be moved.
+ */
+export function describeFiles(
+  directory: string,
+  paths: readonly string[],
+): Promise<BuildRecord['files']> {
   return Promise.all(
     paths.map(async (path) => {
       const within = relative(directory, path);
-      return { path: within.startsWith('..') || isAbsolute(within) ? path : portablePath(within), bytes: (await stat(path)).size };
+      return {
+        path: within.startsWith('..') || isAbsolute(within) ? path : portablePath(within),
+        bytes: (await stat(path)).size,
+      };
     }),
   );
 }
 
-/** Lets `make` fill a new folder and return its record, and then makes that the folder `name`. If it throws, nothing has changed. */
-export async function replaceFolder<Kept extends BuildRecord>(name: string, make: (directory: string) => Promise<Kept>): Promise<Kept> {
+/**
+ * Lets `make` fill a new folder and return its record, and then makes that the folder `name`. If it
+ * throws, nothing has changed.
+ */
+export async function replaceFolder<Kept extends BuildRecord>(
+  name: string,
+  make: (directory: string) => Promise<Kept>,
+): Promise<Kept> {
   const directory = await mkdtemp(join(storeDirectory(), `${name}-`));
   try {
     // mkdtemp's 0700 would keep it from workers of another user.
@@ -84,11 +132,16 @@ export async function replaceFolder<Kept extends BuildRecord>(name: string, make
 
 async function swap(next: string, current: string): Promise<void> {
   const replaced = `${next}-replaced`;
-  const wasThere = await succeeds(renamePatiently(current, replaced), 'ENOENT').catch((cause: unknown) => {
-    throw new Failure(`${current} cannot be replaced (${systemErrorCode(cause)}); end the programs that use it, and run it again.`, {
-      cause,
-    });
-  });
+  const wasThere = await succeeds(renamePatiently(current, replaced), 'ENOENT').catch(
+    (cause: unknown) => {
+      throw new Failure(
+        `${current} cannot be replaced (${systemErrorCode(cause)}); end the programs that use it, and run it again.`,
+        {
+          cause,
+        },
+      );
+    },
+  );
   try {
     await renamePatiently(next, current);
   } catch (error) {

@@ -1,6 +1,7 @@
 /**
- * Child of `check.ts`: trains one step whose result is known exactly, through the functions with which workers load TensorFlow.
- * Arguments: KIND DIRECTORY LIBRARY... Prints a `Trial`, as one line of JSON.
+ * Child of `check.ts`: trains one step whose result is known exactly, through the functions with
+ * which workers load TensorFlow. Arguments: KIND DIRECTORY LIBRARY... Prints a `Trial`, as one line
+ * of JSON.
  */
 import { noGpuEnvironment } from '@lockstep/shared';
 import { gpuProblem } from '../backends/cuda.ts';
@@ -16,7 +17,10 @@ const [kind, directory, ...libraries] = process.argv.slice(2) as [NativeKind, st
 if (kind === 'cuda') useCudaLibraries(directory);
 // Another process may be using the GPU.
 const environment = kind === 'cuda' ? { TF_FORCE_GPU_ALLOW_GROWTH: 'true' } : noGpuEnvironment;
-const tf = await loadNativePackage(kind, tfjsNodePackages[kind], environment, kind, { directory, libraries }).catch((error: Error) => {
+const tf = await loadNativePackage(kind, tfjsNodePackages[kind], environment, kind, {
+  directory,
+  libraries,
+}).catch((error: Error) => {
   // Its own advice would be to run the installer.
   throw error.cause ?? error;
 });

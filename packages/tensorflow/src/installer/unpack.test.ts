@@ -23,9 +23,17 @@ test('of a wheel, the named libraries and what CUDA runs are unpacked: compresse
   });
   await writeFile(wheel, zipped);
   await unpackWheel(wheel, ['tensorflow/library.so'], directory, new AbortController().signal);
-  const files = (await readdir(directory, { recursive: true, withFileTypes: true })).filter((each) => each.isFile());
-  const paths = files.map(({ parentPath, name }) => portablePath(relative(directory, join(parentPath, name))));
-  assert.deepEqual(paths.toSorted(), ['nvidia/__init__.py', 'nvidia/nvcc/bin/ptxas', 'tensorflow/library.so']);
+  const files = (await readdir(directory, { recursive: true, withFileTypes: true })).filter(
+    (each) => each.isFile(),
+  );
+  const paths = files.map(({ parentPath, name }) =>
+    portablePath(relative(directory, join(parentPath, name))),
+  );
+  assert.deepEqual(paths.toSorted(), [
+    'nvidia/__init__.py',
+    'nvidia/nvcc/bin/ptxas',
+    'tensorflow/library.so',
+  ]);
   assert.ok((await readFile(join(directory, 'tensorflow/library.so'))).equals(library));
   const program = join(directory, 'nvidia/nvcc/bin/ptxas');
   assert.deepEqual([...(await readFile(program))], [1, 2, 3]);

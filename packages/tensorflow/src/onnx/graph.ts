@@ -1,4 +1,7 @@
-/** Builds an ONNX graph. Equal constants and equal nodes exist once, so a network that is called twice has its weights once. */
+/**
+ * Builds an ONNX graph. Equal constants and equal nodes exist once, so a network that is called
+ * twice has its weights once.
+ */
 import { createHash } from 'node:crypto';
 import {
   type Attribute,
@@ -17,14 +20,23 @@ export interface Value {
   readonly type: ElementType;
 }
 
-/** An input of a node. A number becomes a scalar of the type of the node's other inputs. Undefined: an optional one is left out. */
+/**
+ * An input of a node. A number becomes a scalar of the type of the node's other inputs. Undefined:
+ * an optional one is left out.
+ */
 type Operand = Value | number | undefined;
 type Attributes = Readonly<Record<string, Attribute>>;
 
 /** Operators whose result has another type than their inputs. */
 const resultTypes: Readonly<Record<string, ElementType>> = {
-  ...Object.fromEntries('Equal Greater GreaterOrEqual Less LessOrEqual IsNaN IsInf'.split(' ').map((name) => [name, 'bool'])),
-  ...Object.fromEntries('ArgMax ArgMin Shape ai.onnx.ml.LabelEncoder'.split(' ').map((name) => [name, 'int64'])),
+  ...Object.fromEntries(
+    'Equal Greater GreaterOrEqual Less LessOrEqual IsNaN IsInf'
+      .split(' ')
+      .map((name) => [name, 'bool']),
+  ),
+  ...Object.fromEntries(
+    'ArgMax ArgMin Shape ai.onnx.ml.LabelEncoder'.split(' ').map((name) => [name, 'int64']),
+  ),
 };
 
 const arraysOf = {
@@ -51,29 +63,55 @@ export class Graph {
   readonly #step: Value | undefined;
   readonly #nodes = new Map<string, NodeData>();
 
-  constructor(shared: Shared = { initializers: new Map(), axes: new Map(), names: 0 }, step?: Value) {
+  constructor(
+    shared: Shared = { initializers: new Map(), axes: new Map(), names: 0 },
+    step?: Value,
+  ) {
     [this.#shared, this.#step] = [shared, step];
   }
 
   /** Adds a node with one result. `name` is for a runtime's error message. */
-  op(operator: string, operands: readonly Operand[], attributes: Attributes = {}, name?: string): Value {
-    const { type } = operands.slice(operator === 'Where' ? 1 : 0).find((each) => typeof each === 'object')!;
-    const inputs = operands.map((each) => (typeof each === 'number' ? this.scalar(each, type) : each));
+  op(
+    operator: string,
+    operands: readonly Operand[],
+    attributes: Attributes = {},
+    name?: string,
+  ): Value {
+    const { type } = operands
+      .slice(operator === 'Where' ? 1 : 0)
+      .find((each) => typeof each === 'object')!;
+    const inputs = operands.map((each) =>
+      typeof each === 'number' ? this.scalar(each, type) : each,
+    );
     return this.node({ operator, attributes, name }, inputs, [resultTypes[operator] ?? type])[0]!;
   }
 
   /** Adds a node with results of these types. */
-  node(node: Omit<NodeData, 'inputs' | 'outputs'>, given: readonly (Value | undefined)[], types: readonly ElementType[]): Value[] {
+  node(
+    node: Omit<NodeData, 'inputs' | 'outputs'>,
+    given: readonly (Value | undefined)[],
+    types: readonly ElementType[],
+  ): Value[] {
     const inputs = given.map((each) => each?.name ?? '');
     const key = JSON.stringify([node, inputs]);
-    if (!this.#nodes.has(key)) this.#nodes.set(key, { ...node, inputs, outputs: types.map(() => this.#newName()) });
+    if (!this.#nodes.has(key))
+      this.#nodes.set(key, { ...node, inputs, outputs: types.map(() => this.#newName()) });
     return this.#nodes.get(key)!.outputs.map((name, index) => ({ name, type: types[index]! }));
   }
 
-  constant(type: ElementType, shape: readonly number[], values: ArrayLike<number> | readonly string[]): Value {
+  constant(
+    type: ElementType,
+    shape: readonly number[],
+    values: ArrayLike<number> | readonly string[],
+  ): Value {
     const array = type === 'string' ? undefined : arraysOf[type](values as ArrayLike<number>);
-    const data = array === undefined ? (values as readonly string[]) : new Uint8Array(array.buffer, array.byteOffset, array.byteLength);
-    const hash = createHash('sha256').update(data instanceof Uint8Array ? data : JSON.stringify(data));
+    const data =
+      array === undefined
+        ? (values as readonly string[])
+        : new Uint8Array(array.buffer, array.byteOffset, array.byteLength);
+    const hash = createHash('sha256').update(
+      data instanceof Uint8Array ? data : JSON.stringify(data),
+    );
     const key = `${type} ${shape.join()} ${hash.digest('hex')}`;
     const { initializers } = this.#shared;
     if (!initializers.has(key)) initializers.set(key, { name: this.#newName(), type, shape, data });
@@ -81,8 +119,11 @@ export class Graph {
   }
 
   scalar(value: Size, type: ElementType): Value {
-    if (value instanceof StepNumber) return this.ofStep(this.constant(type, [value.values.length], value.values));
-    return value instanceof FreeSize ? this.cast(this.reshape(this.#freeSize(value), []), type) : this.constant(type, [], [value]);
+    if (value instanceof StepNumber)
+      return this.ofStep(this.constant(type, [value.values.length], value.values));
+    return value instanceof FreeSize
+      ? this.cast(this.reshape(this.#freeSize(value), []), type)
+      : this.constant(type, [], [value]);
   }
 
   fill(value: Size, type: ElementType, shape: readonly Size[]): Value {
@@ -91,7 +132,8 @@ export class Graph {
 
   /** A list of int64, as operators take shapes, axes and positions. */
   integers(values: readonly Size[]): Value {
-    if (values.every((each) => typeof each === 'number')) return this.constant('int64', [values.length], values);
+    if (values.every((each) => typeof each === 'number'))
+      return this.constant('int64', [values.length], values);
     const listOf = (each: Size): Value => {
       if (each instanceof StepNumber) return this.reshape(this.scalar(each, 'int64'), [1]);
       return each instanceof FreeSize ? this.#freeSize(each) : this.integers([each]);
@@ -100,12 +142,15 @@ export class Graph {
   }
 
   cast(x: Value, type: ElementType): Value {
-    return x.type === type ? x : this.node({ operator: 'Cast', attributes: { to: elementTypes[type] } }, [x], [type])[0]!;
+    return x.type === type
+      ? x
+      : this.node({ operator: 'Cast', attributes: { to: elementTypes[type] } }, [x], [type])[0]!;
   }
 
   reshape(x: Value, shape: readonly Size[]): Value {
     // A constant shape lets runtimes fuse the nodes around it.
-    const isInferred = shape.filter((size) => typeof size !== 'number').length === 1 && !shape.includes(0);
+    const isInferred =
+      shape.filter((size) => typeof size !== 'number').length === 1 && !shape.includes(0);
     const sizes = shape.map((size) => (isInferred && typeof size !== 'number' ? -1 : size));
     return this.op('Reshape', [x, this.integers(sizes)], shape.includes(0) ? { allowzero: 1 } : {});
   }
@@ -125,10 +170,25 @@ export class Graph {
     return this.op('Gather', [table, this.reshape(this.#step!, [])]);
   }
 
-  /** Adds a loop, and returns its last state. `body` adds one step to a graph of its own, which can use all values of this one. */
-  loop(steps: number, first: readonly (Value & Pick<Port, 'shape'>)[], body: (graph: Graph, state: Value[]) => Value[]): Value[] {
-    const portOf = ({ type, shape }: Omit<Port, 'name'>): Port => ({ name: this.#newName(), type, shape });
-    const [step, goesOn, state] = [portOf({ type: 'int64', shape: [] }), portOf({ type: 'bool', shape: [] }), first.map(portOf)];
+  /**
+   * Adds a loop, and returns its last state. `body` adds one step to a graph of its own, which can
+   * use all values of this one.
+   */
+  loop(
+    steps: number,
+    first: readonly (Value & Pick<Port, 'shape'>)[],
+    body: (graph: Graph, state: Value[]) => Value[],
+  ): Value[] {
+    const portOf = ({ type, shape }: Omit<Port, 'name'>): Port => ({
+      name: this.#newName(),
+      type,
+      shape,
+    });
+    const [step, goesOn, state] = [
+      portOf({ type: 'int64', shape: [] }),
+      portOf({ type: 'bool', shape: [] }),
+      first.map(portOf),
+    ];
     const graph = new Graph(this.#shared, step);
     const next = [goesOn, ...body(graph, state)];
     const outputs = [goesOn, ...state].map((port, index) => [portOf(port), next[index]!] as const);
@@ -138,21 +198,40 @@ export class Graph {
   }
 
   /** The graph with these inputs and outputs, without what the outputs do not depend on. */
-  finish(name: string, inputs: readonly Port[], outputs: readonly (readonly [Port, Value])[]): GraphData {
-    const named = outputs.map(([port, value]) => ({ operator: 'Identity', inputs: [value.name], outputs: [port.name], attributes: {} }));
+  finish(
+    name: string,
+    inputs: readonly Port[],
+    outputs: readonly (readonly [Port, Value])[],
+  ): GraphData {
+    const named = outputs.map(([port, value]) => ({
+      operator: 'Identity',
+      inputs: [value.name],
+      outputs: [port.name],
+      attributes: {},
+    }));
     const needed = new Set(outputs.map(([port]) => port.name));
     const nodes = [...this.#nodes.values(), ...named].toReversed().filter((node) => {
       const isNeeded = node.outputs.some((each) => needed.has(each));
       if (isNeeded) for (const each of namesReadBy(node)) needed.add(each);
       return isNeeded;
     });
-    const initializers = [...this.#shared.initializers.values()].filter((each) => needed.has(each.name));
-    return { name, inputs, initializers, nodes: nodes.toReversed(), outputs: outputs.map(([port]) => port) };
+    const initializers = [...this.#shared.initializers.values()].filter((each) =>
+      needed.has(each.name),
+    );
+    return {
+      name,
+      inputs,
+      initializers,
+      nodes: nodes.toReversed(),
+      outputs: outputs.map(([port]) => port),
+    };
   }
 
   #freeSize({ axes, factor, offset }: FreeSize): Value {
     const sizes = axes.map((axis) => this.sizeOf(...this.#shared.axes.get(axis)!));
-    const product = [...sizes, ...(factor === 1 ? [] : [this.integers([factor])])].reduce((left, right) => this.op('Mul', [left, right]));
+    const product = [...sizes, ...(factor === 1 ? [] : [this.integers([factor])])].reduce(
+      (left, right) => this.op('Mul', [left, right]),
+    );
     return offset === 0 ? product : this.op('Add', [product, offset]);
   }
 
@@ -163,6 +242,8 @@ export class Graph {
 }
 
 function namesReadBy({ inputs, attributes }: NodeData): string[] {
-  const bodies = Object.values(attributes).flatMap((each) => (typeof each === 'object' && 'graph' in each ? each.graph.nodes : []));
+  const bodies = Object.values(attributes).flatMap((each) =>
+    typeof each === 'object' && 'graph' in each ? each.graph.nodes : [],
+  );
   return [...inputs, ...bodies.flatMap(namesReadBy)];
 }

@@ -1,4 +1,7 @@
-/** Rolls up the loops of a trace: the steps of each `iterate` become one step, and tables of the numbers in which they differ. */
+/**
+ * Rolls up the loops of a trace: the steps of each `iterate` become one step, and tables of the
+ * numbers in which they differ.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { refuse } from './refuse.ts';
 import { merge, StepNumber } from './sizes.ts';
@@ -6,10 +9,16 @@ import { type Constant, loopMark, type Operation, type Trace, type Traced } from
 
 export interface Loop {
   readonly steps: number;
-  /** Each tensor of the state: before the loop, as a step gets it, as a step returns it, and after the loop. */
+  /**
+   * Each tensor of the state: before the loop, as a step gets it, as a step returns it, and after
+   * the loop.
+   */
   readonly state: readonly Readonly<Record<'first' | 'given' | 'next' | 'last', Traced>>[];
   readonly body: readonly Operation[];
-  /** The constants that differ from step to step. The `values` of one are those of all steps, one after the other. */
+  /**
+   * The constants that differ from step to step. The `values` of one are those of all steps, one
+   * after the other.
+   */
   readonly tables: readonly Constant[];
 }
 
@@ -19,7 +28,10 @@ interface Step {
   readonly after: Operation['inputs'];
 }
 
-/** The operations of a trace, with a `Loop` in place of all steps of each loop. Throws `recipe-invalid` if steps are not alike. */
+/**
+ * The operations of a trace, with a `Loop` in place of all steps of each loop. Throws
+ * `recipe-invalid` if steps are not alike.
+ */
 export function rollLoops({ operations, constants }: Trace): (Operation | Loop)[] {
   const rolled: (Operation | Loop)[] = [];
   let marks: number[] = [];
@@ -32,7 +44,11 @@ export function rollLoops({ operations, constants }: Trace): (Operation | Loop)[
     if (operation.attributes['step'] !== operation.attributes['steps']) continue;
     const steps = marks.slice(1).map((end, step): Step => {
       const start = marks[step]!;
-      return { before: operations[start]!.inputs, operations: operations.slice(start + 1, end), after: operations[end]!.inputs };
+      return {
+        before: operations[start]!.inputs,
+        operations: operations.slice(start + 1, end),
+        after: operations[end]!.inputs,
+      };
     });
     rolled.push(loopOf(steps, constants));
     marks = [];
@@ -41,25 +57,37 @@ export function rollLoops({ operations, constants }: Trace): (Operation | Loop)[
 }
 
 function unlike(difference: string): never {
-  refuse(`the steps of iterate ${difference}`, 'Let them differ only in numbers, write a for loop in its place');
+  refuse(
+    `the steps of iterate ${difference}`,
+    'Let them differ only in numbers, write a for loop in its place',
+  );
 }
 
 function loopOf(steps: readonly Step[], constants: Trace['constants']): Loop {
   const [first, last] = [steps[0]!, steps.at(-1)!];
   for (const [step, { operations }] of steps.entries())
     for (let index = 0; index < Math.max(operations.length, first.operations.length); index += 1) {
-      const [usual = 'nothing', own = 'nothing'] = [first.operations[index]?.kernel, operations[index]?.kernel];
-      if (own !== usual) unlike(`run different operations: step 0 has ${usual} where step ${step} has ${own}`);
+      const [usual = 'nothing', own = 'nothing'] = [
+        first.operations[index]?.kernel,
+        operations[index]?.kernel,
+      ];
+      if (own !== usual)
+        unlike(`run different operations: step 0 has ${usual} where step ${step} has ${own}`);
     }
   const { inBody, tables } = bodyNames(steps, constants);
   const body = first.operations.map(({ kernel, inputs, results }, index): Operation => {
     const calls = steps.map(({ operations }) => operations[index]!);
     const fail = (): never => unlike(`call ${kernel} with different shapes or settings`);
-    const shapesOf = (call: Operation): unknown => [Object.keys(call.inputs), call.results.map(({ dtype, shape }) => [dtype, shape])];
+    const shapesOf = (call: Operation): unknown => [
+      Object.keys(call.inputs),
+      call.results.map(({ dtype, shape }) => [dtype, shape]),
+    ];
     if (!calls.every((call) => isDeepStrictEqual(shapesOf(call), shapesOf(calls[0]!)))) fail();
     return {
       kernel,
-      inputs: Object.fromEntries(Object.keys(inputs).map((name) => [name, inBody(calls.map((call) => call.inputs[name]))])),
+      inputs: Object.fromEntries(
+        Object.keys(inputs).map((name) => [name, inBody(calls.map((call) => call.inputs[name]))]),
+      ),
       attributes: merge(calls.map(({ attributes }) => attributes), (numbers) => new StepNumber(numbers), fail), // prettier-ignore
       results,
     };
@@ -67,7 +95,12 @@ function loopOf(steps: readonly Step[], constants: Trace['constants']): Loop {
   const state = Object.entries(first.before).map(([name, tensor]) => {
     const next = inBody(steps.map(({ after }) => after[name]));
     if (!hasOneType([tensor, next])) unlike(`change the shape or type of '${name}'`);
-    return { first: tensor, given: { ...tensor, id: givenId(name) }, next, last: last.after[name]! };
+    return {
+      first: tensor,
+      given: { ...tensor, id: givenId(name) },
+      next,
+      last: last.after[name]!,
+    };
   });
   return { steps: steps.length, state, body, tables };
 }
@@ -75,24 +108,41 @@ function loopOf(steps: readonly Step[], constants: Trace['constants']): Loop {
 const givenId = (name: string): string => `state ${name}`;
 
 const hasOneType = (tensors: readonly (Traced | undefined)[]): tensors is readonly Traced[] =>
-  tensors.every((each) => each !== undefined && each.dtype === tensors[0]!.dtype && isDeepStrictEqual(each.shape, tensors[0]!.shape));
+  tensors.every(
+    (each) =>
+      each !== undefined &&
+      each.dtype === tensors[0]!.dtype &&
+      isDeepStrictEqual(each.shape, tensors[0]!.shape),
+  );
 
-/** `inBody` gets what each step has in one place, and returns the tensor that stands for all of these in the loop's body. */
+/**
+ * `inBody` gets what each step has in one place, and returns the tensor that stands for all of
+ * these in the loop's body.
+ */
 function bodyNames(steps: readonly Step[], constants: Trace['constants']) {
   const tables: Constant[] = [];
   /** For each step, the positions of its own results. */
-  const positions = steps.map(({ operations }) => new Map(operations.flatMap(({ results }) => results).map(({ id }, at) => [id, at])));
+  const positions = steps.map(
+    ({ operations }) =>
+      new Map(operations.flatMap(({ results }) => results).map(({ id }, at) => [id, at])),
+  );
   const inBody = (uses: readonly (Traced | undefined)[]): Traced => {
     if (!hasOneType(uses)) return unlike('compute with tensors of different shapes or types');
     const first = uses[0]!;
     const position = positions[0]!.get(first.id);
-    const isOwn = position !== undefined && uses.every(({ id }, step) => positions[step]!.get(id) === position);
+    const isOwn =
+      position !== undefined && uses.every(({ id }, step) => positions[step]!.get(id) === position);
     const isFromOutside = position === undefined && uses.every(({ id }) => id === first.id);
     if (isOwn || isFromOutside) return first;
-    const name = Object.keys(steps[0]!.before).find((each) => uses.every(({ id }, step) => steps[step]!.before[each]?.id === id));
+    const name = Object.keys(steps[0]!.before).find((each) =>
+      uses.every(({ id }, step) => steps[step]!.before[each]?.id === id),
+    );
     if (name !== undefined) return { ...first, id: givenId(name) };
     const id = `table ${tables.length}`;
-    const rows = uses.map((use) => ({ ...(constants.get(use.id) ?? unlike('take different tensors from outside the loop')), id }));
+    const rows = uses.map((use) => ({
+      ...(constants.get(use.id) ?? unlike('take different tensors from outside the loop')),
+      id,
+    }));
     if (rows.every((row) => isDeepStrictEqual(row, rows[0]))) return first;
     tables.push(tableOf(rows));
     return { ...first, id };
@@ -101,8 +151,13 @@ function bodyNames(steps: readonly Step[], constants: Trace['constants']) {
 }
 
 function tableOf(rows: readonly Constant[]): Constant {
-  const fail = (): never => unlike('have constants that change both with the step and with the batch size');
-  if (rows.every((row) => 'fill' in row)) return merge(rows, (numbers) => new StepNumber(numbers), fail);
+  const fail = (): never =>
+    unlike('have constants that change both with the step and with the batch size');
+  if (rows.every((row) => 'fill' in row))
+    return merge(rows, (numbers) => new StepNumber(numbers), fail);
   const values = rows.flatMap((row) => ('values' in row ? [...row.values] : fail()));
-  return { ...rows[0]!, values: (rows[0]!.dtype === 'float32' ? Float32Array : Int32Array).from(values) };
+  return {
+    ...rows[0]!,
+    values: (rows[0]!.dtype === 'float32' ? Float32Array : Int32Array).from(values),
+  };
 }

@@ -35,7 +35,15 @@ const schema = `
 `;
 
 /** ONNX's numbers for the types of elements. */
-export const elementTypes = { float32: 1, uint8: 2, int32: 6, int64: 7, string: 8, bool: 9, float64: 11 } as const;
+export const elementTypes = {
+  float32: 1,
+  uint8: 2,
+  int32: 6,
+  int64: 7,
+  string: 8,
+  bool: 9,
+  float64: 11,
+} as const;
 export type ElementType = keyof typeof elementTypes;
 
 /** The versions of the sets of operators. ONNX Runtime has them since 1.14. */
@@ -45,10 +53,18 @@ const irVersion = 8;
 const mostBytes = 2 ** 31 - 2 ** 20;
 
 /** A number is an integer; `{ float }` is not. */
-export type Attribute = number | string | readonly number[] | { float: Size } | { strings: readonly string[] } | { graph: GraphData };
+export type Attribute =
+  | number
+  | string
+  | readonly number[]
+  | { float: Size }
+  | { strings: readonly string[] }
+  | { graph: GraphData };
 
 export interface NodeData {
-  /** The operator, after its domain if that is not the usual one: `Conv`, `ai.onnx.ml.LabelEncoder`. */
+  /**
+   * The operator, after its domain if that is not the usual one: `Conv`, `ai.onnx.ml.LabelEncoder`.
+   */
   readonly operator: string;
   readonly inputs: readonly string[];
   readonly outputs: readonly string[];
@@ -82,15 +98,24 @@ export interface GraphData {
 }
 
 /** The bytes of a model.onnx. Throws `recipe-invalid` if the weights do not fit into one. */
-export function encodeModel(graph: GraphData, metadata: Readonly<Record<string, string>>): Uint8Array {
+export function encodeModel(
+  graph: GraphData,
+  metadata: Readonly<Record<string, string>>,
+): Uint8Array {
   const bytes = graph.initializers.reduce((sum, { data }) => sum + data.length, 0);
-  if (bytes > mostBytes) refuse(`its weights take ${(bytes / 1e9).toFixed(1)} GB, and an ONNX file ends at 2.1 GB`, 'Take a smaller model');
+  if (bytes > mostBytes)
+    refuse(
+      `its weights take ${(bytes / 1e9).toFixed(1)} GB, and an ONNX file ends at 2.1 GB`,
+      'Take a smaller model',
+    );
   const protobuf = createRequire(import.meta.url)('protobufjs') as typeof Protobuf;
   const used = new Set(['', ...graph.nodes.map(({ operator }) => domainOf(operator))]);
   const model = {
     ir_version: irVersion,
     producer_name: 'Lockstep',
-    opset_import: Object.entries(opsets).flatMap(([domain, version]) => (used.has(domain) ? [{ domain, version }] : [])),
+    opset_import: Object.entries(opsets).flatMap(([domain, version]) =>
+      used.has(domain) ? [{ domain, version }] : [],
+    ),
     graph: graphMessage(graph),
     metadata_props: Object.entries(metadata).map(([key, value]) => ({ key, value })),
   };
@@ -115,23 +140,36 @@ function graphMessage({ name, inputs, initializers, nodes, outputs }: GraphData)
       op_type: node.operator.split('.').at(-1),
       input: node.inputs,
       output: node.outputs,
-      attribute: Object.entries(node.attributes).map(([key, value]) => ({ name: key, ...attributeMessage(value) })),
+      attribute: Object.entries(node.attributes).map(([key, value]) => ({
+        name: key,
+        ...attributeMessage(value),
+      })),
     })),
     output: outputs.map(portMessage),
   };
 }
 
 function portMessage({ name, type, shape, description }: Port): object {
-  const dim = shape.map((size) => (typeof size === 'number' ? { dim_value: size } : { dim_param: size }));
-  return { name, doc_string: description, type: { tensor_type: { elem_type: elementTypes[type], shape: { dim } } } };
+  const dim = shape.map((size) =>
+    typeof size === 'number' ? { dim_value: size } : { dim_param: size },
+  );
+  return {
+    name,
+    doc_string: description,
+    type: { tensor_type: { elem_type: elementTypes[type], shape: { dim } } },
+  };
 }
 
-/** `type`: ONNX's number for the kind of the value. `Number` refuses what is only known when the model runs (`sizes.ts`). */
+/**
+ * `type`: ONNX's number for the kind of the value. `Number` refuses what is only known when the
+ * model runs (`sizes.ts`).
+ */
 function attributeMessage(value: Attribute): object {
   if (typeof value === 'string') return { type: 3, s: value };
   if (Array.isArray(value)) return { type: 7, ints: value.map(Number) };
   if (typeof value === 'object' && 'float' in value) return { type: 1, f: Number(value.float) };
   if (typeof value === 'object' && 'strings' in value) return { type: 8, strings: value.strings };
-  if (typeof value === 'object' && 'graph' in value) return { type: 5, g: graphMessage(value.graph) };
+  if (typeof value === 'object' && 'graph' in value)
+    return { type: 5, g: graphMessage(value.graph) };
   return { type: 2, i: Number(value) };
 }

@@ -1,4 +1,7 @@
-/** Numbers that are only known when a model runs, and how they are found: by comparing traces, or the steps of a loop. */
+/**
+ * Numbers that are only known when a model runs, and how they are found: by comparing traces, or
+ * the steps of a loop.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { refuse } from './refuse.ts';
 
@@ -6,14 +9,20 @@ import { refuse } from './refuse.ts';
 export type AxisSizes = Readonly<Record<Axis, number>>;
 export type Axis = 'batch' | 'length';
 
-/** The sizes at which a function is traced. Two give a formula, and the third checks it. None is 1, which would broadcast. */
+/**
+ * The sizes at which a function is traced. Two give a formula, and the third checks it. None is 1,
+ * which would broadcast.
+ */
 export const tracedSizes: readonly AxisSizes[] = [
   { batch: 2, length: 3 },
   { batch: 3, length: 5 },
   { batch: 5, length: 6 },
 ];
 
-/** The products of axes that a formula may have. At the traced sizes, no two of them fit the same three numbers. */
+/**
+ * The products of axes that a formula may have. At the traced sizes, no two of them fit the same
+ * three numbers.
+ */
 const products: readonly (readonly Axis[])[] = [
   ['batch'],
   ['length'],
@@ -25,7 +34,10 @@ const products: readonly (readonly Axis[])[] = [
 abstract class Unknown {
   /** Arithmetic on such a number would silently give NaN. */
   [Symbol.toPrimitive](): never {
-    refuse("an operation has a setting that ONNX needs in advance, and it changes with the batch size or a loop's step", 'Keep it fixed');
+    refuse(
+      "an operation has a setting that ONNX needs in advance, and it changes with the batch size or a loop's step",
+      'Keep it fixed',
+    );
   }
 }
 
@@ -61,23 +73,43 @@ export type Size = number | FreeSize | StepNumber;
 /** Finds the formula that gives these numbers at the traced sizes. */
 export function freeSizeOf(numbers: readonly number[]): FreeSize | undefined {
   for (const axes of products) {
-    const sizes = tracedSizes.map((each) => axes.reduce((product, axis) => product * each[axis], 1));
+    const sizes = tracedSizes.map((each) =>
+      axes.reduce((product, axis) => product * each[axis], 1),
+    );
     const factor = (numbers[1]! - numbers[0]!) / (sizes[1]! - sizes[0]!);
     const offset = numbers[0]! - factor * sizes[0]!;
-    if ([factor, offset].every(Number.isInteger) && sizes.every((size, index) => factor * size + offset === numbers[index]))
+    if (
+      [factor, offset].every(Number.isInteger) &&
+      sizes.every((size, index) => factor * size + offset === numbers[index])
+    )
       return new FreeSize(axes, factor, offset);
   }
   return undefined;
 }
 
-/** Merges versions of some plain data. `unknownOf` replaces numbers that differ; if it has nothing, or else differs, `fail` is called. */
-export function merge<T>(versions: readonly T[], unknownOf: (numbers: number[]) => Size | undefined, fail: () => never): T {
+/**
+ * Merges versions of some plain data. `unknownOf` replaces numbers that differ; if it has nothing,
+ * or else differs, `fail` is called.
+ */
+export function merge<T>(
+  versions: readonly T[],
+  unknownOf: (numbers: number[]) => Size | undefined,
+  fail: () => never,
+): T {
   const [first] = versions;
   if (versions.every((each) => isDeepStrictEqual(each, first))) return first!;
-  if (versions.every((each) => typeof each === 'number')) return (unknownOf(versions as unknown as number[]) ?? fail()) as T;
-  const keysOf = (each: T): string[] => (typeof each !== 'object' || each === null || each instanceof Unknown ? fail() : Object.keys(each));
+  if (versions.every((each) => typeof each === 'number'))
+    return (unknownOf(versions as unknown as number[]) ?? fail()) as T;
+  const keysOf = (each: T): string[] =>
+    typeof each !== 'object' || each === null || each instanceof Unknown
+      ? fail()
+      : Object.keys(each);
   const keys = keysOf(first!);
   if (!versions.every((each) => isDeepStrictEqual(keysOf(each), keys))) fail();
   const values = keys.map((key) => merge(versions.map((each) => each[key as keyof T]), unknownOf, fail)); // prettier-ignore
-  return (Array.isArray(first) ? values : Object.fromEntries(keys.map((key, index) => [key, values[index]]))) as T;
+  return (
+    Array.isArray(first)
+      ? values
+      : Object.fromEntries(keys.map((key, index) => [key, values[index]]))
+  ) as T;
 }

@@ -1,4 +1,7 @@
-/** A function of tensors as an ONNX model: it is traced (`trace.ts`), translated (`translate.ts`) and encoded (`model-file.ts`). */
+/**
+ * A function of tensors as an ONNX model: it is traced (`trace.ts`), translated (`translate.ts`)
+ * and encoded (`model-file.ts`).
+ */
 import type { Tf } from '@lockstep/shared';
 import { Graph, type Value } from './graph.ts';
 import { encodeModel, type Port } from './model-file.ts';
@@ -39,7 +42,10 @@ export interface OnnxModel {
   readonly kernels: ReadonlySet<string>;
 }
 
-/** `tf` must compute on wasm. Throws `recipe-invalid` for what ONNX or the translations cannot do, and what `run` throws. */
+/**
+ * `tf` must compute on wasm. Throws `recipe-invalid` for what ONNX or the translations cannot do,
+ * and what `run` throws.
+ */
 export function toOnnx(tf: Tf, request: OnnxRequest): OnnxModel {
   const traced = trace(tf, request.inputsFor, request.run);
   const graph = new Graph();
@@ -52,9 +58,14 @@ export function toOnnx(tf: Tf, request: OnnxRequest): OnnxModel {
   const results = translate(tf, graph, traced, values);
   const outputs =
     request.outputs?.map(({ port, convert }) => [port, convert(graph, results)] as const) ??
-    Object.entries(results).map(([name, value]) => [{ name, type: value.type, shape: declared(value.shape) }, value] as const);
+    Object.entries(results).map(
+      ([name, value]) => [{ name, type: value.type, shape: declared(value.shape) }, value] as const,
+    );
   return {
-    bytes: encodeModel(graph.finish(request.name, Object.values(inputs), outputs), request.metadata ?? {}),
+    bytes: encodeModel(
+      graph.finish(request.name, Object.values(inputs), outputs),
+      request.metadata ?? {},
+    ),
     inputs,
     outputs: outputs.map(([port]) => port),
     kernels: new Set(traced.operations.map(({ kernel }) => kernel)),

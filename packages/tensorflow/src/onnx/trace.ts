@@ -1,8 +1,17 @@
-/** The operations of a function of tensors, for any size of its free axes: it is recorded at three sizes, and the recordings are merged. */
+/**
+ * The operations of a function of tensors, for any size of its free axes: it is recorded at three
+ * sizes, and the recordings are merged.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { type Tensor, type Tf, watchLoops } from '@lockstep/shared';
 import { kernelCalls } from '../backends/kernel-calls.ts';
-import { ReadWhileRecorded, record, type Recordable, type Use, type Values } from '../backends/recording/recording.ts';
+import {
+  ReadWhileRecorded,
+  record,
+  type Recordable,
+  type Use,
+  type Values,
+} from '../backends/recording/recording.ts';
 import { refuse } from './refuse.ts';
 import { type AxisSizes, freeSizeOf, merge, type Size, tracedSizes } from './sizes.ts';
 
@@ -13,7 +22,10 @@ export interface TensorType {
   readonly shape: readonly Size[];
 }
 
-/** A tensor of a trace. `id` stands for its data, which may be used under several shapes: a trace has no Reshape. */
+/**
+ * A tensor of a trace. `id` stands for its data, which may be used under several shapes: a trace
+ * has no Reshape.
+ */
 export interface Traced extends TensorType {
   readonly id: string;
 }
@@ -27,7 +39,10 @@ export interface Operation {
   readonly results: readonly Traced[];
 }
 
-/** TF.js makes `tf.ones([count, 1])` without a kernel: such a constant has a `fill` in place of `values`, and may have free axes. */
+/**
+ * TF.js makes `tf.ones([count, 1])` without a kernel: such a constant has a `fill` in place of
+ * `values`, and may have free axes.
+ */
 export type Constant = Traced & ({ readonly values: Values } | { readonly fill: Size });
 
 export interface Trace {
@@ -38,11 +53,21 @@ export interface Trace {
   readonly outputs: Readonly<Record<string, Traced>>;
 }
 
-/** Stands before each step of `iterate`, and after the last. Its inputs are the loop's state, and its attributes `step` and `steps`. */
+/**
+ * Stands before each step of `iterate`, and after the last. Its inputs are the loop's state, and
+ * its attributes `step` and `steps`.
+ */
 export const loopMark = 'LoopMark';
 
-/** Traces `run` on wasm. `inputsFor` makes valid inputs of the given sizes. Throws `recipe-invalid`, and what `run` throws. */
-export function trace(tf: Tf, inputsFor: (sizes: AxisSizes) => Tensors, run: (inputs: Tensors) => Tensors): Trace {
+/**
+ * Traces `run` on wasm. `inputsFor` makes valid inputs of the given sizes. Throws `recipe-invalid`,
+ * and what `run` throws.
+ */
+export function trace(
+  tf: Tf,
+  inputsFor: (sizes: AxisSizes) => Tensors,
+  run: (inputs: Tensors) => Tensors,
+): Trace {
   const traces = tracedSizes.map((sizes) => {
     let found!: Trace;
     tf.tidy(() => void (found = pruned(traceOnce(tf, inputsFor(sizes), run))));
@@ -50,11 +75,18 @@ export function trace(tf: Tf, inputsFor: (sizes: AxisSizes) => Tensors, run: (in
   });
   const merged = <T>(what: string, of: (each: Trace) => T): T =>
     merge(traces.map(of), freeSizeOf, () =>
-      refuse(`${what} with the batch size or the length in a way that has no formula`, 'Treat all samples alike'),
+      refuse(
+        `${what} with the batch size or the length in a way that has no formula`,
+        'Treat all samples alike',
+      ),
     );
   merged('its operations change', ({ operations }) => operations.map(({ kernel }) => kernel));
-  const operations = traces[0]!.operations.map(({ kernel }, index) => merged(`its ${kernel} changes`, (each) => each.operations[index]!));
-  const constants = [...traces[0]!.constants.keys()].map((id) => mergedConstant(traces.map((each) => each.constants.get(id)!)));
+  const operations = traces[0]!.operations.map(({ kernel }, index) =>
+    merged(`its ${kernel} changes`, (each) => each.operations[index]!),
+  );
+  const constants = [...traces[0]!.constants.keys()].map((id) =>
+    mergedConstant(traces.map((each) => each.constants.get(id)!)),
+  );
   return {
     inputs: merged('its inputs change', ({ inputs }) => inputs),
     constants: new Map(constants.map((constant) => [constant.id, constant])),
@@ -72,7 +104,12 @@ function mergedConstant(versions: readonly Constant[]): Constant {
     );
   const fills = versions.map(({ id, dtype, shape, ...rest }) => {
     const values = 'values' in rest ? rest.values : fail();
-    return { id, dtype, shape, fill: values.every((value) => value === values[0]) ? (values[0] ?? 0) : fail() };
+    return {
+      id,
+      dtype,
+      shape,
+      fill: values.every((value) => value === values[0]) ? (values[0] ?? 0) : fail(),
+    };
   });
   return merge(fills, freeSizeOf, fail);
 }
@@ -90,11 +127,19 @@ function recordable(tf: Tf): Recordable<Call> {
     backend: calls.backend,
     watch(ran) {
       const kernels = calls.watch((kernel, { names, attributes }, inputs, outputs) => {
-        const types = (outputs as readonly Tensor[]).map(({ dtype, shape }) => ({ dtype, shape: [...shape] }));
+        const types = (outputs as readonly Tensor[]).map(({ dtype, shape }) => ({
+          dtype,
+          shape: [...shape],
+        }));
         ran(kernel, { names, attributes: { ...attributes }, types }, inputs, outputs);
       });
       const stopLoops = watchLoops(tf, (state, step, steps) =>
-        ran(loopMark, { names: Object.keys(state), attributes: { step, steps }, types: [] }, Object.values(state), []),
+        ran(
+          loopMark,
+          { names: Object.keys(state), attributes: { step, steps }, types: [] },
+          Object.values(state),
+          [],
+        ),
       );
       return {
         ...kernels,
@@ -109,27 +154,47 @@ function recordable(tf: Tf): Recordable<Call> {
 
 function traceOnce(tf: Tf, inputs: Tensors, run: (inputs: Tensors) => Tensors): Trace {
   let results!: Tensors;
-  const traced = ({ slot, dtype, shape }: Use): Traced => ({ id: String(slot), dtype: dtype as Tensor['dtype'], shape: [...shape] });
+  const traced = ({ slot, dtype, shape }: Use): Traced => ({
+    id: String(slot),
+    dtype: dtype as Tensor['dtype'],
+    shape: [...shape],
+  });
   try {
-    const { steps, outputs } = record(recordable(tf), Object.values(inputs), () => Object.values((results = run(inputs))));
+    const { steps, outputs } = record(recordable(tf), Object.values(inputs), () =>
+      Object.values((results = run(inputs))),
+    );
     const operations = steps.flatMap((step): Operation[] => {
       if ('values' in step) return [];
       const { names, attributes, types } = step.call;
-      const given = step.inputs.flatMap((use, index) => (use === undefined ? [] : [[names?.[index] ?? index, traced(use)] as const]));
+      const given = step.inputs.flatMap((use, index) =>
+        use === undefined ? [] : [[names?.[index] ?? index, traced(use)] as const],
+      );
       const made = step.results.map((slot, index) => ({ id: String(slot), ...types[index]! }));
       return [{ kernel: step.name, inputs: Object.fromEntries(given), attributes, results: made }];
     });
     return {
-      inputs: Object.fromEntries(Object.entries(inputs).map(([name, { dtype, shape }], slot) => [name, traced({ slot, dtype, shape })])),
+      inputs: Object.fromEntries(
+        Object.entries(inputs).map(([name, { dtype, shape }], slot) => [
+          name,
+          traced({ slot, dtype, shape }),
+        ]),
+      ),
       constants: new Map(
-        steps.flatMap((step) => ('values' in step ? [[String(step.slot), { ...traced(step), values: step.values }]] : [])),
+        steps.flatMap((step) =>
+          'values' in step ? [[String(step.slot), { ...traced(step), values: step.values }]] : [],
+        ),
       ),
       operations,
-      outputs: Object.fromEntries(Object.keys(results).map((name, index) => [name, traced(outputs[index]!)])),
+      outputs: Object.fromEntries(
+        Object.keys(results).map((name, index) => [name, traced(outputs[index]!)]),
+      ),
     };
   } catch (error) {
     if (!(error instanceof ReadWhileRecorded)) throw error;
-    return refuse("it reads a tensor's value (dataSync, arraySync), and a graph cannot", 'Use tensor operations instead');
+    return refuse(
+      "it reads a tensor's value (dataSync, arraySync), and a graph cannot",
+      'Use tensor operations instead',
+    );
   }
 }
 

@@ -1,4 +1,7 @@
-/** Adds a trace to an ONNX graph: each operation by its entry in `translations/`, and each loop as a Loop. */
+/**
+ * Adds a trace to an ONNX graph: each operation by its entry in `translations/`, and each loop as a
+ * Loop.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Tf } from '@lockstep/shared';
 import type { Graph, Value } from './graph.ts';
@@ -22,21 +25,39 @@ interface Scope {
 export const declared = (shape: readonly Size[]): (number | string)[] =>
   shape.map((size) => (size instanceof FreeSize ? size.formula : Number(size)));
 
-/** Returns the outputs of the trace, given a value for each of its inputs. Throws `recipe-invalid`. */
-export function translate(tf: Tf, graph: Graph, trace: Trace, inputs: Readonly<Record<string, Value>>): Record<string, Operand> {
+/**
+ * Returns the outputs of the trace, given a value for each of its inputs. Throws `recipe-invalid`.
+ */
+export function translate(
+  tf: Tf,
+  graph: Graph,
+  trace: Trace,
+  inputs: Readonly<Record<string, Value>>,
+): Record<string, Operand> {
   const kernels = new Set(trace.operations.map(({ kernel }) => kernel));
-  const unknown = [...kernels].filter((kernel) => kernel !== loopMark && !Object.hasOwn(translations, kernel));
-  if (unknown.length > 0) refuse(`Lockstep has no translation for ${unknown.join(', ')}`, 'Compute it with other operations');
+  const unknown = [...kernels].filter(
+    (kernel) => kernel !== loopMark && !Object.hasOwn(translations, kernel),
+  );
+  if (unknown.length > 0)
+    refuse(
+      `Lockstep has no translation for ${unknown.join(', ')}`,
+      'Compute it with other operations',
+    );
   const scope: Scope = { tf, graph, constants: trace.constants, known: new Map() };
   for (const [name, input] of Object.entries(trace.inputs)) {
     define(scope, input, inputs[name]!);
-    input.shape.forEach((size, position) => size instanceof FreeSize && graph.bindAxis(size.axes[0]!, inputs[name]!, position));
+    input.shape.forEach(
+      (size, position) =>
+        size instanceof FreeSize && graph.bindAxis(size.axes[0]!, inputs[name]!, position),
+    );
   }
   for (const each of rollLoops(trace)) {
     if ('body' in each) addLoop(scope, each);
     else addOperation(scope, each);
   }
-  return Object.fromEntries(Object.entries(trace.outputs).map(([name, output]) => [name, operandOf(scope, output)]));
+  return Object.fromEntries(
+    Object.entries(trace.outputs).map(([name, output]) => [name, operandOf(scope, output)]),
+  );
 }
 
 /** A translation may compute in another type than TF.js returns. */
@@ -47,25 +68,40 @@ function define({ graph, known }: Scope, { id, dtype, shape }: Traced, value: Va
 /** `steps`: the constant is a table, with a row for each of so many steps of a loop. */
 function defineConstant(scope: Scope, constant: Constant, steps?: number): void {
   const [{ graph }, type] = [scope, constant.dtype as ElementType];
-  if ('fill' in constant) return define(scope, constant, graph.fill(constant.fill, type, constant.shape));
+  if ('fill' in constant)
+    return define(scope, constant, graph.fill(constant.fill, type, constant.shape));
   const shape = constant.shape.map(Number);
-  const value = graph.constant(type, steps === undefined ? shape : [steps, ...shape], constant.values);
+  const value = graph.constant(
+    type,
+    steps === undefined ? shape : [steps, ...shape],
+    constant.values,
+  );
   define(scope, constant, steps === undefined ? value : graph.ofStep(value));
 }
 
 function operandOf(scope: Scope, { id, shape }: Traced): Operand {
   const { graph, known, constants } = scope;
   if (constants.has(id) && !known.has(id)) defineConstant(scope, constants.get(id)!);
-  const held = known.get(id) ?? refuse("a tensor of a loop's step is used after that step", 'Return it in the state of iterate');
+  const held =
+    known.get(id) ??
+    refuse(
+      "a tensor of a loop's step is used after that step",
+      'Return it in the state of iterate',
+    );
   return isDeepStrictEqual(held.shape, shape) ? held : { ...graph.reshape(held, shape), shape };
 }
 
 function addOperation(scope: Scope, { kernel, inputs, attributes, results }: Operation): void {
   const { tf, graph } = scope;
-  const operands = Object.fromEntries(Object.entries(inputs).map(([name, input]) => [name, operandOf(scope, input)]));
+  const operands = Object.fromEntries(
+    Object.entries(inputs).map(([name, input]) => [name, operandOf(scope, input)]),
+  );
   const all = Object.values(operands);
   const unsupported = (what: string): never =>
-    refuse(`Lockstep has no translation for ${kernel} with ${what}`, 'Compute it with other operations');
+    refuse(
+      `Lockstep has no translation for ${kernel} with ${what}`,
+      'Compute it with other operations',
+    );
   const call = {
     tf,
     graph,
@@ -82,7 +118,10 @@ function addOperation(scope: Scope, { kernel, inputs, attributes, results }: Ope
 }
 
 function addLoop(outer: Scope, { steps, state, body, tables }: Loop): void {
-  const first = state.map((each) => ({ ...operandOf(outer, each.first), shape: declared(each.first.shape) }));
+  const first = state.map((each) => ({
+    ...operandOf(outer, each.first),
+    shape: declared(each.first.shape),
+  }));
   const last = outer.graph.loop(steps, first, (graph, given) => {
     const scope = { ...outer, graph, known: new Map(outer.known) };
     state.forEach((each, index) => define(scope, each.given, given[index]!));

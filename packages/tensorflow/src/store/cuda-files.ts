@@ -18,10 +18,18 @@ const libraries = [
     (part) => `cudnn/lib/libcudnn_${part}.so.9`,
   ),
 ];
-/** What TensorFlow compiles kernels with when a worker starts, even ReLU. Another version may give other bits. */
+/**
+ * What TensorFlow compiles kernels with when a worker starts, even ReLU. Another version may give
+ * other bits.
+ */
 const compilers = ['cuda_nvcc/bin/ptxas', 'cuda_nvcc/nvvm/libdevice/libdevice.10.bc'];
 
-/** Their paths in a build, libraries first. None for the CPU, or for a TensorFlow of the user's own, which comes without CUDA. */
+/**
+ * Their paths in a build, libraries first. None for the CPU, or for a TensorFlow of the user's own,
+ * which comes without CUDA.
+ */
 export function cudaFiles(build: string): string[] {
-  return existsSync(join(build, 'nvidia')) ? [...libraries, ...compilers].map((file) => join(build, 'nvidia', file)) : [];
+  return existsSync(join(build, 'nvidia'))
+    ? [...libraries, ...compilers].map((file) => join(build, 'nvidia', file))
+    : [];
 }

@@ -8,7 +8,10 @@ import { storeDirectory } from './store-directory.ts';
 export type NativeKind = 'tensorflow' | 'cuda';
 
 /** The packages whose JavaScript runs on the libraries. */
-export const tfjsNodePackages = { tensorflow: '@tensorflow/tfjs-node', cuda: '@tensorflow/tfjs-node-gpu' } as const;
+export const tfjsNodePackages = {
+  tensorflow: '@tensorflow/tfjs-node',
+  cuda: '@tensorflow/tfjs-node-gpu',
+} as const;
 
 /** build.json, in each folder of the store. Paths are relative to that folder, or absolute. */
 export interface BuildRecord {
@@ -20,7 +23,10 @@ export interface TensorFlowRecord extends BuildRecord {
   readonly tensorflow: string;
   /** Absent for a TensorFlow of the user's own. */
   readonly wheels?: readonly { readonly name: string; readonly version: string }[] | undefined;
-  /** In the order of loading. Absent up to 0.7.2, which lists them among the files, in the opposite order. */
+  /**
+   * In the order of loading. Absent up to 0.7.2, which lists them among the files, in the opposite
+   * order.
+   */
   readonly libraries?: readonly string[];
 }
 
@@ -34,41 +40,63 @@ export function nativeCommand(kind: NativeKind): string {
   return `${commandFor('lockstep-native')}${kind === 'cuda' ? ' --cuda' : ''}`;
 }
 
-/** Whether there is a TensorFlow of this kind, by `lockstep-native` or by tfjs-node's own install script. Nothing is loaded. */
+/**
+ * Whether there is a TensorFlow of this kind, by `lockstep-native` or by tfjs-node's own install
+ * script. Nothing is loaded.
+ */
 export function isNativeInstalled(kind: NativeKind = 'tensorflow'): boolean {
-  return resolves(`${tfjsNodePackages[kind]}/lib/napi-v8/tfjs_binding.node`) || existsSync(join(storeDirectory(), kind));
+  return (
+    resolves(`${tfjsNodePackages[kind]}/lib/napi-v8/tfjs_binding.node`) ||
+    existsSync(join(storeDirectory(), kind))
+  );
 }
 
 /** The build.json of a folder of the store; undefined if there is none that can be read. */
 export function readRecord(name: string): TensorFlowRecord | undefined {
   try {
-    const record = JSON.parse(readFileSync(join(storeDirectory(), name, 'build.json'), 'utf8')) as TensorFlowRecord;
+    const record = JSON.parse(
+      readFileSync(join(storeDirectory(), name, 'build.json'), 'utf8'),
+    ) as TensorFlowRecord;
     return Array.isArray(record.files) ? record : undefined;
   } catch {
     return undefined;
   }
 }
 
-/** Undefined if nothing is installed. Throws `backend-unavailable` for an installation that is damaged. */
+/**
+ * Undefined if nothing is installed. Throws `backend-unavailable` for an installation that is
+ * damaged.
+ */
 export function findInstallation(kind: NativeKind): Installation | undefined {
   const directory = join(storeDirectory(), kind);
   if (!existsSync(directory)) return undefined;
   const refuse = (fault: string): never => {
-    throw new LockstepError('backend-unavailable', `The TensorFlow in ${directory} ${fault}; run ${nativeCommand(kind)}.`);
+    throw new LockstepError(
+      'backend-unavailable',
+      `The TensorFlow in ${directory} ${fault}; run ${nativeCommand(kind)}.`,
+    );
   };
   const record = readRecord(kind) ?? refuse('has no readable build.json');
   const files = record.files.map(({ path }) => resolve(directory, path));
   const missing = files.find((path) => !existsSync(path));
   if (missing !== undefined) refuse(`lacks ${missing}`);
-  const libraries = record.libraries ?? files.filter((path) => basename(path).startsWith('libtensorflow')).toReversed();
+  const libraries =
+    record.libraries ??
+    files.filter((path) => basename(path).startsWith('libtensorflow')).toReversed();
   return { directory, libraries: libraries.map((path) => resolve(directory, path)) };
 }
 
 /** The folder of the store that gets tfjs-node if npm has left it out. */
 export const packagesFolder = (kind: NativeKind): string => `npm.${kind}`;
 
-/** What to require for a package: its name if npm has installed it, else the path of the store's copy. Undefined if there is neither. */
-export function findPackage(kind: NativeKind, name: string = tfjsNodePackages[kind]): string | undefined {
+/**
+ * What to require for a package: its name if npm has installed it, else the path of the store's
+ * copy. Undefined if there is neither.
+ */
+export function findPackage(
+  kind: NativeKind,
+  name: string = tfjsNodePackages[kind],
+): string | undefined {
   return [name, join(storeDirectory(), packagesFolder(kind), 'node_modules', name)].find(resolves);
 }
 

@@ -1,4 +1,7 @@
-/** Causal attention and its gradient (`shared/assembly/attention.ts`) for `networks/layers.ts` in the worker. TF.js lacks them. */
+/**
+ * Causal attention and its gradient (`shared/assembly/attention.ts`) for `networks/layers.ts` in
+ * the worker. TF.js lacks them.
+ */
 import type { Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import { type Inputs, replaceKernel } from './kernel-host.ts';
@@ -18,24 +21,46 @@ function sizesOf({ shape }: TensorInfo, { heads }: Attributes) {
 
 export function addAttention(tf: Tf): void {
   // Returns the output, and the attention weights, which the gradient needs.
-  replaceKernel(tf, 'CausalAttention', (host, { input }: Inputs<'input'>, attributes: Attributes) => {
-    const { samples, length, size, columns, scale } = sizesOf(input, attributes);
-    const { heads, start = 0 } = attributes;
-    const results = [host.allocate([samples, length - start, heads * size]), host.allocate([samples, heads, length - start, columns])];
-    const scratch = host.allocate([size, columns]);
-    const [target, shares, source, free] = [...results, input, scratch].map(host.address) as [number, number, number, number];
-    host.kernels.attend(target, shares, source, free, samples, length, heads, size, scale, start);
-    host.free(scratch);
-    return results;
-  });
+  replaceKernel(
+    tf,
+    'CausalAttention',
+    (host, { input }: Inputs<'input'>, attributes: Attributes) => {
+      const { samples, length, size, columns, scale } = sizesOf(input, attributes);
+      const { heads, start = 0 } = attributes;
+      const results = [
+        host.allocate([samples, length - start, heads * size]),
+        host.allocate([samples, heads, length - start, columns]),
+      ];
+      const scratch = host.allocate([size, columns]);
+      const [target, shares, source, free] = [...results, input, scratch].map(host.address) as [
+        number,
+        number,
+        number,
+        number,
+      ];
+      host.kernels.attend(target, shares, source, free, samples, length, heads, size, scale, start);
+      host.free(scratch);
+      return results;
+    },
+  );
   type GradientInputs = Inputs<'dy' | 'shares' | 'input'>;
-  replaceKernel(tf, 'CausalAttentionGradient', (host, { dy, shares, input }: GradientInputs, attributes: Attributes) => {
-    const { samples, length, size, columns, scale } = sizesOf(input, attributes);
-    const result = host.allocate(input.shape);
-    const scratch = host.allocate([size + length, columns]);
-    const addresses = [result, dy, shares, input, scratch].map(host.address) as [number, number, number, number, number];
-    host.kernels.attendGradient(...addresses, samples, length, attributes.heads, size, scale);
-    host.free(scratch);
-    return result;
-  });
+  replaceKernel(
+    tf,
+    'CausalAttentionGradient',
+    (host, { dy, shares, input }: GradientInputs, attributes: Attributes) => {
+      const { samples, length, size, columns, scale } = sizesOf(input, attributes);
+      const result = host.allocate(input.shape);
+      const scratch = host.allocate([size + length, columns]);
+      const addresses = [result, dy, shares, input, scratch].map(host.address) as [
+        number,
+        number,
+        number,
+        number,
+        number,
+      ];
+      host.kernels.attendGradient(...addresses, samples, length, attributes.heads, size, scale);
+      host.free(scratch);
+      return result;
+    },
+  );
 }

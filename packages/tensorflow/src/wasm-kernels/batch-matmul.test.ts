@@ -25,9 +25,12 @@ function reference(a: Tensor, b: Tensor, transposeA: boolean, transposeB: boolea
   const height = stacked ? (transposeA ? columnsA : rowsA) : rows;
   const shared = transposeA ? rowsA : columnsA;
   const result = plan.pairs.flatMap(([indexA, indexB]) => {
-    const atA = (row: number, k: number) => valuesA[indexA * rowsA * columnsA + (transposeA ? k * columnsA + row : row * columnsA + k)]!;
+    const atA = (row: number, k: number) =>
+      valuesA[indexA * rowsA * columnsA + (transposeA ? k * columnsA + row : row * columnsA + k)]!;
     const atB = (k: number, column: number) =>
-      valuesB[indexB * rowsB * columnsB + (transposeB ? column * columnsB + k : k * columnsB + column)]!;
+      valuesB[
+        indexB * rowsB * columnsB + (transposeB ? column * columnsB + k : k * columnsB + column)
+      ]!;
     return Array.from({ length: height * columns }, (_, element) => {
       const [row, column] = [Math.floor(element / columns), element % columns];
       let sum = 0;
@@ -44,8 +47,14 @@ function check(shapeA: number[], shapeB: number[], transposeA: boolean, transpos
     const [a, b] = [normal(tf, shapeA, 0), normal(tf, shapeB, 1)];
     const product = tf.matMul(a, b, transposeA, transposeB);
     assert.deepEqual(product.shape, batchPlan(shapeA, shapeB, transposeA, transposeB)?.outputShape);
-    const difference = relativeDifference(product.dataSync() as Float32Array, reference(a, b, transposeA, transposeB));
-    assert.ok(difference < 1e-5, `[${shapeA.join()}] x [${shapeB.join()}]: differs by ${difference}`);
+    const difference = relativeDifference(
+      product.dataSync() as Float32Array,
+      reference(a, b, transposeA, transposeB),
+    );
+    assert.ok(
+      difference < 1e-5,
+      `[${shapeA.join()}] x [${shapeB.join()}]: differs by ${difference}`,
+    );
   });
   assert.deepEqual([tf.memory().numTensors, backend().numDataIds()], counts);
 }
@@ -55,9 +64,21 @@ describe('BatchMatMul on wasm', () => {
     const length = fc.oneof(fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: 70 }));
     const flag = fc.boolean();
     fc.assert(
-      fc.property(length, length, length, flag, flag, (rows, shared, columns, transposeA, transposeB) => {
-        check(transposeA ? [shared, rows] : [rows, shared], transposeB ? [columns, shared] : [shared, columns], transposeA, transposeB);
-      }),
+      fc.property(
+        length,
+        length,
+        length,
+        flag,
+        flag,
+        (rows, shared, columns, transposeA, transposeB) => {
+          check(
+            transposeA ? [shared, rows] : [rows, shared],
+            transposeB ? [columns, shared] : [shared, columns],
+            transposeA,
+            transposeB,
+          );
+        },
+      ),
       { numRuns: 200 },
     );
   });
@@ -72,7 +93,9 @@ describe('BatchMatMul on wasm', () => {
       tf.tidy(() => {
         const [matrix, vectors] = [normal(tf, [rows, depth], 0), normal(tf, [2, depth], 1)];
         const first = tf.slice(vectors, [0, 0], [1, depth]);
-        const together = tf.slice(tf.matMul(vectors, matrix, false, true), [0, 0], [1, rows]).dataSync();
+        const together = tf
+          .slice(tf.matMul(vectors, matrix, false, true), [0, 0], [1, rows])
+          .dataSync();
         assert.deepEqual(tf.matMul(first, matrix, false, true).dataSync(), together);
         assert.deepEqual(tf.matMul(matrix, first, false, true).dataSync(), together);
       });
@@ -96,7 +119,12 @@ describe('BatchMatMul on wasm', () => {
     ] as const) {
       for (const transposeA of [false, true]) {
         for (const transposeB of [false, true]) {
-          check([...batchA, ...(transposeA ? [6, 5] : [5, 6])], [...batchB, ...(transposeB ? [7, 6] : [6, 7])], transposeA, transposeB);
+          check(
+            [...batchA, ...(transposeA ? [6, 5] : [5, 6])],
+            [...batchB, ...(transposeB ? [7, 6] : [6, 7])],
+            transposeA,
+            transposeB,
+          );
         }
       }
     }
@@ -106,11 +134,20 @@ describe('BatchMatMul on wasm', () => {
     // TF.js 4.22 writes past the end of the second result, and aborts.
     tf.tidy(() => {
       const weights = tf.tensor2d([1, 2, 3, 4], [1, 4]);
-      assert.deepEqual([...tf.matMul(tf.ones([2, 1]), weights).dataSync()], [1, 2, 3, 4, 1, 2, 3, 4]);
-      assert.deepEqual([...tf.matMul(tf.ones([2, 4]), weights.reshape([4, 1])).dataSync()], [10, 10]);
+      assert.deepEqual(
+        [...tf.matMul(tf.ones([2, 1]), weights).dataSync()],
+        [1, 2, 3, 4, 1, 2, 3, 4],
+      );
+      assert.deepEqual(
+        [...tf.matMul(tf.ones([2, 4]), weights.reshape([4, 1])).dataSync()],
+        [10, 10],
+      );
       assert.deepEqual([...tf.matMul(tf.ones([2, 4]), weights, false, true).dataSync()], [10, 10]);
       assert.deepEqual([...tf.matMul(tf.ones([1, 2]), weights.reshape([2, 2])).dataSync()], [4, 6]);
-      assert.deepEqual([...tf.matMul(tf.ones([2, 1]), weights).dataSync()], [1, 2, 3, 4, 1, 2, 3, 4]);
+      assert.deepEqual(
+        [...tf.matMul(tf.ones([2, 1]), weights).dataSync()],
+        [1, 2, 3, 4, 1, 2, 3, 4],
+      );
     });
   });
 
@@ -118,7 +155,14 @@ describe('BatchMatMul on wasm', () => {
     tf.tidy(() => {
       const whole = tf.ones([2, 2], 'int32');
       assert.throws(
-        () => tf.engine().runKernel('BatchMatMul', { a: whole, b: whole }, { transposeA: false, transposeB: true }),
+        () =>
+          tf
+            .engine()
+            .runKernel(
+              'BatchMatMul',
+              { a: whole, b: whole },
+              { transposeA: false, transposeB: true },
+            ),
         /not yet supported/,
       );
       assert.throws(() => tf.matMul(tf.ones([2, 3]), tf.ones([2, 3])), /inner shapes/);
@@ -133,7 +177,8 @@ describe('BatchMatMul on wasm', () => {
       });
     for (let warmUp = 0; warmUp < 5; warmUp += 1) step();
     const bytes = heapBytes(tf);
-    // 80 kB of weights, transposed and packed each time: 300 steps would need 48 MB, three times the heap.
+    // 80 kB of weights, transposed and packed each time: 300 steps would need 48 MB, three times
+    // the heap.
     for (let count = 0; count < 300; count += 1) step();
     assert.equal(heapBytes(tf), bytes);
   });

@@ -5,8 +5,18 @@ import { batchPlan } from './batch-plan.ts';
 
 describe('batchPlan', () => {
   it('multiplies plain matrices once', () => {
-    assert.deepEqual(batchPlan([3, 4], [4, 5], false, false), { matrixA: [3, 4], matrixB: [4, 5], pairs: [[0, 0]], outputShape: [3, 5] });
-    assert.deepEqual(batchPlan([4, 3], [5, 4], true, true), { matrixA: [4, 3], matrixB: [5, 4], pairs: [[0, 0]], outputShape: [3, 5] });
+    assert.deepEqual(batchPlan([3, 4], [4, 5], false, false), {
+      matrixA: [3, 4],
+      matrixB: [4, 5],
+      pairs: [[0, 0]],
+      outputShape: [3, 5],
+    });
+    assert.deepEqual(batchPlan([4, 3], [5, 4], true, true), {
+      matrixA: [4, 3],
+      matrixB: [5, 4],
+      pairs: [[0, 0]],
+      outputShape: [3, 5],
+    });
   });
 
   it('stacks the rows of a batch that shares one right-hand matrix', () => {

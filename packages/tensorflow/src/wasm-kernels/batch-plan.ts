@@ -4,12 +4,18 @@ import { elementCount } from '@lockstep/shared';
 export interface BatchPlan {
   readonly matrixA: readonly [number, number];
   readonly matrixB: readonly [number, number];
-  /** Which matrices are multiplied, for each matrix of the result: the index of its factor in A, and in B. */
+  /**
+   * Which matrices are multiplied, for each matrix of the result: the index of its factor in A, and
+   * in B.
+   */
   readonly pairs: readonly (readonly [number, number])[];
   readonly outputShape: readonly number[];
 }
 
-/** Plans a product of batches of matrices. Returns undefined for shapes that have no product, or no elements. */
+/**
+ * Plans a product of batches of matrices. Returns undefined for shapes that have no product, or no
+ * elements.
+ */
 export function batchPlan(
   shapeA: readonly number[],
   shapeB: readonly number[],
@@ -23,12 +29,23 @@ export function batchPlan(
   const batch = broadcast(batchA, batchB);
   const sharedA = transposeA ? rowsA : columnsA;
   const sharedB = transposeB ? columnsB : rowsB;
-  if (batch === undefined || sharedA !== sharedB || elementCount(shapeA) === 0 || elementCount(shapeB) === 0) return undefined;
+  if (
+    batch === undefined ||
+    sharedA !== sharedB ||
+    elementCount(shapeA) === 0 ||
+    elementCount(shapeB) === 0
+  )
+    return undefined;
   const rows = transposeA ? columnsA : rowsA;
   const outputShape = [...batch, rows, transposeB ? rowsB : columnsB];
   // If all matrices of A have the same factor, they are multiplied as one tall matrix.
   if (elementCount(batchB) === 1 && !transposeA) {
-    return { matrixA: [elementCount(batch) * rowsA, columnsA], matrixB: [rowsB, columnsB], pairs: [[0, 0]], outputShape };
+    return {
+      matrixA: [elementCount(batch) * rowsA, columnsA],
+      matrixB: [rowsB, columnsB],
+      pairs: [[0, 0]],
+      outputShape,
+    };
   }
   const pairs = Array.from({ length: elementCount(batch) }, (_, index) => {
     return [sourceIndex(index, batch, batchA), sourceIndex(index, batch, batchB)] as const;
@@ -49,7 +66,10 @@ function broadcast(a: readonly number[], b: readonly number[]): number[] | undef
   return shape;
 }
 
-/** Returns the index in `source` of element `index` of `target`, the shape that `source` broadcasts to. */
+/**
+ * Returns the index in `source` of element `index` of `target`, the shape that `source` broadcasts
+ * to.
+ */
 function sourceIndex(index: number, target: readonly number[], source: readonly number[]): number {
   let rest = index;
   let stride = 1;

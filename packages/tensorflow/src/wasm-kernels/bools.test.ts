@@ -22,7 +22,11 @@ test('whole numbers are computed as numbers, and do not cut others that they are
   const { tf } = await loadWasm();
   const [counts, shares] = [tf.tensor1d([0, 1, 3], 'int32'), tf.tensor1d([0.5, 1])];
   const close = (found: Tensor, wanted: number[]): void =>
-    found.dataSync().forEach((value, index) => assert.ok(Math.abs(value - wanted[index]!) < 1e-6, `${value}, not ${wanted[index]}`));
+    found
+      .dataSync()
+      .forEach((value, index) =>
+        assert.ok(Math.abs(value - wanted[index]!) < 1e-6, `${value}, not ${wanted[index]}`),
+      );
   close(tf.log1p(counts), [0, Math.log(2), Math.log(4)]);
   close(tf.softplus(counts), [Math.log(2), Math.log(1 + Math.E), Math.log(1 + Math.E ** 3)]);
   close(tf.reciprocal(tf.add(counts, tf.onesLike(counts))), [1, 0.5, 0.25]);
@@ -32,7 +36,10 @@ test('whole numbers are computed as numbers, and do not cut others that they are
   close(tf.concat([counts, tf.onesLike(shares)]), [0, 1, 3, 1, 1]);
   close(tf.concat([counts, shares]), [0, 1, 3, 0, 1]);
   setArithmetic(tf, 4);
-  assert.throws(() => tf.concat([counts, shares]), /would cut 0\.5 to a whole number: cast the first to float32/);
+  assert.throws(
+    () => tf.concat([counts, shares]),
+    /would cut 0\.5 to a whole number: cast the first to float32/,
+  );
   // Runs that began with other numbers keep them.
   setArithmetic(tf, 3);
   assert.notEqual(tf.log1p(counts).dataSync()[1], Math.fround(Math.log(2)));

@@ -1,9 +1,15 @@
 /**
- * Convolutions of pictures with channels last. TF.js lacks the gradient of the filter, computes that of the input by a scalar loop at a
- * tenth of the speed, and lets XNNPACK pack the filter anew after each update of the weights.
+ * Convolutions of pictures with channels last. TF.js lacks the gradient of the filter, computes
+ * that of the input by a scalar loop at a tenth of the speed, and lets XNNPACK pack the filter anew
+ * after each update of the weights.
  */
 import { elementCount, LockstepError, type Tf } from '@lockstep/shared';
-import type { backend_util, Conv2DAttrs, Conv2DBackpropFilterAttrs, Conv2DBackpropInputAttrs } from '@tensorflow/tfjs';
+import type {
+  backend_util,
+  Conv2DAttrs,
+  Conv2DBackpropFilterAttrs,
+  Conv2DBackpropInputAttrs,
+} from '@tensorflow/tfjs';
 import { type Inputs, replaceKernel } from './kernel-host.ts';
 import { matrixAt, multiply } from './product.ts';
 import { copyStrided, stridesOf } from './strided.ts';
@@ -11,27 +17,57 @@ import { copyStrided, stridesOf } from './strided.ts';
 type Geometry = backend_util.Conv2DInfo;
 type Shape4 = [number, number, number, number];
 
-/** Fewest channels in the result for which a convolution is replaced: with fewer, XNNPACK adds in another order. */
+/**
+ * Fewest channels in the result for which a convolution is replaced: with fewer, XNNPACK adds in
+ * another order.
+ */
 const fewestChannels = 8;
-/** Most numbers in patches of the input that are copied at a time: a quarter of a MiB, which stays in the processor's cache. */
+/**
+ * Most numbers in patches of the input that are copied at a time: a quarter of a MiB, which stays
+ * in the processor's cache.
+ */
 const patchElementsForward = 2 ** 16;
-/** Most numbers in patches that the input's gradient computes at a time: 4 MiB, or those of one picture. */
+/**
+ * Most numbers in patches that the input's gradient computes at a time: 4 MiB, or those of one
+ * picture.
+ */
 const patchElementsBackward = 2 ** 20;
 
-/** Sizes, strides and padding of a convolution. `shape`: [batch, height, width, in]; `filterShape`: [height, width, in, out]. */
+/**
+ * Sizes, strides and padding of a convolution. `shape`: [batch, height, width, in]; `filterShape`:
+ * [height, width, in, out].
+ */
 export function geometryOf(
   tf: Tf,
   shape: readonly number[],
   filterShape: readonly number[],
-  { strides, pad, dilations, dimRoundingMode }: Omit<Conv2DAttrs, 'dilations' | 'dataFormat'> & Partial<Pick<Conv2DAttrs, 'dilations'>>,
+  {
+    strides,
+    pad,
+    dilations,
+    dimRoundingMode,
+  }: Omit<Conv2DAttrs, 'dilations' | 'dataFormat'> & Partial<Pick<Conv2DAttrs, 'dilations'>>,
   isDepthwise = false,
 ): Geometry {
   const shapes = [shape as Shape4, filterShape as Shape4] as const;
-  return tf.backend_util.computeConv2DInfo(...shapes, strides, dilations ?? 1, pad, dimRoundingMode, isDepthwise);
+  return tf.backend_util.computeConv2DInfo(
+    ...shapes,
+    strides,
+    dilations ?? 1,
+    pad,
+    dimRoundingMode,
+    isDepthwise,
+  );
 }
 
 export function repairConvolutions(tf: Tf): void {
-  for (const kernelName of ['Conv2D', 'FusedConv2D', 'DepthwiseConv2dNative', 'FusedDepthwiseConv2D']) repairSamePadding(tf, kernelName);
+  for (const kernelName of [
+    'Conv2D',
+    'FusedConv2D',
+    'DepthwiseConv2dNative',
+    'FusedDepthwiseConv2D',
+  ])
+    repairSamePadding(tf, kernelName);
 
   repairForward(tf);
   repairInputGradient(tf);
@@ -44,108 +80,190 @@ export function repairConvolutions(tf: Tf): void {
   });
 }
 
-/** Computes convolutions as one product for each group of pixels (im2col), with the bits of XNNPACK. */
+/**
+ * Computes convolutions as one product for each group of pixels (im2col), with the bits of XNNPACK.
+ */
 function repairForward(tf: Tf): void {
-  replaceKernel(tf, 'Conv2D', (host, { x, filter }: Inputs<'x' | 'filter'>, attributes: Conv2DAttrs) => {
-    const isFloat = x.dtype === 'float32' && filter.dtype === 'float32';
-    if (!isFloat || !isChannelsLast(attributes) || filter.shape[3]! < fewestChannels || x.shape.includes(0)) return undefined;
-    const geometry = geometryOf(tf, x.shape, filter.shape, attributes);
-    const { inChannels, outChannels, filterHeight, filterWidth, outShape } = geometry;
-    const result = host.allocate(outShape);
-    const [pixels, patch] = [elementCount(outShape.slice(0, 3)), filterHeight * filterWidth * inChannels];
-    // Whole tiles of four rows, since the product computes no smaller ones.
-    const pixelsAtOnce = Math.min(pixels, 4 * Math.max(1, Math.floor(patchElementsForward / patch / 4)));
-    const patches = host.allocate([pixelsAtOnce, patch]);
-    const [target, rows, source] = [host.address(result), host.address(patches), host.address(x)];
-    const weights = matrixAt(host.address(filter), patch, outChannels);
-    for (let first = 0; first < pixels; first += pixelsAtOnce) {
-      const count = Math.min(pixelsAtOnce, pixels - first);
-      host.kernels.copyPatches(rows, source, ...sizesOf(geometry), first, count, 0);
-      multiply(host, target + first * outChannels * 4, matrixAt(rows, count, patch), weights);
-    }
-    host.free(patches);
-    return result;
-  });
-}
-
-/** Replaces the gradient of a convolution's input: one product gives what each pixel of dy adds to its patch, and these are added up. */
-function repairInputGradient(tf: Tf): void {
-  replaceKernel(tf, 'Conv2DBackpropInput', (host, { dy, filter }: Inputs<'dy' | 'filter'>, attributes: Conv2DBackpropInputAttrs) => {
-    if (!isChannelsLast(attributes) || dy.dtype !== 'float32' || filter.dtype !== 'float32') return undefined;
-    const geometry = geometryOf(tf, attributes.inputShape, filter.shape, attributes);
-    const { batchSize, outHeight, outWidth, outChannels, filterHeight, filterWidth, inChannels } = geometry;
-    const [pixels, patch] = [outHeight * outWidth, filterHeight * filterWidth * inChannels];
-    const result = host.allocate(geometry.inShape);
-    host.view(result).fill(0);
-    const weights = matrixAt(host.address(filter), patch, outChannels, true);
-    const picturesAtOnce = Math.max(1, Math.floor(patchElementsBackward / Math.max(1, pixels * patch)));
-    for (let first = 0; first < batchSize; first += picturesAtOnce) {
-      const count = Math.min(picturesAtOnce, batchSize - first) * pixels;
-      const patches = host.allocate([count, patch]);
-      const changes = matrixAt(host.address(dy) + first * pixels * outChannels * 4, count, outChannels);
-      multiply(host, host.address(patches), changes, weights);
-      host.kernels.copyPatches(host.address(patches), host.address(result), ...sizesOf(geometry), first * pixels, count, 1);
+  replaceKernel(
+    tf,
+    'Conv2D',
+    (host, { x, filter }: Inputs<'x' | 'filter'>, attributes: Conv2DAttrs) => {
+      const isFloat = x.dtype === 'float32' && filter.dtype === 'float32';
+      if (
+        !isFloat ||
+        !isChannelsLast(attributes) ||
+        filter.shape[3]! < fewestChannels ||
+        x.shape.includes(0)
+      )
+        return undefined;
+      const geometry = geometryOf(tf, x.shape, filter.shape, attributes);
+      const { inChannels, outChannels, filterHeight, filterWidth, outShape } = geometry;
+      const result = host.allocate(outShape);
+      const [pixels, patch] = [
+        elementCount(outShape.slice(0, 3)),
+        filterHeight * filterWidth * inChannels,
+      ];
+      // Whole tiles of four rows, since the product computes no smaller ones.
+      const pixelsAtOnce = Math.min(
+        pixels,
+        4 * Math.max(1, Math.floor(patchElementsForward / patch / 4)),
+      );
+      const patches = host.allocate([pixelsAtOnce, patch]);
+      const [target, rows, source] = [host.address(result), host.address(patches), host.address(x)];
+      const weights = matrixAt(host.address(filter), patch, outChannels);
+      for (let first = 0; first < pixels; first += pixelsAtOnce) {
+        const count = Math.min(pixelsAtOnce, pixels - first);
+        host.kernels.copyPatches(rows, source, ...sizesOf(geometry), first, count, 0);
+        multiply(host, target + first * outChannels * 4, matrixAt(rows, count, patch), weights);
+      }
       host.free(patches);
-    }
-    return result;
-  });
+      return result;
+    },
+  );
 }
 
 /**
- * Adds the gradient of a convolution's filter, dw. With x: [batch, height, width, in] and dy: [batch, rows, columns, out],
+ * Replaces the gradient of a convolution's input: one product gives what each pixel of dy adds to
+ * its patch, and these are added up.
+ */
+function repairInputGradient(tf: Tf): void {
+  replaceKernel(
+    tf,
+    'Conv2DBackpropInput',
+    (host, { dy, filter }: Inputs<'dy' | 'filter'>, attributes: Conv2DBackpropInputAttrs) => {
+      if (!isChannelsLast(attributes) || dy.dtype !== 'float32' || filter.dtype !== 'float32')
+        return undefined;
+      const geometry = geometryOf(tf, attributes.inputShape, filter.shape, attributes);
+      const { batchSize, outHeight, outWidth, outChannels, filterHeight, filterWidth, inChannels } =
+        geometry;
+      const [pixels, patch] = [outHeight * outWidth, filterHeight * filterWidth * inChannels];
+      const result = host.allocate(geometry.inShape);
+      host.view(result).fill(0);
+      const weights = matrixAt(host.address(filter), patch, outChannels, true);
+      const picturesAtOnce = Math.max(
+        1,
+        Math.floor(patchElementsBackward / Math.max(1, pixels * patch)),
+      );
+      for (let first = 0; first < batchSize; first += picturesAtOnce) {
+        const count = Math.min(picturesAtOnce, batchSize - first) * pixels;
+        const patches = host.allocate([count, patch]);
+        const changes = matrixAt(
+          host.address(dy) + first * pixels * outChannels * 4,
+          count,
+          outChannels,
+        );
+        multiply(host, host.address(patches), changes, weights);
+        host.kernels.copyPatches(
+          host.address(patches),
+          host.address(result),
+          ...sizesOf(geometry),
+          first * pixels,
+          count,
+          1,
+        );
+        host.free(patches);
+      }
+      return result;
+    },
+  );
+}
+
+/**
+ * Adds the gradient of a convolution's filter, dw. With x: [batch, height, width, in] and dy:
+ * [batch, rows, columns, out],
  *   dw[u, v, in, out] = sum over batch, row, column of x[batch, row * stride + u - pad, column * stride + v - pad, in] dy[batch, row, column, out]:
  * a convolution of x, with batch and channels swapped, by dy as its filter, dilated by the stride.
  */
 function addFilterGradient(tf: Tf): void {
-  replaceKernel(tf, 'Conv2DBackpropFilter', (host, { x, dy }: Inputs<'x' | 'dy'>, attributes: Conv2DBackpropFilterAttrs) => {
-    const { filterShape, dataFormat } = attributes;
-    if (!isChannelsLast(attributes)) throw new Error(`Conv2DBackpropFilter on wasm supports only channels last (NHWC), not ${dataFormat}`);
-    const { filterHeight, filterWidth, strideHeight, strideWidth, inHeight, inWidth, padInfo } = geometryOf(
-      tf,
-      x.shape,
-      filterShape,
-      attributes,
-    );
-    const [, rows = 0, columns = 0] = dy.shape;
-    const bottom = Math.max(0, filterHeight + (rows - 1) * strideHeight - inHeight - padInfo.top);
-    const right = Math.max(0, filterWidth + (columns - 1) * strideWidth - inWidth - padInfo.left);
-    const swapped = host.run('Transpose', { x }, { perm: [3, 1, 2, 0] });
-    const filter = host.run('Transpose', { x: dy }, { perm: [1, 2, 0, 3] });
-    const pad = explicitPadding(padInfo.top, bottom, padInfo.left, right);
-    const dilations = [strideHeight, strideWidth];
-    const gradient = host.run('Conv2D', { x: swapped, filter }, { strides: 1, dilations, pad, dataFormat: 'NHWC' });
-    // [in, height, width, out], larger than the filter where the stride left pixels unused.
-    const [inStep, ...steps] = stridesOf(gradient.shape);
-    const result = copyStrided(host, gradient, filterShape, [steps[0]!, steps[1]!, inStep!, 1]);
-    for (const each of [swapped, filter, gradient]) host.free(each);
-    return result;
-  });
+  replaceKernel(
+    tf,
+    'Conv2DBackpropFilter',
+    (host, { x, dy }: Inputs<'x' | 'dy'>, attributes: Conv2DBackpropFilterAttrs) => {
+      const { filterShape, dataFormat } = attributes;
+      if (!isChannelsLast(attributes))
+        throw new Error(
+          `Conv2DBackpropFilter on wasm supports only channels last (NHWC), not ${dataFormat}`,
+        );
+      const { filterHeight, filterWidth, strideHeight, strideWidth, inHeight, inWidth, padInfo } =
+        geometryOf(tf, x.shape, filterShape, attributes);
+      const [, rows = 0, columns = 0] = dy.shape;
+      const bottom = Math.max(0, filterHeight + (rows - 1) * strideHeight - inHeight - padInfo.top);
+      const right = Math.max(0, filterWidth + (columns - 1) * strideWidth - inWidth - padInfo.left);
+      const swapped = host.run('Transpose', { x }, { perm: [3, 1, 2, 0] });
+      const filter = host.run('Transpose', { x: dy }, { perm: [1, 2, 0, 3] });
+      const pad = explicitPadding(padInfo.top, bottom, padInfo.left, right);
+      const dilations = [strideHeight, strideWidth];
+      const gradient = host.run(
+        'Conv2D',
+        { x: swapped, filter },
+        { strides: 1, dilations, pad, dataFormat: 'NHWC' },
+      );
+      // [in, height, width, out], larger than the filter where the stride left pixels unused.
+      const [inStep, ...steps] = stridesOf(gradient.shape);
+      const result = copyStrided(host, gradient, filterShape, [steps[0]!, steps[1]!, inStep!, 1]);
+      for (const each of [swapped, filter, gradient]) host.free(each);
+      return result;
+    },
+  );
 }
 
-/** Gives explicit padding to filters smaller than their stride: XNNPACK refuses 'same' where none is needed, and TF.js gives zeros. */
+/**
+ * Gives explicit padding to filters smaller than their stride: XNNPACK refuses 'same' where none is
+ * needed, and TF.js gives zeros.
+ */
 function repairSamePadding(tf: Tf, kernelName: string): void {
-  replaceKernel(tf, kernelName, (_, inputs: Inputs<'x' | 'filter'>, attributes: Conv2DAttrs, replaced) => {
-    if (attributes.pad !== 'same') return undefined;
-    const geometry = geometryOf(tf, inputs.x.shape, inputs.filter.shape, attributes);
-    const { filterHeight, filterWidth, strideHeight, strideWidth, padInfo } = geometry;
-    if (filterHeight >= strideHeight && filterWidth >= strideWidth) return undefined;
-    return replaced(inputs, { ...attributes, pad: explicitPadding(padInfo.top, padInfo.bottom, padInfo.left, padInfo.right) });
-  });
+  replaceKernel(
+    tf,
+    kernelName,
+    (_, inputs: Inputs<'x' | 'filter'>, attributes: Conv2DAttrs, replaced) => {
+      if (attributes.pad !== 'same') return undefined;
+      const geometry = geometryOf(tf, inputs.x.shape, inputs.filter.shape, attributes);
+      const { filterHeight, filterWidth, strideHeight, strideWidth, padInfo } = geometry;
+      if (filterHeight >= strideHeight && filterWidth >= strideWidth) return undefined;
+      return replaced(inputs, {
+        ...attributes,
+        pad: explicitPadding(padInfo.top, padInfo.bottom, padInfo.left, padInfo.right),
+      });
+    },
+  );
 }
 
-const explicitPadding = (top: number, bottom: number, left: number, right: number): backend_util.ExplicitPadding => [
+const explicitPadding = (
+  top: number,
+  bottom: number,
+  left: number,
+  right: number,
+): backend_util.ExplicitPadding => [
   [0, 0],
   [top, bottom],
   [left, right],
   [0, 0],
 ];
 
-const isChannelsLast = ({ dataFormat }: Pick<Conv2DAttrs, 'dataFormat'>): boolean => (dataFormat ?? 'NHWC') === 'NHWC';
+const isChannelsLast = ({ dataFormat }: Pick<Conv2DAttrs, 'dataFormat'>): boolean =>
+  (dataFormat ?? 'NHWC') === 'NHWC';
 
 /** The sizes of a convolution as parameters of `kernels.copyPatches`. */
 function sizesOf(geometry: Geometry) {
-  const { inHeight, inWidth, inChannels, outHeight, outWidth, filterHeight, filterWidth } = geometry;
+  const { inHeight, inWidth, inChannels, outHeight, outWidth, filterHeight, filterWidth } =
+    geometry;
   const { strideHeight, strideWidth, dilationHeight, dilationWidth, padInfo } = geometry;
-  const sizes = [inHeight, inWidth, inChannels, outHeight, outWidth, filterHeight, filterWidth] as const;
-  return [...sizes, strideHeight, strideWidth, dilationHeight, dilationWidth, padInfo.top, padInfo.left] as const;
+  const sizes = [
+    inHeight,
+    inWidth,
+    inChannels,
+    outHeight,
+    outWidth,
+    filterHeight,
+    filterWidth,
+  ] as const;
+  return [
+    ...sizes,
+    strideHeight,
+    strideWidth,
+    dilationHeight,
+    dilationWidth,
+    padInfo.top,
+    padInfo.left,
+  ] as const;
 }

@@ -8,7 +8,11 @@ import { loadWasm } from '../backends/wasm.ts';
 const shapes = [[], [1], [33], [7, 1], [5, 13], [2, 3, 3, 4]];
 const slopes = [0, 0.2, 1, -0.5];
 const leaky = shapes.flatMap((shape) =>
-  slopes.map((slope) => ({ name: `[${shape.join()}] ${slope}`, inputs: [shape], compute: (tf: Tf, x: Tensor) => tf.leakyRelu(x, slope) })),
+  slopes.map((slope) => ({
+    name: `[${shape.join()}] ${slope}`,
+    inputs: [shape],
+    compute: (tf: Tf, x: Tensor) => tf.leakyRelu(x, slope),
+  })),
 );
 
 let tf: Tf;
@@ -30,13 +34,17 @@ describe('LeakyRelu on wasm', () => {
       shape,
       ...[value, ...gradients].map((each) => each.map((element) => element + 0)),
     ];
-    for (const [index, each] of leaky.entries()) assert.deepEqual(bits(await evaluate(tf, each)), bits(stock[index]!), each.name);
+    for (const [index, each] of leaky.entries())
+      assert.deepEqual(bits(await evaluate(tf, each)), bits(stock[index]!), each.name);
   });
 
   it('keeps NaN, infinities and denormals', () => {
     const values = [NaN, Infinity, -Infinity, 0, 1e-40, -1e-40];
     const result = tf.tidy(() => tf.leakyRelu(tf.tensor1d(values), 0.5).dataSync());
-    assert.deepEqual([...result], [NaN, Infinity, -Infinity, 0, Math.fround(1e-40), Math.fround(-5e-41)]);
+    assert.deepEqual(
+      [...result],
+      [NaN, Infinity, -Infinity, 0, Math.fround(1e-40), Math.fround(-5e-41)],
+    );
   });
 
   it('can be differentiated twice, as a gradient penalty needs', () => {
@@ -52,7 +60,8 @@ describe('LeakyRelu on wasm', () => {
   it('leaves nothing behind', () => {
     const backend = tf.backend() as unknown as BackendWasm;
     const counts = [tf.memory().numTensors, backend.numDataIds()];
-    for (let count = 0; count < 20; count += 1) tf.tidy(() => void tf.grad((x) => tf.sum(tf.leakyRelu(x, 0.2)))(normal(tf, [9, 9], 0)));
+    for (let count = 0; count < 20; count += 1)
+      tf.tidy(() => void tf.grad((x) => tf.sum(tf.leakyRelu(x, 0.2)))(normal(tf, [9, 9], 0)));
     assert.deepEqual([tf.memory().numTensors, backend.numDataIds()], counts);
   });
 });

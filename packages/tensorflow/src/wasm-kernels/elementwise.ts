@@ -13,11 +13,17 @@ export function repairElementwise(tf: Tf): void {
   });
   replaceKernel(tf, 'GeluGradient', (host, { x, dy }: Inputs<'x' | 'dy'>) => {
     const result = host.allocate(x.shape);
-    host.kernels.geluGradient(host.address(result), host.address(x), host.address(dy), elementCount(x.shape));
+    host.kernels.geluGradient(
+      host.address(result),
+      host.address(x),
+      host.address(dy),
+      elementCount(x.shape),
+    );
     return result;
   });
 
-  // Prelu with one slope for all channels is the same function, some 20 times faster. Only the sign of zero may differ.
+  // Prelu with one slope for all channels is the same function, some 20 times faster. Only the sign
+  // of zero may differ.
   replaceKernel(tf, 'LeakyRelu', (host, { x }: Inputs<'x'>, { alpha }: LeakyReluAttrs) => {
     if (x.dtype !== 'float32' || x.shape.includes(0)) return undefined;
     const slopes = host.allocate([x.shape.at(-1) ?? 1]);
@@ -26,11 +32,14 @@ export function repairElementwise(tf: Tf): void {
     host.free(slopes);
     return result;
   });
-  // TF.js's gradient chooses with Greater, which has no gradient itself; gradient penalties differentiate twice.
+  // TF.js's gradient chooses with Greater, which has no gradient itself; gradient penalties
+  // differentiate twice.
   tf.registerGradient({
     kernelName: 'LeakyRelu',
     inputsToSave: ['x'],
-    gradFunc: (dy, [x], attributes) => ({ x: () => tf.mul(dy as Tensor, tf.step(x!, (attributes as unknown as LeakyReluAttrs).alpha)) }),
+    gradFunc: (dy, [x], attributes) => ({
+      x: () => tf.mul(dy as Tensor, tf.step(x!, (attributes as unknown as LeakyReluAttrs).alpha)),
+    }),
   });
 
   for (const [kernelName, resultType] of countingKernels)

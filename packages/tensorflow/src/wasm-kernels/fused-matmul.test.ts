@@ -22,7 +22,10 @@ const apart = {
   sigmoid: (x) => tf.sigmoid(x),
   leakyrelu: (x) => tf.leakyRelu(x, 0.3),
   prelu: (x) => tf.prelu(x, normal(tf, [7], 3)),
-} satisfies Record<(typeof activations)[number], (x: ReturnType<typeof normal>) => ReturnType<typeof normal>>;
+} satisfies Record<
+  (typeof activations)[number],
+  (x: ReturnType<typeof normal>) => ReturnType<typeof normal>
+>;
 
 describe('_FusedMatMul on wasm', () => {
   for (const activation of activations) {
@@ -40,12 +43,28 @@ describe('_FusedMatMul on wasm', () => {
           const a = normal(tf, [batch, ...(transposeA ? [shared, 5] : [5, shared])], 0);
           const b = normal(tf, [batch, ...(transposeB ? [7, shared] : [shared, 7])], 1);
           const bias = normal(tf, [7], 2);
-          const alphas = activation === 'prelu' ? { preluActivationWeights: normal(tf, [7], 3) } : {};
-          const fused = tf.fused.matMul({ a, b, transposeA, transposeB, bias, activation, leakyreluAlpha: 0.3, ...alphas });
+          const alphas =
+            activation === 'prelu' ? { preluActivationWeights: normal(tf, [7], 3) } : {};
+          const fused = tf.fused.matMul({
+            a,
+            b,
+            transposeA,
+            transposeB,
+            bias,
+            activation,
+            leakyreluAlpha: 0.3,
+            ...alphas,
+          });
           const expected = apart[activation](tf.add(tf.matMul(a, b, transposeA, transposeB), bias));
           assert.deepEqual(fused.shape, [batch, 5, 7]);
-          const difference = relativeDifference(fused.dataSync() as Float32Array, expected.dataSync() as Float32Array);
-          assert.ok(difference < 1e-6, `${transposeA} ${transposeB} ${batch}: differs by ${difference}`);
+          const difference = relativeDifference(
+            fused.dataSync() as Float32Array,
+            expected.dataSync() as Float32Array,
+          );
+          assert.ok(
+            difference < 1e-6,
+            `${transposeA} ${transposeB} ${batch}: differs by ${difference}`,
+          );
         });
       }
       assert.deepEqual([tf.memory().numTensors, backend.numDataIds()], counts);
@@ -55,8 +74,14 @@ describe('_FusedMatMul on wasm', () => {
   it('works without a bias and with one number for all columns', () => {
     tf.tidy(() => {
       const [a, b] = [tf.ones<Rank.R2>([2, shared]), tf.ones<Rank.R2>([shared, 2])];
-      assert.deepEqual([...tf.fused.matMul({ a, b, activation: 'relu' }).dataSync()], [100, 100, 100, 100]);
-      assert.deepEqual([...tf.fused.matMul({ a, b, bias: tf.tensor1d([1]) }).dataSync()], [101, 101, 101, 101]);
+      assert.deepEqual(
+        [...tf.fused.matMul({ a, b, activation: 'relu' }).dataSync()],
+        [100, 100, 100, 100],
+      );
+      assert.deepEqual(
+        [...tf.fused.matMul({ a, b, bias: tf.tensor1d([1]) }).dataSync()],
+        [101, 101, 101, 101],
+      );
     });
   });
 
@@ -64,15 +89,32 @@ describe('_FusedMatMul on wasm', () => {
     tf.tidy(() => {
       const weights = tf.tensor2d([1, 2, 3, 4], [1, 4]);
       const bias = tf.zeros([4]);
-      assert.deepEqual([...tf.fused.matMul({ a: tf.ones([2, 1]), b: weights, bias }).dataSync()], [1, 2, 3, 4, 1, 2, 3, 4]);
-      assert.deepEqual([...tf.fused.matMul({ a: tf.ones([2, 4]), b: weights.reshape([4, 1]) }).dataSync()], [10, 10]);
-      assert.deepEqual([...tf.fused.matMul({ a: tf.ones([2, 1]), b: weights, bias }).dataSync()], [1, 2, 3, 4, 1, 2, 3, 4]);
+      assert.deepEqual(
+        [...tf.fused.matMul({ a: tf.ones([2, 1]), b: weights, bias }).dataSync()],
+        [1, 2, 3, 4, 1, 2, 3, 4],
+      );
+      assert.deepEqual(
+        [...tf.fused.matMul({ a: tf.ones([2, 4]), b: weights.reshape([4, 1]) }).dataSync()],
+        [10, 10],
+      );
+      assert.deepEqual(
+        [...tf.fused.matMul({ a: tf.ones([2, 1]), b: weights, bias }).dataSync()],
+        [1, 2, 3, 4, 1, 2, 3, 4],
+      );
     });
   });
 
   it('leaves activations it does not know to TF.js', () => {
     const call = () =>
-      tf.tidy(() => tf.engine().runKernel('_FusedMatMul', { a: tf.ones([1, 2, 2]), b: tf.ones([1, 2, 2]) }, { activation: 'tanh' }));
+      tf.tidy(() =>
+        tf
+          .engine()
+          .runKernel(
+            '_FusedMatMul',
+            { a: tf.ones([1, 2, 2]), b: tf.ones([1, 2, 2]) },
+            { activation: 'tanh' },
+          ),
+      );
     assert.throws(call, /tanh activation not yet supported/);
   });
 });

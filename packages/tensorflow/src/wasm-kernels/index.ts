@@ -10,7 +10,10 @@ import { repairWindows } from './windows.ts';
 
 const repaired = new WeakSet<Tf>();
 
-/** Replaces kernels of TF.js's wasm backend that are slow, wrong or missing, once per TF.js instance. */
+/**
+ * Replaces kernels of TF.js's wasm backend that are slow, wrong or missing, once per TF.js
+ * instance.
+ */
 export function repairKernels(tf: Tf): void {
   if (repaired.has(tf)) return;
   repaired.add(tf);

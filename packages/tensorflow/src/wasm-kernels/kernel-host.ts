@@ -7,13 +7,23 @@ const backendName = 'wasm';
 
 export type Inputs<Name extends string = string> = Readonly<Record<Name, TensorInfo>>;
 
-/** What a replaced kernel computes with. TF.js does not track tensors made inside a kernel: it returns or frees each of them. */
+/**
+ * What a replaced kernel computes with. TF.js does not track tensors made inside a kernel: it
+ * returns or frees each of them.
+ */
 export interface KernelHost {
   /** Runs the TF.js kernel of this name, and returns its first result. */
-  readonly run: (kernelName: string, inputs: Readonly<Record<string, TensorInfo | undefined>>, attributes?: object) => TensorInfo;
+  readonly run: (
+    kernelName: string,
+    inputs: Readonly<Record<string, TensorInfo | undefined>>,
+    attributes?: object,
+  ) => TensorInfo;
   /** Makes a float32 tensor with undefined content. */
   readonly allocate: (shape: readonly number[]) => TensorInfo;
-  /** The tensor's elements in the wasm heap. An allocation invalidates the view, since the heap may grow. */
+  /**
+   * The tensor's elements in the wasm heap. An allocation invalidates the view, since the heap may
+   * grow.
+   */
   readonly view: (info: TensorInfo) => Float32Array;
   /** The address of the tensor's first byte in the wasm heap. It never moves. */
   readonly address: (info: TensorInfo) => number;
@@ -31,7 +41,13 @@ export function replaceKernel<In extends object, Attributes extends object>(
   kernelName: string,
   compute: Compute<KernelHost, In, Attributes>,
 ): void {
-  replaceKernelOn(tf, backendName, kernelName, (backend) => hostOf(tf, backend as BackendWasm), compute);
+  replaceKernelOn(
+    tf,
+    backendName,
+    kernelName,
+    (backend) => hostOf(tf, backend as BackendWasm),
+    compute,
+  );
 }
 
 const hosts = new WeakMap<BackendWasm, KernelHost>();
@@ -40,7 +56,10 @@ function hostOf(tf: Tf, backend: BackendWasm): KernelHost {
   const known = hosts.get(backend);
   if (known !== undefined) return known;
   // Emscripten's names for the instance's exports and for its allocator.
-  const { asm, _malloc: allocate } = backend.wasm as unknown as { asm: { memory: object }; _malloc: (bytes: number) => number };
+  const { asm, _malloc: allocate } = backend.wasm as unknown as {
+    asm: { memory: object };
+    _malloc: (bytes: number) => number;
+  };
   const kernels = kernelsOver(asm.memory);
   const host: KernelHost = {
     run(kernelName, inputs, attributes = {}) {

@@ -1,4 +1,7 @@
-/** Kernels on wasm for whole numbers, or for them beside float32, such as labels and pixels. TF.js's read the bits of one type as the other. */
+/**
+ * Kernels on wasm for whole numbers, or for them beside float32, such as labels and pixels. TF.js's
+ * read the bits of one type as the other.
+ */
 import type { Tf } from '@lockstep/shared';
 import type { DataType, TensorInfo } from '@tensorflow/tfjs';
 import { onNumbers } from './arithmetic-on-bools.ts';
@@ -12,11 +15,17 @@ const kernels: readonly (readonly [string, DataType])[] = [
   ['Softplus', 'float32'],
 ];
 
-/** The version of arithmetic from which on these kernels are right. Runs that began earlier go on as they were. */
+/**
+ * The version of arithmetic from which on these kernels are right. Runs that began earlier go on as
+ * they were.
+ */
 const firstRight = 4;
 const arithmeticOf = new WeakMap<Tf, number>();
 
-/** Has the kernels compute as a run does. Without a run, as on an exported page, whole numbers are right, and `concat` is TF.js's own. */
+/**
+ * Has the kernels compute as a run does. Without a run, as on an exported page, whole numbers are
+ * right, and `concat` is TF.js's own.
+ */
 export function setArithmetic(tf: Tf, arithmetic: number): void {
   arithmeticOf.set(tf, arithmetic);
 }
@@ -28,29 +37,40 @@ const stepsOf = (host: KernelHost, run: (inputs: Inputs) => TensorInfo) => ({
 });
 
 export function repairMixedTypes(tf: Tf): void {
-  const isRight = (withoutRun: boolean): boolean => (arithmeticOf.get(tf) ?? (withoutRun ? firstRight : 0)) >= firstRight;
+  const isRight = (withoutRun: boolean): boolean =>
+    (arithmeticOf.get(tf) ?? (withoutRun ? firstRight : 0)) >= firstRight;
   for (const [kernelName, resultType] of kernels)
     replaceKernel(tf, kernelName, (host, inputs: Inputs, attributes: object, replaced) => {
       const steps = stepsOf(host, (numbers) => replaced(numbers, attributes));
       return isRight(true) ? onNumbers(inputs, ['int32'], resultType, steps) : undefined;
     });
 
-  replaceKernel(tf, 'Select', (host, { condition, t, e }: Inputs<'condition' | 't' | 'e'>, attributes: object, replaced) => {
-    if (t.dtype === e.dtype || !isRight(true)) return undefined;
-    const resultType = [t.dtype, e.dtype].includes('float32') ? 'float32' : 'int32';
-    const choose = (numbers: Inputs): TensorInfo => replaced({ condition, ...numbers } as Inputs<'condition' | 't' | 'e'>, attributes);
-    return onNumbers({ t, e }, ['bool', 'int32'], resultType, stepsOf(host, choose));
-  });
+  replaceKernel(
+    tf,
+    'Select',
+    (host, { condition, t, e }: Inputs<'condition' | 't' | 'e'>, attributes: object, replaced) => {
+      if (t.dtype === e.dtype || !isRight(true)) return undefined;
+      const resultType = [t.dtype, e.dtype].includes('float32') ? 'float32' : 'int32';
+      const choose = (numbers: Inputs): TensorInfo =>
+        replaced({ condition, ...numbers } as Inputs<'condition' | 't' | 'e'>, attributes);
+      return onNumbers({ t, e }, ['bool', 'int32'], resultType, stepsOf(host, choose));
+    },
+  );
 
-  // TF.js gives the result the type of the first tensor, on its other backends too. Only numbers that this would change are refused.
+  // TF.js gives the result the type of the first tensor, on its other backends too. Only numbers
+  // that this would change are refused.
   replaceKernel(tf, 'Concat', (host, inputs: readonly TensorInfo[]) => {
     const [first] = inputs;
     if (first === undefined || first.dtype === 'float32' || !isRight(false)) return undefined;
     const cut = inputs.flatMap((each) =>
-      each.dtype === 'float32' ? (host.view(each).find((value) => !Number.isInteger(value)) ?? []) : [],
+      each.dtype === 'float32'
+        ? (host.view(each).find((value) => !Number.isInteger(value)) ?? [])
+        : [],
     );
     if (cut.length === 0) return undefined;
     const problem = `gives all tensors the type of the first, ${first.dtype}, and would cut ${cut[0]} to a whole number`;
-    throw new Error(`tf.concat ${problem}: cast the first to float32, as in tf.cast(tf.oneHot(label, 10), 'float32')`);
+    throw new Error(
+      `tf.concat ${problem}: cast the first to float32, as in tf.cast(tf.oneHot(label, 10), 'float32')`,
+    );
   });
 }

@@ -1,4 +1,7 @@
-/** The order of additions decides the bits: that of the shared axis, one product after the other, as in TF.js's own kernels. */
+/**
+ * The order of additions decides the bits: that of the shared axis, one product after the other, as
+ * in TF.js's own kernels.
+ */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { before, it } from 'node:test';
@@ -19,14 +22,23 @@ before(async () => {
 });
 
 /** op(A) op(B) + start, rounded after each multiplication and each addition. */
-function inOrder(a: Tensor, b: Tensor, transposeA: boolean, transposeB: boolean, start?: Tensor): Float32Array {
+function inOrder(
+  a: Tensor,
+  b: Tensor,
+  transposeA: boolean,
+  transposeB: boolean,
+  start?: Tensor,
+): Float32Array {
   const [left, right] = [transposeA ? tf.transpose(a) : a, transposeB ? tf.transpose(b) : b];
   const [[rows, depth], columns] = [left.shape as [number, number], right.shape[1]!];
   const [factors, others, bias] = [left.dataSync(), right.dataSync(), start?.dataSync()];
   return Float32Array.from({ length: rows * columns }, (_, element) => {
     const [row, column] = [Math.floor(element / columns), element % columns];
     let sum = bias?.[column] ?? 0;
-    for (let k = 0; k < depth; k += 1) sum = Math.fround(sum + Math.fround(factors[row * depth + k]! * others[k * columns + column]!));
+    for (let k = 0; k < depth; k += 1)
+      sum = Math.fround(
+        sum + Math.fround(factors[row * depth + k]! * others[k * columns + column]!),
+      );
     return sum;
   });
 }
@@ -36,13 +48,23 @@ it('adds in the order of the shared axis, whatever the shape', () => {
   const length = fc.oneof(fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: 140 }));
   const depth = fc.oneof(length, fc.integer({ min: 250, max: 530 }));
   fc.assert(
-    fc.property(length, depth, length, fc.boolean(), fc.boolean(), (rows, shared, columns, transposeA, transposeB) => {
-      tf.tidy(() => {
-        const a = normal(tf, transposeA ? [shared, rows] : [rows, shared], 0);
-        const b = normal(tf, transposeB ? [columns, shared] : [shared, columns], 1);
-        assert.deepEqual(tf.matMul(a, b, transposeA, transposeB).dataSync(), inOrder(a, b, transposeA, transposeB));
-      });
-    }),
+    fc.property(
+      length,
+      depth,
+      length,
+      fc.boolean(),
+      fc.boolean(),
+      (rows, shared, columns, transposeA, transposeB) => {
+        tf.tidy(() => {
+          const a = normal(tf, transposeA ? [shared, rows] : [rows, shared], 0);
+          const b = normal(tf, transposeB ? [columns, shared] : [shared, columns], 1);
+          assert.deepEqual(
+            tf.matMul(a, b, transposeA, transposeB).dataSync(),
+            inOrder(a, b, transposeA, transposeB),
+          );
+        });
+      },
+    ),
     { numRuns: 60 },
   );
 });
@@ -56,13 +78,28 @@ it("begins with the bias in a dense layer, and has the bits of TF.js's own kerne
   ] as const) {
     for (const activation of ['linear', 'relu', 'relu6', 'sigmoid', 'elu'] as const) {
       tf.tidy(() => {
-        const [a, b, bias] = [normal(tf, [1, rows, shared], 0), normal(tf, [1, shared, columns], 1), normal(tf, [columns], 2)];
+        const [a, b, bias] = [
+          normal(tf, [1, rows, shared], 0),
+          normal(tf, [1, shared, columns], 1),
+          normal(tf, [columns], 2),
+        ];
         const attrs = { transposeA: false, transposeB: false, activation, leakyreluAlpha: 0 };
-        const theirs = tf.engine().makeTensorFromTensorInfo(stock({ inputs: { a, b, bias }, backend: tf.backend(), attrs }) as TensorInfo);
+        const theirs = tf
+          .engine()
+          .makeTensorFromTensorInfo(
+            stock({ inputs: { a, b, bias }, backend: tf.backend(), attrs }) as TensorInfo,
+          );
         const ours = tf.fused.matMul({ a, b, bias, activation });
-        assert.deepEqual(ours.dataSync(), theirs.dataSync(), `${rows} x ${shared} x ${columns}, ${activation}`);
+        assert.deepEqual(
+          ours.dataSync(),
+          theirs.dataSync(),
+          `${rows} x ${shared} x ${columns}, ${activation}`,
+        );
         if (activation === 'linear')
-          assert.deepEqual(ours.dataSync(), inOrder(a.reshape([rows, shared]), b.reshape([shared, columns]), false, false, bias));
+          assert.deepEqual(
+            ours.dataSync(),
+            inOrder(a.reshape([rows, shared]), b.reshape([shared, columns]), false, false, bias),
+          );
       });
     }
   }

@@ -3,7 +3,10 @@ import type { KernelFunc, TensorInfo } from '@tensorflow/tfjs';
 
 export type Result = TensorInfo | TensorInfo[];
 
-/** Computes a kernel's result, or returns undefined to leave it to `replaced`, the former kernel. Inputs and result are the caller's. */
+/**
+ * Computes a kernel's result, or returns undefined to leave it to `replaced`, the former kernel.
+ * Inputs and result are the caller's.
+ */
 export type Compute<Context, In, Attributes> = (
   context: Context,
   inputs: In,
@@ -11,7 +14,10 @@ export type Compute<Context, In, Attributes> = (
   replaced: (inputs: In, attributes: Attributes) => TensorInfo,
 ) => Result | undefined;
 
-/** Replaces a kernel of TF.js, and returns a function that undoes it. `contextOf` makes the first argument of `compute`. */
+/**
+ * Replaces a kernel of TF.js, and returns a function that undoes it. `contextOf` makes the first
+ * argument of `compute`.
+ */
 export function replaceKernelOn<Context, In extends object, Attributes extends object>(
   tf: Tf,
   backendName: string,
@@ -26,7 +32,12 @@ export function replaceKernelOn<Context, In extends object, Attributes extends o
       return config.kernelFunc({ ...call, inputs, attrs: attributes } as typeof call);
     };
     const inputs = call.inputs as unknown as In;
-    const result = compute(contextOf(call.backend), inputs, (call.attrs ?? {}) as Attributes, replaced as () => TensorInfo);
+    const result = compute(
+      contextOf(call.backend),
+      inputs,
+      (call.attrs ?? {}) as Attributes,
+      replaced as () => TensorInfo,
+    );
     return result ?? replaced(call.inputs, call.attrs);
   };
   if (config !== undefined) tf.unregisterKernel(kernelName, backendName);
@@ -37,7 +48,14 @@ export function replaceKernelOn<Context, In extends object, Attributes extends o
   };
 }
 
-/** The kernel that TF.js has under this name. TF.js declares the result as always present; for an unknown kernel it is undefined. */
-export function findKernel(tf: Tf, kernelName: string, backendName: string): ReturnType<Tf['getKernel']> | undefined {
+/**
+ * The kernel that TF.js has under this name. TF.js declares the result as always present; for an
+ * unknown kernel it is undefined.
+ */
+export function findKernel(
+  tf: Tf,
+  kernelName: string,
+  backendName: string,
+): ReturnType<Tf['getKernel']> | undefined {
   return tf.getKernel(kernelName, backendName);
 }

@@ -19,7 +19,9 @@ const summed = [
   [[40, 6], [0]],
 ] as const;
 const sums = (): Float32Array[] =>
-  summed.map(([shape, axes]) => tf.tidy(() => tf.sum(normal(tf, shape, 0), [...axes]).dataSync<'float32'>()));
+  summed.map(([shape, axes]) =>
+    tf.tidy(() => tf.sum(normal(tf, shape, 0), [...axes]).dataSync<'float32'>()),
+  );
 const stock = sums();
 await loadWasm();
 
@@ -43,7 +45,8 @@ test('rows that were looked up get their gradients added up, one after the other
       const wanted = new Float32Array(15);
       // A float32 array rounds each sum.
       for (const [row, index] of indices.entries())
-        for (let column = 0; column < 3; column += 1) wanted[3 * index + column]! += rows[3 * row + column]!;
+        for (let column = 0; column < 3; column += 1)
+          wanted[3 * index + column]! += rows[3 * row + column]!;
       assert.deepEqual(found, wanted);
     }),
     { numRuns: 50 },
@@ -54,12 +57,18 @@ test('a row that there is not is refused, and a negative segment left out', () =
   assert.throws(() => tf.gather(tf.ones([5, 3]), [5]), /5 is not in \[0, 4\]/);
   const sums = tf.unsortedSegmentSum(tf.tensor1d([1, 2, 4]), tf.tensor1d([1, -1, 1], 'int32'), 2);
   assert.deepEqual([...sums.dataSync()], [0, 5]);
-  assert.throws(() => tf.unsortedSegmentSum(tf.tensor1d([1]), tf.tensor1d([2], 'int32'), 2), /2 is none of 2 segments/);
+  assert.throws(
+    () => tf.unsortedSegmentSum(tf.tensor1d([1]), tf.tensor1d([2], 'int32'), 2),
+    /2 is none of 2 segments/,
+  );
 });
 
 test('repeating along any axes puts each number where it belongs', () => {
   assert.deepEqual(tf.tile(tf.ones([2, 3]), [2, 0]).shape, [4, 0]);
-  const axis = fc.record({ size: fc.integer({ min: 1, max: 4 }), count: fc.integer({ min: 1, max: 3 }) });
+  const axis = fc.record({
+    size: fc.integer({ min: 1, max: 4 }),
+    count: fc.integer({ min: 1, max: 3 }),
+  });
   fc.assert(
     fc.property(fc.array(axis, { minLength: 1, maxLength: 5 }), (axes) => {
       const [shape, counts] = [axes.map(({ size }) => size), axes.map(({ count }) => count)];

@@ -1,6 +1,14 @@
-/** Rows of tables on wasm, for float32: looking them up, and sums over rows or pixels, as gradients have them. */
+/**
+ * Rows of tables on wasm, for float32: looking them up, and sums over rows or pixels, as gradients
+ * have them.
+ */
 import { elementCount, type Tf } from '@lockstep/shared';
-import type { GatherV2Attrs, OneHotAttrs, SumAttrs, UnsortedSegmentSumAttrs } from '@tensorflow/tfjs';
+import type {
+  GatherV2Attrs,
+  OneHotAttrs,
+  SumAttrs,
+  UnsortedSegmentSumAttrs,
+} from '@tensorflow/tfjs';
 import { type Inputs, replaceKernel } from './kernel-host.ts';
 
 /** How many numbers `kernels.add`, which adds one array to another, takes at a time. */
@@ -8,70 +16,119 @@ const lanes = 8;
 
 export function repairRows(tf: Tf): void {
   // Whole rows are copied, where TF.js computes the source of each number.
-  replaceKernel(tf, 'GatherV2', (host, { x, indices }: Inputs<'x' | 'indices'>, { axis, batchDims }: GatherV2Attrs) => {
-    const [count = 0, ...rowShape] = x.shape;
-    const isInside = (index: number): boolean => index >= 0 && index < count;
-    // TF.js reports a wrong index.
-    if (x.dtype !== 'float32' || axis !== 0 || batchDims !== 0 || !host.view(indices).every(isInside)) return undefined;
-    const result = host.allocate([...indices.shape, ...rowShape]);
-    const length = elementCount(rowShape);
-    const [rows, table] = [host.view(result), host.view(x)];
-    host.view(indices).forEach((index, row) => rows.set(table.subarray(index * length, (index + 1) * length), row * length));
-    return result;
-  });
+  replaceKernel(
+    tf,
+    'GatherV2',
+    (host, { x, indices }: Inputs<'x' | 'indices'>, { axis, batchDims }: GatherV2Attrs) => {
+      const [count = 0, ...rowShape] = x.shape;
+      const isInside = (index: number): boolean => index >= 0 && index < count;
+      // TF.js reports a wrong index.
+      if (
+        x.dtype !== 'float32' ||
+        axis !== 0 ||
+        batchDims !== 0 ||
+        !host.view(indices).every(isInside)
+      )
+        return undefined;
+      const result = host.allocate([...indices.shape, ...rowShape]);
+      const length = elementCount(rowShape);
+      const [rows, table] = [host.view(result), host.view(x)];
+      host
+        .view(indices)
+        .forEach((index, row) =>
+          rows.set(table.subarray(index * length, (index + 1) * length), row * length),
+        );
+      return result;
+    },
+  );
 
   // TF.js lacks it. Rows of one segment are added in their order.
   type SegmentInputs = Inputs<'x' | 'segmentIds'>;
-  replaceKernel(tf, 'UnsortedSegmentSum', (host, { x, segmentIds }: SegmentInputs, { numSegments }: UnsortedSegmentSumAttrs) => {
-    if (x.dtype !== 'float32') throw new Error(`UnsortedSegmentSum sums float32 on wasm, not ${x.dtype}`);
-    const rowShape = x.shape.slice(segmentIds.shape.length);
-    const result = host.allocate([numSegments, ...rowShape]);
-    const [sums, rows] = [host.view(result).fill(0), host.view(x)];
-    const length = elementCount(rowShape);
-    host.view(segmentIds).forEach((segment, row) => {
-      if (segment >= numSegments) throw new Error(`UnsortedSegmentSum: ${segment} is none of ${numSegments} segments`);
-      // TensorFlow leaves out rows with a negative segment.
-      if (segment < 0) return;
-      for (let column = 0; column < length; column += 1) sums[segment * length + column]! += rows[row * length + column]!;
-    });
-    return result;
-  });
+  replaceKernel(
+    tf,
+    'UnsortedSegmentSum',
+    (host, { x, segmentIds }: SegmentInputs, { numSegments }: UnsortedSegmentSumAttrs) => {
+      if (x.dtype !== 'float32')
+        throw new Error(`UnsortedSegmentSum sums float32 on wasm, not ${x.dtype}`);
+      const rowShape = x.shape.slice(segmentIds.shape.length);
+      const result = host.allocate([numSegments, ...rowShape]);
+      const [sums, rows] = [host.view(result).fill(0), host.view(x)];
+      const length = elementCount(rowShape);
+      host.view(segmentIds).forEach((segment, row) => {
+        if (segment >= numSegments)
+          throw new Error(`UnsortedSegmentSum: ${segment} is none of ${numSegments} segments`);
+        // TensorFlow leaves out rows with a negative segment.
+        if (segment < 0) return;
+        for (let column = 0; column < length; column += 1)
+          sums[segment * length + column]! += rows[row * length + column]!;
+      });
+      return result;
+    },
+  );
 
   // TF.js writes integers, whose bits are not those of 1 and 0 in float32.
-  replaceKernel(tf, 'OneHot', (host, { indices }: Inputs<'indices'>, { dtype, depth, onValue, offValue }: OneHotAttrs) => {
-    if (dtype !== 'float32') return undefined;
-    const result = host.allocate([...indices.shape, depth]);
-    const rows = host.view(result).fill(offValue);
-    host.view(indices).forEach((index, row) => {
-      if (index >= 0 && index < depth) rows[row * depth + index] = onValue;
-    });
-    return result;
-  });
+  replaceKernel(
+    tf,
+    'OneHot',
+    (host, { indices }: Inputs<'indices'>, { dtype, depth, onValue, offValue }: OneHotAttrs) => {
+      if (dtype !== 'float32') return undefined;
+      const result = host.allocate([...indices.shape, depth]);
+      const rows = host.view(result).fill(offValue);
+      host.view(indices).forEach((index, row) => {
+        if (index >= 0 && index < depth) rows[row * depth + index] = onValue;
+      });
+      return result;
+    },
+  );
 
-  // Over the first axes: rows are added to each other, where TF.js transposes first. The additions are the same.
+  // Over the first axes: rows are added to each other, where TF.js transposes first. The additions
+  // are the same.
   replaceKernel(tf, 'Sum', (host, { x }: Inputs<'x'>, { axis, keepDims }: SumAttrs) => {
     const axes = [axis].flat();
     const rowShape = x.shape.slice(axes.length);
     const length = elementCount(rowShape);
-    const isOverFirst = axes.length > 0 && rowShape.length > 0 && axes.every((each, index) => each === index);
+    const isOverFirst =
+      axes.length > 0 && rowShape.length > 0 && axes.every((each, index) => each === index);
     if (x.dtype !== 'float32' || !isOverFirst || length % lanes !== 0) return undefined;
     const result = host.allocate(keepDims ? [...axes.map(() => 1), ...rowShape] : rowShape);
     const target = host.view(result).fill(0).byteOffset;
     const { byteOffset: start, byteLength } = host.view(x);
-    for (let row = 0; row < byteLength; row += 4 * length) host.kernels.add(target, start + row, length);
+    for (let row = 0; row < byteLength; row += 4 * length)
+      host.kernels.add(target, start + row, length);
     return result;
   });
 
-  // Of each channel of pictures, some ten times faster: XNNPACK's pooling takes the mean of each picture first.
+  // Of each channel of pictures, some ten times faster: XNNPACK's pooling takes the mean of each
+  // picture first.
   for (const kernelName of ['Sum', 'Mean'])
-    replaceKernel(tf, kernelName, (host, { x }: Inputs<'x'>, { axis, keepDims }: SumAttrs, replaced) => {
-      const [batch = 0, height = 0, width = 0, channels = 0] = x.shape;
-      const isOfChannels = x.shape.length === 4 && Array.isArray(axis) && axis.length === 3 && !axis.includes(3) && !axis.includes(-1);
-      if (x.dtype !== 'float32' || !isOfChannels || channels < 2 || batch * height * width === 0) return undefined;
-      const means = host.run('AvgPool', { x }, { filterSize: [height, width], strides: 1, pad: 'valid' });
-      const result = replaced({ x: { ...means, shape: [batch, channels] } }, { axis: [0], keepDims: false });
-      host.free(means);
-      if (kernelName === 'Sum') host.view(result).forEach((mean, channel, sums) => (sums[channel] = mean * height * width));
-      return { ...result, shape: keepDims ? [1, 1, 1, channels] : [channels] };
-    });
+    replaceKernel(
+      tf,
+      kernelName,
+      (host, { x }: Inputs<'x'>, { axis, keepDims }: SumAttrs, replaced) => {
+        const [batch = 0, height = 0, width = 0, channels = 0] = x.shape;
+        const isOfChannels =
+          x.shape.length === 4 &&
+          Array.isArray(axis) &&
+          axis.length === 3 &&
+          !axis.includes(3) &&
+          !axis.includes(-1);
+        if (x.dtype !== 'float32' || !isOfChannels || channels < 2 || batch * height * width === 0)
+          return undefined;
+        const means = host.run(
+          'AvgPool',
+          { x },
+          { filterSize: [height, width], strides: 1, pad: 'valid' },
+        );
+        const result = replaced(
+          { x: { ...means, shape: [batch, channels] } },
+          { axis: [0], keepDims: false },
+        );
+        host.free(means);
+        if (kernelName === 'Sum')
+          host
+            .view(result)
+            .forEach((mean, channel, sums) => (sums[channel] = mean * height * width));
+        return { ...result, shape: keepDims ? [1, 1, 1, channels] : [channels] };
+      },
+    );
 }

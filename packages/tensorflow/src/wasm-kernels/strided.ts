@@ -1,9 +1,17 @@
 /**
- * Slice, SplitV, Unpack, Tile, Transpose, Equal and Identity on wasm, up to a hundred times faster than TF.js's kernels, which compute the
- * source of each number separately, or copy a whole tensor for each of its parts. Other types than float32 are left to TF.js.
+ * Slice, SplitV, Unpack, Tile, Transpose, Equal and Identity on wasm, up to a hundred times faster
+ * than TF.js's kernels, which compute the source of each number separately, or copy a whole tensor
+ * for each of its parts. Other types than float32 are left to TF.js.
  */
 import { elementCount, type Tf } from '@lockstep/shared';
-import type { SliceAttrs, SplitVAttrs, TensorInfo, TileAttrs, TransposeAttrs, UnpackAttrs } from '@tensorflow/tfjs';
+import type {
+  SliceAttrs,
+  SplitVAttrs,
+  TensorInfo,
+  TileAttrs,
+  TransposeAttrs,
+  UnpackAttrs,
+} from '@tensorflow/tfjs';
 import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
 
 /** Most axes of a tensor for which TF.js has a fast kernel for transpositions. */
@@ -15,22 +23,32 @@ export function repairStridedCopies(tf: Tf): void {
     const [first, shape] = tf.slice_util.parseSliceParams(x, begin, size);
     return slice(host, x, first!, shape!);
   });
-  replaceKernel(tf, 'SplitV', (host, { x }: Inputs<'x'>, { numOrSizeSplits, axis }: SplitVAttrs) => {
-    if (x.dtype !== 'float32') return undefined;
-    const [at] = tf.util.parseAxisParam(axis, x.shape);
-    return split(host, x, at!, tf.backend_util.prepareSplitSize(x, numOrSizeSplits, at));
-  });
+  replaceKernel(
+    tf,
+    'SplitV',
+    (host, { x }: Inputs<'x'>, { numOrSizeSplits, axis }: SplitVAttrs) => {
+      if (x.dtype !== 'float32') return undefined;
+      const [at] = tf.util.parseAxisParam(axis, x.shape);
+      return split(host, x, at!, tf.backend_util.prepareSplitSize(x, numOrSizeSplits, at));
+    },
+  );
   replaceKernel(tf, 'Unpack', (host, { value }: Inputs<'value'>, { axis }: UnpackAttrs) => {
     if (value.dtype !== 'float32') return undefined;
     const [at] = tf.util.parseAxisParam(axis, value.shape);
     const shape = value.shape.toSpliced(at!, 1);
-    return split(host, value, at!, Array<number>(value.shape[at!]!).fill(1)).map((part) => ({ ...part, shape }));
+    return split(host, value, at!, Array<number>(value.shape[at!]!).fill(1)).map((part) => ({
+      ...part,
+      shape,
+    }));
   });
   replaceKernel(tf, 'Tile', (host, { x }: Inputs<'x'>, { reps }: TileAttrs) => {
     if (x.dtype !== 'float32' || reps.length !== x.shape.length) return undefined;
     const shape = x.shape.flatMap((size, axis) => [reps[axis]!, size]);
     const strides = stridesOf(x.shape).flatMap((stride) => [0, stride]);
-    return { ...copyStrided(host, x, shape, strides), shape: x.shape.map((size, axis) => size * reps[axis]!) };
+    return {
+      ...copyStrided(host, x, shape, strides),
+      shape: x.shape.map((size, axis) => size * reps[axis]!),
+    };
   });
   replaceKernel(tf, 'Transpose', (host, { x }: Inputs<'x'>, { perm }: TransposeAttrs) => {
     // Dense layers "transpose" their kernels so in each call on sequences.
@@ -47,23 +65,37 @@ export function repairStridedCopies(tf: Tf): void {
   replaceKernel(tf, 'Equal', (host, { a, b }: Inputs<'a' | 'b'>, attributes: object, replaced) => {
     const shape = tf.backend_util.assertAndGetBroadcastShape(a.shape, b.shape);
     const isWhole = (side: TensorInfo): boolean => tf.util.arraysEqual(side.shape, shape);
-    if ((isWhole(a) && isWhole(b)) || a.dtype !== 'float32' || b.dtype !== 'float32') return undefined;
-    const whole = [a, b].map((side) => (isWhole(side) ? host.share(side, shape) : broadcast(host, side, shape)));
+    if ((isWhole(a) && isWhole(b)) || a.dtype !== 'float32' || b.dtype !== 'float32')
+      return undefined;
+    const whole = [a, b].map((side) =>
+      isWhole(side) ? host.share(side, shape) : broadcast(host, side, shape),
+    );
     const result = replaced({ a: whole[0]!, b: whole[1]! }, attributes);
     whole.forEach(host.free);
     return result;
   });
-  // TF.js copies here. Its engine clones each tensor that a gradient needs, and tensors never change in place.
+  // TF.js copies here. Its engine clones each tensor that a gradient needs, and tensors never
+  // change in place.
   replaceKernel(tf, 'Identity', (host, { x }: Inputs<'x'>) => host.share(x, x.shape));
 }
 
-function slice(host: KernelHost, x: TensorInfo, begin: readonly number[], shape: readonly number[]): TensorInfo {
+function slice(
+  host: KernelHost,
+  x: TensorInfo,
+  begin: readonly number[],
+  shape: readonly number[],
+): TensorInfo {
   const strides = stridesOf(x.shape);
   const start = strides.reduce((sum, stride, axis) => sum + stride * begin[axis]!, 0);
   return copyStrided(host, x, shape, strides, start);
 }
 
-function split(host: KernelHost, x: TensorInfo, axis: number, sizes: readonly number[]): TensorInfo[] {
+function split(
+  host: KernelHost,
+  x: TensorInfo,
+  axis: number,
+  sizes: readonly number[],
+): TensorInfo[] {
   let start = 0;
   return sizes.map((size) => {
     const begin = x.shape.map((_, index) => (index === axis ? start : 0));
@@ -83,28 +115,44 @@ export function stridesOf(shape: readonly number[]): number[] {
   return shape.map((_, axis) => elementCount(shape.slice(axis + 1)));
 }
 
-/** Copies elements: [i, j, ...] of the result is number `start + i strides[0] + j strides[1] + ...` of `x`. A stride of 0 repeats. */
-export function copyStrided(host: KernelHost, x: TensorInfo, shape: readonly number[], strides: readonly number[], start = 0): TensorInfo {
+/**
+ * Copies elements: [i, j, ...] of the result is number `start + i strides[0] + j strides[1] +
+ * ...` of `x`. A stride of 0 repeats.
+ */
+export function copyStrided(
+  host: KernelHost,
+  x: TensorInfo,
+  shape: readonly number[],
+  strides: readonly number[],
+  start = 0,
+): TensorInfo {
   const result = host.allocate(shape);
   const [from, to] = [host.view(x), host.view(result)];
   const axes = mergeAxes(shape, strides);
-  /** Copies the elements along `axis` and all later axes. Returns the index in the new tensor after the last one. */
+  /**
+   * Copies the elements along `axis` and all later axes. Returns the index in the new tensor after
+   * the last one.
+   */
   const write = (axis: number, source: number, target: number): number => {
     const { size, stride } = axes[axis]!;
     if (axis === axes.length - 1) {
       if (stride === 1) to.set(from.subarray(source, source + size), target);
       else if (stride === 0) to.fill(from[source]!, target, target + size);
-      else for (let index = 0; index < size; index += 1) to[target + index] = from[source + index * stride]!;
+      else
+        for (let index = 0; index < size; index += 1)
+          to[target + index] = from[source + index * stride]!;
       return target + size;
     }
     let end = target;
     if (stride !== 0) {
-      for (let index = 0; index < size; index += 1) end = write(axis + 1, source + index * stride, end);
+      for (let index = 0; index < size; index += 1)
+        end = write(axis + 1, source + index * stride, end);
       return end;
     }
     const length = write(axis + 1, source, target) - target;
     end = target + length * size;
-    for (let done = target + length; done < end; done += done - target) to.copyWithin(done, target, Math.min(done, target + end - done));
+    for (let done = target + length; done < end; done += done - target)
+      to.copyWithin(done, target, Math.min(done, target + end - done));
     return end;
   };
   if (to.length > 0) write(0, start, 0);
@@ -112,7 +160,10 @@ export function copyStrided(host: KernelHost, x: TensorInfo, shape: readonly num
 }
 
 /** Describes a strided copy with as few axes as possible, at least one. */
-function mergeAxes(shape: readonly number[], strides: readonly number[]): { readonly size: number; readonly stride: number }[] {
+function mergeAxes(
+  shape: readonly number[],
+  strides: readonly number[],
+): { readonly size: number; readonly stride: number }[] {
   const axes = [{ size: 1, stride: 1 }];
   for (const [axis, size] of [...shape.entries()].toReversed()) {
     const stride = strides[axis]!;

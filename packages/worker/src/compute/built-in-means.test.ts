@@ -1,4 +1,7 @@
-/** On WebAssembly, and so in a process of its own: TF.js's `cpu` backend takes minutes for these networks. */
+/**
+ * On WebAssembly, and so in a process of its own: TF.js's `cpu` backend takes minutes for these
+ * networks.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { builtInRecipe, recipeNames } from '@lockstep/models';
@@ -11,7 +14,9 @@ import { areMeansOfShards, type MeansOf } from './shard-means.ts';
 test('the losses of built-in recipes are means', async () => {
   const backend = await loadWasm();
   // The larger ones have the losses of these.
-  for (const name of recipeNames.filter((each) => !['distilgpt2', 'gpt2', 'llama', 'dpo', 'stylegan'].includes(each))) {
+  for (const name of recipeNames.filter(
+    (each) => !['distilgpt2', 'gpt2', 'llama', 'dpo', 'stylegan'].includes(each),
+  )) {
     const recipe = builtInRecipe(name);
     if (recipe.bases !== undefined) continue;
     const networks = await buildNetworks(backend.tf, recipe);
@@ -19,7 +24,10 @@ test('the losses of built-in recipes are means', async () => {
     const weights = Object.fromEntries(
       Object.entries(networks).map(([network, { manifest, split, splitState }]) => [
         network,
-        [...split(initialFlat(manifest, 1, 1)), ...(manifest.state === undefined ? [] : splitState(initialFlat(manifest.state, 1, 2)))],
+        [
+          ...split(initialFlat(manifest, 1, 1)),
+          ...(manifest.state === undefined ? [] : splitState(initialFlat(manifest.state, 1, 2))),
+        ],
       ]),
     );
     for (const [index, { inputs }] of recipe.phases.entries()) {

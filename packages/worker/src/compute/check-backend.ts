@@ -1,7 +1,9 @@
 /**
- * A program that tries a backend, and reports to its parent over the IPC channel. Arguments: BACKEND [GPU [train]]. `coordinator --spawn`
- * runs it before it assigns GPUs to workers, or resumes a run on its backend; `coordinator doctor` also has it train. It is a process of its
- * own, since a loaded library cannot be unloaded, and one that does not match the driver may hang or crash.
+ * A program that tries a backend, and reports to its parent over the IPC channel. Arguments:
+ * BACKEND [GPU [train]]. `coordinator --spawn` runs it before it assigns GPUs to workers, or
+ * resumes a run on its backend; `coordinator doctor` also has it train. It is a process of its own,
+ * since a loaded library cannot be unloaded, and one that does not match the driver may hang or
+ * crash.
  */
 import { type BackendName, LockstepError, newestArithmetic } from '@lockstep/shared';
 import { builtInRecipe } from '@lockstep/models';
@@ -11,7 +13,10 @@ interface Finding {
   readonly reason?: string;
   readonly device?: string;
   readonly tensorflow?: string;
-  /** Hash of what the device computes in a small training step: equal on devices that compute the same bits. */
+  /**
+   * Hash of what the device computes in a small training step: equal on devices that compute the
+   * same bits.
+   */
   readonly fingerprint?: string;
 }
 
@@ -28,25 +33,40 @@ async function examine(): Promise<Finding> {
   }
 }
 
-/** Checks that the backend computes a known training step correctly, and fingerprints a small batch as workers do. */
+/**
+ * Checks that the backend computes a known training step correctly, and fingerprints a small batch
+ * as workers do.
+ */
 async function train(backend: Backend): Promise<Finding> {
   const { createCompute } = await import('./compute.ts');
   try {
     await trainKnownStep(backend.tf);
     const recipe = builtInRecipe('classifier');
     const compute = await createCompute({
-      backend: backendFor({ execution: backend.accelerator === undefined ? 'eager' : 'graph' }, backend),
+      backend: backendFor(
+        { execution: backend.accelerator === undefined ? 'eager' : 'graph' },
+        backend,
+      ),
       recipe,
       run: { seed: 1, batchSize: 8, shardCount: 1, arithmetic: newestArithmetic },
     });
     const { binding } = backend.tf.backend() as { binding?: { TF_Version?: string } };
-    return { fingerprint: await compute.fingerprint(), ...(binding?.TF_Version && { tensorflow: binding.TF_Version }) };
+    return {
+      fingerprint: await compute.fingerprint(),
+      ...(binding?.TF_Version && { tensorflow: binding.TF_Version }),
+    };
   } catch (error) {
     const { message } = error as Error;
-    return { reason: error instanceof LockstepError ? message : `Backend ${name} loads, but does not compute as it should: ${message}.` };
+    return {
+      reason:
+        error instanceof LockstepError
+          ? message
+          : `Backend ${name} loads, but does not compute as it should: ${message}.`,
+    };
   }
 }
 
 const finding = await examine();
-// Exits instead of waiting for the event loop to be empty: native libraries keep threads and handles of their own.
+// Exits instead of waiting for the event loop to be empty: native libraries keep threads and
+// handles of their own.
 process.send!(finding, () => process.exit());

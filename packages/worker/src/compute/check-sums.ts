@@ -13,7 +13,10 @@ import {
 } from '@lockstep/shared';
 import type { Accelerator } from '@lockstep/tensorflow';
 
-/** Numbers at which additions of float32 and bfloat16 may go wrong: zeros, denormals, sums that would be denormal, ties, overflow. */
+/**
+ * Numbers at which additions of float32 and bfloat16 may go wrong: zeros, denormals, sums that
+ * would be denormal, ties, overflow.
+ */
 export const hardNumbers = [
   0,
   2 ** -149,
@@ -31,17 +34,30 @@ export const hardNumbers = [
   .flatMap((number) => [number, -number]);
 
 /**
- * Adds every pair of hard numbers on the device, as float32 and in a short format, and returns the sums. Throws `numerics-mismatch` unless the
- * host gets the same bits: the coordinator adds what one worker with more shards adds itself.
+ * Adds every pair of hard numbers on the device, as float32 and in a short format, and returns the
+ * sums. Throws `numerics-mismatch` unless the host gets the same bits: the coordinator adds what
+ * one worker with more shards adds itself.
  */
-export function checkedSums(tf: Tf, accelerator: Accelerator, format: ShortFormat = 'bf16'): Float32Array {
+export function checkedSums(
+  tf: Tf,
+  accelerator: Accelerator,
+  format: ShortFormat = 'bf16',
+): Float32Array {
   const { length } = hardNumbers;
   const rounded = { format, count: length * length };
   const numbers = (placeOf: (index: number) => number): Tensor =>
-    tf.tensor1d(Float32Array.from({ length: 2 * rounded.count }, (_, index) => hardNumbers[placeOf(index) % length]!));
+    tf.tensor1d(
+      Float32Array.from(
+        { length: 2 * rounded.count },
+        (_, index) => hardNumbers[placeOf(index) % length]!,
+      ),
+    );
   const [found, left, right] = tf.tidy(() => {
     const terms = [numbers((index) => index), numbers((index) => Math.floor(index / length))];
-    return accelerator.download([accelerator.sum({ left: { gradient: terms[0]! }, right: { gradient: terms[1]! } }, rounded), ...terms]);
+    return accelerator.download([
+      accelerator.sum({ left: { gradient: terms[0]! }, right: { gradient: terms[1]! } }, rounded),
+      ...terms,
+    ]);
   }) as [Float32Array, Float32Array, Float32Array];
   for (const term of [left, right]) {
     flushTiny(term);

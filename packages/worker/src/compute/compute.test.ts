@@ -1,7 +1,16 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Apply, LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
-import { atOnce, cover, initialFlat, roundFlat, sequence, shardSizes, streams, sumInto } from '@lockstep/shared';
+import {
+  atOnce,
+  cover,
+  initialFlat,
+  roundFlat,
+  sequence,
+  shardSizes,
+  streams,
+  sumInto,
+} from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { LocalCompute } from './compute.ts';
 import { createCompute } from './compute.ts';
@@ -27,7 +36,12 @@ test('shards are pre-summed into the fewest nodes, in the tree that the coordina
     const all = Array.from({ length: shardCount }, (_, shard) => shard);
     const alone: Float32Array[] = [];
     for (const shard of all) {
-      const { nodes, flats } = await compute.gradient({ phase: 0, round: 3, shards: [shard], samples: samplesOf([shard], 10, shardCount) });
+      const { nodes, flats } = await compute.gradient({
+        phase: 0,
+        round: 3,
+        shards: [shard],
+        samples: samplesOf([shard], 10, shardCount),
+      });
       assert.deepEqual(nodes, cover([shard], shardCount));
       alone.push(flats[0]!);
     }
@@ -76,7 +90,8 @@ for (const [wire, format] of [
   test(`with --wire ${wire} each shard is rounded, and each sum`, async () => {
     const [exact, compute] = [await ready(), await ready({ wire })];
     const of = async (from: LocalCompute, shards: readonly number[]): Promise<Float32Array> =>
-      (await from.gradient({ phase: 0, round: 3, shards, samples: samplesOf(shards, 10, 4) })).flats[0]!;
+      (await from.gradient({ phase: 0, round: 3, shards, samples: samplesOf(shards, 10, 4) }))
+        .flats[0]!;
     const rounded = (flat: Float32Array): Float32Array => {
       atOnce(roundFlat(flat, { format, count: flat.length }));
       return flat;
@@ -85,8 +100,12 @@ for (const [wire, format] of [
     assert.notDeepEqual(rounded(leaves[0]!.slice()), leaves[0]);
     leaves.forEach(rounded);
     assert.deepEqual(await of(compute, [2]), leaves[2]);
-    const pair = (left: Float32Array, right: Float32Array): Float32Array => rounded(left.map((value, index) => value + right[index]!));
-    assert.deepEqual(await of(compute, [0, 1, 2, 3]), pair(pair(leaves[0]!, leaves[1]!), pair(leaves[2]!, leaves[3]!)));
+    const pair = (left: Float32Array, right: Float32Array): Float32Array =>
+      rounded(left.map((value, index) => value + right[index]!));
+    assert.deepEqual(
+      await of(compute, [0, 1, 2, 3]),
+      pair(pair(leaves[0]!, leaves[1]!), pair(leaves[2]!, leaves[3]!)),
+    );
     assert.equal(compute.rounded[0]!.count, compute.manifests['discriminator']!.length);
     assert.equal(exact.rounded[0]!.count, 0);
     assert.notEqual(await compute.fingerprint(), await exact.fingerprint());
@@ -100,7 +119,9 @@ test('gradients are weighted by the shard, losses and metrics are not', async ()
   const mean = (answer.outcomes[0]!.loss + answer.outcomes[1]!.loss) / 2;
   assert.ok(Math.abs(mean - expected.outcomes[0]!.loss) < 1e-6);
   assert.equal(answer.flats.length, 1);
-  answer.flats[0]!.forEach((value, index) => assert.ok(Math.abs(value - expected.flats[0]![index]!) < 1e-6));
+  answer.flats[0]!.forEach((value, index) =>
+    assert.ok(Math.abs(value - expected.flats[0]![index]!) < 1e-6),
+  );
   assert.deepEqual(Object.keys(answer.outcomes[0]!.metrics), ['score', 'dice']);
 });
 
@@ -112,7 +133,11 @@ test('a gradient depends on weights, samples, round, position and seed, and on n
   await two.gradient({ ...job, round: 9 });
   assert.deepEqual(await two.gradient(job), base, 'another process with another history');
   assert.notDeepEqual((await one.gradient({ ...job, round: 6 })).flats, base.flats, 'round');
-  assert.notDeepEqual((await one.gradient({ ...job, samples: job.samples.map((pixel) => 255 - pixel) })).flats, base.flats, 'samples');
+  assert.notDeepEqual(
+    (await one.gradient({ ...job, samples: job.samples.map((pixel) => 255 - pixel) })).flats,
+    base.flats,
+    'samples',
+  );
   const reseeded = await ready();
   const other = await ready({ seed: 8 });
   for (const [network, manifest] of Object.entries(other.manifests))
@@ -132,17 +157,28 @@ test('inputs drawn ahead change nothing, whether that round and those shards com
     [6, [0, 1]],
   ] as const) {
     for (const phase of [0, 1]) {
-      const job = { phase, round, shards, samples: phase === 0 ? samplesOf(shards, 10, 4) : new Uint8Array() };
+      const job = {
+        phase,
+        round,
+        shards,
+        samples: phase === 0 ? samplesOf(shards, 10, 4) : new Uint8Array(),
+      };
       ahead.drawAhead({ round: 5, shards: [1, 2] });
       // The second time they have been used already.
-      for (let time = 0; time < 2; time += 1) assert.deepEqual(await ahead.gradient(job), await plain.gradient(job));
+      for (let time = 0; time < 2; time += 1)
+        assert.deepEqual(await ahead.gradient(job), await plain.gradient(job));
     }
   }
 });
 
 test('a phase that reads no samples gets none', async () => {
   const compute = await ready();
-  const answer = await compute.gradient({ phase: 1, round: 0, shards: [0, 1, 2, 3], samples: new Uint8Array() });
+  const answer = await compute.gradient({
+    phase: 1,
+    round: 0,
+    shards: [0, 1, 2, 3],
+    samples: new Uint8Array(),
+  });
   assert.equal(answer.flats[0]!.length, compute.manifests['generator']!.length);
   await assert.rejects(
     compute.gradient({ phase: 0, round: 0, shards: [0], samples: new Uint8Array(5) }),
@@ -151,7 +187,11 @@ test('a phase that reads no samples gets none', async () => {
 });
 
 test('weights have versions and must have the right length', async () => {
-  const compute = await createCompute({ backend: cpu, recipe: tiny, run: { seed: 1, batchSize: 4, shardCount: 1 } });
+  const compute = await createCompute({
+    backend: cpu,
+    recipe: tiny,
+    run: { seed: 1, batchSize: 4, shardCount: 1 },
+  });
   assert.equal(compute.version('generator'), undefined);
   await assert.rejects(
     compute.gradient({ phase: 1, round: 0, shards: [0], samples: new Uint8Array() }),
@@ -180,12 +220,24 @@ test('pictures come from fixed noise: the same in every round, different for ano
 test('tensors stay constant over 40 steps of weights, both phases and pictures; dispose leaves none', async () => {
   const before = tf.memory().numTensors;
   const compute = await ready();
-  const [generator, discriminator] = ['generator', 'discriminator'].map((network) => initialFlat(compute.manifests[network]!, 1, 1));
+  const [generator, discriminator] = ['generator', 'discriminator'].map((network) =>
+    initialFlat(compute.manifests[network]!, 1, 1),
+  );
   const counts = new Set<number>();
   for (let step = 0; step < 40; step += 1) {
-    await compute.gradient({ phase: 0, round: step * 2, shards: [0, 1, 3], samples: samplesOf([0, 1, 3], 10, 4) });
+    await compute.gradient({
+      phase: 0,
+      round: step * 2,
+      shards: [0, 1, 3],
+      samples: samplesOf([0, 1, 3], 10, 4),
+    });
     compute.setWeights('discriminator', step, discriminator!.slice());
-    await compute.gradient({ phase: 1, round: step * 2 + 1, shards: [0, 1, 3], samples: new Uint8Array() });
+    await compute.gradient({
+      phase: 1,
+      round: step * 2 + 1,
+      shards: [0, 1, 3],
+      samples: new Uint8Array(),
+    });
     compute.setWeights('generator', step, generator!.slice());
     if (step % 50 === 0) await compute.generate({ count: 3 });
     counts.add(compute.tensorCount());
@@ -202,7 +254,10 @@ test('a phase that updates two networks gives the gradients of two phases that u
   const job = { round: 3, shards: [0, 1, 2], samples: samplesOf([0, 1, 2], 10, 4) };
   const apart = await ready({ recipe: { ...tiny, phases } });
   const together = await ready({ recipe: { ...tiny, phases: [both, phase] } });
-  const parts = [await apart.gradient({ phase: 0, ...job }), await apart.gradient({ phase: 1, ...job })];
+  const parts = [
+    await apart.gradient({ phase: 0, ...job }),
+    await apart.gradient({ phase: 1, ...job }),
+  ];
   const whole = await together.gradient({ phase: 0, ...job });
   assert.deepEqual(
     whole.flats.map((flat) => [...flat]),
@@ -229,7 +284,12 @@ test('a loss may read the completed steps, which all repetitions of a step share
     [7, 1],
     [403, 100],
   ] as const) {
-    const { outcomes } = await compute.gradient({ phase: 1, round, shards: [0, 3], samples: new Uint8Array() });
+    const { outcomes } = await compute.gradient({
+      phase: 1,
+      round,
+      shards: [0, 3],
+      samples: new Uint8Array(),
+    });
     assert.deepEqual(
       outcomes.map(({ metrics }) => metrics['step']),
       [step, step],
@@ -262,14 +322,25 @@ test('regularizers of the updated network are added to the loss, once for the ba
   const plain = await (await ready()).gradient(job);
   const compute = await ready({ recipe: regularized('generator') });
   const found = await compute.gradient(job);
-  const kernel = initialFlat(compute.manifests['generator']!, 7, streams.initialWeights).subarray(0, 15);
+  const kernel = initialFlat(compute.manifests['generator']!, 7, streams.initialWeights).subarray(
+    0,
+    15,
+  );
   const penalty = kernel.reduce((sum, weight) => sum + l2 * weight ** 2, 0);
-  found.outcomes.forEach(({ loss }, index) => assert.ok(Math.abs(loss - plain.outcomes[index]!.loss - penalty) < 1e-6));
+  found.outcomes.forEach(({ loss }, index) =>
+    assert.ok(Math.abs(loss - plain.outcomes[index]!.loss - penalty) < 1e-6),
+  );
   found.flats[0]!.forEach((value, index) => {
     const expected = plain.flats[0]![index]! + (index < 15 ? 2 * l2 * kernel[index]! : 0);
-    assert.ok(Math.abs(value - expected) < 1e-6, `element ${index}: ${value}, expected ${expected}`);
+    assert.ok(
+      Math.abs(value - expected) < 1e-6,
+      `element ${index}: ${value}, expected ${expected}`,
+    );
   });
-  assert.deepEqual(await (await ready({ recipe: regularized('discriminator') })).gradient(job), plain);
+  assert.deepEqual(
+    await (await ready({ recipe: regularized('discriminator') })).gradient(job),
+    plain,
+  );
 });
 
 test('a phase is compiled once per shard size', async () => {
@@ -288,13 +359,24 @@ test('only the gradients that are needed are computed', async () => {
   let asked = 0;
   const spyOn = (loss: Loss): Loss => {
     const spied = (context: Context): unknown => {
-      const watched = context.tf.customGrad((x) => ({ value: (x as Tensor).clone(), gradFunc: (dy) => ((asked += 1), dy.clone()) }));
+      const watched = context.tf.customGrad((x) => ({
+        value: (x as Tensor).clone(),
+        gradFunc: (dy) => ((asked += 1), dy.clone()),
+      }));
       const generator = ((z: Tensor) => context.networks['generator']!(watched(z))) as Apply;
-      return (loss as unknown as (context: Context) => unknown)({ ...context, networks: { ...context.networks, generator } });
+      return (loss as unknown as (context: Context) => unknown)({
+        ...context,
+        networks: { ...context.networks, generator },
+      });
     };
     return spied as unknown as Loss;
   };
-  const spied = await ready({ recipe: { ...tiny, phases: tiny.phases.map((phase) => ({ ...phase, loss: spyOn(phase.loss) })) } });
+  const spied = await ready({
+    recipe: {
+      ...tiny,
+      phases: tiny.phases.map((phase) => ({ ...phase, loss: spyOn(phase.loss) })),
+    },
+  });
   const plain = await ready();
   const job = { phase: 0, round: 0, shards: [0], samples: samplesOf([0], 10, 4) };
   assert.deepEqual(await spied.gradient(job), await plain.gradient(job));
@@ -308,7 +390,10 @@ test('pictures are drawn with averages where there are any, and the weights that
   other.setWeights('generator', 1, average);
   const before = await compute.generate({ count: 3 });
   const tensors = compute.tensorCount();
-  assert.deepEqual(await compute.generate({ count: 3, averages: { generator: average } }), await other.generate({ count: 3 }));
+  assert.deepEqual(
+    await compute.generate({ count: 3, averages: { generator: average } }),
+    await other.generate({ count: 3 }),
+  );
   assert.deepEqual(await compute.generate({ count: 3 }), before);
   assert.notDeepEqual(await other.generate({ count: 3 }), before);
   assert.equal(compute.tensorCount(), tensors);
@@ -316,9 +401,15 @@ test('pictures are drawn with averages where there are any, and the weights that
 
 test('rows of an interpolated grid begin and end with the pictures of the plain one', async () => {
   const compute = await ready();
-  const [plain, led] = [await compute.generate({ count: 64 }), await compute.generate({ count: 64, interpolates: true })];
+  const [plain, led] = [
+    await compute.generate({ count: 64 }),
+    await compute.generate({ count: 64, interpolates: true }),
+  ];
   for (const picture of [0, 7, 8, 63])
-    assert.deepEqual(led.subarray(picture * 4, picture * 4 + 4), plain.subarray(picture * 4, picture * 4 + 4));
+    assert.deepEqual(
+      led.subarray(picture * 4, picture * 4 + 4),
+      plain.subarray(picture * 4, picture * 4 + 4),
+    );
   assert.notDeepEqual(led.subarray(4, 8), plain.subarray(4, 8));
   compute.dispose();
 });

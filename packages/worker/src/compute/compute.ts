@@ -1,4 +1,7 @@
-/** What a worker computes: gradients of shards, pictures, and metrics of evaluations. A pure function of (weights, samples, noise key). */
+/**
+ * What a worker computes: gradients of shards, pictures, and metrics of evaluations. A pure
+ * function of (weights, samples, noise key).
+ */
 import type { Manifests, Recipe, RunSettings, ShardOutcome, Work } from '@lockstep/shared';
 import {
   answerLength,
@@ -29,27 +32,43 @@ import type { Networks } from './recipe-functions.ts';
 import { gpuReplicas } from './replica/gpu-replicas.ts';
 import type { LentNetwork, Replica, ReplicaCheck, ReplicaOptions } from './replica/replica.ts';
 import { createDataRows, createDeclaredInputs, cutSamples, drawInputs } from './rows.ts';
-import { ascending, createGradient, type GradientAnswer, type GradientJob, type ShardsJob, type SumMemory } from './shard-gradients.ts';
+import {
+  ascending,
+  createGradient,
+  type GradientAnswer,
+  type GradientJob,
+  type ShardsJob,
+  type SumMemory,
+} from './shard-gradients.ts';
 import { styledPictures } from './generation/styled-pictures.ts';
 
 export interface ComputeOptions {
   readonly backend: Backend;
   readonly recipe: Recipe;
-  readonly run: Pick<RunSettings, 'seed' | 'batchSize' | 'shardCount' | 'wire' | 'arithmetic' | 'bases' | 'privacy'>;
+  readonly run: Pick<
+    RunSettings,
+    'seed' | 'batchSize' | 'shardCount' | 'wire' | 'arithmetic' | 'bases' | 'privacy'
+  >;
 }
 
 export interface ComputeContext extends ComputeOptions {
   readonly networks: Networks;
   readonly evaluator: Evaluator;
   readonly held: HeldWeights;
-  /** The GPU that adds shards and makes noise, if the backend has one and the run's arithmetic lets it. */
+  /**
+   * The GPU that adds shards and makes noise, if the backend has one and the run's arithmetic lets
+   * it.
+   */
   readonly device: Device | undefined;
   /** What computes the phases of a private run that read data. */
   readonly clipping?: Clipping | undefined;
 }
 
 /** Which images, rows or texts to generate. */
-export interface GenerateJob extends Pick<Work, 'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'> {
+export interface GenerateJob extends Pick<
+  Work,
+  'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'
+> {
   readonly count: number;
   readonly averages?: Averages;
   /** For the recipe's `edit`: how much changes, and the bytes of an image with its mask. */
@@ -74,34 +93,65 @@ export interface EvaluationJob extends ShardsJob {
 
 export interface Compute {
   readonly manifests: Manifests;
-  /** Number of elements of the longest sum that `gradient` returns in any phase, batch statistics included. */
+  /**
+   * Number of elements of the longest sum that `gradient` returns in any phase, batch statistics
+   * included.
+   */
   readonly longestGradient: number;
   /** By phase, the part of its gradient that `--wire` rounds. */
   readonly rounded: readonly Rounded[];
   /**
-   * Replaces a network's weights, and its state, if it has any. A state that ends before its frozen weights keeps those that were set last.
-   * The arrays must not change as long as this version is used.
+   * Replaces a network's weights, and its state, if it has any. A state that ends before its frozen
+   * weights keeps those that were set last. The arrays must not change as long as this version is
+   * used.
    */
   setWeights(network: string, version: number, flat: Float32Array, state?: Float32Array): void;
   /** Whether it needs `setWeights` for a network, although its replica has those weights. */
   lacks?(network: string): boolean;
-  /** Computes the summed gradients of a job's shards. One call at a time. Throws `compute-failed` when the backend fails. */
+  /**
+   * Computes the summed gradients of a job's shards. One call at a time. Throws `compute-failed`
+   * when the backend fails.
+   */
   gradient(job: GradientJob, memory?: SumMemory): Promise<GradientAnswer>;
   /** Whether this device needs norms of gradients summed block by block. */
   readonly isNormInBlocks?: boolean;
-  /** Finds out whether its GPU updates weights with the coordinator's bits. Absent if replicas stay in the host's memory. */
+  /**
+   * Finds out whether its GPU updates weights with the coordinator's bits. Absent if replicas stay
+   * in the host's memory.
+   */
   checkReplica?(warn: (sentence: string) => void): Promise<ReplicaCheck>;
-  /** Creates a replica of the model where it computes: on its GPU, or in the processes of its team. Undefined if it cannot. */
-  createReplica?(networks: readonly LentNetwork[], options: ReplicaOptions): Promise<Replica | undefined>;
-  /** Draws the random inputs of a job that may come next. Absent if the implementation does so by itself. */
+  /**
+   * Creates a replica of the model where it computes: on its GPU, or in the processes of its team.
+   * Undefined if it cannot.
+   */
+  createReplica?(
+    networks: readonly LentNetwork[],
+    options: ReplicaOptions,
+  ): Promise<Replica | undefined>;
+  /**
+   * Draws the random inputs of a job that may come next. Absent if the implementation does so by
+   * itself.
+   */
   drawAhead?(job: Pick<GradientJob, 'round' | 'shards'>): void;
-  /** Generates pictures, or tokens of texts. As far as whole grids go, the first ones of a set have equal bits, however many follow. */
+  /**
+   * Generates pictures, or tokens of texts. As far as whole grids go, the first ones of a set have
+   * equal bits, however many follow.
+   */
   generate(job: GenerateJob): Promise<Float32Array>;
-  /** Computes an evaluation's metrics for each shard, as means over its samples, in ascending shard order. */
+  /**
+   * Computes an evaluation's metrics for each shard, as means over its samples, in ascending shard
+   * order.
+   */
   evaluate(job: EvaluationJob): Promise<ShardOutcome[]>;
-  /** Computes, for each sample, its features, then the probability of each class. Only for a recipe with `describe`. */
+  /**
+   * Computes, for each sample, its features, then the probability of each class. Only for a recipe
+   * with `describe`.
+   */
   describe(job: DescribeJob): Promise<Float32Array>;
-  /** Computes the hash that shows whether workers compute equal bits. `warn` is called with what a person should know of the recipe. */
+  /**
+   * Computes the hash that shows whether workers compute equal bits. `warn` is called with what a
+   * person should know of the recipe.
+   */
   fingerprint(warn?: (sentence: string) => void): Promise<string>;
   dispose(): void;
 }
@@ -110,42 +160,69 @@ export interface Compute {
 export interface LocalCompute extends Compute {
   drawAhead(job: Pick<GradientJob, 'round' | 'shards'>): void;
   version(network: string): number | undefined;
-  /** Number of tensors that the backend holds: constant from one job to the next, unless some leak. */
+  /**
+   * Number of tensors that the backend holds: constant from one job to the next, unless some leak.
+   */
   tensorCount(): number;
 }
 
-/** Stack frames that errors record, instead of ten: many calls of libraries may lie between an error and the recipe's own line. */
+/**
+ * Stack frames that errors record, instead of ten: many calls of libraries may lie between an error
+ * and the recipe's own line.
+ */
 const stackDepth = 100;
 
-/** Most elements that the gradient of a phase may have: a gigabyte of float32, the limit of one message frame. */
+/**
+ * Most elements that the gradient of a phase may have: a gigabyte of float32, the limit of one
+ * message frame.
+ */
 const maximumGradient = 2 ** 28;
 
 /** The first arithmetic in which the largest matrices of a base are multiplied in slices. */
 const slicingArithmetic = 6;
 
-/** Builds a recipe's networks on a backend. Throws `recipe-invalid` for networks that break a rule. */
+/**
+ * Builds a recipe's networks on a backend. Throws `recipe-invalid` for networks that break a rule.
+ */
 export async function createCompute(options: ComputeOptions): Promise<LocalCompute> {
   const { backend, run } = options;
   const recipe = withAugmentation(options.recipe);
   const { batchSize, shardCount, arithmetic = 1 } = run;
-  if (batchSize < shardCount) throw new Error(`a batch of ${batchSize} cannot be cut into ${shardCount} shards`);
+  if (batchSize < shardCount)
+    throw new Error(`a batch of ${batchSize} cannot be cut into ${shardCount} shards`);
   Error.stackTraceLimit = Math.max(Error.stackTraceLimit, stackDepth);
   await backend.tf.ready();
   useArithmetic(backend.tf, arithmetic);
   const trained = await buildNetworks(backend.tf, recipe, arithmetic, run.privacy !== undefined);
   const manifests = manifestsOf(trained);
-  const bases = await openBases(backend.tf, run.bases, recipe.bases, arithmetic < slicingArithmetic ? Infinity : undefined);
+  const bases = await openBases(
+    backend.tf,
+    run.bases,
+    recipe.bases,
+    arithmetic < slicingArithmetic ? Infinity : undefined,
+  );
   const networks = { ...trained, ...bases };
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
   const held = createHeldWeights(networks, backend);
   const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
   const device = accelerator && createDevice(backend.tf, accelerator, recipe, arithmetic);
-  // One chat keeps a language model busy, and the gradient of its adapter is smaller than its activations.
-  const size = textGenerator(recipe)?.decode === undefined ? microBatchSize(batchSize, shardCount) : 1;
-  const clipping = run.privacy && createClipping({ backend, recipe, networks, evaluator }, run.privacy.maxGradNorm, batchSize, size);
+  // One chat keeps a language model busy, and the gradient of its adapter is smaller than its
+  // activations.
+  const size =
+    textGenerator(recipe)?.decode === undefined ? microBatchSize(batchSize, shardCount) : 1;
+  const clipping =
+    run.privacy &&
+    createClipping(
+      { backend, recipe, networks, evaluator },
+      run.privacy.maxGradNorm,
+      batchSize,
+      size,
+    );
   const context = { backend, recipe, run, networks, evaluator, held, device, clipping };
   const inputs = createDeclaredInputs(recipe, run, device?.noise);
-  const updated = recipe.phases.map((phase) => updatedNetworks(phase).map((network) => manifests[network]!));
+  const updated = recipe.phases.map((phase) =>
+    updatedNetworks(phase).map((network) => manifests[network]!),
+  );
   const rounded = updated.map((each) => roundedPart(run.wire, each));
   const { gradient, keptGradient } = createGradient(context, inputs, rounded);
   return {
@@ -174,12 +251,15 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
 
 function generatorOf(context: ComputeContext): Compute['generate'] {
   const text = textGenerator(context.recipe);
-  if (text !== undefined) return text.decode === undefined ? createWrite(context) : createDecode(context);
+  if (text !== undefined)
+    return text.decode === undefined ? createWrite(context) : createDecode(context);
   const generate = createGenerate(context);
   return ({ styling, ...job }) =>
     styling === undefined
       ? generate(job)
-      : context.held.run('generate', job.averages, (weights) => styledPictures(context, weights, job, styling));
+      : context.held.run('generate', job.averages, (weights) =>
+          styledPictures(context, weights, job, styling),
+        );
 }
 
 function longestGradient(recipe: Recipe, lengths: readonly number[]): number {
@@ -193,7 +273,12 @@ function longestGradient(recipe: Recipe, lengths: readonly number[]): number {
   );
 }
 
-function createEvaluate({ recipe, run: { seed, shardCount }, evaluator, held }: ComputeContext): Compute['evaluate'] {
+function createEvaluate({
+  recipe,
+  run: { seed, shardCount },
+  evaluator,
+  held,
+}: ComputeContext): Compute['evaluate'] {
   return ({ evaluation, rows, samples, averages, shardDone, ...job }) => {
     const spec = recipe.evaluations![evaluation]!;
     const shards = ascending(job.shards);
@@ -206,8 +291,17 @@ function createEvaluate({ recipe, run: { seed, shardCount }, evaluator, held }: 
       const outcomes: ShardOutcome[] = [];
       for (const shard of shards) {
         const [start, count] = [rows.start + starts[shard]!, sizes[shard]!];
-        const declared = drawInputs(recipe, spec.inputs, { seed, stream: streams.evaluations, round: evaluation, start, count });
-        const stats = await evaluator.evaluation(evaluation, weights)(count, { ...declared, ...dataRows(fieldsOf(shard)) });
+        const declared = drawInputs(recipe, spec.inputs, {
+          seed,
+          stream: streams.evaluations,
+          round: evaluation,
+          start,
+          count,
+        });
+        const stats = await evaluator.evaluation(evaluation, weights)(count, {
+          ...declared,
+          ...dataRows(fieldsOf(shard)),
+        });
         outcomes.push({ shard, loss: 0, ...stats });
         shardDone?.();
       }

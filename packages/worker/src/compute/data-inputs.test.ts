@@ -36,7 +36,9 @@ function dataOf(phase: Recipe['phases'][number], shards: number[], samples: Uint
 
 test('rows of every field, for any shards', () => {
   for (const shards of [[0, 1, 2], [1], [0, 2], [2]]) {
-    const rows = shards.flatMap((shard) => Array.from({ length: sizes[shard]! }, (_, index) => starts[shard]! + index));
+    const rows = shards.flatMap((shard) =>
+      Array.from({ length: sizes[shard]! }, (_, index) => starts[shard]! + index),
+    );
     const data = dataOf(all!, shards, samplesOf(rows));
     for (const shard of shards) {
       const own = Array.from({ length: sizes[shard]! }, (_, index) => starts[shard]! + index);
@@ -53,5 +55,8 @@ test('rows of every field, for any shards', () => {
 
 test('a phase that reads no data gets none, and samples of another length are a mistake', () => {
   assert.deepEqual(dataOf(none!, [0], new Uint8Array(0))(0), {});
-  assert.throws(() => dataOf(all!, [0], new Uint8Array(5)), /5 bytes of samples for shards 0, which take 48/);
+  assert.throws(
+    () => dataOf(all!, [0], new Uint8Array(5)),
+    /5 bytes of samples for shards 0, which take 48/,
+  );
 });

@@ -1,5 +1,11 @@
 /** What a worker reports of the networks that it has built for a run. */
-import { LockstepError, type Manifests, manifestsBytes, maximumManifestsBytes, maximumSentence } from '@lockstep/shared';
+import {
+  LockstepError,
+  type Manifests,
+  manifestsBytes,
+  maximumManifestsBytes,
+  maximumSentence,
+} from '@lockstep/shared';
 import type { Built } from '../core/events.ts';
 import type { Compute } from './compute.ts';
 
@@ -12,14 +18,27 @@ export async function describeNetworks(
   checkSize(compute.manifests, recipe);
   if (generatesOnly) return { manifests: compute.manifests, fingerprint: '0'.repeat(64) };
   let remark: string | undefined;
-  const fingerprint = await compute.fingerprint((sentence) => (remark = sentence.slice(0, maximumSentence)));
-  const device = { ...(compute.isNormInBlocks === true && ({ isNormInBlocks: true } as const)), ...(await compute.checkReplica?.(warn)) };
-  return { manifests: compute.manifests, fingerprint, ...device, ...(remark === undefined ? {} : { remark }) };
+  const fingerprint = await compute.fingerprint(
+    (sentence) => (remark = sentence.slice(0, maximumSentence)),
+  );
+  const device = {
+    ...(compute.isNormInBlocks === true && ({ isNormInBlocks: true } as const)),
+    ...(await compute.checkReplica?.(warn)),
+  };
+  return {
+    manifests: compute.manifests,
+    fingerprint,
+    ...device,
+    ...(remark === undefined ? {} : { remark }),
+  };
 }
 
 function checkSize(manifests: Manifests, recipe: string): void {
   const bytes = manifestsBytes(manifests);
   if (bytes <= maximumManifestsBytes) return;
   const sizes = `${Math.ceil(bytes / 2 ** 20)} MiB, and at most ${maximumManifestsBytes / 2 ** 20} are possible`;
-  throw new LockstepError('recipe-invalid', `The layers of recipe '${recipe}' take ${sizes} to describe. Use fewer layers.`);
+  throw new LockstepError(
+    'recipe-invalid',
+    `The layers of recipe '${recipe}' take ${sizes} to describe. Use fewer layers.`,
+  );
 }

@@ -1,7 +1,14 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import test from 'node:test';
-import { defineRecipe, initialFlat, LockstepError, type Recipe, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  defineRecipe,
+  initialFlat,
+  LockstepError,
+  type Recipe,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import { createCompute } from './compute.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
@@ -17,10 +24,15 @@ const recipe = defineRecipe({
     net: (library) => {
       const input = library.input({ shape: [3], name: 'in' });
       const seen = library.layers.dense({ units: 2, name: 'seen' }).apply(input) as typeof input;
-      const dropped = library.layers.dropout({ rate: 0.9, name: 'drop' }).apply(seen) as typeof input;
+      const dropped = library.layers
+        .dropout({ rate: 0.9, name: 'drop' })
+        .apply(seen) as typeof input;
       return library.model({
         inputs: input,
-        outputs: [library.layers.dense({ units: 4, name: 'logits' }).apply(dropped) as typeof input, seen],
+        outputs: [
+          library.layers.dense({ units: 4, name: 'logits' }).apply(dropped) as typeof input,
+          seen,
+        ],
       });
     },
   },
@@ -46,7 +58,11 @@ const recipe = defineRecipe({
 
 async function ready(from: Recipe) {
   const backend = { name: 'cpu', device: 'cpu', tf, compile: <F>(eager: F): F => eager };
-  const compute = await createCompute({ backend, recipe: from, run: { seed: 7, batchSize: 4, shardCount: 1 } });
+  const compute = await createCompute({
+    backend,
+    recipe: from,
+    run: { seed: 7, batchSize: 4, shardCount: 1 },
+  });
   const weights = initialFlat(compute.manifests['net']!, 7, 1);
   compute.setWeights('net', 0, weights);
   return { compute, weights };
@@ -62,12 +78,16 @@ test('features and probabilities of each picture are those of a matrix product, 
   assert.equal(compute.tensorCount(), tensors);
   assert.equal(found.length, count * 6);
   const of = (name: string): number[] => {
-    const { offset, shape } = compute.manifests['net']!.parameters.find((parameter) => parameter.name === name)!;
+    const { offset, shape } = compute.manifests['net']!.parameters.find(
+      (parameter) => parameter.name === name,
+    )!;
     return [...weights.subarray(offset, offset + shape.reduce((a, b) => a * b, 1))];
   };
   const dense = (input: readonly number[], layer: string): number[] => {
     const [kernel, bias] = [of(`${layer}/kernel`), of(`${layer}/bias`)];
-    return bias.map((start, unit) => input.reduce((sum, value, index) => sum + value * kernel[index * bias.length + unit]!, start));
+    return bias.map((start, unit) =>
+      input.reduce((sum, value, index) => sum + value * kernel[index * bias.length + unit]!, start),
+    );
   };
   for (const row of [0, 249, 250, 499, 502]) {
     const features = dense(
@@ -76,7 +96,10 @@ test('features and probabilities of each picture are those of a matrix product, 
     );
     const logits = dense(features, 'logits');
     const sum = logits.reduce((total, logit) => total + Math.exp(logit), 0);
-    for (const [index, value] of [...features, ...logits.map((logit) => Math.exp(logit) / sum)].entries())
+    for (const [index, value] of [
+      ...features,
+      ...logits.map((logit) => Math.exp(logit) / sum),
+    ].entries())
       assert.ok(Math.abs(found[row * 6 + index]! - value) < 1e-5, `row ${row}, number ${index}`);
   }
   compute.dispose();
@@ -89,7 +112,8 @@ test('what is not of the promised shape is refused', async () => {
     (error) =>
       error instanceof LockstepError &&
       error.code === 'recipe-invalid' &&
-      error.message === "Recipe 'classes', describe: features must be float32 [2, 3], not float32 [2, 2].",
+      error.message ===
+        "Recipe 'classes', describe: features must be float32 [2, 3], not float32 [2, 2].",
   );
   compute.dispose();
 });

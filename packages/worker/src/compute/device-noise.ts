@@ -1,12 +1,24 @@
 /**
- * Noise that a GPU makes, with the bits of a CPU's: drawing and uploading it would be a fifth of the host's time for a GAN, and most of it
- * for diffusion. Runs before `replicaArithmetic` go on making large normal noise of the host's uniform numbers, with other last bits.
+ * Noise that a GPU makes, with the bits of a CPU's: drawing and uploading it would be a fifth of
+ * the host's time for a GAN, and most of it for diffusion. Runs before `replicaArithmetic` go on
+ * making large normal noise of the host's uniform numbers, with other last bits.
  */
-import { type Coordinates, elementCount, type InputSpec, type Recipe, replicaArithmetic, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  type Coordinates,
+  elementCount,
+  type InputSpec,
+  type Recipe,
+  replicaArithmetic,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import type { Accelerator } from '@lockstep/tensorflow';
 import type { InputMemory } from './input-memory.ts';
 
-/** Fewest numbers in a sample's noise that are worth a launch; and the dozen launches of `boxMuller`. */
+/**
+ * Fewest numbers in a sample's noise that are worth a launch; and the dozen launches of
+ * `boxMuller`.
+ */
 const [shortestRow, shortestFormerRow] = [16, 1024];
 
 export type DeviceNoise = ReturnType<typeof createDeviceNoise>;
@@ -18,24 +30,45 @@ export function createDeviceNoise(
   { inputs }: Pick<Recipe, 'inputs'>,
   arithmetic: number,
 ) {
-  const { run, close } = accelerator.compile(({ inputs: { uniforms } }) => [boxMuller(tf, uniforms!)]);
+  const { run, close } = accelerator.compile(({ inputs: { uniforms } }) => [
+    boxMuller(tf, uniforms!),
+  ]);
   return {
-    /** The recipe's inputs that are drawn as uniform numbers, and made normal here. They come in pairs, which must not span two samples. */
+    /**
+     * The recipe's inputs that are drawn as uniform numbers, and made normal here. They come in
+     * pairs, which must not span two samples.
+     */
     names: Object.keys(inputs).filter((name) => {
       const length = elementCount(inputs[name]!.shape);
-      return arithmetic < replicaArithmetic && inputs[name]!.distribution === 'normal' && length >= shortestFormerRow && length % 2 === 0;
+      return (
+        arithmetic < replicaArithmetic &&
+        inputs[name]!.distribution === 'normal' &&
+        length >= shortestFormerRow &&
+        length % 2 === 0
+      );
     }),
     /** Call it inside `tf.tidy`. */
     normalsOf: (uniforms: Tensor): Tensor => run({ weights: {}, inputs: { uniforms } })[0]!,
-    draws: ({ shape }: InputSpec): boolean => memory.isInUse() && elementCount(shape) >= shortestRow,
+    draws: ({ shape }: InputSpec): boolean =>
+      memory.isInUse() && elementCount(shape) >= shortestRow,
     /** Draws rows of `spec` into a tensor of `shape`, in the memory of this `key`. */
-    draw: (key: string, spec: InputSpec, shape: readonly number[], coordinates: Coordinates): Tensor =>
-      memory.filled(key, shape, (gpu, flat) => gpu.drawRows(flat, spec.distribution, elementCount(spec.shape), coordinates)),
+    draw: (
+      key: string,
+      spec: InputSpec,
+      shape: readonly number[],
+      coordinates: Coordinates,
+    ): Tensor =>
+      memory.filled(key, shape, (gpu, flat) =>
+        gpu.drawRows(flat, spec.distribution, elementCount(spec.shape), coordinates),
+      ),
     close,
   };
 }
 
-/** As `assembly/normals.ts` of the shared package, in float32: each pair of numbers in [0, 1) becomes a pair of normals. */
+/**
+ * As `assembly/normals.ts` of the shared package, in float32: each pair of numbers in [0, 1)
+ * becomes a pair of normals.
+ */
 function boxMuller(tf: Tf, uniforms: Tensor): Tensor {
   const [first, second] = tf.split(tf.reshape(uniforms, [-1, 2]), 2, 1) as [Tensor, Tensor];
   const radius = tf.sqrt(tf.mul(tf.log(tf.add(first, 2 ** -24)), -2));

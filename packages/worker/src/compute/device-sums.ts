@@ -1,4 +1,7 @@
-/** The gradients of a worker's shards on a GPU: their inputs go up together, sums follow the tree of `tree.ts`, and one download ends it. */
+/**
+ * The gradients of a worker's shards on a GPU: their inputs go up together, sums follow the tree of
+ * `tree.ts`, and one download ends it.
+ */
 import {
   foldTree,
   free,
@@ -20,15 +23,22 @@ import type { KeptAnswer, ShardsToSum, Sums } from './shard-gradients.ts';
 import { createInputTensors, statsOf, type Rows } from './tensors.ts';
 
 /**
- * Computes and sums shards on the device. Returns undefined if a shard may have had no sample that counts, and its gradient of NaN has
- * spoilt a sum: only the host can tell, shard by shard.
+ * Computes and sums shards on the device. Returns undefined if a shard may have had no sample that
+ * counts, and its gradient of NaN has spoilt a sum: only the host can tell, shard by shard.
  */
-export function sumOnDevice(device: Device, context: ComputeContext, all: ShardsToSum): Promise<Sums | undefined> {
+export function sumOnDevice(
+  device: Device,
+  context: ComputeContext,
+  all: ShardsToSum,
+): Promise<Sums | undefined> {
   return withRound(device, context, all, async ({ makeCalls }) => {
     const { kept, read, metrics } = await makeCalls();
     // Together, since the host waits for each download.
     const values = device.accelerator.download([...kept, ...read]);
-    const [flats, outcomes] = [values.splice(0, kept.length), outcomesOf(all.shards, metrics, values)];
+    const [flats, outcomes] = [
+      values.splice(0, kept.length),
+      outcomesOf(all.shards, metrics, values),
+    ];
     const isSpoilt = ({ loss, weight }: ShardOutcome): boolean =>
       Number.isNaN(loss) || (weight === 0 && flats.some((flat) => flat.some(Number.isNaN)));
     if (!outcomes.some(isSpoilt)) return { flats, outcomes };
@@ -38,10 +48,15 @@ export function sumOnDevice(device: Device, context: ComputeContext, all: Shards
 }
 
 /**
- * Computes and sums shards on the device, and downloads only their losses. The caller disposes the sums. A replica has the same shards
- * in round after round, so for a small model it pays to make all their calls one.
+ * Computes and sums shards on the device, and downloads only their losses. The caller disposes the
+ * sums. A replica has the same shards in round after round, so for a small model it pays to make
+ * all their calls one.
  */
-export function keepOnDevice(device: Device, context: ComputeContext, all: ShardsToSum): Promise<Pick<KeptAnswer, 'tensors' | 'outcomes'>> {
+export function keepOnDevice(
+  device: Device,
+  context: ComputeContext,
+  all: ShardsToSum,
+): Promise<Pick<KeptAnswer, 'tensors' | 'outcomes'>> {
   const { accelerator, roundFor } = device;
   const { combine } = accelerator;
   const { phase, shards, shardDone } = all;
@@ -70,7 +85,9 @@ interface Round {
   readonly makeCalls: () => Promise<CallResults & { readonly metrics: readonly string[] }>;
 }
 
-/** Uploads the inputs of a round. They, and the results of `makeCalls`, are disposed after `use`. */
+/**
+ * Uploads the inputs of a round. They, and the results of `makeCalls`, are disposed after `use`.
+ */
 async function withRound<Found>(
   device: Device,
   context: ComputeContext,
@@ -84,7 +101,9 @@ async function withRound<Found>(
   const [tensors, arrays] = [[] as Tensor[], [] as Float32Array[]];
   const kept = <Made extends Tensor>(tensor: Made): Made => (tensors.push(tensor), tensor);
   try {
-    const prepared = new Map(shards.map((shard) => [shard, prepareShard(device, context, all, shard, tensors, arrays)]));
+    const prepared = new Map(
+      shards.map((shard) => [shard, prepareShard(device, context, all, shard, tensors, arrays)]),
+    );
     const weights = Object.values(all.weights).flat();
     const inputs = [...weights, ...[...prepared.values()].flatMap((each) => each.inputs)];
     accelerator.upload(inputs);
@@ -96,14 +115,21 @@ async function withRound<Found>(
       let names: string[] = [];
       const ofShard = (shard: number): Terms => {
         const pixels = pixelsOf(shard);
-        const { gradient, loss, metrics } = tf.tidy(() => ({ ...prepared.get(shard)!.run(pixels) }));
+        const { gradient, loss, metrics } = tf.tidy(() => ({
+          ...prepared.get(shard)!.run(pixels),
+        }));
         tf.dispose(pixels);
         names = Object.keys(metrics);
         scalars.push(...[loss, ...Object.values(metrics)].map(kept));
         shardDone?.();
         return added({ gradient: kept(gradient) });
       };
-      for (const node of nodes) sums.push(settled(await foldTree(node, sizes.length, ofShard, (left, right) => added({ left, right }))));
+      for (const node of nodes)
+        sums.push(
+          settled(
+            await foldTree(node, sizes.length, ofShard, (left, right) => added({ left, right })),
+          ),
+        );
       return { kept: sums, read: scalars, metrics: names };
     };
     const isSmall = shards.length * bytesOf(weights) + pixelBytesOf(prepared) <= waitingBytes;
@@ -115,7 +141,11 @@ async function withRound<Found>(
 }
 
 /** `values`: of each shard, its loss and then the metrics of these names. */
-function outcomesOf(shards: readonly number[], names: readonly string[], values: readonly Float32Array[]): ShardOutcome[] {
+function outcomesOf(
+  shards: readonly number[],
+  names: readonly string[],
+  values: readonly Float32Array[],
+): ShardOutcome[] {
   const count = 1 + names.length;
   return shards.map((shard, index) => {
     const [loss, ...metrics] = values.slice(index * count, (index + 1) * count);
@@ -124,9 +154,13 @@ function outcomesOf(shards: readonly number[], names: readonly string[], values:
   });
 }
 
-const bytesOf = (tensors: readonly Tensor[]): number => tensors.reduce((sum, { size }) => sum + 4 * size, 0);
+const bytesOf = (tensors: readonly Tensor[]): number =>
+  tensors.reduce((sum, { size }) => sum + 4 * size, 0);
 
-/** Most bytes that wait on the GPU for the work of several shards to be one call. For small models, calls are most of the host's time. */
+/**
+ * Most bytes that wait on the GPU for the work of several shards to be one call. For small models,
+ * calls are most of the host's time.
+ */
 const waitingBytes = 2 ** 25;
 
 type Kept = (tensor: Tensor) => Tensor;
@@ -134,14 +168,20 @@ type Kept = (tensor: Tensor) => Tensor;
 /** Adds small gradients all at once, and large ones as they come, which frees their memory. */
 function createLateSums(accelerator: Accelerator, rounded: Rounded, kept: Kept) {
   const leavesOf = (terms: Terms): Tensor[] =>
-    'left' in terms ? [terms.left, terms.right].flatMap(leavesOf) : ['sum' in terms ? terms.sum : terms.gradient];
+    'left' in terms
+      ? [terms.left, terms.right].flatMap(leavesOf)
+      : ['sum' in terms ? terms.sum : terms.gradient];
   function settled(terms: Terms): Tensor {
     if ('sum' in terms) return terms.sum;
     const sum = kept(accelerator.sum(terms, rounded));
     for (const leaf of leavesOf(terms)) leaf.dispose();
     return sum;
   }
-  return { settled, added: (terms: Terms): Terms => (bytesOf(leavesOf(terms)) > waitingBytes ? { sum: settled(terms) } : terms) };
+  return {
+    settled,
+    added: (terms: Terms): Terms =>
+      bytesOf(leavesOf(terms)) > waitingBytes ? { sum: settled(terms) } : terms,
+  };
 }
 
 type Prepared = ReadonlyMap<number, ReturnType<typeof prepareShard>>;
@@ -150,18 +190,28 @@ type Prepared = ReadonlyMap<number, ReturnType<typeof prepareShard>>;
 const pixelBytesOf = (prepared: Prepared): number =>
   4 * bytesOf([...prepared.values()].flatMap(({ images }) => images.map(({ packed }) => packed)));
 
-/** Returns the function that gives a shard's images as numbers, by input. Small ones are converted for all shards at once. */
+/**
+ * Returns the function that gives a shard's images as numbers, by input. Small ones are converted
+ * for all shards at once.
+ */
 function createPixels(accelerator: Accelerator, prepared: Prepared, kept: Kept) {
   const all = [...prepared.values()].flatMap(({ images }) => images);
-  const early = pixelBytesOf(prepared) <= waitingBytes ? accelerator.lookUp(all).map(kept) : undefined;
+  const early =
+    pixelBytesOf(prepared) <= waitingBytes ? accelerator.lookUp(all).map(kept) : undefined;
   return (shard: number): Record<string, Tensor> => {
     const { images } = prepared.get(shard)!;
-    const numbers = early === undefined ? accelerator.lookUp(images).map(kept) : images.map((each) => early[all.indexOf(each)]!);
+    const numbers =
+      early === undefined
+        ? accelerator.lookUp(images).map(kept)
+        : images.map((each) => early[all.indexOf(each)]!);
     return Object.fromEntries(images.map(({ name }, index) => [name, numbers[index]!]));
   };
 }
 
-/** Makes a shard's inputs, and adds those that are still on the host to `tensors` and `arrays`. `run` runs its phase. */
+/**
+ * Makes a shard's inputs, and adds those that are still on the host to `tensors` and `arrays`.
+ * `run` runs its phase.
+ */
 function prepareShard(
   { memory, noise: { names, normalsOf, draws, draw } }: Device,
   { backend: { tf }, recipe, evaluator }: ComputeContext,
@@ -171,8 +221,13 @@ function prepareShard(
   arrays: Float32Array[],
 ) {
   const [count, fields, wanted] = [sizes[shard]!, fieldsOf(shard), recipe.phases[phase]!.inputs];
-  const rowsOf = (declared: Rows, some: readonly FieldBytes[]): Rows => ({ ...declared, ...createDataRows()(some) });
-  const { noise, run } = evaluator.compiledFor(phase, count, weights, () => rowsOf(random.take(round, shard, wanted), fields));
+  const rowsOf = (declared: Rows, some: readonly FieldBytes[]): Rows => ({
+    ...declared,
+    ...createDataRows()(some),
+  });
+  const { noise, run } = evaluator.compiledFor(phase, count, weights, () =>
+    rowsOf(random.take(round, shard, wanted), fields),
+  );
   const large = random.declared.filter(({ name, spec }) => wanted.includes(name) && draws(spec));
   const small = wanted.filter((name) => !large.some((each) => each.name === name));
   const declared = random.take(round, shard, small);
@@ -188,9 +243,12 @@ function prepareShard(
     tensors.push(tf.tensor(arrays.at(-1)!, [...shape]));
     return tensors.at(-1)!;
   };
-  for (const { name, spec, stream } of large) inputs[name] = drawnThere(spec, [count, ...spec.shape], stream);
+  for (const { name, spec, stream } of large)
+    inputs[name] = drawnThere(spec, [count, ...spec.shape], stream);
   for (const [index, { spec, shape }] of noise.entries())
-    inputs[noiseName(index)] = draws(spec) ? drawnThere(spec, shape, streams.layers + index) : drawnHere(spec, shape, index);
+    inputs[noiseName(index)] = draws(spec)
+      ? drawnThere(spec, shape, streams.layers + index)
+      : drawnHere(spec, shape, index);
   const packedHere = (bytes: Uint8Array): Tensor => {
     arrays.push(pack(bytes));
     tensors.push(tf.tensor1d(arrays.at(-1)!));
@@ -206,14 +264,20 @@ function prepareShard(
     images,
     inputs: [...Object.values(inputs), ...images.map(({ packed }) => packed)],
     run(pixels: Readonly<Record<string, Tensor>>) {
-      const normals = names.filter((name) => name in inputs).map((name) => [name, normalsOf(inputs[name]!)] as const);
+      const normals = names
+        .filter((name) => name in inputs)
+        .map((name) => [name, normalsOf(inputs[name]!)] as const);
       return run({ weights, inputs: { ...inputs, ...pixels, ...Object.fromEntries(normals) } });
     },
   };
 }
 
 /** Reads back the normals that the device makes of these uniform numbers. */
-export function normalsFromDevice(tf: Tf, { accelerator, noise }: Device, uniforms: Float32Array): Float32Array {
+export function normalsFromDevice(
+  tf: Tf,
+  { accelerator, noise }: Device,
+  uniforms: Float32Array,
+): Float32Array {
   const normals = tf.tidy(() => noise.normalsOf(tf.tensor1d(uniforms)));
   const [values] = accelerator.download([normals]);
   normals.dispose();

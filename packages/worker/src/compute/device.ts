@@ -4,7 +4,10 @@ import type { Accelerator, CombinedCalls } from '@lockstep/tensorflow';
 import { createDeviceNoise, type DeviceNoise } from './device-noise.ts';
 import { createInputMemory, type InputMemory } from './input-memory.ts';
 
-/** All that a round computes, as one graph. `metrics`: the names of the values that follow each shard's loss. */
+/**
+ * All that a round computes, as one graph. `metrics`: the names of the values that follow each
+ * shard's loss.
+ */
 export type CombinedRound = CombinedCalls & { readonly metrics: readonly string[] };
 
 export interface Device {
@@ -19,7 +22,12 @@ export interface Device {
 /** Most graphs of rounds that are kept. A replica gets other shards when workers come and go. */
 const mostRounds = 32;
 
-export function createDevice(tf: Tf, accelerator: Accelerator, recipe: Recipe, arithmetic: number): Device {
+export function createDevice(
+  tf: Tf,
+  accelerator: Accelerator,
+  recipe: Recipe,
+  arithmetic: number,
+): Device {
   const memory = createInputMemory(tf);
   const noise = createDeviceNoise(tf, accelerator, memory, recipe, arithmetic);
   const rounds = new Map<string, CombinedRound>();

@@ -1,4 +1,7 @@
-/** A phase of a recipe as a function of tensors that computes its gradient: backends run it as it is, or record it. */
+/**
+ * A phase of a recipe as a function of tensors that computes its gradient: backends run it as it
+ * is, or record it.
+ */
 import type { Phase, Scalar, Tensor, Tf } from '@lockstep/shared';
 import { LockstepError, updatedNetworks } from '@lockstep/shared';
 import type { PhaseFunction } from '@lockstep/tensorflow';
@@ -7,14 +10,24 @@ import { createPhasePass } from './phase-pass.ts';
 import { applyAll, callLoss, type Model, whereIs } from './recipe-functions.ts';
 import { weightName, withWeight } from './tensors.ts';
 
-/** Least mean number of elements for which a gradient stays in parts: reading one more tensor takes as long as copying so many. */
+/**
+ * Least mean number of elements for which a gradient stays in parts: reading one more tensor takes
+ * as long as copying so many.
+ */
 const smallestPart = 2 ** 15;
 
 /**
- * Computes loss, metrics and gradient of a phase. TF.js computes no gradient for the weights of networks that it does not update.
- * `mayStayInParts`: whether the backend can join the gradients of the parameters while they are read.
+ * Computes loss, metrics and gradient of a phase. TF.js computes no gradient for the weights of
+ * networks that it does not update. `mayStayInParts`: whether the backend can join the gradients of
+ * the parameters while they are read.
  */
-export function eagerPhase(model: Model, phase: Phase, count: number, batchSize: number, mayStayInParts = false): PhaseFunction {
+export function eagerPhase(
+  model: Model,
+  phase: Phase,
+  count: number,
+  batchSize: number,
+  mayStayInParts = false,
+): PhaseFunction {
   const { tf, recipe, networks } = model;
   const share = count / batchSize;
   const where = whereIs(recipe, 'phase', phase);
@@ -30,25 +43,44 @@ export function eagerPhase(model: Model, phase: Phase, count: number, batchSize:
           const trained = parameters.slice(start, (start += parameterCount(name)));
           return [name, [...trained, ...weights[name]!.slice(trained.length)]] as const;
         });
-        const result = callLoss(model, phase, applyAll(networks, { ...weights, ...Object.fromEntries(own) }, pass), inputs);
+        const result = callLoss(
+          model,
+          phase,
+          applyAll(networks, { ...weights, ...Object.fromEntries(own) }, pass),
+          inputs,
+        );
         // The tape's own tidy would dispose metrics before they can be returned.
-        for (const [name, metric] of Object.entries(withWeight(result.metrics, result.weight))) kept[name] = tf.keep(metric.clone());
+        for (const [name, metric] of Object.entries(withWeight(result.metrics, result.weight)))
+          kept[name] = tf.keep(metric.clone());
         // Regularizers of the updated networks only: the weights of the others are constants here.
         const penalties = own.flatMap(([name, each]) => networks[name]!.penalty(each) ?? []);
-        return penalties.reduce<Scalar>((sum, penalty) => tf.add(sum, penalty), result.loss as Scalar);
+        return penalties.reduce<Scalar>(
+          (sum, penalty) => tf.add(sum, penalty),
+          result.loss as Scalar,
+        );
       };
       const parameters = updated.flatMap((name) => weights[name]!.slice(0, parameterCount(name)));
       const { value, grads } = differentiate(tf, forward, parameters, share, updated, where);
       const states = updated.map((name) => networks[name]!);
       const { [weightName]: weight } = kept;
-      const weighted = weight === undefined ? grads : grads.map((each) => tf.mul(each, tf.div(weight, count)));
-      const parts = [...weighted.map((each) => each.reshape([-1])), ...statistics(states, share, where)];
-      const staysInParts = mayStayInParts && parts.reduce((sum, { size }) => sum + size, 0) >= parts.length * smallestPart;
-      const gradient = staysInParts ? { gradient: parts[0]!, rest: parts.slice(1) } : { gradient: tf.concat(parts) };
+      const weighted =
+        weight === undefined ? grads : grads.map((each) => tf.mul(each, tf.div(weight, count)));
+      const parts = [
+        ...weighted.map((each) => each.reshape([-1])),
+        ...statistics(states, share, where),
+      ];
+      const staysInParts =
+        mayStayInParts &&
+        parts.reduce((sum, { size }) => sum + size, 0) >= parts.length * smallestPart;
+      const gradient = staysInParts
+        ? { gradient: parts[0]!, rest: parts.slice(1) }
+        : { gradient: tf.concat(parts) };
       return {
         ...gradient,
         loss: value,
-        metrics: Object.fromEntries(Object.entries(kept).map(([name, metric]) => [name, metric.clone()])),
+        metrics: Object.fromEntries(
+          Object.entries(kept).map(([name, metric]) => [name, metric.clone()]),
+        ),
       };
     } finally {
       for (const metric of Object.values(kept)) metric.dispose();
@@ -57,7 +89,10 @@ export function eagerPhase(model: Model, phase: Phase, count: number, batchSize:
   };
 }
 
-/** Computes the loss, and its gradients times `weight`: seeding the backward pass with that factor costs nothing. */
+/**
+ * Computes the loss, and its gradients times `weight`: seeding the backward pass with that factor
+ * costs nothing.
+ */
 function differentiate(
   tf: Tf,
   forward: (...parameters: Tensor[]) => Scalar,
@@ -69,7 +104,8 @@ function differentiate(
   try {
     return tf.valueAndGrads(forward)([...parameters], tf.scalar(weight));
   } catch (error) {
-    if (!(error instanceof Error && error.message.startsWith('Cannot compute gradient of y=f(x)'))) throw error;
+    if (!(error instanceof Error && error.message.startsWith('Cannot compute gradient of y=f(x)')))
+      throw error;
     const problem = `its loss does not depend on every parameter of '${updated.join("' and '")}', which it updates`;
     throw new LockstepError(
       'recipe-invalid',

@@ -1,15 +1,29 @@
-/** The functions of a recipe as functions of plain arrays. They throw `recipe-invalid` for unusable results. */
+/**
+ * The functions of a recipe as functions of plain arrays. They throw `recipe-invalid` for unusable
+ * results.
+ */
 import { pictureInput, realRows, type Recipe } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import { createInference } from './inference.ts';
 import { createPhases } from './phases.ts';
-import { callLoss, callMetrics, type Networks, runGenerate, type WeightsByNetwork } from './recipe-functions.ts';
+import {
+  callLoss,
+  callMetrics,
+  type Networks,
+  runGenerate,
+  type WeightsByNetwork,
+} from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
 import { createInputTensors, statsOf, type Rows, weighed, withWeight } from './tensors.ts';
 
 export type Evaluator = ReturnType<typeof createEvaluator>;
 
-export function createEvaluator(backend: Backend, recipe: Recipe, networks: Networks, batchSize: number) {
+export function createEvaluator(
+  backend: Backend,
+  recipe: Recipe,
+  networks: Networks,
+  batchSize: number,
+) {
   const { tf } = backend;
   const model = { tf, recipe, networks };
   const inference = createInference(backend, networks);
@@ -20,7 +34,10 @@ export function createEvaluator(backend: Backend, recipe: Recipe, networks: Netw
       const found = await inference.run(key, weights, () => tensors(rows, count), call);
       return statsOf(Object.keys(found), Object.values(found));
     };
-  /** Returns the function that computes a phase's loss alone, in inference mode: batch normalization uses its moving averages. */
+  /**
+   * Returns the function that computes a phase's loss alone, in inference mode: batch normalization
+   * uses its moving averages.
+   */
   const loss = (phase: number, weights: WeightsByNetwork): MeansOf =>
     means(`loss ${phase}`, weights, (networks, inputs) => {
       const found = callLoss(model, recipe.phases[phase]!, networks, inputs);
@@ -32,7 +49,10 @@ export function createEvaluator(backend: Backend, recipe: Recipe, networks: Netw
     phase,
     compiledFor,
     infer: inference.run,
-    /** Generates pictures [count, ...shape of `sampleInput`], with values in the range of that input. Only for a recipe that draws. */
+    /**
+     * Generates pictures [count, ...shape of `sampleInput`], with values in the range of that
+     * input. Only for a recipe that draws.
+     */
     async generate(count: number, weights: WeightsByNetwork, rows: Rows): Promise<Float32Array> {
       const { samples } = await inference.run(
         `generate ${count}`,
@@ -42,16 +62,30 @@ export function createEvaluator(backend: Backend, recipe: Recipe, networks: Netw
       );
       return samples!;
     },
-    /** Generates pictures from a given one. `bytes`: its pixels, then a 0 or 1 for each of them. Only for a recipe with `edit`. */
-    async edit(count: number, weights: WeightsByNetwork, rows: Rows, bytes: Uint8Array, strength: number): Promise<Float32Array> {
+    /**
+     * Generates pictures from a given one. `bytes`: its pixels, then a 0 or 1 for each of them.
+     * Only for a recipe with `edit`.
+     */
+    async edit(
+      count: number,
+      weights: WeightsByNetwork,
+      rows: Rows,
+      bytes: Uint8Array,
+      strength: number,
+    ): Promise<Float32Array> {
       const { spec, rowBytes } = pictureInput(recipe)!;
       const [height, width] = spec.shape as [number, number];
       const marks = bytes.subarray(rowBytes, rowBytes + height * width);
       const source = () => ({
         'edited image': tf.tensor(realRows(spec, bytes.subarray(0, rowBytes)), [1, ...spec.shape]),
-        ...(marks.includes(0) && { 'edited mask': tf.tensor(Float32Array.from(marks), [1, height, width, 1]) }),
+        ...(marks.includes(0) && {
+          'edited mask': tf.tensor(Float32Array.from(marks), [1, height, width, 1]),
+        }),
       });
-      const call: Parameters<typeof inference.run>[3] = (networks, { 'edited image': image, 'edited mask': mask, ...inputs }) => ({
+      const call: Parameters<typeof inference.run>[3] = (
+        networks,
+        { 'edited image': image, 'edited mask': mask, ...inputs },
+      ) => ({
         samples: runGenerate(model, networks, inputs, count, { image: image!, mask, strength }),
       });
       const inputs = () => ({ ...tensors(rows, count), ...source() });
@@ -61,10 +95,14 @@ export function createEvaluator(backend: Backend, recipe: Recipe, networks: Netw
     /** Returns the function that computes an evaluation's metrics. */
     evaluation(index: number, weights: WeightsByNetwork): MeansOf {
       const { inputs } = recipe.evaluations![index]!;
-      const meansOf = means(`evaluation ${index}`, weights, (networks, inputs) => callMetrics(model, index, networks, inputs));
+      const meansOf = means(`evaluation ${index}`, weights, (networks, inputs) =>
+        callMetrics(model, index, networks, inputs),
+      );
       return async (count, rows) => {
         const stats = await meansOf(count, rows);
-        return weighed(stats, Object.values(stats.metrics), () => countNothing(recipe, inputs, count, rows, meansOf));
+        return weighed(stats, Object.values(stats.metrics), () =>
+          countNothing(recipe, inputs, count, rows, meansOf),
+        );
       };
     },
     dispose() {

@@ -1,10 +1,22 @@
-/** Finds the recipe of a run. Code is never sent: the worker has the recipe itself, built in or in its --recipe, and the hashes must match. */
+/**
+ * Finds the recipe of a run. Code is never sent: the worker has the recipe itself, built in or in
+ * its --recipe, and the hashes must match.
+ */
 import { loadBuiltInRecipe, type LoadedRecipe, loadRecipe, recipeNames } from '@lockstep/models';
 import { LockstepError, type Recipe, type RunSettings } from '@lockstep/shared';
 
-/** Loads the worker's own copy of a run's recipe. Throws `recipe-mismatch` if its hash is not that of the coordinator's. */
-export async function findRecipe(wanted: RunSettings['recipe'], recipeFile: string | undefined): Promise<Recipe> {
-  const { recipe, hash } = recipeFile === undefined ? builtIn(wanted) : await loadRecipe(recipeFile, wanted.given && (() => wanted.given!));
+/**
+ * Loads the worker's own copy of a run's recipe. Throws `recipe-mismatch` if its hash is not that
+ * of the coordinator's.
+ */
+export async function findRecipe(
+  wanted: RunSettings['recipe'],
+  recipeFile: string | undefined,
+): Promise<Recipe> {
+  const { recipe, hash } =
+    recipeFile === undefined
+      ? builtIn(wanted)
+      : await loadRecipe(recipeFile, wanted.given && (() => wanted.given!));
   if (hash === wanted.hash) return recipe;
   const hint =
     recipeFile === undefined
@@ -16,7 +28,10 @@ export async function findRecipe(wanted: RunSettings['recipe'], recipeFile: stri
   );
 }
 
-/** Loads a built-in recipe by name, never by path: otherwise the coordinator could make this worker run any local module. */
+/**
+ * Loads a built-in recipe by name, never by path: otherwise the coordinator could make this worker
+ * run any local module.
+ */
 function builtIn({ name, given }: RunSettings['recipe']): LoadedRecipe {
   if (recipeNames.includes(name)) return loadBuiltInRecipe(name, given);
   throw new LockstepError(

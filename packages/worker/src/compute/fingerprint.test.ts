@@ -18,14 +18,19 @@ const regression = defineRecipe({
   real: { shape: [4], range: [0, 1] },
   inputs: { z: { shape: [4], distribution: 'normal' } },
   networks: {
-    line: (library) => library.sequential({ layers: [library.layers.dense({ units: 4, name: 'only', inputShape: [4] })] }),
+    line: (library) =>
+      library.sequential({
+        layers: [library.layers.dense({ units: 4, name: 'only', inputShape: [4] })],
+      }),
   },
   phases: [
     {
       name: 'fit',
       updates: 'line',
       inputs: ['real', 'z'],
-      loss: ({ tf: library, networks, real, z }) => ({ loss: library.mean(library.squaredDifference(real, networks.line(z))) }),
+      loss: ({ tf: library, networks, real, z }) => ({
+        loss: library.mean(library.squaredDifference(real, networks.line(z))),
+      }),
     },
   ],
   optimizers: { line: { kind: 'sgd', learningRate: 1 } },
@@ -40,8 +45,13 @@ async function fingerprintOf(...options: Parameters<typeof create>): Promise<str
   return (await create(...options)).fingerprint();
 }
 
-function withLoss(wrap: (loss: Recipe['phases'][number]['loss']) => Recipe['phases'][number]['loss']): Recipe {
-  return { ...regression, phases: regression.phases.map((phase) => ({ ...phase, loss: wrap(phase.loss) })) };
+function withLoss(
+  wrap: (loss: Recipe['phases'][number]['loss']) => Recipe['phases'][number]['loss'],
+): Recipe {
+  return {
+    ...regression,
+    phases: regression.phases.map((phase) => ({ ...phase, loss: wrap(phase.loss) })),
+  };
 }
 
 test('equal computations have equal fingerprints; a different loss, shard size or picture gives a different one', async () => {
@@ -50,11 +60,19 @@ test('equal computations have equal fingerprints; a different loss, shard size o
   assert.equal(await fingerprintOf(regression), base);
   const others = [
     await fingerprintOf(regression, 2),
-    await fingerprintOf(withLoss((loss) => (context) => ({ loss: loss(context).loss.mul(1.0000002) }))),
-    await fingerprintOf(withLoss((loss) => (context) => ({ ...loss(context), metrics: { one: context.tf.scalar(1) } }))),
+    await fingerprintOf(
+      withLoss((loss) => (context) => ({ loss: loss(context).loss.mul(1.0000002) })),
+    ),
+    await fingerprintOf(
+      withLoss((loss) => (context) => ({
+        ...loss(context),
+        metrics: { one: context.tf.scalar(1) },
+      })),
+    ),
     await fingerprintOf({
       ...regression,
-      generate: ({ networks, ...inputs }) => networks['line']!((inputs as unknown as { z: never }).z).neg(),
+      generate: ({ networks, ...inputs }) =>
+        networks['line']!((inputs as unknown as { z: never }).z).neg(),
     }),
   ];
   assert.equal(new Set([base, ...others]).size, 5);
@@ -62,7 +80,10 @@ test('equal computations have equal fingerprints; a different loss, shard size o
 
 test('a mode of computing has a fingerprint of its own, even where its bits are the same', async () => {
   const marked: Backend = { ...cpu, mode: 'xla' };
-  assert.equal(await fingerprintOf(regression, 4, marked), await fingerprintOf(regression, 4, marked));
+  assert.equal(
+    await fingerprintOf(regression, 4, marked),
+    await fingerprintOf(regression, 4, marked),
+  );
   assert.notEqual(await fingerprintOf(regression, 4, marked), await fingerprintOf(regression));
 });
 
@@ -72,7 +93,9 @@ test('every shard size of the run is covered', async () => {
     ...cpu,
     compile: (eager) => (inputs) => {
       const outputs = eager(inputs);
-      return inputs.inputs['z']!.shape[0] === 1 ? { ...outputs, gradient: outputs.gradient.mul(1.0000002) } : outputs;
+      return inputs.inputs['z']!.shape[0] === 1
+        ? { ...outputs, gradient: outputs.gradient.mul(1.0000002) }
+        : outputs;
     },
   };
   assert.notEqual(await fingerprintOf(regression, 4, erring), await fingerprintOf(regression));
@@ -96,11 +119,16 @@ test('weights that are set are not touched, and no tensor is left behind', async
 let calls = 0;
 const hidden: Record<string, { recipe: Recipe; names: RegExp }> = {
   'a loss that draws noise with TF.js': {
-    recipe: withLoss((loss) => (context) => ({ loss: loss(context).loss.mul(context.tf.randomUniform([])) })),
+    recipe: withLoss((loss) => (context) => ({
+      loss: loss(context).loss.mul(context.tf.randomUniform([])),
+    })),
     names: /^Recipe 'regression', phase 'fit' gave two different results/,
   },
   'a metric that depends on what was computed before': {
-    recipe: withLoss((loss) => (context) => ({ ...loss(context), metrics: { calls: context.tf.scalar((calls += 1)) } })),
+    recipe: withLoss((loss) => (context) => ({
+      ...loss(context),
+      metrics: { calls: context.tf.scalar((calls += 1)) },
+    })),
     names: /phase 'fit' gave two different results.*declare them in the recipe's inputs/,
   },
   'pictures that draw noise': {
@@ -129,8 +157,13 @@ test('new runs generate two pictures for it, or a grid if the recipe needs that;
       return z!;
     };
     const run = { seed: 3, batchSize: 6, shardCount: 2, arithmetic };
-    await (await createCompute({ backend: cpu, recipe: { ...regression, generate }, run })).fingerprint();
+    await (
+      await createCompute({ backend: cpu, recipe: { ...regression, generate }, run })
+    ).fingerprint();
     return [...counts];
   };
-  assert.deepEqual([await countsWith(5), await countsWith(5, 8), await countsWith(4)], [[2], [64], [8, 64]]);
+  assert.deepEqual(
+    [await countsWith(5), await countsWith(5, 8), await countsWith(4)],
+    [[2], [64], [8, 64]],
+  );
 });

@@ -1,10 +1,13 @@
 /**
- * One hash that stands for every bit this worker would compute in a run: equal fingerprints mean equal bits.
+ * One hash that stands for every bit this worker would compute in a run: equal fingerprints mean
+ * equal bits.
  *
- * It covers every function of the recipe at every shard size of the run: between 1 and 2 threads, tiny computations agreed while every real
- * gradient differed. Each runs twice: a recipe or device that does not repeat its bits is refused.
+ * It covers every function of the recipe at every shard size of the run: between 1 and 2 threads,
+ * tiny computations agreed while every real gradient differed. Each runs twice: a recipe or device
+ * that does not repeat its bits is refused.
  *
- * The constants below are part of the definition: changing them makes old checkpoints' fingerprints differ.
+ * The constants below are part of the definition: changing them makes old checkpoints' fingerprints
+ * differ.
  */
 import { createHash } from 'node:crypto';
 import { formatsOf, type Recipe, type Tf, type WireFormat } from '@lockstep/shared';
@@ -35,7 +38,10 @@ import type { DrawNoise } from './phase-pass.ts';
 import { vocabularyOf } from './generation/recipe-logits.ts';
 import { areMeansOfShards, type MeansOf } from './shard-means.ts';
 
-/** First random stream for the noise of layers. Before it, within `streams.fingerprint`, are those for weights and `fixed-rows.ts`. */
+/**
+ * First random stream for the noise of layers. Before it, within `streams.fingerprint`, are those
+ * for weights and `fixed-rows.ts`.
+ */
 const noiseStream = streams.fingerprint + 0x300;
 const stateStream = streams.fingerprint + 0x800;
 const tokenStream = streams.fingerprint + 0x900;
@@ -49,8 +55,14 @@ interface Measured {
   readonly digestOf: (count: number, rows: Rows) => Promise<string>;
 }
 
-/** Computes the fingerprint. Throws `numerics-mismatch` if the same inputs give two results, `recipe-invalid` if a function fails. */
-export async function computeFingerprint(context: ComputeContext, warn?: (sentence: string) => void): Promise<string> {
+/**
+ * Computes the fingerprint. Throws `numerics-mismatch` if the same inputs give two results,
+ * `recipe-invalid` if a function fails.
+ */
+export async function computeFingerprint(
+  context: ComputeContext,
+  warn?: (sentence: string) => void,
+): Promise<string> {
   const { recipe, run, networks, backend } = context;
   const sizes = shardSizes(run.batchSize, run.shardCount);
   const weights = fixedWeights(networks);
@@ -60,9 +72,11 @@ export async function computeFingerprint(context: ComputeContext, warn?: (senten
   // Gradients are hashed before they are rounded: rounding would hide that two devices differ.
   if ((run.wire ?? 'float32') !== 'float32') hash.update(`wire ${run.wire}\n`);
   try {
-    if (context.device !== undefined) hash.update(digestOfDevice(backend.tf, context.device, run.wire));
+    if (context.device !== undefined)
+      hash.update(digestOfDevice(backend.tf, context.device, run.wire));
     const all = measured(context, weights);
-    // With a pretrained language model, each pass takes seconds: only those that decide the bits of a step are made.
+    // With a pretrained language model, each pass takes seconds: only those that decide the bits of
+    // a step are made.
     const isThorough = textGenerator(recipe)?.decode === undefined;
     if (isThorough) await tryFunctions(context, weights, all, sizes[0]!);
     for (const { what, inputs, meansOf, digestOf, isPrivate = false } of all) {
@@ -71,15 +85,23 @@ export async function computeFingerprint(context: ComputeContext, warn?: (senten
         const rows = fixedRows(recipe, inputs, size);
         hash.update(await twice(context, what, () => digestOf(size, rows)));
       }
-      if (isThorough && (sizes.length > 1 || isPrivate) && !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf))) {
+      if (
+        isThorough &&
+        (sizes.length > 1 || isPrivate) &&
+        !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf))
+      ) {
         if (isPrivate) throw new LockstepError('recipe-invalid', mixingOf(recipe, what));
         dependent.push(what);
       }
     }
-    if (pictureGenerator(recipe) !== undefined) hash.update(await digestOfPictures(context, weights));
+    if (pictureGenerator(recipe) !== undefined)
+      hash.update(await digestOfPictures(context, weights));
     if (isThorough && textGenerator(recipe) !== undefined)
       hash.update(await twice(context, 'generate', () => digestOfLogits(context, weights)));
-    const remarks = [...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []), ...(context.clipping?.remarks() ?? [])];
+    const remarks = [
+      ...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []),
+      ...(context.clipping?.remarks() ?? []),
+    ];
     if (backend.warning !== undefined) remarks.push(backend.warning);
     if (remarks.length > 0) warn?.(remarks.join(' '));
     return hash.digest('hex');
@@ -88,21 +110,21 @@ export async function computeFingerprint(context: ComputeContext, warn?: (senten
   }
 }
 
-function measured({ recipe, evaluator, clipping }: ComputeContext, weights: WeightsByNetwork): Measured[] {
+function measured(
+  { recipe, evaluator, clipping }: ComputeContext,
+  weights: WeightsByNetwork,
+): Measured[] {
   const phases = recipe.phases.map(({ name, inputs }, index): Measured => ({
     what: `phase '${name}'`,
     inputs,
     meansOf: evaluator.loss(index, weights),
     isPrivate: clipping?.covers(index) === true,
     async digestOf(count, rows) {
-      const drawNoise: DrawNoise = (spec, draw) => inputRows(spec, seed, noiseStream + draw, 0, 0, count);
-      const { flat, loss, ...stats } = await (clipping?.covers(index) === true ? clipping.sum : evaluator.phase)(
-        index,
-        count,
-        weights,
-        rows,
-        drawNoise,
-      );
+      const drawNoise: DrawNoise = (spec, draw) =>
+        inputRows(spec, seed, noiseStream + draw, 0, 0, count);
+      const { flat, loss, ...stats } = await (
+        clipping?.covers(index) === true ? clipping.sum : evaluator.phase
+      )(index, count, weights, rows, drawNoise);
       return digest([['gradient', flat], ['loss', Float32Array.of(loss)], ...named(stats)]);
     },
   }));
@@ -110,12 +132,16 @@ function measured({ recipe, evaluator, clipping }: ComputeContext, weights: Weig
     what: `evaluation '${name}'`,
     inputs,
     meansOf: evaluator.evaluation(index, weights),
-    digestOf: async (count, rows) => digest(named(await evaluator.evaluation(index, weights)(count, rows))),
+    digestOf: async (count, rows) =>
+      digest(named(await evaluator.evaluation(index, weights)(count, rows))),
   }));
   return [...phases, ...evaluations];
 }
 
-/** Calls every function of the recipe once with few samples: one that fails is refused within a second, and not after minutes. */
+/**
+ * Calls every function of the recipe once with few samples: one that fails is refused within a
+ * second, and not after minutes.
+ */
 async function tryFunctions(
   context: ComputeContext,
   weights: WeightsByNetwork,
@@ -123,14 +149,20 @@ async function tryFunctions(
   shardSize: number,
 ): Promise<void> {
   const { recipe, evaluator, backend } = context;
-  const tried = all.map(({ what, inputs, meansOf: call }) => ({ what, inputs, counts: [Math.min(2, shardSize), shardSize], call }));
+  const tried = all.map(({ what, inputs, meansOf: call }) => ({
+    what,
+    inputs,
+    counts: [Math.min(2, shardSize), shardSize],
+    call,
+  }));
   const generate = {
     what: 'generate',
     inputs: drawingInputs(recipe),
     counts: [gridColumns, gridPictures(recipe)],
     call: (count: number, rows: Rows): Promise<unknown> => evaluator.generate(count, weights, rows),
   };
-  for (const { what, inputs, counts, call } of pictureGenerator(recipe) !== undefined && coversGrid(context)
+  for (const { what, inputs, counts, call } of pictureGenerator(recipe) !== undefined &&
+  coversGrid(context)
     ? [...tried, generate]
     : tried) {
     const [few, many] = counts.map((count) => () => call(count, fixedRows(recipe, inputs, count)));
@@ -139,7 +171,10 @@ async function tryFunctions(
   }
 }
 
-/** Runs functions of the recipe, and turns any error but a GPU's into `recipe-invalid`: nothing else can fail here. */
+/**
+ * Runs functions of the recipe, and turns any error but a GPU's into `recipe-invalid`: nothing else
+ * can fail here.
+ */
 async function refusing<T>(backend: Backend, where: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run();
@@ -147,11 +182,18 @@ async function refusing<T>(backend: Backend, where: string, run: () => Promise<T
     const known = error instanceof LockstepError ? error : gpuFailure(error, backend);
     if (known !== undefined) throw known;
     const message = error instanceof Error ? error.message : String(error);
-    throw new LockstepError('recipe-invalid', `${where} failed${whereIn(error)}: ${explainRefusal(message) ?? message}`, { cause: error });
+    throw new LockstepError(
+      'recipe-invalid',
+      `${where} failed${whereIn(error)}: ${explainRefusal(message) ?? message}`,
+      { cause: error },
+    );
   }
 }
 
-/** Samples in each half of the test whether a batch's means are the averages over its shards: few, since it takes a sixth of the time. */
+/**
+ * Samples in each half of the test whether a batch's means are the averages over its shards: few,
+ * since it takes a sixth of the time.
+ */
 function comparedRows(shardSize: number): number {
   return Math.max(1, Math.min(4, Math.floor(shardSize / 4)));
 }
@@ -170,9 +212,16 @@ function mixingOf({ name }: Recipe, what: string): string {
   return `Recipe '${name}', ${what} cannot be trained with --epsilon: its loss is not the mean of the losses of single samples. Perhaps it ${causes}: docs/guides/privacy.md.`;
 }
 
-async function twice({ recipe, backend }: ComputeContext, what: string, evaluate: () => Promise<string>): Promise<string> {
+async function twice(
+  { recipe, backend }: ComputeContext,
+  what: string,
+  evaluate: () => Promise<string>,
+): Promise<string> {
   const where = `Recipe '${recipe.name}', ${what}`;
-  const [first, second] = await refusing(backend, where, async () => [await evaluate(), await evaluate()]);
+  const [first, second] = await refusing(backend, where, async () => [
+    await evaluate(),
+    await evaluate(),
+  ]);
   if (first === second) return first;
   throw new LockstepError(
     'numerics-mismatch',
@@ -181,7 +230,14 @@ async function twice({ recipe, backend }: ComputeContext, what: string, evaluate
 }
 
 function digestOfDevice(tf: Tf, device: Device, wire: WireFormat | undefined): string {
-  const uniforms = inputRows({ shape: [4096], distribution: 'uniform' }, seed, noiseStream, 0, 0, 1);
+  const uniforms = inputRows(
+    { shape: [4096], distribution: 'uniform' },
+    seed,
+    noiseStream,
+    0,
+    0,
+    1,
+  );
   return digest([
     ['sums', checkedSums(tf, device.accelerator, formatsOf(wire).gradient)],
     ['normals', normalsFromDevice(tf, device, uniforms)],
@@ -195,13 +251,18 @@ function fixedWeights(networks: Networks): WeightsByNetwork {
       [
         ...(network.frozen ?? []).map((tensor) => tensor.clone()),
         ...network.split(initialFlat(network.manifest, seed, streams.fingerprint + index)),
-        ...(network.manifest.state === undefined ? [] : network.splitState(initialFlat(network.manifest.state, seed, stateStream + index))),
+        ...(network.manifest.state === undefined
+          ? []
+          : network.splitState(initialFlat(network.manifest.state, seed, stateStream + index))),
       ],
     ]),
   );
 }
 
-/** Whether a whole grid is generated for the fingerprint. No weight depends on it, and it takes a diffusion model on a CPU a minute. */
+/**
+ * Whether a whole grid is generated for the fingerprint. No weight depends on it, and it takes a
+ * diffusion model on a CPU a minute.
+ */
 function coversGrid({ run: { arithmetic = 1 }, device }: ComputeContext): boolean {
   return arithmetic < 5 || device !== undefined;
 }
@@ -210,7 +271,10 @@ function digestOfPictures(context: ComputeContext, weights: WeightsByNetwork): P
   const { recipe, evaluator } = context;
   const digestOf = (pictures: number): Promise<string> =>
     twice(context, 'generate', async () => {
-      const rows = { ...fixedRows(recipe, Object.keys(recipe.inputs), pictures), ...conditionRows(recipe, 0, pictures) };
+      const rows = {
+        ...fixedRows(recipe, Object.keys(recipe.inputs), pictures),
+        ...conditionRows(recipe, 0, pictures),
+      };
       return digest([['pictures', await evaluator.generate(pictures, weights, rows)]]);
     });
   const ofGrid = (): Promise<string> => digestOf(gridPictures(recipe));
@@ -218,7 +282,10 @@ function digestOfPictures(context: ComputeContext, weights: WeightsByNetwork): P
   return coversGrid(context) ? ofGrid() : digestOf(2).catch(ofGrid);
 }
 
-/** Hashes a model's logits for fixed tokens, at two lengths. Refuses a model whose logits depend on later tokens: it learns nothing. */
+/**
+ * Hashes a model's logits for fixed tokens, at two lengths. Refuses a model whose logits depend on
+ * later tokens: it learns nothing.
+ */
 async function digestOfLogits(context: ComputeContext, weights: WeightsByNetwork): Promise<string> {
   const { recipe } = context;
   const logits = createLogits(context);
@@ -227,7 +294,9 @@ async function digestOfLogits(context: ComputeContext, weights: WeightsByNetwork
   const next = sequence(seed, tokenStream, 0, 0);
   const tokens = Int32Array.from({ length: contextLength }, () => next() % vocabulary);
   const half = Math.ceil(contextLength / 2);
-  const others = tokens.map((token, position) => (position < half ? token : (token + 1) % vocabulary));
+  const others = tokens.map((token, position) =>
+    position < half ? token : (token + 1) % vocabulary,
+  );
   const short = await logits(weights, tokens.slice(0, half), 1);
   const whole = await logits(weights, tokens, 1);
   const other = await logits(weights, others, 1);
@@ -245,7 +314,10 @@ async function digestOfLogits(context: ComputeContext, weights: WeightsByNetwork
 type NamedValues = readonly [name: string, values: Float32Array];
 
 function named({ metrics, weight }: Stats): NamedValues[] {
-  const stats = [...Object.entries(metrics), ...(weight === undefined ? [] : [['weight of the means', weight] as const])];
+  const stats = [
+    ...Object.entries(metrics),
+    ...(weight === undefined ? [] : [['weight of the means', weight] as const]),
+  ];
   return stats.map(([name, value]) => [name, Float32Array.of(value)]);
 }
 

@@ -1,29 +1,61 @@
-/** The rows that a fingerprint is computed from. The constants are part of its definition (`fingerprint.ts`). */
+/**
+ * The rows that a fingerprint is computed from. The constants are part of its definition
+ * (`fingerprint.ts`).
+ */
 import type { DataInput, Recipe } from '@lockstep/shared';
-import { dataInputsOf, elementCount, inputRows, sequence, stepName, streams } from '@lockstep/shared';
+import {
+  dataInputsOf,
+  elementCount,
+  inputRows,
+  sequence,
+  stepName,
+  streams,
+} from '@lockstep/shared';
 import type { Rows } from './tensors.ts';
 import { dataRows, drawInputs } from './rows.ts';
 
 export const seed = 1;
-/** Number of completed training steps that a loss is given with made-up samples, if it reads `step`. */
+/**
+ * Number of completed training steps that a loss is given with made-up samples, if it reads `step`.
+ */
 const fixedStep = 100;
-/** First random streams for made-up values of declared inputs and of data, within `streams.fingerprint`. */
+/**
+ * First random streams for made-up values of declared inputs and of data, within
+ * `streams.fingerprint`.
+ */
 const inputStream = streams.fingerprint + 0x100;
 const dataStream = streams.fingerprint + 0x200;
 
-/** Returns the same samples and declared inputs in every call. Drawing them covers this engine's logarithm, sine and cosine, too. */
-export function fixedRows(recipe: Recipe, inputs: readonly string[], count: number, samplesOf = fixedSamples): Rows {
+/**
+ * Returns the same samples and declared inputs in every call. Drawing them covers this engine's
+ * logarithm, sine and cosine, too.
+ */
+export function fixedRows(
+  recipe: Recipe,
+  inputs: readonly string[],
+  count: number,
+  samplesOf = fixedSamples,
+): Rows {
   const rows = drawInputs(recipe, inputs, { seed, stream: inputStream, round: 0, start: 0, count });
-  const data = dataInputsOf(recipe, { inputs }).map((input) => [input.name, dataRows(input, samplesOf(input, count))]);
+  const data = dataInputsOf(recipe, { inputs }).map((input) => [
+    input.name,
+    dataRows(input, samplesOf(input, count)),
+  ]);
   const step = inputs.includes(stepName) ? { [stepName]: Float32Array.of(fixedStep) } : {};
   return { ...rows, ...Object.fromEntries(data), ...step };
 }
 
-export function drawingInputs({ inputs, conditionedOn }: Pick<Recipe, 'inputs' | 'conditionedOn'>): string[] {
+export function drawingInputs({
+  inputs,
+  conditionedOn,
+}: Pick<Recipe, 'inputs' | 'conditionedOn'>): string[] {
   return [...Object.keys(inputs), ...(conditionedOn === undefined ? [] : [conditionedOn])];
 }
 
-/** Returns the same made-up samples in every call: any bytes, existing classes (0 and 1 if the recipe declares none), or normal numbers. */
+/**
+ * Returns the same made-up samples in every call: any bytes, existing classes (0 and 1 if the
+ * recipe declares none), or normal numbers.
+ */
 export function fixedSamples({ spec, index, dtype }: DataInput, count: number): Uint8Array {
   const stream = dataStream + index;
   const length = count * elementCount(spec.shape);

@@ -12,7 +12,10 @@ export type HeldWeights = ReturnType<typeof createHeldWeights>;
 
 export function createHeldWeights(networks: Networks, backend: Backend) {
   const held = new Map<string, { readonly version: number; readonly changing: Weights }>();
-  /** Weights with `trainable: false`, the last of a state. They outlive versions, so a device gets them once. */
+  /**
+   * Weights with `trainable: false`, the last of a state. They outlive versions, so a device gets
+   * them once.
+   */
   const frozen = new Map<string, Weights>();
   const tensorsOf = (network: string): Weights => {
     const weights = held.get(network);
@@ -20,7 +23,12 @@ export function createHeldWeights(networks: Networks, backend: Backend) {
     return [...weights.changing, ...(frozen.get(network) ?? [])];
   };
   return {
-    set(network: string, version: number, flat: Float32Array, state: Float32Array = new Float32Array(0)): void {
+    set(
+      network: string,
+      version: number,
+      flat: Float32Array,
+      state: Float32Array = new Float32Array(0),
+    ): void {
       if (networks[network] === undefined) throw new Error(`there is no network '${network}'`);
       const { split, splitState, manifest } = networks[network];
       const moved = manifest.state === undefined ? 0 : movedLength(manifest.state);
@@ -32,18 +40,34 @@ export function createHeldWeights(networks: Networks, backend: Backend) {
       // A copy, since the array is freed or overwritten with the next version.
       frozen.set(network, splitState(state.slice(moved), moved));
     },
-    /** The tensors of a network's weights and moving averages, which a replica on a GPU overwrites in place. */
+    /**
+     * The tensors of a network's weights and moving averages, which a replica on a GPU overwrites
+     * in place.
+     */
     changingOf: (network: string): Weights => held.get(network)!.changing,
     version: (network: string): number | undefined => held.get(network)?.version,
-    /** Runs a function of the recipe with the current weights, or averages in place of some. `what` names the function in errors. */
-    run: <T>(what: string, averages: Averages = {}, run: (weights: WeightsByNetwork) => Promise<T>): Promise<T> =>
+    /**
+     * Runs a function of the recipe with the current weights, or averages in place of some. `what`
+     * names the function in errors.
+     */
+    run: <T>(
+      what: string,
+      averages: Averages = {},
+      run: (weights: WeightsByNetwork) => Promise<T>,
+    ): Promise<T> =>
       failingAs(backend, what, async () => {
         const weights = Object.fromEntries(
-          Object.keys(networks).map((network) => [network, networks[network]!.frozen ?? tensorsOf(network)]),
+          Object.keys(networks).map((network) => [
+            network,
+            networks[network]!.frozen ?? tensorsOf(network),
+          ]),
         );
-        const replaced = Object.entries(averages).map(([network, flat]) => [network, networks[network]!.split(flat)] as const);
+        const replaced = Object.entries(averages).map(
+          ([network, flat]) => [network, networks[network]!.split(flat)] as const,
+        );
         // A network keeps its state.
-        for (const [network, tensors] of replaced) weights[network] = [...tensors, ...weights[network]!.slice(tensors.length)];
+        for (const [network, tensors] of replaced)
+          weights[network] = [...tensors, ...weights[network]!.slice(tensors.length)];
         try {
           return await run(weights);
         } finally {
@@ -66,7 +90,10 @@ function dispose(tensors: Weights = []): void {
 /** Text in TensorFlow's errors for an operation with a wrong argument. */
 const wrongArgument = 'Invalid TF_Status: 3';
 
-/** Tells errors of the recipe's code, which would come again with the same samples, from those of the backend, such as a lost device. */
+/**
+ * Tells errors of the recipe's code, which would come again with the same samples, from those of
+ * the backend, such as a lost device.
+ */
 async function failingAs<T>(backend: Backend, what: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run();
@@ -75,13 +102,21 @@ async function failingAs<T>(backend: Backend, what: string, run: () => Promise<T
     if (known !== undefined) throw known;
     const message = error instanceof Error ? error.message : String(error);
     const where = isOfDevice(error, message) ? undefined : recipePlace(error);
-    if (where === undefined) throw new LockstepError('compute-failed', `The backend failed in ${what}: ${message}`, { cause: error });
-    throw new LockstepError('recipe-invalid', `The recipe's ${what} failed in ${where}: ${message}`, { cause: error });
+    if (where === undefined)
+      throw new LockstepError('compute-failed', `The backend failed in ${what}: ${message}`, {
+        cause: error,
+      });
+    throw new LockstepError(
+      'recipe-invalid',
+      `The recipe's ${what} failed in ${where}: ${message}`,
+      { cause: error },
+    );
   }
 }
 
 function isOfDevice(error: unknown, message: string): boolean {
   // A trap of WebAssembly.
-  if (memoryError(error) !== undefined || (error instanceof Error && error.name === 'RuntimeError')) return true;
+  if (memoryError(error) !== undefined || (error instanceof Error && error.name === 'RuntimeError'))
+    return true;
   return message.includes('TF_Status') && !message.includes(wrongArgument);
 }

@@ -1,4 +1,7 @@
-/** Networks that are replayed outside of training: the bits of eager runs, and nothing is left behind. */
+/**
+ * Networks that are replayed outside of training: the bits of eager runs, and nothing is left
+ * behind.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { defineRecipe } from '@lockstep/shared';
@@ -24,7 +27,10 @@ test('drawing again and again gives the bits of eager networks, also where a rec
   const ids = (): number => (backend.tf.backend() as unknown as BackendWasm).numDataIds();
   const counts = [];
   for (let pictureSet = 0; pictureSet < 5; pictureSet += 1) {
-    assert.deepEqual(await replaying.generate({ count: 3, pictureSet }), await eager.generate({ count: 3, pictureSet }));
+    assert.deepEqual(
+      await replaying.generate({ count: 3, pictureSet }),
+      await eager.generate({ count: 3, pictureSet }),
+    );
     counts.push(ids());
   }
   assert.equal(counts.at(-1), counts[2], 'data on the backend');

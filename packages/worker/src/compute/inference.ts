@@ -1,6 +1,6 @@
 /**
- * Runs the functions of a recipe that train nothing: evaluations and sampling. On a GPU each is one graph. On wasm, the recordings of its
- * networks are replayed from the second call on.
+ * Runs the functions of a recipe that train nothing: evaluations and sampling. On a GPU each is one
+ * graph. On wasm, the recordings of its networks are replayed from the second call on.
  */
 import type { Apply, Tensor } from '@lockstep/shared';
 import type { Accelerator, Backend, PhaseInputs, Replayed } from '@lockstep/tensorflow';
@@ -14,11 +14,18 @@ type Call = (networks: Record<string, Apply>, inputs: Tensors) => Tensors;
 
 export function createInference(backend: Backend, networks: Networks) {
   const { tf, accelerator } = backend;
-  const all = Object.entries(networks).map(([name, network]) => [name, inferenceOf(backend, network)] as const);
+  const all = Object.entries(networks).map(
+    ([name, network]) => [name, inferenceOf(backend, network)] as const,
+  );
   const withWeights = (weights: WeightsByNetwork): Record<string, Apply> =>
     Object.fromEntries(all.map(([name, { withWeights }]) => [name, withWeights(weights[name]!)]));
   const graphs = new Map<string, Replayed & { names: string[] }>();
-  const inGraph = (compile: Accelerator['compile'], key: string, call: Call, given: PhaseInputs): Tensors => {
+  const inGraph = (
+    compile: Accelerator['compile'],
+    key: string,
+    call: Call,
+    given: PhaseInputs,
+  ): Tensors => {
     const graph = graphs.get(key) ?? {
       names: [],
       ...compile(({ weights, inputs }) => {
@@ -28,17 +35,31 @@ export function createInference(backend: Backend, networks: Networks) {
       }),
     };
     graphs.set(key, graph);
-    return Object.fromEntries(graph.run(given).map((result, index) => [graph.names[index]!, result]));
+    return Object.fromEntries(
+      graph.run(given).map((result, index) => [graph.names[index]!, result]),
+    );
   };
   return {
-    /** Calls a function with the networks, and reads its results. Calls with the same `key` must compute the same from their tensors. */
-    async run(key: string, weights: WeightsByNetwork, inputsOf: () => Tensors, call: Call): Promise<Record<string, Float32Array>> {
+    /**
+     * Calls a function with the networks, and reads its results. Calls with the same `key` must
+     * compute the same from their tensors.
+     */
+    async run(
+      key: string,
+      weights: WeightsByNetwork,
+      inputsOf: () => Tensors,
+      call: Call,
+    ): Promise<Record<string, Float32Array>> {
       const results = tf.tidy(() => {
         const inputs = inputsOf();
         const found =
-          accelerator === undefined ? call(withWeights(weights), inputs) : inGraph(accelerator.compile, key, call, { weights, inputs });
+          accelerator === undefined
+            ? call(withWeights(weights), inputs)
+            : inGraph(accelerator.compile, key, call, { weights, inputs });
         // Clones, since one of them may be a parameter, which is still needed.
-        return Object.fromEntries(Object.entries(found).map(([name, each]) => [name, each.clone()]));
+        return Object.fromEntries(
+          Object.entries(found).map(([name, each]) => [name, each.clone()]),
+        );
       });
       const values = await readAll(backend, Object.values(results));
       return Object.fromEntries(Object.keys(results).map((name, index) => [name, values[index]!]));
@@ -54,12 +75,16 @@ function inferenceOf({ tf, replay }: Backend, network: Network) {
   let callCount = 0;
   let hasSeveralOutputs = false;
   const replayed = replay?.(({ weights, inputs }) => {
-    const outputs = network.withWeights(weights['network']!, inferencePass)(...Object.values(inputs)) as Tensor | Tensor[];
+    const outputs = network.withWeights(
+      weights['network']!,
+      inferencePass,
+    )(...Object.values(inputs)) as Tensor | Tensor[];
     hasSeveralOutputs = Array.isArray(outputs);
     return [outputs].flat();
   });
   // A replayed network has no gradients, which a recipe may compute here too.
-  const isDifferentiated = (): boolean => (tf.engine() as unknown as { isTapeOn(): boolean }).isTapeOn();
+  const isDifferentiated = (): boolean =>
+    (tf.engine() as unknown as { isTapeOn(): boolean }).isTapeOn();
   return {
     withWeights(weights: Weights): Apply {
       const apply = network.withWeights(weights, inferencePass);
@@ -68,10 +93,16 @@ function inferenceOf({ tf, replay }: Backend, network: Network) {
         network.checkInputs(inputs);
         callCount += 1;
         if (callCount === 1 || isDifferentiated()) return apply(...inputs);
-        const outputs = replayed.run({ weights: { network: weights }, inputs: Object.fromEntries(inputs.entries()) });
+        const outputs = replayed.run({
+          weights: { network: weights },
+          inputs: Object.fromEntries(inputs.entries()),
+        });
         return hasSeveralOutputs ? outputs : outputs[0];
       };
-      return Object.defineProperties(call, Object.getOwnPropertyDescriptors(apply)) as unknown as Apply;
+      return Object.defineProperties(
+        call,
+        Object.getOwnPropertyDescriptors(apply),
+      ) as unknown as Apply;
     },
     dispose: () => replayed?.close(),
   };

@@ -1,6 +1,7 @@
 /**
- * The GPU's memory for the inputs of a round, which the next step uses again. Lockstep's own kernels and copies fill it, and TensorFlow
- * is not called for that: finding the address of a new tensor waits for the GPU, and so does each of TensorFlow's uploads.
+ * The GPU's memory for the inputs of a round, which the next step uses again. Lockstep's own
+ * kernels and copies fill it, and TensorFlow is not called for that: finding the address of a new
+ * tensor waits for the GPU, and so does each of TensorFlow's uploads.
  */
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import type { DeviceFlat, Gpu } from '@lockstep/tensorflow';
@@ -29,11 +30,18 @@ export function createInputMemory(tf: Tf) {
     return memories.get(name)!;
   }
   return {
-    /** From now on this GPU, whose kernels have been checked, is used. Until then the host makes the same inputs. */
+    /**
+     * From now on this GPU, whose kernels have been checked, is used. Until then the host makes the
+     * same inputs.
+     */
     use: (checked: Gpu): void => void (gpu = checked),
     isInUse: (): boolean => gpu !== undefined,
     /** Returns a tensor that `fill` has the GPU write. */
-    filled(key: string, shape: readonly number[], fill: (gpu: Gpu, flat: DeviceFlat) => void): Tensor {
+    filled(
+      key: string,
+      shape: readonly number[],
+      fill: (gpu: Gpu, flat: DeviceFlat) => void,
+    ): Tensor {
       const { flat, tensor } = memoryFor(key, shape);
       fill(gpu!, flat);
       return tensor;
@@ -54,7 +62,10 @@ export function createInputMemory(tf: Tf) {
 }
 
 /** Copies bytes into the elements of an array, which it returns. */
-export function pack(bytes: Uint8Array, into: Float32Array = new Float32Array(Math.ceil(bytes.length / 4))): Float32Array {
+export function pack(
+  bytes: Uint8Array,
+  into: Float32Array = new Float32Array(Math.ceil(bytes.length / 4)),
+): Float32Array {
   new Uint8Array(into.buffer, into.byteOffset, into.byteLength).set(bytes);
   return into;
 }

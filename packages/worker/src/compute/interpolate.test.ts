@@ -8,7 +8,8 @@ test('lines go from the first point to the last, and are their own lines', () =>
   interpolate(rows, 2, 'uniform');
   assert.deepEqual([...rows.subarray(0, 2)], [0, 1]);
   assert.deepEqual([...rows.subarray(14, 18)], [14, 15, 16, 17]);
-  for (let column = 0; column < 8; column += 1) assert.ok(Math.abs(rows[2 * column]! - 2 * column) < 1e-5);
+  for (let column = 0; column < 8; column += 1)
+    assert.ok(Math.abs(rows[2 * column]! - 2 * column) < 1e-5);
 });
 
 test('every point between normal ones is as long as those that are drawn', () => {
@@ -16,7 +17,10 @@ test('every point between normal ones is as long as those that are drawn', () =>
   const rows = inputRows({ shape: [length], distribution: 'normal' }, 1, 2, 3, 0, 8);
   interpolate(rows, length, 'normal');
   for (let column = 0; column < 8; column += 1) {
-    const variance = rows.subarray(column * length, (column + 1) * length).reduce((sum, value) => sum + value ** 2, 0) / length;
+    const variance =
+      rows
+        .subarray(column * length, (column + 1) * length)
+        .reduce((sum, value) => sum + value ** 2, 0) / length;
     assert.ok(Math.abs(variance - 1) < 0.1, `column ${column}: ${variance}`);
   }
 });

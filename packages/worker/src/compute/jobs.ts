@@ -1,6 +1,16 @@
 /** Computes what the core orders, one job at a time, in the order of the requests. */
 import { setImmediate } from 'node:timers/promises';
-import { type Clock, free, LockstepError, type Log, notRounded, splitFence, stackOf, type StopCause, type Stopped } from '@lockstep/shared';
+import {
+  type Clock,
+  free,
+  LockstepError,
+  type Log,
+  notRounded,
+  splitFence,
+  stackOf,
+  type StopCause,
+  type Stopped,
+} from '@lockstep/shared';
 import type { Answer, Event, LoanOrder, Order, RoundOrder, Run } from '../core/events.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import type { Observer } from '../metrics/observer.ts';
@@ -15,7 +25,10 @@ export interface JobsOptions {
   readonly createCompute: (run: Run) => Promise<Compute>;
   readonly openMesh: () => Promise<Mesh>;
   readonly dataSha256?: () => string | undefined;
-  /** Offers memory for a sum of an answer in a star. `room`: elements of the longest that the run has. */
+  /**
+   * Offers memory for a sum of an answer in a star. `room`: elements of the longest that the run
+   * has.
+   */
   readonly answerMemory?: (sum: number, length: number, room: number) => Float32Array | undefined;
   readonly clock: Clock;
   readonly log: Log;
@@ -28,9 +41,15 @@ interface Prepared {
   readonly run: Run;
   readonly compute: Compute;
   readonly setWeights: Compute['setWeights'];
-  /** For each network with frozen weights, the run and the term of the coordinator that they came from. */
+  /**
+   * For each network with frozen weights, the run and the term of the coordinator that they came
+   * from.
+   */
   readonly frozenFrom: Map<string, string>;
-  /** The model of the last loan, as it is before `round`. It is kept for the next loan, until a round is computed in a star. */
+  /**
+   * The model of the last loan, as it is before `round`. It is kept for the next loan, until a
+   * round is computed in a star.
+   */
   replica?: { readonly model: Replica; round: number } | undefined;
 }
 
@@ -82,7 +101,11 @@ export function createJobs({ createCompute, openMesh, dataSha256, log, ...option
           ...(sha256 && { dataSha256: sha256 }),
         };
         if (run.isMesh) mesh ??= await openMesh();
-        tell({ type: 'prepared', run, built: run.isMesh ? { ...built, contact: mesh!.contact } : built });
+        tell({
+          type: 'prepared',
+          run,
+          built: run.isMesh ? { ...built, contact: mesh!.contact } : built,
+        });
       }, run);
     },
     compute(order: Order): void {
@@ -92,14 +115,18 @@ export function createJobs({ createCompute, openMesh, dataSha256, log, ...option
         if (order.task === 'gradient') dropReplica(current!);
         await carryOut({ ...options, ...current! }, order, receivedMs);
         if (order.task !== 'gradient') return;
-        // While the coordinator is busy, draws the inputs of the next round, which usually brings the same shards.
+        // While the coordinator is busy, draws the inputs of the next round, which usually brings
+        // the same shards.
         enqueue(async () => {
           await setImmediate(); // The result is sent first.
           current?.compute.drawAhead?.({ round: order.round + 1, shards: order.shards });
         });
       });
     },
-    /** Begins a loan. It is one job, which lasts until `endLoan`, the next job, or a round that cannot be completed. */
+    /**
+     * Begins a loan. It is one job, which lasts until `endLoan`, the next job, or a round that
+     * cannot be completed.
+     */
     borrow(order: LoanOrder): void {
       endLoan();
       const own = (loan = createLoan(order, clock));
@@ -121,19 +148,39 @@ function dropReplica(prepared: Prepared): void {
 
 const originOf = ({ runId, term }: Pick<Order, 'runId' | 'term'>): string => `${runId} ${term}`;
 
-/** The replica that a loan trains: a new one of the model that came with it, or the last loan's. Undefined if there is neither. */
-async function replicaFor(order: LoanOrder, prepared: Prepared, clock: Clock, log: Log): Promise<Prepared['replica']> {
+/**
+ * The replica that a loan trains: a new one of the model that came with it, or the last loan's.
+ * Undefined if there is neither.
+ */
+async function replicaFor(
+  order: LoanOrder,
+  prepared: Prepared,
+  clock: Clock,
+  log: Log,
+): Promise<Prepared['replica']> {
   const { compute, run, frozenFrom } = prepared;
-  if (order.flats === undefined || (order.flats.length === 0 && prepared.replica?.round !== order.round)) return undefined;
+  if (
+    order.flats === undefined ||
+    (order.flats.length === 0 && prepared.replica?.round !== order.round)
+  )
+    return undefined;
   for (const { name } of order.networks) frozenFrom.set(name, originOf(order));
   if (order.flats.length === 0) return prepared.replica;
   dropReplica(prepared);
-  const model = await createReplica(compute, run, { ...order, flats: order.flats, warn: log.warn }, clock);
+  const model = await createReplica(
+    compute,
+    run,
+    { ...order, flats: order.flats, warn: log.warn },
+    clock,
+  );
   order.flats.forEach(free);
   return (prepared.replica = { model, round: order.round });
 }
 
-/** Returns `compute.setWeights`, extended to free a network's arrays when others replace them. Arrays in shared memory are left alone. */
+/**
+ * Returns `compute.setWeights`, extended to free a network's arrays when others replace them.
+ * Arrays in shared memory are left alone.
+ */
 function owningWeights(compute: Compute): Compute['setWeights'] {
   const owned = new Map<string, readonly Float32Array[]>();
   return (network, version, flat, state) => {
@@ -144,9 +191,14 @@ function owningWeights(compute: Compute): Compute['setWeights'] {
 }
 
 function failure(error: unknown): Extract<Event, { type: 'failed' }> {
-  if (error instanceof LockstepError) return { type: 'failed', code: error.code, reason: error.message };
+  if (error instanceof LockstepError)
+    return { type: 'failed', code: error.code, reason: error.message };
   const detail = error instanceof Error ? error.message : String(error);
-  return { type: 'failed', code: 'compute-failed', reason: `The backend failed: ${detail.split('\n')[0]}` };
+  return {
+    type: 'failed',
+    code: 'compute-failed',
+    reason: `The backend failed: ${detail.split('\n')[0]}`,
+  };
 }
 
 /** Carries out one WORK: sets its weights, computes and answers. */
@@ -155,45 +207,101 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
   const { workId, task, sends, versions, timed, tensors } = order;
   const { fence } = splitFence(order);
   const origin = originOf(order);
-  const isWhole = (network: string): boolean => (tensors.states[network]?.length ?? 0) === (compute.manifests[network]?.state?.length ?? 0);
+  const isWhole = (network: string): boolean =>
+    (tensors.states[network]?.length ?? 0) === (compute.manifests[network]?.state?.length ?? 0);
   // The WORK that brought the frozen weights may have been damaged, or dropped for a newer one.
   if (sends.some((network) => !isWhole(network) && tools.frozenFrom.get(network) !== origin))
     return tell({ type: 'need', ...fence, workId, networks: sends });
-  const lacking = Object.keys(versions).filter((network) => compute.lacks?.(network) === true && !sends.includes(network));
-  if (lacking.length > 0) return tell({ type: 'need', ...fence, workId, networks: [...sends, ...lacking] });
+  const lacking = Object.keys(versions).filter(
+    (network) => compute.lacks?.(network) === true && !sends.includes(network),
+  );
+  if (lacking.length > 0)
+    return tell({ type: 'need', ...fence, workId, networks: [...sends, ...lacking] });
   const startMs = clock.nowMs();
-  for (const [index, network] of sends.entries()) setWeights(network, versions[network]!, tensors.weights[index]!, tensors.states[network]);
-  for (const network of sends.filter((each) => isWhole(each))) tools.frozenFrom.set(network, origin);
+  for (const [index, network] of sends.entries())
+    setWeights(network, versions[network]!, tensors.weights[index]!, tensors.states[network]);
+  for (const network of sends.filter((each) => isWhole(each)))
+    tools.frozenFrom.set(network, origin);
   const loadedMs = clock.nowMs();
   observer.spent('load', (loadedMs - startMs) / 1000);
   const shardsMs: number[] = [];
-  const found = await computed(tools, order, timed ? () => void shardsMs.push(clock.nowMs()) : undefined);
+  const found = await computed(
+    tools,
+    order,
+    timed ? () => void shardsMs.push(clock.nowMs()) : undefined,
+  );
   const computedMs = clock.nowMs();
   observer.spent('compute', (computedMs - loadedMs) / 1000);
   const computeSeconds = (computedMs - startMs) / 1000;
-  const times = { received: receivedMs, started: startMs, weights: loadedMs, shards: shardsMs, computed: computedMs };
-  const result = { type: 'result', ...fence, workId, task, computeSeconds, room: task === 'return' ? 0 : compute.longestGradient } as const;
-  tell({ ...result, nodes: [], outcomes: [], flats: [], rounded: notRounded, ...found, ...(timed ? { times } : {}) });
+  const times = {
+    received: receivedMs,
+    started: startMs,
+    weights: loadedMs,
+    shards: shardsMs,
+    computed: computedMs,
+  };
+  const result = {
+    type: 'result',
+    ...fence,
+    workId,
+    task,
+    computeSeconds,
+    room: task === 'return' ? 0 : compute.longestGradient,
+  } as const;
+  tell({
+    ...result,
+    nodes: [],
+    outcomes: [],
+    flats: [],
+    rounded: notRounded,
+    ...found,
+    ...(timed ? { times } : {}),
+  });
 }
 
 type Found = Partial<Pick<Answer, 'nodes' | 'outcomes' | 'flats' | 'rounded'>>;
 
-async function computed(tools: Tools, order: Order, shardDone: (() => void) | undefined): Promise<Found> {
+async function computed(
+  tools: Tools,
+  order: Order,
+  shardDone: (() => void) | undefined,
+): Promise<Found> {
   const { compute, observer } = tools;
   const { tensors, ...job } = order;
   const { samples, averages } = tensors;
   if (order.task === 'gradient') {
-    const memory: SumMemory = (sum, length) => tools.answerMemory?.(sum, length, compute.longestGradient);
+    const memory: SumMemory = (sum, length) =>
+      tools.answerMemory?.(sum, length, compute.longestGradient);
     const { copied, ...found } = await compute.gradient({ ...job, samples, shardDone }, memory);
     if (copied !== undefined) observer.copied(copied);
     return { ...found, rounded: compute.rounded[order.phase]! };
   }
   if (order.task === 'return') return { flats: await tools.replica!.model.save() };
   if (order.task === 'evaluate')
-    return { outcomes: await compute.evaluate({ ...job, evaluation: job.phase, rows: job.rows!, samples, averages, shardDone }) };
+    return {
+      outcomes: await compute.evaluate({
+        ...job,
+        evaluation: job.phase,
+        rows: job.rows!,
+        samples,
+        averages,
+        shardDone,
+      }),
+    };
   const { pictures: count, ...request } = job;
-  if (job.strength !== undefined) return { flats: [await compute.generate({ ...request, count, samples, averages })] };
+  if (job.strength !== undefined)
+    return { flats: [await compute.generate({ ...request, count, samples, averages })] };
   if (samples.length > 0) return { flats: [await compute.describe({ samples, count, averages })] };
-  const onToken = (token: number, index: number): void => tools.tell({ type: 'token', ...splitFence(order).fence, index, token });
-  return { flats: [await compute.generate({ ...request, count, averages, ...(job.writing?.streams === true ? { onToken } : {}) })] };
+  const onToken = (token: number, index: number): void =>
+    tools.tell({ type: 'token', ...splitFence(order).fence, index, token });
+  return {
+    flats: [
+      await compute.generate({
+        ...request,
+        count,
+        averages,
+        ...(job.writing?.streams === true ? { onToken } : {}),
+      }),
+    ],
+  };
 }

@@ -48,7 +48,11 @@ function recipeWith(
 }
 
 async function ready(recipe: Recipe, shardCount = 1, batchSize = 12): Promise<LocalCompute> {
-  const compute = await createCompute({ backend: cpu, recipe, run: { seed: 5, batchSize, shardCount } });
+  const compute = await createCompute({
+    backend: cpu,
+    recipe,
+    run: { seed: 5, batchSize, shardCount },
+  });
   for (const [name, manifest] of Object.entries(compute.manifests))
     compute.setWeights(name, 0, initialFlat(manifest, 5, streams.initialWeights));
   return compute;
@@ -62,14 +66,19 @@ const kinds: Record<string, () => Layer> = {
   GaussianNoise: () => layers.gaussianNoise({ stddev: 0.5 }) as unknown as Layer,
   GaussianDropout: () => layers.gaussianDropout({ rate: 0.4 }) as unknown as Layer,
   AlphaDropout: () => layers.alphaDropout({ rate: 0.4 }) as unknown as Layer,
-  Inside: () => layers.timeDistributed({ layer: layers.dropout({ rate: 0.4 }) }) as unknown as Layer,
+  Inside: () =>
+    layers.timeDistributed({ layer: layers.dropout({ rate: 0.4 }) }) as unknown as Layer,
 };
 
 for (const [kind, layer] of Object.entries(kinds)) {
   test(`${kind}: noise depends on round and position alone, and generate is free of it`, async () => {
     const reshaped = (library: Tf): Layer[] =>
       kind === 'Inside'
-        ? [library.layers.reshape({ targetShape: [3, 2] }) as never, layer(), library.layers.flatten() as never]
+        ? [
+            library.layers.reshape({ targetShape: [3, 2] }) as never,
+            layer(),
+            library.layers.flatten() as never,
+          ]
         : [layer()];
     const noisy = recipeWith(reshaped);
     const whole = await ready(noisy);
@@ -78,9 +87,11 @@ for (const [kind, layer] of Object.entries(kinds)) {
     assert.notDeepEqual(await gradientOf(whole, 1), first);
     const plain = await ready(recipeWith(() => []));
     assert.notDeepEqual(await gradientOf(plain), first);
-    // The noise of a row does not depend on how the batch is cut, so only the order of additions differs.
+    // The noise of a row does not depend on how the batch is cut, so only the order of additions
+    // differs.
     const cut = await gradientOf(await ready(noisy, 5), 0, [0, 1, 2, 3, 4]);
-    for (const [index, value] of cut.entries()) assert.ok(Math.abs(value - first[index]!) < 1e-5, `${value} and ${first[index]}`);
+    for (const [index, value] of cut.entries())
+      assert.ok(Math.abs(value - first[index]!) < 1e-5, `${value} and ${first[index]}`);
     assert.deepEqual(await whole.generate({ count: 3 }), await plain.generate({ count: 3 }));
     const tensors = whole.tensorCount();
     await gradientOf(whole, 2);
@@ -101,7 +112,9 @@ test('a layer called twice in a phase draws twice, and two layers draw different
     (library, net, z) => library.mean(net(library.onesLike(z))),
     2000,
   );
-  const kept = (await gradientOf(await ready(counted))).subarray(0, 4000).reduce((sum, value) => sum + value, 0);
+  const kept = (await gradientOf(await ready(counted)))
+    .subarray(0, 4000)
+    .reduce((sum, value) => sum + value, 0);
   assert.ok(Math.abs(kept / 2000 - 1) < 0.05, `${kept}`);
 });
 
@@ -117,7 +130,10 @@ test('a network given several rows for each position draws for each of them', as
 });
 
 /** What the layers make of `input` in training. */
-async function made(noisy: Layer | Layer[], input: (library: Tf, z: Tensor) => Tensor): Promise<Float32Array> {
+async function made(
+  noisy: Layer | Layer[],
+  input: (library: Tf, z: Tensor) => Tensor,
+): Promise<Float32Array> {
   const length = 5000;
   const recipe = recipeWith(
     () => [noisy].flat(),
@@ -133,7 +149,8 @@ async function made(noisy: Layer | Layer[], input: (library: Tf, z: Tensor) => T
     .map((value) => value * 2);
 }
 
-const mean = (values: Float32Array): number => values.reduce((sum, value) => sum + value, 0) / values.length;
+const mean = (values: Float32Array): number =>
+  values.reduce((sum, value) => sum + value, 0) / values.length;
 
 test('dropout drops its share of the units and scales the others', async () => {
   const values = await made(layers.dropout({ rate: 0.3 }), (library, z) => library.onesLike(z));
@@ -143,25 +160,39 @@ test('dropout drops its share of the units and scales the others', async () => {
 });
 
 test('alpha dropout keeps mean and variance of standard normal inputs, which TF.js gets wrong', async () => {
-  const values = await made(layers.alphaDropout({ rate: 0.3 }) as unknown as Layer, (_library, z) => z);
+  const values = await made(
+    layers.alphaDropout({ rate: 0.3 }) as unknown as Layer,
+    (_library, z) => z,
+  );
   const variance = mean(values.map((value) => (value - mean(values)) ** 2));
   assert.ok(Math.abs(mean(values)) < 0.06, `mean ${mean(values)}`);
   assert.ok(Math.abs(variance - 1) < 0.08, `variance ${variance}`);
 });
 
 test('Gaussian noise and Gaussian dropout have the deviation they were given', async () => {
-  const noise = await made(layers.gaussianNoise({ stddev: 0.5 }) as unknown as Layer, (library, z) => library.zerosLike(z));
+  const noise = await made(
+    layers.gaussianNoise({ stddev: 0.5 }) as unknown as Layer,
+    (library, z) => library.zerosLike(z),
+  );
   assert.ok(Math.abs(Math.sqrt(mean(noise.map((value) => value ** 2))) - 0.5) < 0.03);
-  const factors = await made(layers.gaussianDropout({ rate: 0.2 }) as unknown as Layer, (library, z) => library.onesLike(z));
+  const factors = await made(
+    layers.gaussianDropout({ rate: 0.2 }) as unknown as Layer,
+    (library, z) => library.onesLike(z),
+  );
   assert.ok(Math.abs(Math.sqrt(mean(factors.map((value) => (value - 1) ** 2))) - 0.5) < 0.03);
 });
 
 test('spatial dropout drops whole channels', async () => {
   const [steps, channels] = [50, 100];
-  const stacked = [layers.reshape({ targetShape: [steps, channels] }), layers.spatialDropout1d({ rate: 0.5 }), layers.flatten()];
+  const stacked = [
+    layers.reshape({ targetShape: [steps, channels] }),
+    layers.spatialDropout1d({ rate: 0.5 }),
+    layers.flatten(),
+  ];
   const values = await made(stacked as unknown as Layer[], (library, z) => library.onesLike(z));
   const first = values.subarray(0, channels);
-  for (let step = 1; step < steps; step += 1) assert.deepEqual(values.subarray(step * channels, (step + 1) * channels), first);
+  for (let step = 1; step < steps; step += 1)
+    assert.deepEqual(values.subarray(step * channels, (step + 1) * channels), first);
   const dropped = first.filter((value) => value === 0).length;
   assert.ok(dropped > 30 && dropped < 70, `${dropped}`);
 });
@@ -173,7 +204,10 @@ test('noise that samples would share is refused', async () => {
     (error) => {
       assert.ok(error instanceof LockstepError);
       assert.equal(error.code, 'recipe-invalid');
-      assert.match(error.message, /^Recipe 'noisy', phase 'fit': a layer draws noise of shape \[1, 6\] for 12 samples, .*noiseShape/);
+      assert.match(
+        error.message,
+        /^Recipe 'noisy', phase 'fit': a layer draws noise of shape \[1, 6\] for 12 samples, .*noiseShape/,
+      );
       return true;
     },
   );

@@ -17,9 +17,20 @@ function build(library: Tf): LayersModel {
   return library.sequential({
     layers: [
       layers.dense({ name: 'first', units: 12, inputShape: [4] }),
-      layers.batchNormalization({ name: 'flat', momentum: 0.5, gammaInitializer: 'randomUniform', betaInitializer: 'randomUniform' }),
+      layers.batchNormalization({
+        name: 'flat',
+        momentum: 0.5,
+        gammaInitializer: 'randomUniform',
+        betaInitializer: 'randomUniform',
+      }),
       layers.reshape({ targetShape: [2, 3, 2] }),
-      layers.conv2d({ name: 'conv', filters: 3, kernelSize: 2, padding: 'same', activation: 'tanh' }),
+      layers.conv2d({
+        name: 'conv',
+        filters: 3,
+        kernelSize: 2,
+        padding: 'same',
+        activation: 'tanh',
+      }),
       layers.batchNormalization({ name: 'channels' }),
       layers.batchNormalization({ name: 'again', epsilon: 0.1 }),
       layers.flatten(),
@@ -40,7 +51,10 @@ function recipeOf(loss: Loss, builder = build): Recipe {
     inputs: { z: { shape: [4], distribution: 'normal' } },
     networks: {
       net: builder,
-      other: (library) => library.sequential({ layers: [library.layers.dense({ name: 'end', units: 1, inputShape: [1] })] }),
+      other: (library) =>
+        library.sequential({
+          layers: [library.layers.dense({ name: 'end', units: 1, inputShape: [1] })],
+        }),
     },
     phases: [
       {
@@ -53,7 +67,9 @@ function recipeOf(loss: Loss, builder = build): Recipe {
         name: 'other',
         updates: 'other',
         inputs: ['z'],
-        loss: ({ tf: library, networks, z }) => ({ loss: library.mean(library.square(networks.other(networks.net(z)))) }),
+        loss: ({ tf: library, networks, z }) => ({
+          loss: library.mean(library.square(networks.other(networks.net(z)))),
+        }),
       },
     ],
     optimizers: { net: { kind: 'sgd', learningRate: 1 }, other: { kind: 'sgd', learningRate: 1 } },
@@ -62,7 +78,11 @@ function recipeOf(loss: Loss, builder = build): Recipe {
 }
 
 async function ready(recipe: Recipe, shardCount = 1): Promise<LocalCompute> {
-  const compute = await createCompute({ backend: cpu, recipe, run: { seed, batchSize: 12, shardCount } });
+  const compute = await createCompute({
+    backend: cpu,
+    recipe,
+    run: { seed, batchSize: 12, shardCount },
+  });
   for (const [name, manifest] of Object.entries(compute.manifests)) {
     const state = manifest.state && initialFlat(manifest.state, seed, streams.initialState);
     compute.setWeights(name, 0, initialFlat(manifest, seed, streams.initialWeights), state);
@@ -77,7 +97,10 @@ function assertClose(found: Float32Array, wanted: Float32Array, tolerance = 1e-5
   assert.equal(found.length, wanted.length);
   const scale = wanted.reduce((largest, value) => Math.max(largest, Math.abs(value)), 1e-2);
   for (const [index, value] of found.entries())
-    assert.ok(Math.abs(value - wanted[index]!) < tolerance * scale, `${index}: ${value}, not ${wanted[index]}`);
+    assert.ok(
+      Math.abs(value - wanted[index]!) < tolerance * scale,
+      `${index}: ${value}, not ${wanted[index]}`,
+    );
 }
 
 /** The same model with the same weights, run by TF.js alone. */
@@ -88,10 +111,20 @@ function reference(compute: LocalCompute): { model: LayersModel; z: Tensor } {
     flat: initialFlat(compute.manifests['net']!, seed, streams.initialWeights),
   };
   for (const variable of model.trainableWeights) {
-    const { offset, shape } = manifest.parameters.find(({ name }) => name === variable.originalName)!;
-    variable.write(tf.tensor(flat.subarray(offset, offset + shape.reduce((a, b) => a * b, 1)), [...shape]));
+    const { offset, shape } = manifest.parameters.find(
+      ({ name }) => name === variable.originalName,
+    )!;
+    variable.write(
+      tf.tensor(flat.subarray(offset, offset + shape.reduce((a, b) => a * b, 1)), [...shape]),
+    );
   }
-  return { model, z: tf.tensor(inputRows({ shape: [4], distribution: 'normal' }, seed, streams.inputs, 0, 0, 12), [12, 4]) };
+  return {
+    model,
+    z: tf.tensor(
+      inputRows({ shape: [4], distribution: 'normal' }, seed, streams.inputs, 0, 0, 12),
+      [12, 4],
+    ),
+  };
 }
 
 test('gradients and moments are those of TF.js, and inference uses the state', async () => {
@@ -109,9 +142,13 @@ test('gradients and moments are those of TF.js, and inference uses the state', a
     ],
   );
   const { model, z } = reference(compute);
-  const { grads } = tf.variableGrads(() => tf.mean(tf.square(model.apply(z, { training: true }) as Tensor)));
+  const { grads } = tf.variableGrads(() =>
+    tf.mean(tf.square(model.apply(z, { training: true }) as Tensor)),
+  );
   const wanted = manifest.parameters.flatMap(({ name }) => [
-    ...grads[model.trainableWeights.find(({ originalName }) => originalName === name)!.name]!.dataSync(),
+    ...grads[
+      model.trainableWeights.find(({ originalName }) => originalName === name)!.name
+    ]!.dataSync(),
   ]);
   const found = await answer(compute);
   assert.equal(found.length, answerLength([manifest]));
@@ -124,15 +161,31 @@ test('gradients and moments are those of TF.js, and inference uses the state', a
       .dataSync();
     const start = initializer.kind === 'constant' ? initializer.value : NaN;
     const moment = Float32Array.from(moved, (value) => start + (value - start) / (1 - momentum));
-    assertClose(found.subarray(manifest.length + offset, manifest.length + offset + shape[0]!), moment, 1e-3);
+    assertClose(
+      found.subarray(manifest.length + offset, manifest.length + offset + shape[0]!),
+      moment,
+      1e-3,
+    );
   }
   const state = Float32Array.from({ length: manifest.state!.length }, (_, index) => 1 + index / 10);
   compute.setWeights('net', 1, initialFlat(manifest, seed, streams.initialWeights), state);
   for (const { name, offset, shape } of manifest.state!.parameters) {
-    model.weights.find(({ originalName }) => originalName === name)!.write(tf.tensor(state.subarray(offset, offset + shape[0]!)));
+    model.weights
+      .find(({ originalName }) => originalName === name)!
+      .write(tf.tensor(state.subarray(offset, offset + shape[0]!)));
   }
-  const pictures = inputRows({ shape: [4], distribution: 'normal' }, seed, streams.samples, 0, 0, 7);
-  assertClose(await compute.generate({ count: 7 }), (model.predict(tf.tensor(pictures, [7, 4])) as Tensor).dataSync<'float32'>());
+  const pictures = inputRows(
+    { shape: [4], distribution: 'normal' },
+    seed,
+    streams.samples,
+    0,
+    0,
+    7,
+  );
+  assertClose(
+    await compute.generate({ count: 7 }),
+    (model.predict(tf.tensor(pictures, [7, 4])) as Tensor).dataSync<'float32'>(),
+  );
 });
 
 test('frozen layers are a part of the state that nothing is told of, and frozen normalization uses its averages', async () => {
@@ -148,18 +201,35 @@ test('frozen layers are a part of the state that nothing is told of, and frozen 
   const manifest = compute.manifests['net']!;
   assert.deepEqual(
     manifest.state!.parameters.map(({ name, momentum, frozen }) => [name, momentum, frozen]),
-    ['base/kernel', 'base/bias', 'norm/gamma', 'norm/beta', 'norm/moving_mean', 'norm/moving_variance'].map((name) => [name, 1, true]),
+    [
+      'base/kernel',
+      'base/bias',
+      'norm/gamma',
+      'norm/beta',
+      'norm/moving_mean',
+      'norm/moving_variance',
+    ].map((name) => [name, 1, true]),
   );
-  const state = Float32Array.from({ length: manifest.state!.length }, (_, index) => 0.3 + Math.sin(index) / 4);
+  const state = Float32Array.from(
+    { length: manifest.state!.length },
+    (_, index) => 0.3 + Math.sin(index) / 4,
+  );
   compute.setWeights('net', 1, Float32Array.of(1, -2, 3, 0.5), state);
   const model = half(tf);
   model.layers.at(-1)!.setWeights([tf.tensor([[1], [-2], [3]]), tf.tensor([0.5])]);
   for (const { name, offset, shape } of manifest.state!.parameters) {
     const values = state.subarray(offset, offset + shape.reduce((size, each) => size * each, 1));
-    model.weights.find(({ originalName }) => originalName === name)!.write(tf.tensor(values, [...shape]));
+    model.weights
+      .find(({ originalName }) => originalName === name)!
+      .write(tf.tensor(values, [...shape]));
   }
-  const z = tf.tensor(inputRows({ shape: [4], distribution: 'normal' }, seed, streams.inputs, 0, 0, 12), [12, 4]);
-  const { grads } = tf.variableGrads(() => tf.mean(tf.square(model.apply(z, { training: false }) as Tensor)));
+  const z = tf.tensor(
+    inputRows({ shape: [4], distribution: 'normal' }, seed, streams.inputs, 0, 0, 12),
+    [12, 4],
+  );
+  const { grads } = tf.variableGrads(() =>
+    tf.mean(tf.square(model.apply(z, { training: false }) as Tensor)),
+  );
   const wanted = model.trainableWeights.flatMap(({ name }) => [...grads[name]!.dataSync()]);
   assert.equal(wanted.length, 4);
   assertClose(await answer(compute), Float32Array.from(wanted));
@@ -170,7 +240,8 @@ test('a layer that is called twice gives the mean of its calls', async () => {
     [
       once,
       ((library, net, z) => once(library, net, library.mul(z, 3))) as Loss,
-      ((library, net, z) => library.add(once(library, net, z), once(library, net, library.mul(z, 3)))) as Loss,
+      ((library, net, z) =>
+        library.add(once(library, net, z), once(library, net, library.mul(z, 3)))) as Loss,
     ].map(async (loss) => answer(await ready(recipeOf(loss)))),
   );
   const { length } = (await ready(recipeOf(once))).manifests['net']!;
@@ -185,9 +256,13 @@ test('moments are weighted by the samples of the shard, and statistics are those
   const [whole, cut] = [await ready(recipeOf(once)), await ready(recipeOf(once), 5)];
   const { length } = whole.manifests['net']!;
   const [one, five] = [await answer(whole), await answer(cut, 0, [0, 1, 2, 3, 4])];
-  // Means add up to that of the batch; variances of shards do not, and the gradient differs with them.
+  // Means add up to that of the batch; variances of shards do not, and the gradient differs with
+  // them.
   assertClose(five.subarray(length, length + 12), one.subarray(length, length + 12), 1e-5);
-  assert.notDeepEqual(five.subarray(length + 12, length + 24), one.subarray(length + 12, length + 24));
+  assert.notDeepEqual(
+    five.subarray(length + 12, length + 24),
+    one.subarray(length + 12, length + 24),
+  );
 });
 
 test('a phase that does not update the network tells nothing of its state', async () => {
@@ -204,7 +279,11 @@ test('over another axis than the last, whose gradient TF.js lacks: as between tw
     (axis: number) =>
     (library: Tf): LayersModel => {
       const { layers } = library;
-      const norm = layers.batchNormalization({ name: 'norm', axis, gammaInitializer: 'randomUniform' });
+      const norm = layers.batchNormalization({
+        name: 'norm',
+        axis,
+        gammaInitializer: 'randomUniform',
+      });
       const swap = (): typeof norm => layers.permute({ dims: [2, 1] }) as unknown as typeof norm;
       return library.sequential({
         layers: [
@@ -216,7 +295,9 @@ test('over another axis than the last, whose gradient TF.js lacks: as between tw
         ],
       });
     };
-  const [found, wanted] = await Promise.all([1, 2].map(async (axis) => answer(await ready(recipeOf(once, over(axis))))));
+  const [found, wanted] = await Promise.all(
+    [1, 2].map(async (axis) => answer(await ready(recipeOf(once, over(axis))))),
+  );
   assertClose(found!, wanted!);
 });
 
@@ -235,10 +316,21 @@ test('layers without gamma and beta, which TF.js cannot train', async () => {
 
 test('a layer that would get one value of each feature is refused: there is nothing to learn from', async () => {
   const recipe = recipeOf(once);
-  const compute = await createCompute({ backend: cpu, recipe, run: { seed, batchSize: 4, shardCount: 4 } });
-  await assert.rejects(compute.fingerprint(), { code: 'recipe-invalid', message: /'flat' .*one value of each feature.*--shards/ });
+  const compute = await createCompute({
+    backend: cpu,
+    recipe,
+    run: { seed, batchSize: 4, shardCount: 4 },
+  });
+  await assert.rejects(compute.fingerprint(), {
+    code: 'recipe-invalid',
+    message: /'flat' .*one value of each feature.*--shards/,
+  });
   compute.dispose();
-  const enough = await createCompute({ backend: cpu, recipe, run: { seed, batchSize: 4, shardCount: 2 } });
+  const enough = await createCompute({
+    backend: cpu,
+    recipe,
+    run: { seed, batchSize: 4, shardCount: 2 },
+  });
   await enough.fingerprint();
   enough.dispose();
 });

@@ -1,6 +1,6 @@
 /**
- * Samples that a worker reads itself (`--data`): its WORKs only say where their batch begins in the run's stream of samples. The coordinator
- * compares the SHA-256 of the data with its own.
+ * Samples that a worker reads itself (`--data`): its WORKs only say where their batch begins in the
+ * run's stream of samples. The coordinator compares the SHA-256 of the data with its own.
  */
 import { readFile } from 'node:fs/promises';
 import {
@@ -63,18 +63,30 @@ export async function requestOfRun(path: string): Promise<Partial<DataRequest>> 
   }
 }
 
-/** Opens the worker's own copy of the training data (`--data`) and hashes it. Throws `data-invalid`. */
+/**
+ * Opens the worker's own copy of the training data (`--data`) and hashes it. Throws `data-invalid`.
+ */
 export async function openOwnData(request: Omit<DataRequest, 'split'>, log: Log): Promise<OwnData> {
-  const dataset = await openDataset({ ...request, split: 'train' }, { say: log.info }).catch(async (error: unknown) => {
-    const found = request.understood === undefined ? await describeData(request.path!, request).catch(() => undefined) : undefined;
-    if (found?.kind !== 'media') throw error;
-    const advice = 'Only the run knows how they are cut: give its config.json with --run-config.';
-    throw new LockstepError('usage', `${request.path} holds ${found.why}. ${advice}`, { cause: error });
-  });
+  const dataset = await openDataset({ ...request, split: 'train' }, { say: log.info }).catch(
+    async (error: unknown) => {
+      const found =
+        request.understood === undefined
+          ? await describeData(request.path!, request).catch(() => undefined)
+          : undefined;
+      if (found?.kind !== 'media') throw error;
+      const advice = 'Only the run knows how they are cut: give its config.json with --run-config.';
+      throw new LockstepError('usage', `${request.path} holds ${found.why}. ${advice}`, {
+        cause: error,
+      });
+    },
+  );
   return { dataset, sha256: sha256ToCompare(dataset, cachedSha256(dataset, false, log.info)) };
 }
 
-/** Wraps `compute` so that jobs with a `samplePosition` get their samples from the worker's own data. */
+/**
+ * Wraps `compute` so that jobs with a `samplePosition` get their samples from the worker's own
+ * data.
+ */
 export function readingSamples(
   compute: Compute,
   own: Pick<OwnData, 'dataset'>,
@@ -87,7 +99,10 @@ export function readingSamples(
   const starts = shardStarts(batchSize, shardCount);
   const readers = recipe.phases.map((phase) => {
     const inputs = dataInputsOf(recipe, phase);
-    return { inputs, reader: inputs.length === 0 ? undefined : createSampleReader(inputs, dataset) };
+    return {
+      inputs,
+      reader: inputs.length === 0 ? undefined : createSampleReader(inputs, dataset),
+    };
   });
   const withSamples = (job: GradientJob): GradientJob => {
     const { phase, samplePosition, shards } = job;
@@ -98,7 +113,10 @@ export function readingSamples(
     const rows = runs.reduce((sum, { length }) => sum + length, 0);
     const { inputs, reader } = readers[phase]!;
     const memory = new Uint8Array(sampleBytes(sampleBlocks(inputs, rows)));
-    return { ...job, samples: reader!.read(runs, memory, ofShards(stream.randomAt(samplePosition, batchSize))) };
+    return {
+      ...job,
+      samples: reader!.read(runs, memory, ofShards(stream.randomAt(samplePosition, batchSize))),
+    };
   };
   return {
     ...compute,

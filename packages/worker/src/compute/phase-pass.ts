@@ -1,8 +1,15 @@
 /**
- * The pass of a phase: noise for its layers, and the batch statistics that they report. Noise is a hidden input, since a compiled phase
- * needs every number that changes as an input. Running the loss once shows what its layers draw, in the order in which it calls them.
+ * The pass of a phase: noise for its layers, and the batch statistics that they report. Noise is a
+ * hidden input, since a compiled phase needs every number that changes as an input. Running the
+ * loss once shows what its layers draw, in the order in which it calls them.
  */
-import { elementCount, type InputSpec, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  elementCount,
+  type InputSpec,
+  LockstepError,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import type { Network } from '../networks/networks.ts';
 import { type Pass, plainPass } from '../networks/pass.ts';
 
@@ -12,17 +19,33 @@ export interface LayerNoise {
   readonly shape: readonly number[];
 }
 
-/** Draws the noise of a layer call, the `index`-th of a phase, for all samples of a shard. The caller frees it. */
+/**
+ * Draws the noise of a layer call, the `index`-th of a phase, for all samples of a shard. The
+ * caller frees it.
+ */
 export type DrawNoise = (spec: InputSpec, index: number) => Float32Array;
 
-/** Most calls in a phase that draw noise. Each has its own random stream: there are 4,096 for layers, and 1,024 in a fingerprint. */
+/**
+ * Most calls in a phase that draw noise. Each has its own random stream: there are 4,096 for
+ * layers, and 1,024 in a fingerprint.
+ */
 const maximumDraws = 1024;
 
-/** Name under which noise enters a phase. It has a space, which names of declared inputs have not. */
+/**
+ * Name under which noise enters a phase. It has a space, which names of declared inputs have not.
+ */
 export const noiseName = (index: number): string => `noise ${index}`;
 
-/** Runs a loss once to find the noise that its layers draw. Throws `recipe-invalid` for noise that samples share. */
-export function findNoise(tf: Tf, count: number, where: string, run: (pass: Pass) => void): LayerNoise[] {
+/**
+ * Runs a loss once to find the noise that its layers draw. Throws `recipe-invalid` for noise that
+ * samples share.
+ */
+export function findNoise(
+  tf: Tf,
+  count: number,
+  where: string,
+  run: (pass: Pass) => void,
+): LayerNoise[] {
   const found: LayerNoise[] = [];
   const refuse = (problem: string): never => {
     throw new LockstepError('recipe-invalid', `${where}: ${problem}.`);
@@ -33,7 +56,8 @@ export function findNoise(tf: Tf, count: number, where: string, run: (pass: Pass
       refuse(
         `a layer draws noise of shape [${shape.join(', ')}] for ${count} samples, which does not divide among them: call the network with whole batches, and give the layer no noiseShape that shares noise between samples`,
       );
-    if (found.length === maximumDraws) refuse(`its layers draw noise more than ${maximumDraws} times`);
+    if (found.length === maximumDraws)
+      refuse(`its layers draw noise more than ${maximumDraws} times`);
     found.push({ spec: { shape: [perPosition], distribution }, shape });
     return tf.mul(tf.ones([...shape]), 0.5);
   };
@@ -41,8 +65,14 @@ export function findNoise(tf: Tf, count: number, where: string, run: (pass: Pass
   return found;
 }
 
-export function noiseInputs(tf: Tf, draws: readonly LayerNoise[], rows: readonly Float32Array[]): Record<string, Tensor> {
-  return Object.fromEntries(draws.map(({ shape }, index) => [noiseName(index), tf.tensor(rows[index]!, [...shape])]));
+export function noiseInputs(
+  tf: Tf,
+  draws: readonly LayerNoise[],
+  rows: readonly Float32Array[],
+): Record<string, Tensor> {
+  return Object.fromEntries(
+    draws.map(({ shape }, index) => [noiseName(index), tf.tensor(rows[index]!, [...shape])]),
+  );
 }
 
 export function createPhasePass(tf: Tf, inputs: Readonly<Record<string, Tensor>>) {
@@ -54,7 +84,10 @@ export function createPhasePass(tf: Tf, inputs: Readonly<Record<string, Tensor>>
       const found = inputs[noiseName(draws)];
       // The loss does not call the same layers each time.
       if (found === undefined)
-        throw new LockstepError('recipe-invalid', `its layers draw noise ${draws} times in one call and more often in another`);
+        throw new LockstepError(
+          'recipe-invalid',
+          `its layers draw noise ${draws} times in one call and more often in another`,
+        );
       draws += 1;
       return found;
     },
@@ -67,8 +100,9 @@ export function createPhasePass(tf: Tf, inputs: Readonly<Record<string, Tensor>>
   return {
     pass,
     /**
-     * Returns the batch statistics that layers have reported, times `weight`: for a layer that was called several times, the mean of its
-     * calls. Throws `recipe-invalid` if a layer was not called.
+     * Returns the batch statistics that layers have reported, times `weight`: for a layer that was
+     * called several times, the mean of its calls. Throws `recipe-invalid` if a layer was not
+     * called.
      */
     statistics: (networks: readonly Network[], weight: number, where: string): Tensor[] =>
       networks.flatMap(({ state, manifest }) =>

@@ -1,20 +1,42 @@
-/** The phases of a recipe as functions of plain arrays: the gradient, loss and metrics of one shard. */
+/**
+ * The phases of a recipe as functions of plain arrays: the gradient, loss and metrics of one shard.
+ */
 import { free, LockstepError, type Phase, updatedNetworks } from '@lockstep/shared';
 import type { Backend, PhaseInputs } from '@lockstep/tensorflow';
 import type { Pass } from '../networks/pass.ts';
 import { eagerPhase } from './differentiate.ts';
 import { type DrawNoise, findNoise, noiseInputs } from './phase-pass.ts';
-import { applyAll, callLoss, type Model, type WeightsByNetwork, whereIs } from './recipe-functions.ts';
+import {
+  applyAll,
+  callLoss,
+  type Model,
+  type WeightsByNetwork,
+  whereIs,
+} from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
-import { createInputTensors, type Stats, statsOf, type Offer, readGradient, type Rows, weighed } from './tensors.ts';
+import {
+  createInputTensors,
+  type Stats,
+  statsOf,
+  type Offer,
+  readGradient,
+  type Rows,
+  weighed,
+} from './tensors.ts';
 
 export interface PhaseStats extends Stats {
-  /** Gradient of (rows or weight / batchSize) * mean loss, network by network; then their batch statistics. The caller frees it. */
+  /**
+   * Gradient of (rows or weight / batchSize) * mean loss, network by network; then their batch
+   * statistics. The caller frees it.
+   */
   readonly flat: Float32Array;
   readonly loss: number;
 }
 
-/** Creates the function that computes gradients of phases. `lossOf`: returns the function that computes the loss of a phase alone. */
+/**
+ * Creates the function that computes gradients of phases. `lossOf`: returns the function that
+ * computes the loss of a phase alone.
+ */
 export function createPhases(
   backend: Backend,
   model: Model,
@@ -27,27 +49,48 @@ export function createPhases(
 
   const compile = (phase: Phase, count: number, { weights, inputs }: PhaseInputs) => {
     const where = whereIs(recipe, 'phase', phase);
-    const run = (pass: Pass): void => void callLoss(model, phase, applyAll(networks, weights, pass), inputs);
+    const run = (pass: Pass): void =>
+      void callLoss(model, phase, applyAll(networks, weights, pass), inputs);
     const noise = drawsNoise ? findNoise(tf, count, where, run) : [];
-    const compiled = backend.compile(eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined));
-    return { noise, run: (given: PhaseInputs) => naming(where, () => compiled(given)), close: compiled.close };
+    const compiled = backend.compile(
+      eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined),
+    );
+    return {
+      noise,
+      run: (given: PhaseInputs) => naming(where, () => compiled(given)),
+      close: compiled.close,
+    };
   };
   /** A compiled function for each phase and shard size. A run has at most two shard sizes. */
   const phases = new Map<string, ReturnType<typeof compile>>();
 
-  /** The compiled phase, and the noise that its layers draw. The first call for a shard size runs the loss on `rows` to find it. */
-  const compiledFor = (phase: number, count: number, weights: WeightsByNetwork, rows: () => Rows): ReturnType<typeof compile> => {
+  /**
+   * The compiled phase, and the noise that its layers draw. The first call for a shard size runs
+   * the loss on `rows` to find it.
+   */
+  const compiledFor = (
+    phase: number,
+    count: number,
+    weights: WeightsByNetwork,
+    rows: () => Rows,
+  ): ReturnType<typeof compile> => {
     const key = `${phase}/${count}`;
     if (!phases.has(key))
-      tf.tidy(() => void phases.set(key, compile(recipe.phases[phase]!, count, { weights, inputs: tensors(rows(), count) })));
+      tf.tidy(
+        () =>
+          void phases.set(
+            key,
+            compile(recipe.phases[phase]!, count, { weights, inputs: tensors(rows(), count) }),
+          ),
+      );
     return phases.get(key)!;
   };
 
   return {
     compiledFor,
     /**
-     * Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for layers that draw any. The gradient may
-     * be written to the memory that is `offered`.
+     * Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for
+     * layers that draw any. The gradient may be written to the memory that is `offered`.
      */
     async phase(
       phase: number,
@@ -60,20 +103,31 @@ export function createPhases(
       const { noise, run } = compiledFor(phase, count, weights, () => rows);
       const drawn = noise.map(({ spec }, index) => drawNoise(spec, index));
       const { parts, loss, metrics } = tf.tidy(() => {
-        const { gradient, rest = [], ...means } = run({ weights, inputs: { ...tensors(rows, count), ...noiseInputs(tf, noise, drawn) } });
+        const {
+          gradient,
+          rest = [],
+          ...means
+        } = run({ weights, inputs: { ...tensors(rows, count), ...noiseInputs(tf, noise, drawn) } });
         return { parts: [gradient, ...rest], ...means };
       });
-      const [flat, [value], ...values] = (await readGradient(backend, parts, [loss, ...Object.values(metrics)], offered)) as [
-        Float32Array,
-        Float32Array,
-      ];
+      const [flat, [value], ...values] = (await readGradient(
+        backend,
+        parts,
+        [loss, ...Object.values(metrics)],
+        offered,
+      )) as [Float32Array, Float32Array];
       drawn.forEach(free);
       const spec = recipe.phases[phase]!;
-      const isEmpty = (): Promise<boolean> => countNothing(recipe, spec.inputs, count, rows, lossOf(phase, weights));
+      const isEmpty = (): Promise<boolean> =>
+        countNothing(recipe, spec.inputs, count, rows, lossOf(phase, weights));
       const stats = await weighed(statsOf(Object.keys(metrics), values), [value!], isEmpty);
       if (stats.weight !== 0) return { flat, loss: value!, ...stats };
-      // No sample counted: the mean over nothing is NaN, and the gradient is zero. The batch statistics behind it stay.
-      const length = updatedNetworks(spec).reduce((sum, name) => sum + networks[name]!.manifest.length, 0);
+      // No sample counted: the mean over nothing is NaN, and the gradient is zero. The batch
+      // statistics behind it stay.
+      const length = updatedNetworks(spec).reduce(
+        (sum, name) => sum + networks[name]!.manifest.length,
+        0,
+      );
       flat.fill(0, 0, length);
       return { flat, loss: 0, ...stats };
     },
@@ -83,12 +137,20 @@ export function createPhases(
 
 const refusals: ReadonlySet<string> = new Set(['recipe-invalid', 'numerics-mismatch']);
 
-/** Runs a function, and names the recipe and the phase in an error of the compiler, which does not know them. */
+/**
+ * Runs a function, and names the recipe and the phase in an error of the compiler, which does not
+ * know them.
+ */
 function naming<T>(where: string, run: () => T): T {
   try {
     return run();
   } catch (error) {
-    if (!(error instanceof LockstepError) || !refusals.has(error.code) || error.message.startsWith(where)) throw error;
+    if (
+      !(error instanceof LockstepError) ||
+      !refusals.has(error.code) ||
+      error.message.startsWith(where)
+    )
+      throw error;
     throw new LockstepError(error.code, `${where}: ${error.message}`, { cause: error });
   }
 }

@@ -1,6 +1,14 @@
 /** Calls the functions of a recipe, and checks what they return. */
 import type { Apply, EditSource, Phase, PhaseResult, Recipe, Tensor, Tf } from '@lockstep/shared';
-import { elementCount, LockstepError, pictureGenerator, pictureInput, realName, sampleInput, stepName } from '@lockstep/shared';
+import {
+  elementCount,
+  LockstepError,
+  pictureGenerator,
+  pictureInput,
+  realName,
+  sampleInput,
+  stepName,
+} from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
 import type { Network, Weights } from '../networks/networks.ts';
 import type { Pass } from '../networks/pass.ts';
@@ -9,7 +17,10 @@ import { withWeight } from './tensors.ts';
 
 export type Networks = Readonly<Record<string, Network>>;
 export type WeightsByNetwork = Readonly<Record<string, Weights>>;
-/** Most metrics that a loss or an evaluation may return: more than any needs, and each becomes a time series. */
+/**
+ * Most metrics that a loss or an evaluation may return: more than any needs, and each becomes a
+ * time series.
+ */
 const maximumMetrics = 32;
 const metricName = /^[A-Za-z][A-Za-z0-9_]{0,63}$/;
 
@@ -19,17 +30,30 @@ export interface Model {
   readonly networks: Networks;
 }
 
-export function whereIs(recipe: Recipe, kind: 'phase' | 'evaluation', { name }: { readonly name: string }): string {
+export function whereIs(
+  recipe: Recipe,
+  kind: 'phase' | 'evaluation',
+  { name }: { readonly name: string },
+): string {
   return `Recipe '${recipe.name}', ${kind} '${name}'`;
 }
 
-export function applyAll(networks: Networks, weights: WeightsByNetwork, pass: Pass): Record<string, Apply> {
-  return Object.fromEntries(Object.entries(networks).map(([name, network]) => [name, network.withWeights(weights[name]!, pass)]));
+export function applyAll(
+  networks: Networks,
+  weights: WeightsByNetwork,
+  pass: Pass,
+): Record<string, Apply> {
+  return Object.fromEntries(
+    Object.entries(networks).map(([name, network]) => [
+      name,
+      network.withWeights(weights[name]!, pass),
+    ]),
+  );
 }
 
 /**
- * Calls a function of the recipe with these inputs. If it fails and has read one that it is not given, the error names it: TF.js's own says only
- * that something is null.
+ * Calls a function of the recipe with these inputs. If it fails and has read one that it is not
+ * given, the error names it: TF.js's own says only that something is null.
  */
 function callWith<Result>(
   { tf, recipe }: Model,
@@ -41,8 +65,14 @@ function callWith<Result>(
   const context = { tf, networks, ...inputs };
   const absent = new Set<string>();
   // Not enumerable: a function may go through all that it is given.
-  for (const name of [realName, stepName, ...Object.keys(recipe.data ?? {}), ...Object.keys(recipe.inputs)])
-    if (!Object.hasOwn(context, name)) Object.defineProperty(context, name, { get: () => void absent.add(name) });
+  for (const name of [
+    realName,
+    stepName,
+    ...Object.keys(recipe.data ?? {}),
+    ...Object.keys(recipe.inputs),
+  ])
+    if (!Object.hasOwn(context, name))
+      Object.defineProperty(context, name, { get: () => void absent.add(name) });
   try {
     // The recipe names its inputs, and the types of an arbitrary recipe cannot know them.
     return call(context as never);
@@ -53,14 +83,21 @@ function callWith<Result>(
   }
 }
 
-export function callLoss(model: Model, phase: Phase, networks: Record<string, Apply>, inputs: PhaseInputs['inputs']): PhaseResult {
+export function callLoss(
+  model: Model,
+  phase: Phase,
+  networks: Record<string, Apply>,
+  inputs: PhaseInputs['inputs'],
+): PhaseResult {
   const { tf, recipe } = model;
   const fail = failAt(whereIs(recipe, 'phase', phase));
-  const result = callWith(model, networks, inputs, (context: Parameters<Phase['loss']>[0]) => phase.loss(context)) as
-    | PhaseResult
-    | undefined;
+  const result = callWith(model, networks, inputs, (context: Parameters<Phase['loss']>[0]) =>
+    phase.loss(context),
+  ) as PhaseResult | undefined;
   if (!isScalar(tf, result?.loss))
-    fail('its loss function must return { loss } with a float32 scalar, such as tf.mean(...), and must not be async');
+    fail(
+      'its loss function must return { loss } with a float32 scalar, such as tf.mean(...), and must not be async',
+    );
   checkStats(tf, result?.metrics ?? {}, result?.weight, fail);
   return result!;
 }
@@ -75,9 +112,18 @@ export function callMetrics(
   const spec = recipe.evaluations![index]!;
   const fail = failAt(whereIs(recipe, 'evaluation', spec));
   type Context = Parameters<typeof spec.metrics>[0];
-  const metrics: unknown = callWith(model, networks, inputs, (context: Context) => spec.metrics(context));
-  if (typeof metrics !== 'object' || metrics === null || metrics instanceof Promise || Object.keys(metrics).length === 0)
-    fail('its metrics function must return an object of float32 scalars, such as { accuracy }, and must not be async');
+  const metrics: unknown = callWith(model, networks, inputs, (context: Context) =>
+    spec.metrics(context),
+  );
+  if (
+    typeof metrics !== 'object' ||
+    metrics === null ||
+    metrics instanceof Promise ||
+    Object.keys(metrics).length === 0
+  )
+    fail(
+      'its metrics function must return an object of float32 scalars, such as { accuracy }, and must not be async',
+    );
   const weight = callWith(model, networks, inputs, (context: Context) => spec.weight?.(context));
   checkStats(tf, metrics as object, weight, fail);
   return withWeight(metrics as Record<string, Tensor>, weight);
@@ -97,12 +143,18 @@ function isScalar(tf: Tf, value: unknown): boolean {
 
 function checkStats(tf: Tf, metrics: object, weight: unknown, fail: Fail): void {
   const entries: [string, unknown][] = Object.entries(metrics);
-  if (entries.length > maximumMetrics) fail(`it returns ${entries.length} metrics; at most ${maximumMetrics} are kept`);
+  if (entries.length > maximumMetrics)
+    fail(`it returns ${entries.length} metrics; at most ${maximumMetrics} are kept`);
   for (const [name, metric] of entries) {
-    if (!metricName.test(name)) fail(`metric '${name.slice(0, 64)}' needs a name of 1 to 64 letters, digits or _, starting with a letter`);
-    if (!isScalar(tf, metric)) fail(`metric '${name}' must be a float32 scalar, such as tf.mean(...)`);
+    if (!metricName.test(name))
+      fail(
+        `metric '${name.slice(0, 64)}' needs a name of 1 to 64 letters, digits or _, starting with a letter`,
+      );
+    if (!isScalar(tf, metric))
+      fail(`metric '${name}' must be a float32 scalar, such as tf.mean(...)`);
   }
-  if (weight !== undefined && !isScalar(tf, weight)) fail('its weight must be a float32 scalar, such as tf.sum(mask)');
+  if (weight !== undefined && !isScalar(tf, weight))
+    fail('its weight must be a float32 scalar, such as tf.sum(mask)');
 }
 
 export function runGenerate(
@@ -117,11 +169,17 @@ export function runGenerate(
     model,
     networks,
     inputs,
-    source === undefined ? pictureGenerator(recipe)! : (context: never) => recipe.edit!(context, source),
+    source === undefined
+      ? pictureGenerator(recipe)!
+      : (context: never) => recipe.edit!(context, source),
     'it gets the noise, and the field that conditionedOn names',
   );
   const wanted = [count, ...sampleInput(recipe)!.spec.shape];
-  const fits = found instanceof tf.Tensor && found.shape[0] === count && found.size === elementCount(wanted) && found.dtype === 'float32';
+  const fits =
+    found instanceof tf.Tensor &&
+    found.shape[0] === count &&
+    found.size === elementCount(wanted) &&
+    found.dtype === 'float32';
   if (fits) return found;
   const what = pictureInput(recipe) === undefined ? 'numbers' : 'images';
   throw new LockstepError(

@@ -14,7 +14,9 @@ const losses: Record<string, { loss: (context: Context) => unknown; says: RegExp
   'an async loss': { loss: async () => ({}), says: /must not be async/ },
   'a loss that returns nothing': { loss: () => undefined, says: /must return \{ loss \}/ },
   'a loss that does not reach the updated network': {
-    loss: ({ networks, z, tf: library }) => ({ loss: networks['discriminator']!(library.zeros([z.shape[0], 2, 2])).mean() }),
+    loss: ({ networks, z, tf: library }) => ({
+      loss: networks['discriminator']!(library.zeros([z.shape[0], 2, 2])).mean(),
+    }),
     says: /does not depend on every parameter of 'generator'/,
   },
   'a metric that is not a scalar': {
@@ -22,21 +24,34 @@ const losses: Record<string, { loss: (context: Context) => unknown; says: RegExp
     says: /metric 'm' must be/,
   },
   'a metric with a bad name': {
-    loss: ({ networks, z }) => ({ loss: networks['generator']!(z).mean(), metrics: { 'a b': z.mean() } }),
+    loss: ({ networks, z }) => ({
+      loss: networks['generator']!(z).mean(),
+      metrics: { 'a b': z.mean() },
+    }),
     says: /metric 'a b' needs a name/,
   },
-  'a typo': { loss: ({ networks, z }) => ({ loss: networks['genrator']!(z).mean() }), says: /phase 'generator' failed: .*not a function/ },
+  'a typo': {
+    loss: ({ networks, z }) => ({ loss: networks['genrator']!(z).mean() }),
+    says: /phase 'generator' failed: .*not a function/,
+  },
   'an input that its phase does not list': {
     loss: ({ tf: library, real }) => ({ loss: library.mean(real!) }),
     says: /generator' failed: .*null'\. It reads 'real', which it is not given: add it to its inputs$/,
   },
-  'a wrong shape': { loss: ({ networks, z }) => ({ loss: networks['discriminator']!(z).mean() }), says: /phase 'generator' failed: / },
+  'a wrong shape': {
+    loss: ({ networks, z }) => ({ loss: networks['discriminator']!(z).mean() }),
+    says: /phase 'generator' failed: /,
+  },
 };
 
 for (const [what, { loss, says }] of Object.entries(losses)) {
   test(`refuses ${what} before training, and leaks nothing`, async () => {
     const phases = [{ ...tiny.phases[1]!, loss: loss as unknown as Loss }];
-    const compute = await createCompute({ backend: cpu, recipe: { ...tiny, phases }, run: { seed: 1, batchSize: 4, shardCount: 2 } });
+    const compute = await createCompute({
+      backend: cpu,
+      recipe: { ...tiny, phases },
+      run: { seed: 1, batchSize: 4, shardCount: 2 },
+    });
     await assert.rejects(compute.fingerprint(), (error) => {
       assert.ok(error instanceof LockstepError, String(error));
       assert.equal(error.code, 'recipe-invalid');
@@ -50,9 +65,16 @@ for (const [what, { loss, says }] of Object.entries(losses)) {
 
 test('pictures of a wrong shape are refused', async () => {
   const compute = await ready({
-    recipe: { ...tiny, generate: ({ networks, ...rest }) => networks['generator']!((rest as unknown as Context).z).mean(0) },
+    recipe: {
+      ...tiny,
+      generate: ({ networks, ...rest }) =>
+        networks['generator']!((rest as unknown as Context).z).mean(0),
+    },
   });
-  await assert.rejects(compute.generate({ count: 3 }), /generate must return float32 images of shape \[3, 2, 2\], not float32 \[2, 2\]/);
+  await assert.rejects(
+    compute.generate({ count: 3 }),
+    /generate must return float32 images of shape \[3, 2, 2\], not float32 \[2, 2\]/,
+  );
 });
 
 test('a backend that fails while training says in which phase', async () => {
@@ -67,12 +89,15 @@ test('a backend that fails while training says in which phase', async () => {
   const compute = await ready({ backend });
   await compute.fingerprint();
   broken = true;
-  await assert.rejects(compute.gradient({ phase: 1, round: 0, shards: [0], samples: new Uint8Array() }), (error) => {
-    assert.ok(error instanceof LockstepError);
-    assert.equal(error.code, 'compute-failed');
-    assert.match(error.message, /phase 'generator': out of memory/);
-    return true;
-  });
+  await assert.rejects(
+    compute.gradient({ phase: 1, round: 0, shards: [0], samples: new Uint8Array() }),
+    (error) => {
+      assert.ok(error instanceof LockstepError);
+      assert.equal(error.code, 'compute-failed');
+      assert.match(error.message, /phase 'generator': out of memory/);
+      return true;
+    },
+  );
 });
 
 test('a loss that cannot be compiled is refused by the names of its recipe and phase', async () => {
@@ -84,5 +109,8 @@ test('a loss that cannot be compiled is refused by the names of its recipe and p
   };
   const compute = await ready({ backend });
   const refused = compute.gradient({ phase: 1, round: 0, shards: [0], samples: new Uint8Array() });
-  await assert.rejects(refused, { code: 'recipe-invalid', message: /^Recipe 'tiny', phase '\w+': A loss reads a value\.$/ });
+  await assert.rejects(refused, {
+    code: 'recipe-invalid',
+    message: /^Recipe 'tiny', phase '\w+': A loss reads a value\.$/,
+  });
 });

@@ -5,12 +5,17 @@ import { drawInputs } from './rows.ts';
 
 test('an input draws the same rows whichever other inputs are asked for, and however the batch is cut', () => {
   const recipe = {
-    inputs: { a: { shape: [2], distribution: 'uniform' }, b: { shape: [3], distribution: 'normal' } },
+    inputs: {
+      a: { shape: [2], distribution: 'uniform' },
+      b: { shape: [3], distribution: 'normal' },
+    },
   } as unknown as Recipe;
   const draw = { seed: 1, stream: 50, round: 2, start: 0, count: 6 };
   const both = drawInputs(recipe, ['b', 'real', 'a'], draw);
   assert.deepEqual(Object.keys(both), ['a', 'b']);
   assert.deepEqual(drawInputs(recipe, ['b'], draw), { b: both['b'] });
-  assert.deepEqual(drawInputs(recipe, ['b'], { ...draw, start: 4, count: 2 }), { b: both['b']!.slice(12) });
+  assert.deepEqual(drawInputs(recipe, ['b'], { ...draw, start: 4, count: 2 }), {
+    b: both['b']!.slice(12),
+  });
   assert.notDeepEqual(drawInputs(recipe, ['a'], { ...draw, round: 3 })['a'], both['a']);
 });

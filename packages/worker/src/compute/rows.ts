@@ -1,4 +1,7 @@
-/** The rows that enter a phase or an evaluation, as plain arrays: samples as numbers, and declared inputs, which are drawn. */
+/**
+ * The rows that enter a phase or an evaluation, as plain arrays: samples as numbers, and declared
+ * inputs, which are drawn.
+ */
 import type { Coordinates, DataInput, InputSpec, Recipe, RunSettings } from '@lockstep/shared';
 import {
   coordinatesOf,
@@ -20,7 +23,10 @@ import type { Rows } from './tensors.ts';
 
 type DrawnRows = Readonly<Record<string, Float32Array>>;
 
-/** Which rows of a recipe's random inputs to draw: [start, start + count) of round `round`, for the i-th input from stream `stream + i`. */
+/**
+ * Which rows of a recipe's random inputs to draw: [start, start + count) of round `round`, for the
+ * i-th input from stream `stream + i`.
+ */
 export interface Draw {
   readonly seed: number;
   readonly stream: number;
@@ -29,11 +35,26 @@ export interface Draw {
   readonly count: number;
 }
 
-/** Draws the recipe's random inputs among `names` (data is left out), each as an array [count * row length]. */
-export function drawInputs(recipe: Recipe, names: readonly string[], draw: Draw): Record<string, Float32Array> {
+/**
+ * Draws the recipe's random inputs among `names` (data is left out), each as an array [count * row
+ * length].
+ */
+export function drawInputs(
+  recipe: Recipe,
+  names: readonly string[],
+  draw: Draw,
+): Record<string, Float32Array> {
   const rows: Record<string, Float32Array> = {};
   Object.entries(recipe.inputs).forEach(([name, spec], index) => {
-    if (names.includes(name)) rows[name] = inputRows(spec, draw.seed, draw.stream + index, draw.round, draw.start, draw.count);
+    if (names.includes(name))
+      rows[name] = inputRows(
+        spec,
+        draw.seed,
+        draw.stream + index,
+        draw.round,
+        draw.start,
+        draw.count,
+      );
   });
   return rows;
 }
@@ -41,8 +62,9 @@ export function drawInputs(recipe: Recipe, names: readonly string[], draw: Draw)
 export type DeclaredInputs = ReturnType<typeof createDeclaredInputs>;
 
 /**
- * Draws the random inputs of a run's shards, also ahead of time: a draw depends only on the seed, the round and the place in the batch.
- * `onDevice`: what a GPU makes normal, and what it draws by itself.
+ * Draws the random inputs of a run's shards, also ahead of time: a draw depends only on the seed,
+ * the round and the place in the batch. `onDevice`: what a GPU makes normal, and what it draws by
+ * itself.
  */
 export function createDeclaredInputs(
   recipe: Recipe,
@@ -52,7 +74,10 @@ export function createDeclaredInputs(
   const sizes = shardSizes(batchSize, shardCount);
   const starts = shardStarts(batchSize, shardCount);
   const roundsPerStep = recipe.phases.reduce((sum, phase) => sum + (phase.repeat ?? 1), 0);
-  /** The noise that layers have asked for, such as dropout's, by the round's position in a step: each step asks for the same. */
+  /**
+   * The noise that layers have asked for, such as dropout's, by the round's position in a step:
+   * each step asks for the same.
+   */
   const layerNoise = Array.from({ length: roundsPerStep }, (): InputSpec[] => []);
   /** What was drawn ahead for the round that may come next, by shard and random stream. */
   let ahead = { round: -1, rows: new Map<string, Float32Array>() };
@@ -72,27 +97,50 @@ export function createDeclaredInputs(
   return {
     /** The recipe's random inputs, as they are drawn. */
     declared,
-    coordinatesOf: (round: number, shard: number, stream: number): Coordinates => coordinatesOf(seed, stream, round, starts[shard]!),
-    /** Returns the named inputs of a shard, drawn now or ahead, and the step if it is named. The caller frees them. */
+    coordinatesOf: (round: number, shard: number, stream: number): Coordinates =>
+      coordinatesOf(seed, stream, round, starts[shard]!),
+    /**
+     * Returns the named inputs of a shard, drawn now or ahead, and the step if it is named. The
+     * caller frees them.
+     */
     take(round: number, shard: number, names: readonly string[]): DrawnRows {
       const rows = declared
         .filter(({ name }) => names.includes(name))
-        .map(({ name, spec, stream }) => [name, taken(round, `${shard} ${stream}`) ?? draw(round, shard, spec, stream)] as const);
-      const step = names.includes(stepName) ? { [stepName]: Float32Array.of(Math.floor(round / roundsPerStep)) } : {};
+        .map(
+          ({ name, spec, stream }) =>
+            [name, taken(round, `${shard} ${stream}`) ?? draw(round, shard, spec, stream)] as const,
+        );
+      const step = names.includes(stepName)
+        ? { [stepName]: Float32Array.of(Math.floor(round / roundsPerStep)) }
+        : {};
       return { ...Object.fromEntries(rows), ...step };
     },
     noiseOf:
       (round: number, shard: number): DrawNoise =>
       (spec, index) => {
         layerNoise[round % roundsPerStep]![index] = spec;
-        return taken(round, `${shard} ${streams.layers + index}`) ?? draw(round, shard, spec, streams.layers + index);
+        return (
+          taken(round, `${shard} ${streams.layers + index}`) ??
+          draw(round, shard, spec, streams.layers + index)
+        );
       },
-    drawAhead({ round, shards }: { readonly round: number; readonly shards: readonly number[] }): void {
+    drawAhead({
+      round,
+      shards,
+    }: {
+      readonly round: number;
+      readonly shards: readonly number[];
+    }): void {
       ahead.rows.forEach(free);
-      const ofLayers = layerNoise[round % roundsPerStep]!.flatMap((spec, index) => ({ spec, stream: streams.layers + index }));
+      const ofLayers = layerNoise[round % roundsPerStep]!.flatMap((spec, index) => ({
+        spec,
+        stream: streams.layers + index,
+      }));
       const onHost = [...declared, ...ofLayers].filter(({ spec }) => !onDevice.draws(spec));
       const rows = shards.flatMap((shard) =>
-        onHost.map(({ spec, stream }) => [`${shard} ${stream}`, draw(round, shard, spec, stream)] as const),
+        onHost.map(
+          ({ spec, stream }) => [`${shard} ${stream}`, draw(round, shard, spec, stream)] as const,
+        ),
       );
       ahead = { round, rows: new Map(rows) };
     },
@@ -100,10 +148,15 @@ export function createDeclaredInputs(
 }
 
 /**
- * Converts samples of a data input to the numbers that enter the networks: bytes are mapped into `memory`. Numbers stay where they are (at a
- * multiple of 4 bytes, as `sampleBlocks` has it), unless they are standardized.
+ * Converts samples of a data input to the numbers that enter the networks: bytes are mapped into
+ * `memory`. Numbers stay where they are (at a multiple of 4 bytes, as `sampleBlocks` has it),
+ * unless they are standardized.
  */
-export function dataRows({ spec, dtype }: DataInput, samples: Uint8Array, memory?: Float32Array): Float32Array | Int32Array {
+export function dataRows(
+  { spec, dtype }: DataInput,
+  samples: Uint8Array,
+  memory?: Float32Array,
+): Float32Array | Int32Array {
   const length = samples.length / dataTypes[dtype];
   if ('range' in spec) return realRows(spec, samples, memory?.subarray(0, length));
   const { buffer, byteOffset } = samples;
@@ -118,7 +171,10 @@ export interface FieldBytes {
   readonly bytes: Uint8Array;
 }
 
-/** Returns the function that finds a shard's part of the samples of a WORK, which has those of `shards`. */
+/**
+ * Returns the function that finds a shard's part of the samples of a WORK, which has those of
+ * `shards`.
+ */
 export function cutSamples(
   inputs: readonly DataInput[],
   sizes: readonly number[],
@@ -133,7 +189,9 @@ export function cutSamples(
   }
   const blocks = sampleBlocks(inputs, rows);
   if (sampleBytes(blocks) !== samples.length)
-    throw new Error(`${samples.length} bytes of samples for shards ${shards.join(', ')}, which take ${sampleBytes(blocks)}`);
+    throw new Error(
+      `${samples.length} bytes of samples for shards ${shards.join(', ')}, which take ${sampleBytes(blocks)}`,
+    );
   return (shard) =>
     blocks.map(({ input, start }) => {
       const from = start + firstRows.get(shard)! * input.rowBytes;
@@ -141,14 +199,27 @@ export function cutSamples(
     });
 }
 
-/** Creates the function that converts a shard's samples to numbers. Its results are valid until it is called again. */
+/**
+ * Creates the function that converts a shard's samples to numbers. Its results are valid until it
+ * is called again.
+ */
 export function createDataRows(): (fields: readonly FieldBytes[]) => Rows {
-  /** Memory for converted pixels, by input. It is used again, since new memory of this size costs more than filling it. */
+  /**
+   * Memory for converted pixels, by input. It is used again, since new memory of this size costs
+   * more than filling it.
+   */
   const memories = new Map<string, Float32Array>();
   const memoryFor = ({ input: { name, dtype }, bytes }: FieldBytes): Float32Array | undefined => {
     if (dtype !== 'uint8') return undefined;
-    if ((memories.get(name)?.length ?? 0) < bytes.length) memories.set(name, new Float32Array(bytes.length));
+    if ((memories.get(name)?.length ?? 0) < bytes.length)
+      memories.set(name, new Float32Array(bytes.length));
     return memories.get(name);
   };
-  return (fields) => Object.fromEntries(fields.map((field) => [field.input.name, dataRows(field.input, field.bytes, memoryFor(field))]));
+  return (fields) =>
+    Object.fromEntries(
+      fields.map((field) => [
+        field.input.name,
+        dataRows(field.input, field.bytes, memoryFor(field)),
+      ]),
+    );
 }

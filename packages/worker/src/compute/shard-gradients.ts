@@ -1,12 +1,32 @@
-/** The gradient of each shard that a worker was given, summed as far as the worker has whole subtrees. */
+/**
+ * The gradient of each shard that a worker was given, summed as far as the worker has whole
+ * subtrees.
+ */
 import type { Rounded, ShardOutcome, Tensor, TreeNode, Work } from '@lockstep/shared';
-import { atOnce, cover, dataInputsOf, flushTiny, foldTree, free, roundFlat, shardSizes, shardsUnder, sumInto } from '@lockstep/shared';
+import {
+  atOnce,
+  cover,
+  dataInputsOf,
+  flushTiny,
+  foldTree,
+  free,
+  roundFlat,
+  shardSizes,
+  shardsUnder,
+  sumInto,
+} from '@lockstep/shared';
 import type { CopiedBytes } from '@lockstep/tensorflow';
 import type { ComputeContext } from './compute.ts';
 import { keepOnDevice, normalsFromDevice, sumOnDevice } from './device-sums.ts';
 import type { Evaluator } from './evaluate.ts';
 import type { WeightsByNetwork } from './recipe-functions.ts';
-import { createDataRows, createDeclaredInputs, cutSamples, type DeclaredInputs, type FieldBytes } from './rows.ts';
+import {
+  createDataRows,
+  createDeclaredInputs,
+  cutSamples,
+  type DeclaredInputs,
+  type FieldBytes,
+} from './rows.ts';
 
 export interface ShardsJob {
   readonly shards: readonly number[];
@@ -20,19 +40,28 @@ export interface ShardsJob {
 export type GradientJob = ShardsJob & Pick<Work, 'phase' | 'round' | 'samplePosition' | 'poisson'>;
 
 /**
- * Offers memory for one of an answer's sums, by its index: where the sum is needed next, which saves copying it there. A backend that
- * returns arrays of its own does not ask.
+ * Offers memory for one of an answer's sums, by its index: where the sum is needed next, which
+ * saves copying it there. A backend that returns arrays of its own does not ask.
  */
 export type SumMemory = (sum: number, length: number) => Float32Array | undefined;
 
 export interface GradientAnswer {
-  /** The fewest nodes of the summation tree that cover the shards, one for each sum in `flats`, in shard order. */
+  /**
+   * The fewest nodes of the summation tree that cover the shards, one for each sum in `flats`, in
+   * shard order.
+   */
   readonly nodes: TreeNode[];
-  /** Sums of gradients and batch statistics, already weighted by n_shard / n_batch or the outcomes' weights. The caller frees them. */
+  /**
+   * Sums of gradients and batch statistics, already weighted by n_shard / n_batch or the outcomes'
+   * weights. The caller frees them.
+   */
   readonly flats: Float32Array[];
   /** Mean loss and metrics of each shard, unweighted, in ascending shard order. */
   readonly outcomes: ShardOutcome[];
-  /** Bytes copied to and from the device for these shards, weights included; absent where the backend computes in the host's memory. */
+  /**
+   * Bytes copied to and from the device for these shards, weights included; absent where the
+   * backend computes in the host's memory.
+   */
   readonly copied?: Readonly<CopiedBytes>;
 }
 
@@ -56,7 +85,11 @@ export interface ShardsToSum extends Pick<GradientJob, 'phase' | 'round' | 'shar
 
 export type Sums = Pick<GradientAnswer, 'flats' | 'outcomes'>;
 
-export function createGradient(context: ComputeContext, inputs: DeclaredInputs, roundedIn: readonly Rounded[]) {
+export function createGradient(
+  context: ComputeContext,
+  inputs: DeclaredInputs,
+  roundedIn: readonly Rounded[],
+) {
   const { backend, recipe, run, held, device, clipping } = context;
   const dataRows = createDataRows();
 
@@ -67,30 +100,60 @@ export function createGradient(context: ComputeContext, inputs: DeclaredInputs, 
     const batchSize = poisson?.samples ?? run.batchSize;
     const sizes = shardSizes(batchSize, run.shardCount);
     const random =
-      poisson === undefined ? inputs : createDeclaredInputs(recipe, { seed: poisson.seed, batchSize, shardCount: run.shardCount });
+      poisson === undefined
+        ? inputs
+        : createDeclaredInputs(recipe, {
+            seed: poisson.seed,
+            batchSize,
+            shardCount: run.shardCount,
+          });
     const shards = ascending(job.shards);
     const spec = recipe.phases[phase]!;
     const fieldsOf = cutSamples(dataInputsOf(recipe, spec), sizes, sampled ?? shards, samples);
     const before = { ...backend.copied };
     const nodes = cover(shards, sizes.length);
     const sums = await held.run(`phase '${spec.name}'`, undefined, async (weights) => {
-      return sum({ phase, round, shards, nodes, sizes, rounded: roundedIn[phase]!, weights, fieldsOf, random, shardDone });
+      return sum({
+        phase,
+        round,
+        shards,
+        nodes,
+        sizes,
+        rounded: roundedIn[phase]!,
+        weights,
+        fieldsOf,
+        random,
+        shardDone,
+      });
     });
     const { copied } = backend;
     if (copied === undefined) return { nodes, ...sums };
-    const [toDevice, fromDevice] = [copied.toDevice - before.toDevice!, copied.fromDevice - before.fromDevice!];
+    const [toDevice, fromDevice] = [
+      copied.toDevice - before.toDevice!,
+      copied.fromDevice - before.fromDevice!,
+    ];
     return { nodes, ...sums, copied: { toDevice, fromDevice } };
   }
 
   return {
     gradient: (job: GradientJob, memory?: SumMemory): Promise<GradientAnswer> =>
       compute(job, async (all) => {
-        if (device === undefined || job.poisson !== undefined) return sumOnHost(context, dataRows, all, memory);
-        return (await sumOnDevice(device, context, all)) ?? sumOnHost(context, dataRows, { ...all, shardDone: undefined });
+        if (device === undefined || job.poisson !== undefined)
+          return sumOnHost(context, dataRows, all, memory);
+        return (
+          (await sumOnDevice(device, context, all)) ??
+          sumOnHost(context, dataRows, { ...all, shardDone: undefined })
+        );
       }),
-    /** For a replica on the GPU. A sum that a shard without samples has spoilt is not finite, and its round goes back to the star. */
+    /**
+     * For a replica on the GPU. A sum that a shard without samples has spoilt is not finite, and
+     * its round goes back to the star.
+     */
     keptGradient: (job: GradientJob): Promise<KeptAnswer> =>
-      compute(job, async (all) => ({ ...(await keepOnDevice(device!, context, all)), rounded: all.rounded })),
+      compute(job, async (all) => ({
+        ...(await keepOnDevice(device!, context, all)),
+        rounded: all.rounded,
+      })),
   };
 }
 
@@ -106,13 +169,21 @@ async function sumOnHost(
   const ofShard = async (shard: number): Promise<Float32Array> => {
     // A sum is made in the memory of its first shard's gradient.
     const sum = nodes.findIndex((node) => shardsUnder(node, sizes.length)[0] === shard);
-    const offered = (length: number): Float32Array | undefined => (sum === -1 ? undefined : memory?.(sum, length));
+    const offered = (length: number): Float32Array | undefined =>
+      sum === -1 ? undefined : memory?.(sum, length);
     const declared = random.take(round, shard, recipe.phases[phase]!.inputs);
     const rows = { ...declared, ...dataRows(fieldsOf(shard)) };
     for (const name of device?.noise.names.filter((each) => each in declared && !isPrivate) ?? [])
       rows[name] = normalsFromDevice(backend.tf, device!, declared[name]!);
     const compute: Evaluator['phase'] = isPrivate ? clipping.sum : evaluator.phase;
-    const { flat, ...means } = await compute(phase, sizes[shard]!, weights, rows, random.noiseOf(round, shard), offered);
+    const { flat, ...means } = await compute(
+      phase,
+      sizes[shard]!,
+      weights,
+      rows,
+      random.noiseOf(round, shard),
+      offered,
+    );
     Object.values(declared).forEach(free);
     outcomes.push({ shard, ...means });
     if (device !== undefined) flushTiny(flat);

@@ -1,4 +1,7 @@
-/** Losses that are no means over the shards: which are found, and what a shard does in which nothing counts. */
+/**
+ * Losses that are no means over the shards: which are found, and what a shard does in which nothing
+ * counts.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import {
@@ -54,7 +57,10 @@ function recipeWith(loss: Loss, { hasClasses = true, isNormalized = false } = {}
         inputs: ['image', 'label', 'mask'],
         loss({ tf, networks, image, label, mask }) {
           const right = tf.mul(tf.oneHot(label as never, 10), tf.logSoftmax(networks.net(image)));
-          return loss({ tf, losses: tf.neg(tf.sum(right, -1)), label, mask }) as { loss: Scalar; weight?: Scalar };
+          return loss({ tf, losses: tf.neg(tf.sum(right, -1)), label, mask }) as {
+            loss: Scalar;
+            weight?: Scalar;
+          };
         },
       },
     ],
@@ -63,9 +69,18 @@ function recipeWith(loss: Loss, { hasClasses = true, isNormalized = false } = {}
 }
 
 async function computeOf(recipe: Recipe, batchSize = 16, shardCount = 4): Promise<LocalCompute> {
-  const compute = await createCompute({ backend: cpu, recipe, run: { seed: 1, batchSize, shardCount } });
+  const compute = await createCompute({
+    backend: cpu,
+    recipe,
+    run: { seed: 1, batchSize, shardCount },
+  });
   for (const [network, manifest] of Object.entries(compute.manifests))
-    compute.setWeights(network, 0, initialFlat(manifest, 7, streams.initialWeights), manifest.state && initialFlat(manifest.state, 7, 1));
+    compute.setWeights(
+      network,
+      0,
+      initialFlat(manifest, 7, streams.initialWeights),
+      manifest.state && initialFlat(manifest.state, 7, 1),
+    );
   return compute;
 }
 
@@ -80,7 +95,12 @@ const over =
   (weightOf: (context: Context) => Tensor): Loss =>
   (context) => {
     const weights = tf32(context, weightOf(context));
-    return { loss: context.tf.div(context.tf.sum(context.tf.mul(context.losses, weights)), context.tf.sum(weights)) };
+    return {
+      loss: context.tf.div(
+        context.tf.sum(context.tf.mul(context.losses, weights)),
+        context.tf.sum(weights),
+      ),
+    };
   };
 const tf32 = ({ tf }: Context, tensor: Tensor): Tensor => tf.cast(tensor, 'float32');
 
@@ -88,10 +108,15 @@ const dependent: Record<string, { loss: Loss; hasClasses?: false }> = {
   'some classes': { loss: over(({ tf, label }) => tf.less(label, 3)) },
   'all but the first class, as padding': { loss: over(({ tf, label }) => tf.greater(label, 0)) },
   'all but the last class': { loss: over(({ tf, label }) => tf.less(label, 9)) },
-  'labels that are there, where -1 marks others': { loss: over(({ tf, label }) => tf.greaterEqual(label, 0)), hasClasses: false },
+  'labels that are there, where -1 marks others': {
+    loss: over(({ tf, label }) => tf.greaterEqual(label, 0)),
+    hasClasses: false,
+  },
   'weights of the data': { loss: over(({ tf, mask }) => tf.abs(mask)) },
   'a number that is guarded against 0': {
-    loss: ({ tf, losses, mask }) => ({ loss: tf.div(tf.sum(tf.mul(losses, tf.abs(mask))), tf.add(tf.sum(tf.abs(mask)), 1e-6)) }),
+    loss: ({ tf, losses, mask }) => ({
+      loss: tf.div(tf.sum(tf.mul(losses, tf.abs(mask))), tf.add(tf.sum(tf.abs(mask)), 1e-6)),
+    }),
   },
   'the sum of all': { loss: ({ tf, losses }) => ({ loss: tf.sum(losses) }) },
   'the greatest of all': { loss: ({ tf, losses }) => ({ loss: tf.max(losses) }) },
@@ -101,7 +126,11 @@ for (const [what, { loss, ...rest }] of Object.entries(dependent)) {
   test(`warns of a loss over ${what}`, async () => {
     for (const shardCount of [4, 16]) {
       const [warning, ...others] = await warningsOf(recipeWith(loss, rest), 16, shardCount);
-      assert.match(warning ?? '', /^Recipe 'partial', phase 'classify': .* depend on --shards\. .*'weight'/, `${shardCount} shards`);
+      assert.match(
+        warning ?? '',
+        /^Recipe 'partial', phase 'classify': .* depend on --shards\. .*'weight'/,
+        `${shardCount} shards`,
+      );
       assert.deepEqual(others, []);
     }
     assert.deepEqual(await warningsOf(recipeWith(loss, rest), 16, 1), []);
@@ -109,20 +138,31 @@ for (const [what, { loss, ...rest }] of Object.entries(dependent)) {
 }
 
 test('warns of a number less a column of predictions, also if the data is standardized and far from 0', async () => {
-  const column = { shape: [], dtype: 'float32', standardize: true, mean: 600, deviation: 250 } as const;
+  const column = {
+    shape: [],
+    dtype: 'float32',
+    standardize: true,
+    mean: 600,
+    deviation: 250,
+  } as const;
   const recipe = defineRecipe({
     name: 'prices',
     batchSize: 16,
     epochs: 1,
     data: { price: column, area: column },
     inputs: {},
-    networks: { net: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'price', units: 1, inputShape: [1] })] }) },
+    networks: {
+      net: (tf) =>
+        tf.sequential({ layers: [tf.layers.dense({ name: 'price', units: 1, inputShape: [1] })] }),
+    },
     phases: [
       {
         name: 'fit',
         updates: 'net',
         inputs: ['price', 'area'],
-        loss: ({ tf, networks, price, area }) => ({ loss: tf.mean(tf.square(tf.sub(price, networks.net(tf.reshape(area, [-1, 1]))))) }),
+        loss: ({ tf, networks, price, area }) => ({
+          loss: tf.mean(tf.square(tf.sub(price, networks.net(tf.reshape(area, [-1, 1]))))),
+        }),
       },
     ],
     optimizers: { net: { kind: 'sgd', learningRate: 1 } },
@@ -133,7 +173,9 @@ test('warns of a number less a column of predictions, also if the data is standa
 
 const fine: Record<string, Recipe> = {
   'a mean over all': recipeWith(({ tf, losses }) => ({ loss: tf.mean(losses) })),
-  'a mean behind batch normalization': recipeWith(({ tf, losses }) => ({ loss: tf.mean(losses) }), { isNormalized: true }),
+  'a mean behind batch normalization': recipeWith(({ tf, losses }) => ({ loss: tf.mean(losses) }), {
+    isNormalized: true,
+  }),
   'a mean that tells its weight': recipeWith(({ tf, losses, label }) => {
     const counts = tf.cast(tf.less(label, 3), 'float32');
     return { loss: tf.div(tf.sum(tf.mul(losses, counts)), tf.sum(counts)), weight: tf.sum(counts) };
@@ -141,7 +183,8 @@ const fine: Record<string, Recipe> = {
 };
 
 test('is silent about means, with batch normalization and with a weight', async () => {
-  for (const [what, recipe] of Object.entries(fine)) assert.deepEqual(await warningsOf(recipe), [], what);
+  for (const [what, recipe] of Object.entries(fine))
+    assert.deepEqual(await warningsOf(recipe), [], what);
 });
 
 /** The answer for one shard of samples with these labels. */
@@ -149,7 +192,8 @@ async function answerOf(recipe: Recipe, labels: readonly number[]): Promise<Grad
   const compute = await computeOf(recipe, labels.length, 1);
   const blocks = sampleBlocks(dataInputsOf(recipe, recipe.phases[0]!), labels.length);
   const samples = new Uint8Array(sampleBytes(blocks)).fill(7);
-  for (const { input, start } of blocks) if (input.name === 'label') samples.set(new Uint8Array(Int32Array.from(labels).buffer), start);
+  for (const { input, start } of blocks)
+    if (input.name === 'label') samples.set(new Uint8Array(Int32Array.from(labels).buffer), start);
   return compute.gradient({ phase: 0, round: 0, shards: [0], samples });
 }
 
@@ -162,7 +206,11 @@ test('a shard in which nothing counts adds nothing, whether the recipe tells a w
 });
 
 test('a loss that is not a number for another reason stays so', async () => {
-  const broken = recipeWith(({ tf, losses, label }) => ({ loss: tf.mean(tf.add(losses, tf.log(tf.cast(tf.sub(5, label), 'float32')))) }));
+  const broken = recipeWith(({ tf, losses, label }) => ({
+    loss: tf.mean(tf.add(losses, tf.log(tf.cast(tf.sub(5, label), 'float32')))),
+  }));
   assert.ok(Number.isFinite((await answerOf(broken, [1, 2])).outcomes[0]!.loss));
-  assert.deepEqual((await answerOf(broken, [1, 8])).outcomes, [{ shard: 0, loss: NaN, metrics: {} }]);
+  assert.deepEqual((await answerOf(broken, [1, 8])).outcomes, [
+    { shard: 0, loss: NaN, metrics: {} },
+  ]);
 });

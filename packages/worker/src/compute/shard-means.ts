@@ -1,30 +1,59 @@
 /**
- * The coordinator averages the losses and metrics of a batch's shards, which is right if each is a mean over all samples. One that divides
- * by the number of samples that count, such as unmasked words, is not, unless the recipe returns that number as `weight`. These checks
- * compute as outside of training, where samples do not influence one another.
+ * The coordinator averages the losses and metrics of a batch's shards, which is right if each is a
+ * mean over all samples. One that divides by the number of samples that count, such as unmasked
+ * words, is not, unless the recipe returns that number as `weight`. These checks compute as outside
+ * of training, where samples do not influence one another.
  */
-import { type DataInput, dataInputsOf, elementCount, type Recipe, stepName } from '@lockstep/shared';
+import {
+  type DataInput,
+  dataInputsOf,
+  elementCount,
+  type Recipe,
+  stepName,
+} from '@lockstep/shared';
 import type { Stats, Rows } from './tensors.ts';
 import { fixedRows, fixedSamples } from './fixed-rows.ts';
 
-/** Computes the loss and metrics of a phase, or the metrics of an evaluation, over `count` samples. */
+/**
+ * Computes the loss and metrics of a phase, or the metrics of an evaluation, over `count` samples.
+ */
 export type MeansOf = (count: number, rows: Rows) => Promise<Stats>;
 
-/** Relative difference from which a mean depends on how a batch is cut: far above rounding, far below the influence of one sample. */
+/**
+ * Relative difference from which a mean depends on how a batch is cut: far above rounding, far
+ * below the influence of one sample.
+ */
 const dependenceTolerance = 1e-3;
 const roundingTolerance = 1e-5;
-/** Least number of labels, or words, in the made-up samples of a test: among this many, a recipe counts some and ignores others. */
+/**
+ * Least number of labels, or words, in the made-up samples of a test: among this many, a recipe
+ * counts some and ignores others.
+ */
 const enoughElements = 16;
 
-/** Tests whether loss and metrics of a batch are the averages of its halves'. True if the recipe refuses these samples. */
-export async function areMeansOfShards(recipe: Recipe, inputs: readonly string[], count: number, meansOf: MeansOf): Promise<boolean> {
+/**
+ * Tests whether loss and metrics of a batch are the averages of its halves'. True if the recipe
+ * refuses these samples.
+ */
+export async function areMeansOfShards(
+  recipe: Recipe,
+  inputs: readonly string[],
+  count: number,
+  meansOf: MeansOf,
+): Promise<boolean> {
   const whole = fixedRows(unscaled(recipe), inputs, 2 * count, (input) => halfPadded(input, count));
   try {
     const { metrics, weight } = await meansOf(2 * count, whole);
     if (weight === 0 || !Object.values(metrics).every(Number.isFinite)) return true;
-    const parts = [await meansOf(count, part(whole, 0, count)), await meansOf(count, part(whole, count, count))];
+    const parts = [
+      await meansOf(count, part(whole, 0, count)),
+      await meansOf(count, part(whole, count, count)),
+    ];
     return Object.entries(metrics).every(([name, value]) => {
-      const largest = Math.max(Math.abs(value), ...parts.map((each) => Math.abs(each.metrics[name]!)).filter(Number.isFinite));
+      const largest = Math.max(
+        Math.abs(value),
+        ...parts.map((each) => Math.abs(each.metrics[name]!)).filter(Number.isFinite),
+      );
       return Math.abs(value - meanOf(parts, name)) <= dependenceTolerance * largest;
     });
   } catch {
@@ -32,7 +61,10 @@ export async function areMeansOfShards(recipe: Recipe, inputs: readonly string[]
   }
 }
 
-/** Tests whether the recipe counts none of these samples: adding them to others leaves the loss and metrics of the others unchanged. */
+/**
+ * Tests whether the recipe counts none of these samples: adding them to others leaves the loss and
+ * metrics of the others unchanged.
+ */
 export async function countNothing(
   recipe: Recipe,
   inputs: readonly string[],
@@ -42,19 +74,33 @@ export async function countNothing(
 ): Promise<boolean> {
   const lengths = dataInputsOf(recipe, { inputs }).map(({ spec }) => elementCount(spec.shape));
   const half = Math.ceil(enoughElements / 2 / Math.min(enoughElements, ...lengths));
-  const others = fixedRows(unscaled(recipe), inputs, 2 * half, (input) => halfPadded(input, half, false));
+  const others = fixedRows(unscaled(recipe), inputs, 2 * half, (input) =>
+    halfPadded(input, half, false),
+  );
   const { metrics } = await meansOf(2 * half, others);
   const together = await meansOf(2 * half + count, joined(others, rows));
-  return Object.entries(metrics).every(([name, value]) => Math.abs(together.metrics[name]! - value) <= roundingTolerance * Math.abs(value));
+  return Object.entries(metrics).every(
+    ([name, value]) =>
+      Math.abs(together.metrics[name]! - value) <= roundingTolerance * Math.abs(value),
+  );
 }
 
-/** The recipe without `standardize`: made-up numbers lie around 0 already, and would all become nearly the same. */
+/**
+ * The recipe without `standardize`: made-up numbers lie around 0 already, and would all become
+ * nearly the same.
+ */
 function unscaled(recipe: Recipe): Recipe {
-  const specs = Object.entries(recipe.data ?? {}).map(([name, spec]) => [name, 'dtype' in spec ? { ...spec, standardize: false } : spec]);
+  const specs = Object.entries(recipe.data ?? {}).map(([name, spec]) => [
+    name,
+    'dtype' in spec ? { ...spec, standardize: false } : spec,
+  ]);
   return { ...recipe, data: Object.fromEntries(specs) as Recipe['data'] & object };
 }
 
-/** Makes `count` samples, then as many zeros, as in padding. The first has the last class, or -1 where there are no classes. */
+/**
+ * Makes `count` samples, then as many zeros, as in padding. The first has the last class, or -1
+ * where there are no classes.
+ */
 function halfPadded(input: DataInput, count: number, hasMark = true): Uint8Array {
   const samples = fixedSamples(input, 2 * count);
   samples.fill(0, samples.length / 2);
@@ -69,7 +115,10 @@ function part(rows: Rows, start: number, count: number): Rows {
   return Object.fromEntries(
     Object.entries(rows).map(([name, values]) => {
       const length = values.length / (2 * count);
-      return [name, name === stepName ? values : values.subarray(start * length, (start + count) * length)];
+      return [
+        name,
+        name === stepName ? values : values.subarray(start * length, (start + count) * length),
+      ];
     }),
   );
 }
@@ -77,12 +126,20 @@ function part(rows: Rows, start: number, count: number): Rows {
 function joined(left: Rows, right: Rows): Rows {
   const join = (name: string, values: Rows[string]): Rows[string] => {
     const more = right[name]!;
-    const all = values instanceof Int32Array ? new Int32Array(values.length + more.length) : new Float32Array(values.length + more.length);
+    const all =
+      values instanceof Int32Array
+        ? new Int32Array(values.length + more.length)
+        : new Float32Array(values.length + more.length);
     all.set(values);
     all.set(more, values.length);
     return all;
   };
-  return Object.fromEntries(Object.entries(left).map(([name, values]) => [name, name === stepName ? values : join(name, values)]));
+  return Object.fromEntries(
+    Object.entries(left).map(([name, values]) => [
+      name,
+      name === stepName ? values : join(name, values),
+    ]),
+  );
 }
 
 function meanOf(parts: readonly Stats[], name: string): number {

@@ -1,23 +1,45 @@
 /** Inputs and results of a recipe's functions: from plain arrays to tensors, and back. */
-import { dataInputs, emptyFlat, type PhaseResult, type Recipe, stepName, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  dataInputs,
+  emptyFlat,
+  type PhaseResult,
+  type Recipe,
+  stepName,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 
-/** Values of the inputs of a recipe's function, by name; row-major, samples first. `step` is one number. */
+/**
+ * Values of the inputs of a recipe's function, by name; row-major, samples first. `step` is one
+ * number.
+ */
 export type Rows = Readonly<Record<string, Float32Array | Int32Array>>;
 
 /** Metrics of some samples, each a mean over them. */
 export interface Stats {
   readonly metrics: Readonly<Record<string, number>>;
-  /** Weight of these metrics when those of several shards are averaged, if the recipe returns one; else it is the number of samples. */
+  /**
+   * Weight of these metrics when those of several shards are averaged, if the recipe returns one;
+   * else it is the number of samples.
+   */
   readonly weight?: number;
 }
 
 /** Key under which the weight of metrics is returned among them: no metric can have this name. */
 export const weightName = 'weight of the means';
 
-/** Creates the function that turns values of a recipe's inputs, for `count` samples, into tensors. */
-export function createInputTensors(tf: Tf, recipe: Recipe): (rows: Rows, count: number) => Record<string, Tensor> {
-  const specs = { ...recipe.inputs, ...Object.fromEntries(dataInputs(recipe).map(({ name, spec }) => [name, spec])) };
+/**
+ * Creates the function that turns values of a recipe's inputs, for `count` samples, into tensors.
+ */
+export function createInputTensors(
+  tf: Tf,
+  recipe: Recipe,
+): (rows: Rows, count: number) => Record<string, Tensor> {
+  const specs = {
+    ...recipe.inputs,
+    ...Object.fromEntries(dataInputs(recipe).map(({ name, spec }) => [name, spec])),
+  };
   return (rows, count) => {
     const entries = Object.entries(rows).map(([input, values]) => {
       const shape = input === stepName ? [] : [count, ...specs[input]!.shape];
@@ -27,10 +49,19 @@ export function createInputTensors(tf: Tf, recipe: Recipe): (rows: Rows, count: 
   };
 }
 
-/** Reads the values of tensors and disposes them. A GPU is waited for only once: all downloads are requested before any is awaited. */
-export async function readAll({ accelerator }: Pick<Backend, 'accelerator'>, tensors: readonly Tensor[]): Promise<Float32Array[]> {
+/**
+ * Reads the values of tensors and disposes them. A GPU is waited for only once: all downloads are
+ * requested before any is awaited.
+ */
+export async function readAll(
+  { accelerator }: Pick<Backend, 'accelerator'>,
+  tensors: readonly Tensor[],
+): Promise<Float32Array[]> {
   try {
-    return accelerator?.download(tensors) ?? (await Promise.all(tensors.map((tensor) => tensor.data<'float32'>())));
+    return (
+      accelerator?.download(tensors) ??
+      (await Promise.all(tensors.map((tensor) => tensor.data<'float32'>())))
+    );
   } finally {
     for (const tensor of tensors) tensor.dispose();
   }
@@ -39,7 +70,10 @@ export async function readAll({ accelerator }: Pick<Backend, 'accelerator'>, ten
 /** Returns memory for an array of so many elements, if it has any. */
 export type Offer = (length: number) => Float32Array | undefined;
 
-/** Reads the parts of a gradient as one array, then other tensors, as `readAll` does. Only a backend with `readInto` has several parts. */
+/**
+ * Reads the parts of a gradient as one array, then other tensors, as `readAll` does. Only a backend
+ * with `readInto` has several parts.
+ */
 export async function readGradient(
   backend: Pick<Backend, 'accelerator' | 'readInto'>,
   parts: readonly Tensor[],
@@ -58,19 +92,33 @@ export async function readGradient(
   }
 }
 
-export function withWeight(metrics: PhaseResult['metrics'], weight: Tensor | undefined): Record<string, Tensor> {
+export function withWeight(
+  metrics: PhaseResult['metrics'],
+  weight: Tensor | undefined,
+): Record<string, Tensor> {
   return { ...metrics, ...(weight === undefined ? {} : { [weightName]: weight }) };
 }
 
-/** Gives means weight 0 if none of the samples counted: a recipe that divides by the number of those that count may return NaN. */
-export async function weighed(stats: Stats, means: readonly number[], isEmpty: () => Promise<boolean>): Promise<Stats> {
+/**
+ * Gives means weight 0 if none of the samples counted: a recipe that divides by the number of those
+ * that count may return NaN.
+ */
+export async function weighed(
+  stats: Stats,
+  means: readonly number[],
+  isEmpty: () => Promise<boolean>,
+): Promise<Stats> {
   if (stats.weight !== undefined || !means.some(Number.isNaN) || !(await isEmpty())) return stats;
   return { metrics: zeros(stats.metrics), weight: 0 };
 }
 
 export function statsOf(names: readonly string[], scalars: readonly Float32Array[]): Stats {
-  const { [weightName]: weight, ...metrics } = Object.fromEntries(names.map((name, index) => [name, scalars[index]![0]!]));
-  return weight === undefined ? { metrics } : { metrics: weight === 0 ? zeros(metrics) : metrics, weight };
+  const { [weightName]: weight, ...metrics } = Object.fromEntries(
+    names.map((name, index) => [name, scalars[index]![0]!]),
+  );
+  return weight === undefined
+    ? { metrics }
+    : { metrics: weight === 0 ? zeros(metrics) : metrics, weight };
 }
 
 function zeros(metrics: Stats['metrics']): Stats['metrics'] {

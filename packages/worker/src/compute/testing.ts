@@ -1,6 +1,14 @@
 /** A recipe and a backend that are small and quick, for the tests of this folder. */
 import { createRequire } from 'node:module';
-import { type Apply, defineRecipe, initialFlat, type Recipe, streams, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  type Apply,
+  defineRecipe,
+  initialFlat,
+  type Recipe,
+  streams,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import { type ComputeOptions, createCompute, type LocalCompute } from './compute.ts';
 
@@ -8,13 +16,19 @@ export const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
 await tf.setBackend('cpu');
 export const cpu: Backend = { name: 'cpu', device: 'cpu', tf, compile: (eager) => eager };
 
-/** A GAN of 4 pixels, small enough for TF.js's plain JavaScript backend. Nonlinear, so that gradients depend on everything. */
+/**
+ * A GAN of 4 pixels, small enough for TF.js's plain JavaScript backend. Nonlinear, so that
+ * gradients depend on everything.
+ */
 export const tiny = defineRecipe({
   name: 'tiny',
   batchSize: 10,
   epochs: 1,
   real: { shape: [2, 2], range: [-1, 1] },
-  inputs: { dice: { shape: [1], distribution: 'uniform' }, z: { shape: [3], distribution: 'normal' } },
+  inputs: {
+    dice: { shape: [1], distribution: 'uniform' },
+    z: { shape: [3], distribution: 'normal' },
+  },
   networks: {
     generator: (library) =>
       library.sequential({
@@ -51,18 +65,32 @@ export const tiny = defineRecipe({
       name: 'generator',
       updates: 'generator',
       inputs: ['z'],
-      loss: ({ tf: library, networks, z }) => ({ loss: library.softplus(networks.discriminator(networks.generator(z)).neg()).mean() }),
+      loss: ({ tf: library, networks, z }) => ({
+        loss: library.softplus(networks.discriminator(networks.generator(z)).neg()).mean(),
+      }),
     },
   ],
-  optimizers: { generator: { kind: 'sgd', learningRate: 1 }, discriminator: { kind: 'sgd', learningRate: 1 } },
+  optimizers: {
+    generator: { kind: 'sgd', learningRate: 1 },
+    discriminator: { kind: 'sgd', learningRate: 1 },
+  },
   generate: ({ networks, z }) => networks.generator(z),
 });
 
 type Options = Partial<Pick<ComputeOptions, 'recipe' | 'backend'> & ComputeOptions['run']>;
 
 /** Creates a `Compute` for a test, with initial weights of version 0. */
-export async function ready({ recipe = tiny, backend = cpu, seed = 7, ...run }: Options = {}): Promise<LocalCompute> {
-  const compute = await createCompute({ backend, recipe, run: { seed, batchSize: 10, shardCount: 4, ...run } });
+export async function ready({
+  recipe = tiny,
+  backend = cpu,
+  seed = 7,
+  ...run
+}: Options = {}): Promise<LocalCompute> {
+  const compute = await createCompute({
+    backend,
+    recipe,
+    run: { seed, batchSize: 10, shardCount: 4, ...run },
+  });
   for (const [network, manifest] of Object.entries(compute.manifests)) {
     compute.setWeights(network, 0, initialFlat(manifest, seed, streams.initialWeights));
   }
@@ -70,5 +98,10 @@ export async function ready({ recipe = tiny, backend = cpu, seed = 7, ...run }: 
 }
 
 /** What a loss function of these tests gets: the general types do not know one recipe's names. */
-export type Context = { readonly tf: Tf; readonly networks: Record<string, Apply>; readonly z: Tensor; readonly real?: Tensor };
+export type Context = {
+  readonly tf: Tf;
+  readonly networks: Record<string, Apply>;
+  readonly z: Tensor;
+  readonly real?: Tensor;
+};
 export type Loss = Recipe['phases'][number]['loss'];

@@ -1,4 +1,7 @@
-/** What can happen to the worker's core, and what it asks the runtime to do. Messages are those of the protocol. */
+/**
+ * What can happen to the worker's core, and what it asks the runtime to do. Messages are those of
+ * the protocol.
+ */
 import type {
   Body,
   ErrorCode,
@@ -20,7 +23,10 @@ import type {
   WorkTimes,
 } from '@lockstep/shared';
 
-/** Settings of the run that the worker takes part in. `isMesh`: the workers of the run connect to one another. */
+/**
+ * Settings of the run that the worker takes part in. `isMesh`: the workers of the run connect to
+ * one another.
+ */
 export type Run = RunSettings & { readonly isMesh?: true };
 
 /** Facts about the networks that the worker has built for a run, as READY reports them. */
@@ -41,7 +47,10 @@ export interface WorkTensors {
   readonly samples: Uint8Array;
 }
 
-/** A LOAN message with the arrays of the model: none if the worker has them, undefined if they did not arrive whole. */
+/**
+ * A LOAN message with the arrays of the model: none if the worker has them, undefined if they did
+ * not arrive whole.
+ */
 export interface LoanOrder extends Omit<Loan, 'payload'> {
   readonly flats: readonly Float32Array[] | undefined;
 }
@@ -57,7 +66,10 @@ export interface Answer extends Omit<Result, 'payload' | 'times'> {
   readonly flats: readonly Float32Array[];
   /** The part of each array in `flats` that is rounded. */
   readonly rounded: Rounded;
-  /** Number of elements of the longest array in any answer of this run: space to reserve in shared memory. */
+  /**
+   * Number of elements of the longest array in any answer of this run: space to reserve in shared
+   * memory.
+   */
   readonly room: number;
   readonly times?: Omit<WorkTimes, 'sent'>;
 }
@@ -77,13 +89,23 @@ export type Event =
   | TokenMessage
   | { readonly type: 'prepared'; readonly run: Run; readonly built: Built }
   | Answer
-  /** The backend or the recipe failed; with `run`, it failed while that run's networks were built. */
-  | { readonly type: 'failed'; readonly code: ErrorCode; readonly reason: string; readonly run?: Run }
+  /**
+   * The backend or the recipe failed; with `run`, it failed while that run's networks were built.
+   */
+  | {
+      readonly type: 'failed';
+      readonly code: ErrorCode;
+      readonly reason: string;
+      readonly run?: Run;
+    }
   | { readonly type: 'stop'; readonly reason: string; readonly code?: ErrorCode };
 
 export type Effect =
   | { readonly do: 'hello' }
-  /** Send a READY message, to which the runtime adds how tensors are carried: in messages or in shared memory. */
+  /**
+   * Send a READY message, to which the runtime adds how tensors are carried: in messages or in
+   * shared memory.
+   */
   | { readonly do: 'ready'; readonly message: Omit<Ready, 'carrier'> }
   | { readonly do: 'send'; readonly message: Need | TokenMessage | RoundReport | Stopped | Leave }
   | { readonly do: 'prepare'; readonly run: Run }
@@ -91,7 +113,10 @@ export type Effect =
   | { readonly do: 'borrow'; readonly order: LoanOrder }
   | { readonly do: 'train'; readonly round: RoundOrder }
   | { readonly do: 'end-loan'; readonly why: StopCause }
-  /** Send a RESULT message. `isLast`: the worker ends, so the coordinator cannot fetch anything afterwards. */
+  /**
+   * Send a RESULT message. `isLast`: the worker ends, so the coordinator cannot fetch anything
+   * afterwards.
+   */
   | { readonly do: 'answer'; readonly answer: Answer; readonly isLast: boolean }
   | { readonly do: 'log'; readonly sentence: string }
   | { readonly do: 'exit'; readonly code?: ErrorCode; readonly reason: string };

@@ -22,7 +22,13 @@ export function inLoan(
   const { loan, newestWorkId } = state;
   if (event.type === 'recall' && event.loan > newestWorkId) {
     // Its LOAN never came.
-    const stopped = { type: 'stopped', ...splitFence(event).fence, loan: event.loan, cause: 'recalled', hasReplica: false } as const;
+    const stopped = {
+      type: 'stopped',
+      ...splitFence(event).fence,
+      loan: event.loan,
+      cause: 'recalled',
+      hasReplica: false,
+    } as const;
     return [{ do: 'send', message: stopped }];
   }
   // After a WORK, the coordinator has no use for the rest of the loan.

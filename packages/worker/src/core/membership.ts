@@ -1,5 +1,12 @@
 /** How a worker finds a coordinator, joins its run, and leaves. */
-import { type ErrorCode, type Fence, maximumSentence, readRunSettings, splitFence, version } from '@lockstep/shared';
+import {
+  type ErrorCode,
+  type Fence,
+  maximumSentence,
+  readRunSettings,
+  splitFence,
+  version,
+} from '@lockstep/shared';
 import type { Effect, Event, Run } from './events.ts';
 import type { State } from './state.ts';
 
@@ -7,7 +14,10 @@ function seconds(state: State): number {
   return Math.round(state.options.reconnectTimeoutMs / 1000);
 }
 
-/** Starts looking for a coordinator, or goes on. The time limit counts from the first loss of one: later losses do not extend it. */
+/**
+ * Starts looking for a coordinator, or goes on. The time limit counts from the first loss of one:
+ * later losses do not extend it.
+ */
 export function seek(state: State, nowMs: number, effects: Effect[]): Effect[] {
   if (state.stage !== 'seeking') state.seekDeadlineMs = nowMs + state.options.reconnectTimeoutMs;
   state.stage = 'seeking';
@@ -22,7 +32,10 @@ export function seekInVain(state: State): Effect[] {
   return leave(state, reason, 'coordinator-unreachable');
 }
 
-/** Looks for a coordinator after a BYE from one whose run goes on. An empty reason only asks for HELLO. */
+/**
+ * Looks for a coordinator after a BYE from one whose run goes on. An empty reason only asks for
+ * HELLO.
+ */
 export function seekAgain(state: State, reason: string, nowMs: number): Effect[] {
   if (reason === '') return seek(state, nowMs, [{ do: 'hello' }]);
   const sentence = `${reason.replace(/\.$/, '')}. Looking for a coordinator at ${state.options.endpoint} for ${seconds(state)} s.`;
@@ -30,8 +43,9 @@ export function seekAgain(state: State, reason: string, nowMs: number): Effect[]
 }
 
 /**
- * Looks for the coordinator again. Gives up if connections break for --reconnect-timeout, and no answer gets through. A connection that held
- * that long, or a restarted coordinator, resets the count.
+ * Looks for the coordinator again. Gives up if connections break for --reconnect-timeout, and no
+ * answer gets through. A connection that held that long, or a restarted coordinator, resets the
+ * count.
  */
 export function lose(state: State, nowMs: number): Effect[] {
   const { endpoint, reconnectTimeoutMs } = state.options;
@@ -45,7 +59,11 @@ export function lose(state: State, nowMs: number): Effect[] {
   return exit(state, reason, 'coordinator-unreachable');
 }
 
-export function join(state: State, welcome: Extract<Event, { type: 'welcome' }>, nowMs: number): Effect[] {
+export function join(
+  state: State,
+  welcome: Extract<Event, { type: 'welcome' }>,
+  nowMs: number,
+): Effect[] {
   const { fence } = splitFence(welcome);
   const read = readRunSettings(welcome.run);
   if ('unknown' in read) {
@@ -65,7 +83,8 @@ export function join(state: State, welcome: Extract<Event, { type: 'welcome' }>,
   state.holds = {};
   state.computing = undefined;
   state.loan = undefined;
-  if (state.prepared !== undefined && same(state.prepared.run, run)) return beReady(state, state.prepared);
+  if (state.prepared !== undefined && same(state.prepared.run, run))
+    return beReady(state, state.prepared);
   state.stage = 'preparing';
   if (isPreparing(state, run)) return [];
   state.prepared = undefined;
@@ -78,17 +97,26 @@ export function isCurrent(state: State, { term, runId }: Fence): boolean {
   return state.stage === 'member' && term === state.fence!.term && runId === state.fence!.runId;
 }
 
-/** Whether two runs have equal settings. Compares them as JSON: both came through the protocol's schema, which sets the order of fields. */
+/**
+ * Whether two runs have equal settings. Compares them as JSON: both came through the protocol's
+ * schema, which sets the order of fields.
+ */
 function same(a: Run, b: Run): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }
 
-/** Whether the networks of this run are being built. False for a run that a later WELCOME has replaced. */
+/**
+ * Whether the networks of this run are being built. False for a run that a later WELCOME has
+ * replaced.
+ */
 export function isPreparing(state: State, run: Run): boolean {
   return state.preparing !== undefined && same(state.preparing, run);
 }
 
-export function finishPreparing(state: State, { run, built }: Extract<Event, { type: 'prepared' }>): Effect[] {
+export function finishPreparing(
+  state: State,
+  { run, built }: Extract<Event, { type: 'prepared' }>,
+): Effect[] {
   if (!isPreparing(state, run)) return [];
   state.prepared = { run, built };
   state.preparing = undefined;
@@ -105,7 +133,12 @@ export function leave(state: State, reason: string, code?: ErrorCode): Effect[] 
   const hasJoined = state.stage === 'member' || state.stage === 'preparing';
   const effects = exit(state, reason, code);
   if (!hasJoined) return effects;
-  const message = { type: 'leave', ...state.fence!, code: code ?? 'stopped', reason: reason.slice(0, maximumSentence) } as const;
+  const message = {
+    type: 'leave',
+    ...state.fence!,
+    code: code ?? 'stopped',
+    reason: reason.slice(0, maximumSentence),
+  } as const;
   return [{ do: 'send', message }, ...effects];
 }
 

@@ -8,10 +8,16 @@ export interface Options {
 
 export interface State {
   readonly options: Options;
-  /** Stage of the worker. `seeking`: no coordinator has answered. `preparing`: building networks. `member`: may be given work. `ended`: shutting down. */
+  /**
+   * Stage of the worker. `seeking`: no coordinator has answered. `preparing`: building networks.
+   * `member`: may be given work. `ended`: shutting down.
+   */
   stage: 'seeking' | 'preparing' | 'member' | 'ended';
   seekDeadlineMs: number;
-  /** How often the connection was lost, and when first, since this process of the coordinator last took a result of this worker. */
+  /**
+   * How often the connection was lost, and when first, since this process of the coordinator last
+   * took a result of this worker.
+   */
   losses: { readonly count: number; readonly sinceMs: number } | undefined;
   welcomedMs: number;
   /** Whether the worker has sent a result over the current connection. */
@@ -23,11 +29,22 @@ export interface State {
   /** Highest number of a WORK or a loan in this term of the coordinator; 0 before the first. */
   newestWorkId: number;
   computing: Pick<Order, 'term' | 'workId'> | undefined;
-  /** The loan that the worker is a member of, until the next WORK but a `return`: the round that its replica has come to. */
+  /**
+   * The loan that the worker is a member of, until the next WORK but a `return`: the round that its
+   * replica has come to.
+   */
   loan: { readonly id: number; round: number } | undefined;
-  /** Why the worker stops, if it was asked to while it computes or has the model. It sends that first, if that is ready before the deadline. */
-  stopping: { readonly reason: string; readonly code: ErrorCode | undefined; readonly deadlineMs: number } | undefined;
-  /** Version of the weights that the worker has of each network. Only those received since the last WELCOME count. */
+  /**
+   * Why the worker stops, if it was asked to while it computes or has the model. It sends that
+   * first, if that is ready before the deadline.
+   */
+  stopping:
+    | { readonly reason: string; readonly code: ErrorCode | undefined; readonly deadlineMs: number }
+    | undefined;
+  /**
+   * Version of the weights that the worker has of each network. Only those received since the last
+   * WELCOME count.
+   */
   holds: Record<string, number>;
 }
 
@@ -50,7 +67,10 @@ export function createState({ endpoint, reconnectTimeoutMs }: Options, nowMs: nu
   };
 }
 
-/** Time at which the worker's state machine (`step.ts`) needs a `tick` event; undefined if it waits for nothing. */
+/**
+ * Time at which the worker's state machine (`step.ts`) needs a `tick` event; undefined if it waits
+ * for nothing.
+ */
 export function nextDeadlineMs(state: State): number | undefined {
   return state.stage === 'seeking' ? state.seekDeadlineMs : state.stopping?.deadlineMs;
 }

@@ -5,7 +5,13 @@ import type { Answer, Built, Effect, Event, Order } from './events.ts';
 import { createState, nextDeadlineMs, type State } from './state.ts';
 import { step } from './step.ts';
 
-const run: RunSettings = { recipe: { name: 'gan', hash: 'a'.repeat(64) }, seed: 1, batchSize: 8, shardCount: 4, execution: 'graph' };
+const run: RunSettings = {
+  recipe: { name: 'gan', hash: 'a'.repeat(64) },
+  seed: 1,
+  batchSize: 8,
+  shardCount: 4,
+  execution: 'graph',
+};
 const fence = (term = 1, round = 0) => ({ runId: 'r', term, peer: 'i', round });
 const built: Built = { manifests: {}, fingerprint: 'the networks' };
 const others: Built = { manifests: {}, fingerprint: 'others' };
@@ -36,15 +42,24 @@ const answerTo = (workId = 5, work = fence()): Answer => ({
   room: 0,
 });
 const create = (): State => createState({ reconnectTimeoutMs: 1000, endpoint: 'tcp://c:1' }, 0);
-const kinds = (effects: Effect[]): string[] => effects.map((effect) => (effect.do === 'send' ? effect.message.type : effect.do));
-const give = (state: State, ...events: Event[]): string[][] => events.map((event) => kinds(step(state, event, 0)));
+const kinds = (effects: Effect[]): string[] =>
+  effects.map((effect) => (effect.do === 'send' ? effect.message.type : effect.do));
+const give = (state: State, ...events: Event[]): string[][] =>
+  events.map((event) => kinds(step(state, event, 0)));
 
 describe('worker core', () => {
   test('says HELLO, prepares, is READY, computes and answers', () => {
     const state = create();
     const work = fence();
     assert.deepEqual(
-      give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared, { ...order, ...work }, answerTo(5, work)),
+      give(
+        state,
+        { type: 'up' },
+        { type: 'welcome', ...fence(), run },
+        prepared,
+        { ...order, ...work },
+        answerTo(5, work),
+      ),
       [['hello'], ['prepare'], ['ready'], ['compute'], ['answer']],
     );
   });
@@ -52,9 +67,17 @@ describe('worker core', () => {
   test('leaves a run with a setting that it does not know, and tells the coordinator which', () => {
     const state = create();
     step(state, { type: 'up' }, 0);
-    const effects = step(state, { type: 'welcome', ...fence(), run: { ...run, arithmetic: 99 } }, 0);
+    const effects = step(
+      state,
+      { type: 'welcome', ...fence(), run: { ...run, arithmetic: 99 } },
+      0,
+    );
     assert.deepEqual(kinds(effects), ['leave', 'exit']);
-    for (const effect of effects) assert.match(JSON.stringify(effect), /\(arithmetic = 99\)\. Install the coordinator's version/);
+    for (const effect of effects)
+      assert.match(
+        JSON.stringify(effect),
+        /\(arithmetic = 99\)\. Install the coordinator's version/,
+      );
     assert.equal((effects[1] as { code?: string }).code, 'version-mismatch');
   });
 
@@ -62,7 +85,12 @@ describe('worker core', () => {
     const state = create();
     const work = (workId: number, term = 1): Event => ({ ...order, ...fence(term), workId });
     give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
-    assert.deepEqual(give(state, work(5), work(5), work(6), work(5)), [['compute'], [], ['compute'], []]);
+    assert.deepEqual(give(state, work(5), work(5), work(6), work(5)), [
+      ['compute'],
+      [],
+      ['compute'],
+      [],
+    ]);
     // Over another connection of the same term numbers go on; a new term begins anew.
     give(state, { type: 'welcome', ...fence(), run });
     assert.deepEqual(give(state, work(6), work(7)), [[], ['compute']]);
@@ -74,9 +102,13 @@ describe('worker core', () => {
     const state = create();
     step(state, { type: 'up' }, 0);
     step(state, { type: 'welcome', ...fence(), run }, 0);
-    assert.deepEqual(step(state, prepared, 0), [{ do: 'ready', message: { type: 'ready', ...fence(), ...built } }]);
+    assert.deepEqual(step(state, prepared, 0), [
+      { do: 'ready', message: { type: 'ready', ...fence(), ...built } },
+    ]);
     step(state, order, 0);
-    assert.deepEqual(step(state, answerTo(), 0), [{ do: 'answer', answer: answerTo(), isLast: false }]);
+    assert.deepEqual(step(state, answerTo(), 0), [
+      { do: 'answer', answer: answerTo(), isLast: false },
+    ]);
   });
 
   test('networks of another run than that of the last WELCOME do not make it READY', () => {
@@ -95,12 +127,20 @@ describe('worker core', () => {
     const other = { ...run, seed: 2 };
     give(state, { type: 'up' }, { type: 'welcome', ...fence(1), run });
     give(state, { type: 'welcome', ...fence(2), run: other });
-    assert.deepEqual(give(state, { type: 'failed', run, code: 'recipe-mismatch', reason: 'another recipe' }), [[]]);
+    assert.deepEqual(
+      give(state, { type: 'failed', run, code: 'recipe-mismatch', reason: 'another recipe' }),
+      [[]],
+    );
     // Back to the first, whose networks are still the ones that were built for it.
     give(state, { type: 'welcome', ...fence(3), run });
     assert.deepEqual(give(state, { type: 'prepared', run: other, built: others }), [[]]);
-    assert.deepEqual(step(state, prepared, 0), [{ do: 'ready', message: { type: 'ready', ...fence(3), ...built } }]);
-    assert.deepEqual(give(state, { type: 'failed', code: 'compute-failed', reason: 'out of memory' }), [['leave', 'exit']]);
+    assert.deepEqual(step(state, prepared, 0), [
+      { do: 'ready', message: { type: 'ready', ...fence(3), ...built } },
+    ]);
+    assert.deepEqual(
+      give(state, { type: 'failed', code: 'compute-failed', reason: 'out of memory' }),
+      [['leave', 'exit']],
+    );
   });
 
   test('asked to stop while it computes, it answers first and leaves then; not without a coordinator, nor for longer than five seconds', () => {
@@ -114,10 +154,16 @@ describe('worker core', () => {
     const computed: Event = answerTo();
     assert.deepEqual(give(working(), computed), [['answer', 'leave', 'exit']]);
     assert.deepEqual(give(working(), { type: 'down' }), [['exit']]);
-    assert.deepEqual(give(working(), { type: 'bye', ...fence(), ended: true, reason: 'done' }), [['exit']]);
+    assert.deepEqual(give(working(), { type: 'bye', ...fence(), ended: true, reason: 'done' }), [
+      ['exit'],
+    ]);
     const state = working();
     assert.deepEqual(step(state, { type: 'tick' }, 5099), []);
-    assert.deepEqual(step(state, { type: 'tick' }, 5100).at(-1), { do: 'exit', code: 'stopped', reason: 'SIGTERM' });
+    assert.deepEqual(step(state, { type: 'tick' }, 5100).at(-1), {
+      do: 'exit',
+      code: 'stopped',
+      reason: 'SIGTERM',
+    });
   });
 
   test('gives up after --reconnect-timeout, and says where it looked', () => {
@@ -125,7 +171,10 @@ describe('worker core', () => {
     assert.equal(nextDeadlineMs(state), 1000);
     assert.deepEqual(step(state, { type: 'tick' }, 999), []);
     const [exit] = step(state, { type: 'tick' }, 1000);
-    assert.match(JSON.stringify(exit), /No coordinator answered at tcp:\/\/c:1 within 1 s.*coordinator-unreachable/);
+    assert.match(
+      JSON.stringify(exit),
+      /No coordinator answered at tcp:\/\/c:1 within 1 s.*coordinator-unreachable/,
+    );
     assert.deepEqual(step(state, { type: 'up' }, 1001), []);
   });
 
@@ -139,8 +188,15 @@ describe('worker core', () => {
 
   describe('a connection that breaks over and over', () => {
     const timeoutMs = 1000;
-    /** Joins, gets one order, loses the connection, as often as it takes until something else than a search follows. */
-    const loseAgainAndAgain = (state: State, everyMs: number, between: (count: number) => void): Effect[] => {
+    /**
+     * Joins, gets one order, loses the connection, as often as it takes until something else than a
+     * search follows.
+     */
+    const loseAgainAndAgain = (
+      state: State,
+      everyMs: number,
+      between: (count: number) => void,
+    ): Effect[] => {
       for (let count = 1; count <= 20; count += 1) {
         give(state, { type: 'up' });
         step(state, { type: 'welcome', ...fence(), run }, count * everyMs);
@@ -155,7 +211,10 @@ describe('worker core', () => {
     test('before an answer got through is given up after --reconnect-timeout, without a LEAVE that could not arrive', () => {
       const effects = loseAgainAndAgain(create(), timeoutMs / 2, () => {});
       assert.deepEqual(kinds(effects), ['exit']);
-      assert.match(JSON.stringify(effects), /tcp:\/\/c:1 broke 3 times within 1 s, and no answer got through.*coordinator-unreachable/);
+      assert.match(
+        JSON.stringify(effects),
+        /tcp:\/\/c:1 broke 3 times within 1 s, and no answer got through.*coordinator-unreachable/,
+      );
     });
 
     test('is looked for again as long as answers get through', () => {
@@ -179,7 +238,8 @@ describe('worker core', () => {
         [],
       );
       const state = create();
-      const restart = (count: number): void => void step(state, { type: 'welcome', ...fence(1 + count), run }, count * (timeoutMs / 2));
+      const restart = (count: number): void =>
+        void step(state, { type: 'welcome', ...fence(1 + count), run }, count * (timeoutMs / 2));
       assert.deepEqual(loseAgainAndAgain(state, timeoutMs / 2, restart), []);
     });
   });
@@ -187,20 +247,32 @@ describe('worker core', () => {
   test('after a reconnect to the same run it is READY at once, without building again', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(1), run }, prepared, { type: 'down' });
-    assert.deepEqual(give(state, { type: 'up' }, { type: 'welcome', ...fence(2), run }), [['hello'], ['ready']]);
-    assert.deepEqual(give(state, { type: 'welcome', ...fence(3), run: { ...run, seed: 2 } }), [['prepare']]);
+    assert.deepEqual(give(state, { type: 'up' }, { type: 'welcome', ...fence(2), run }), [
+      ['hello'],
+      ['ready'],
+    ]);
+    assert.deepEqual(give(state, { type: 'welcome', ...fence(3), run: { ...run, seed: 2 } }), [
+      ['prepare'],
+    ]);
   });
 
   test('a result from before the reconnect is not sent', () => {
     const state = create();
     const work = fence(1);
-    give(state, { type: 'up' }, { type: 'welcome', ...fence(1), run }, prepared, { ...order, ...work });
-    assert.deepEqual(give(state, { type: 'down' }, { type: 'up' }, { type: 'welcome', ...fence(2), run }, answerTo(5, work)), [
-      ['log'],
-      ['hello'],
-      ['ready'],
-      [],
-    ]);
+    give(state, { type: 'up' }, { type: 'welcome', ...fence(1), run }, prepared, {
+      ...order,
+      ...work,
+    });
+    assert.deepEqual(
+      give(
+        state,
+        { type: 'down' },
+        { type: 'up' },
+        { type: 'welcome', ...fence(2), run },
+        answerTo(5, work),
+      ),
+      [['log'], ['hello'], ['ready'], []],
+    );
   });
 
   test('never computes with weights it lacks: it asks for them', () => {
@@ -210,14 +282,26 @@ describe('worker core', () => {
     const need = { type: 'need', ...fence(), workId: 5, networks: ['g', 'd'] };
     assert.deepEqual(step(state, { ...order, sends: ['g'] }, 0), [{ do: 'send', message: need }]);
     give(state, { ...order, workId: 6 });
-    assert.deepEqual(give(state, { ...order, ...fence(1, 1), workId: 7, sends: ['g'], versions: { g: 1, d: 0 } }), [['compute']]);
-    assert.deepEqual(give(state, { ...order, ...fence(1, 2), workId: 8, sends: ['g'], versions: { g: 2, d: 1 } }), [['need']]);
+    assert.deepEqual(
+      give(state, { ...order, ...fence(1, 1), workId: 7, sends: ['g'], versions: { g: 1, d: 0 } }),
+      [['compute']],
+    );
+    assert.deepEqual(
+      give(state, { ...order, ...fence(1, 2), workId: 8, sends: ['g'], versions: { g: 2, d: 1 } }),
+      [['need']],
+    );
   });
 
   test('asks again for an order whose tensors were damaged, and keeps none of its weights', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
-    const lost = { type: 'need', ...fence(), workId: 5, networks: ['g', 'd'], damaged: true } as const;
+    const lost = {
+      type: 'need',
+      ...fence(),
+      workId: 5,
+      networks: ['g', 'd'],
+      damaged: true,
+    } as const;
     assert.deepEqual(step(state, lost, 0), [{ do: 'send', message: lost }]);
     assert.deepEqual(give(state, { ...order, sends: [] }), [['need']]);
   });
@@ -231,18 +315,29 @@ describe('worker core', () => {
   test('ends without a LEAVE when the run is over', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
-    assert.deepEqual(step(state, { type: 'bye', ...fence(), ended: true, reason: 'done' }, 0), [{ do: 'exit', reason: 'done' }]);
+    assert.deepEqual(step(state, { type: 'bye', ...fence(), ended: true, reason: 'done' }, 0), [
+      { do: 'exit', reason: 'done' },
+    ]);
   });
 
   test('looks for the next coordinator, for as long as for a lost one, when this one ends and the run goes on', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
-    const [say, ...others] = step(state, { type: 'bye', ...fence(), ended: false, reason: 'Stopped.' }, 500);
-    assert.deepEqual(say, { do: 'log', sentence: 'Stopped. Looking for a coordinator at tcp://c:1 for 1 s.' });
+    const [say, ...others] = step(
+      state,
+      { type: 'bye', ...fence(), ended: false, reason: 'Stopped.' },
+      500,
+    );
+    assert.deepEqual(say, {
+      do: 'log',
+      sentence: 'Stopped. Looking for a coordinator at tcp://c:1 for 1 s.',
+    });
     assert.deepEqual(kinds(others), ['hello']);
     assert.deepEqual(give(state, { type: 'down' }, { type: 'up' }), [[], ['hello']]);
     assert.equal(nextDeadlineMs(state), 1500);
-    assert.deepEqual(give(state, { type: 'bye', ...fence(), ended: false, reason: '' }), [['hello']]);
+    assert.deepEqual(give(state, { type: 'bye', ...fence(), ended: false, reason: '' }), [
+      ['hello'],
+    ]);
   });
 
   test('ends with success when told to stop, with a code when it failed, and says LEAVE to the coordinator', () => {

@@ -1,11 +1,28 @@
-/** The worker's core: one event in, effects out. No sockets, timers or tensors; time comes in as `nowMs`. */
+/**
+ * The worker's core: one event in, effects out. No sockets, timers or tensors; time comes in as
+ * `nowMs`.
+ */
 import { isErrorCode, maximumSentence, splitFence } from '@lockstep/shared';
 import type { Answer, Effect, Event, Order } from './events.ts';
 import { inLoan, takeLoan } from './loan.ts';
-import { exit, finishPreparing, isCurrent, isPreparing, join, leave, lose, seek, seekAgain, seekInVain } from './membership.ts';
+import {
+  exit,
+  finishPreparing,
+  isCurrent,
+  isPreparing,
+  join,
+  leave,
+  lose,
+  seek,
+  seekAgain,
+  seekInVain,
+} from './membership.ts';
 import type { State } from './state.ts';
 
-/** How long a worker that is asked to stop may go on computing. Schedulers kill 10 seconds later or more. */
+/**
+ * How long a worker that is asked to stop may go on computing. Schedulers kill 10 seconds later or
+ * more.
+ */
 const drainMs = 5000;
 /** How long it stays once it is asked for the model, which takes time to fetch. */
 const returnMs = 25_000;
@@ -40,9 +57,15 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
     case 'bye':
       return event.ended ? exit(state, event.reason) : seekAgain(state, event.reason, nowMs);
     case 'refuse':
-      return leave(state, `The coordinator refused this worker: ${event.reason}`, isErrorCode(event.code) ? event.code : 'refused');
+      return leave(
+        state,
+        `The coordinator refused this worker: ${event.reason}`,
+        isErrorCode(event.code) ? event.code : 'refused',
+      );
     case 'failed':
-      return event.run === undefined || isPreparing(state, event.run) ? leave(state, event.reason, event.code) : [];
+      return event.run === undefined || isPreparing(state, event.run)
+        ? leave(state, event.reason, event.code)
+        : [];
     case 'stop':
       return stop(state, event, nowMs);
     case 'tick':
@@ -52,47 +75,90 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
 
 function takeWork(state: State, order: Order): Effect[] {
   const { workId, versions, sends } = order;
-  // Numbers rise within a term: any other is a repetition, whose answer would overwrite one that may still be read.
+  // Numbers rise within a term: any other is a repetition, whose answer would overwrite one that
+  // may still be read.
   if (!isCurrent(state, order) || workId <= state.newestWorkId) return [];
   state.newestWorkId = workId;
-  // A replica that has come to this round holds its weights, unless `--wire` has rounded them: then they are sent.
-  if (state.loan?.round === order.round) for (const network of Object.keys(versions)) state.holds[network] = versions[network]!;
+  // A replica that has come to this round holds its weights, unless `--wire` has rounded them: then
+  // they are sent.
+  if (state.loan?.round === order.round)
+    for (const network of Object.keys(versions)) state.holds[network] = versions[network]!;
   if (order.task !== 'return') state.loan = undefined;
   // New work after an answer: the coordinator has that answer, or another worker's.
   if (state.answered) state.losses = undefined;
-  const networks = Object.keys(versions).filter((network) => state.holds[network] !== versions[network]);
-  // Asks for every network that is lacking: weights that came with an order that is not computed are not kept.
+  const networks = Object.keys(versions).filter(
+    (network) => state.holds[network] !== versions[network],
+  );
+  // Asks for every network that is lacking: weights that came with an order that is not computed
+  // are not kept.
   if (networks.some((network) => !sends.includes(network)))
-    return [{ do: 'send', message: { type: 'need', ...splitFence(order).fence, workId, networks } }];
+    return [
+      { do: 'send', message: { type: 'need', ...splitFence(order).fence, workId, networks } },
+    ];
   for (const network of sends) state.holds[network] = versions[network]!;
   state.computing = order;
   return [{ do: 'compute', order }];
 }
 
-/** Sends the answer to the last WORK message. After a lost connection or a newer message the answer is useless, and is dropped. */
+/**
+ * Sends the answer to the last WORK message. After a lost connection or a newer message the answer
+ * is useless, and is dropped.
+ */
 function respond(state: State, answer: Answer): Effect[] {
   const { computing } = state;
-  if (state.stage !== 'member' || computing?.workId !== answer.workId || computing.term !== answer.term) return [];
+  if (
+    state.stage !== 'member' ||
+    computing?.workId !== answer.workId ||
+    computing.term !== answer.term
+  )
+    return [];
   state.computing = undefined;
   state.answered = true;
-  return [{ do: 'answer', answer, isLast: state.stopping !== undefined && answer.task !== 'return' }];
+  return [
+    { do: 'answer', answer, isLast: state.stopping !== undefined && answer.task !== 'return' },
+  ];
 }
 
-/** Ends a worker that is asked to. What it computes or has borrowed is handed over first, so that no other has to compute it again. */
-function stop(state: State, { reason, code }: Extract<Event, { type: 'stop' }>, nowMs: number): Effect[] {
+/**
+ * Ends a worker that is asked to. What it computes or has borrowed is handed over first, so that no
+ * other has to compute it again.
+ */
+function stop(
+  state: State,
+  { reason, code }: Extract<Event, { type: 'stop' }>,
+  nowMs: number,
+): Effect[] {
   const { stage, computing, loan, fence } = state;
-  if (stage !== 'member' || (computing === undefined && loan === undefined)) return leave(state, reason, code);
+  if (stage !== 'member' || (computing === undefined && loan === undefined))
+    return leave(state, reason, code);
   state.stopping = { reason, code, deadlineMs: nowMs + drainMs };
   if (loan === undefined) return [];
-  const message = { type: 'leave', ...fence!, code: code ?? 'stopped', reason: reason.slice(0, maximumSentence), hasLoan: true } as const;
+  const message = {
+    type: 'leave',
+    ...fence!,
+    code: code ?? 'stopped',
+    reason: reason.slice(0, maximumSentence),
+    hasLoan: true,
+  } as const;
   return [{ do: 'send', message }];
 }
 
-/** Handles events of a worker that was asked to stop, and only finishes what it is computing, or returns the model. */
-function drain(state: State, { reason, code, deadlineMs }: NonNullable<State['stopping']>, event: Event, nowMs: number): Effect[] {
+/**
+ * Handles events of a worker that was asked to stop, and only finishes what it is computing, or
+ * returns the model.
+ */
+function drain(
+  state: State,
+  { reason, code, deadlineMs }: NonNullable<State['stopping']>,
+  event: Event,
+  nowMs: number,
+): Effect[] {
   switch (event.type) {
     case 'result':
-      return [...respond(state, event), ...(event.task === 'return' ? [] : leave(state, reason, code))];
+      return [
+        ...respond(state, event),
+        ...(event.task === 'return' ? [] : leave(state, reason, code)),
+      ];
     case 'recall':
     case 'report':
     case 'stopped':

@@ -1,7 +1,15 @@
-/** The part of the page that classifies an image of the visitor's. The image stays in the browser. */
+/**
+ * The part of the page that classifies an image of the visitor's. The image stays in the browser.
+ */
 import { scaleInto } from '@lockstep/data';
 import { plainBase } from '@lockstep/models';
-import { type BaseWeight, type BaseWeights, elementCount, type ExportedRun, type Recipe } from '@lockstep/shared';
+import {
+  type BaseWeight,
+  type BaseWeights,
+  elementCount,
+  type ExportedRun,
+  type Recipe,
+} from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import { withNetworks } from './model.ts';
 
@@ -11,17 +19,34 @@ const byId = (id: string): HTMLElement => document.getElementById(id)!;
 const classesShown = 5;
 
 /** Sets up the choice of an image. Resolves with the backend's name, once the model is loaded. */
-export async function showClassifying(recipe: Recipe, run: ExportedRun, classifies: Classifies): Promise<string> {
+export async function showClassifying(
+  recipe: Recipe,
+  run: ExportedRun,
+  classifies: Classifies,
+): Promise<string> {
   const { shape, range, names, bases } = classifies;
-  const weights = await Promise.all(Object.entries(bases).map(async ([name, stored]) => [name, await fetchWeights(stored)] as const));
+  const weights = await Promise.all(
+    Object.entries(bases).map(
+      async ([name, stored]) => [name, await fetchWeights(stored)] as const,
+    ),
+  );
   const { backend, made: probabilitiesOf } = await withNetworks(run.networks, (trained) => {
     const frozen = Object.fromEntries(weights.map(([name, each]) => [name, plainBase(tf, each)]));
-    const networks = new Proxy(trained, { get: (_, name: string) => frozen[name] ?? trained[name] });
+    const networks = new Proxy(trained, {
+      get: (_, name: string) => frozen[name] ?? trained[name],
+    });
     const probabilitiesOf = (pixels: Uint8Array): Float32Array =>
       tf.tidy(() => {
-        const values = Float32Array.from(pixels, (byte) => range[0] + (byte / 255) * (range[1] - range[0]));
+        const values = Float32Array.from(
+          pixels,
+          (byte) => range[0] + (byte / 255) * (range[1] - range[0]),
+        );
         const { input, outputs } = recipe.describe!;
-        return tf.softmax(outputs({ tf, networks, [input]: tf.tensor(values, [1, ...shape]) } as never).logits).dataSync<'float32'>();
+        return tf
+          .softmax(
+            outputs({ tf, networks, [input]: tf.tensor(values, [1, ...shape]) } as never).logits,
+          )
+          .dataSync<'float32'>();
       });
     try {
       probabilitiesOf(new Uint8Array(elementCount(shape)));
@@ -34,10 +59,19 @@ export async function showClassifying(recipe: Recipe, run: ExportedRun, classifi
   });
 
   async function classify(file: File): Promise<void> {
-    const found = Array.from(probabilitiesOf(await pixelsOf(file, classifies)), (probability, index) => ({ probability, index }));
-    const likeliest = found.toSorted((one, other) => other.probability - one.probability).slice(0, classesShown);
-    const lines = likeliest.map(({ probability, index }) => `${names[index] ?? index}: ${(100 * probability).toFixed(1)} %`);
-    byId('classes').replaceChildren(...lines.map((textContent) => Object.assign(document.createElement('li'), { textContent })));
+    const found = Array.from(
+      probabilitiesOf(await pixelsOf(file, classifies)),
+      (probability, index) => ({ probability, index }),
+    );
+    const likeliest = found
+      .toSorted((one, other) => other.probability - one.probability)
+      .slice(0, classesShown);
+    const lines = likeliest.map(
+      ({ probability, index }) => `${names[index] ?? index}: ${(100 * probability).toFixed(1)} %`,
+    );
+    byId('classes').replaceChildren(
+      ...lines.map((textContent) => Object.assign(document.createElement('li'), { textContent })),
+    );
     byId('state').textContent = `${file.name} is most likely ${lines[0]}.`;
   }
   const chooser = byId('file') as HTMLInputElement;
@@ -45,7 +79,9 @@ export async function showClassifying(recipe: Recipe, run: ExportedRun, classifi
     const file = chooser.files?.[0];
     if (file === undefined) return;
     byId('classes').replaceChildren();
-    classify(file).catch(() => (byId('state').textContent = `This browser cannot read ${file.name} as an image.`));
+    classify(file).catch(
+      () => (byId('state').textContent = `This browser cannot read ${file.name} as an image.`),
+    );
   });
   byId('state').textContent = 'Choose an image. It stays in this browser.';
   byId('classifying').hidden = false;
@@ -57,20 +93,34 @@ async function fetchWeights({ file, shapes }: Classifies['bases'][string]): Prom
   if (!response.ok) throw new Error(`${file} cannot be loaded (${response.status})`);
   const all = new Float32Array(await response.arrayBuffer());
   let end = 0;
-  const next = (shape: readonly number[]): BaseWeight => ({ shape, values: all.subarray(end, (end += elementCount(shape))) });
+  const next = (shape: readonly number[]): BaseWeight => ({
+    shape,
+    values: all.subarray(end, (end += elementCount(shape))),
+  });
   return Object.fromEntries(Object.entries(shapes).map(([name, shape]) => [name, next(shape)]));
 }
 
-/** Shows an image, and returns its pixels as training would read them: on white, cropped and scaled. */
+/**
+ * Shows an image, and returns its pixels as training would read them: on white, cropped and scaled.
+ */
 async function pixelsOf(file: File, { shape, isCropped }: Classifies): Promise<Uint8Array> {
   const bitmap = await createImageBitmap(file, { colorSpaceConversion: 'none' });
   const { width, height } = bitmap;
-  const canvas = Object.assign(byId('chosen') as HTMLCanvasElement, { width, height, hidden: false });
+  const canvas = Object.assign(byId('chosen') as HTMLCanvasElement, {
+    width,
+    height,
+    hidden: false,
+  });
   const context = canvas.getContext('2d', { willReadFrequently: true })!;
   context.fillStyle = 'white';
   context.fillRect(0, 0, width, height);
   context.drawImage(bitmap, 0, 0);
   const pixels = new Uint8Array(elementCount(shape));
-  scaleInto({ width, height, rgba: context.getImageData(0, 0, width, height).data }, shape, isCropped, pixels);
+  scaleInto(
+    { width, height, rgba: context.getImageData(0, 0, width, height).data },
+    shape,
+    isCropped,
+    pixels,
+  );
   return pixels;
 }

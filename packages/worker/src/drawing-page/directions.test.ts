@@ -3,23 +3,36 @@ import { test } from 'node:test';
 import { combination, mainDirections, orthonormal } from './directions.ts';
 import { latentOf } from './latent.ts';
 
-const dot = (a: Float32Array, b: Float32Array): number => a.reduce((sum, value, index) => sum + value * b[index]!, 0);
-const near = (actual: number, expected: number): void => assert.ok(Math.abs(actual - expected) < 1e-4, `${actual}, not ${expected}`);
+const dot = (a: Float32Array, b: Float32Array): number =>
+  a.reduce((sum, value, index) => sum + value * b[index]!, 0);
+const near = (actual: number, expected: number): void =>
+  assert.ok(Math.abs(actual - expected) < 1e-4, `${actual}, not ${expected}`);
 
 /** Of eight numbers. */
-const latent = latentOf({ inputs: { a: { shape: [2, 3], distribution: 'normal' }, b: { shape: [2], distribution: 'uniform' } } }, 1);
+const latent = latentOf(
+  {
+    inputs: {
+      a: { shape: [2, 3], distribution: 'normal' },
+      b: { shape: [2], distribution: 'uniform' },
+    },
+  },
+  1,
+);
 
 test('vectors become unit vectors at right angles', () => {
   const ways = orthonormal(latent.normals(8));
-  for (const [one, a] of ways.entries()) for (const [other, b] of ways.entries()) near(dot(a, b), one === other ? 1 : 0);
+  for (const [one, a] of ways.entries())
+    for (const [other, b] of ways.entries()) near(dot(a, b), one === other ? 1 : 0);
 });
 
 test('the main directions are the singular vectors of what pictures do, the strongest first', () => {
   const ways = orthonormal(latent.normals(8));
-  // A picture of three values, each along an axis of its own: the axes, by strength, are what must be found.
+  // A picture of three values, each along an axis of its own: the axes, by strength, are what must
+  // be found.
   const axes = [5, 2, 7];
   const strengths = [1, 9, 3];
-  const picture = (vector: Float32Array): Float32Array => Float32Array.from(axes, (axis, at) => vector[axis]! * strengths[at]!);
+  const picture = (vector: Float32Array): Float32Array =>
+    Float32Array.from(axes, (axis, at) => vector[axis]! * strengths[at]!);
   const found = mainDirections(ways, ways.map(picture), 3);
   for (const [at, axis] of [2, 7, 5].entries()) near(Math.abs(found[at]![axis]!), 1);
   for (const direction of found) near(dot(direction, direction), 1);

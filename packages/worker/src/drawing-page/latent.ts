@@ -9,26 +9,45 @@ const uniformDeviation = 1 / Math.sqrt(12);
 export function latentOf({ inputs, styles }: Pick<Recipe, 'inputs' | 'styles'>, seed: number) {
   const parts: { readonly name: string; readonly start: number; readonly end: number }[] = [];
   let length = 0;
-  for (const [name, { shape }] of Object.entries(inputs)) parts.push({ name, start: length, end: (length += elementCount(shape)) });
+  for (const [name, { shape }] of Object.entries(inputs))
+    parts.push({ name, start: length, end: (length += elementCount(shape)) });
   const moving = parts.filter(({ name }) => styles?.inputs.includes(name) ?? true);
   return {
     /** The number of dimensions in which a picture can be moved. */
     length: moving.reduce((sum, { start, end }) => sum + end - start, 0),
-    /** Returns the latent vector of a picture, by default the first, that `coordinator sample --seed number` draws. */
+    /**
+     * Returns the latent vector of a picture, by default the first, that
+     * `coordinator sample --seed number` draws.
+     */
     vectorOf(number: number, picture = 0): Float32Array<ArrayBuffer> {
       const vector = new Float32Array(length);
       parts.forEach(({ name, start }, index) =>
-        vector.set(inputRows(inputs[name]!, seed, streams.samples + index, number, picture, 1), start),
+        vector.set(
+          inputRows(inputs[name]!, seed, streams.samples + index, number, picture, 1),
+          start,
+        ),
       );
       return vector;
     },
     normals(count: number): Float32Array[] {
-      const rows = inputRows({ shape: [length], distribution: 'normal' }, seed, streams.samples + parts.length, 0, 0, count);
+      const rows = inputRows(
+        { shape: [length], distribution: 'normal' },
+        seed,
+        streams.samples + parts.length,
+        0,
+        0,
+        count,
+      );
       const vectors = splitRows(rows, count);
-      for (const part of parts) if (!moving.includes(part)) for (const vector of vectors) vector.fill(0, part.start, part.end);
+      for (const part of parts)
+        if (!moving.includes(part))
+          for (const vector of vectors) vector.fill(0, part.start, part.end);
       return vectors;
     },
-    /** Returns a latent vector moved by `change`, which is in standard deviations. Uniform numbers stay between 0 and 1. */
+    /**
+     * Returns a latent vector moved by `change`, which is in standard deviations. Uniform numbers
+     * stay between 0 and 1.
+     */
     moved(vector: Float32Array, change: Float32Array): Float32Array {
       const moved = vector.slice();
       for (const { name, start, end } of parts) {
@@ -41,11 +60,18 @@ export function latentOf({ inputs, styles }: Pick<Recipe, 'inputs' | 'styles'>, 
       return moved;
     },
     /** Converts latent vectors to the recipe's declared inputs, with one row for each vector. */
-    rowsOf(vectors: readonly Float32Array[]): Record<string, { readonly values: Float32Array; readonly shape: number[] }> {
+    rowsOf(
+      vectors: readonly Float32Array[],
+    ): Record<string, { readonly values: Float32Array; readonly shape: number[] }> {
       const entries = parts.map(({ name, start, end }) => {
         const values = new Float32Array(vectors.length * (end - start));
-        vectors.forEach((vector, row) => values.set(vector.subarray(start, end), row * (end - start)));
-        return [name, { values, shape: [vectors.length, ...inputs[name]!.shape] as number[] }] as const;
+        vectors.forEach((vector, row) =>
+          values.set(vector.subarray(start, end), row * (end - start)),
+        );
+        return [
+          name,
+          { values, shape: [vectors.length, ...inputs[name]!.shape] as number[] },
+        ] as const;
       });
       return Object.fromEntries(entries);
     },

@@ -1,6 +1,7 @@
 /**
- * A trained model in a browser: the functions of the recipe with the exported networks. It runs on TF.js's WebAssembly backend with the
- * worker's repairs, so that it draws what a worker draws; where that fails, on plain JavaScript, slowly.
+ * A trained model in a browser: the functions of the recipe with the exported networks. It runs on
+ * TF.js's WebAssembly backend with the worker's repairs, so that it draws what a worker draws;
+ * where that fails, on plain JavaScript, slowly.
  */
 import {
   type Apply,
@@ -24,13 +25,18 @@ import { drawStyledWith } from './styles.ts';
 
 export type Model = Awaited<ReturnType<typeof loadModel>>;
 
-/** The number of classes that can be drawn: those of `conditionedOn`, or one for each row of a grid if a field has as many; 0 for none. */
+/**
+ * The number of classes that can be drawn: those of `conditionedOn`, or one for each row of a grid
+ * if a field has as many; 0 for none.
+ */
 export function classesOf(recipe: Recipe): number {
   const { classes, captions } = conditionOf(recipe);
   if (captions !== undefined || classes?.classes === 1) return 0;
   if (classes !== undefined) return classes.classes;
   const { data = {}, gridRows = 0 } = recipe;
-  return Object.values(data).some((field) => 'classes' in field && field.classes === gridRows) ? gridRows : 0;
+  return Object.values(data).some((field) => 'classes' in field && field.classes === gridRows)
+    ? gridRows
+    : 0;
 }
 
 export async function loadModel(recipe: Recipe, { networks: paths }: ExportedRun, latent: Latent) {
@@ -62,15 +68,21 @@ export async function withNetworks<T>(
       fault = error;
     }
   }
-  throw fault instanceof Error ? fault : new Error('TensorFlow.js starts neither with WebAssembly nor with plain JavaScript');
+  throw fault instanceof Error
+    ? fault
+    : new Error('TensorFlow.js starts neither with WebAssembly nor with plain JavaScript');
 }
 
 /** Calls `make` until each network that it uses is loaded. No others are. */
-async function loadNetworks<T>(paths: ExportedRun['networks'], make: (networks: Readonly<Record<string, Apply>>) => T): Promise<T> {
+async function loadNetworks<T>(
+  paths: ExportedRun['networks'],
+  make: (networks: Readonly<Record<string, Apply>>) => T,
+): Promise<T> {
   const loaded: Record<string, Apply> = {};
   let missing: string | undefined;
   const get = (_: unknown, name: string): Apply | undefined => {
-    if (name in paths && !(name in loaded)) throw new Error(`the network ${(missing = name)} is not loaded`);
+    if (name in paths && !(name in loaded))
+      throw new Error(`the network ${(missing = name)} is not loaded`);
     return loaded[name];
   };
   const networks = new Proxy<Readonly<Record<string, Apply>>>(loaded, { get });
@@ -92,30 +104,45 @@ async function loadNetwork(path: string): Promise<Apply> {
     composeLayerNormalization(tf, layer);
     watchPositions(layer);
   }
-  const call = (...inputs: Tensor[]): Tensor | Tensor[] => model.apply(inputs, { training: false }) as Tensor | Tensor[];
-  const weights = Object.fromEntries(model.weights.map((weight) => [weight.originalName, weight.read()]));
-  const frozenWeights = Object.fromEntries(model.nonTrainableWeights.map((weight) => [weight.originalName, weight.read()]));
+  const call = (...inputs: Tensor[]): Tensor | Tensor[] =>
+    model.apply(inputs, { training: false }) as Tensor | Tensor[];
+  const weights = Object.fromEntries(
+    model.weights.map((weight) => [weight.originalName, weight.read()]),
+  );
+  const frozenWeights = Object.fromEntries(
+    model.nonTrainableWeights.map((weight) => [weight.originalName, weight.read()]),
+  );
   return Object.assign(call, { weights, frozenWeights }) as unknown as Apply;
 }
 
 function drawWith(recipe: Recipe, networks: Readonly<Record<string, Apply>>, latent: Latent) {
-  // If the row of the grid decides the class, one row is drawn at a time, after the rows of the classes before it.
+  // If the row of the grid decides the class, one row is drawn at a time, after the rows of the
+  // classes before it.
   const hasClasses = recipe.conditionedOn === undefined && classesOf(recipe) > 0;
   return (vectors: readonly Float32Array[], wanted: Wanted): Float32Array[] => {
-    const before = hasClasses ? Array<Float32Array>(Number(wanted) * gridColumns).fill(vectors[0]!) : [];
+    const before = hasClasses
+      ? Array<Float32Array>(Number(wanted) * gridColumns).fill(vectors[0]!)
+      : [];
     const portion = hasClasses ? gridColumns : vectors.length;
     const pictures: Float32Array[] = [];
     for (let start = 0; start < vectors.length; start += portion) {
       const rows = latent.rowsOf([...before, ...vectors.slice(start, start + portion)]);
       const count = before.length + Math.min(portion, vectors.length - start);
       const values = tf.tidy(() => {
-        const inputs = Object.fromEntries(Object.entries(rows).map(([name, { values, shape }]) => [name, tf.tensor(values, shape)]));
+        const inputs = Object.fromEntries(
+          Object.entries(rows).map(([name, { values, shape }]) => [name, tf.tensor(values, shape)]),
+        );
         for (const [name, values] of Object.entries(conditionRows(recipe, 0, count, wanted)))
           inputs[name] = tf.tensor(values, [count, ...recipe.data![name]!.shape]);
-        return pictureGenerator(recipe)!({ tf, networks, ...inputs } as never).dataSync<'float32'>();
+        return pictureGenerator(recipe)!({
+          tf,
+          networks,
+          ...inputs,
+        } as never).dataSync<'float32'>();
       });
       const length = values.length / count;
-      for (let row = before.length; row < count; row += 1) pictures.push(values.slice(row * length, (row + 1) * length));
+      for (let row = before.length; row < count; row += 1)
+        pictures.push(values.slice(row * length, (row + 1) * length));
     }
     return pictures;
   };

@@ -1,4 +1,7 @@
-/** The page beside an exported model: it draws pictures, with sliders that move through latent space, writes texts (`writing.ts`), or plays (`playing.ts`). */
+/**
+ * The page beside an exported model: it draws pictures, with sliders that move through latent
+ * space, writes texts (`writing.ts`), or plays (`playing.ts`).
+ */
 import { generatedMedium } from '@lockstep/data';
 import { builtInRecipe } from '@lockstep/models';
 import {
@@ -39,7 +42,8 @@ async function start(): Promise<void> {
   const { pictures, texts } = run;
   const media = generatedMedium(recipe);
   if (media !== undefined) {
-    byId('about').textContent = `Generated here, by TensorFlow.js on ${await showPlaying(recipe, run, media)}.`;
+    byId('about').textContent =
+      `Generated here, by TensorFlow.js on ${await showPlaying(recipe, run, media)}.`;
     return showModels(run);
   }
   if (texts !== undefined) {
@@ -49,20 +53,29 @@ async function start(): Promise<void> {
     return showModels(run);
   }
   if (run.classifies !== undefined) {
-    byId('about').textContent = `Classified here, by TensorFlow.js on ${await showClassifying(recipe, run, run.classifies)}.`;
+    byId('about').textContent =
+      `Classified here, by TensorFlow.js on ${await showClassifying(recipe, run, run.classifies)}.`;
     return showModels(run);
   }
   if (pictures === undefined) {
-    byId('state').textContent = `The recipe '${run.recipe}' generates no images. Its networks are here, for TensorFlow.js to load:`;
+    byId('state').textContent =
+      `The recipe '${run.recipe}' generates no images. Its networks are here, for TensorFlow.js to load:`;
     return showModels(run);
   }
   const latent = latentOf(recipe, run.seed);
   const model = await loadModel(recipe, run, latent);
   showControls(recipe, latent, model, pictures);
   const hasClasses = classesOf(recipe) > 0;
-  const option = conditionOf(recipe).captions === undefined ? (hasClasses ? ' --class NAME' : '') : ' --prompt TEXT';
+  const option =
+    conditionOf(recipe).captions === undefined
+      ? hasClasses
+        ? ' --class NAME'
+        : ''
+      : ' --prompt TEXT';
   const isRowByRow = hasClasses && recipe.conditionedOn === undefined;
-  const same = isRowByRow ? '' : ` "coordinator sample${option}" with the same seed gives the same image.`;
+  const same = isRowByRow
+    ? ''
+    : ` "coordinator sample${option}" with the same seed gives the same image.`;
   byId('about').textContent = `Generated here, by TensorFlow.js on ${model.backend}.${same}`;
   showModels(run);
 }
@@ -70,7 +83,9 @@ async function start(): Promise<void> {
 async function recipeOf({ recipe, recipeFile, given }: ExportedRun): Promise<Recipe> {
   if (recipeFile === undefined) return builtInRecipe(recipe, given);
   const address = new URL(recipeFile, document.baseURI).href;
-  const { default: exported } = (await import(address)) as { readonly default: Recipe | RecipeFunction };
+  const { default: exported } = (await import(address)) as {
+    readonly default: Recipe | RecipeFunction;
+  };
   return isRecipeFunction(exported) ? recipeFor(exported, given!, recipe) : exported;
 }
 
@@ -85,36 +100,52 @@ function showModels({ networks }: ExportedRun): void {
   byId('models-section').hidden = false;
 }
 
-function showControls(recipe: Recipe, latent: Latent, model: Model, pictures: NonNullable<ExportedRun['pictures']>): void {
+function showControls(
+  recipe: Recipe,
+  latent: Latent,
+  model: Model,
+  pictures: NonNullable<ExportedRun['pictures']>,
+): void {
   const seed = byId('seed') as HTMLInputElement;
   const label = byId('class') as HTMLSelectElement;
   const caption = byId('caption') as HTMLInputElement;
   const { classes, captions } = conditionOf(recipe);
   const canvas = byId('picture') as HTMLCanvasElement;
   let vector = latent.vectorOf(0);
-  /** Directions of latent space along which sliders move the current picture; computed when one is first moved. */
+  /**
+   * Directions of latent space along which sliders move the current picture; computed when one is
+   * first moved.
+   */
   let directions: readonly Float32Array[] | undefined;
   let waiting: ReturnType<typeof setTimeout> | undefined;
   const ranges = addSliders(Math.min(sliders, latent.length), () => {
     if (directions !== undefined) return draw();
-    byId('state').textContent = 'Looking for the directions in which this image changes. That takes as long as some thirty images.';
+    byId('state').textContent =
+      'Looking for the directions in which this image changes. That takes as long as some thirty images.';
     // Lets the browser show the sentence first. A slider that is drawn along calls this many times.
     clearTimeout(waiting);
     waiting = setTimeout(draw, 50);
   });
 
   const styles = model.drawStyled && showStyleControls(latent, draw);
-  const wanted = (): Wanted => (captions === undefined ? label.selectedIndex : tokensOf(wordsOf(caption.value), captions));
+  const wanted = (): Wanted =>
+    captions === undefined ? label.selectedIndex : tokensOf(wordsOf(caption.value), captions);
 
   function draw(): void {
     const amounts = ranges.map(({ valueAsNumber }) => valueAsNumber);
     const isMoved = amounts.some((amount) => amount !== 0);
     if (isMoved) directions ??= findDirections(model, latent, vector, wanted());
     const shown = isMoved ? latent.moved(vector, combination(directions!, amounts)) : vector;
-    const picture = model.drawStyled?.(shown, wanted(), styles!(seed.valueAsNumber)) ?? model.draw([shown], wanted())[0]!;
+    const picture =
+      model.drawStyled?.(shown, wanted(), styles!(seed.valueAsNumber)) ??
+      model.draw([shown], wanted())[0]!;
     showPicture(canvas, picture, pictures);
     const ofClass =
-      captions === undefined ? (label.length === 0 ? '' : ` of class ${label.value}`) : ofCaption(wordsOf(caption.value), captions);
+      captions === undefined
+        ? label.length === 0
+          ? ''
+          : ` of class ${label.value}`
+        : ofCaption(wordsOf(caption.value), captions);
     byId('state').textContent = `Image ${seed.value}${ofClass}${isMoved ? ', moved' : ''}.`;
     canvas.setAttribute('aria-label', `Image ${seed.value}${ofClass}, as the model generates it`);
   }
@@ -125,13 +156,16 @@ function showControls(recipe: Recipe, latent: Latent, model: Model, pictures: No
     for (const range of ranges) setSlider(range, 0);
     draw();
   }
-  for (let each = 0; each < classesOf(recipe); each += 1) label.add(new Option(classes?.names?.[each] ?? String(each)));
+  for (let each = 0; each < classesOf(recipe); each += 1)
+    label.add(new Option(classes?.names?.[each] ?? String(each)));
   byId('class-field').hidden = label.length === 0;
   label.addEventListener('change', draw);
   if (captions !== undefined) caption.value = captionOf(captions.examples?.[0] ?? [], captions);
   byId('caption-field').hidden = captions === undefined;
   caption.addEventListener('change', draw);
-  seed.addEventListener('change', () => show(Math.min(lastNumber, Math.max(0, Math.floor(seed.valueAsNumber) || 0))));
+  seed.addEventListener('change', () =>
+    show(Math.min(lastNumber, Math.max(0, Math.floor(seed.valueAsNumber) || 0))),
+  );
   byId('new').addEventListener('click', () => show((seed.valueAsNumber + 1) % (lastNumber + 1)));
   byId('reset').addEventListener('click', () => show(seed.valueAsNumber));
   byId('drawing').hidden = false;
@@ -140,15 +174,26 @@ function showControls(recipe: Recipe, latent: Latent, model: Model, pictures: No
 
 function ofCaption(words: readonly string[], { names }: CaptionSpec): string {
   const unknown = words.filter((word) => !names.includes(word));
-  const left = unknown.length === 0 ? '' : `, without words that the model has not learned (${unknown.join(', ')})`;
+  const left =
+    unknown.length === 0
+      ? ''
+      : `, without words that the model has not learned (${unknown.join(', ')})`;
   return ` of '${words.join(' ')}'${left}`;
 }
 
 function addSliders(count: number, moved: () => void): HTMLInputElement[] {
-  const limits = { type: 'range', min: String(-farthest), max: String(farthest), step: String(step) };
+  const limits = {
+    type: 'range',
+    min: String(-farthest),
+    max: String(farthest),
+    step: String(step),
+  };
   return Array.from({ length: count }, (_, index) => {
     const id = `direction-${index + 1}`;
-    const name = Object.assign(document.createElement('label'), { textContent: `Direction ${index + 1}`, htmlFor: id });
+    const name = Object.assign(document.createElement('label'), {
+      textContent: `Direction ${index + 1}`,
+      htmlFor: id,
+    });
     const range = Object.assign(document.createElement('input'), { id, ...limits });
     range.addEventListener('input', () => {
       setSlider(range, range.valueAsNumber);
@@ -164,9 +209,17 @@ function setSlider(range: HTMLInputElement, amount: number): void {
   range.setAttribute('aria-valuetext', `${amount.toFixed(1)} standard deviations`);
 }
 
-function findDirections(model: Model, latent: Latent, vector: Float32Array, wanted: Wanted): Float32Array[] {
+function findDirections(
+  model: Model,
+  latent: Latent,
+  vector: Float32Array,
+  wanted: Wanted,
+): Float32Array[] {
   const ways = orthonormal(latent.normals(Math.min(probes, latent.length)));
-  const [here, ...there] = model.draw([vector, ...ways.map((way) => latent.moved(vector, way))], wanted);
+  const [here, ...there] = model.draw(
+    [vector, ...ways.map((way) => latent.moved(vector, way))],
+    wanted,
+  );
   const changes = there.map((picture) => combination([picture, here!], [1, -1]));
   return mainDirections(ways, changes, sliders);
 }

@@ -1,6 +1,9 @@
 import type { ExportedRun } from '@lockstep/shared';
 
-/** Draws a picture on the page. Like in the PNGs of a run, values are scaled linearly between black and white, and clamped. */
+/**
+ * Draws a picture on the page. Like in the PNGs of a run, values are scaled linearly between black
+ * and white, and clamped.
+ */
 export function showPicture(
   canvas: HTMLCanvasElement,
   values: ArrayLike<number>,

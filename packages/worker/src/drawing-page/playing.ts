@@ -11,16 +11,32 @@ const lastSeed = 2 ** 32 - 1;
 
 interface Generator {
   readonly backend: string;
-  /** The first sample that `coordinator sample` generates with this seed; of tokens, its beginning. */
+  /**
+   * The first sample that `coordinator sample` generates with this seed; of tokens, its beginning.
+   */
   generate(seed: number, label: number): Promise<Sample>;
 }
 
-/** Resolves with the backend's name, once the model is loaded and has generated its first sample. */
-export async function showPlaying(recipe: Recipe, run: ExportedRun, media: RecipeMedium): Promise<string> {
-  const generator = await (textGenerator(recipe) === undefined ? ofLevels : ofTokens)(recipe, run, media);
-  const [seed, label] = [byId('media-seed') as HTMLInputElement, byId('media-class') as HTMLSelectElement];
+/**
+ * Resolves with the backend's name, once the model is loaded and has generated its first sample.
+ */
+export async function showPlaying(
+  recipe: Recipe,
+  run: ExportedRun,
+  media: RecipeMedium,
+): Promise<string> {
+  const generator = await (textGenerator(recipe) === undefined ? ofLevels : ofTokens)(
+    recipe,
+    run,
+    media,
+  );
+  const [seed, label] = [
+    byId('media-seed') as HTMLInputElement,
+    byId('media-class') as HTMLSelectElement,
+  ];
   const { names } = conditionOf(recipe).classes ?? {};
-  for (let each = 0; each < classesOf(recipe); each += 1) label.add(new Option(names?.[each] ?? String(each)));
+  for (let each = 0; each < classesOf(recipe); each += 1)
+    label.add(new Option(names?.[each] ?? String(each)));
   byId('media-class-field').hidden = label.length === 0;
   const noun = media.medium.nouns.sample;
   byId('media-new').textContent = `New ${noun}`;
@@ -33,8 +49,14 @@ export async function showPlaying(recipe: Recipe, run: ExportedRun, media: Recip
     try {
       // Lets the browser show that first.
       await new Promise((resolve) => setTimeout(resolve));
-      await present(await generator.generate(number, Math.max(0, label.selectedIndex)), media, `${noun}-${number}`, plays);
-      byId('state').textContent = `The ${noun} with the seed ${number}${label.length === 0 ? '' : `, of class ${label.value}`}.`;
+      await present(
+        await generator.generate(number, Math.max(0, label.selectedIndex)),
+        media,
+        `${noun}-${number}`,
+        plays,
+      );
+      byId('state').textContent =
+        `The ${noun} with the seed ${number}${label.length === 0 ? '' : `, of class ${label.value}`}.`;
     } catch (error) {
       byId('state').textContent = error instanceof Error ? error.message : String(error);
     } finally {
@@ -42,8 +64,12 @@ export async function showPlaying(recipe: Recipe, run: ExportedRun, media: Recip
     }
   }
   const typed = (): number => Math.min(lastSeed, Math.max(0, Math.floor(seed.valueAsNumber) || 0));
-  for (const field of [seed, label]) field.addEventListener('change', () => void show(typed(), true));
-  byId('media-new').addEventListener('click', () => void show((typed() + 1) % (lastSeed + 1), true));
+  for (const field of [seed, label])
+    field.addEventListener('change', () => void show(typed(), true));
+  byId('media-new').addEventListener(
+    'click',
+    () => void show((typed() + 1) % (lastSeed + 1), true),
+  );
   byId('playing').hidden = false;
   // Browsers play no sound before a click.
   await show(0, false);
@@ -53,7 +79,11 @@ export async function showPlaying(recipe: Recipe, run: ExportedRun, media: Recip
 async function ofLevels(recipe: Recipe, run: ExportedRun, media: RecipeMedium): Promise<Generator> {
   const latent = latentOf(recipe, run.seed);
   const { backend, draw } = await loadModel(recipe, run, latent);
-  return { backend, generate: async (seed, label) => media.samplesIn(draw([latent.vectorOf(seed)], label)[0]!, 1)[0]! };
+  return {
+    backend,
+    generate: async (seed, label) =>
+      media.samplesIn(draw([latent.vectorOf(seed)], label)[0]!, 1)[0]!,
+  };
 }
 
 async function ofTokens(recipe: Recipe, run: ExportedRun, media: RecipeMedium): Promise<Generator> {
@@ -66,7 +96,8 @@ async function ofTokens(recipe: Recipe, run: ExportedRun, media: RecipeMedium): 
     async generate(seed) {
       const tokens: number[] = [];
       for await (const token of write(seed, writing))
-        byId('state').textContent = `Generating token ${tokens.push(token)} of at most ${writing.length}.`;
+        byId('state').textContent =
+          `Generating token ${tokens.push(token)} of at most ${writing.length}.`;
       return media.samplesIn(Float32Array.from(tokens), 1, writing.prompt)[0]!;
     },
   };
@@ -74,16 +105,35 @@ async function ofTokens(recipe: Recipe, run: ExportedRun, media: RecipeMedium): 
 
 let addresses: readonly string[] = [];
 
-async function present(sample: Sample, { medium, format }: RecipeMedium, name: string, plays: boolean): Promise<void> {
-  const [file, preview] = [await medium.encode(sample, format), await medium.preview([sample], format, 1)];
+async function present(
+  sample: Sample,
+  { medium, format }: RecipeMedium,
+  name: string,
+  plays: boolean,
+): Promise<void> {
+  const [file, preview] = [
+    await medium.encode(sample, format),
+    await medium.preview([sample], format, 1),
+  ];
   const isSound = medium.previewEnding === 'wav';
-  const addressOf = (bytes: Uint8Array, type = ''): string => URL.createObjectURL(new Blob([bytes as Uint8Array<ArrayBuffer>], { type }));
+  const addressOf = (bytes: Uint8Array, type = ''): string =>
+    URL.createObjectURL(new Blob([bytes as Uint8Array<ArrayBuffer>], { type }));
   for (const address of addresses) URL.revokeObjectURL(address);
-  addresses = [addressOf(file.bytes), addressOf(preview.bytes, isSound ? 'audio/wav' : 'image/gif')];
-  Object.assign(byId('media-file'), { href: addresses[0], download: `${name}.${file.ending}`, textContent: `Save ${name}.${file.ending}` });
+  addresses = [
+    addressOf(file.bytes),
+    addressOf(preview.bytes, isSound ? 'audio/wav' : 'image/gif'),
+  ];
+  Object.assign(byId('media-file'), {
+    href: addresses[0],
+    download: `${name}.${file.ending}`,
+    textContent: `Save ${name}.${file.ending}`,
+  });
   const { shape, levels } = medium.draw(sample, format);
   showPicture(byId('media-drawing') as HTMLCanvasElement, levels, { shape, range: [0, 255] });
-  const player = Object.assign(byId(isSound ? 'media-sound' : 'media-animation'), { src: addresses[1], hidden: false });
+  const player = Object.assign(byId(isSound ? 'media-sound' : 'media-animation'), {
+    src: addresses[1],
+    hidden: false,
+  });
   // A browser may refuse to begin by itself. Then its button does.
   if (plays && player instanceof HTMLAudioElement) await player.play().catch(() => {});
 }

@@ -1,4 +1,7 @@
-/** The page's controls for a recipe with `styles`: truncation, styles of a second picture, and the path to it as an animation. */
+/**
+ * The page's controls for a recipe with `styles`: truncation, styles of a second picture, and the
+ * path to it as an animation.
+ */
 import {
   type Apply,
   conditionRows,
@@ -15,7 +18,10 @@ import {
 import * as tf from '@tensorflow/tfjs';
 import type { Latent } from './latent.ts';
 
-/** `coarse` and `fine`: how far each style is on its way to that of the latent vector `other`, from 0 to 1. */
+/**
+ * `coarse` and `fine`: how far each style is on its way to that of the latent vector `other`, from
+ * 0 to 1.
+ */
 export interface StyleChoice {
   readonly truncation: number;
   readonly other: Float32Array;
@@ -25,11 +31,23 @@ export interface StyleChoice {
 
 const frameMs = 50;
 
-/** Creates the function that generates one picture as `coordinator sample` does with `--truncation`, `--mix` and `--path`. */
-export function drawStyledWith(recipe: Recipe, networks: Readonly<Record<string, Apply>>, latent: Latent) {
+/**
+ * Creates the function that generates one picture as `coordinator sample` does with `--truncation`,
+ * `--mix` and `--path`.
+ */
+export function drawStyledWith(
+  recipe: Recipe,
+  networks: Readonly<Record<string, Apply>>,
+  latent: Latent,
+) {
   const { map, synthesize } = recipe.styles!;
   const inputsOf = (vectors: readonly Float32Array[]): Record<string, Tensor> =>
-    Object.fromEntries(Object.entries(latent.rowsOf(vectors)).map(([name, { values, shape }]) => [name, tf.tensor(values, shape)]));
+    Object.fromEntries(
+      Object.entries(latent.rowsOf(vectors)).map(([name, { values, shape }]) => [
+        name,
+        tf.tensor(values, shape),
+      ]),
+    );
   const stylesOf = (vectors: readonly Float32Array[], wanted: Wanted): Float32Array[] => {
     const values = tf.tidy(() => {
       const inputs = inputsOf(vectors);
@@ -47,20 +65,42 @@ export function drawStyledWith(recipe: Recipe, networks: Readonly<Record<string,
     }
     return means.get(String(wanted))!;
   };
-  return (vector: Float32Array, wanted: Wanted, { truncation, other, coarse, fine }: StyleChoice): Float32Array => {
-    const [own, others] = stylesOf([vector, other], wanted).map((style) => lerp(meanFor(wanted), style, truncation));
+  return (
+    vector: Float32Array,
+    wanted: Wanted,
+    { truncation, other, coarse, fine }: StyleChoice,
+  ): Float32Array => {
+    const [own, others] = stylesOf([vector, other], wanted).map((style) =>
+      lerp(meanFor(wanted), style, truncation),
+    );
     return tf.tidy(() => {
-      const style = (share: number): Tensor => tf.tensor(lerp(own!, others!, share), [1, own!.length]);
-      const inputs = { ...inputsOf([lerp(vector, other, coarse)]), coarse: style(coarse), fine: style(fine) };
+      const style = (share: number): Tensor =>
+        tf.tensor(lerp(own!, others!, share), [1, own!.length]);
+      const inputs = {
+        ...inputsOf([lerp(vector, other, coarse)]),
+        coarse: style(coarse),
+        fine: style(fine),
+      };
       return synthesize({ tf, networks, ...inputs } as never).dataSync<'float32'>();
     });
   };
 }
 
-/** Shows the controls, which call `changed`. Returns the function that reads them, given the seed of the picture. */
-export function showStyleControls(latent: Latent, changed: () => void): (seed: number) => StyleChoice {
+/**
+ * Shows the controls, which call `changed`. Returns the function that reads them, given the seed of
+ * the picture.
+ */
+export function showStyleControls(
+  latent: Latent,
+  changed: () => void,
+): (seed: number) => StyleChoice {
   const input = (id: string): HTMLInputElement => document.getElementById(id) as HTMLInputElement;
-  const [truncation, other, coarse, fine] = [input('truncation'), input('other'), input('coarse'), input('fine')];
+  const [truncation, other, coarse, fine] = [
+    input('truncation'),
+    input('other'),
+    input('coarse'),
+    input('fine'),
+  ];
   const play = document.getElementById('play')!;
   let playing: ReturnType<typeof setInterval> | undefined;
   const stop = (): void => {
@@ -83,7 +123,10 @@ export function showStyleControls(latent: Latent, changed: () => void): (seed: n
   document.getElementById('styles')!.hidden = false;
   return (seed) => ({
     truncation: truncation.valueAsNumber,
-    other: latent.vectorOf(seed, Math.min(Number(other.max), Math.max(0, Math.floor(other.valueAsNumber) || 0))),
+    other: latent.vectorOf(
+      seed,
+      Math.min(Number(other.max), Math.max(0, Math.floor(other.valueAsNumber) || 0)),
+    ),
     coarse: coarse.valueAsNumber,
     fine: fine.valueAsNumber,
   });

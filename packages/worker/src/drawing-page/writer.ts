@@ -21,7 +21,12 @@ export async function loadWriter(recipe: Recipe, run: ExportedRun): Promise<Writ
     const spec = textGenerator(recipe)!;
     const growing = createGrowingTexts(tf, recipe, () => networks);
     try {
-      for await (const [token] of writeTexts({ seed: run.seed, set, start: 0, count: 1 }, writing, spec, growing.next)) {
+      for await (const [token] of writeTexts(
+        { seed: run.seed, set, start: 0, count: 1 },
+        writing,
+        spec,
+        growing.next,
+      )) {
         yield token!;
         // Lets the browser draw the page and handle clicks.
         await new Promise((resolve) => setTimeout(resolve));

@@ -12,8 +12,15 @@ import { loadWriter } from './writer.ts';
 
 const byId = (id: string): HTMLElement => document.getElementById(id)!;
 
-/** Sets up the part of the page that writes texts. Resolves with the backend's name, once the model is loaded. */
-export async function showWriting(recipe: Recipe, run: ExportedRun, texts: NonNullable<ExportedRun['texts']>): Promise<string> {
+/**
+ * Sets up the part of the page that writes texts. Resolves with the backend's name, once the model
+ * is loaded.
+ */
+export async function showWriting(
+  recipe: Recipe,
+  run: ExportedRun,
+  texts: NonNullable<ExportedRun['texts']>,
+): Promise<string> {
   const tokenizer = await tokenizerOf(texts);
   const writer = await loadWriter(recipe, run);
   const read = createRequests();
@@ -39,7 +46,10 @@ export async function showWriting(recipe: Recipe, run: ExportedRun, texts: NonNu
     underWay = { isStopped: false };
     button.textContent = 'Stop';
     void write(underWay)
-      .catch((error: unknown) => (byId('state').textContent = error instanceof Error ? error.message : String(error)))
+      .catch(
+        (error: unknown) =>
+          (byId('state').textContent = error instanceof Error ? error.message : String(error)),
+      )
       .finally(() => {
         underWay = undefined;
         button.textContent = 'Write';
@@ -50,7 +60,10 @@ export async function showWriting(recipe: Recipe, run: ExportedRun, texts: NonNu
   return writer.backend;
 }
 
-/** Returns a function that reads the settings of the next text. If they are those of the last, the seed rises by one: another text. */
+/**
+ * Returns a function that reads the settings of the next text. If they are those of the last, the
+ * seed rises by one: another text.
+ */
 function createRequests(): () => TextRequest & { readonly set: number } {
   const field = (id: string): HTMLInputElement => byId(id) as HTMLInputElement;
   field('temperature').valueAsNumber = usualTexts.temperature;
@@ -64,7 +77,8 @@ function createRequests(): () => TextRequest & { readonly set: number } {
   });
   let before = '';
   return () => {
-    if (JSON.stringify(read()) === before) field('text-seed').valueAsNumber = (numberIn(field('text-seed')) + 1) % 2 ** 32;
+    if (JSON.stringify(read()) === before)
+      field('text-seed').valueAsNumber = (numberIn(field('text-seed')) + 1) % 2 ** 32;
     const request = read();
     before = JSON.stringify(request);
     return request;
@@ -72,7 +86,9 @@ function createRequests(): () => TextRequest & { readonly set: number } {
 }
 
 async function tokenizerOf({ tokenizer }: NonNullable<ExportedRun['texts']>): Promise<Tokenizer> {
-  return tokenizer === undefined ? byteTokenizer : parseTokenizer(await (await fetch(tokenizer)).text(), tokenizer);
+  return tokenizer === undefined
+    ? byteTokenizer
+    : parseTokenizer(await (await fetch(tokenizer)).text(), tokenizer);
 }
 
 /** Reads a number from a field of the page, within its bounds. */

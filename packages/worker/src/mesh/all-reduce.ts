@@ -1,8 +1,10 @@
 /**
- * Gives every member of a loan the sum of all shards' gradients (an all-reduce). Member k gets slice k of all sums, adds them in the fixed
- * tree, and sends its slice of the total to all: the bits are those of a star, which a ring's would not be.
+ * Gives every member of a loan the sum of all shards' gradients (an all-reduce). Member k gets
+ * slice k of all sums, adds them in the fixed tree, and sends its slice of the total to all: the
+ * bits are those of a star, which a ring's would not be.
  *
- * Slices travel in segments, each added while the next arrives. So links, and a GPU's bus, are busy in both directions at once.
+ * Slices travel in segments, each added while the next arrives. So links, and a GPU's bus, are busy
+ * in both directions at once.
  */
 import {
   type Bounds,
@@ -19,15 +21,24 @@ import {
 import { MissingSlices } from './inbox.ts';
 import type { Group, Slice } from './group.ts';
 
-/** A member's sums of one round, wherever it computed them. Copies may still be under way when a method returns: see `copied`. */
+/**
+ * A member's sums of one round, wherever it computed them. Copies may still be under way when a
+ * method returns: see `copied`.
+ */
 export interface Sums {
   /** The node of the summation tree that each sum stands for. */
   readonly nodes: readonly TreeNode[];
   readonly length: number;
   readonly rounded: Rounded;
-  /** Returns a slice of a sum in the host's memory: where it lies, or in the memory that `box` gives. */
+  /**
+   * Returns a slice of a sum in the host's memory: where it lies, or in the memory that `box`
+   * gives.
+   */
   read(index: number, bounds: Bounds, box: () => Float32Array): Float32Array;
-  /** Adds the others' slices, which stay as they are, and its own. Keeps that slice of the total, and copies it to `into`. */
+  /**
+   * Adds the others' slices, which stay as they are, and its own. Keeps that slice of the total,
+   * and copies it to `into`.
+   */
   reduce(bounds: Bounds, others: readonly NodeSum[], into: Float32Array): void;
   /** Keeps a slice of the total that another member has added. */
   write(bounds: Bounds, total: Float32Array): void;
@@ -54,18 +65,33 @@ interface Round {
 /**
  * Makes `sums` hold the total. Rejects with `MissingSlices`.
  *
- * Nothing is overwritten too soon: a member has every slice of the total only when all have read its sums, and the next round's sums
- * only from members that have read its slice of this total.
+ * Nothing is overwritten too soon: a member has every slice of the total only when all have read
+ * its sums, and the next round's sums only from members that have read its slice of this total.
  */
-export async function allReduce(group: Group, sums: Sums, { round, shardCount, outcomes: own, nowMs }: Round): Promise<Reduced> {
+export async function allReduce(
+  group: Group,
+  sums: Sums,
+  { round, shardCount, outcomes: own, nowMs }: Round,
+): Promise<Reduced> {
   const { size, place, others } = group;
   const { length, nodes } = sums;
-  const segments = Array.from({ length: segmentsOf(length, size, group.segmentBytes) }, (_, segment) => segment);
+  const segments = Array.from(
+    { length: segmentsOf(length, size, group.segmentBytes) },
+    (_, segment) => segment,
+  );
   const boundsOf = (member: number, segment: number): Bounds =>
     sliceBounds(length, size * segments.length, member * segments.length + segment);
-  const sliceAt = (bounds: Bounds, name: string, fill: (box: () => Float32Array) => Float32Array): Slice => {
+  const sliceAt = (
+    bounds: Bounds,
+    name: string,
+    fill: (box: () => Float32Array) => Float32Array,
+  ): Slice => {
     const key = `${name} ${bounds.start} to ${bounds.end} of ${length}`;
-    return { key, flat: fill(() => group.box(key, bounds.end - bounds.start)), rounded: roundedInSlice(bounds, sums.rounded) };
+    return {
+      key,
+      flat: fill(() => group.box(key, bounds.end - bounds.start)),
+      rounded: roundedInSlice(bounds, sums.rounded),
+    };
   };
   const outcomes = [...own];
   let reduceMs = 0;
@@ -73,7 +99,9 @@ export async function allReduce(group: Group, sums: Sums, { round, shardCount, o
   const scatter = async (segment: number): Promise<number> => {
     const slices = others.map((member) => {
       const bounds = boundsOf(member, segment);
-      return nodes.map((_, index) => sliceAt(bounds, `sum ${index}`, (box) => sums.read(index, bounds, box)));
+      return nodes.map((_, index) =>
+        sliceAt(bounds, `sum ${index}`, (box) => sums.read(index, bounds, box)),
+      );
     });
     await sums.copied();
     const said = { nodes, outcomes: segment === 0 ? own : [] };
@@ -86,9 +114,16 @@ export async function allReduce(group: Group, sums: Sums, { round, shardCount, o
   const reduce = async (segment: number): Promise<number> => {
     const bounds = boundsOf(place, segment);
     const turn = { round, stage: 'scatter', segment } as const;
-    const received = await Promise.all(others.map((member) => group.receive(member, turn, bounds.end - bounds.start)));
-    const parts = received.flatMap(({ nodes, flats }) => nodes.map((node, index) => ({ node, flat: flats[index]! })));
-    if (parts.some(({ flat }) => flat === undefined) || !coversOnce([...nodes, ...parts.map(({ node }) => node)], shardCount))
+    const received = await Promise.all(
+      others.map((member) => group.receive(member, turn, bounds.end - bounds.start)),
+    );
+    const parts = received.flatMap(({ nodes, flats }) =>
+      nodes.map((node, index) => ({ node, flat: flats[index]! })),
+    );
+    if (
+      parts.some(({ flat }) => flat === undefined) ||
+      !coversOnce([...nodes, ...parts.map(({ node }) => node)], shardCount)
+    )
       throw new MissingSlices([]);
     if (segment === 0) outcomes.push(...received.flatMap((each) => each.outcomes));
     const total = sliceAt(bounds, 'total', (box) => box());
@@ -101,16 +136,28 @@ export async function allReduce(group: Group, sums: Sums, { round, shardCount, o
 
   const gather = async (member: number, segment: number): Promise<void> => {
     const bounds = boundsOf(member, segment);
-    const { flats, peer } = await group.receive(member, { round, stage: 'gather', segment }, bounds.end - bounds.start);
+    const { flats, peer } = await group.receive(
+      member,
+      { round, stage: 'gather', segment },
+      bounds.end - bounds.start,
+    );
     if (flats.length !== 1) throw new MissingSlices([peer]);
     sums.write(bounds, flats[0]!);
   };
 
   const sent = [...segments.map(scatter), ...segments.map(reduce)];
-  await group.all([...sent, ...segments.flatMap((segment) => others.map((member) => gather(member, segment)))]);
+  await group.all([
+    ...sent,
+    ...segments.flatMap((segment) => others.map((member) => gather(member, segment))),
+  ]);
   outcomes.sort((left, right) => left.shard - right.shard);
-  if (outcomes.length !== shardCount || outcomes.some(({ shard }, index) => shard !== index)) throw new MissingSlices([]);
-  return { outcomes, reduceMs, sentBytes: (await Promise.all(sent)).reduce((sum, bytes) => sum + bytes, 0) };
+  if (outcomes.length !== shardCount || outcomes.some(({ shard }, index) => shard !== index))
+    throw new MissingSlices([]);
+  return {
+    outcomes,
+    reduceMs,
+    sentBytes: (await Promise.all(sent)).reduce((sum, bytes) => sum + bytes, 0),
+  };
 }
 
 function coversOnce(nodes: readonly TreeNode[], shardCount: number): boolean {

@@ -1,8 +1,16 @@
 /**
- * The memory from which a member sends slices, and into which it receives them: the same in every round, and shared memory where there is
- * any. Members of its host read slices where they lie, and a GPU copies to and from there by itself.
+ * The memory from which a member sends slices, and into which it receives them: the same in every
+ * round, and shared memory where there is any. Members of its host read slices where they lie, and
+ * a GPU copies to and from there by itself.
  */
-import { atOnce, createRegion, openRegion, type PeerId, type RegionOffer, type RegionReader } from '@lockstep/shared';
+import {
+  atOnce,
+  createRegion,
+  openRegion,
+  type PeerId,
+  type RegionOffer,
+  type RegionReader,
+} from '@lockstep/shared';
 
 export type Boxes = ReturnType<typeof createBoxes>;
 
@@ -10,13 +18,20 @@ export type Boxes = ReturnType<typeof createBoxes>;
 export function createBoxes(mayShare: boolean) {
   const region = mayShare ? createRegion() : undefined;
   const boxes = new Map<string, Float32Array>();
-  const readers = new Map<PeerId, { readonly token: string; readonly reader: RegionReader | undefined }>();
+  const readers = new Map<
+    PeerId,
+    { readonly token: string; readonly reader: RegionReader | undefined }
+  >();
   return {
     region,
     /** The memory of this name. Its content is that of its last use. */
     box(key: string, length: number): Float32Array {
       let box = boxes.get(key);
-      if (box?.length !== length) boxes.set(key, (box = (region && atOnce(region.reserve(key, length))?.flat) ?? new Float32Array(length)));
+      if (box?.length !== length)
+        boxes.set(
+          key,
+          (box = (region && atOnce(region.reserve(key, length))?.flat) ?? new Float32Array(length)),
+        );
       return box;
     },
     /** Opens another member's boxes. Undefined if it is on another host, or is another user. */

@@ -1,6 +1,7 @@
 /**
- * The members of a loan as a group, in which each can send slices to every other: through shared memory on one host, however they were
- * started, and in messages between hosts. Every wait has a deadline.
+ * The members of a loan as a group, in which each can send slices to every other: through shared
+ * memory on one host, however they were started, and in messages between hosts. Every wait has a
+ * deadline.
  */
 import {
   type Carrier,
@@ -24,7 +25,10 @@ import type { Links } from './links.ts';
 export type Turn = Pick<Slices, 'round' | 'stage' | 'segment'>;
 type Said = Partial<Pick<Slices, 'nodes' | 'outcomes' | 'region' | 'isAccepted'>>;
 
-/** An array to send, and the name of the box that it lies in, or is copied to. It must not change before its receivers have it. */
+/**
+ * An array to send, and the name of the box that it lies in, or is copied to. It must not change
+ * before its receivers have it.
+ */
 export interface Slice {
   readonly key: string;
   readonly flat: Float32Array;
@@ -34,18 +38,39 @@ export interface Slice {
 /** Members go by their index in the loan. */
 export interface Group {
   readonly size: number;
-  /** This worker's index, and the others' from its right neighbour on: if all began with the same one, only that link would be busy. */
+  /**
+   * This worker's index, and the others' from its right neighbour on: if all began with the same
+   * one, only that link would be busy.
+   */
   readonly place: number;
   readonly others: readonly number[];
   readonly segmentBytes: number;
   readonly box: Boxes['box'];
   /** Returns the bytes of tensors that left in messages. */
-  send(members: readonly number[], turn: Turn, said: Said, slices: readonly Slice[]): Promise<number>;
-  /** Resolves with a member's message, whose arrays have `length` elements each, and stay until the next round. Rejects with `MissingSlices`. */
-  receive(member: number, turn: Turn, length: number): Promise<Slices & { readonly flats: readonly Float32Array[] }>;
-  /** Waits for all of these. If one fails, the others' waits are ended, and it rejects once none of them touches any memory any more. */
+  send(
+    members: readonly number[],
+    turn: Turn,
+    said: Said,
+    slices: readonly Slice[],
+  ): Promise<number>;
+  /**
+   * Resolves with a member's message, whose arrays have `length` elements each, and stay until the
+   * next round. Rejects with `MissingSlices`.
+   */
+  receive(
+    member: number,
+    turn: Turn,
+    length: number,
+  ): Promise<Slices & { readonly flats: readonly Float32Array[] }>;
+  /**
+   * Waits for all of these. If one fails, the others' waits are ended, and it rejects once none of
+   * them touches any memory any more.
+   */
   all(work: readonly Promise<unknown>[]): Promise<void>;
-  /** Runs the exchange of a round, and ends it with `MissingSlices` once nothing has arrived for `patienceMs`. */
+  /**
+   * Runs the exchange of a round, and ends it with `MissingSlices` once nothing has arrived for
+   * `patienceMs`.
+   */
   within<T>(round: number, patienceMs: number, exchange: () => Promise<T>): Promise<T>;
 }
 
@@ -56,7 +81,10 @@ interface Means {
   readonly clock: Clock;
 }
 
-/** By member, how tensors travel to it, and from it. In messages, until `greet` has found shared memory. */
+/**
+ * By member, how tensors travel to it, and from it. In messages, until `greet` has found shared
+ * memory.
+ */
 type Carriers = Readonly<Record<'outward' | 'inward', Map<number, Carrier>>>;
 
 export function createGroup(loan: Omit<Loan, 'payload'>, means: Means) {
@@ -85,7 +113,8 @@ export function createGroup(loan: Omit<Loan, 'payload'>, means: Means) {
       inbox.forgetBefore(round);
       let arrivals = inbox.arrivals();
       const check = (): void => {
-        if (arrivals === inbox.arrivals() && inbox.absent().length > 0) return inbox.fail(inbox.absent());
+        if (arrivals === inbox.arrivals() && inbox.absent().length > 0)
+          return inbox.fail(inbox.absent());
         arrivals = inbox.arrivals();
         timer = clock.after(patienceMs, check);
       };
@@ -98,9 +127,16 @@ export function createGroup(loan: Omit<Loan, 'payload'>, means: Means) {
     },
   };
 
-  /** Finds out with which members memory is shared: each offers its own, and says whether it could open the other's. */
+  /**
+   * Finds out with which members memory is shared: each offers its own, and says whether it could
+   * open the other's.
+   */
   async function greet(): Promise<void> {
-    const [offer, accept] = (['offer', 'accept'] as const).map((stage) => ({ round: loan.round, stage, segment: 0 })) as [Turn, Turn];
+    const [offer, accept] = (['offer', 'accept'] as const).map((stage) => ({
+      round: loan.round,
+      stage,
+      segment: 0,
+    })) as [Turn, Turn];
     const region = loan.sharesMemory && boxes.region;
     await group.send(others, offer, region ? { region: region.offer } : {}, []);
     const meet = async (member: number): Promise<void> => {
@@ -109,7 +145,8 @@ export function createGroup(loan: Omit<Loan, 'payload'>, means: Means) {
       await group.send([member], accept, reader === undefined ? {} : { isAccepted: true }, []);
       const carrier = carrierBetween(boxes.region, reader);
       carriers.inward.set(member, carrier);
-      if ((await group.receive(member, accept, 0)).isAccepted) carriers.outward.set(member, carrier);
+      if ((await group.receive(member, accept, 0)).isAccepted)
+        carriers.outward.set(member, carrier);
     };
     await group.all(others.map(meet));
   }
@@ -122,8 +159,17 @@ function createPost(
   { outward, inward }: Carriers,
 ): Pick<Group, 'send' | 'receive'> {
   const { runId, term, peer, members } = loan;
-  const fixed = { type: 'slices', runId, term, peer, loan: loan.loan, nodes: [], outcomes: [] } as const;
-  const paused = <T>(work: Chunked<T>): Promise<T> => inTurns(work, (goOn) => void clock.after(0, goOn));
+  const fixed = {
+    type: 'slices',
+    runId,
+    term,
+    peer,
+    loan: loan.loan,
+    nodes: [],
+    outcomes: [],
+  } as const;
+  const paused = <T>(work: Chunked<T>): Promise<T> =>
+    inTurns(work, (goOn) => void clock.after(0, goOn));
   /** For shared memory, whose arrays are all new: a version of NaN equals no other. */
   const keyed = ({ key, flat, rounded }: Slice, carrier: Carrier): KeyedFlat => ({
     key,
@@ -140,7 +186,9 @@ function createPost(
       for (const member of receivers) {
         const carrier = outward.get(member) ?? inlineCarrier;
         if (!packed.has(carrier.name)) {
-          const { payload, frames } = await paused(carrier.pack(slices.map((slice) => keyed(slice, carrier))));
+          const { payload, frames } = await paused(
+            carrier.pack(slices.map((slice) => keyed(slice, carrier))),
+          );
           packed.set(carrier.name, encode({ ...fixed, ...turn, ...said, payload }, frames));
         }
         const frames = packed.get(carrier.name)!;
@@ -154,10 +202,18 @@ function createPost(
       const { message, frames } = await inbox.expect({ peer: sender, ...turn });
       const { payload, stage, segment } = message;
       let index = 0;
-      const memory = { take: () => boxes.box(`from ${member}: ${stage} ${segment} ${length} ${(index += 1)}`, length), give() {} };
+      const memory = {
+        take: () =>
+          boxes.box(`from ${member}: ${stage} ${segment} ${length} ${(index += 1)}`, length),
+        give() {},
+      };
       const carrier = inward.get(member) ?? inlineCarrier;
       const isFitting = lengthsOf(payload).every((each) => each === length);
-      const flats = isFitting ? await paused(carrier.unpack(payload, frames, payload.carrier === 'shm' ? undefined : memory)) : undefined;
+      const flats = isFitting
+        ? await paused(
+            carrier.unpack(payload, frames, payload.carrier === 'shm' ? undefined : memory),
+          )
+        : undefined;
       if (flats === undefined || flats === 'damaged') throw new MissingSlices([sender]);
       return { ...message, flats };
     },

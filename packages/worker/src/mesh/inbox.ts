@@ -1,5 +1,15 @@
-/** Messages from other members of a loan. They may arrive before this worker waits for them, and before it knows of their loan. */
-import { decode, type PeerId, type Pieces, type ServerTransport, type Slices, slices as schema } from '@lockstep/shared';
+/**
+ * Messages from other members of a loan. They may arrive before this worker waits for them, and
+ * before it knows of their loan.
+ */
+import {
+  decode,
+  type PeerId,
+  type Pieces,
+  type ServerTransport,
+  type Slices,
+  slices as schema,
+} from '@lockstep/shared';
 
 /** These members of a loan sent nothing usable. With none, the wait was ended from this side. */
 export class MissingSlices extends Error {
@@ -18,7 +28,9 @@ export interface Arrived {
 export type LoanId = Pick<Slices, 'runId' | 'term' | 'loan'>;
 type Place = Pick<Slices, 'peer' | 'round' | 'stage' | 'segment'>;
 
-/** Most messages that nobody waits for yet: without keys, strangers can send them. The oldest goes. */
+/**
+ * Most messages that nobody waits for yet: without keys, strangers can send them. The oldest goes.
+ */
 const maximumEarly = 8192;
 
 const keyOf = ({ runId, term, loan, peer, round, stage, segment }: LoanId & Place): string =>
@@ -28,10 +40,19 @@ export function createInbox(server: Pick<ServerTransport, 'serve'>) {
   const early = new Map<string, Arrived>();
   const waiting = new Map<
     string,
-    { readonly peer: PeerId; readonly take: (arrived: Arrived) => void; readonly fail: (error: Error) => void }
+    {
+      readonly peer: PeerId;
+      readonly take: (arrived: Arrived) => void;
+      readonly fail: (error: Error) => void;
+    }
   >();
-  /** The loan under way: who has lost its connection since it began, and why nothing is waited for any more. */
-  let current: { readonly id: LoanId; readonly lost: Set<PeerId>; failure?: MissingSlices } | undefined;
+  /**
+   * The loan under way: who has lost its connection since it began, and why nothing is waited for
+   * any more.
+   */
+  let current:
+    | { readonly id: LoanId; readonly lost: Set<PeerId>; failure?: MissingSlices }
+    | undefined;
   let arrivals = 0;
 
   const absent = (): PeerId[] => [...new Set([...waiting.values()].map(({ peer }) => peer))];
@@ -64,13 +85,19 @@ export function createInbox(server: Pick<ServerTransport, 'serve'>) {
     absent,
     /** How many messages have come that were waited for. */
     arrivals: (): number => arrivals,
-    /** Ends every wait of the loan with an error that names these members, also waits that begin later. */
+    /**
+     * Ends every wait of the loan with an error that names these members, also waits that begin
+     * later.
+     */
     fail,
     begin(id: LoanId): void {
       fail([]);
       current = { id, lost: new Set() };
     },
-    /** Drops what has come for earlier rounds and loans: repeated messages, and those that came too late. */
+    /**
+     * Drops what has come for earlier rounds and loans: repeated messages, and those that came too
+     * late.
+     */
     forgetBefore(round: number): void {
       const { id } = current!;
       for (const [key, { message }] of early) {
@@ -86,7 +113,9 @@ export function createInbox(server: Pick<ServerTransport, 'serve'>) {
       if (arrived === undefined && lost.has(place.peer)) fail([place.peer]);
       if (current!.failure !== undefined) return Promise.reject(current!.failure);
       if (early.delete(key)) return Promise.resolve(arrived!);
-      return new Promise((take, reject) => waiting.set(key, { peer: place.peer, take, fail: reject }));
+      return new Promise((take, reject) =>
+        waiting.set(key, { peer: place.peer, take, fail: reject }),
+      );
     },
   };
 }

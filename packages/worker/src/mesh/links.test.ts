@@ -7,14 +7,23 @@ import { openListener } from './listener.ts';
 
 test('a member that connects with its key before the other has heard of the loan is let in once that has', async (t) => {
   const key = { ...createKeyPair(), serverKey: createKeyPair().publicKey };
-  const [early, late] = [await openListener('ipc://x', 'early', key), await openListener('ipc://x', 'late', key)];
+  const [early, late] = [
+    await openListener('ipc://x', 'early', key),
+    await openListener('ipc://x', 'late', key),
+  ];
   let refusals = 0;
   const links = createLinks(
-    (contact, events) => early.connect(contact, { ...events, refused: (why) => ((refusals += 1), events.refused!(why)) }),
+    (contact, events) =>
+      early.connect(contact, {
+        ...events,
+        refused: (why) => ((refusals += 1), events.refused!(why)),
+      }),
     systemClock,
   );
   t.after(() => Promise.all([links.close(), early.server.close(0), late.server.close(0)]));
-  const received = new Promise((take) => late.server.serve({ message: (peer, [piece]) => take(`${peer}: ${String(piece)}`), down() {} }));
+  const received = new Promise((take) =>
+    late.server.serve({ message: (peer, [piece]) => take(`${peer}: ${String(piece)}`), down() {} }),
+  );
   links.send({ peer: 'late', contact: late.contact }, [Buffer.from('offer')]);
   const isRefused = () => refusals > 0;
   while (!isRefused()) await sleep(5);

@@ -10,7 +10,10 @@ interface Link {
   retry?: Timer;
 }
 
-/** A member refuses a key until it has heard of the loan too, and ZeroMQ does not try again by itself after that. */
+/**
+ * A member refuses a key until it has heard of the loan too, and ZeroMQ does not try again by
+ * itself after that.
+ */
 const retryMs = 50;
 
 export type Links = ReturnType<typeof createLinks>;

@@ -1,8 +1,9 @@
 /**
  * Connections between the workers of a mesh.
  *
- * In a run with keys these are closed to strangers: each worker makes a key pair for its life, tells the coordinator the public half in READY,
- * over the connection that proved who it is, and lets in those whom the coordinator names.
+ * In a run with keys these are closed to strangers: each worker makes a key pair for its life,
+ * tells the coordinator the public half in READY, over the connection that proved who it is, and
+ * lets in those whom the coordinator names.
  */
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
@@ -32,8 +33,8 @@ export interface MeshListener {
 }
 
 /**
- * Opens the port at which other workers of the mesh connect. `coordinator`: its address. `key`: this worker's key for the run, if it has
- * keys. `encryption`: what that run encrypts.
+ * Opens the port at which other workers of the mesh connect. `coordinator`: its address. `key`:
+ * this worker's key for the run, if it has keys. `encryption`: what that run encrypts.
  */
 export async function openListener(
   coordinator: string,
@@ -44,18 +45,31 @@ export async function openListener(
   const own = key === undefined ? undefined : createKeyPair();
   let admitted = new Set<string | undefined>();
   const address = `tcp://${hostAndPort(await addressTowards(coordinator), 0)}`;
-  const keys = own && { secretKey: own.secretKey, allows: (publicKey: string) => admitted.has(publicKey) };
-  const server = await (keys === undefined ? listen(address) : listenWithKeys(address, { keys, encryption }));
+  const keys = own && {
+    secretKey: own.secretKey,
+    allows: (publicKey: string) => admitted.has(publicKey),
+  };
+  const server = await (keys === undefined
+    ? listen(address)
+    : listenWithKeys(address, { keys, encryption }));
   return {
-    contact: { address: server.endpoint, ...(own === undefined ? {} : { publicKey: own.publicKey }) },
+    contact: {
+      address: server.endpoint,
+      ...(own === undefined ? {} : { publicKey: own.publicKey }),
+    },
     server,
     admit: (contacts) => void (admitted = new Set(contacts.map(({ publicKey }) => publicKey))),
     connect: ({ address, publicKey: serverKey }, events) =>
-      own === undefined ? connect(address, peer, events) : connectWithKey(address, peer, events, { ...own, serverKey: serverKey! }),
+      own === undefined
+        ? connect(address, peer, events)
+        : connectWithKey(address, peer, events, { ...own, serverKey: serverKey! }),
   };
 }
 
-/** Returns this host's address in the coordinator's network: that of a connected UDP socket, over which nothing is sent. */
+/**
+ * Returns this host's address in the coordinator's network: that of a connected UDP socket, over
+ * which nothing is sent.
+ */
 async function addressTowards(coordinator: string): Promise<string> {
   const [, host, port] = /^tcp:\/\/\[?([^\]]+)\]?:(\d+)$/.exec(coordinator) ?? [];
   if (host === undefined) return '127.0.0.1';

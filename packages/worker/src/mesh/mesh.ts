@@ -1,4 +1,7 @@
-/** A worker's port for other workers, and its connections to them. It outlives loans, and meets the members of each (`group.ts`). */
+/**
+ * A worker's port for other workers, and its connections to them. It outlives loans, and meets the
+ * members of each (`group.ts`).
+ */
 import type { Clock, Loan } from '@lockstep/shared';
 import { type Boxes, createBoxes } from './boxes.ts';
 import { createGroup, type Group } from './group.ts';
@@ -6,7 +9,10 @@ import { createInbox } from './inbox.ts';
 import { createLinks } from './links.ts';
 import type { MeshListener } from './listener.ts';
 
-/** How long to try to connect to another worker. One that cannot be reached by then is behind a firewall, or its host is gone. */
+/**
+ * How long to try to connect to another worker. One that cannot be reached by then is behind a
+ * firewall, or its host is gone.
+ */
 const connectTimeoutMs = 10_000;
 
 export type Mesh = ReturnType<typeof createMesh>;
@@ -15,7 +21,10 @@ export type Mesh = ReturnType<typeof createMesh>;
 export function createMesh(listener: MeshListener, clock: Clock, mayShare = true) {
   const links = createLinks(listener.connect, clock);
   const inbox = createInbox(listener.server);
-  /** Slices have other lengths among other members. With the same ones, loan after loan uses the same memory. */
+  /**
+   * Slices have other lengths among other members. With the same ones, loan after loan uses the
+   * same memory.
+   */
   let kept: { readonly members: string; readonly boxes: Boxes } | undefined;
   return {
     contact: listener.contact,

@@ -1,6 +1,12 @@
-/** How long a member of a loan waits for the others' slices: a frozen one should cost seconds, and a slow link or model no false alarm. */
+/**
+ * How long a member of a loan waits for the others' slices: a frozen one should cost seconds, and a
+ * slow link or model no false alarm.
+ */
 
-/** It waits so many times the longest of the last rounds, and at least so long: a busy machine pauses for seconds. */
+/**
+ * It waits so many times the longest of the last rounds, and at least so long: a busy machine
+ * pauses for seconds.
+ */
 const [factor, leastMs, roundsRemembered] = [4, 4000, 16];
 
 /** `timeoutMs`: the longest wait beyond the member's own computing, and that of the first round. */
@@ -10,7 +16,9 @@ export function createPatience(timeoutMs: number) {
     /** The time to wait in a round for which this member has computed so long. */
     after(computeMs: number): number {
       const mostMs = timeoutMs + computeMs;
-      return recentMs.length === 0 ? mostMs : Math.min(mostMs, Math.max(leastMs, factor * Math.max(computeMs, ...recentMs)));
+      return recentMs.length === 0
+        ? mostMs
+        : Math.min(mostMs, Math.max(leastMs, factor * Math.max(computeMs, ...recentMs)));
     },
     /** Notes how long a whole round took. */
     note(roundMs: number): void {

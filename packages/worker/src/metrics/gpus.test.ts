@@ -6,7 +6,10 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { readGpus } from './gpus.ts';
 
-const [first, second] = ['GPU-aaaaaaaa-0000-0000-0000-000000000000', 'GPU-bbbbbbbb-0000-0000-0000-000000000000'];
+const [first, second] = [
+  'GPU-aaaaaaaa-0000-0000-0000-000000000000',
+  'GPU-bbbbbbbb-0000-0000-0000-000000000000',
+];
 
 async function standIn(t: TestContext, script: string): Promise<Record<string, string>> {
   const directory = await mkdtemp(join(tmpdir(), 'lockstep-test-'));
@@ -24,7 +27,10 @@ test(
   'metrics come in base units; what a GPU does not have is missing',
   { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' },
   async (t) => {
-    const lines = [`0, ${first}, NVIDIA H100 80GB HBM3, 37, 1024, 81559, 41`, `1, ${second}, Tesla K80, [N/A], 0, 11441, [Not Supported]`];
+    const lines = [
+      `0, ${first}, NVIDIA H100 80GB HBM3, 37, 1024, 81559, 41`,
+      `1, ${second}, Tesla K80, [N/A], 0, 11441, [Not Supported]`,
+    ];
     const environment = await standIn(t, answer(...lines));
     assert.deepEqual(await readGpus(environment), [
       {
@@ -51,7 +57,10 @@ test(
   'only GPUs that this process may use are told',
   { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' },
   async (t) => {
-    const environment = await standIn(t, answer(`0, ${first}, A, 1, 1, 1, 1`, `1, ${second}, B, 1, 1, 1, 1`));
+    const environment = await standIn(
+      t,
+      answer(`0, ${first}, A, 1, 1, 1, 1`, `1, ${second}, B, 1, 1, 1, 1`),
+    );
     const seen = async (CUDA_VISIBLE_DEVICES: string) =>
       (await readGpus({ ...environment, CUDA_VISIBLE_DEVICES })).map(({ name }) => name).join('');
     assert.equal(await seen('1'), 'B');
@@ -71,7 +80,9 @@ test(
     await assert.rejects(readGpus({ PATH: '/nowhere' }), { fault: 'missing' });
     await assert.rejects(readGpus(await standIn(t, 'echo broken; exit 9')), { fault: 'broken' });
     await assert.rejects(readGpus(await standIn(t, 'exec sleep 60'), 100), { fault: 'slow' });
-    await assert.rejects(readGpus(await standIn(t, 'exec yes')), (error) => /maxBuffer/.test(String((error as Error).cause)));
+    await assert.rejects(readGpus(await standIn(t, 'exec yes')), (error) =>
+      /maxBuffer/.test(String((error as Error).cause)),
+    );
     assert.deepEqual(await readGpus(await standIn(t, 'echo nonsense')), []);
   },
 );

@@ -1,7 +1,10 @@
 import { askDriver } from '@lockstep/shared';
 
 const mebibyte = 2 ** 20;
-/** Metrics of a GPU: the name that nvidia-smi has for each, and the factor that converts it to its base unit. */
+/**
+ * Metrics of a GPU: the name that nvidia-smi has for each, and the factor that converts it to its
+ * base unit.
+ */
 const stats = {
   utilization: ['utilization.gpu', 0.01],
   memoryUsedBytes: ['memory.used', mebibyte],
@@ -10,32 +13,53 @@ const stats = {
 } as const;
 
 /** State of one GPU. Metrics that it does not report are undefined. */
-export type GpuReading = Readonly<Record<keyof typeof stats, number | undefined>> & { readonly uuid: string; readonly name: string };
+export type GpuReading = Readonly<Record<keyof typeof stats, number | undefined>> & {
+  readonly uuid: string;
+  readonly name: string;
+};
 
 /** How long to wait for nvidia-smi. A healthy driver answers in well under a second. */
 const answerTimeoutMs = 4000;
-/** Reads the state of the GPUs that this process may use from `nvidia-smi`. Throws `DriverError`. */
-export async function readGpus(environment: NodeJS.ProcessEnv, timeoutMs = answerTimeoutMs): Promise<GpuReading[]> {
+/**
+ * Reads the state of the GPUs that this process may use from `nvidia-smi`. Throws `DriverError`.
+ */
+export async function readGpus(
+  environment: NodeJS.ProcessEnv,
+  timeoutMs = answerTimeoutMs,
+): Promise<GpuReading[]> {
   const query = `--query-gpu=index,uuid,name,${Object.values(stats)
     .map(([name]) => name)
     .join(',')}`;
   const answer = await askDriver([query, '--format=csv,noheader,nounits'], environment, timeoutMs);
   const isVisible = visibility(environment['CUDA_VISIBLE_DEVICES']);
   return answer.split('\n').flatMap((line) => {
-    const [index = '', uuid = '', name = '', ...cells] = line.split(', ').map((cell) => cell.trim());
+    const [index = '', uuid = '', name = '', ...cells] = line
+      .split(', ')
+      .map((cell) => cell.trim());
     if (!isVisible(index, uuid)) return [];
     const read = Object.entries(stats).map(([stat, [, factor]], column) => {
       const cell = cells[column] ?? '';
       // Some GPUs say '[N/A]' and the like.
       return [stat, /^\d+(\.\d+)?$/.test(cell) ? Number(cell) * factor : undefined] as const;
     });
-    return { uuid, name, ...(Object.fromEntries(read) as Record<keyof typeof stats, number | undefined>) };
+    return {
+      uuid,
+      name,
+      ...(Object.fromEntries(read) as Record<keyof typeof stats, number | undefined>),
+    };
   });
 }
 
-/** Returns the test whether CUDA_VISIBLE_DEVICES shows a GPU. An entry for a MIG instance, which has no metrics of its own, shows none. */
+/**
+ * Returns the test whether CUDA_VISIBLE_DEVICES shows a GPU. An entry for a MIG instance, which has
+ * no metrics of its own, shows none.
+ */
 function visibility(variable: string | undefined): (index: string, uuid: string) => boolean {
   const entries = variable?.split(',').map((entry) => entry.trim());
   return (index, uuid) =>
-    uuid.startsWith('GPU-') && (entries?.some((entry) => entry === index || (entry.startsWith('GPU-') && uuid.startsWith(entry))) ?? true);
+    uuid.startsWith('GPU-') &&
+    (entries?.some(
+      (entry) => entry === index || (entry.startsWith('GPU-') && uuid.startsWith(entry)),
+    ) ??
+      true);
 }

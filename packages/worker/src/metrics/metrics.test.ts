@@ -14,8 +14,15 @@ const create = (gpuEnvironment?: Record<string, string>): Metrics =>
 
 /** Every sample of a scrape: 'name{labels}' to its value. */
 async function scrape({ registry }: Metrics): Promise<Map<string, number>> {
-  const lines = (await registry.metrics()).split('\n').filter((line) => line !== '' && !line.startsWith('#'));
-  return new Map(lines.map((line) => [line.slice(0, line.lastIndexOf(' ')), Number(line.slice(line.lastIndexOf(' ') + 1))]));
+  const lines = (await registry.metrics())
+    .split('\n')
+    .filter((line) => line !== '' && !line.startsWith('#'));
+  return new Map(
+    lines.map((line) => [
+      line.slice(0, line.lastIndexOf(' ')),
+      Number(line.slice(line.lastIndexOf(' ') + 1)),
+    ]),
+  );
 }
 
 test('what a worker does is told, and the parts of its time add up', async () => {
@@ -36,7 +43,8 @@ test('what a worker does is told, and the parts of its time add up', async () =>
     clock.nowMs += 34;
   }
   const samples = await scrape(metrics);
-  const seconds = (part: string): number => samples.get(`lockstep_loop_seconds_total{part="${part}"}`)!;
+  const seconds = (part: string): number =>
+    samples.get(`lockstep_loop_seconds_total{part="${part}"}`)!;
   assert.ok(Math.abs(seconds('compute') - 0.5) < 1e-9);
   assert.ok(Math.abs(seconds('idle') - 9 * 0.034) < 1e-9);
   const sum = loopParts.reduce((total, part) => total + seconds(part), 0);
@@ -55,7 +63,12 @@ async function standIn(t: {
   t.after(() => rm(directory, { recursive: true, force: true }));
   return {
     directory,
-    say: (script) => writeFile(join(directory, 'nvidia-smi'), `#!/bin/sh\necho asked >> ${directory}/asked\n${script}\n`, { mode: 0o755 }),
+    say: (script) =>
+      writeFile(
+        join(directory, 'nvidia-smi'),
+        `#!/bin/sh\necho asked >> ${directory}/asked\n${script}\n`,
+        { mode: 0o755 },
+      ),
   };
 }
 
@@ -108,37 +121,61 @@ test('with a token, they are served to who shows it', { timeout: 30_000 }, async
   const server = await serveMetrics({ ...local, token, registry: create().registry });
   t.after(() => server.close());
   const codeWith = async (authorization?: string): Promise<number> =>
-    (await fetch(`http://${server.address}/metrics`, { headers: authorization === undefined ? {} : { authorization } })).status;
+    (
+      await fetch(`http://${server.address}/metrics`, {
+        headers: authorization === undefined ? {} : { authorization },
+      })
+    ).status;
   assert.deepEqual(
-    [await codeWith(), await codeWith('Bearer wrong'), await codeWith(token), await codeWith(`Bearer ${token}`)],
+    [
+      await codeWith(),
+      await codeWith('Bearer wrong'),
+      await codeWith(token),
+      await codeWith(`Bearer ${token}`),
+    ],
     [401, 401, 401, 200],
   );
 });
 
-test('they are served at /metrics alone, to who does not ask too often', { timeout: 30_000 }, async (t) => {
-  const metrics = create();
-  const server = await serveMetrics({ ...local, token: undefined, registry: metrics.registry });
-  t.after(() => server.close());
-  const codeOf = async (path: string, method = 'GET'): Promise<number> =>
-    (await fetch(`http://${server.address}${path}`, { method })).status;
-  const response = await fetch(`http://${server.address}/metrics`);
-  assert.match(await response.text(), /^lockstep_process_info\{version="[^"]+",protocol="\d+",backend="wasm",device="cpu"\} 1$/m);
-  assert.equal(await codeOf('/'), 404);
-  assert.equal(await codeOf('/metrics', 'POST'), 404);
-  const codes: number[] = [];
-  while (codes.length < 25) codes.push(await codeOf('/metrics'));
-  assert.equal(codes.filter((code) => code === 429).length, 6);
-  clock.nowMs += 1000;
-  assert.equal(await codeOf('/metrics'), 200);
-});
+test(
+  'they are served at /metrics alone, to who does not ask too often',
+  { timeout: 30_000 },
+  async (t) => {
+    const metrics = create();
+    const server = await serveMetrics({ ...local, token: undefined, registry: metrics.registry });
+    t.after(() => server.close());
+    const codeOf = async (path: string, method = 'GET'): Promise<number> =>
+      (await fetch(`http://${server.address}${path}`, { method })).status;
+    const response = await fetch(`http://${server.address}/metrics`);
+    assert.match(
+      await response.text(),
+      /^lockstep_process_info\{version="[^"]+",protocol="\d+",backend="wasm",device="cpu"\} 1$/m,
+    );
+    assert.equal(await codeOf('/'), 404);
+    assert.equal(await codeOf('/metrics', 'POST'), 404);
+    const codes: number[] = [];
+    while (codes.length < 25) codes.push(await codeOf('/metrics'));
+    assert.equal(codes.filter((code) => code === 429).length, 6);
+    clock.nowMs += 1000;
+    assert.equal(await codeOf('/metrics'), 200);
+  },
+);
 
 const hasPromtool = spawnSync('promtool', ['--version']).error === undefined;
 test(
   'promtool check metrics has nothing to say',
-  { skip: hasPromtool || process.env['LOCKSTEP_REQUIRE_PROMTOOL'] === '1' ? false : 'promtool is not on PATH (Debian: prometheus)' },
+  {
+    skip:
+      hasPromtool || process.env['LOCKSTEP_REQUIRE_PROMTOOL'] === '1'
+        ? false
+        : 'promtool is not on PATH (Debian: prometheus)',
+  },
   async () => {
     const input = await create().registry.metrics();
-    const { status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' });
+    const { status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], {
+      input,
+      encoding: 'utf8',
+    });
     assert.deepEqual({ status, said: stdout + stderr }, { status: 0, said: '' });
   },
 );

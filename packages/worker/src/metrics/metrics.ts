@@ -1,5 +1,16 @@
-/** The metrics of a worker's own process: where its time goes, whether it is connected, its GPUs, and Node's own. */
-import { addProcessMetrics, createInstruments, DriverError, type Instruments, onScrape, protocolVersion, version } from '@lockstep/shared';
+/**
+ * The metrics of a worker's own process: where its time goes, whether it is connected, its GPUs,
+ * and Node's own.
+ */
+import {
+  addProcessMetrics,
+  createInstruments,
+  DriverError,
+  type Instruments,
+  onScrape,
+  protocolVersion,
+  version,
+} from '@lockstep/shared';
 import { Registry } from 'prom-client';
 import { type GpuReading, readGpus } from './gpus.ts';
 import type { Observer } from './observer.ts';
@@ -8,7 +19,10 @@ import { metricTable } from './table.ts';
 export interface MetricsOptions {
   readonly backend: string;
   readonly device: string;
-  /** Environment variables for nvidia-smi. Undefined where the backend uses no GPU: then the driver is not asked. */
+  /**
+   * Environment variables for nvidia-smi. Undefined where the backend uses no GPU: then the driver
+   * is not asked.
+   */
   readonly gpuEnvironment: NodeJS.ProcessEnv | undefined;
   /** Time of a monotonic clock. */
   readonly nowMs: () => number;
@@ -31,7 +45,10 @@ export function createMetrics({ backend, device, gpuEnvironment, nowMs }: Metric
   return { registry, ...observe(instruments, nowMs) };
 }
 
-function observe({ loopTime, results, connected, copiedBytes }: Instruments<typeof metricTable>, nowMs: () => number): Observer {
+function observe(
+  { loopTime, results, connected, copiedBytes }: Instruments<typeof metricTable>,
+  nowMs: () => number,
+): Observer {
   const idle = loopTime.labels({ part: 'idle' });
   let lastMs: number | undefined;
   connected.set(0);
@@ -45,14 +62,18 @@ function observe({ loopTime, results, connected, copiedBytes }: Instruments<type
     spent(part, seconds) {
       const now = nowMs();
       loopTime.inc({ part }, seconds);
-      // Before its first WORK the worker started, or looked for a coordinator: that is not idle time.
+      // Before its first WORK the worker started, or looked for a coordinator: that is not idle
+      // time.
       if (lastMs !== undefined) idle.inc(Math.max(0, (now - lastMs) / 1000 - seconds));
       lastMs = now;
     },
   };
 }
 
-/** Returns what to do at a scrape: it reads the state of the GPUs for the next one, so that no scrape waits for a driver. */
+/**
+ * Returns what to do at a scrape: it reads the state of the GPUs for the next one, so that no
+ * scrape waits for a driver.
+ */
 function createGpuReader(
   instruments: Instruments<typeof metricTable>,
   environment: NodeJS.ProcessEnv,
@@ -71,10 +92,21 @@ function createGpuReader(
   };
 }
 
-function setGpus(instruments: Instruments<typeof metricTable>, readings: readonly GpuReading[]): void {
+function setGpus(
+  instruments: Instruments<typeof metricTable>,
+  readings: readonly GpuReading[],
+): void {
   const { gpuInfo, gpuUtilization, gpuMemoryUsed, gpuMemorySize, gpuTemperature } = instruments;
-  for (const gauge of [gpuInfo, gpuUtilization, gpuMemoryUsed, gpuMemorySize, gpuTemperature]) gauge.reset();
-  for (const { uuid: gpu, name, utilization, memoryUsedBytes, memorySizeBytes, temperatureCelsius } of readings) {
+  for (const gauge of [gpuInfo, gpuUtilization, gpuMemoryUsed, gpuMemorySize, gpuTemperature])
+    gauge.reset();
+  for (const {
+    uuid: gpu,
+    name,
+    utilization,
+    memoryUsedBytes,
+    memorySizeBytes,
+    temperatureCelsius,
+  } of readings) {
     gpuInfo.set({ gpu, name }, 1);
     if (utilization !== undefined) gpuUtilization.set({ gpu }, utilization);
     if (memoryUsedBytes !== undefined) gpuMemoryUsed.set({ gpu }, memoryUsedBytes);

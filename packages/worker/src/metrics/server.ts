@@ -1,6 +1,16 @@
-/** Serves a worker's metrics at /metrics. Since it shares the event loop with computing, every client is bounded. */
+/**
+ * Serves a worker's metrics at /metrics. Since it shares the event loop with computing, every
+ * client is bounded.
+ */
 import { createServer, type RequestListener } from 'node:http';
-import { createMetricsText, createRateLimit, listenHttp, reachableAddress, scrapesPerSecond, showsToken } from '@lockstep/shared';
+import {
+  createMetricsText,
+  createRateLimit,
+  listenHttp,
+  reachableAddress,
+  scrapesPerSecond,
+  showsToken,
+} from '@lockstep/shared';
 import type { Registry } from 'prom-client';
 
 export interface ServerOptions {
@@ -13,10 +23,18 @@ export interface ServerOptions {
   readonly nowMs: () => number;
 }
 
-const limits = { headersTimeout: 5000, requestTimeout: 10_000, keepAliveTimeout: 20_000, connectionsCheckingInterval: 2000 };
+const limits = {
+  headersTimeout: 5000,
+  requestTimeout: 10_000,
+  keepAliveTimeout: 20_000,
+  connectionsCheckingInterval: 2000,
+};
 const maxConnections = 16;
 
-/** Starts the server of a worker's metrics. Rejects with a LockstepError if the address cannot be bound. */
+/**
+ * Starts the server of a worker's metrics. Rejects with a LockstepError if the address cannot be
+ * bound.
+ */
 export async function serveMetrics({ host, port, token, registry, nowMs }: ServerOptions) {
   const server = createServer(limits, answerer(registry, token, nowMs));
   server.maxConnections = maxConnections;
@@ -33,16 +51,24 @@ export async function serveMetrics({ host, port, token, registry, nowMs }: Serve
   };
 }
 
-function answerer(registry: Registry, token: string | undefined, nowMs: () => number): RequestListener {
+function answerer(
+  registry: Registry,
+  token: string | undefined,
+  nowMs: () => number,
+): RequestListener {
   const text = createMetricsText(registry, nowMs);
   const allows = createRateLimit(scrapesPerSecond, nowMs);
   return (request, response) => {
-    const refuse = (code: number): void => void response.writeHead(code, { connection: 'close' }).end();
+    const refuse = (code: number): void =>
+      void response.writeHead(code, { connection: 'close' }).end();
     if (request.method !== 'GET' || request.url !== '/metrics') return refuse(404);
     if (!showsToken(request.headers.authorization, token)) return refuse(401);
     if (!allows(request.socket.remoteAddress ?? '')) return refuse(429);
     text().then(
-      (body) => response.writeHead(200, { 'content-type': registry.contentType, 'cache-control': 'no-store' }).end(body),
+      (body) =>
+        response
+          .writeHead(200, { 'content-type': registry.contentType, 'cache-control': 'no-store' })
+          .end(body),
       () => refuse(500),
     );
   };

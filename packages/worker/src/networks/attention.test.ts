@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { causalAttention, type Tensor } from '@lockstep/shared';
-import { type Computation, evaluate, normal, outcomeDifference, referenceTf } from '../../../tensorflow/src/backends/testing/evaluate.ts';
+import {
+  type Computation,
+  evaluate,
+  normal,
+  outcomeDifference,
+  referenceTf,
+} from '../../../tensorflow/src/backends/testing/evaluate.ts';
 import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
 import { composeAttention } from './layers.ts';
 
@@ -16,10 +22,17 @@ const cases = [
   [2, 5, 2, 3],
 ] as const;
 
-const attentionOf = ([samples, length, heads, size]: (typeof cases)[number], isOurs: boolean): Computation => {
+const attentionOf = (
+  [samples, length, heads, size]: (typeof cases)[number],
+  isOurs: boolean,
+): Computation => {
   const layer = causalAttention(tf, { heads });
   if (isOurs) composeAttention(tf, layer);
-  return { name: '', inputs: [[samples, length, 3 * heads * size]], compute: (_, x) => layer.apply(tf.mul(x, 2)) as Tensor };
+  return {
+    name: '',
+    inputs: [[samples, length, 3 * heads * size]],
+    compute: (_, x) => layer.apply(tf.mul(x, 2)) as Tensor,
+  };
 };
 
 test("attention by kernels is the layer's own, with its gradient", async () => {
@@ -27,7 +40,10 @@ test("attention by kernels is the layer's own, with its gradient", async () => {
   for (const each of cases) wanted.push(await evaluate(tf, attentionOf(each, false)));
   await loadWasm();
   for (const [index, each] of cases.entries()) {
-    const difference = outcomeDifference(await evaluate(tf, attentionOf(each, true)), wanted[index]!);
+    const difference = outcomeDifference(
+      await evaluate(tf, attentionOf(each, true)),
+      wanted[index]!,
+    );
     assert.ok(difference < 1e-5, `[${each.join()}]: ${difference}`);
   }
 });
@@ -37,7 +53,8 @@ test('attention by kernels leaves nothing behind, and is not differentiated twic
   composeAttention(tf, layer);
   const tensors = tf.memory().numTensors;
   const x = normal(tf, [1, 3, 24], 0);
-  const slope = (at: Tensor): Tensor => tf.sum(tf.grad((given) => tf.sum(layer.apply(given) as Tensor))(at));
+  const slope = (at: Tensor): Tensor =>
+    tf.sum(tf.grad((given) => tf.sum(layer.apply(given) as Tensor))(at));
   tf.tidy(() => void slope(x));
   assert.throws(() => tf.grad(slope)(x), /cannot be differentiated twice/);
   x.dispose();

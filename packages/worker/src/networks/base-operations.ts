@@ -1,4 +1,7 @@
-/** What a recipe computes with a frozen base. A packed matrix is float32 only for the length of a product. */
+/**
+ * What a recipe computes with a frozen base. A packed matrix is float32 only for the length of a
+ * product.
+ */
 import type { Base, Tensor, Tf } from '@lockstep/shared';
 
 export interface FrozenWeight {
@@ -10,26 +13,42 @@ export interface FrozenWeight {
   readonly unpack?: (rows: readonly Tensor[]) => Tensor;
 }
 
-/** Slices begin at multiples of this many rows, where TensorFlow's memory is aligned, so that it need not copy them. */
+/**
+ * Slices begin at multiples of this many rows, where TensorFlow's memory is aligned, so that it
+ * need not copy them.
+ */
 const alignedRows = 64;
 
-/** `largestWhole`: a packed matrix with more numbers is multiplied in slices of a quarter of that. */
-export function baseOperations(tf: Tf, find: (name: string) => FrozenWeight, largestWhole: number): Omit<Base, 'shapes'> {
+/**
+ * `largestWhole`: a packed matrix with more numbers is multiplied in slices of a quarter of that.
+ */
+export function baseOperations(
+  tf: Tf,
+  find: (name: string) => FrozenWeight,
+  largestWhole: number,
+): Omit<Base, 'shapes'> {
   const matrix = (name: string): FrozenWeight => {
     const found = find(name);
     if (found.shape.length === 2) return found;
-    throw new Error(`'${name}' has the shape [${found.shape.join(', ')}], and is no matrix: take it with weight('${name}')`);
+    throw new Error(
+      `'${name}' has the shape [${found.shape.join(', ')}], and is no matrix: take it with weight('${name}')`,
+    );
   };
-  /** With a gradient of its own, since TF.js would keep the widened matrix for the backward pass. */
+  /**
+   * With a gradient of its own, since TF.js would keep the widened matrix for the backward pass.
+   */
   const product = (x: Tensor, found: FrozenWeight, isTransposed: boolean): Tensor =>
     tf.customGrad((given) => {
       const { shape } = given as Tensor;
-      const rows = shape.length === 2 ? (given as Tensor) : tf.reshape(given as Tensor, [-1, shape.at(-1)!]);
-      const isSliced = found.unpack !== undefined && found.shape[0]! * found.shape[1]! > largestWhole;
+      const rows =
+        shape.length === 2 ? (given as Tensor) : tf.reshape(given as Tensor, [-1, shape.at(-1)!]);
+      const isSliced =
+        found.unpack !== undefined && found.shape[0]! * found.shape[1]! > largestWhole;
       const result = isSliced
         ? inSlices(tf, rows, found, isTransposed, largestWhole / 4)
         : tf.matMul(rows, wide(found), false, !isTransposed);
-      const value = shape.length === 2 ? result : tf.reshape(result, [...shape.slice(0, -1), result.shape[1]!]);
+      const value =
+        shape.length === 2 ? result : tf.reshape(result, [...shape.slice(0, -1), result.shape[1]!]);
       return { value, gradFunc: (dy: Tensor) => product(dy, found, !isTransposed) };
     })(x);
   const checkedProduct =
@@ -39,7 +58,9 @@ export function baseOperations(tf: Tf, find: (name: string) => FrozenWeight, lar
       const width = found.shape[isTransposed ? 0 : 1];
       if (x.dtype === 'float32' && x.shape.at(-1) === width) return product(x, found, isTransposed);
       const takes = `${isTransposed ? 'linearTransposed' : 'linear'} takes float32 [..., ${width}] for it`;
-      throw new Error(`'${name}' has the shape [${found.shape.join(', ')}], so ${takes}, not ${x.dtype} [${x.shape.join(', ')}]`);
+      throw new Error(
+        `'${name}' has the shape [${found.shape.join(', ')}], so ${takes}, not ${x.dtype} [${x.shape.join(', ')}]`,
+      );
     };
   return {
     linear: checkedProduct(false),
@@ -66,8 +87,17 @@ function wide({ parts, unpack }: FrozenWeight, choose = (all: Tensor): Tensor =>
   return unpack?.(rows) ?? rows[0]!;
 }
 
-/** The product with a matrix that is too large to be widened at once, such as the output layer of a language model. */
-function inSlices(tf: Tf, x: Tensor, found: FrozenWeight, isTransposed: boolean, sliceLength: number): Tensor {
+/**
+ * The product with a matrix that is too large to be widened at once, such as the output layer of a
+ * language model.
+ */
+function inSlices(
+  tf: Tf,
+  x: Tensor,
+  found: FrozenWeight,
+  isTransposed: boolean,
+  sliceLength: number,
+): Tensor {
   const [rows, columns] = found.shape as [number, number];
   const step = alignedRows * Math.ceil(sliceLength / columns / alignedRows);
   const firsts = Array.from({ length: Math.ceil(rows / step) }, (_, index) => index * step);

@@ -1,4 +1,7 @@
-/** A frozen base as a network without parameters: its weights are read once from its files, and stay on the device. */
+/**
+ * A frozen base as a network without parameters: its weights are read once from its files, and stay
+ * on the device.
+ */
 import {
   type BaseTensor,
   quantizationOf,
@@ -28,15 +31,19 @@ import { dequantize, frozenTensor, keepsPacked, staysPacked, widen } from '@lock
 import { baseOperations, type FrozenWeight } from './base-operations.ts';
 import type { Network, Weights } from './networks.ts';
 
-/** The most float32 numbers of bases on `wasm`, whose memory has 4 GB and must hold the activations too. */
+/**
+ * The most float32 numbers of bases on `wasm`, whose memory has 4 GB and must hold the activations
+ * too.
+ */
 const maximumOnWasm = 2 ** 29;
 
 /**
- * Loads the bases of a run, whose files this machine has at their `path`. Throws `init-invalid` or `backend-unavailable`.
- * `largestWhole`: packed matrices with more numbers are multiplied in slices.
+ * Loads the bases of a run, whose files this machine has at their `path`. Throws `init-invalid` or
+ * `backend-unavailable`. `largestWhole`: packed matrices with more numbers are multiplied in
+ * slices.
  *
- * @example
- * const networks = { ...(await buildNetworks(tf, recipe)), ...(await openBases(tf, run.bases, recipe.bases)) };
+ * @example const networks = { ...(await buildNetworks(tf, recipe)), ...(await openBases(tf,
+ * run.bases, recipe.bases)) };
  */
 export async function openBases(
   tf: Tf,
@@ -45,11 +52,18 @@ export async function openBases(
   largestWhole = largestWholeMatrix,
 ): Promise<Record<string, Network>> {
   const opened: Record<string, Network> = {};
-  for (const [name, base] of Object.entries(bases)) opened[name] = await openBase(tf, name, base, specs[name] ?? {}, largestWhole);
+  for (const [name, base] of Object.entries(bases))
+    opened[name] = await openBase(tf, name, base, specs[name] ?? {}, largestWhole);
   return opened;
 }
 
-async function openBase(tf: Tf, name: string, base: RunBase, spec: BaseSpec, largestWhole: number): Promise<Network> {
+async function openBase(
+  tf: Tf,
+  name: string,
+  base: RunBase,
+  spec: BaseSpec,
+  largestWhole: number,
+): Promise<Network> {
   const stored = await tensorsOfBase(
     base.files.map(({ path }) => path),
     spec.rename,
@@ -65,16 +79,20 @@ async function openBase(tf: Tf, name: string, base: RunBase, spec: BaseSpec, lar
     );
   const loaded = spec.convert === undefined ? [] : await loadConverted(tf, name, base, spec);
   // One at a time, so that no more than one weight is in memory twice.
-  if (spec.convert === undefined) for (const each of stored) loaded.push(await load(tf, each, spec.bits?.(each.name)));
+  if (spec.convert === undefined)
+    for (const each of stored) loaded.push(await load(tf, each, spec.bits?.(each.name)));
   const frozen = loaded.flatMap(({ parts }) => parts);
   const positions = new Map(frozen.map((part, position) => [part, position]));
   const byName = new Map(loaded.map((each) => [each.name, each]));
   const shapes = Object.fromEntries(loaded.map((each) => [each.name, each.shape]));
   const find = (weights: Weights, weight: string): FrozenWeight => {
     const found = byName.get(weight);
-    if (found !== undefined) return { ...found, parts: found.parts.map((part) => weights[positions.get(part)!]!) };
+    if (found !== undefined)
+      return { ...found, parts: found.parts.map((part) => weights[positions.get(part)!]!) };
     const [near = loaded[0]?.name] = closestNames(weight, [...byName.keys()]);
-    throw new Error(`the base '${name}' has no weight '${weight}'. It has ${loaded.length} others, such as '${near}'`);
+    throw new Error(
+      `the base '${name}' has no weight '${weight}'. It has ${loaded.length} others, such as '${near}'`,
+    );
   };
   return {
     frozen,
@@ -84,7 +102,10 @@ async function openBase(tf: Tf, name: string, base: RunBase, spec: BaseSpec, lar
     split: () => [],
     splitState: () => [],
     withWeights: (weights) =>
-      ({ ...baseOperations(tf, (weight) => find(weights, weight), largestWhole), shapes }) satisfies Base as unknown as Apply,
+      ({
+        ...baseOperations(tf, (weight) => find(weights, weight), largestWhole),
+        shapes,
+      }) satisfies Base as unknown as Apply,
     checkInputs: () => {},
     penalty: () => undefined,
     dispose: () => tf.dispose(frozen),
@@ -93,19 +114,32 @@ async function openBase(tf: Tf, name: string, base: RunBase, spec: BaseSpec, lar
 
 async function load(tf: Tf, stored: BaseTensor, bits: 4 | 8 | undefined): Promise<FrozenWeight> {
   const { name, dtype, shape } = stored;
-  const ofRows = (values: Float32Array): Tensor => frozenTensor(tf, values, [shape[0]!, values.length / shape[0]!]);
+  const ofRows = (values: Float32Array): Tensor =>
+    frozenTensor(tf, values, [shape[0]!, values.length / shape[0]!]);
   const isQuantized = quantizationOf(stored, bits) !== undefined;
   if (isQuantized && keepsPacked(tf) && shape.length === 2) {
     const { codes, scales, offsets, ...layout } = await readQuantized(stored, bits);
-    const parts = [new Float32Array(codes.buffer), scales, ...(layout.hasOffsets ? [offsets] : [])].map(ofRows);
+    const parts = [
+      new Float32Array(codes.buffer),
+      scales,
+      ...(layout.hasOffsets ? [offsets] : []),
+    ].map(ofRows);
     return { name, shape, parts, unpack: (rows) => dequantize(tf, layout.bits, rows) };
   }
   if (isQuantized || !staysPacked(tf, dtype, shape))
     return { name, shape, parts: [frozenTensor(tf, await readValues(stored, bits), shape)] };
-  return { name, shape, parts: [ofRows(flatFromLittleEndian(await readStoredRows(stored)))], unpack: ([rows]) => widen(tf, rows!, dtype) };
+  return {
+    name,
+    shape,
+    parts: [ofRows(flatFromLittleEndian(await readStoredRows(stored)))],
+    unpack: ([rows]) => widen(tf, rows!, dtype),
+  };
 }
 
-async function loadConverted(tf: Tf, ...base: Parameters<typeof readBaseWeights>): Promise<FrozenWeight[]> {
+async function loadConverted(
+  tf: Tf,
+  ...base: Parameters<typeof readBaseWeights>
+): Promise<FrozenWeight[]> {
   return Object.entries(await readBaseWeights(...base)).map(([name, { shape, values }]) => {
     // A copy, since a tensor takes its array away and weights may share one.
     return { name, shape, parts: [frozenTensor(tf, values.slice(), shape)] };

@@ -1,6 +1,7 @@
 /**
- * Batch normalization (Ioffe & Szegedy 2015) by the statistics of a shard, which are reported. A frozen layer uses the moving averages, as
- * in Keras. TF.js's layer would write these into its variables, and reads gamma and beta even where it has none.
+ * Batch normalization (Ioffe & Szegedy 2015) by the statistics of a shard, which are reported. A
+ * frozen layer uses the moving averages, as in Keras. TF.js's layer would write these into its
+ * variables, and reads gamma and beta even where it has none.
  */
 import { type LayersModel, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 import { inputOf, type Layer } from './layers.ts';
@@ -8,7 +9,10 @@ import type { Pass } from './pass.ts';
 
 export type LayerVariable = Omit<LayersModel['weights'][number], 'val'> & { val: Tensor };
 
-/** A moving average of batch normalization: a weight that is not trained, but updated with each commit. */
+/**
+ * A moving average of batch normalization: a weight that is not trained, but updated with each
+ * commit.
+ */
 export interface Moved {
   readonly variable: LayerVariable;
   /** Share of the old value that the moving average keeps in a commit. */
@@ -29,8 +33,16 @@ export function isBatchNormalization(layer: Layer): layer is BatchNormalization 
   return layer.getClassName() === 'BatchNormalization';
 }
 
-/** Makes a layer use the mean and variance of its input, and report them. Returns the moving averages that commits update. */
-export function reportMoments(tf: Tf, layer: BatchNormalization, currentPass: () => Pass, isFrozen: boolean): Moved[] {
+/**
+ * Makes a layer use the mean and variance of its input, and report them. Returns the moving
+ * averages that commits update.
+ */
+export function reportMoments(
+  tf: Tf,
+  layer: BatchNormalization,
+  currentPass: () => Pass,
+  isFrozen: boolean,
+): Moved[] {
   const infer = layer.call.bind(layer);
   layer.call = (inputs, kwargs) => {
     const pass = currentPass();
@@ -46,7 +58,10 @@ export function reportMoments(tf: Tf, layer: BatchNormalization, currentPass: ()
   return isFrozen ? [] : [movingMean, movingVariance].map((variable) => ({ variable, momentum }));
 }
 
-/** Refuses batch normalization over one value of each feature: it is its own mean, so the layer would always pass on the same. */
+/**
+ * Refuses batch normalization over one value of each feature: it is its own mean, so the layer
+ * would always pass on the same.
+ */
 function checkValues({ name, axis }: BatchNormalization, { shape, rank, size }: Tensor): void {
   if (size > shape[(axis + rank) % rank]!) return;
   throw new LockstepError(
@@ -55,15 +70,27 @@ function checkValues({ name, axis }: BatchNormalization, { shape, rank, size }: 
   );
 }
 
-/** Normalizes by the input's own mean and population variance, and reports them to `pass`; without a pass, by the moving averages. */
-function normalize(tf: Tf, layer: BatchNormalization, input: Tensor, pass: Pass | undefined): Tensor {
+/**
+ * Normalizes by the input's own mean and population variance, and reports them to `pass`; without a
+ * pass, by the moving averages.
+ */
+function normalize(
+  tf: Tf,
+  layer: BatchNormalization,
+  input: Tensor,
+  pass: Pass | undefined,
+): Tensor {
   const { epsilon, gamma, beta, movingMean, movingVariance } = layer;
   const channels = (layer.axis + input.rank) % input.rank;
   const others = input.shape.map((_, axis) => axis).filter((axis) => axis !== channels);
   const broadcast = input.shape.map((size, axis) => (axis === channels ? size : 1));
-  const mean = pass === undefined ? movingMean.read().reshape(broadcast) : tf.mean(input, others, true);
+  const mean =
+    pass === undefined ? movingMean.read().reshape(broadcast) : tf.mean(input, others, true);
   const centred = tf.sub(input, mean);
-  const variance = pass === undefined ? movingVariance.read().reshape(broadcast) : tf.mean(tf.square(centred), others, true);
+  const variance =
+    pass === undefined
+      ? movingVariance.read().reshape(broadcast)
+      : tf.mean(tf.square(centred), others, true);
   pass?.moment(movingMean, mean);
   pass?.moment(movingVariance, variance);
   const inverse = tf.rsqrt(tf.add(variance, epsilon));
@@ -72,35 +99,77 @@ function normalize(tf: Tf, layer: BatchNormalization, input: Tensor, pass: Pass 
   return beta === undefined ? scaled : tf.add(scaled, beta.read().reshape(broadcast));
 }
 
-/** Does the same as `normalize` by two TensorFlow ops in place of some thirty. Undefined where they are missing, or not for this input. */
-function normalizeByOps(tf: Tf, layer: BatchNormalization, input: Tensor, pass: Pass): Tensor | undefined {
+/**
+ * Does the same as `normalize` by two TensorFlow ops in place of some thirty. Undefined where they
+ * are missing, or not for this input.
+ */
+function normalizeByOps(
+  tf: Tf,
+  layer: BatchNormalization,
+  input: Tensor,
+  pass: Pass,
+): Tensor | undefined {
   const { axis, epsilon, gamma, beta, movingMean, movingVariance } = layer;
   const { rank, dtype, shape } = input;
   const isPictures = rank === 4 && (axis === -1 || axis === 3) && dtype === 'float32';
-  if (!isPictures || tf.getKernel('FusedBatchNormV3', tf.getBackend()) === undefined) return undefined;
+  if (!isPictures || tf.getKernel('FusedBatchNormV3', tf.getBackend()) === undefined)
+    return undefined;
   const channels = shape[3]!;
   const rows = input.size / channels;
-  const run = (name: string, inputs: Record<string, Tensor>): Tensor[] => tf.engine().runKernel(name, inputs, { epsilon });
+  const run = (name: string, inputs: Record<string, Tensor>): Tensor[] =>
+    tf.engine().runKernel(name, inputs, { epsilon });
   const normalizeInput = tf.customGrad((...given) => {
-    const [x, scale, offset, save] = given as unknown as [Tensor, Tensor, Tensor, (tensors: Tensor[]) => void];
-    const [value, mean, variance, ...reserve] = run('FusedBatchNormV3', { x, scale, offset, none: tf.zeros([0]) });
+    const [x, scale, offset, save] = given as unknown as [
+      Tensor,
+      Tensor,
+      Tensor,
+      (tensors: Tensor[]) => void,
+    ];
+    const [value, mean, variance, ...reserve] = run('FusedBatchNormV3', {
+      x,
+      scale,
+      offset,
+      none: tf.zeros([0]),
+    });
     pass.moment(movingMean, mean!);
     // The op gives the variance of a sample, layers keep that of a population.
     pass.moment(movingVariance, tf.mul(variance!, (rows - 1) / rows));
     save([x, scale, ...reserve]);
     const gradFunc = (dy: Tensor, saved: Tensor[]): Tensor[] => {
-      const [x, scale, reserve1, reserve2, reserve3] = saved as [Tensor, Tensor, Tensor, Tensor, Tensor];
+      const [x, scale, reserve1, reserve2, reserve3] = saved as [
+        Tensor,
+        Tensor,
+        Tensor,
+        Tensor,
+        Tensor,
+      ];
       // Inside another gradient, this one is differentiated, and TensorFlow has no op for that.
       if (tf.engine().state.gradientDepth > 0) return composedGradients(tf, dy, x, scale, epsilon);
-      return run('FusedBatchNormGradV3', { dy, x, scale, reserve1, reserve2, reserve3 }).slice(0, 3);
+      return run('FusedBatchNormGradV3', { dy, x, scale, reserve1, reserve2, reserve3 }).slice(
+        0,
+        3,
+      );
     };
     return { value: value!, gradFunc };
   });
-  return normalizeInput(input, gamma?.read() ?? tf.ones([channels]), beta?.read() ?? tf.zeros([channels]));
+  return normalizeInput(
+    input,
+    gamma?.read() ?? tf.ones([channels]),
+    beta?.read() ?? tf.zeros([channels]),
+  );
 }
 
-/** Computes the gradients of batch normalization, for input, scale and offset, from basic operations (Ioffe & Szegedy 2015, section 3). */
-function composedGradients(tf: Tf, dy: Tensor, x: Tensor, scale: Tensor, epsilon: number): Tensor[] {
+/**
+ * Computes the gradients of batch normalization, for input, scale and offset, from basic operations
+ * (Ioffe & Szegedy 2015, section 3).
+ */
+function composedGradients(
+  tf: Tf,
+  dy: Tensor,
+  x: Tensor,
+  scale: Tensor,
+  epsilon: number,
+): Tensor[] {
   const others = [0, 1, 2];
   const rows = x.size / scale.size;
   const centred = tf.sub(x, tf.mean(x, others));

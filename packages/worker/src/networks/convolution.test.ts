@@ -15,7 +15,15 @@ const recipe = defineRecipe({
       sequential({
         layers: [
           layers.conv2d({ name: 'first', filters: 3, kernelSize: 3, inputShape: [6, 6, 2] }),
-          layers.conv2d({ name: 'second', filters: 2, kernelSize: 2, strides: 2, padding: 'same', useBias: false, activation: 'tanh' }),
+          layers.conv2d({
+            name: 'second',
+            filters: 2,
+            kernelSize: 2,
+            strides: 2,
+            padding: 'same',
+            useBias: false,
+            activation: 'tanh',
+          }),
         ],
       }),
   },
@@ -28,12 +36,16 @@ const pictures = tf.randomNormal([2, 6, 6, 2], 0, 1, 'float32', 3);
 
 /** How often each convolution kernel runs for the gradients of a loss with respect to `of`. */
 async function kernelsFor(of: 'weights' | 'pictures'): Promise<Record<string, number>> {
-  const score = (given: readonly Tensor[], image: Tensor): Tensor => tf.sum(net!.withWeights(given)(image));
+  const score = (given: readonly Tensor[], image: Tensor): Tensor =>
+    tf.sum(net!.withWeights(given)(image));
   const { kernels } = await tf.profile(() =>
-    of === 'weights' ? tf.grads((...given) => score(given, pictures))([...weights]) : tf.grad((image) => score(weights, image))(pictures),
+    of === 'weights'
+      ? tf.grads((...given) => score(given, pictures))([...weights])
+      : tf.grad((image) => score(weights, image))(pictures),
   );
   const counted: Record<string, number> = {};
-  for (const { name } of kernels) if (name.startsWith('Conv2D')) counted[name] = (counted[name] ?? 0) + 1;
+  for (const { name } of kernels)
+    if (name.startsWith('Conv2D')) counted[name] = (counted[name] ?? 0) + 1;
   return counted;
 }
 
@@ -42,7 +54,10 @@ test('no gradient of a convolution is computed that nobody asks for', async () =
   const ofWeights = await kernelsFor('weights');
   assert.deepEqual([ofWeights['Conv2DBackpropInput'], ofWeights['Conv2DBackpropFilter']], [1, 2]);
   const ofPictures = await kernelsFor('pictures');
-  assert.deepEqual([ofPictures['Conv2DBackpropInput'], ofPictures['Conv2DBackpropFilter']], [2, undefined]);
+  assert.deepEqual(
+    [ofPictures['Conv2DBackpropInput'], ofPictures['Conv2DBackpropFilter']],
+    [2, undefined],
+  );
 });
 
 test('a convolution is that of TF.js', () => {

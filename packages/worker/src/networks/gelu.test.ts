@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
-import { evaluate, outcomeDifference, referenceTf } from '../../../tensorflow/src/backends/testing/evaluate.ts';
+import {
+  evaluate,
+  outcomeDifference,
+  referenceTf,
+} from '../../../tensorflow/src/backends/testing/evaluate.ts';
 import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
 import { composeGelu } from './layers.ts';
 

@@ -1,4 +1,7 @@
-/** Layers of TF.js that compute in another way than TF.js's own, to the same result but for rounding. Each function leaves other layers alone. */
+/**
+ * Layers of TF.js that compute in another way than TF.js's own, to the same result but for
+ * rounding. Each function leaves other layers alone.
+ */
 import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
 import { remembered } from './kv-cache.ts';
 
@@ -26,11 +29,15 @@ interface Convolution {
   readonly activation: { apply(input: Tensor): Tensor };
 }
 
-/** Makes a convolution compute its gradients as they are needed. TF.js's fused operation also computes those that nothing uses. */
+/**
+ * Makes a convolution compute its gradients as they are needed. TF.js's fused operation also
+ * computes those that nothing uses.
+ */
 export function composeConvolution(tf: Tf, layer: Layer): void {
   if ((layer as unknown as Convolution).dataFormat !== 'channelsLast') return;
   replaceCall(tf, layer, 'Conv2D', (given) => {
-    const { kernel, bias, strides, padding, dilationRate, activation } = layer as unknown as Convolution;
+    const { kernel, bias, strides, padding, dilationRate, activation } =
+      layer as unknown as Convolution;
     const [input, weights] = [given, kernel.read()] as ReturnType<Tf['tensor4d']>[];
     const products: Tensor = tf.conv2d(input!, weights!, strides, padding, 'NHWC', dilationRate);
     return activation.apply(bias === null ? products : tf.add(products, bias.read()));
@@ -41,12 +48,18 @@ interface Dense extends Pick<Convolution, 'kernel' | 'bias'> {
   readonly activation: Convolution['activation'] | null;
 }
 
-/** Makes a dense layer a product, a sum and an activation. Clipping needs the gradient of each; TF.js's fused operation hides them. */
+/**
+ * Makes a dense layer a product, a sum and an activation. Clipping needs the gradient of each;
+ * TF.js's fused operation hides them.
+ */
 export function composeDense(tf: Tf, layer: Layer): void {
   replaceCall(tf, layer, 'Dense', (input) => {
     const { kernel, bias, activation } = layer as unknown as Dense;
     const rows = tf.matMul(tf.reshape(input, [-1, input.shape.at(-1)!]), kernel.read());
-    const output: Tensor = tf.reshape(bias === null ? rows : tf.add(rows, bias.read()), [...input.shape.slice(0, -1), -1]);
+    const output: Tensor = tf.reshape(bias === null ? rows : tf.add(rows, bias.read()), [
+      ...input.shape.slice(0, -1),
+      -1,
+    ]);
     return activation?.apply(output) ?? output;
   });
 }
@@ -57,12 +70,18 @@ interface Embedding {
   computeOutputShape(shape: readonly (number | null)[]): number[];
 }
 
-/** Makes an embedding multiply one-hot rows by its table, as the first two arithmetics do. An index outside the table gives zeros. */
+/**
+ * Makes an embedding multiply one-hot rows by its table, as the first two arithmetics do. An index
+ * outside the table gives zeros.
+ */
 export function composeEmbedding(tf: Tf, layer: Layer): void {
   replaceCall(tf, layer, 'Embedding', (input) => {
     const { inputDim, embeddings, computeOutputShape } = layer as unknown as Embedding;
     const rows = tf.oneHot(tf.reshape(tf.cast(input, 'int32'), [-1]), inputDim, 1, 0, 'float32');
-    return tf.reshape(tf.matMul(rows, embeddings.read()), computeOutputShape.call(layer, input.shape));
+    return tf.reshape(
+      tf.matMul(rows, embeddings.read()),
+      computeOutputShape.call(layer, input.shape),
+    );
   });
 }
 
@@ -73,7 +92,10 @@ interface LayerNormalization {
   readonly beta: Weight | null;
 }
 
-/** Broadcasts the statistics and weights of layer normalization. TF.js repeats each to the size of the samples, which takes longest. */
+/**
+ * Broadcasts the statistics and weights of layer normalization. TF.js repeats each to the size of
+ * the samples, which takes longest.
+ */
 export function composeLayerNormalization(tf: Tf, layer: Layer): void {
   replaceCall(tf, layer, 'LayerNormalization', (input) => {
     const { axis, epsilon, gamma, beta } = layer as unknown as LayerNormalization;
@@ -86,10 +108,15 @@ export function composeLayerNormalization(tf: Tf, layer: Layer): void {
   });
 }
 
-/** How many numbers the attention kernels compute at a time: the size of a head must be a multiple. */
+/**
+ * How many numbers the attention kernels compute at a time: the size of a head must be a multiple.
+ */
 const lanes = 8;
 
-/** Makes causal attention faster: by two kernels where the backend has them, and of a text that grows only at the last positions. */
+/**
+ * Makes causal attention faster: by two kernels where the backend has them, and of a text that
+ * grows only at the last positions.
+ */
 export function composeAttention(tf: Tf, layer: Layer): void {
   if (layer.getClassName() !== 'CausalAttention') return;
   const { heads } = layer as unknown as { heads: number };
@@ -108,14 +135,20 @@ export function composeAttention(tf: Tf, layer: Layer): void {
   });
   layer.call = (inputs, kwargs) => {
     const input = inputOf(inputs);
-    const hasKernels = tf.getKernel('CausalAttention', tf.getBackend()) !== undefined && (input.shape[2]! / 3 / heads) % lanes === 0;
+    const hasKernels =
+      tf.getKernel('CausalAttention', tf.getBackend()) !== undefined &&
+      (input.shape[2]! / 3 / heads) % lanes === 0;
     const text = remembered(tf, input);
     if (text !== undefined) {
       const { all, start } = text;
-      return hasKernels ? (run('CausalAttention', { input: all }, start) as Tensor[])[0]! : composed(all, { ...kwargs, start });
+      return hasKernels
+        ? (run('CausalAttention', { input: all }, start) as Tensor[])[0]!
+        : composed(all, { ...kwargs, start });
     }
     // The layer refuses to be differentiated twice.
-    return hasKernels && tf.engine().state.gradientDepth < 2 ? attend(input) : composed(inputs, kwargs);
+    return hasKernels && tf.engine().state.gradientDepth < 2
+      ? attend(input)
+      : composed(inputs, kwargs);
   };
 }
 
@@ -124,29 +157,37 @@ const linear = 2 * Math.sqrt(2 / Math.PI);
 const cubic = 0.044715 * linear;
 
 /**
- * Makes the activation `gelu_new` faster. It is GELU in its tanh form (Hendrycks & Gimpel 2016), computed here as x sigmoid(2u) with u =
- * sqrt(2 / pi) (x + 0.044715 x^3): the same function, since (1 + tanh(u)) / 2 = sigmoid(2u). TF.js raises to the third power by logarithms,
- * and its gradient has some twenty operations.
+ * Makes the activation `gelu_new` faster. It is GELU in its tanh form (Hendrycks & Gimpel 2016),
+ * computed here as x sigmoid(2u) with u = sqrt(2 / pi) (x + 0.044715 x^3): the same function, since
+ * (1 + tanh(u)) / 2 = sigmoid(2u). TF.js raises to the third power by logarithms, and its gradient
+ * has some twenty operations.
  */
 export function composeGelu(tf: Tf, layer: Layer): void {
-  const { activation } = layer as unknown as { activation?: { getClassName(): string; apply(x: Tensor): Tensor } };
+  const { activation } = layer as unknown as {
+    activation?: { getClassName(): string; apply(x: Tensor): Tensor };
+  };
   if (activation?.getClassName() === 'gelu_new') activation.apply = (x) => gelu(tf, x);
 }
 
 function gelu(tf: Tf, input: Tensor): Tensor {
   // The wasm backend has kernels for both directions.
   const hasKernels = tf.getKernel('Gelu', tf.getBackend()) !== undefined;
-  const run = (name: string, inputs: Record<string, Tensor>): Tensor => tf.engine().runKernel(name, inputs);
+  const run = (name: string, inputs: Record<string, Tensor>): Tensor =>
+    tf.engine().runKernel(name, inputs);
   const compute = tf.customGrad((...given) => {
     const [x, save] = given as unknown as [Tensor, (tensors: Tensor[]) => void];
     const share = hasKernels ? undefined : shareOf(tf, x);
     save(share === undefined ? [x] : [x, share]);
     const gradFunc = (dy: Tensor, [x, known]: Tensor[]): Tensor => {
-      // Inside another gradient this one is differentiated: by operations, as a function of x alone.
+      // Inside another gradient this one is differentiated: by operations, as a function of x
+      // alone.
       const isInside = tf.engine().state.gradientDepth > 0;
       if (hasKernels && !isInside) return run('GeluGradient', { x: x!, dy });
       const share = isInside ? shareOf(tf, x!) : known!;
-      const slope = tf.mul(tf.mul(x!, tf.sub(1, share)), tf.add(tf.mul(tf.square(x!), 3 * cubic), linear));
+      const slope = tf.mul(
+        tf.mul(x!, tf.sub(1, share)),
+        tf.add(tf.mul(tf.square(x!), 3 * cubic), linear),
+      );
       return tf.mul(dy, tf.mul(share, tf.add(slope, 1)));
     };
     return { value: share === undefined ? run('Gelu', { x }) : tf.mul(x, share), gradFunc };

@@ -1,9 +1,19 @@
-/** What recipes give to their networks, checked: errors of TF.js's layers speak of single layers. */
+/**
+ * What recipes give to their networks, checked: errors of TF.js's layers speak of single layers.
+ */
 import { type LayersModel, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 import type { Pass } from './pass.ts';
 
-/** Checks what a recipe gives to a network. Throws a plain Error: the caller of the recipe's function adds its location. */
-export function checkInputs(tf: Tf, model: LayersModel, name: string, inputs: readonly unknown[]): void {
+/**
+ * Checks what a recipe gives to a network. Throws a plain Error: the caller of the recipe's
+ * function adds its location.
+ */
+export function checkInputs(
+  tf: Tf,
+  model: LayersModel,
+  name: string,
+  inputs: readonly unknown[],
+): void {
   const { length } = model.inputs;
   const areTensors = inputs.every((input) => input instanceof tf.Tensor);
   if (areTensors && inputs.length === length) return;
@@ -15,12 +25,23 @@ export function checkInputs(tf: Tf, model: LayersModel, name: string, inputs: re
 }
 
 /** Runs a model. If it fails, and was given other shapes than it takes, the error names both. */
-export function applyModel(model: LayersModel, name: string, inputs: Tensor[], { training }: Pass): Tensor | Tensor[] {
+export function applyModel(
+  model: LayersModel,
+  name: string,
+  inputs: Tensor[],
+  { training }: Pass,
+): Tensor | Tensor[] {
   try {
     return model.apply(inputs, { training }) as Tensor | Tensor[];
   } catch (error) {
     const areRight = model.inputs.every(({ shape }, index) => fits(shape, inputs[index]!.shape));
-    if (areRight || !(error instanceof Error) || error instanceof LockstepError || isMissingKernel(error)) throw error;
+    if (
+      areRight ||
+      !(error instanceof Error) ||
+      error instanceof LockstepError ||
+      isMissingKernel(error)
+    )
+      throw error;
     const given = inputs.map(({ shape }) => `[${shape.join(', ')}]`).join(', ');
     error.message = `${error.message.replace(/\.$/, '')}. Network '${name}' takes ${inputsOf(model)}, and was given ${given}`;
     throw error;
@@ -28,13 +49,19 @@ export function applyModel(model: LayersModel, name: string, inputs: Tensor[], {
 }
 
 /** Whether the backend lacks an operation, whatever the shapes. */
-const isMissingKernel = ({ message }: Error): boolean => /^Kernel '\w+' not registered/.test(message);
+const isMissingKernel = ({ message }: Error): boolean =>
+  /^Kernel '\w+' not registered/.test(message);
 
 function fits(wanted: readonly (number | null)[], given: readonly number[]): boolean {
-  return given.length === wanted.length && wanted.every((size, axis) => size === null || size === given[axis]);
+  return (
+    given.length === wanted.length &&
+    wanted.every((size, axis) => size === null || size === given[axis])
+  );
 }
 
 /** Describes what a model takes: 'image [n, 28, 28, 1], label [n, 1]'. */
 function inputsOf(model: LayersModel): string {
-  return model.inputs.map((input) => `${input.name} [${input.shape.map((size) => size ?? 'n').join(', ')}]`).join(', ');
+  return model.inputs
+    .map((input) => `${input.name} [${input.shape.map((size) => size ?? 'n').join(', ')}]`)
+    .join(', ');
 }

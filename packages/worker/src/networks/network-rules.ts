@@ -1,7 +1,8 @@
 /**
- * Refuses networks with state or hidden randomness, since a worker must be a pure function of weights, samples and declared noise, with names that
- * are shared or made by TF.js, and with options that training would silently ignore. The fingerprint finds a user's own layer class that draws
- * random numbers.
+ * Refuses networks with state or hidden randomness, since a worker must be a pure function of
+ * weights, samples and declared noise, with names that are shared or made by TF.js, and with
+ * options that training would silently ignore. The fingerprint finds a user's own layer class that
+ * draws random numbers.
  */
 import { type LayersModel, LockstepError, maximumParameters } from '@lockstep/shared';
 import { isBatchNormalization } from './batch-normalization.ts';
@@ -10,15 +11,22 @@ import { isAutomaticName } from './topology.ts';
 
 type Refuse = (problem: string) => never;
 
-/** Rejects a network by throwing LockstepError('recipe-invalid'). `where` names it, as in "Recipe 'gan', network 'generator'". */
+/**
+ * Rejects a network by throwing LockstepError('recipe-invalid'). `where` names it, as in "Recipe
+ * 'gan', network 'generator'".
+ */
 export function refuse(where: string, problem: string): never {
   throw new LockstepError('recipe-invalid', `${where} ${problem}.`);
 }
 
-/** Throws 'recipe-invalid' if a network cannot be trained reproducibly. `given`: names from the recipe that look like TF.js's own. */
+/**
+ * Throws 'recipe-invalid' if a network cannot be trained reproducibly. `given`: names from the
+ * recipe that look like TF.js's own.
+ */
 export function checkNetwork(model: LayersModel, where: string, given: ReadonlySet<string>): void {
   for (const layer of layersOf(model)) {
-    const refuseLayer: Refuse = (problem) => refuse(`${where}, layer '${layer.name}' (${layer.getClassName()})`, problem);
+    const refuseLayer: Refuse = (problem) =>
+      refuse(`${where}, layer '${layer.name}' (${layer.getClassName()})`, problem);
     checkLayer(layer, refuseLayer);
     if (hasAutomaticName(layer) && !given.has(layer.name))
       refuseLayer(
@@ -27,10 +35,18 @@ export function checkNetwork(model: LayersModel, where: string, given: ReadonlyS
   }
   const names = model.weights.map((weight) => weight.originalName);
   const shared = names.find((name, index) => names.indexOf(name) !== index);
-  if (shared !== undefined) refuse(where, `has two parameters named '${shared}': give each layer its own name`);
+  if (shared !== undefined)
+    refuse(where, `has two parameters named '${shared}': give each layer its own name`);
   if (names.length > maximumParameters)
-    refuse(where, `has ${names.length} parameters (kernels, biases, ...): at most ${maximumParameters} are possible`);
-  if (names.length === 0) refuse(where, 'has no parameters: it needs at least one layer with weights, such as tf.layers.dense');
+    refuse(
+      where,
+      `has ${names.length} parameters (kernels, biases, ...): at most ${maximumParameters} are possible`,
+    );
+  if (names.length === 0)
+    refuse(
+      where,
+      'has no parameters: it needs at least one layer with weights, such as tf.layers.dense',
+    );
   if (model.trainableWeights.length === 0)
     refuse(
       where,
@@ -40,40 +56,70 @@ export function checkNetwork(model: LayersModel, where: string, given: ReadonlyS
 
 function checkLayer(layer: Layer, refuseLayer: Refuse): void {
   if (layer.getClassName().startsWith('Random'))
-    refuseLayer("draws random numbers of its own: remove it, or declare noise in the recipe's inputs and feed it to the network");
+    refuseLayer(
+      "draws random numbers of its own: remove it, or declare noise in the recipe's inputs and feed it to the network",
+    );
   if (hasInnerDropout(layer))
     refuseLayer(
       'draws random numbers at every step of its recurrence: build it without dropout and recurrentDropout, and put a dropout layer before it',
     );
   if (layer.stateful) refuseLayer('keeps state between batches: build it without stateful: true');
-  // The layers of a nested model are checked themselves. Moving averages of batch normalization are kept as state.
-  if (innerLayers(layer) === undefined && ownUntrained(layer) > (isBatchNormalization(layer) ? 2 : 0))
+  // The layers of a nested model are checked themselves. Moving averages of batch normalization are
+  // kept as state.
+  if (
+    innerLayers(layer) === undefined &&
+    ownUntrained(layer) > (isBatchNormalization(layer) ? 2 : 0)
+  )
     refuseLayer(
       'makes weights that are never trained, which Lockstep would not keep: make them trainable, and freeze it by trainable: false',
     );
 }
 
 export function hasAutomaticName(layer: Layer): boolean {
-  return innerLayers(layer) === undefined && layer.weights.length > 0 && isAutomaticName(layer.name, layer.getClassName());
+  return (
+    innerLayers(layer) === undefined &&
+    layer.weights.length > 0 &&
+    isAutomaticName(layer.name, layer.getClassName())
+  );
 }
 
-/** Counts the weights that a layer or its cell declares as not trainable, frozen or not. TF.js has no public name for them. */
+/**
+ * Counts the weights that a layer or its cell declares as not trainable, frozen or not. TF.js has
+ * no public name for them.
+ */
 function ownUntrained(layer: Layer): number {
-  const { _nonTrainableWeights: own, cell } = layer as unknown as { _nonTrainableWeights: unknown[]; cell?: Layer };
+  const { _nonTrainableWeights: own, cell } = layer as unknown as {
+    _nonTrainableWeights: unknown[];
+    cell?: Layer;
+  };
   return own.length + (cell === undefined ? 0 : ownUntrained(cell));
 }
 
-/** Whether a recurrent layer applies dropout at each step, by its options `dropout` and `recurrentDropout`. */
+/**
+ * Whether a recurrent layer applies dropout at each step, by its options `dropout` and
+ * `recurrentDropout`.
+ */
 function hasInnerDropout(layer: Layer): boolean {
   const config = layer.getConfig();
-  return [config['dropout'], config['recurrentDropout']].some((rate) => typeof rate === 'number' && rate > 0);
+  return [config['dropout'], config['recurrentDropout']].some(
+    (rate) => typeof rate === 'number' && rate > 0,
+  );
 }
 
-/** Lists the layers of a model, of nested models and inside wrappers. `enters` can leave out a layer with all that is inside it. */
-export function layersOf(container: { readonly layers: readonly Layer[] }, enters: (layer: Layer) => boolean = () => true): Layer[] {
+/**
+ * Lists the layers of a model, of nested models and inside wrappers. `enters` can leave out a layer
+ * with all that is inside it.
+ */
+export function layersOf(
+  container: { readonly layers: readonly Layer[] },
+  enters: (layer: Layer) => boolean = () => true,
+): Layer[] {
   return container.layers
     .filter(enters)
-    .flatMap((layer) => [layer, ...layersOf({ layers: innerLayers(layer) ?? wrappedLayers(layer) }, enters)]);
+    .flatMap((layer) => [
+      layer,
+      ...layersOf({ layers: innerLayers(layer) ?? wrappedLayers(layer) }, enters),
+    ]);
 }
 
 function innerLayers(layer: Layer): readonly Layer[] | undefined {

@@ -48,8 +48,13 @@ test('the manifest of gan lists every parameter back to back, in layer order', a
 test('a manifest does not depend on what the process has built before', async () => {
   const unnamed = withNetwork((library) => {
     const input = library.input({ shape: [3] });
-    const hidden = library.layers.leakyReLU().apply(library.layers.dense({ units: 2, name: 'first' }).apply(input));
-    return library.model({ inputs: input, outputs: library.layers.dense({ units: 1, name: 'last' }).apply(hidden) as never });
+    const hidden = library.layers
+      .leakyReLU()
+      .apply(library.layers.dense({ units: 2, name: 'first' }).apply(input));
+    return library.model({
+      inputs: input,
+      outputs: library.layers.dense({ units: 1, name: 'last' }).apply(hidden) as never,
+    });
   });
   const first = manifestsOf(await buildNetworks(tf, unnamed));
   await buildNetworks(tf, builtInRecipe('gan'));
@@ -66,10 +71,20 @@ test('names that look as if TF.js had made them are taken if the recipe gives th
       ],
     });
   const json = JSON.parse(named(tf).toJSON() as unknown as string) as object;
-  for (const build of [named, (library: Tf) => library.models.modelFromJSON({ modelTopology: json } as never)]) {
-    const { parameters, topology } = manifestsOf(await buildNetworks(tf, withNetwork(build)))['net']!;
+  for (const build of [
+    named,
+    (library: Tf) => library.models.modelFromJSON({ modelTopology: json } as never),
+  ]) {
+    const { parameters, topology } = manifestsOf(await buildNetworks(tf, withNetwork(build)))[
+      'net'
+    ]!;
     const names = parameters.map(({ name }) => name);
-    assert.deepEqual(names, ['dense_Dense7/kernel', 'dense_Dense7/bias', 'dense_Dense3/kernel', 'dense_Dense3/bias']);
+    assert.deepEqual(names, [
+      'dense_Dense7/kernel',
+      'dense_Dense7/bias',
+      'dense_Dense3/kernel',
+      'dense_Dense3/bias',
+    ]);
     assert.match(JSON.stringify(topology), /dense_Dense7.*dense_Dense3/);
   }
 });
@@ -78,8 +93,14 @@ test('the topology is what tf.loadLayersModel reads', async () => {
   const { discriminator } = await buildNetworks(tf, builtInRecipe('gan'));
   const { topology, parameters, length } = discriminator!.manifest;
   const flat = new Float32Array(length).fill(0.01);
-  const weightSpecs = parameters.map(({ name, shape }) => ({ name, shape: [...shape], dtype: 'float32' as const }));
-  const loaded = await tf.loadLayersModel(tf.io.fromMemory({ modelTopology: topology, weightSpecs, weightData: flat.buffer }));
+  const weightSpecs = parameters.map(({ name, shape }) => ({
+    name,
+    shape: [...shape],
+    dtype: 'float32' as const,
+  }));
+  const loaded = await tf.loadLayersModel(
+    tf.io.fromMemory({ modelTopology: topology, weightSpecs, weightData: flat.buffer }),
+  );
   const input = tf.linspace(-1, 1, 784).reshape([1, 784]);
   const ours = discriminator!.withWeights(discriminator!.split(flat))(input);
   assert.deepEqual((loaded.predict(input) as typeof ours).dataSync(), ours.dataSync());
@@ -90,11 +111,18 @@ test('a network is a pure function of the tensors it is given, and gradients rea
     tf,
     withNetwork(() => tf.sequential({ layers: [dense({})] })),
   );
-  const [one, two] = [net!.split(new Float32Array(8).fill(1)), net!.split(new Float32Array(8).fill(2))];
+  const [one, two] = [
+    net!.split(new Float32Array(8).fill(1)),
+    net!.split(new Float32Array(8).fill(2)),
+  ];
   const input = tf.ones([1, 3]);
   assert.deepEqual([...net!.withWeights(one)(input).dataSync()], [4, 4]);
   assert.deepEqual([...net!.withWeights(two)(input).dataSync()], [8, 8]);
-  assert.deepEqual([...net!.withWeights(one)(input).dataSync()], [4, 4], 'the first weights are unchanged');
+  assert.deepEqual(
+    [...net!.withWeights(one)(input).dataSync()],
+    [4, 4],
+    'the first weights are unchanged',
+  );
   const grads = tf.grads((...weights) => net!.withWeights(weights)(input).sum())(one);
   assert.deepEqual(
     grads.map((grad) => [...grad.dataSync()]),
@@ -122,8 +150,14 @@ test('a network restores itself when a call fails', async () => {
 });
 
 test('a builder may be async, as tf.models.modelFromJSON is, also beside others at the same time', async () => {
-  const topology = { modelTopology: JSON.parse(tf.sequential({ layers: [dense({})] }).toJSON() as unknown as string) as never };
-  const recipes = [1, 2].map(() => withNetwork((library) => library.models.modelFromJSON(topology)));
+  const topology = {
+    modelTopology: JSON.parse(
+      tf.sequential({ layers: [dense({})] }).toJSON() as unknown as string,
+    ) as never,
+  };
+  const recipes = [1, 2].map(() =>
+    withNetwork((library) => library.models.modelFromJSON(topology)),
+  );
   for (const { net } of await Promise.all(recipes.map((recipe) => buildNetworks(tf, recipe)))) {
     const weights = net!.split(new Float32Array(8).fill(1));
     assert.deepEqual(
@@ -170,7 +204,9 @@ const refused: Record<string, { build: (library: Tf) => unknown; says: RegExp }>
   state: {
     build: () =>
       tf.sequential({
-        layers: [layers.simpleRNN({ units: 2, name: 'loop', stateful: true, batchInputShape: [2, 3, 1] })],
+        layers: [
+          layers.simpleRNN({ units: 2, name: 'loop', stateful: true, batchInputShape: [2, 3, 1] }),
+        ],
       }),
     says: /layer 'loop' \(SimpleRNN\) keeps state between batches/,
   },
@@ -202,9 +238,18 @@ const refused: Record<string, { build: (library: Tf) => unknown; says: RegExp }>
     build: () => tf.loadLayersModel('file:///nowhere/model.json'),
     says: /cannot be built: fetch failed\. It loads a file: build the layers only .*--init-from model\.json/,
   },
-  'a nameless layer with weights': { build: () => stack(layers.dense({ units: 1 })), says: /has no name of its own.*name: 'hidden1'/ },
+  'a nameless layer with weights': {
+    build: () => stack(layers.dense({ units: 1 })),
+    says: /has no name of its own.*name: 'hidden1'/,
+  },
   'shared names': {
-    build: () => tf.sequential({ layers: [tf.sequential({ layers: [dense({ units: 3 })] }), tf.sequential({ layers: [dense({})] })] }),
+    build: () =>
+      tf.sequential({
+        layers: [
+          tf.sequential({ layers: [dense({ units: 3 })] }),
+          tf.sequential({ layers: [dense({})] }),
+        ],
+      }),
     says: /two parameters named 'only\/kernel'/,
   },
   'an initializer that cannot be drawn': {
@@ -216,22 +261,42 @@ const refused: Record<string, { build: (library: Tf) => unknown; says: RegExp }>
     says: /cannot be built: .*activity regularizer/,
   },
   'a constraint along an axis that is not there': {
-    build: () => tf.sequential({ layers: [dense({ biasConstraint: tf.constraints.unitNorm({ axis: 1 }) })] }),
+    build: () =>
+      tf.sequential({ layers: [dense({ biasConstraint: tf.constraints.unitNorm({ axis: 1 }) })] }),
     says: /layer 'only' has a constraint on 'bias' .* nonNeg, unitNorm, maxNorm, minMaxNorm/,
   },
-  'no weights': { build: () => tf.sequential({ layers: [layers.flatten({ inputShape: [2, 2] })] }), says: /has no parameters/ },
-  'no layers': { build: () => tf.sequential(), says: /has no layers, or no input shape: .*inputShape/ },
+  'no weights': {
+    build: () => tf.sequential({ layers: [layers.flatten({ inputShape: [2, 2] })] }),
+    says: /has no parameters/,
+  },
+  'no layers': {
+    build: () => tf.sequential(),
+    says: /has no layers, or no input shape: .*inputShape/,
+  },
   'no input shape': {
     build: () => tf.sequential({ layers: [layers.dense({ units: 2, name: 'lost' })] }),
     says: /cannot be built: .*inputShape/,
   },
-  'something else': { build: () => ({ predict: () => 1 }), says: /is not a model: .* tf\.sequential or tf\.model/ },
-  'a builder that throws': { build: () => tf.sequential({ layers: [dense({ units: -1 })] }), says: /network 'net' cannot be built: / },
+  'something else': {
+    build: () => ({ predict: () => 1 }),
+    says: /is not a model: .* tf\.sequential or tf\.model/,
+  },
+  'a builder that throws': {
+    build: () => tf.sequential({ layers: [dense({ units: -1 })] }),
+    says: /network 'net' cannot be built: /,
+  },
 };
 
 test('constraints of layers are in the manifest', async () => {
   const build = (): LayersModel =>
-    tf.sequential({ layers: [dense({ kernelConstraint: tf.constraints.maxNorm({ maxValue: 3, axis: -1 }), biasConstraint: 'nonNeg' })] });
+    tf.sequential({
+      layers: [
+        dense({
+          kernelConstraint: tf.constraints.maxNorm({ maxValue: 3, axis: -1 }),
+          biasConstraint: 'nonNeg',
+        }),
+      ],
+    });
   const { net } = await buildNetworks(tf, withNetwork(build));
   assert.deepEqual(
     net!.manifest.parameters.map(({ constraint }) => constraint),
@@ -268,7 +333,12 @@ const freezing: Record<string, (build: (options: object) => LayersModel) => Laye
 for (const [how, freeze] of Object.entries(freezing)) {
   test(`${how} moves weights from the parameters to the state`, async () => {
     const build = (options: object): LayersModel =>
-      tf.sequential({ layers: [tf.sequential({ layers: [dense(options)] }), layers.dense({ units: 1, name: 'head' })] });
+      tf.sequential({
+        layers: [
+          tf.sequential({ layers: [dense(options)] }),
+          layers.dense({ units: 1, name: 'head' }),
+        ],
+      });
     const { net } = await buildNetworks(
       tf,
       withNetwork(() => freeze(build)),
@@ -303,9 +373,14 @@ test('a network takes and returns several tensors, and refuses another number of
   const { net } = await buildNetworks(
     tf,
     withNetwork(() => {
-      const inputs = [tf.input({ shape: [1], name: 'first' }), tf.input({ shape: [3], name: 'second' })];
+      const inputs = [
+        tf.input({ shape: [1], name: 'first' }),
+        tf.input({ shape: [3], name: 'second' }),
+      ];
       const both = layers.concatenate().apply(inputs) as ReturnType<Tf['input']>;
-      const outputs = [2, 1].map((units) => layers.dense({ name: `units${units}`, units, kernelInitializer: 'ones' }).apply(both));
+      const outputs = [2, 1].map((units) =>
+        layers.dense({ name: `units${units}`, units, kernelInitializer: 'ones' }).apply(both),
+      );
       return tf.model({ inputs, outputs: outputs as never });
     }),
   );
@@ -319,7 +394,10 @@ test('a network takes and returns several tensors, and refuses another number of
     ],
   );
   assert.equal(one.dataSync()[0], 5);
-  assert.throws(() => apply(tf.ones([5, 4])), /network 'net' takes 2 tensors \(first \[n, 1\], second \[n, 3\]\), not 1/);
+  assert.throws(
+    () => apply(tf.ones([5, 4])),
+    /network 'net' takes 2 tensors \(first \[n, 1\], second \[n, 3\]\), not 1/,
+  );
   assert.throws(
     () => apply([tf.ones([5, 1]), tf.ones([5, 3])] as never),
     /not a list or options: call it as networks\.net\(tensor, tensor\)/,
@@ -339,7 +417,9 @@ test('weights are visible by name, and are those that gradients reach', async ()
   const apply = net!.withWeights(weights);
   assert.deepEqual(Object.keys(apply.weights), ['only/kernel', 'only/bias']);
   assert.equal(apply.weights['only/kernel'], weights[0]);
-  const grads = tf.grads((...given) => tf.sum(tf.square(net!.withWeights(given).weights['only/kernel']!)))(weights.slice(0, 1));
+  const grads = tf.grads((...given) =>
+    tf.sum(tf.square(net!.withWeights(given).weights['only/kernel']!)),
+  )(weights.slice(0, 1));
   assert.deepEqual([...grads[0]!.dataSync()], Array(6).fill(6));
 });
 
@@ -350,7 +430,10 @@ test("a network's penalty is the sum of its layers' regularizers", async () => {
       net: () =>
         tf.sequential({
           layers: [
-            dense({ kernelRegularizer: tf.regularizers.l1l2({ l1: 0.5, l2: 0.25 }), biasRegularizer: tf.regularizers.l2({ l2: 2 }) }),
+            dense({
+              kernelRegularizer: tf.regularizers.l1l2({ l1: 0.5, l2: 0.25 }),
+              biasRegularizer: tf.regularizers.l2({ l2: 2 }),
+            }),
           ],
         }),
       plain: () => tf.sequential({ layers: [dense({})] }),
@@ -363,7 +446,9 @@ test("a network's penalty is the sum of its layers' regularizers", async () => {
 
 test('an embedding looks rows up, as TF.js does; of an index that there is not, earlier runs get zeros, and new ones hear', async () => {
   const build = (): LayersModel =>
-    tf.sequential({ layers: [layers.embedding({ name: 'words', inputDim: 4, outputDim: 2, inputLength: 3 })] });
+    tf.sequential({
+      layers: [layers.embedding({ name: 'words', inputDim: 4, outputDim: 2, inputLength: 3 })],
+    });
   const { net } = await buildNetworks(tf, withNetwork(build));
   const stock = build();
   const table = tf.tensor2d([0, 1, 2, 3, 4, 5, 6, 7], [4, 2]);

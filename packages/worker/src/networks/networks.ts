@@ -1,12 +1,36 @@
 /**
- * A recipe's networks: built once, then used as pure functions of weight tensors. For the length of one call, the tensors of a TF.js
- * model's variables are exchanged for the given ones. Nothing is ever written into a tensor: TF.js takes its values as constant.
+ * A recipe's networks: built once, then used as pure functions of weight tensors. For the length of
+ * one call, the tensors of a TF.js model's variables are exchanged for the given ones. Nothing is
+ * ever written into a tensor: TF.js takes its values as constant.
  */
-import type { Apply, Layout, LayersModel, Manifest, Manifests, Parameter, Recipe, StateParameter, Tensor, Tf } from '@lockstep/shared';
+import type {
+  Apply,
+  Layout,
+  LayersModel,
+  Manifest,
+  Manifests,
+  Parameter,
+  Recipe,
+  StateParameter,
+  Tensor,
+  Tf,
+} from '@lockstep/shared';
 import { elementCount, LockstepError, newestArithmetic } from '@lockstep/shared';
 import { whereIn } from '@lockstep/models';
-import { isBatchNormalization, type LayerVariable, type Moved, reportMoments } from './batch-normalization.ts';
-import { composeAttention, composeConvolution, composeDense, composeEmbedding, composeGelu, composeLayerNormalization } from './layers.ts';
+import {
+  isBatchNormalization,
+  type LayerVariable,
+  type Moved,
+  reportMoments,
+} from './batch-normalization.ts';
+import {
+  composeAttention,
+  composeConvolution,
+  composeDense,
+  composeEmbedding,
+  composeGelu,
+  composeLayerNormalization,
+} from './layers.ts';
 import { applyModel, checkInputs } from './network-inputs.ts';
 import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rules.ts';
 import { feedNoise } from './noise-layers.ts';
@@ -24,21 +48,33 @@ export interface Network {
   /** The weights of a base (`base.ts`), which do not come with WORK. */
   readonly frozen?: Weights;
   readonly drawsNoise: boolean;
-  /** Keys of the batch statistics (`Pass.moment`), in the order of the manifest's state. Frozen weights, the last there, have none. */
+  /**
+   * Keys of the batch statistics (`Pass.moment`), in the order of the manifest's state. Frozen
+   * weights, the last there, have none.
+   */
   readonly state: readonly object[];
-  /** Cuts a flat array into one tensor for each parameter. It must not be written afterwards: a backend may read it later. */
+  /**
+   * Cuts a flat array into one tensor for each parameter. It must not be written afterwards: a
+   * backend may read it later.
+   */
   split(flat: Float32Array): Tensor[];
   /** The same for the state, or for the part of it that begins at `start`. */
   splitState(flat: Float32Array, start?: number): Tensor[];
   withWeights(weights: Weights, pass?: Pass): Apply;
   /** Throws unless a recipe gives the network a tensor for each of its inputs, and nothing else. */
   checkInputs(inputs: readonly unknown[]): void;
-  /** Sum of the regularization losses of all layers for these weights; undefined if no layer has a regularizer. */
+  /**
+   * Sum of the regularization losses of all layers for these weights; undefined if no layer has a
+   * regularizer.
+   */
   penalty(weights: Weights): Tensor | undefined;
   dispose(): void;
 }
 
-/** Builds every network of the recipe, in recipe order. Throws LockstepError('recipe-invalid') for one that breaks a rule. */
+/**
+ * Builds every network of the recipe, in recipe order. Throws LockstepError('recipe-invalid') for
+ * one that breaks a rule.
+ */
 export async function buildNetworks(
   tf: Tf,
   recipe: Recipe,
@@ -46,15 +82,24 @@ export async function buildNetworks(
   isPrivate = false,
 ): Promise<Readonly<Record<string, Network>>> {
   const built: Record<string, Network> = {};
-  for (const name of Object.keys(recipe.networks)) built[name] = await buildNetwork(tf, recipe, name, arithmetic, isPrivate);
+  for (const name of Object.keys(recipe.networks))
+    built[name] = await buildNetwork(tf, recipe, name, arithmetic, isPrivate);
   return built;
 }
 
 export function manifestsOf(networks: Readonly<Record<string, Network>>): Manifests {
-  return Object.fromEntries(Object.entries(networks).map(([name, network]) => [name, network.manifest]));
+  return Object.fromEntries(
+    Object.entries(networks).map(([name, network]) => [name, network.manifest]),
+  );
 }
 
-async function buildNetwork(tf: Tf, recipe: Recipe, name: string, arithmetic: number, isPrivate: boolean): Promise<Network> {
+async function buildNetwork(
+  tf: Tf,
+  recipe: Recipe,
+  name: string,
+  arithmetic: number,
+  isPrivate: boolean,
+): Promise<Network> {
   const where = `Recipe '${recipe.name}', network '${name}'`;
   const build = (): Promise<LayersModel> => callBuilder(tf, recipe, name, where);
   const [model, given] = await notingSettings(tf, async () => {
@@ -78,22 +123,36 @@ async function buildNetwork(tf: Tf, recipe: Recipe, name: string, arithmetic: nu
   // For every layer: `some` would stop at the first.
   const drawsNoise = layers.filter((layer) => feedNoise(tf, layer, () => current)).length > 0;
   const trained = model.trainable ? layersOf(model, (layer) => layer.trainable) : [];
-  const moved = layers.filter(isBatchNormalization).flatMap((layer) => reportMoments(tf, layer, () => current, !trained.includes(layer)));
+  const moved = layers
+    .filter(isBatchNormalization)
+    .flatMap((layer) => reportMoments(tf, layer, () => current, !trained.includes(layer)));
   layers.forEach(watchPositions);
   const averages = moved.map(({ variable }) => variable);
-  const frozen = (model.weights as unknown as LayerVariable[]).filter((each) => !variables.includes(each) && !averages.includes(each));
+  const frozen = (model.weights as unknown as LayerVariable[]).filter(
+    (each) => !variables.includes(each) && !averages.includes(each),
+  );
   const layout = readLayout(variables, where);
-  const kernels = recipe.spectralNormalization?.includes(name) === true ? kernelsOf(layout, where) : [];
+  const kernels =
+    recipe.spectralNormalization?.includes(name) === true ? kernelsOf(layout, where) : [];
   if (kernels.length > 0 && frozen.length > 0)
-    refuse(where, 'has frozen layers, and spectral normalization, which only trains: drop one of them');
+    refuse(
+      where,
+      'has frozen layers, and spectral normalization, which only trains: drop one of them',
+    );
   const state = stateOf(moved, kernels, frozen, where);
-  const manifest: Manifest = { ...layout, ...state, topology: topologyOf(model, given), ...exportedFields(recipe) };
+  const manifest: Manifest = {
+    ...layout,
+    ...state,
+    topology: topologyOf(model, given),
+    ...exportedFields(recipe),
+  };
   return {
     manifest,
     drawsNoise,
     state: [...averages, ...kernels],
     split: (flat) => splitFlat(tf, manifest, flat),
-    splitState: (flat, start = 0) => splitFlat(tf, partOf(manifest.state, start, flat.length), flat),
+    splitState: (flat, start = 0) =>
+      splitFlat(tf, partOf(manifest.state, start, flat.length), flat),
     withWeights(weights, pass = plainPass) {
       const used = divided(tf, manifest, kernels, weights, pass);
       const call = (...inputs: Tensor[]): Tensor | Tensor[] => {
@@ -106,26 +165,48 @@ async function buildNetwork(tf: Tf, recipe: Recipe, name: string, arithmetic: nu
     },
     checkInputs: (inputs) => checkInputs(tf, model, name, inputs),
     penalty(weights) {
-      const penalties = regularizers.flatMap((regularizer, index) => regularizer?.apply(weights[index]!) ?? []);
-      return penalties.length === 0 ? undefined : penalties.reduce((sum, penalty) => tf.add(sum, penalty));
+      const penalties = regularizers.flatMap(
+        (regularizer, index) => regularizer?.apply(weights[index]!) ?? [],
+      );
+      return penalties.length === 0
+        ? undefined
+        : penalties.reduce((sum, penalty) => tf.add(sum, penalty));
     },
     dispose: () => void model.dispose(),
   };
 }
 
-/** Gives a network's function its `weights` and `frozenWeights`. `all`: the tensors of its parameters, and then of its state. */
+/**
+ * Gives a network's function its `weights` and `frozenWeights`. `all`: the tensors of its
+ * parameters, and then of its state.
+ */
 function withNamedWeights(call: object, { parameters, state }: Manifest, all: Weights): Apply {
   const listed = [...parameters, ...(state?.parameters ?? [])];
-  const named = (isWanted: (parameter: Parameter, index: number) => boolean): PropertyDescriptor => ({
+  const named = (
+    isWanted: (parameter: Parameter, index: number) => boolean,
+  ): PropertyDescriptor => ({
     get: () =>
-      Object.fromEntries(listed.flatMap((parameter, index) => (isWanted(parameter, index) ? [[parameter.name, all[index]!]] : []))),
+      Object.fromEntries(
+        listed.flatMap((parameter, index) =>
+          isWanted(parameter, index) ? [[parameter.name, all[index]!]] : [],
+        ),
+      ),
   });
-  const [weights, frozenWeights] = [named((_, index) => index < parameters.length), named((parameter) => 'frozen' in parameter)];
+  const [weights, frozenWeights] = [
+    named((_, index) => index < parameters.length),
+    named((parameter) => 'frozen' in parameter),
+  ];
   return Object.defineProperties(call, { weights, frozenWeights }) as Apply;
 }
 
-/** Finds names that look automatic and come from the recipe, as from a model.json: a second build gives the same ones. */
-async function givenNames(model: LayersModel, build: () => Promise<LayersModel>): Promise<ReadonlySet<string>> {
+/**
+ * Finds names that look automatic and come from the recipe, as from a model.json: a second build
+ * gives the same ones.
+ */
+async function givenNames(
+  model: LayersModel,
+  build: () => Promise<LayersModel>,
+): Promise<ReadonlySet<string>> {
   const layers = layersOf(model);
   if (!layers.some(hasAutomaticName)) return new Set();
   const again = await build();
@@ -137,17 +218,32 @@ async function givenNames(model: LayersModel, build: () => Promise<LayersModel>)
 const loadingAdvice =
   'build the layers only (of a model.json, copy its modelTopology into the recipe for tf.models.modelFromJSON), and give the weights with --init-from model.json';
 
-async function callBuilder(tf: Tf, recipe: Recipe, name: string, where: string): Promise<LayersModel> {
+async function callBuilder(
+  tf: Tf,
+  recipe: Recipe,
+  name: string,
+  where: string,
+): Promise<LayersModel> {
   let model: unknown;
   try {
     model = await recipe.networks[name]!(tf);
   } catch (error) {
     if (error instanceof LockstepError) throw error;
     const reason = error instanceof Error ? error.message : String(error);
-    const advice = /fetch failed|parse URL/.test(reason) ? `. It loads a file: ${loadingAdvice}` : '';
-    throw new LockstepError('recipe-invalid', `${where} cannot be built${whereIn(error)}: ${reason}${advice}`, { cause: error });
+    const advice = /fetch failed|parse URL/.test(reason)
+      ? `. It loads a file: ${loadingAdvice}`
+      : '';
+    throw new LockstepError(
+      'recipe-invalid',
+      `${where} cannot be built${whereIn(error)}: ${reason}${advice}`,
+      { cause: error },
+    );
   }
-  if (!(model instanceof tf.LayersModel)) refuse(where, 'is not a model: its function must return what tf.sequential or tf.model returns');
+  if (!(model instanceof tf.LayersModel))
+    refuse(
+      where,
+      'is not a model: its function must return what tf.sequential or tf.model returns',
+    );
   if ((model.inputs ?? []).length === 0)
     refuse(
       where,
@@ -156,17 +252,26 @@ async function callBuilder(tf: Tf, recipe: Recipe, name: string, where: string):
   return model;
 }
 
-/** Refuses weights that a builder sets, by loading them or by an option of a layer: they would be replaced silently. */
+/**
+ * Refuses weights that a builder sets, by loading them or by an option of a layer: they would be
+ * replaced silently.
+ */
 function checkWeights(model: LayersModel, where: string): void {
   for (const variable of model.weights as unknown as LayerVariable[]) {
     const found = settingsOf(variable);
     if (found?.problem !== undefined) refuse(`${where},`, found.problem);
     if (found !== undefined && found.zeros !== variable.val.dataId)
-      refuse(where, `sets the weight '${variable.originalName}' itself, and weights come from the coordinator: ${loadingAdvice}`);
+      refuse(
+        where,
+        `sets the weight '${variable.originalName}' itself, and weights come from the coordinator: ${loadingAdvice}`,
+      );
   }
 }
 
-/** Describes the state of a network in the manifest: moving averages, then the vectors of spectral normalization, then frozen weights. */
+/**
+ * Describes the state of a network in the manifest: moving averages, then the vectors of spectral
+ * normalization, then frozen weights.
+ */
 function stateOf(
   moved: readonly Moved[],
   kernels: readonly Parameter[],
@@ -177,7 +282,10 @@ function stateOf(
     moved.map(({ variable }) => variable),
     where,
   );
-  const parameters: StateParameter[] = averages.parameters.map((parameter, index) => ({ ...parameter, momentum: moved[index]!.momentum }));
+  const parameters: StateParameter[] = averages.parameters.map((parameter, index) => ({
+    ...parameter,
+    momentum: moved[index]!.momentum,
+  }));
   let { length } = averages;
   for (const kernel of kernels) {
     const vector = vectorOf(kernel, length);
@@ -185,7 +293,8 @@ function stateOf(
     length += vector.shape[0]!;
   }
   const still = readLayout(frozen, where);
-  for (const parameter of still.parameters) parameters.push({ ...parameter, offset: length + parameter.offset, momentum: 1, frozen: true });
+  for (const parameter of still.parameters)
+    parameters.push({ ...parameter, offset: length + parameter.offset, momentum: 1, frozen: true });
   length += still.length;
   return parameters.length === 0 ? {} : { state: { parameters, length } };
 }
@@ -197,10 +306,21 @@ function readLayout(variables: readonly LayerVariable[], where: string): Layout 
     const name = variable.originalName;
     const shape = variable.shape as number[];
     const { initializer, constraint } = settingsOf(variable) ?? {};
-    if (initializer === undefined) refuse(where, `has a parameter '${name}' from elsewhere: its function must build a new model each time`);
-    if (variable.dtype !== 'float32') refuse(where, `has a parameter '${name}' of type ${variable.dtype}: parameters are float32`);
+    if (initializer === undefined)
+      refuse(
+        where,
+        `has a parameter '${name}' from elsewhere: its function must build a new model each time`,
+      );
+    if (variable.dtype !== 'float32')
+      refuse(where, `has a parameter '${name}' of type ${variable.dtype}: parameters are float32`);
     forgetSettings(variable);
-    parameters.push({ name, shape, offset: length, initializer, ...(constraint === undefined ? {} : { constraint }) });
+    parameters.push({
+      name,
+      shape,
+      offset: length,
+      initializer,
+      ...(constraint === undefined ? {} : { constraint }),
+    });
     length += elementCount(shape);
   }
   return { parameters, length };
@@ -208,19 +328,33 @@ function readLayout(variables: readonly LayerVariable[], where: string): Layout 
 
 /** The layout of the parameters that lie in a part of a flat. */
 function partOf(layout: Layout | undefined, start: number, length: number): Layout {
-  const within = (layout?.parameters ?? []).filter(({ offset }) => offset >= start && offset < start + length);
-  const parameters = within.map((parameter) => ({ ...parameter, offset: parameter.offset - start }));
-  return { parameters, length: parameters.reduce((sum, { shape }) => sum + elementCount(shape), 0) };
+  const within = (layout?.parameters ?? []).filter(
+    ({ offset }) => offset >= start && offset < start + length,
+  );
+  const parameters = within.map((parameter) => ({
+    ...parameter,
+    offset: parameter.offset - start,
+  }));
+  return {
+    parameters,
+    length: parameters.reduce((sum, { shape }) => sum + elementCount(shape), 0),
+  };
 }
 
 function splitFlat(tf: Tf, manifest: Layout, flat: Float32Array): Tensor[] {
-  if (flat.length !== manifest.length) throw new Error(`a flat of ${flat.length} elements does not fit a manifest of ${manifest.length}`);
-  return manifest.parameters.map(({ shape, offset }) => tf.tensor(flat.subarray(offset, offset + elementCount(shape)), shape as number[]));
+  if (flat.length !== manifest.length)
+    throw new Error(
+      `a flat of ${flat.length} elements does not fit a manifest of ${manifest.length}`,
+    );
+  return manifest.parameters.map(({ shape, offset }) =>
+    tf.tensor(flat.subarray(offset, offset + elementCount(shape)), shape as number[]),
+  );
 }
 
 /** Calls `run` while the model's variables hold the given tensors. */
 function withTensors<T>(variables: readonly LayerVariable[], tensors: Weights, run: () => T): T {
-  if (tensors.length !== variables.length) throw new Error(`${tensors.length} tensors for ${variables.length} parameters and states`);
+  if (tensors.length !== variables.length)
+    throw new Error(`${tensors.length} tensors for ${variables.length} parameters and states`);
   const own = variables.map((variable) => variable.val);
   variables.forEach((variable, index) => (variable.val = tensors[index]!));
   try {

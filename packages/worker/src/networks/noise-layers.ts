@@ -1,12 +1,16 @@
 /**
- * Makes layers that draw random numbers take them from the pass (`compute/phase-pass.ts`), and not from TF.js's own generator. They compute what
- * they do in tfjs-layers 4.22. A layer's own `seed` is ignored: the run's seed decides.
+ * Makes layers that draw random numbers take them from the pass (`compute/phase-pass.ts`), and not
+ * from TF.js's own generator. They compute what they do in tfjs-layers 4.22. A layer's own `seed`
+ * is ignored: the run's seed decides.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import { inputOf, type Layer } from './layers.ts';
 import type { Pass } from './pass.ts';
 
-/** Computes the output of a noise layer in training; undefined if the layer's settings make it return its input. */
+/**
+ * Computes the output of a noise layer in training; undefined if the layer's settings make it
+ * return its input.
+ */
 type Noisy = (tf: Tf, config: Config, input: Tensor, noise: Pass['noise']) => Tensor | undefined;
 
 interface Config {
@@ -22,19 +26,31 @@ const noisyLayers: Readonly<Record<string, Noisy>> = {
   /** Sets random elements to zero (Srivastava et al. 2014). */
   Dropout: (tf, { rate, noiseShape }, input, noise) => dropout(tf, rate, input, noise, noiseShape),
   /** Sets whole random channels of [batch, steps, channels] to zero (Tompson et al. 2015). */
-  SpatialDropout1D: (tf, { rate }, input, noise) => dropout(tf, rate, input, noise, [null, 1, null]),
-  GaussianNoise: (tf, { stddev }, input, noise) => (stddev > 0 ? tf.add(tf.mul(noise('normal', input.shape), stddev), input) : undefined),
+  SpatialDropout1D: (tf, { rate }, input, noise) =>
+    dropout(tf, rate, input, noise, [null, 1, null]),
+  GaussianNoise: (tf, { stddev }, input, noise) =>
+    stddev > 0 ? tf.add(tf.mul(noise('normal', input.shape), stddev), input) : undefined,
   GaussianDropout: (tf, { rate }, input, noise) =>
-    isFraction(rate) ? tf.mul(input, tf.add(tf.mul(noise('normal', input.shape), Math.sqrt(rate / (1 - rate))), 1)) : undefined,
+    isFraction(rate)
+      ? tf.mul(input, tf.add(tf.mul(noise('normal', input.shape), Math.sqrt(rate / (1 - rate))), 1))
+      : undefined,
   AlphaDropout: (tf, { rate, noiseShape }, input, noise) =>
     isFraction(rate) ? alphaDropout(tf, rate, input, noise, noiseShape) : undefined,
 };
 
-/** Makes a noise layer take its random numbers from the current pass. Returns false for any other layer. */
+/**
+ * Makes a noise layer take its random numbers from the current pass. Returns false for any other
+ * layer.
+ */
 export function feedNoise(tf: Tf, layer: Layer, currentPass: () => Pass): boolean {
-  const noisy = Object.hasOwn(noisyLayers, layer.getClassName()) ? noisyLayers[layer.getClassName()] : undefined;
+  const noisy = Object.hasOwn(noisyLayers, layer.getClassName())
+    ? noisyLayers[layer.getClassName()]
+    : undefined;
   if (noisy === undefined) return false;
-  const config = { ...layer.getConfig(), noiseShape: (layer as { noiseShape?: Config['noiseShape'] }).noiseShape } as unknown as Config;
+  const config = {
+    ...layer.getConfig(),
+    noiseShape: (layer as { noiseShape?: Config['noiseShape'] }).noiseShape,
+  } as unknown as Config;
   layer.call = (inputs) =>
     tf.tidy(() => {
       const input = inputOf(inputs);
@@ -45,18 +61,39 @@ export function feedNoise(tf: Tf, layer: Layer, currentPass: () => Pass): boolea
 }
 
 /** Draws the mask of dropout: 1 with probability 1 - rate, else 0. */
-function kept(tf: Tf, rate: number, input: Tensor, noise: Pass['noise'], noiseShape: Config['noiseShape']): Tensor {
+function kept(
+  tf: Tf,
+  rate: number,
+  input: Tensor,
+  noise: Pass['noise'],
+  noiseShape: Config['noiseShape'],
+): Tensor {
   const shape = (noiseShape ?? input.shape).map((size, axis) => size ?? input.shape[axis]!);
   return tf.floor(tf.add(noise('uniform', shape), 1 - rate));
 }
 
-function dropout(tf: Tf, rate: number, input: Tensor, noise: Pass['noise'], noiseShape: Config['noiseShape']): Tensor | undefined {
+function dropout(
+  tf: Tf,
+  rate: number,
+  input: Tensor,
+  noise: Pass['noise'],
+  noiseShape: Config['noiseShape'],
+): Tensor | undefined {
   if (!isFraction(rate)) return undefined;
   return tf.mul(input, tf.div(kept(tf, rate, input, noise, noiseShape), 1 - rate));
 }
 
-/** Sets units to the value at which SELU saturates, and keeps mean and variance (alpha dropout, Klambauer et al. 2017). */
-function alphaDropout(tf: Tf, rate: number, input: Tensor, noise: Pass['noise'], noiseShape: Config['noiseShape']): Tensor {
+/**
+ * Sets units to the value at which SELU saturates, and keeps mean and variance (alpha dropout,
+ * Klambauer et al. 2017).
+ */
+function alphaDropout(
+  tf: Tf,
+  rate: number,
+  input: Tensor,
+  noise: Pass['noise'],
+  noiseShape: Config['noiseShape'],
+): Tensor {
   const saturated = -1.673_263_242_354_377_2 * 1.050_700_987_355_480_5;
   const mask = kept(tf, rate, input, noise, noiseShape);
   const scale = 1 / Math.sqrt((1 - rate) * (1 + rate * saturated ** 2));

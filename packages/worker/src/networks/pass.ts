@@ -1,17 +1,29 @@
-/** One evaluation of a phase, or of `generate`. It provides what layers may not have of their own, such as randomness. */
+/**
+ * One evaluation of a phase, or of `generate`. It provides what layers may not have of their own,
+ * such as randomness.
+ */
 import type { InputSpec, Tensor } from '@lockstep/shared';
 
 export interface Pass {
-  /** Whether layers compute as in training: true in a phase. Elsewhere they do what Keras calls inference: dropout returns its input. */
+  /**
+   * Whether layers compute as in training: true in a phase. Elsewhere they do what Keras calls
+   * inference: dropout returns its input.
+   */
   readonly training: boolean;
-  /** Draws standard normal numbers, or uniform ones in [0, 1), for the next layer that needs any. Constant to gradients. */
+  /**
+   * Draws standard normal numbers, or uniform ones in [0, 1), for the next layer that needs any.
+   * Constant to gradients.
+   */
   noise(distribution: InputSpec['distribution'], shape: readonly number[]): Tensor;
   /** Reports a batch statistic: a new value for a state of the network (`Network.state`). */
   moment(state: object, value: Tensor): void;
 }
 
 export const inferencePass: Pass = { training: false, noise: noNoise, moment: () => {} };
-/** Pass through networks in training mode, for a phase without noise, whose batch statistics are not used. */
+/**
+ * Pass through networks in training mode, for a phase without noise, whose batch statistics are not
+ * used.
+ */
 export const plainPass: Pass = { training: true, noise: noNoise, moment: () => {} };
 
 function noNoise(): never {

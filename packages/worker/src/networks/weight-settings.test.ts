@@ -18,7 +18,12 @@ const initializers: Record<string, unknown> = {
   randomUniform: tf.initializers.randomUniform({ minval: -0.2, maxval: 0.7, seed: 1 }),
   randomNormal: tf.initializers.randomNormal({ mean: 0.5, stddev: 0.1, seed: 1 }),
   truncatedNormal: tf.initializers.truncatedNormal({ mean: -1, stddev: 0.3, seed: 1 }),
-  varianceScaling: tf.initializers.varianceScaling({ scale: 3, mode: 'fanOut', distribution: 'uniform', seed: 1 }),
+  varianceScaling: tf.initializers.varianceScaling({
+    scale: 3,
+    mode: 'fanOut',
+    distribution: 'uniform',
+    seed: 1,
+  }),
   glorotNormal: tf.initializers.glorotNormal({ seed: 1 }),
   glorotUniform: tf.initializers.glorotUniform({ seed: 1 }),
   heNormal: tf.initializers.heNormal({ seed: 1 }),
@@ -32,13 +37,23 @@ for (const [name, initializer] of Object.entries(initializers)) {
     for (const shape of shapes) {
       const known = initializerFor(initializer as LayerSetting, shape);
       assert.ok(known !== undefined);
-      const theirs = (initializer as { apply(shape: number[]): { dataSync(): Float32Array } }).apply(shape).dataSync();
-      const manifest = { parameters: [{ name, shape, offset: 0, initializer: known }], length: theirs.length, topology: {} };
+      const theirs = (initializer as { apply(shape: number[]): { dataSync(): Float32Array } })
+        .apply(shape)
+        .dataSync();
+      const manifest = {
+        parameters: [{ name, shape, offset: 0, initializer: known }],
+        length: theirs.length,
+        topology: {},
+      };
       const ours = initialFlat(manifest, 1, 0);
       const [their, our] = [moments(theirs), moments(ours)];
-      // Five standard errors of a mean or deviation of this many draws; draws have fixed seeds, so this either always or never passes.
+      // Five standard errors of a mean or deviation of this many draws; draws have fixed seeds, so
+      // this either always or never passes.
       const tolerance = (5 * Math.max(their.deviation, our.deviation)) / Math.sqrt(theirs.length);
-      assert.ok(Math.abs(their.mean - our.mean) <= tolerance + 1e-7, `${shape.join('x')}: means ${their.mean}, ${our.mean}`);
+      assert.ok(
+        Math.abs(their.mean - our.mean) <= tolerance + 1e-7,
+        `${shape.join('x')}: means ${their.mean}, ${our.mean}`,
+      );
       assert.ok(
         Math.abs(their.deviation - our.deviation) <= tolerance + 1e-7,
         `${shape.join('x')}: deviations ${their.deviation}, ${our.deviation}`,
@@ -49,9 +64,17 @@ for (const [name, initializer] of Object.entries(initializers)) {
 
 test('fans are those of tfjs-layers, to the last digit', () => {
   const glorot = tf.initializers.glorotUniform({}) as unknown as LayerSetting;
-  assert.deepEqual(initializerFor(glorot, [100, 128]), { kind: 'uniform', min: -Math.sqrt(3 / 114), max: Math.sqrt(3 / 114) });
+  assert.deepEqual(initializerFor(glorot, [100, 128]), {
+    kind: 'uniform',
+    min: -Math.sqrt(3 / 114),
+    max: Math.sqrt(3 / 114),
+  });
   const he = tf.initializers.heNormal({}) as unknown as LayerSetting;
-  assert.deepEqual(initializerFor(he, [5, 5, 16, 32]), { kind: 'truncated-normal', mean: 0, deviation: Math.sqrt(2 / 400) });
+  assert.deepEqual(initializerFor(he, [5, 5, 16, 32]), {
+    kind: 'truncated-normal',
+    mean: 0,
+    deviation: Math.sqrt(2 / 400),
+  });
 });
 
 test('an initializer that cannot be drawn is not guessed', () => {
@@ -69,10 +92,19 @@ test('an initializer that cannot be drawn is not guessed', () => {
 
 test('the bias of an LSTM with unitForgetBias has ones for its forget gate, and its own initializer elsewhere', async () => {
   const [, , bias] = await parametersOf(
-    tf.layers.lstm({ name: 'loop', units: 2, inputShape: [3, 1], biasInitializer: 'glorotUniform', unitForgetBias: true }),
+    tf.layers.lstm({
+      name: 'loop',
+      units: 2,
+      inputShape: [3, 1],
+      biasInitializer: 'glorotUniform',
+      unitForgetBias: true,
+    }),
   );
   const glorot = tf.initializers.glorotUniform({}) as unknown as LayerSetting;
-  const part = (length: number): unknown => ({ length, initializer: initializerFor(glorot, [length]) });
+  const part = (length: number): unknown => ({
+    length,
+    initializer: initializerFor(glorot, [length]),
+  });
   const ones = { length: 2, initializer: { kind: 'constant', value: 1 } };
   assert.deepEqual(bias!.initializer, { kind: 'parts', parts: [part(2), ones, part(4)] });
 });
@@ -86,13 +118,21 @@ test('recurrent layers are built with the initializers that they have by default
     assert.equal((await parametersOf(layer))[1]!.initializer.kind, 'orthogonal');
 });
 
-async function parametersOf(layer: ReturnType<Tf['layers']['lstm']>): Promise<readonly Parameter[]> {
-  const recipe = { name: 'test', networks: { net: () => tf.sequential({ layers: [layer] }) } } as unknown as Recipe;
+async function parametersOf(
+  layer: ReturnType<Tf['layers']['lstm']>,
+): Promise<readonly Parameter[]> {
+  const recipe = {
+    name: 'test',
+    networks: { net: () => tf.sequential({ layers: [layer] }) },
+  } as unknown as Recipe;
   return (await buildNetworks(tf, recipe))['net']!.manifest.parameters;
 }
 
 function moments(values: ArrayLike<number>): { mean: number; deviation: number } {
   const list = Array.from(values);
   const mean = list.reduce((sum, value) => sum + value, 0) / list.length;
-  return { mean, deviation: Math.sqrt(list.reduce((sum, value) => sum + (value - mean) ** 2, 0) / list.length) };
+  return {
+    mean,
+    deviation: Math.sqrt(list.reduce((sum, value) => sum + (value - mean) ** 2, 0) / list.length),
+  };
 }

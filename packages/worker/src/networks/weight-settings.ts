@@ -1,14 +1,23 @@
-/** Records the settings of weights in `Layer.addWeight`, by which every layer creates them: TF.js's variables do not keep them. */
+/**
+ * Records the settings of weights in `Layer.addWeight`, by which every layer creates them: TF.js's
+ * variables do not keep them.
+ */
 import type { Constraint, ElementInitializer, Initializer, Tensor, Tf } from '@lockstep/shared';
 import { canBeOrthogonal, elementCount } from '@lockstep/shared';
 import type { LayerVariable } from './batch-normalization.ts';
 
 export interface WeightSettings {
-  /** Distribution of the weight's first values, which the coordinator draws. Undefined, with a `problem`, if it cannot. */
+  /**
+   * Distribution of the weight's first values, which the coordinator draws. Undefined, with a
+   * `problem`, if it cannot.
+   */
   readonly initializer: Initializer | undefined;
   readonly constraint?: Constraint;
   readonly regularizer?: { apply(weight: Tensor): Tensor } | null | undefined;
-  /** Identifies the memory in which the weight was created as zeros. If the weight has other memory later, the recipe has set it. */
+  /**
+   * Identifies the memory in which the weight was created as zeros. If the weight has other memory
+   * later, the recipe has set it.
+   */
   readonly zeros: object;
   readonly problem: string | undefined;
 }
@@ -34,17 +43,26 @@ const noted = new WeakMap<object, WeightSettings>();
 const patched = new WeakSet<object>();
 let building = 0;
 
-/** Returns the settings that were recorded for a weight; undefined if it was not made within `notingSettings`. */
+/**
+ * Returns the settings that were recorded for a weight; undefined if it was not made within
+ * `notingSettings`.
+ */
 export function settingsOf(variable: LayerVariable): WeightSettings | undefined {
   return noted.get(variable);
 }
 
-/** Deletes the recorded settings of a weight, so that a model that a recipe returns a second time is not taken for a new one. */
+/**
+ * Deletes the recorded settings of a weight, so that a model that a recipe returns a second time is
+ * not taken for a new one.
+ */
 export function forgetSettings(variable: LayerVariable): void {
   noted.delete(variable);
 }
 
-/** Records the settings of the weights that `build` creates. They start as zeros: the real ones come from the coordinator. */
+/**
+ * Records the settings of the weights that `build` creates. They start as zeros: the real ones come
+ * from the coordinator.
+ */
 export async function notingSettings<T>(tf: Tf, build: () => Promise<T>): Promise<T> {
   patchAddWeight(tf);
   building += 1;
@@ -61,8 +79,28 @@ function patchAddWeight(tf: Tf): void {
   patched.add(prototype);
   const original = prototype.addWeight;
   const zeros = tf.initializers.zeros();
-  prototype.addWeight = function (name, shape, dtype, initializer, regularizer, trainable, constraint, ...rest) {
-    if (building === 0) return original.call(this, name, shape, dtype, initializer, regularizer, trainable, constraint, ...rest);
+  prototype.addWeight = function (
+    name,
+    shape,
+    dtype,
+    initializer,
+    regularizer,
+    trainable,
+    constraint,
+    ...rest
+  ) {
+    if (building === 0)
+      return original.call(
+        this,
+        name,
+        shape,
+        dtype,
+        initializer,
+        regularizer,
+        trainable,
+        constraint,
+        ...rest,
+      );
     const known = initializerFor(initializer, shape, this.biasInitializer);
     const constrained = constraint ? constraintFor(constraint, shape) : {};
     const problem =
@@ -71,16 +109,41 @@ function patchAddWeight(tf: Tf): void {
         : known === undefined
           ? `initializes '${name}' [${shape.join(', ')}] with ${initializer.getClassName()}, which Lockstep does not implement: use one of ${knownInitializers}`
           : undefined;
-    const variable = original.call(this, name, shape, dtype, zeros, undefined, trainable) as LayerVariable;
+    const variable = original.call(
+      this,
+      name,
+      shape,
+      dtype,
+      zeros,
+      undefined,
+      trainable,
+    ) as LayerVariable;
     const described = problem === undefined ? undefined : `layer '${this.name}' ${problem}`;
-    noted.set(variable, { ...constrained, initializer: known, regularizer, zeros: variable.val.dataId, problem: described });
+    noted.set(variable, {
+      ...constrained,
+      initializer: known,
+      regularizer,
+      zeros: variable.val.dataId,
+      problem: described,
+    });
     return variable;
   };
 }
 
-/** Converts a constraint for the coordinator. Undefined for a user's class, and for an axis that the parameter does not have. */
-function constraintFor(constraint: LayerSetting, shape: readonly number[]): { readonly constraint: Constraint } | undefined {
-  const config = constraint.getConfig() as { minValue?: number; maxValue?: number; rate?: number; axis?: number };
+/**
+ * Converts a constraint for the coordinator. Undefined for a user's class, and for an axis that the
+ * parameter does not have.
+ */
+function constraintFor(
+  constraint: LayerSetting,
+  shape: readonly number[],
+): { readonly constraint: Constraint } | undefined {
+  const config = constraint.getConfig() as {
+    minValue?: number;
+    maxValue?: number;
+    rate?: number;
+    axis?: number;
+  };
   const { axis: given = 0, rate = 1 } = config;
   const axis = given < 0 ? shape.length + given : given;
   const norm = (min: number, max: number) =>
@@ -98,8 +161,9 @@ const knownInitializers =
   'zeros, ones, constant, randomNormal, randomUniform, truncatedNormal, varianceScaling, glorotNormal, glorotUniform, heNormal, heUniform, leCunNormal, leCunUniform, orthogonal, identity';
 
 /**
- * Converts an initializer for the coordinator, with fans as in tfjs-layers 4.22. The run's seed replaces the initializer's own. Undefined
- * for a user's class, an identity that is not square, and an orthogonal matrix that would take minutes.
+ * Converts an initializer for the coordinator, with fans as in tfjs-layers 4.22. The run's seed
+ * replaces the initializer's own. Undefined for a user's class, an identity that is not square, and
+ * an orthogonal matrix that would take minutes.
  */
 export function initializerFor(
   initializer: LayerSetting,
@@ -119,9 +183,15 @@ export function initializerFor(
   }
 }
 
-/** An LSTM's `unitForgetBias`, a class without a name: ones for the forget gate, the second of four (Jozefowicz et al. 2015). */
+/**
+ * An LSTM's `unitForgetBias`, a class without a name: ones for the forget gate, the second of four
+ * (Jozefowicz et al. 2015).
+ */
 function forgetBias(bias: LayerSetting, units: number): Initializer | undefined {
-  const [input, others] = [elementInitializerFor(bias, [units]), elementInitializerFor(bias, [2 * units])];
+  const [input, others] = [
+    elementInitializerFor(bias, [units]),
+    elementInitializerFor(bias, [2 * units]),
+  ];
   if (input === undefined || others === undefined) return undefined;
   const parts = [
     { length: units, initializer: input },
@@ -131,7 +201,10 @@ function forgetBias(bias: LayerSetting, units: number): Initializer | undefined 
   return { kind: 'parts', parts };
 }
 
-function elementInitializerFor(initializer: LayerSetting, shape: readonly number[]): ElementInitializer | undefined {
+function elementInitializerFor(
+  initializer: LayerSetting,
+  shape: readonly number[],
+): ElementInitializer | undefined {
   const config = initializer.getConfig();
   const number = (key: string): number => config[key] as number;
   const known: Readonly<Record<string, () => ElementInitializer>> = {
@@ -140,14 +213,29 @@ function elementInitializerFor(initializer: LayerSetting, shape: readonly number
     Constant: () => ({ kind: 'constant', value: number('value') }),
     RandomUniform: () => ({ kind: 'uniform', min: number('minval'), max: number('maxval') }),
     RandomNormal: () => ({ kind: 'normal', mean: number('mean'), deviation: number('stddev') }),
-    TruncatedNormal: () => ({ kind: 'truncated-normal', mean: number('mean'), deviation: number('stddev') }),
+    TruncatedNormal: () => ({
+      kind: 'truncated-normal',
+      mean: number('mean'),
+      deviation: number('stddev'),
+    }),
     // Glorot, He and LeCun initializers all call themselves VarianceScaling, as in Keras.
-    VarianceScaling: () => varianceScaling(number('scale'), config['mode'] as string, config['distribution'] as string, shape),
+    VarianceScaling: () =>
+      varianceScaling(
+        number('scale'),
+        config['mode'] as string,
+        config['distribution'] as string,
+        shape,
+      ),
   };
   return known[initializer.getClassName()]?.();
 }
 
-function varianceScaling(scale: number, mode: string, distribution: string, shape: readonly number[]): ElementInitializer {
+function varianceScaling(
+  scale: number,
+  mode: string,
+  distribution: string,
+  shape: readonly number[],
+): ElementInitializer {
   const [fanIn, fanOut] = fans(shape);
   const fan = mode === 'fanIn' ? fanIn : mode === 'fanOut' ? fanOut : (fanIn + fanOut) / 2;
   const variance = scale / Math.max(1, fan);
@@ -158,7 +246,10 @@ function varianceScaling(scale: number, mode: string, distribution: string, shap
   return { kind: 'truncated-normal', mean: 0, deviation: Math.sqrt(variance) };
 }
 
-/** Fan-in and fan-out of a kernel of this shape. Kernels of rank 3 to 5 are convolutions, channels last. */
+/**
+ * Fan-in and fan-out of a kernel of this shape. Kernels of rank 3 to 5 are convolutions, channels
+ * last.
+ */
 function fans(shape: readonly number[]): [number, number] {
   if (shape.length === 2) return [shape[0]!, shape[1]!];
   if (shape.length >= 3 && shape.length <= 5) {

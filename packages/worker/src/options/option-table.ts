@@ -16,8 +16,16 @@ import {
 } from '@lockstep/shared';
 
 export const optionTable = {
-  connect: { default: 'tcp://127.0.0.1:5555', describe: 'Address of the coordinator: tcp://HOST:PORT or ipc://PATH', check: address },
-  key: { describe: 'Key file, if the coordinator has --keys. Only its owner may be able to read it (-: standard input)', check: filePath },
+  connect: {
+    default: 'tcp://127.0.0.1:5555',
+    describe: 'Address of the coordinator: tcp://HOST:PORT or ipc://PATH',
+    check: address,
+  },
+  key: {
+    describe:
+      'Key file, if the coordinator has --keys. Only its owner may be able to read it (-: standard input)',
+    check: filePath,
+  },
   gpu: {
     describe: 'Use only this GPU: its index or, with cuda, the UUID of a GPU or MIG instance',
     placeholder: 'GPU',
@@ -32,19 +40,35 @@ export const optionTable = {
       'Use this many processes, one for each GPU if there are any, as one worker (0: one for each GPU). They share what the network carries',
     check: whole(0, 64),
   },
-  backend: { default: 'auto', describe: `What to compute with. auto tries ${autoBackends.join(', ')}`, check: choice(backendChoices) },
+  backend: {
+    default: 'auto',
+    describe: `What to compute with. auto tries ${autoBackends.join(', ')}`,
+    check: choice(backendChoices),
+  },
   recipe: { describe: 'Recipe file, if the recipe of the run is not built in', check: filePath },
   data: {
     defaultDescription: 'the coordinator sends the samples',
-    describe: "Copy of the coordinator's --data, or the same on a shared disk. The worker then reads samples there",
+    describe:
+      "Copy of the coordinator's --data, or the same on a shared disk. The worker then reads samples there",
     check: filePath,
   },
-  pictureSize: { describe: "With --data: the coordinator's --picture-size", placeholder: 'SIZE', check: text },
-  fields: { describe: "With --data: the coordinator's --fields", placeholder: 'INPUT=FIELD,...', check: text },
+  pictureSize: {
+    describe: "With --data: the coordinator's --picture-size",
+    placeholder: 'SIZE',
+    check: text,
+  },
+  fields: {
+    describe: "With --data: the coordinator's --fields",
+    placeholder: 'INPUT=FIELD,...',
+    check: text,
+  },
   columns: { ...tableOptions.columns, describe: "With --data: the coordinator's --columns" },
   sheet: { ...tableOptions.sheet, describe: "With --data: the coordinator's --sheet" },
   decimal: { ...tableOptions.decimal, describe: "With --data: the coordinator's --decimal" },
-  tokenizer: { describe: "With --data of text: the run's tokenizer.json, or a folder with it", check: filePath },
+  tokenizer: {
+    describe: "With --data of text: the run's tokenizer.json, or a folder with it",
+    check: filePath,
+  },
   holdOut: { describe: "With --data: the coordinator's --hold-out", check: real(1e-6, 0.999999) },
   folders: {
     default: 'auto',
@@ -52,7 +76,8 @@ export const optionTable = {
     check: choice(['auto', 'splits', 'classes', 'none'] as const),
   },
   runConfig: {
-    describe: "With --data: the run's config.json, which says how to read it, in place of the coordinator's options",
+    describe:
+      "With --data: the run's config.json, which says how to read it, in place of the coordinator's options",
     check: filePath,
   },
   name: {
@@ -63,12 +88,22 @@ export const optionTable = {
   },
   metricsPort: {
     defaultDescription: 'no metrics',
-    describe: 'HTTP port of /metrics, with the metrics of this worker and its GPUs (0: any free one)',
+    describe:
+      'HTTP port of /metrics, with the metrics of this worker and its GPUs (0: any free one)',
     check: whole(0, 65535),
   },
-  metricsHost: { default: '127.0.0.1', describe: 'Address of the HTTP port', placeholder: 'HOST', check: text },
+  metricsHost: {
+    default: '127.0.0.1',
+    describe: 'Address of the HTTP port',
+    placeholder: 'HOST',
+    check: text,
+  },
   metricsToken: { describe: 'File with the token that the HTTP port asks for', check: filePath },
-  reconnectTimeout: { default: 300, describe: 'Seconds to look for a coordinator, also after losing it', check: real(1, 7 * 24 * 3600) },
+  reconnectTimeout: {
+    default: 300,
+    describe: 'Seconds to look for a coordinator, also after losing it',
+    check: real(1, 7 * 24 * 3600),
+  },
   logLevel: { default: 'info', describe: 'Least important lines to log', check: choice(logLevels) },
 } as const satisfies OptionTable;
 

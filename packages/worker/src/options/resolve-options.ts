@@ -1,5 +1,12 @@
 import { hostname } from 'node:os';
-import { backendsWhere, backendTable, type HelpGroup, LockstepError, type PeerId, readOptions } from '@lockstep/shared';
+import {
+  backendsWhere,
+  backendTable,
+  type HelpGroup,
+  LockstepError,
+  type PeerId,
+  readOptions,
+} from '@lockstep/shared';
 import { type Options, optionTable } from './option-table.ts';
 
 const groups: readonly HelpGroup<keyof Options>[] = [
@@ -11,18 +18,36 @@ const groups: readonly HelpGroup<keyof Options>[] = [
   {
     title: 'Reading the data here instead of receiving it',
     common: [],
-    others: ['data', 'pictureSize', 'fields', 'columns', 'sheet', 'decimal', 'tokenizer', 'runConfig', 'holdOut', 'folders'],
+    others: [
+      'data',
+      'pictureSize',
+      'fields',
+      'columns',
+      'sheet',
+      'decimal',
+      'tokenizer',
+      'runConfig',
+      'holdOut',
+      'folders',
+    ],
   },
 ];
 const usage = {
   name: 'worker',
-  purpose: 'Computes gradients for a coordinator, on one GPU or one CPU core. It can be started before the coordinator.',
+  purpose:
+    'Computes gradients for a coordinator, on one GPU or one CPU core. It can be started before the coordinator.',
   groups,
   examples: [
     ['worker --gpu 0', 'join the coordinator on this machine with GPU 0'],
     ['worker --gpu 1 --connect tcp://trainer:5555', 'join a coordinator on another machine'],
-    ['worker --processes 0 --connect tcp://trainer:5555', 'the same with all GPUs of this machine as one worker'],
-    ['worker --connect tcp://trainer:5555 --key worker.key', 'join a coordinator that asks for keys'],
+    [
+      'worker --processes 0 --connect tcp://trainer:5555',
+      'the same with all GPUs of this machine as one worker',
+    ],
+    [
+      'worker --connect tcp://trainer:5555 --key worker.key',
+      'join a coordinator that asks for keys',
+    ],
     ['worker --backend webgpu', 'use the first GPU of any vendor'],
     ['worker --backend wasm', 'use one CPU core, without any native library'],
   ],
@@ -34,13 +59,19 @@ export async function resolveOptions(argv: readonly string[]): Promise<Options> 
   return Object.freeze(options);
 }
 
-/** The name of a worker without --name. It ends with digits of `peer`: host and process can be equal in containers, and names cannot. */
+/**
+ * The name of a worker without --name. It ends with digits of `peer`: host and process can be equal
+ * in containers, and names cannot.
+ */
 export function defaultName({ gpu }: Pick<Options, 'gpu'>, peer: PeerId): string {
   const device = gpu === undefined ? process.pid : `gpu${gpu.replaceAll('/', '-')}`;
   return `${hostname()}-${device}-${peer.slice(0, 6)}`;
 }
 
-/** Checks that --gpu fits --backend and --processes. With --gpu, `auto` is the backend that can use that GPU. */
+/**
+ * Checks that --gpu fits --backend and --processes. With --gpu, `auto` is the backend that can use
+ * that GPU.
+ */
 function checkGpu(gpu: string, { backend, processes }: Options): void {
   const refuse = (problem: string): never => {
     throw new LockstepError('usage', `--gpu ${gpu}${problem}`);
@@ -54,5 +85,8 @@ function checkGpu(gpu: string, { backend, processes }: Options): void {
   if (runsOn === 'any-gpu' && !/^\d+$/.test(gpu))
     refuse(`: only NVIDIA's GPUs have UUIDs. Give --backend ${backend} the index of an adapter.`);
   const others = backendsWhere((traits) => traits.runsOn !== 'cpu');
-  if (runsOn === 'cpu') refuse(` contradicts --backend ${backend}, which runs on the CPU. Drop one of them, or use --backend ${others}.`);
+  if (runsOn === 'cpu')
+    refuse(
+      ` contradicts --backend ${backend}, which runs on the CPU. Drop one of them, or use --backend ${others}.`,
+    );
 }

@@ -13,12 +13,18 @@ import { createReplicaAnswering } from './replica-answering.ts';
 
 type Asked<Kind extends Question['ask']> = Extract<Question, { ask: Kind }>;
 
-/** Creates the function that answers a worker's requests, one after the other. It rejects with a LockstepError, except for bugs. */
-export function createAnswering(load: typeof loadBackend = loadBackend): (question: Question) => Promise<Answers[Question['ask']]> {
+/**
+ * Creates the function that answers a worker's requests, one after the other. It rejects with a
+ * LockstepError, except for bugs.
+ */
+export function createAnswering(
+  load: typeof loadBackend = loadBackend,
+): (question: Question) => Promise<Answers[Question['ask']]> {
   const sharing = createSharing();
   const { warn } = createLog({ level: 'warn' });
   // On this host alone, as for a coordinator that is no network's.
-  const openMesh = async (peer: string): Promise<Mesh> => createMesh(await openListener('', peer, undefined), systemClock);
+  const openMesh = async (peer: string): Promise<Mesh> =>
+    createMesh(await openListener('', peer, undefined), systemClock);
   const replicas = createReplicaAnswering({ sharing, openMesh, clock: systemClock, warn });
   let backend: Backend;
   let settings: RunSettings;
@@ -26,7 +32,11 @@ export function createAnswering(load: typeof loadBackend = loadBackend): (questi
   /** Number of the last answer to a job: the version of its arrays in shared memory. */
   let answers = 0;
 
-  async function prepare({ run, recipeFile, region }: Asked<'prepare'>): Promise<Answers['prepare']> {
+  async function prepare({
+    run,
+    recipeFile,
+    region,
+  }: Asked<'prepare'>): Promise<Answers['prepare']> {
     sharing.open(region);
     replicas.drop();
     settings = run;
@@ -38,27 +48,50 @@ export function createAnswering(load: typeof loadBackend = loadBackend): (questi
     let remark: string | undefined;
     const fingerprint = await compute.fingerprint((sentence) => (remark = sentence));
     const carrier = sharing.carrier().name;
-    const device = { isNormInBlocks: compute.isNormInBlocks === true, replicaCheck: (await compute.checkReplica?.(warn)) ?? {} };
+    const device = {
+      isNormInBlocks: compute.isNormInBlocks === true,
+      replicaCheck: (await compute.checkReplica?.(warn)) ?? {},
+    };
     return { manifests, longestGradient, rounded, fingerprint, remark, carrier, ...device };
   }
 
-  async function computeTask({ task, cargo, ...packed }: Asked<'compute'>): Promise<Answers['compute']> {
+  async function computeTask({
+    task,
+    cargo,
+    ...packed
+  }: Asked<'compute'>): Promise<Answers['compute']> {
     const { setWeights, longestGradient, drawAhead } = compute!;
     if (task.task === 'gradient') replicas.drop();
     answers += 1;
     const version = answers;
-    const { weights, states, averages, samples } = tensorsOf(flatsOf(sharing.carrier(), packed), cargo)!;
-    for (const [index, network] of cargo.sends.entries()) setWeights(network, cargo.versions[network]!, weights[index]!, states[network]);
-    const run = compute![task.task] as (job: object) => Promise<GradientAnswer | GradientAnswer['outcomes'] | Float32Array>;
+    const { weights, states, averages, samples } = tensorsOf(
+      flatsOf(sharing.carrier(), packed),
+      cargo,
+    )!;
+    for (const [index, network] of cargo.sends.entries())
+      setWeights(network, cargo.versions[network]!, weights[index]!, states[network]);
+    const run = compute![task.task] as (
+      job: object,
+    ) => Promise<GradientAnswer | GradientAnswer['outcomes'] | Float32Array>;
     const found = await run({ ...task, samples, averages });
     const none = { nodes: [], outcomes: [], flats: [] };
     const { flats, ...answer }: GradientAnswer =
-      found instanceof Float32Array ? { ...none, flats: [found] } : Array.isArray(found) ? { ...none, outcomes: found } : found;
-    const keyed = flats.map((live, index) => ({ key: String(index), version, room: longestGradient, live }));
+      found instanceof Float32Array
+        ? { ...none, flats: [found] }
+        : Array.isArray(found)
+          ? { ...none, outcomes: found }
+          : found;
+    const keyed = flats.map((live, index) => ({
+      key: String(index),
+      version,
+      room: longestGradient,
+      live,
+    }));
     const tensors = atOnce(sharing.carrier().pack(keyed));
     if (tensors.frames.length === 0) flats.forEach(free);
     // After this answer, draws the inputs of the next round, which usually brings the same shards.
-    if (task.task === 'gradient') setImmediate(() => drawAhead({ round: task.round + 1, shards: task.shards }));
+    if (task.task === 'gradient')
+      setImmediate(() => drawAhead({ round: task.round + 1, shards: task.shards }));
     return { ...answer, ...tensors };
   }
 
@@ -67,7 +100,13 @@ export function createAnswering(load: typeof loadBackend = loadBackend): (questi
       case 'load': {
         const { backend: loaded, skipped } = await load(question.backend, question.gpu);
         backend = loaded;
-        return { backend: loaded.name, device: loaded.device, remark: loaded.remark, skipped, region: sharing.offer };
+        return {
+          backend: loaded.name,
+          device: loaded.device,
+          remark: loaded.remark,
+          skipped,
+          region: sharing.offer,
+        };
       }
       case 'prepare':
         return prepare(question);

@@ -13,7 +13,10 @@ process.on('message', (question: Question) => {
     (found) => say({ answer: found }),
     (error: unknown) => {
       const isOurs = error instanceof LockstepError;
-      say({ failed: isOurs ? error.message : stackOf(error), code: isOurs ? error.code : undefined });
+      say({
+        failed: isOurs ? error.message : stackOf(error),
+        code: isOurs ? error.code : undefined,
+      });
     },
   );
 });

@@ -17,13 +17,25 @@ export interface Devices {
   readonly gpus: readonly (string | undefined)[];
 }
 
-/** Number of processes for `--processes 0`: one for each GPU, or one. A missing GPU is reported when the backend loads. */
-export async function processesFor(backend: BackendChoice, environment: NodeJS.ProcessEnv): Promise<number> {
-  const gpus = backend === 'auto' || runsOn(backend, 'nvidia-gpu') ? await visibleGpus(environment).catch(() => []) : [];
+/**
+ * Number of processes for `--processes 0`: one for each GPU, or one. A missing GPU is reported when
+ * the backend loads.
+ */
+export async function processesFor(
+  backend: BackendChoice,
+  environment: NodeJS.ProcessEnv,
+): Promise<number> {
+  const gpus =
+    backend === 'auto' || runsOn(backend, 'nvidia-gpu')
+      ? await visibleGpus(environment).catch(() => [])
+      : [];
   return Math.max(1, gpus.length);
 }
 
-/** Chooses a backend, and a GPU for each process. Throws `gpu-unavailable` if there are GPUs, but too few. */
+/**
+ * Chooses a backend, and a GPU for each process. Throws `gpu-unavailable` if there are GPUs, but
+ * too few.
+ */
 export async function findDevices(
   { backend, processes }: { readonly backend: BackendChoice; readonly processes: number },
   environment: NodeJS.ProcessEnv,
@@ -32,20 +44,31 @@ export async function findDevices(
   const found = await gpusFor(backend, environment, log);
   const indices = Array.from({ length: processes }, (_, index) => String(index));
   if (found === undefined) return { backend, gpus: indices.map(() => undefined) };
-  if (found.length >= processes) return { backend: backend === 'auto' ? autoGpuBackend : backend, gpus: indices };
+  if (found.length >= processes)
+    return { backend: backend === 'auto' ? autoGpuBackend : backend, gpus: indices };
   const advice = `Use --processes ${Math.max(1, found.length)}, or --backend wasm for processes on the CPU.`;
-  throw new LockstepError('gpu-unavailable', `--processes ${processes} takes a GPU for each. Visible: ${describeGpus(found)}. ${advice}`);
+  throw new LockstepError(
+    'gpu-unavailable',
+    `--processes ${processes} takes a GPU for each. Visible: ${describeGpus(found)}. ${advice}`,
+  );
 }
 
 /** The GPUs that processes with this backend can use. Undefined if they need none. */
-async function gpusFor(backend: BackendChoice, environment: NodeJS.ProcessEnv, log: Log): Promise<readonly Gpu[] | undefined> {
-  if (backend !== 'auto') return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment) : undefined;
+async function gpusFor(
+  backend: BackendChoice,
+  environment: NodeJS.ProcessEnv,
+  log: Log,
+): Promise<readonly Gpu[] | undefined> {
+  if (backend !== 'auto')
+    return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment) : undefined;
   try {
     const gpus = await visibleGpus(environment);
     return gpus.length === 0 ? undefined : gpus;
   } catch (error) {
     if (!(error instanceof DriverError)) throw error;
-    log[error.fault === 'slow' ? 'warn' : 'debug'](`The processes compute on the CPU: ${error.message}`);
+    log[error.fault === 'slow' ? 'warn' : 'debug'](
+      `The processes compute on the CPU: ${error.message}`,
+    );
     return undefined;
   }
 }

@@ -1,4 +1,7 @@
-/** One process of a team. If it ends it is replaced, until several in a row have ended before they computed anything. */
+/**
+ * One process of a team. If it ends it is replaced, until several in a row have ended before they
+ * computed anything.
+ */
 import { randomBytes } from 'node:crypto';
 import {
   atOnce,
@@ -14,24 +17,46 @@ import {
 } from '@lockstep/shared';
 import type { GradientAnswer } from '../compute/shard-gradients.ts';
 import type { Run } from '../core/events.ts';
-import { type Cargo, flatsOf, type Loaded, type Prepared, type Question, type Task, type Tensors } from './messages.ts';
+import {
+  type Cargo,
+  flatsOf,
+  type Loaded,
+  type Prepared,
+  type Question,
+  type Task,
+  type Tensors,
+} from './messages.ts';
 import { ProcessEnded, type TeamProcess } from './team-process.ts';
 
 export interface Weights {
   readonly version: number;
   readonly flat: Float32Array;
   readonly state: Float32Array | undefined;
-  /** Version of these weights within the team. It rises with everything that the team is given: arrays of one number have the same bits. */
+  /**
+   * Version of these weights within the team. It rises with everything that the team is given:
+   * arrays of one number have the same bits.
+   */
   readonly number: number;
-  /** For a network with frozen weights: all of its state, for processes that have no weights of `since` or later. `state` then ends before them. */
+  /**
+   * For a network with frozen weights: all of its state, for processes that have no weights of
+   * `since` or later. `state` then ends before them.
+   */
   readonly whole?: { readonly state: Float32Array; readonly since: number };
 }
 
-/** The team's weights of a network after `setWeights`. Frozen ones are kept, since a process that is started again needs them. */
-export function nextWeights(last: Weights | undefined, { state: layout }: Manifest, next: Weights): Weights {
+/**
+ * The team's weights of a network after `setWeights`. Frozen ones are kept, since a process that is
+ * started again needs them.
+ */
+export function nextWeights(
+  last: Weights | undefined,
+  { state: layout }: Manifest,
+  next: Weights,
+): Weights {
   if (layout === undefined || movedLength(layout) === layout.length) return next;
   const { state = new Float32Array(0), number } = next;
-  const whole = state.length === layout.length ? { state: state.slice(), since: number } : last!.whole!;
+  const whole =
+    state.length === layout.length ? { state: state.slice(), since: number } : last!.whole!;
   const moved = state.subarray(0, movedLength(layout));
   whole.state.set(moved);
   return { ...next, state: moved.length === 0 ? undefined : moved, whole };
@@ -82,7 +107,13 @@ interface Life {
 }
 
 function lifeOf(process: TeamProcess): Life {
-  return { process, peer: randomBytes(8).toString('hex'), holds: new Map(), hasComputed: false, failure: undefined };
+  return {
+    process,
+    peer: randomBytes(8).toString('hex'),
+    holds: new Map(),
+    hasComputed: false,
+    failure: undefined,
+  };
 }
 
 export function createMember(options: MemberOptions) {
@@ -92,13 +123,16 @@ export function createMember(options: MemberOptions) {
     ...lives,
     isReady: () => current() !== undefined,
     /**
-     * Has the process compute a job, with the weights that it lacks. The arrays of the answer may be written into, until the process is asked
-     * for something else. Rejects with `ProcessEnded` if the process ended before it answered.
+     * Has the process compute a job, with the weights that it lacks. The arrays of the answer may
+     * be written into, until the process is asked for something else. Rejects with `ProcessEnded`
+     * if the process ended before it answered.
      */
     async compute(task: Task, inputs: Inputs): Promise<GradientAnswer> {
       const life = current();
       if (life === undefined) throw new ProcessEnded('before it was asked');
-      const missing = [...inputs.weights].filter(([network, { number }]) => life.holds.get(network) !== number);
+      const missing = [...inputs.weights].filter(
+        ([network, { number }]) => life.holds.get(network) !== number,
+      );
       const { cargo, flats } = cargoOf(missing, life.holds, inputs);
       const { payload, frames, ...found } = await life.process
         .ask<'compute'>({ ask: 'compute', task, cargo, ...atOnce(carrier().pack(flats)) })
@@ -113,7 +147,9 @@ export function createMember(options: MemberOptions) {
       return {
         peer: life.peer,
         async ask<Kind extends Question['ask']>(question: Extract<Question, { ask: Kind }>) {
-          const answer = await life.process.ask<Kind>(question).catch((error: unknown) => endIfBroken(life, error));
+          const answer = await life.process
+            .ask<Kind>(question)
+            .catch((error: unknown) => endIfBroken(life, error));
           life.hasComputed ||= question.ask === 'round';
           return answer;
         },
@@ -127,7 +163,10 @@ export function createMember(options: MemberOptions) {
   };
 }
 
-/** Starts the process of a member, and another one when that has ended, until several in a row have computed nothing. */
+/**
+ * Starts the process of a member, and another one when that has ended, until several in a row have
+ * computed nothing.
+ */
 function createLives({ index, load, recipeFile, start, carriers, log }: MemberOptions) {
   const name = `Process ${index} of this worker`;
   const peer = String(index);
@@ -168,7 +207,10 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     restarted.catch(({ message }: Error) => log.error(`${message} ${name} is not started again.`));
   }
 
-  async function startAgain({ run, fingerprint }: NonNullable<typeof last>, reason: string): Promise<void> {
+  async function startAgain(
+    { run, fingerprint }: NonNullable<typeof last>,
+    reason: string,
+  ): Promise<void> {
     if (fruitless >= maximumFruitless) throw new LockstepError('compute-failed', reason);
     try {
       await open();
@@ -179,19 +221,30 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
       return startAgain({ run, fingerprint }, error.message);
     }
     isReady = false;
-    throw new LockstepError('numerics-mismatch', `${name} computes other bits than the one before it.`);
+    throw new LockstepError(
+      'numerics-mismatch',
+      `${name} computes other bits than the one before it.`,
+    );
   }
 
-  /** Turns the end of a process into an error for people, where it is not replaced: before the run's networks are built. */
+  /**
+   * Turns the end of a process into an error for people, where it is not replaced: before the run's
+   * networks are built.
+   */
   const explained = <T>(found: Promise<T>): Promise<T> =>
     found.catch((error: unknown): never => {
-      throw error instanceof ProcessEnded ? new LockstepError('compute-failed', `${name} has ended: ${error.message}.`) : error;
+      throw error instanceof ProcessEnded
+        ? new LockstepError('compute-failed', `${name} has ended: ${error.message}.`)
+        : error;
     });
 
   return {
     /** Starts this process of the worker, which loads a backend. */
     open: () => explained(open()),
-    /** Builds the run's networks in the member's process. Waits for one that is being started; rejects if none is started any more. */
+    /**
+     * Builds the run's networks in the member's process. Waits for one that is being started;
+     * rejects if none is started any more.
+     */
     prepare: (run: Run) => restarted.then(() => explained(prepare(run))),
     /** Resolves when the member's process can compute; rejects if none ever can. */
     whenReady: () => restarted,
@@ -202,7 +255,8 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
 
 /** Ends a process whose backend has failed: another one may work, as a restarted worker may. */
 async function endIfBroken(life: Life, error: unknown): Promise<never> {
-  if (!(error instanceof LockstepError && (errorTable[error.code] as ErrorEntry).retryable)) throw error;
+  if (!(error instanceof LockstepError && (errorTable[error.code] as ErrorEntry).retryable))
+    throw error;
   life.failure = error;
   life.process.kill();
   throw new ProcessEnded(await life.process.ended);
@@ -213,15 +267,27 @@ function cargoOf(
   holds: ReadonlyMap<string, number>,
   { averages, samples, number }: Inputs,
 ): { readonly cargo: Cargo; readonly flats: readonly KeyedFlat[] } {
-  const states = missing.flatMap(([network, { number: version, state, whole }]): [string, KeyedFlat][] => {
-    if (whole !== undefined && (holds.get(network) ?? 0) < whole.since)
-      return [[network, { key: `whole state of ${network}`, version, live: whole.state }]];
-    return state === undefined ? [] : [[network, { key: `state of ${network}`, version, live: state }]];
-  });
+  const states = missing.flatMap(
+    ([network, { number: version, state, whole }]): [string, KeyedFlat][] => {
+      if (whole !== undefined && (holds.get(network) ?? 0) < whole.since)
+        return [[network, { key: `whole state of ${network}`, version, live: whole.state }]];
+      return state === undefined
+        ? []
+        : [[network, { key: `state of ${network}`, version, live: state }]];
+    },
+  );
   const flats: KeyedFlat[] = [
-    ...missing.map(([network, { number, flat }]) => ({ key: network, version: number, live: flat })),
+    ...missing.map(([network, { number, flat }]) => ({
+      key: network,
+      version: number,
+      live: flat,
+    })),
     ...states.map(([, flat]) => flat),
-    ...Object.entries(averages).map(([network, live]) => ({ key: `average of ${network}`, version: number, live })),
+    ...Object.entries(averages).map(([network, live]) => ({
+      key: `average of ${network}`,
+      version: number,
+      live,
+    })),
   ];
   if (samples.length > 0) flats.push(samplesFlat(samples, number));
   const cargo = {

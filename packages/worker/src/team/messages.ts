@@ -1,6 +1,7 @@
 /**
- * Messages between a worker and the processes of its team, over Node's IPC channel: a request, then its answer, one at a time. Tensors
- * travel as between a coordinator and its workers: through shared memory, or in the message where there is none.
+ * Messages between a worker and the processes of its team, over Node's IPC channel: a request, then
+ * its answer, one at a time. Tensors travel as between a coordinator and its workers: through
+ * shared memory, or in the message where there is none.
  */
 import {
   atOnce,
@@ -40,18 +41,34 @@ export interface Tensors {
 
 export type Question =
   | { readonly ask: 'load'; readonly backend: BackendChoice; readonly gpu: string | undefined }
-  | { readonly ask: 'prepare'; readonly run: Run; readonly recipeFile: string | undefined; readonly region: RegionOffer | undefined }
+  | {
+      readonly ask: 'prepare';
+      readonly run: Run;
+      readonly recipeFile: string | undefined;
+      readonly region: RegionOffer | undefined;
+    }
   | ({ readonly ask: 'compute'; readonly task: Task; readonly cargo: Cargo } & Tensors)
   | ReplicaQuestion;
 
 /** What the processes of a team are asked during a loan (`team-replica.ts`). */
 export type ReplicaQuestion =
-  /** Keep a replica of the model in these arrays. `peer`: the name by which the other processes know this one. */
-  | ({ readonly ask: 'borrow'; readonly peer: string } & Pick<Loan, 'networks' | 'isNormInBlocks'> & Tensors)
+  /**
+   * Keep a replica of the model in these arrays. `peer`: the name by which the other processes know
+   * this one.
+   */
+  | ({ readonly ask: 'borrow'; readonly peer: string } & Pick<Loan, 'networks' | 'isNormInBlocks'> &
+      Tensors)
   /** Begin a loan. With several `members`, which are processes, they add up among themselves. */
   | { readonly ask: 'resume'; readonly loan: LoanTerms }
-  | ({ readonly ask: 'round'; readonly job: Asked<GradientJob>; readonly sampleBytes: number; readonly addsUp: boolean } & Tensors)
-  /** Apply the total: the one in this array, or without one, that which the processes have added up. */
+  | ({
+      readonly ask: 'round';
+      readonly job: Asked<GradientJob>;
+      readonly sampleBytes: number;
+      readonly addsUp: boolean;
+    } & Tensors)
+  /**
+   * Apply the total: the one in this array, or without one, that which the processes have added up.
+   */
   | ({ readonly ask: 'update'; readonly update: Update } & Tensors)
   | { readonly ask: 'save' };
 
@@ -79,23 +96,31 @@ export interface Prepared {
 export interface Answers {
   readonly load: Loaded;
   readonly prepare: Prepared;
-  /** Answer to a job: one array for each node of the summation tree, or a single one with all pictures or descriptions. */
+  /**
+   * Answer to a job: one array for each node of the summation tree, or a single one with all
+   * pictures or descriptions.
+   */
   readonly compute: Omit<GradientAnswer, 'flats'> & Tensors;
   readonly borrow: { readonly contact: Contact };
   /** `isBroken`: another process sent nothing. */
   readonly resume: { readonly isBroken: boolean };
-  /** After adding up, the outcomes of all shards. Else its own, and an array for each of its nodes. */
+  /**
+   * After adding up, the outcomes of all shards. Else its own, and an array for each of its nodes.
+   */
   readonly round: Answers['compute'] & { readonly isBroken: boolean };
   readonly update: { readonly updated: readonly Updated[] | undefined };
   readonly save: Tensors;
 }
 
 /** Answer of a process, or its error. `code` is undefined for a bug. */
-export type Reply = { readonly answer: Answers[Question['ask']] } | { readonly failed: string; readonly code: ErrorCode | undefined };
+export type Reply =
+  | { readonly answer: Answers[Question['ask']] }
+  | { readonly failed: string; readonly code: ErrorCode | undefined };
 
 export function flatsOf(carrier: Carrier, { payload, frames }: Tensors): Float32Array[] {
   const pieces = frames.map((frame) => [frame]);
   const flats = atOnce(carrier.unpack(payload, pieces));
-  if (flats === undefined || flats === 'damaged') throw new Error('The tensors of a message within the team are not there.');
+  if (flats === undefined || flats === 'damaged')
+    throw new Error('The tensors of a message within the team are not there.');
   return flats;
 }

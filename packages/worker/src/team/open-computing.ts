@@ -12,22 +12,53 @@ import { startTeamProcess } from './team-process.ts';
 export interface Computing {
   readonly backend: string;
   readonly device: string;
-  /** SHA-256 of the data from which this worker reads samples itself, as it is read for the latest run; undefined without --data. */
+  /**
+   * SHA-256 of the data from which this worker reads samples itself, as it is read for the latest
+   * run; undefined without --data.
+   */
   readonly dataSha256: () => string | undefined;
   createCompute(run: Run): Promise<Compute>;
 }
 
-/** Loads what computes for a worker. Throws `backend-unavailable`, `gpu-unavailable` or `data-invalid`. */
+/**
+ * Loads what computes for a worker. Throws `backend-unavailable`, `gpu-unavailable` or
+ * `data-invalid`.
+ */
 export async function openComputing(given: Options, log: Log): Promise<Computing> {
-  const processes = given.processes === 0 ? await processesFor(given.backend, process.env) : given.processes;
-  const { data: path, recipe: recipeFile, pictureSize, fields, holdOut, folders, tokenizer, columns, sheet, decimal } = given;
+  const processes =
+    given.processes === 0 ? await processesFor(given.backend, process.env) : given.processes;
+  const {
+    data: path,
+    recipe: recipeFile,
+    pictureSize,
+    fields,
+    holdOut,
+    folders,
+    tokenizer,
+    columns,
+    sheet,
+    decimal,
+  } = given;
   // Most workers read no data, and its formats take time to load.
   const data = path === undefined ? undefined : await import('../compute/own-samples.ts');
-  const ofRun = given.runConfig === undefined ? undefined : await data?.requestOfRun(given.runConfig);
-  const request = { path, pictureSize, fields, holdOut, folders, tokenizer, table: { columns, sheet, decimal }, ...ofRun };
+  const ofRun =
+    given.runConfig === undefined ? undefined : await data?.requestOfRun(given.runConfig);
+  const request = {
+    path,
+    pictureSize,
+    fields,
+    holdOut,
+    folders,
+    tokenizer,
+    table: { columns, sheet, decimal },
+    ...ofRun,
+  };
   let own = await data?.openOwnData(request, log);
-  const { loaded, ...opened } = await (processes === 1 ? openHere(given) : openWithTeam({ ...given, processes }, log));
-  for (const { backend, reason, level } of loaded.skipped) log[level](`Backend ${backend} was skipped: ${reason}`);
+  const { loaded, ...opened } = await (processes === 1
+    ? openHere(given)
+    : openWithTeam({ ...given, processes }, log));
+  for (const { backend, reason, level } of loaded.skipped)
+    log[level](`Backend ${backend} was skipped: ${reason}`);
   if (loaded.remark !== undefined) log.warn(loaded.remark);
   return {
     backend: loaded.backend,
@@ -38,7 +69,10 @@ export async function openComputing(given: Options, log: Log): Promise<Computing
       const target = run.recipe.given?.target?.column;
       // Only the run tells which column of a table is predicted.
       if (target !== undefined)
-        own = await data?.openOwnData({ ...request, table: { ...request.table, target, hasTarget: true, isPreferred: true } }, log);
+        own = await data?.openOwnData(
+          { ...request, table: { ...request.table, target, hasTarget: true, isPreferred: true } },
+          log,
+        );
       const compute = await opened.createCompute(run, recipe);
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
     },
@@ -48,7 +82,8 @@ export async function openComputing(given: Options, log: Log): Promise<Computing
 async function openHere(options: Options) {
   const { backend, skipped } = await loadBackend(options.backend, options.gpu);
   const { name, device, remark } = backend;
-  const create = (run: Run, recipe: Recipe) => createCompute({ backend: backendFor(run, backend), recipe, run });
+  const create = (run: Run, recipe: Recipe) =>
+    createCompute({ backend: backendFor(run, backend), recipe, run });
   return { loaded: { backend: name, device, remark, skipped }, createCompute: create };
 }
 

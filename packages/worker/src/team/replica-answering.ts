@@ -1,4 +1,7 @@
-/** How a process of a team takes part in its worker's loan: it keeps a replica of its own (`team-replica.ts`). */
+/**
+ * How a process of a team takes part in its worker's loan: it keeps a replica of its own
+ * (`team-replica.ts`).
+ */
 import { atOnce, type Clock, type RunSettings } from '@lockstep/shared';
 import type { Compute } from '../compute/compute.ts';
 import { createReplica } from '../compute/replica/create-replica.ts';
@@ -34,34 +37,66 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
     round = undefined;
   }
 
-  async function gradient({ job, sampleBytes, addsUp, ...tensors }: Asked<'round'>, shardCount: number): Promise<Answers['round']> {
+  async function gradient(
+    { job, sampleBytes, addsUp, ...tensors }: Asked<'round'>,
+    shardCount: number,
+  ): Promise<Answers['round']> {
     const { samples } = tensorsOf(flatsOf(sharing.carrier(), tensors), { sends: [], sampleBytes })!;
     const startMs = clock.nowMs();
-    // A process without shards computes one all the same: the total of the others takes the place of its sum.
+    // A process without shards computes one all the same: the total of the others takes the place
+    // of its sum.
     const shards = job.shards.length > 0 ? job.shards : job.sampled!.slice(0, 1);
-    const { outcomes, sums, copiedBytes } = (round = await replica!.gradient({ ...job, shards, samples }));
-    if (job.shards.length === 0) return { nodes: [], outcomes: [], isBroken: false, ...packed(sharing, 'sum', []) };
-    const answer = { nodes: [...sums!.nodes], outcomes: [...outcomes], isBroken: false, ...(copiedBytes && { copied: copiedBytes }) };
+    const { outcomes, sums, copiedBytes } = (round = await replica!.gradient({
+      ...job,
+      shards,
+      samples,
+    }));
+    if (job.shards.length === 0)
+      return { nodes: [], outcomes: [], isBroken: false, ...packed(sharing, 'sum', []) };
+    const answer = {
+      nodes: [...sums!.nodes],
+      outcomes: [...outcomes],
+      isBroken: false,
+      ...(copiedBytes && { copied: copiedBytes }),
+    };
     if (!addsUp) return { ...answer, ...packed(sharing, 'sum', await onHost(sums!, boxes)) };
     if (group === undefined) return { ...answer, ...packed(sharing, 'sum', []) };
-    const exchange = () => allReduce(group!, sums!, { round: job.round, shardCount, outcomes, nowMs: clock.nowMs });
-    const reduced = await group.within(job.round, patience.after(clock.nowMs() - startMs), exchange).catch(undefinedIfMissing);
+    const exchange = () =>
+      allReduce(group!, sums!, { round: job.round, shardCount, outcomes, nowMs: clock.nowMs });
+    const reduced = await group
+      .within(job.round, patience.after(clock.nowMs() - startMs), exchange)
+      .catch(undefinedIfMissing);
     patience.note(clock.nowMs() - startMs);
-    return { ...answer, outcomes: [...(reduced?.outcomes ?? [])], isBroken: reduced === undefined, ...packed(sharing, 'sum', []) };
+    return {
+      ...answer,
+      outcomes: [...(reduced?.outcomes ?? [])],
+      isBroken: reduced === undefined,
+      ...packed(sharing, 'sum', []),
+    };
   }
 
-  async function answer(question: ReplicaQuestion, compute: Compute, run: RunSettings): Promise<Answers[ReplicaQuestion['ask']]> {
+  async function answer(
+    question: ReplicaQuestion,
+    compute: Compute,
+    run: RunSettings,
+  ): Promise<Answers[ReplicaQuestion['ask']]> {
     if (question.ask !== 'update') endRound(true);
     switch (question.ask) {
       case 'borrow':
         drop();
-        replica = await createReplica(compute, run, { ...question, flats: flatsOf(sharing.carrier(), question), warn }, clock);
+        replica = await createReplica(
+          compute,
+          run,
+          { ...question, flats: flatsOf(sharing.carrier(), question), warn },
+          clock,
+        );
         return { contact: (mesh ??= await openMesh(question.peer)).contact };
       case 'resume': {
         const { loan } = question;
         await replica!.resume(loan);
         patience = createPatience(loan.timeoutMs);
-        group = loan.members.length > 1 ? await mesh!.join(loan).catch(undefinedIfMissing) : undefined;
+        group =
+          loan.members.length > 1 ? await mesh!.join(loan).catch(undefinedIfMissing) : undefined;
         return { isBroken: loan.members.length > 1 && group === undefined };
       }
       case 'round':
@@ -89,14 +124,25 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
 
 async function onHost(sums: Sums, boxes: Boxes): Promise<Float32Array[]> {
   const whole = { start: 0, end: sums.length };
-  const flats = sums.nodes.map((_, index) => sums.read(index, whole, () => boxes.box(`${index} of ${whole.end}`, whole.end)));
+  const flats = sums.nodes.map((_, index) =>
+    sums.read(index, whole, () => boxes.box(`${index} of ${whole.end}`, whole.end)),
+  );
   await sums.copied();
   return flats;
 }
 
 function packed(sharing: Sharing, name: string, flats: readonly Float32Array[]): Tensors {
-  // A version of NaN equals none that shared memory holds, and a new view has no checksum remembered.
-  return atOnce(sharing.carrier().pack(flats.map((flat, index) => ({ key: `${name} ${index}`, version: NaN, live: flat.subarray() }))));
+  // A version of NaN equals none that shared memory holds, and a new view has no checksum
+  // remembered.
+  return atOnce(
+    sharing.carrier().pack(
+      flats.map((flat, index) => ({
+        key: `${name} ${index}`,
+        version: NaN,
+        live: flat.subarray(),
+      })),
+    ),
+  );
 }
 
 function undefinedIfMissing(error: unknown): undefined {

@@ -1,4 +1,7 @@
-/** A process of a team. It has a process group of its own, so that Ctrl-C reaches the worker alone, and ends when the worker does. */
+/**
+ * A process of a team. It has a process group of its own, so that Ctrl-C reaches the worker alone,
+ * and ends when the worker does.
+ */
 import { fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,18 +12,34 @@ import type { Answers, Question, Reply } from './messages.ts';
 export class ProcessEnded extends Error {}
 
 export interface TeamProcess {
-  /** Sends a request. Answers come in the order of requests. Rejects with `ProcessEnded`, or with the process's own LockstepError. */
-  ask<Kind extends Question['ask']>(question: Extract<Question, { ask: Kind }>): Promise<Answers[Kind]>;
-  /** Resolves when the process has ended, with the signal or exit code: 'SIGKILL', 'exit code 5'. */
+  /**
+   * Sends a request. Answers come in the order of requests. Rejects with `ProcessEnded`, or with
+   * the process's own LockstepError.
+   */
+  ask<Kind extends Question['ask']>(
+    question: Extract<Question, { ask: Kind }>,
+  ): Promise<Answers[Kind]>;
+  /**
+   * Resolves when the process has ended, with the signal or exit code: 'SIGKILL', 'exit code 5'.
+   */
   readonly ended: Promise<string>;
   kill(): void;
 }
 
-/** Starts one process of a team. `launcher`: a command that starts the process, if any (`findLauncher`). */
+/**
+ * Starts one process of a team. `launcher`: a command that starts the process, if any
+ * (`findLauncher`).
+ */
 export function startTeamProcess(launcher: readonly string[]): TeamProcess {
   // compute-process.ts in the sources, compute-process.js in dist.
-  const program = new URL(`compute-process${extname(new URL(import.meta.url).pathname)}`, import.meta.url);
-  const [command, ...args] = [...launcher, process.execPath, ...process.execArgv] as [string, ...string[]];
+  const program = new URL(
+    `compute-process${extname(new URL(import.meta.url).pathname)}`,
+    import.meta.url,
+  );
+  const [command, ...args] = [...launcher, process.execPath, ...process.execArgv] as [
+    string,
+    ...string[],
+  ];
   const child = fork(fileURLToPath(program), {
     execPath: command,
     execArgv: args,
@@ -28,7 +47,10 @@ export function startTeamProcess(launcher: readonly string[]): TeamProcess {
     serialization: 'advanced',
     detached: true,
   });
-  const asked: { readonly settle: (reply: Reply) => void; readonly fail: (error: Error) => void }[] = [];
+  const asked: {
+    readonly settle: (reply: Reply) => void;
+    readonly fail: (error: Error) => void;
+  }[] = [];
   let how: string | undefined;
   child.on('message', (reply) => asked.shift()!.settle(reply as Reply));
   const ended = new Promise<string>((resolve) => {
@@ -49,7 +71,9 @@ export function startTeamProcess(launcher: readonly string[]): TeamProcess {
       child.send(question, () => {});
       const reply = await replied;
       if ('answer' in reply) return reply.answer as Answers[Kind];
-      throw reply.code === undefined ? new Error(reply.failed) : new LockstepError(reply.code, reply.failed);
+      throw reply.code === undefined
+        ? new Error(reply.failed)
+        : new LockstepError(reply.code, reply.failed);
     },
     ended,
     kill: () => void child.kill('SIGKILL'),

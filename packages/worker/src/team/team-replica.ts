@@ -1,6 +1,7 @@
 /**
- * The replica of a team: each of its processes keeps one. If the team is the only member of its loan, they add up among themselves, as
- * workers of one host do. Otherwise this process adds their sums, so that one copy crosses the network, and hands them the total.
+ * The replica of a team: each of its processes keeps one. If the team is the only member of its
+ * loan, they add up among themselves, as workers of one host do. Otherwise this process adds their
+ * sums, so that one copy crosses the network, and hands them the total.
  *
  * They update only when all have the total, so those that outlive a death are at the same round.
  */
@@ -15,7 +16,13 @@ import {
   type Threads,
 } from '@lockstep/shared';
 import { createScratch, sumsOnHost } from '../compute/replica/host-sums.ts';
-import type { LentNetwork, LoanTerms, Replica, ReplicaOptions, Update } from '../compute/replica/replica.ts';
+import type {
+  LentNetwork,
+  LoanTerms,
+  Replica,
+  ReplicaOptions,
+  Update,
+} from '../compute/replica/replica.ts';
 import { ascending } from '../compute/shard-gradients.ts';
 import { MissingSlices } from '../mesh/inbox.ts';
 import { type Holder, samplesFlat } from './member.ts';
@@ -24,7 +31,10 @@ import type { Answers } from './messages.ts';
 export interface Team {
   /** The processes that can compute now. */
   readonly holders: () => Promise<readonly Holder[]>;
-  /** Asks several processes at once. The answer of one that has ended, or hangs and is ended, is undefined. */
+  /**
+   * Asks several processes at once. The answer of one that has ended, or hangs and is ended, is
+   * undefined.
+   */
   readonly together: <Answer>(
     holders: readonly Holder[],
     ask: (holder: Holder, index: number) => Promise<Answer>,
@@ -34,7 +44,10 @@ export interface Team {
   readonly threads: Threads;
 }
 
-/** The last version that an array got in shared memory. Every process reads it there, and it is written once. */
+/**
+ * The last version that an array got in shared memory. Every process reads it there, and it is
+ * written once.
+ */
 let version = 0;
 
 function keyed(name: string, flats: readonly Float32Array[]): KeyedFlat[] {
@@ -42,18 +55,34 @@ function keyed(name: string, flats: readonly Float32Array[]): KeyedFlat[] {
   return flats.map((live, index) => ({ key: `${name} ${index}`, version, live }));
 }
 
-export async function createTeamReplica(team: Team, lent: readonly LentNetwork[], { isNormInBlocks }: ReplicaOptions): Promise<Replica> {
+export async function createTeamReplica(
+  team: Team,
+  lent: readonly LentNetwork[],
+  { isNormInBlocks }: ReplicaOptions,
+): Promise<Replica> {
   const { together, shardCount } = team;
   // Those that add up among themselves need a shard each.
-  const atMost = async (): Promise<readonly Holder[]> => (await team.holders()).slice(0, shardCount);
+  const atMost = async (): Promise<readonly Holder[]> =>
+    (await team.holders()).slice(0, shardCount);
   const holders = await atMost();
-  const networks = lent.map(({ name, optimizer, slots }) => ({ name, optimizer, slots: Object.keys(slots), scalars: {} }));
+  const networks = lent.map(({ name, optimizer, slots }) => ({
+    name,
+    optimizer,
+    slots: Object.keys(slots),
+    scalars: {},
+  }));
   const model = keyed(
     'lent',
-    lent.flatMap(({ weights, slots, state }) => [weights, ...Object.values(slots), ...(state ? [state] : [])]),
+    lent.flatMap(({ weights, slots, state }) => [
+      weights,
+      ...Object.values(slots),
+      ...(state ? [state] : []),
+    ]),
   );
   const question = { ask: 'borrow', networks, ...(isNormInBlocks && { isNormInBlocks }) } as const;
-  const borrowed = await together(holders, ({ ask, pack, peer }) => ask<'borrow'>({ ...question, peer, ...pack(model) }));
+  const borrowed = await together(holders, ({ ask, pack, peer }) =>
+    ask<'borrow'>({ ...question, peer, ...pack(model) }),
+  );
   const scratch = createScratch();
   /** Whether the processes add up among themselves, in the loan under way. */
   let addsUp = false;
@@ -61,11 +90,23 @@ export async function createTeamReplica(team: Team, lent: readonly LentNetwork[]
     async resume(loan: LoanTerms) {
       const present = await atMost();
       // A process that was started since has no replica.
-      if (borrowed.includes(undefined) || present.length !== holders.length || !holders.every(({ isAlive }) => isAlive())) return false;
+      if (
+        borrowed.includes(undefined) ||
+        present.length !== holders.length ||
+        !holders.every(({ isAlive }) => isAlive())
+      )
+        return false;
       addsUp = loan.members.length === 1;
-      const members = holders.map(({ peer }, index) => ({ peer, contact: borrowed[index]!.contact }));
+      const members = holders.map(({ peer }, index) => ({
+        peer,
+        contact: borrowed[index]!.contact,
+      }));
       const terms = { ...loan, members: addsUp ? members : [], sharesMemory: true } as const;
-      return isWhole(await together(holders, ({ ask, peer }) => ask<'resume'>({ ask: 'resume', loan: { ...terms, peer } })));
+      return isWhole(
+        await together(holders, ({ ask, peer }) =>
+          ask<'resume'>({ ask: 'resume', loan: { ...terms, peer } }),
+        ),
+      );
     },
     async gradient({ shards, samples, shardDone, ...job }) {
       const sampled = ascending(shards);
@@ -73,17 +114,25 @@ export async function createTeamReplica(team: Team, lent: readonly LentNetwork[]
       const flats = samples.length === 0 ? [] : [samplesFlat(samples, -(version += 1))];
       const asked = { ask: 'round', sampleBytes: samples.length, addsUp } as const;
       const answers = await together(holders, ({ ask, pack }, index) =>
-        ask<'round'>({ ...asked, job: { ...job, shards: shares[index]!, sampled }, ...pack(flats) }),
+        ask<'round'>({
+          ...asked,
+          job: { ...job, shards: shares[index]!, sampled },
+          ...pack(flats),
+        }),
       );
       if (!isWhole(answers)) throw new MissingSlices([]);
       const whole = answers as Answers['round'][];
       shards.forEach(() => shardDone?.());
       const rounded = team.rounded[job.phase]!;
       const own = addsUp ? undefined : added(team, holders, whole, rounded);
-      const copied = (way: 'toDevice' | 'fromDevice'): number => whole.reduce((sum, each) => sum + (each.copied?.[way] ?? 0), 0);
+      const copied = (way: 'toDevice' | 'fromDevice'): number =>
+        whole.reduce((sum, each) => sum + (each.copied?.[way] ?? 0), 0);
       return {
         outcomes: addsUp ? whole[0]!.outcomes : whole.flatMap(({ outcomes }) => outcomes),
-        copiedBytes: whole[0]!.copied && { toDevice: copied('toDevice'), fromDevice: copied('fromDevice') },
+        copiedBytes: whole[0]!.copied && {
+          toDevice: copied('toDevice'),
+          fromDevice: copied('fromDevice'),
+        },
         ...(own && { sums: sumsOnHost(own, rounded, shardCount, scratch) }),
         update: (update) => updateAll(team, holders, update, own?.flats[0]),
         close() {},
@@ -94,7 +143,10 @@ export async function createTeamReplica(team: Team, lent: readonly LentNetwork[]
         const [saved] = await together([holder], ({ ask }) => ask<'save'>({ ask: 'save' }));
         if (saved !== undefined) return holder.unpack(saved);
       }
-      throw new LockstepError('compute-failed', 'The processes of this worker have ended, and with them its replica of the model.');
+      throw new LockstepError(
+        'compute-failed',
+        'The processes of this worker have ended, and with them its replica of the model.',
+      );
     },
     isLost: () => !holders.some(({ isAlive }) => isAlive()),
     // Each process frees its replica when it is asked for something else.
@@ -107,7 +159,12 @@ function isWhole(answers: readonly ({ readonly isBroken: boolean } | undefined)[
 }
 
 /** The sum of the team's shards, as far as it has whole subtrees. */
-function added({ shardCount, threads }: Team, holders: readonly Holder[], answers: readonly Answers['round'][], rounded: Rounded) {
+function added(
+  { shardCount, threads }: Team,
+  holders: readonly Holder[],
+  answers: readonly Answers['round'][],
+  rounded: Rounded,
+) {
   const sum = createTreeSum(shardCount, createFlatPool(0), rounded, threads);
   for (const [at, answer] of answers.entries()) {
     const flats = holders[at]!.unpack(answer);
@@ -116,13 +173,24 @@ function added({ shardCount, threads }: Team, holders: readonly Holder[], answer
   return { nodes: sum.sums().map(({ node }) => node), flats: sum.sums().map(({ flat }) => flat) };
 }
 
-/** Has every process update its replica. `total`: of the round, unless the processes have it already. */
-async function updateAll({ together }: Team, holders: readonly Holder[], update: Update, total: Float32Array | undefined) {
+/**
+ * Has every process update its replica. `total`: of the round, unless the processes have it
+ * already.
+ */
+async function updateAll(
+  { together }: Team,
+  holders: readonly Holder[],
+  update: Update,
+  total: Float32Array | undefined,
+) {
   const flats = keyed('total', total === undefined ? [] : [total]);
-  const updates = await together(holders, ({ ask, pack }) => ask<'update'>({ ask: 'update', update, ...pack(flats) }));
+  const updates = await together(holders, ({ ask, pack }) =>
+    ask<'update'>({ ask: 'update', update, ...pack(flats) }),
+  );
   const [first, ...others] = updates.flatMap((each) => each ?? []);
   if (first === undefined) throw new MissingSlices([]);
-  const norms = ({ updated }: Answers['update']): string => JSON.stringify(updated?.map((each) => [each.gradientNorm, each.weightNorm]));
+  const norms = ({ updated }: Answers['update']): string =>
+    JSON.stringify(updated?.map((each) => [each.gradientNorm, each.weightNorm]));
   if (others.every((other) => norms(other) === norms(first))) return first.updated;
   throw new LockstepError(
     'compute-failed',

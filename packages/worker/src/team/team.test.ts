@@ -1,10 +1,21 @@
-/** A team whose processes are played: each answers as a real one does, in this process, and ends when the test says so. */
+/**
+ * A team whose processes are played: each answers as a real one does, in this process, and ends
+ * when the test says so.
+ */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { type Clock, initialFlat, LockstepError, type Log, streams, systemClock, type Tf } from '@lockstep/shared';
+import {
+  type Clock,
+  initialFlat,
+  LockstepError,
+  type Log,
+  streams,
+  systemClock,
+  type Tf,
+} from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import fc from 'fast-check';
 import type { Backend } from '@lockstep/tensorflow';
@@ -19,17 +30,33 @@ import { ProcessEnded, type TeamProcess } from './team-process.ts';
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
 await tf.setBackend('cpu');
 const cpu: Backend = { name: 'cpu', device: 'cpu', tf, compile: (eager) => eager };
-const recipeFile = join(fileURLToPath(import.meta.url), '../../../../../test/fixtures/tiny-gan.mjs');
+const recipeFile = join(
+  fileURLToPath(import.meta.url),
+  '../../../../../test/fixtures/tiny-gan.mjs',
+);
 const { recipe, hash } = await loadRecipe(recipeFile);
 const shardCount = 6;
-const run: Run = { recipe: { name: recipe.name, hash }, seed: 7, batchSize: 12, shardCount, execution: 'eager' };
+const run: Run = {
+  recipe: { name: recipe.name, hash },
+  seed: 7,
+  batchSize: 12,
+  shardCount,
+  execution: 'eager',
+};
 const pixels = Uint8Array.from({ length: 12 * 784 }, (_, index) => (index * 7919) & 0xff);
 const samplesOf = (shards: readonly number[]): Uint8Array =>
-  Uint8Array.from(shards.toSorted((a, b) => a - b).flatMap((shard) => [...pixels.subarray(shard * 2 * 784, (shard + 1) * 2 * 784)]));
+  Uint8Array.from(
+    shards
+      .toSorted((a, b) => a - b)
+      .flatMap((shard) => [...pixels.subarray(shard * 2 * 784, (shard + 1) * 2 * 784)]),
+  );
 
 type Answer = Answers[Question['ask']];
 
-/** `meets`: what becomes of a question; undefined: `change` may change its answer. `index`: of the process, in the order of their starts. */
+/**
+ * `meets`: what becomes of a question; undefined: `change` may change its answer. `index`: of the
+ * process, in the order of their starts.
+ */
 function play(
   meets: (question: Question, index: number) => 'end' | 'hang' | LockstepError | undefined,
   change: (answer: NonNullable<Answer>, index: number) => Answer = (answer) => answer,
@@ -59,7 +86,14 @@ function play(
     };
   };
   const open = (processes: number, clock = systemClock) =>
-    openTeam({ backend: 'wasm', gpus: Array.from({ length: processes }), recipeFile, start, clock, log });
+    openTeam({
+      backend: 'wasm',
+      gpus: Array.from({ length: processes }),
+      recipeFile,
+      start,
+      clock,
+      log,
+    });
   return { said, open };
 }
 
@@ -103,8 +137,15 @@ describe('a team', () => {
     const failure = new LockstepError('compute-failed', 'The GPU has no memory left.');
     const { open, said } = play(({ ask }) => (ask === 'compute' ? failure : undefined));
     const team = withWeights(await (await open(2)).createCompute(run));
-    await assert.rejects(team.gradient({ phase: 1, round: 0, shards: [0, 1], samples: new Uint8Array() }), { message: failure.message });
-    assert.equal(said.filter((sentence) => sentence === `${failure.message} The others compute its shards.`).length, 6);
+    await assert.rejects(
+      team.gradient({ phase: 1, round: 0, shards: [0, 1], samples: new Uint8Array() }),
+      { message: failure.message },
+    );
+    assert.equal(
+      said.filter((sentence) => sentence === `${failure.message} The others compute its shards.`)
+        .length,
+      6,
+    );
     assert.equal(said.filter((sentence) => sentence.endsWith('is not started again.')).length, 2);
   });
 
@@ -114,15 +155,22 @@ describe('a team', () => {
       message: 'Process 0 of this worker has ended: SIGKILL.',
     });
     const team = await play(() => undefined).open(2);
-    await assert.rejects(team.createCompute({ ...run, recipe: { ...run.recipe, hash: 'another' } }), { code: 'recipe-mismatch' });
+    await assert.rejects(
+      team.createCompute({ ...run, recipe: { ...run.recipe, hash: 'another' } }),
+      { code: 'recipe-mismatch' },
+    );
   });
 
   test('refuses processes that compute different bits', async () => {
     const { open } = play(
       () => undefined,
-      (answer, index) => ('fingerprint' in answer ? { ...answer, fingerprint: String(index) } : answer),
+      (answer, index) =>
+        'fingerprint' in answer ? { ...answer, fingerprint: String(index) } : answer,
     );
-    await assert.rejects((await open(2)).createCompute(run), { code: 'numerics-mismatch', message: /^The 2 processes/ });
+    await assert.rejects((await open(2)).createCompute(run), {
+      code: 'numerics-mismatch',
+      message: /^The 2 processes/,
+    });
   });
 
   test('kills a process that hangs, and the others compute its shards', async () => {

@@ -1,7 +1,8 @@
 /**
- * Several processes of one host that compute as one worker (`--processes`), one for each GPU. The network then carries one copy of the
- * weights for the whole host, and one gradient goes back. Each process computes some of the shards, in whole subtrees, and their sums are
- * added here in the coordinator's tree: the bits are those of any other worker.
+ * Several processes of one host that compute as one worker (`--processes`), one for each GPU. The
+ * network then carries one copy of the weights for the whole host, and one gradient goes back. Each
+ * process computes some of the shards, in whole subtrees, and their sums are added here in the
+ * coordinator's tree: the bits are those of any other worker.
  */
 import {
   assignShards,
@@ -40,8 +41,13 @@ export interface TeamOptions extends Devices {
 export async function openTeam({ gpus, backend, recipeFile, start, clock, log }: TeamOptions) {
   // One region for all: what several processes need lies in shared memory once.
   const carriers = createCarriers('auto');
-  const members = gpus.map((gpu, index) => createMember({ index, load: { ask: 'load', backend, gpu }, recipeFile, start, carriers, log }));
-  const threads = createThreads({ count: () => threadsBeside(members.length), warn: (sentence) => log.warn(sentence) });
+  const members = gpus.map((gpu, index) =>
+    createMember({ index, load: { ask: 'load', backend, gpu }, recipeFile, start, carriers, log }),
+  );
+  const threads = createThreads({
+    count: () => threadsBeside(members.length),
+    warn: (sentence) => log.warn(sentence),
+  });
   const [loaded] = await Promise.all(members.map((member) => member.open()));
   return {
     /** Backend and device that the first process has loaded. */
@@ -50,10 +56,19 @@ export async function openTeam({ gpus, backend, recipeFile, start, clock, log }:
     async createCompute(run: Run): Promise<Compute> {
       const [prepared, ...others] = await Promise.all(members.map((member) => member.prepare(run)));
       // One GPU that cannot keep a replica decides for all.
-      const { replicaCheck } = others.find((each) => each.replicaCheck.replicaFault !== undefined) ?? prepared!;
+      const { replicaCheck } =
+        others.find((each) => each.replicaCheck.replicaFault !== undefined) ?? prepared!;
       if (others.every(({ fingerprint }) => fingerprint === prepared!.fingerprint))
-        return createTeamCompute({ run, prepared: { ...prepared!, replicaCheck }, members, threads, clock, log });
-      const advice = 'Start a worker for each GPU instead (--gpu), and the coordinator with --allow-mixed-numerics.';
+        return createTeamCompute({
+          run,
+          prepared: { ...prepared!, replicaCheck },
+          members,
+          threads,
+          clock,
+          log,
+        });
+      const advice =
+        'Start a worker for each GPU instead (--gpu), and the coordinator with --allow-mixed-numerics.';
       throw new LockstepError(
         'numerics-mismatch',
         `The ${members.length} processes of this worker compute different bits, as unequal GPUs do. ${advice}`,
@@ -93,11 +108,16 @@ function createTeamCompute(team: PreparedTeam): Compute {
     ...replicasOf(team, weights),
     setWeights(network, version, flat, state) {
       number += 1;
-      weights.set(network, nextWeights(weights.get(network), manifests[network]!, { version, flat, state, number }));
+      weights.set(
+        network,
+        nextWeights(weights.get(network), manifests[network]!, { version, flat, state, number }),
+      );
     },
     async gradient({ shards, samples, shardDone, ...job }) {
       if (!hasWarned && shards.length < members.length)
-        log.warn(`Of ${members.length} processes ${shards.length} have work: the run needs more shards (coordinator --shards).`);
+        log.warn(
+          `Of ${members.length} processes ${shards.length} have work: the run needs more shards (coordinator --shards).`,
+        );
       hasWarned = true;
       const inputs = inputsOf({ samples });
       const sampled = ascending(shards);
@@ -112,7 +132,12 @@ function createTeamCompute(team: PreparedTeam): Compute {
       const sampled = ascending(shards);
       const ask = (member: Member, share: readonly number[]) =>
         member.compute({ task: 'evaluate', ...job, shards: share, sampled }, inputs);
-      const { outcomes } = await computeShards(team, shards, evaluationShards(job.rows.count, run.shardCount), ask);
+      const { outcomes } = await computeShards(
+        team,
+        shards,
+        evaluationShards(job.rows.count, run.shardCount),
+        ask,
+      );
       shards.forEach(() => shardDone?.());
       return outcomes;
     },
@@ -121,7 +146,8 @@ function createTeamCompute(team: PreparedTeam): Compute {
       const { averages = {}, samples, onToken: _, ...job } = given;
       return byOne({ task: 'generate', ...job }, { averages, ...(samples && { samples }) });
     },
-    describe: ({ averages = {}, samples, ...job }) => byOne({ task: 'describe', ...job }, { averages, samples }),
+    describe: ({ averages = {}, samples, ...job }) =>
+      byOne({ task: 'describe', ...job }, { averages, samples }),
     async fingerprint(warn) {
       if (remark !== undefined) warn?.(remark);
       return fingerprint;
@@ -148,7 +174,8 @@ function replicasOf(
     checkReplica: async () => prepared.replicaCheck,
     async createReplica(lent, options) {
       const replica = await createTeamReplica(team, lent, options);
-      // A loan changes the weights in the processes, and one that is started later gets none from here.
+      // A loan changes the weights in the processes, and one that is started later gets none from
+      // here.
       return { ...replica, resume: (loan) => (weights.clear(), replica.resume(loan)) };
     },
     lacks: (network) => !weights.has(network),
@@ -158,7 +185,10 @@ function replicasOf(
 /** Has a process compute its share of a job's shards. */
 type Ask = (member: Member, share: readonly number[]) => Promise<GradientAnswer>;
 
-/** Has the processes compute a job's shards, and combines their answers. If a process ends, the others compute its share. */
+/**
+ * Has the processes compute a job's shards, and combines their answers. If a process ends, the
+ * others compute its share.
+ */
 async function computeShards(
   { members, threads, clock }: PreparedTeam,
   shards: readonly number[],
@@ -188,16 +218,28 @@ async function computeShards(
   };
 }
 
-function sumOf(copied: GradientAnswer['copied'], more: GradientAnswer['copied']): GradientAnswer['copied'] {
+function sumOf(
+  copied: GradientAnswer['copied'],
+  more: GradientAnswer['copied'],
+): GradientAnswer['copied'] {
   if (copied === undefined || more === undefined) return copied ?? more;
-  return { toDevice: copied.toDevice + more.toDevice, fromDevice: copied.fromDevice + more.fromDevice };
+  return {
+    toDevice: copied.toDevice + more.toDevice,
+    fromDevice: copied.fromDevice + more.fromDevice,
+  };
 }
 
-/** A process that takes so many times as long as the fastest one counts as hanging, and is killed: their shares differ little. */
+/**
+ * A process that takes so many times as long as the fastest one counts as hanging, and is killed:
+ * their shares differ little.
+ */
 const hangingFactor = 10;
 const minPatienceMs = 60_000;
 
-/** Asks several processes at once. The answer of one that has ended, or hangs and is ended, is undefined. */
+/**
+ * Asks several processes at once. The answer of one that has ended, or hangs and is ended, is
+ * undefined.
+ */
 async function together<Process extends Pick<Member, 'kill'>, Answer>(
   processes: readonly Process[],
   clock: Clock,
@@ -210,13 +252,17 @@ async function together<Process extends Pick<Member, 'kill'>, Answer>(
     const answer = await ask(process, index).catch(undefinedIfEnded);
     busy.delete(process);
     const patienceMs = Math.max(minPatienceMs, hangingFactor * (clock.nowMs() - startMs));
-    if (answer !== undefined) patience ??= clock.after(patienceMs, () => busy.forEach((each) => each.kill()));
+    if (answer !== undefined)
+      patience ??= clock.after(patienceMs, () => busy.forEach((each) => each.kill()));
     return answer;
   };
   return Promise.all(processes.map(askOne)).finally(() => patience?.cancel());
 }
 
-/** Distributes shards over the processes, and takes their answers. Returns the shards of processes that ended before they answered. */
+/**
+ * Distributes shards over the processes, and takes their answers. Returns the shards of processes
+ * that ended before they answered.
+ */
 async function deal(
   members: readonly Member[],
   clock: Clock,
@@ -228,23 +274,35 @@ async function deal(
   const all = assignShards(shards, Array<number>(members.length).fill(1), shardCount);
   const shares = all.filter((share) => share.length > 0);
   const asked = members.filter((_, index) => all[index]!.length > 0);
-  const done = await together(asked, clock, async (member, index) => (take(await ask(member, shares[index]!)), true));
+  const done = await together(
+    asked,
+    clock,
+    async (member, index) => (take(await ask(member, shares[index]!)), true),
+  );
   return shares.filter((_, index) => done[index] === undefined).flat();
 }
 
 /** Has one process of the team compute a job, and another one if that ends. */
-async function askAny(members: readonly Member[], ask: (member: Member) => Promise<GradientAnswer>): Promise<GradientAnswer> {
+async function askAny(
+  members: readonly Member[],
+  ask: (member: Member) => Promise<GradientAnswer>,
+): Promise<GradientAnswer> {
   const [member] = await readyMembers(members);
   return (await ask(member!).catch(undefinedIfEnded)) ?? askAny(members, ask);
 }
 
-/** Returns the members whose processes can compute now, or else waits for the first one that can. Rejects if none ever will. */
+/**
+ * Returns the members whose processes can compute now, or else waits for the first one that can.
+ * Rejects if none ever will.
+ */
 async function readyMembers(members: readonly Member[]): Promise<readonly Member[]> {
   const ready = members.filter((member) => member.isReady());
   if (ready.length > 0) return ready;
-  await Promise.any(members.map((member) => member.whenReady())).catch(({ errors }: AggregateError) => {
-    throw errors[0];
-  });
+  await Promise.any(members.map((member) => member.whenReady())).catch(
+    ({ errors }: AggregateError) => {
+      throw errors[0];
+    },
+  );
   return readyMembers(members);
 }
 

@@ -1,4 +1,7 @@
-/** Sends answers. A long one stays here until the coordinator has fetched it (`coordinator/src/training/wire/fetches.ts`). */
+/**
+ * Sends answers. A long one stays here until the coordinator has fetched it
+ * (`coordinator/src/training/wire/fetches.ts`).
+ */
 import {
   type Clock,
   copyWithChecksum,
@@ -17,7 +20,9 @@ import type { Sharing } from './sharing.ts';
 export interface AnswersOptions {
   readonly sharing: Sharing;
   readonly send: (frames: Frames) => void;
-  /** Size from which an answer that is sent in messages is kept until the coordinator fetches it. */
+  /**
+   * Size from which an answer that is sent in messages is kept until the coordinator fetches it.
+   */
   readonly longAnswerBytes: number;
   readonly clock: Clock;
   readonly observer: Observer;
@@ -25,8 +30,13 @@ export interface AnswersOptions {
 
 export function createAnswers({ sharing, send, longAnswerBytes, clock, observer }: AnswersOptions) {
   const memory = createSendMemory();
-  let kept: { readonly result: Pick<Answer, 'runId' | 'term' | 'workId'>; readonly frames: Frames } | undefined;
-  /** Number of the last answer, for shared memory. `workId` would not do: it starts again with each term of the coordinator. */
+  let kept:
+    | { readonly result: Pick<Answer, 'runId' | 'term' | 'workId'>; readonly frames: Frames }
+    | undefined;
+  /**
+   * Number of the last answer, for shared memory. `workId` would not do: it starts again with each
+   * term of the coordinator.
+   */
   let version = 0;
 
   function* framesOf(answer: Answer, isLast: boolean): Chunked<Frames> {
@@ -58,9 +68,16 @@ export function createAnswers({ sharing, send, longAnswerBytes, clock, observer 
   }
 
   return {
-    /** The memory from which the coordinator will read a sum of gradients, if that is shared. It is free once a WORK has come. */
-    memoryFor: (sum: number, length: number, room: number): Float32Array | undefined => sharing.memoryFor(String(sum), length, room),
-    /** Sends a RESULT, and frees its arrays. `isLast`: the worker ends, so the coordinator cannot fetch anything afterwards. */
+    /**
+     * The memory from which the coordinator will read a sum of gradients, if that is shared. It is
+     * free once a WORK has come.
+     */
+    memoryFor: (sum: number, length: number, room: number): Float32Array | undefined =>
+      sharing.memoryFor(String(sum), length, room),
+    /**
+     * Sends a RESULT, and frees its arrays. `isLast`: the worker ends, so the coordinator cannot
+     * fetch anything afterwards.
+     */
     *send(answer: Answer, isLast: boolean): Chunked<void> {
       const startMs = clock.nowMs();
       const frames = yield* framesOf(answer, isLast);
@@ -70,14 +87,24 @@ export function createAnswers({ sharing, send, longAnswerBytes, clock, observer 
       observer.spent('send', (clock.nowMs() - framedMs) / 1000);
       observer.answered(answer.task);
     },
-    /** Sends the part of a long answer that a FETCH message asks for, unless the answer is no longer kept. */
+    /**
+     * Sends the part of a long answer that a FETCH message asks for, unless the answer is no longer
+     * kept.
+     */
     sendSegment(fetch: Fetch): void {
       const { workId, flat, start, bytes } = fetch;
-      const isKept = kept?.result.workId === workId && kept.result.runId === fetch.runId && kept.result.term === fetch.term;
+      const isKept =
+        kept?.result.workId === workId &&
+        kept.result.runId === fetch.runId &&
+        kept.result.term === fetch.term;
       const frame = isKept ? kept?.frames[flat] : undefined;
       if (frame === undefined) return;
       if (flat === kept!.frames.length - 1 && start + bytes >= frame.byteLength) kept = undefined;
-      send(encode({ type: 'segment', ...splitFence(fetch).fence, workId, flat, start }, [frame.subarray(start, start + bytes)]));
+      send(
+        encode({ type: 'segment', ...splitFence(fetch).fence, workId, flat, start }, [
+          frame.subarray(start, start + bytes),
+        ]),
+      );
     },
     drop: (): void => void (kept = undefined),
   };

@@ -1,4 +1,7 @@
-/** Reads messages of the coordinator: checks them, finds the tensors of a WORK, and answers or passes on what is not for the core. */
+/**
+ * Reads messages of the coordinator: checks them, finds the tensors of a WORK, and answers or
+ * passes on what is not for the core.
+ */
 import {
   decode,
   type Fetch,
@@ -55,35 +58,71 @@ export function* receive(pieces: Pieces, receiver: Receiver): Chunked<Event | un
 }
 
 /**
- * Reads a WORK without copying its tensors. Shared memory is written again only when the round is over for this worker (committed, or its
- * shards reassigned): what it still computes from there is dropped.
+ * Reads a WORK without copying its tensors. Shared memory is written again only when the round is
+ * over for this worker (committed, or its shards reassigned): what it still computes from there is
+ * dropped.
  */
-function* readWork({ payload, ...work }: Work, frames: readonly Pieces[], sharing: Sharing): Chunked<Event> {
+function* readWork(
+  { payload, ...work }: Work,
+  frames: readonly Pieces[],
+  sharing: Sharing,
+): Chunked<Event> {
   const flats = yield* sharing.carrier().unpack(payload, frames);
-  const need = { type: 'need', ...splitFence(work).fence, workId: work.workId, networks: work.sends } as const;
+  const need = {
+    type: 'need',
+    ...splitFence(work).fence,
+    workId: work.workId,
+    networks: work.sends,
+  } as const;
   if (flats === 'damaged') return { ...need, damaged: true };
-  // Newer weights have replaced them in shared memory: this order is late, and another one is on its way.
+  // Newer weights have replaced them in shared memory: this order is late, and another one is on
+  // its way.
   if (flats === undefined && payload.carrier !== 'inline') return need;
   const tensors = flats === undefined ? undefined : tensorsOf(flats, work);
   if (tensors !== undefined) return { ...work, tensors };
-  return { type: 'failed', code: 'compute-failed', reason: 'The coordinator sent a WORK whose frames do not fit its header.' };
+  return {
+    type: 'failed',
+    code: 'compute-failed',
+    reason: 'The coordinator sent a WORK whose frames do not fit its header.',
+  };
 }
 
-/** Reads a ROUND without copying its samples: their shared memory is written again only when the round is committed, or the loan is over. */
-function* readRound({ payload, ...round }: RoundMessage, frames: readonly Pieces[], sharing: Sharing): Chunked<Event> {
+/**
+ * Reads a ROUND without copying its samples: their shared memory is written again only when the
+ * round is committed, or the loan is over.
+ */
+function* readRound(
+  { payload, ...round }: RoundMessage,
+  frames: readonly Pieces[],
+  sharing: Sharing,
+): Chunked<Event> {
   const flats = yield* sharing.carrier().unpack(payload, frames);
-  const tensors = flats === undefined || flats === 'damaged' ? undefined : tensorsOf(flats, { sends: [], sampleBytes: round.sampleBytes });
-  return tensors === undefined ? { ...round, type: 'round-damaged' } : { ...round, samples: tensors.samples };
+  const tensors =
+    flats === undefined || flats === 'damaged'
+      ? undefined
+      : tensorsOf(flats, { sends: [], sampleBytes: round.sampleBytes });
+  return tensors === undefined
+    ? { ...round, type: 'round-damaged' }
+    : { ...round, samples: tensors.samples };
 }
 
-/** Sorts the arrays of a WORK into weights, states, averages, and samples. Undefined if their number or length does not fit. */
+/**
+ * Sorts the arrays of a WORK into weights, states, averages, and samples. Undefined if their number
+ * or length does not fit.
+ */
 export function tensorsOf(
   flats: readonly Float32Array[],
-  { sends: weights, states = [], averages = [], sampleBytes }: Pick<Work, 'sends' | 'states' | 'averages' | 'sampleBytes'>,
+  {
+    sends: weights,
+    states = [],
+    averages = [],
+    sampleBytes,
+  }: Pick<Work, 'sends' | 'states' | 'averages' | 'sampleBytes'>,
 ): WorkTensors | undefined {
   const sent = weights.length + states.length + averages.length;
   const [samples = new Float32Array(0), ...others] = flats.slice(sent);
-  if (flats.length < sent || others.length > 0 || samples.length !== Math.ceil(sampleBytes / 4)) return undefined;
+  if (flats.length < sent || others.length > 0 || samples.length !== Math.ceil(sampleBytes / 4))
+    return undefined;
   const named = (networks: readonly string[], start: number): Record<string, Float32Array> =>
     Object.fromEntries(networks.map((network, index) => [network, flats[start + index]!]));
   return {

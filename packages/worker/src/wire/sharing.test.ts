@@ -5,22 +5,27 @@ import { createSharing } from './sharing.ts';
 
 const skip = process.platform === 'darwin' && 'macOS shares no memory';
 
-test('a gradient that is made in shared memory is read there, until its memory is offered again', { skip }, (t) => {
-  const [sharing, coordinator] = [createSharing(), createCarriers('auto')];
-  t.after(() => [sharing, coordinator].forEach((each) => each.close()));
-  assert.equal(sharing.memoryFor('0', 3, 5), undefined);
-  sharing.open(coordinator.greet('worker', sharing.offer));
-  coordinator.settle('worker', 'shm');
-  let before;
-  // Phases differ in length.
-  for (const [version, length] of [3, 5, 3].entries()) {
-    const live = sharing.memoryFor('0', length, 5)!.fill(version + 1);
-    if (before !== undefined) assert.equal(atOnce(coordinator.of('worker').unpack(before, [])), undefined);
-    const { payload } = atOnce(sharing.carrier().pack([{ key: '0', version, room: 5, live }]));
-    const [read] = atOnce(coordinator.of('worker').unpack(payload, [])) as Float32Array[];
-    assert.deepEqual([...read!], Array(length).fill(version + 1));
-    live[0] = 9;
-    assert.equal(read![0], 9);
-    before = payload;
-  }
-});
+test(
+  'a gradient that is made in shared memory is read there, until its memory is offered again',
+  { skip },
+  (t) => {
+    const [sharing, coordinator] = [createSharing(), createCarriers('auto')];
+    t.after(() => [sharing, coordinator].forEach((each) => each.close()));
+    assert.equal(sharing.memoryFor('0', 3, 5), undefined);
+    sharing.open(coordinator.greet('worker', sharing.offer));
+    coordinator.settle('worker', 'shm');
+    let before;
+    // Phases differ in length.
+    for (const [version, length] of [3, 5, 3].entries()) {
+      const live = sharing.memoryFor('0', length, 5)!.fill(version + 1);
+      if (before !== undefined)
+        assert.equal(atOnce(coordinator.of('worker').unpack(before, [])), undefined);
+      const { payload } = atOnce(sharing.carrier().pack([{ key: '0', version, room: 5, live }]));
+      const [read] = atOnce(coordinator.of('worker').unpack(payload, [])) as Float32Array[];
+      assert.deepEqual([...read!], Array(length).fill(version + 1));
+      live[0] = 9;
+      assert.equal(read![0], 9);
+      before = payload;
+    }
+  },
+);

@@ -1,4 +1,7 @@
-/** The memory that a process shares with its coordinator, or with the worker whose team it is in. Without it tensors travel in messages. */
+/**
+ * The memory that a process shares with its coordinator, or with the worker whose team it is in.
+ * Without it tensors travel in messages.
+ */
 import {
   atOnce,
   type Carrier,
@@ -13,12 +16,16 @@ import {
 export interface Sharing {
   /** This process's shared memory, for the other one to open. Undefined if there is none. */
   readonly offer: RegionOffer | undefined;
-  /** Opens the shared memory from which the tensors of the other process are read, and closes what it offered before. */
+  /**
+   * Opens the shared memory from which the tensors of the other process are read, and closes what
+   * it offered before.
+   */
   open(region: RegionOffer | undefined): void;
   carrier(): Carrier;
   /**
-   * The shared memory to which `carrier` would copy the array of this key, for one that is made there instead; the other process must no
-   * longer need what it holds. Undefined if tensors travel in messages.
+   * The shared memory to which `carrier` would copy the array of this key, for one that is made
+   * there instead; the other process must no longer need what it holds. Undefined if tensors travel
+   * in messages.
    */
   memoryFor(key: string, length: number, room: number): Float32Array | undefined;
   close(): void;

@@ -3,10 +3,21 @@ import { test } from 'node:test';
 import { verdictOf } from './chaos.ts';
 
 test('the pace of a run under faults is compared with its usual one, if there was a step in both times', () => {
-  const totals = (steps: number, atMs: number) => ({ steps, atMs, repeated: 0, joined: 2, left: 0, reassigned: 0 });
+  const totals = (steps: number, atMs: number) => ({
+    steps,
+    atMs,
+    repeated: 0,
+    joined: 2,
+    left: 0,
+    reassigned: 0,
+  });
   const paceOf = (...steps: [number, number, number]): string | undefined => {
     const [start, calm, end] = steps;
-    const lines = verdictOf({ kill: 1, stop: 0, delay: 0 }, [totals(start, 0), totals(calm, 5000), totals(end, 25_000)], 7000);
+    const lines = verdictOf(
+      { kill: 1, stop: 0, delay: 0 },
+      [totals(start, 0), totals(calm, 5000), totals(end, 25_000)],
+      7000,
+    );
     return /: (.*);/.exec(lines[1]!)?.[1];
   };
   assert.equal(paceOf(3, 8, 18), '1.0 s a step before, 2.0 s a step during (2.0 times)');

@@ -1,4 +1,7 @@
-/** `coordinator chaos`: kills, stops and delays the workers of a run that trains now, and reports whether it trained on. */
+/**
+ * `coordinator chaos`: kills, stops and delays the workers of a run that trains now, and reports
+ * whether it trained on.
+ */
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -24,19 +27,47 @@ import { verify } from './verify.ts';
 
 const interval = real(0, 24 * 3600);
 const chaosTable = {
-  runDir: { describe: 'Directory of a run that trains now on this machine, with --spawn', check: filePath },
+  runDir: {
+    describe: 'Directory of a run that trains now on this machine, with --spawn',
+    check: filePath,
+  },
   duration: { default: 60, describe: 'Seconds that faults go on', check: real(1, 7 * 24 * 3600) },
-  killEvery: { default: 20, describe: 'Seconds between kills (kill -9) of a worker, on average (0: none)', check: interval },
-  stopEvery: { default: 20, describe: 'Seconds between stops of a worker, on average (0: none). Each lasts up to 10 s', check: interval },
-  delayEvery: { default: 5, describe: 'Seconds between delays of a worker, on average (0: none). Each lasts up to 1 s', check: interval },
-  seed: { default: 1, describe: 'Random seed. The same seed gives the same faults', check: whole(0, Number.MAX_SAFE_INTEGER) },
-  verify: { describe: 'When the run has ended, train it again without faults and compare the weights', check: truth },
+  killEvery: {
+    default: 20,
+    describe: 'Seconds between kills (kill -9) of a worker, on average (0: none)',
+    check: interval,
+  },
+  stopEvery: {
+    default: 20,
+    describe: 'Seconds between stops of a worker, on average (0: none). Each lasts up to 10 s',
+    check: interval,
+  },
+  delayEvery: {
+    default: 5,
+    describe: 'Seconds between delays of a worker, on average (0: none). Each lasts up to 1 s',
+    check: interval,
+  },
+  seed: {
+    default: 1,
+    describe: 'Random seed. The same seed gives the same faults',
+    check: whole(0, Number.MAX_SAFE_INTEGER),
+  },
+  verify: {
+    describe: 'When the run has ended, train it again without faults and compare the weights',
+    check: truth,
+  },
 } as const satisfies OptionTable;
 const usage = {
   name: 'coordinator chaos',
   synopsis: '--run-dir DIR [OPTIONS]',
-  purpose: 'Kills, stops and delays the local workers of a run that trains now, and reports whether it trained on.',
-  examples: [['coordinator chaos --run-dir runs/mine --duration 300 --verify', 'five minutes of faults, then a comparison of the weights']],
+  purpose:
+    'Kills, stops and delays the local workers of a run that trains now, and reports whether it trained on.',
+  examples: [
+    [
+      'coordinator chaos --run-dir runs/mine --duration 300 --verify',
+      'five minutes of faults, then a comparison of the weights',
+    ],
+  ],
 } as const;
 const pollMs = 50;
 /** How long the run is watched before the first fault, to measure its usual pace. */
@@ -53,14 +84,17 @@ export async function chaos(argv: readonly string[]): Promise<number> {
   await disturb(run, options, log, stop);
   if (!options.verify || stop.aborted) {
     const again = `${commandFor('coordinator')} --config ${shellWord(`${path}/config.json`)} --spawn --steps STEPS`;
-    log.info(`To compare: when the run is done, this trains it again and prints the same hashes: ${again}`);
+    log.info(
+      `To compare: when the run is done, this trains it again and prints the same hashes: ${again}`,
+    );
     return 0;
   }
   log.info('Waiting until the run is complete (Ctrl-C ends this).');
   while (!stop.aborted && !(await isComplete(path, run))) await pause(1000, stop);
   if (stop.aborted) return 0;
   const hashes = await verify(path, log.info);
-  for (const [network, hash] of Object.entries(hashes)) log.info(`Weights of ${network}: sha256 ${hash}, as undisturbed`);
+  for (const [network, hash] of Object.entries(hashes))
+    log.info(`Weights of ${network}: sha256 ${hash}, as undisturbed`);
   return 0;
 }
 
@@ -74,19 +108,32 @@ async function findRun(runDir: string | undefined): Promise<{ path: string; run:
     throw new LockstepError('usage', sentence);
   };
   if (!system.isLinux) return refuse('coordinator chaos needs Linux, where /proc lists processes.');
-  if (runDir === undefined) return refuse('coordinator chaos needs the directory of a run: add --run-dir DIR.');
+  if (runDir === undefined)
+    return refuse('coordinator chaos needs the directory of a run: add --run-dir DIR.');
   const path = resolve(runDir);
   const run = openLiveRun(path);
   await run.refresh();
   if ((await run.coordinator()) === undefined)
-    refuse(`No process on this machine trains the run in ${path}: start it first, in another terminal.`);
+    refuse(
+      `No process on this machine trains the run in ${path}: start it first, in another terminal.`,
+    );
   if ((await run.workers()).length === 0)
-    refuse(`The run in ${path} has no worker that its coordinator would start again: start the run with --spawn.`);
+    refuse(
+      `The run in ${path} has no worker that its coordinator would start again: start the run with --spawn.`,
+    );
   return { path, run };
 }
 
-/** Injects faults into a run's workers for the time of --duration, and logs how the run went meanwhile. */
-async function disturb(run: LiveRun, options: ValuesOf<typeof chaosTable>, log: Log, stop: AbortSignal): Promise<void> {
+/**
+ * Injects faults into a run's workers for the time of --duration, and logs how the run went
+ * meanwhile.
+ */
+async function disturb(
+  run: LiveRun,
+  options: ValuesOf<typeof chaosTable>,
+  log: Log,
+  stop: AbortSignal,
+): Promise<void> {
   const { seed, killEvery, stopEvery, delayEvery, duration } = options;
   const start = run.totals();
   let lastStep = start;
@@ -127,22 +174,35 @@ async function disturb(run: LiveRun, options: ValuesOf<typeof chaosTable>, log: 
       'workers-missing',
       `The run has done no step in the ${stepTimeoutMs / 1000} s since the last fault: see its coordinator.log. This is a bug of Lockstep: please report it with the run directory.`,
     );
-  for (const line of verdictOf(injector.injected, [start, calm, run.totals()], longestGapMs)) log.info(line);
+  for (const line of verdictOf(injector.injected, [start, calm, run.totals()], longestGapMs))
+    log.info(line);
 }
 
-/** Sentences on how the run went. Its totals are those when it was first watched, before the first fault, and in the end. */
+/**
+ * Sentences on how the run went. Its totals are those when it was first watched, before the first
+ * fault, and in the end.
+ */
 export function verdictOf(
   faults: Readonly<Record<FaultKind, number>>,
   [start, calm, end]: readonly [Totals, Totals, Totals],
   longestGapMs: number,
 ): string[] {
-  const counted = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`;
+  const counted = (count: number, what: string): string =>
+    `${count} ${what}${count === 1 ? '' : 's'}`;
   const since = (name: keyof Totals, what: string): string => counted(end[name] - calm[name], what);
-  const secondsPerStep = (from: Totals, to: Totals): number => (to.atMs - from.atMs) / 1000 / (to.steps - from.steps);
-  const pace = (seconds: number): string => (Number.isFinite(seconds) ? `${seconds.toPrecision(2)} s a step` : 'no step');
+  const secondsPerStep = (from: Totals, to: Totals): number =>
+    (to.atMs - from.atMs) / 1000 / (to.steps - from.steps);
+  const pace = (seconds: number): string =>
+    Number.isFinite(seconds) ? `${seconds.toPrecision(2)} s a step` : 'no step';
   const [usual, disturbed] = [secondsPerStep(start, calm), secondsPerStep(calm, end)];
-  const slower = Number.isFinite(usual) && Number.isFinite(disturbed) ? ` (${(disturbed / usual).toFixed(1)} times)` : '';
-  const repeated = end.repeated === calm.repeated ? 'none was repeated' : `${since('repeated', 'step')} repeated after a resume`;
+  const slower =
+    Number.isFinite(usual) && Number.isFinite(disturbed)
+      ? ` (${(disturbed / usual).toFixed(1)} times)`
+      : '';
+  const repeated =
+    end.repeated === calm.repeated
+      ? 'none was repeated'
+      : `${since('repeated', 'step')} repeated after a resume`;
   return [
     `Faults: ${counted(faults.kill, 'kill')}, ${counted(faults.stop, 'stop')}, ${counted(faults.delay, 'delay')} of workers.`,
     `Training went on from step ${calm.steps} to step ${end.steps}: ${pace(usual)} before, ${pace(disturbed)} during${slower}; the longest time without a step was ${(longestGapMs / 1000).toFixed(1)} s.`,

@@ -3,7 +3,11 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { drawFaults } from './faults.ts';
 
-const rates = { seed: 1, durationMs: 600_000, everyMs: { kill: 20_000, stop: 20_000, delay: 5000 } };
+const rates = {
+  seed: 1,
+  durationMs: 600_000,
+  everyMs: { kill: 20_000, stop: 20_000, delay: 5000 },
+};
 
 test('a seed draws the same faults, in order, about as often as asked; every stop ends before the end', () => {
   const faults = drawFaults(rates);
@@ -20,7 +24,9 @@ test('a seed draws the same faults, in order, about as often as asked; every sto
     fc.property(fc.nat(), fc.integer({ min: 1000, max: 100_000 }), (seed, durationMs) => {
       const drawn = drawFaults({ ...rates, seed, durationMs });
       for (const [index, { atMs, forMs }] of drawn.entries()) {
-        assert.ok(atMs >= (drawn[index - 1]?.atMs ?? 0) && forMs >= 0 && atMs + forMs <= durationMs);
+        assert.ok(
+          atMs >= (drawn[index - 1]?.atMs ?? 0) && forMs >= 0 && atMs + forMs <= durationMs,
+        );
       }
     }),
   );

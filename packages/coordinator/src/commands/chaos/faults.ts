@@ -3,7 +3,10 @@ import { sequence } from '@lockstep/shared';
 import type { LiveRun } from './live-run.ts';
 import { type ProcessIdentity, signalProcess } from './process-identity.ts';
 
-/** The longest time for which each fault stops a worker's process. A `stop` outlasts heartbeats, so that the worker may be lost. */
+/**
+ * The longest time for which each fault stops a worker's process. A `stop` outlasts heartbeats, so
+ * that the worker may be lost.
+ */
 const longestMs = { kill: 0, stop: 10_000, delay: 1000 } as const;
 export type FaultKind = keyof typeof longestMs;
 const kinds = Object.keys(longestMs) as FaultKind[];
@@ -28,15 +31,26 @@ interface Rates {
 /** The stream of random numbers for faults. Training uses others. */
 const stream = 0x7000;
 
-/** Draws the faults of a seed, in order of time. Every stopped worker continues within `durationMs`. */
+/**
+ * Draws the faults of a seed, in order of time. Every stopped worker continues within `durationMs`.
+ */
 export function drawFaults({ seed, durationMs, everyMs }: Rates): Fault[] {
   const faults = kinds.flatMap((kind, index) => {
     const next = sequence(seed, stream, index, 0);
     const share = (): number => next() / 2 ** 32;
     const drawn: Fault[] = [];
     if (everyMs[kind] === 0) return drawn;
-    for (let atMs = everyMs[kind] * share(); atMs < durationMs; atMs += everyMs[kind] * (0.5 + share()))
-      drawn.push({ kind, atMs, forMs: Math.min(longestMs[kind] * share(), durationMs - atMs), draw: next() });
+    for (
+      let atMs = everyMs[kind] * share();
+      atMs < durationMs;
+      atMs += everyMs[kind] * (0.5 + share())
+    )
+      drawn.push({
+        kind,
+        atMs,
+        forMs: Math.min(longestMs[kind] * share(), durationMs - atMs),
+        draw: next(),
+      });
     return drawn;
   });
   return faults.toSorted((a, b) => a.atMs - b.atMs);
@@ -59,9 +73,12 @@ export function createFaultInjector(run: LiveRun, say: (sentence: string) => voi
       const isKill = kind === 'kill';
       const workers = (await run.workers()).filter(({ pid }) => isKill || !isStopped(pid));
       const worker = workers[draw % workers.length];
-      if (worker === undefined || !(await signalProcess(worker, isKill ? 'SIGKILL' : 'SIGSTOP'))) return;
+      if (worker === undefined || !(await signalProcess(worker, isKill ? 'SIGKILL' : 'SIGSTOP')))
+        return;
       injected[kind] += 1;
-      say(`${kind} ${worker.name} (process ${worker.pid})${isKill ? '' : ` for ${(forMs / 1000).toFixed(1)} s`}`);
+      say(
+        `${kind} ${worker.name} (process ${worker.pid})${isKill ? '' : ` for ${(forMs / 1000).toFixed(1)} s`}`,
+      );
       const timer = isKill ? undefined : setTimeout(() => void release(worker), forMs);
       if (timer !== undefined) stopped.set(worker, timer);
     },

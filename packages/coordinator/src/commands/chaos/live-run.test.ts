@@ -16,34 +16,63 @@ function sleeper(t: TestContext): ChildProcess {
   return child;
 }
 
-async function runWith(t: TestContext, events: readonly object[], losses: readonly number[] = []): Promise<string> {
+async function runWith(
+  t: TestContext,
+  events: readonly object[],
+  losses: readonly number[] = [],
+): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'lockstep-test-'));
   t.after(() => rm(directory, { recursive: true }));
-  await writeFile(join(directory, 'events.jsonl'), events.map((event) => `${JSON.stringify(event)}\n`).join(''));
-  await writeFile(join(directory, 'losses.jsonl'), losses.map((step) => `{"step":${step}}\n`).join(''));
+  await writeFile(
+    join(directory, 'events.jsonl'),
+    events.map((event) => `${JSON.stringify(event)}\n`).join(''),
+  );
+  await writeFile(
+    join(directory, 'losses.jsonl'),
+    losses.map((step) => `{"step":${step}}\n`).join(''),
+  );
   return directory;
 }
 
-test('workers are those that the coordinator started, and no process that got the number of one later', needsProc, async (t) => {
-  const child = sleeper(t);
-  const time = new Date().toISOString();
-  // This process stands for the coordinator.
-  const started = { time, event: 'coordinator-started', pid: process.pid };
-  const joined = { time, event: 'worker-joined', worker: 'a', host: hostname(), pid: child.pid };
-  const workersOf = async (...events: object[]): Promise<string[]> => {
-    const run = openLiveRun(await runWith(t, events));
-    await run.refresh();
-    return (await run.workers()).map(({ name }) => name);
-  };
-  assert.deepEqual(await workersOf(started, joined), ['a']);
-  const before = new Date(Date.now() - 3_600_000).toISOString();
-  assert.deepEqual(await workersOf(started, { ...joined, time: before }), [], 'a process that started after the worker had joined');
-  assert.deepEqual(await workersOf({ ...started, time: before }, joined), [], 'a coordinator whose number is of another process now');
-  assert.deepEqual(await workersOf(started, { ...joined, host: 'elsewhere' }), []);
-  assert.deepEqual(await workersOf(started, { ...joined, pid: process.ppid }), [], 'not a child of the coordinator');
-  assert.deepEqual(await workersOf(started, joined, { time, event: 'worker-left', worker: 'a' }), []);
-  assert.deepEqual(await workersOf(started, joined, { time, event: 'coordinator-ended' }), []);
-});
+test(
+  'workers are those that the coordinator started, and no process that got the number of one later',
+  needsProc,
+  async (t) => {
+    const child = sleeper(t);
+    const time = new Date().toISOString();
+    // This process stands for the coordinator.
+    const started = { time, event: 'coordinator-started', pid: process.pid };
+    const joined = { time, event: 'worker-joined', worker: 'a', host: hostname(), pid: child.pid };
+    const workersOf = async (...events: object[]): Promise<string[]> => {
+      const run = openLiveRun(await runWith(t, events));
+      await run.refresh();
+      return (await run.workers()).map(({ name }) => name);
+    };
+    assert.deepEqual(await workersOf(started, joined), ['a']);
+    const before = new Date(Date.now() - 3_600_000).toISOString();
+    assert.deepEqual(
+      await workersOf(started, { ...joined, time: before }),
+      [],
+      'a process that started after the worker had joined',
+    );
+    assert.deepEqual(
+      await workersOf({ ...started, time: before }, joined),
+      [],
+      'a coordinator whose number is of another process now',
+    );
+    assert.deepEqual(await workersOf(started, { ...joined, host: 'elsewhere' }), []);
+    assert.deepEqual(
+      await workersOf(started, { ...joined, pid: process.ppid }),
+      [],
+      'not a child of the coordinator',
+    );
+    assert.deepEqual(
+      await workersOf(started, joined, { time, event: 'worker-left', worker: 'a' }),
+      [],
+    );
+    assert.deepEqual(await workersOf(started, joined, { time, event: 'coordinator-ended' }), []);
+  },
+);
 
 test('steps that a resumed run does again are counted', async (t) => {
   const directory = await runWith(t, [], [1, 2, 3, 4]);
@@ -61,7 +90,10 @@ test('a signal reaches exactly the process that was meant', needsProc, async (t)
   const child = sleeper(t);
   const identity = (await identityOf(child.pid!))!;
   assert.equal(identity.parent, process.pid);
-  assert.equal(await signalProcess({ ...identity, startedTicks: identity.startedTicks - 1 }, 'SIGKILL'), false);
+  assert.equal(
+    await signalProcess({ ...identity, startedTicks: identity.startedTicks - 1 }, 'SIGKILL'),
+    false,
+  );
   assert.equal(await signalProcess(identity, 'SIGKILL'), true);
   await once(child, 'exit');
   assert.equal(await signalProcess(identity, 'SIGKILL'), false);

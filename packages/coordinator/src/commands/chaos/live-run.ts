@@ -1,4 +1,7 @@
-/** A run that another process trains now: its coordinator, its workers on this host and its progress, read from the run directory. */
+/**
+ * A run that another process trains now: its coordinator, its workers on this host and its
+ * progress, read from the run directory.
+ */
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { objectIn } from '@lockstep/shared';
@@ -21,7 +24,10 @@ export function openLiveRun(path: string) {
   const losses = createTail(join(path, 'losses.jsonl'));
   const events = createTail(join(path, 'events.jsonl'));
   const workers = new Map<string, Recorded>();
-  /** Counts since the run began. Repeated steps were done again after a resume, and reassigned shards are those of lost workers. */
+  /**
+   * Counts since the run began. Repeated steps were done again after a resume, and reassigned
+   * shards are those of lost workers.
+   */
   const totals = { steps: 0, repeated: 0, joined: 0, left: 0, reassigned: 0 };
   let started: Recorded | undefined;
   let lastStep = 0;
@@ -39,18 +45,24 @@ export function openLiveRun(path: string) {
     } else if (event === 'worker-left') {
       totals.left += 1;
       workers.delete(String(worker));
-    } else if (event === 'shards-reassigned' && Array.isArray(shards)) totals.reassigned += shards.length;
+    } else if (event === 'shards-reassigned' && Array.isArray(shards))
+      totals.reassigned += shards.length;
   };
   const readLoss = (text: string): void => void (lastStep = Number(objectIn(text)?.['step']));
   /** Finds the process of an event. Undefined if it has ended, even if its ID was used again. */
   const identify = async ({ pid, timeMs }: Recorded): Promise<ProcessIdentity | undefined> => {
     const identity = await identityOf(pid);
-    return identity !== undefined && (await startTimeMs(identity)) <= timeMs + toleranceMs ? identity : undefined;
+    return identity !== undefined && (await startTimeMs(identity)) <= timeMs + toleranceMs
+      ? identity
+      : undefined;
   };
-  const coordinator = async (): Promise<ProcessIdentity | undefined> => (started === undefined ? undefined : identify(started));
+  const coordinator = async (): Promise<ProcessIdentity | undefined> =>
+    started === undefined ? undefined : identify(started);
 
   return {
-    /** Reads the new lines of losses.jsonl and events.jsonl, from which the other functions answer. */
+    /**
+     * Reads the new lines of losses.jsonl and events.jsonl, from which the other functions answer.
+     */
     async refresh(): Promise<void> {
       await events.read(readEvent);
       if (!(await losses.read(readLoss))) {
@@ -65,7 +77,12 @@ export function openLiveRun(path: string) {
     /** Workers on this host that the coordinator started, and will restart. */
     async workers(): Promise<(ProcessIdentity & { readonly name: string })[]> {
       const parent = await coordinator();
-      const found = await Promise.all([...workers].map(async ([name, recorded]) => ({ name, identity: await identify(recorded) })));
+      const found = await Promise.all(
+        [...workers].map(async ([name, recorded]) => ({
+          name,
+          identity: await identify(recorded),
+        })),
+      );
       return found.flatMap(({ name, identity }) =>
         parent !== undefined && identity?.parent === parent.pid ? [{ ...identity, name }] : [],
       );

@@ -27,7 +27,10 @@ export async function startTimeMs({ startedTicks }: ProcessIdentity): Promise<nu
 }
 
 /** Sends a signal to a process. Resolves with false if the process has ended. */
-export async function signalProcess({ pid, startedTicks }: ProcessIdentity, signal: NodeJS.Signals): Promise<boolean> {
+export async function signalProcess(
+  { pid, startedTicks }: ProcessIdentity,
+  signal: NodeJS.Signals,
+): Promise<boolean> {
   if ((await identityOf(pid))?.startedTicks !== startedTicks) return false;
   try {
     process.kill(pid, signal);

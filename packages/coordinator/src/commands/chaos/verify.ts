@@ -9,21 +9,52 @@ import { secretName } from '../../storage/run/privacy-secret.ts';
 import { readSummary } from '../../storage/run/run-directory.ts';
 import type { Summary } from '../../storage/run/summary.ts';
 
-/** Flags with which the repeated run does not disturb others on this machine, and writes no more than it must. */
-const flags = ['--spawn', '--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0', '--grid-every', '0', '--checkpoint-every', '0'];
+/**
+ * Flags with which the repeated run does not disturb others on this machine, and writes no more
+ * than it must.
+ */
+const flags = [
+  '--spawn',
+  '--bind',
+  'tcp://127.0.0.1:0',
+  '--metrics-port',
+  '0',
+  '--grid-every',
+  '0',
+  '--checkpoint-every',
+  '0',
+];
 
-/** Trains a run again and returns the SHA-256 of each network's weights. Throws `numerics-mismatch` if the runs differ. */
-export async function verify(directory: string, say: (sentence: string) => void): Promise<Trained['weightsSha256']> {
+/**
+ * Trains a run again and returns the SHA-256 of each network's weights. Throws `numerics-mismatch`
+ * if the runs differ.
+ */
+export async function verify(
+  directory: string,
+  say: (sentence: string) => void,
+): Promise<Trained['weightsSha256']> {
   const disturbed = await summaryOf(directory);
   const temporary = await mkdtemp(join(tmpdir(), 'lockstep-chaos-'));
   try {
     say(`Training ${disturbed.steps} steps again, undisturbed.`);
     const again = join(temporary, 'run');
-    const run = ['--config', join(directory, 'config.json'), '--steps', String(disturbed.steps), '--run-dir', again];
+    const run = [
+      '--config',
+      join(directory, 'config.json'),
+      '--steps',
+      String(disturbed.steps),
+      '--run-dir',
+      again,
+    ];
     const secret = join(directory, secretName);
-    const lastLines = await train([...run, ...((await exists(secret)) ? ['--privacy-secret', secret] : []), ...flags]);
+    const lastLines = await train([
+      ...run,
+      ...((await exists(secret)) ? ['--privacy-secret', secret] : []),
+      ...flags,
+    ]);
     const undisturbed = await summaryOf(again, lastLines);
-    if (JSON.stringify(undisturbed.weightsSha256) === JSON.stringify(disturbed.weightsSha256)) return undisturbed.weightsSha256;
+    if (JSON.stringify(undisturbed.weightsSha256) === JSON.stringify(disturbed.weightsSha256))
+      return undisturbed.weightsSha256;
     throw new LockstepError(
       'numerics-mismatch',
       `The weights of ${directory} are not those of an undisturbed run: ${hashes(disturbed)} instead of ${hashes(undisturbed)}. This is a bug of Lockstep: please report it with the run directory.`,
@@ -37,7 +68,8 @@ type Trained = Pick<Summary, 'steps' | 'weightsSha256'>;
 
 async function summaryOf(directory: string, log = ''): Promise<Trained> {
   const summary = (await readSummary(directory)) as Partial<Trained> | undefined;
-  if (summary?.steps !== undefined && summary.weightsSha256 !== undefined) return summary as Trained;
+  if (summary?.steps !== undefined && summary.weightsSha256 !== undefined)
+    return summary as Trained;
   throw new LockstepError(
     'resume-invalid',
     `${directory} has no summary of a completed run, so there is nothing to compare. ${log}`.trim(),
@@ -46,9 +78,13 @@ async function summaryOf(directory: string, log = ''): Promise<Trained> {
 
 /** Runs a coordinator until it ends. Resolves with the end of what it printed on standard error. */
 async function train(args: readonly string[]): Promise<string> {
-  const child = spawn(process.execPath, [process.argv[1]!, ...args], { stdio: ['ignore', 'ignore', 'pipe'] });
+  const child = spawn(process.execPath, [process.argv[1]!, ...args], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
   let last = '';
-  child.stderr.setEncoding('utf8').on('data', (text: string) => (last = (last + text).slice(-1000)));
+  child.stderr
+    .setEncoding('utf8')
+    .on('data', (text: string) => (last = (last + text).slice(-1000)));
   await once(child, 'close');
   return last.trim();
 }

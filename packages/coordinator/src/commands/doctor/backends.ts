@@ -1,5 +1,16 @@
-/** Tries every backend, on each GPU, in processes of their own: each trains a step whose result is known, and hashes gradients. */
-import { type BackendName, backendNames, type Gpu, type GpuDetails, runsOn, system, tensorflowFit } from '@lockstep/shared';
+/**
+ * Tries every backend, on each GPU, in processes of their own: each trains a step whose result is
+ * known, and hashes gradients.
+ */
+import {
+  type BackendName,
+  backendNames,
+  type Gpu,
+  type GpuDetails,
+  runsOn,
+  system,
+  tensorflowFit,
+} from '@lockstep/shared';
 import { type BackendFinding, checkBackend } from '../../session/local-workers/backend-check.ts';
 import { type Finding, findingOf } from './finding.ts';
 import { type FoundGpus, wholeGpu } from './gpus.ts';
@@ -7,7 +18,10 @@ import type { NativeBuild } from './native-builds.ts';
 
 /** Longest time to try a backend: CUDA's libraries load slowly from a cold disk. */
 const trainingTimeoutMs = 180_000;
-/** Longest time to try a GPU for which TensorFlow has no machine code: the driver compiles it, and keeps it in ~/.nv/ComputeCache. */
+/**
+ * Longest time to try a GPU for which TensorFlow has no machine code: the driver compiles it, and
+ * keeps it in ~/.nv/ComputeCache.
+ */
 const compilingTimeoutMs = 3_600_000;
 
 interface Trial {
@@ -18,24 +32,44 @@ interface Trial {
   readonly check?: typeof checkBackend;
 }
 
-/** Tries every backend. `working`: those that train, in the order in which `--backend auto` prefers them. */
-export async function examineBackends(trial: Trial): Promise<{ readonly working: BackendName[]; readonly findings: Finding[] }> {
-  const found = await Promise.all(backendNames.map((name) => (runsOn(name, 'nvidia-gpu') ? tryOnGpus(name, trial) : tryOnce(name, trial))));
+/**
+ * Tries every backend. `working`: those that train, in the order in which `--backend auto` prefers
+ * them.
+ */
+export async function examineBackends(
+  trial: Trial,
+): Promise<{ readonly working: BackendName[]; readonly findings: Finding[] }> {
+  const found = await Promise.all(
+    backendNames.map((name) =>
+      runsOn(name, 'nvidia-gpu') ? tryOnGpus(name, trial) : tryOnce(name, trial),
+    ),
+  );
   return {
     working: backendNames.filter((_, index) => found[index]![0]!.state === 'fine'),
     findings: found.flat(),
   };
 }
 
-async function tryOnce(name: BackendName, { environment, builds, check = checkBackend }: Trial): Promise<Finding[]> {
-  const { reason, device, tensorflow } = await check(name, { environment, trains: true, timeoutMs: trainingTimeoutMs });
+async function tryOnce(
+  name: BackendName,
+  { environment, builds, check = checkBackend }: Trial,
+): Promise<Finding[]> {
+  const { reason, device, tensorflow } = await check(name, {
+    environment,
+    trains: true,
+    timeoutMs: trainingTimeoutMs,
+  });
   const subject = `backend ${name}`;
   // wasm is part of Lockstep; others may not be installed.
-  if (reason !== undefined) return [{ subject, state: name === 'wasm' ? 'problem' : 'optional', found: reason }];
+  if (reason !== undefined)
+    return [{ subject, state: name === 'wasm' ? 'problem' : 'optional', found: reason }];
   return [findingOf(subject, `Trains on ${device}${librariesOf(builds[name], tensorflow)}.`)];
 }
 
-/** Lists known versions of a backend's libraries: ', TensorFlow 2.21.0, CUDA 12.9.79, cuDNN 9.28.0.42'. */
+/**
+ * Lists known versions of a backend's libraries: ', TensorFlow 2.21.0, CUDA 12.9.79, cuDNN
+ * 9.28.0.42'.
+ */
 function librariesOf(build: NativeBuild | undefined, loaded = build?.tensorflow): string {
   const versions = { TensorFlow: loaded, CUDA: build?.cuda, cuDNN: build?.cudnn };
   return Object.entries(versions)
@@ -43,24 +77,42 @@ function librariesOf(build: NativeBuild | undefined, loaded = build?.tensorflow)
     .join('');
 }
 
-async function tryOnGpus(name: BackendName, { environment, gpus, builds, say, check = checkBackend }: Trial): Promise<Finding[]> {
+async function tryOnGpus(
+  name: BackendName,
+  { environment, gpus, builds, say, check = checkBackend }: Trial,
+): Promise<Finding[]> {
   const subject = `backend ${name}`;
   const { visible, installed } = gpus;
   if (!system.isLinux) return [{ subject, state: 'optional', found: 'Needs Linux.' }];
-  if (visible.length === 0) return [{ subject, state: 'optional', found: 'Needs an NVIDIA GPU that is visible.' }];
+  if (visible.length === 0)
+    return [{ subject, state: 'optional', found: 'Needs an NVIDIA GPU that is visible.' }];
   const compiles = visible.some((gpu) => compilesFirst(gpu, installed));
   if (compiles)
-    say('TensorFlow has no machine code for a GPU of this machine. The driver compiles it now, once, which may take half an hour.');
+    say(
+      'TensorFlow has no machine code for a GPU of this machine. The driver compiles it now, once, which may take half an hour.',
+    );
   const timeoutMs = compiles ? compilingTimeoutMs : trainingTimeoutMs;
-  const found = await Promise.all(visible.map(({ index }) => check(name, { environment, gpu: String(index), trains: true, timeoutMs })));
+  const found = await Promise.all(
+    visible.map(({ index }) =>
+      check(name, { environment, gpu: String(index), trains: true, timeoutMs }),
+    ),
+  );
   const failed = visible.filter((_, index) => found[index]!.reason !== undefined);
   const reason = found.find((each) => each.reason !== undefined)?.reason;
-  const libraries = librariesOf(builds[name], found.find((each) => each.tensorflow !== undefined)?.tensorflow);
+  const libraries = librariesOf(
+    builds[name],
+    found.find((each) => each.tensorflow !== undefined)?.tensorflow,
+  );
   const note = libraries === '' ? '' : ` Found: ${libraries.slice(2)}.`;
-  if (failed.length === visible.length) return [{ subject, state: 'problem', found: `${reason!}${note}` }];
+  if (failed.length === visible.length)
+    return [{ subject, state: 'problem', found: `${reason!}${note}` }];
   const working = visible.length - failed.length;
   const fine = findingOf(subject, `Trains on ${working} of ${visible.length} GPUs${libraries}.`);
-  const broken = failed.map(({ index }): Finding => ({ subject: `GPU ${index}`, state: 'problem', found: found[index]!.reason! }));
+  const broken = failed.map(({ index }): Finding => ({
+    subject: `GPU ${index}`,
+    state: 'problem',
+    found: found[index]!.reason!,
+  }));
   return [fine, ...broken, ...bitsFinding(visible, found)];
 }
 
@@ -75,10 +127,16 @@ function bitsFinding(gpus: readonly Gpu[], found: readonly BackendFinding[]): Fi
   const working = gpus.filter((_, index) => prints[index] !== undefined);
   if (working.length < 2) return [];
   const subject = 'equal bits';
-  const alike = (gpu: Gpu): Gpu[] => working.filter(({ index }) => prints[index] === prints[gpu.index]);
+  const alike = (gpu: Gpu): Gpu[] =>
+    working.filter(({ index }) => prints[index] === prints[gpu.index]);
   const largest = working.map(alike).toSorted((a, b) => b.length - a.length)[0]!;
-  if (largest.length === working.length) return [findingOf(subject, `All ${working.length} GPUs compute the same.`)];
-  const others = working.filter((gpu) => !largest.includes(gpu)).map(({ index, name }) => `GPU ${index} (${name})`);
+  if (largest.length === working.length)
+    return [findingOf(subject, `All ${working.length} GPUs compute the same.`)];
+  const others = working
+    .filter((gpu) => !largest.includes(gpu))
+    .map(({ index, name }) => `GPU ${index} (${name})`);
   const advice = `A run takes those that compute the same: CUDA_VISIBLE_DEVICES=${largest.map(({ uuid }) => uuid).join(',')}.`;
-  return [findingOf(subject, `${others.join(', ')} and the others differ in their last bits.`, advice)];
+  return [
+    findingOf(subject, `${others.join(', ')} and the others differ in their last bits.`, advice),
+  ];
 }

@@ -1,4 +1,7 @@
-/** With stand-ins for nvidia-smi, and for the processes that try backends. `test/e2e/gpus.test.ts` has the program. */
+/**
+ * With stand-ins for nvidia-smi, and for the processes that try backends. `test/e2e/gpus.test.ts`
+ * has the program.
+ */
 import assert from 'node:assert/strict';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -23,17 +26,29 @@ interface Card {
   readonly instances?: number;
 }
 
-/** A machine with these GPUs, whose driver answers as nvidia-smi does. Drivers before 510 know no compute capability. */
+/**
+ * A machine with these GPUs, whose driver answers as nvidia-smi does. Drivers before 510 know no
+ * compute capability.
+ */
 async function machine(cards: readonly Card[], driver = '575.57.08'): Promise<NodeJS.ProcessEnv> {
   const list = cards.flatMap(({ name, instances = 0 }, gpu) => [
     `GPU ${gpu}: ${name} (UUID: GPU-${gpu}000)`,
-    ...Array.from({ length: instances }, (_, index) => `  MIG 1g.10gb     Device  ${index}: (UUID: MIG-${gpu}00${index})`),
+    ...Array.from(
+      { length: instances },
+      (_, index) => `  MIG 1g.10gb     Device  ${index}: (UUID: MIG-${gpu}00${index})`,
+    ),
   ]);
   const row = ({ name, instances, computeCapability }: Card, gpu: number, isOld: boolean): string =>
-    [`GPU-${gpu}000`, name, driver, '81559', instances === undefined ? '[N/A]' : 'Enabled', ...(isOld ? [] : [computeCapability])].join(
-      ', ',
-    );
-  const say = (lines: readonly string[]): string => lines.map((line) => `echo '${line}'`).join('; ');
+    [
+      `GPU-${gpu}000`,
+      name,
+      driver,
+      '81559',
+      instances === undefined ? '[N/A]' : 'Enabled',
+      ...(isOld ? [] : [computeCapability]),
+    ].join(', ');
+  const say = (lines: readonly string[]): string =>
+    lines.map((line) => `echo '${line}'`).join('; ');
   const isOld = Number.parseInt(driver, 10) < 510;
   const refusal = `echo 'Field "compute_cap" is not a valid field to query.'; exit 2`;
   const cases = [
@@ -41,13 +56,21 @@ async function machine(cards: readonly Card[], driver = '575.57.08'): Promise<No
     `*compute_cap*) ${isOld ? refusal : say(cards.map((card, gpu) => row(card, gpu, false)))};;`,
     `*) ${say(cards.map((card, gpu) => row(card, gpu, true)))};;`,
   ];
-  await writeFile(join(folder, 'nvidia-smi'), `#!/bin/sh\ncase "$1" in\n${cases.join('\n')}\nesac\n`);
+  await writeFile(
+    join(folder, 'nvidia-smi'),
+    `#!/bin/sh\ncase "$1" in\n${cases.join('\n')}\nesac\n`,
+  );
   await chmod(join(folder, 'nvidia-smi'), 0o755);
   return { PATH: folder };
 }
 
 const l4 = { name: 'NVIDIA L4', computeCapability: '8.9' };
-const build: NativeBuild = { tensorflow: '2.21.0', isPinned: true, cuda: '12.9.79', cudnn: '9.28.0.42' };
+const build: NativeBuild = {
+  tensorflow: '2.21.0',
+  isPinned: true,
+  cuda: '12.9.79',
+  cudnn: '9.28.0.42',
+};
 const linesOf = async (environment: NodeJS.ProcessEnv, cuda?: NativeBuild): Promise<string[]> =>
   (await examineGpus(environment, cuda)).findings.map(describeFinding);
 
@@ -68,8 +91,14 @@ describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => 
   test('an instance of one that is cut by MIG; and one in MIG mode without any', async () => {
     const h100 = { name: 'NVIDIA H100', computeCapability: '9.0' };
     const [line] = await linesOf(await machine([{ ...h100, instances: 1 }]), build);
-    assert.equal(line, 'fine   GPU 0                NVIDIA H100 MIG 1g.10gb, compute capability 9.0, a MIG instance.');
-    assert.match((await linesOf(await machine([{ ...h100, instances: 0 }])))[0]!, /^TO DO .* has no instance: make one/);
+    assert.equal(
+      line,
+      'fine   GPU 0                NVIDIA H100 MIG 1g.10gb, compute capability 9.0, a MIG instance.',
+    );
+    assert.match(
+      (await linesOf(await machine([{ ...h100, instances: 0 }])))[0]!,
+      /^TO DO .* has no instance: make one/,
+    );
   });
 
   test('an old driver, which cannot say everything', async () => {
@@ -80,8 +109,14 @@ describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => 
   });
 
   test('a driver that is new enough for the older one of two GPUs', async () => {
-    const lines = await linesOf(await machine([l4, { name: 'NVIDIA H100', computeCapability: '9.0' }], '535.161.08'), build);
-    assert.equal(lines.at(-1), 'TO DO  NVIDIA driver        535.161.08. It is too old for NVIDIA H100 with CUDA 12: install 555 or newer.');
+    const lines = await linesOf(
+      await machine([l4, { name: 'NVIDIA H100', computeCapability: '9.0' }], '535.161.08'),
+      build,
+    );
+    assert.equal(
+      lines.at(-1),
+      'TO DO  NVIDIA driver        535.161.08. It is too old for NVIDIA H100 with CUDA 12: install 555 or newer.',
+    );
     assert.match((await linesOf(await machine([l4], '535.161.08'), build)).at(-1)!, /^fine /);
   });
 
@@ -99,13 +134,18 @@ describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => 
   });
 
   test('none, a driver that is broken, and hidden ones', async () => {
-    assert.deepEqual(await linesOf({ PATH: '/nowhere' }), ['fine   NVIDIA GPUs          None: nvidia-smi is not on the PATH.']);
+    assert.deepEqual(await linesOf({ PATH: '/nowhere' }), [
+      'fine   NVIDIA GPUs          None: nvidia-smi is not on the PATH.',
+    ]);
     const hidden = { ...(await machine([l4])), CUDA_VISIBLE_DEVICES: '-1' };
     assert.deepEqual(await linesOf(hidden), [
       'TO DO  NVIDIA GPUs          None of 1 is visible. CUDA_VISIBLE_DEVICES hides them: change it, or leave it out.',
     ]);
     await writeFile(join(folder, 'nvidia-smi'), '#!/bin/sh\necho broken; exit 9\n');
-    assert.match((await linesOf({ PATH: folder }))[0]!, /^TO DO  NVIDIA GPUs +nvidia-smi failed \('broken'\)\. Install or repair/);
+    assert.match(
+      (await linesOf({ PATH: folder }))[0]!,
+      /^TO DO  NVIDIA GPUs +nvidia-smi failed \('broken'\)\. Install or repair/,
+    );
   });
 });
 
@@ -115,9 +155,19 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
     const environment = await machine(cards);
     const said: string[] = [];
     const check = async (name: string, { gpu = '' }): Promise<BackendFinding> =>
-      name === 'cuda' ? cuda(Number(gpu)) : name === 'wasm' ? { device: 'wasm (SIMD)', fingerprint: 'w' } : { reason: 'Not installed.' };
+      name === 'cuda'
+        ? cuda(Number(gpu))
+        : name === 'wasm'
+          ? { device: 'wasm (SIMD)', fingerprint: 'w' }
+          : { reason: 'Not installed.' };
     const gpus = await examineGpus(environment, build);
-    const found = await examineBackends({ environment, gpus, builds: { cuda: build }, say: (sentence) => said.push(sentence), check });
+    const found = await examineBackends({
+      environment,
+      gpus,
+      builds: { cuda: build },
+      say: (sentence) => said.push(sentence),
+      check,
+    });
     return { working: found.working, lines: found.findings.map(describeFinding), said };
   };
 
@@ -139,13 +189,18 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
       'fine   backend cuda         Trains on 3 of 3 GPUs, TensorFlow 2.21.0, CUDA 12.9.79, cuDNN 9.28.0.42.',
       'fine   equal bits           All 3 GPUs compute the same.',
     ]);
-    const other = await linesWith(three, (gpu) => ({ device: 'L4', fingerprint: gpu === 1 ? 'b' : 'a' }));
+    const other = await linesWith(three, (gpu) => ({
+      device: 'L4',
+      fingerprint: gpu === 1 ? 'b' : 'a',
+    }));
     assert.match(
       other.lines[1]!,
       /^TO DO  equal bits +GPU 1 \(NVIDIA L4\) and the others differ .* CUDA_VISIBLE_DEVICES=GPU-0000,GPU-2000\.$/,
     );
     assert.deepEqual(
-      (await linesWith([l4], () => ({ device: 'L4', fingerprint: 'a' }))).lines.filter((line) => line.includes('bits')),
+      (await linesWith([l4], () => ({ device: 'L4', fingerprint: 'a' }))).lines.filter((line) =>
+        line.includes('bits'),
+      ),
       [],
     );
   });
@@ -153,19 +208,34 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
   test('GPUs that fail, all or one', async () => {
     const all = await linesWith([l4, l4], () => ({ reason: 'Backend cuda: no.' }));
     assert.deepEqual(all.working, ['wasm']);
-    assert.match(all.lines[0]!, /^TO DO  backend cuda +Backend cuda: no\. Found: TensorFlow 2\.21\.0, CUDA 12\.9\.79/);
-    const one = await linesWith([l4, l4], (gpu) => (gpu === 1 ? { reason: 'It fell off the bus.' } : { device: 'L4', fingerprint: 'a' }));
+    assert.match(
+      all.lines[0]!,
+      /^TO DO  backend cuda +Backend cuda: no\. Found: TensorFlow 2\.21\.0, CUDA 12\.9\.79/,
+    );
+    const one = await linesWith([l4, l4], (gpu) =>
+      gpu === 1 ? { reason: 'It fell off the bus.' } : { device: 'L4', fingerprint: 'a' },
+    );
     assert.deepEqual(one.working, ['cuda', 'wasm']);
     assert.match(one.lines[1]!, /^TO DO  GPU 1 +It fell off the bus\.$/);
   });
 
   test('says that a GPU without machine code takes long', async () => {
-    const { said } = await linesWith([{ name: 'B200', computeCapability: '10.0' }], () => ({ device: 'B200', fingerprint: 'a' }));
+    const { said } = await linesWith([{ name: 'B200', computeCapability: '10.0' }], () => ({
+      device: 'B200',
+      fingerprint: 'a',
+    }));
     assert.match(said.join('\n'), /half an hour/);
   });
 });
 
 test('cores, memory, shared memory, ports and versions have a line each', async () => {
   const subjects = (await examineMachine()).map(({ subject }) => subject);
-  assert.deepEqual(subjects, ['versions', 'cores', 'memory', 'shared memory', 'port of workers', 'port of metrics']);
+  assert.deepEqual(subjects, [
+    'versions',
+    'cores',
+    'memory',
+    'shared memory',
+    'port of workers',
+    'port of metrics',
+  ]);
 });

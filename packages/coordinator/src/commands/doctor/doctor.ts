@@ -1,4 +1,7 @@
-/** `coordinator doctor`: checks what this machine can train with, and says what to do if something is missing. */
+/**
+ * `coordinator doctor`: checks what this machine can train with, and says what to do if something
+ * is missing.
+ */
 import { commandFor, errorTable, type OptionTable, truth, readOptions } from '@lockstep/shared';
 import { examineBackends } from './backends.ts';
 import { describeFinding, type Finding } from './finding.ts';
@@ -12,7 +15,8 @@ const doctorTable = {
 
 const usage = {
   name: 'coordinator doctor',
-  purpose: 'Tries every backend, and says what this machine can train with and what is missing. The exit code is 0 if something can train.',
+  purpose:
+    'Tries every backend, and says what this machine can train with and what is missing. The exit code is 0 if something can train.',
   examples: [['coordinator doctor', 'what to put at the top of a bug report']],
 } as const;
 
@@ -28,7 +32,12 @@ export async function doctor(argv: readonly string[]): Promise<number> {
   const builds = { tensorflow: findNativeBuild('tensorflow'), cuda: findNativeBuild('cuda') };
   const gpus = await examineGpus(environment, builds.cuda);
   report(gpus.findings);
-  const { working, findings } = await examineBackends({ environment, gpus, builds, say: (sentence) => console.error(sentence) });
+  const { working, findings } = await examineBackends({
+    environment,
+    gpus,
+    builds,
+    say: (sentence) => console.error(sentence),
+  });
   report(findings);
   const canTrain = working.length > 0;
   const verdict = canTrain
@@ -39,8 +48,14 @@ export async function doctor(argv: readonly string[]): Promise<number> {
   const lines = [
     '',
     verdict,
-    ...(hasIdleGpu ? [`To train on its GPU: ${commandFor('coordinator')} --spawn --workers 1 --backend webgpu`] : []),
+    ...(hasIdleGpu
+      ? [`To train on its GPU: ${commandFor('coordinator')} --spawn --workers 1 --backend webgpu`]
+      : []),
   ];
-  console.log(json ? JSON.stringify({ canTrain, backends: working, gpus: gpus.visible, findings: all }, null, 2) : lines.join('\n'));
+  console.log(
+    json
+      ? JSON.stringify({ canTrain, backends: working, gpus: gpus.visible, findings: all }, null, 2)
+      : lines.join('\n'),
+  );
   return canTrain ? 0 : errorTable['backend-unavailable'].exitCode;
 }

@@ -1,7 +1,10 @@
 /** One line of `coordinator doctor`. */
 export interface Finding {
   readonly subject: string;
-  /** Whether the subject, such as a backend, works. `optional`: it does not, and is not needed for training. */
+  /**
+   * Whether the subject, such as a backend, works. `optional`: it does not, and is not needed for
+   * training.
+   */
   readonly state: 'fine' | 'optional' | 'problem';
   readonly found: string;
   readonly advice?: string;
@@ -9,7 +12,9 @@ export interface Finding {
 
 /** Makes a finding that is a problem if there is advice, and fine otherwise. */
 export function findingOf(subject: string, found: string, advice?: string): Finding {
-  return advice === undefined ? { subject, state: 'fine', found } : { subject, state: 'problem', found, advice };
+  return advice === undefined
+    ? { subject, state: 'fine', found }
+    : { subject, state: 'problem', found, advice };
 }
 
 const marks = { fine: 'fine', optional: '-', problem: 'TO DO' } as const;

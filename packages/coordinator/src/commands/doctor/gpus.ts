@@ -1,4 +1,7 @@
-/** Examines NVIDIA's GPUs and driver, and whether the libraries of `lockstep-native --cuda` have code for them. */
+/**
+ * Examines NVIDIA's GPUs and driver, and whether the libraries of `lockstep-native --cuda` have
+ * code for them.
+ */
 import {
   commandFor,
   cudnnFits,
@@ -21,15 +24,25 @@ export interface FoundGpus {
   readonly findings: readonly Finding[];
 }
 
-export async function examineGpus(environment: NodeJS.ProcessEnv, cuda: NativeBuild | undefined): Promise<FoundGpus> {
+export async function examineGpus(
+  environment: NodeJS.ProcessEnv,
+  cuda: NativeBuild | undefined,
+): Promise<FoundGpus> {
   const subject = 'NVIDIA GPUs';
   try {
     const [installed, visible] = [await installedGpus(environment), await visibleGpus(environment)];
     const none =
       installed.length === 0
         ? findingOf(subject, 'None.')
-        : findingOf(subject, `None of ${installed.length} is visible.`, 'CUDA_VISIBLE_DEVICES hides them: change it, or leave it out.');
-    const findings = [...visible.map((gpu) => gpuFinding(gpu, installed, cuda)), ...driverFinding(installed, cuda)];
+        : findingOf(
+            subject,
+            `None of ${installed.length} is visible.`,
+            'CUDA_VISIBLE_DEVICES hides them: change it, or leave it out.',
+          );
+    const findings = [
+      ...visible.map((gpu) => gpuFinding(gpu, installed, cuda)),
+      ...driverFinding(installed, cuda),
+    ];
     return { visible, installed, findings: visible.length === 0 ? [none] : findings };
   } catch (error) {
     if (!(error instanceof DriverError)) throw error;
@@ -41,12 +54,25 @@ export async function examineGpus(environment: NodeJS.ProcessEnv, cuda: NativeBu
   }
 }
 
-/** Finds the physical GPU behind a visible one. A MIG instance has a UUID of its own, and the name of its GPU. */
-export function wholeGpu({ uuid, name }: Gpu, installed: readonly GpuDetails[]): GpuDetails | undefined {
-  return installed.find((each) => each.uuid === uuid) ?? installed.find((each) => name.startsWith(`${each.name} MIG `));
+/**
+ * Finds the physical GPU behind a visible one. A MIG instance has a UUID of its own, and the name
+ * of its GPU.
+ */
+export function wholeGpu(
+  { uuid, name }: Gpu,
+  installed: readonly GpuDetails[],
+): GpuDetails | undefined {
+  return (
+    installed.find((each) => each.uuid === uuid) ??
+    installed.find((each) => name.startsWith(`${each.name} MIG `))
+  );
 }
 
-function gpuFinding(gpu: Gpu, installed: readonly GpuDetails[], cuda: NativeBuild | undefined): Finding {
+function gpuFinding(
+  gpu: Gpu,
+  installed: readonly GpuDetails[],
+  cuda: NativeBuild | undefined,
+): Finding {
   const whole = wholeGpu(gpu, installed);
   const { memoryBytes, computeCapability } = whole ?? {};
   const isInstance = whole !== undefined && whole.uuid !== gpu.uuid;
@@ -63,8 +89,13 @@ function gpuFinding(gpu: Gpu, installed: readonly GpuDetails[], cuda: NativeBuil
   return findingOf(`GPU ${gpu.index}`, `${gpu.name}, ${facts.join(', ')}.`, advice);
 }
 
-/** What to do if TensorFlow or cuDNN has no code for a GPU; undefined if they have, or nobody knows. */
-function codeAdvice(computeCapability: string | undefined, cuda: NativeBuild | undefined): string | undefined {
+/**
+ * What to do if TensorFlow or cuDNN has no code for a GPU; undefined if they have, or nobody knows.
+ */
+function codeAdvice(
+  computeCapability: string | undefined,
+  cuda: NativeBuild | undefined,
+): string | undefined {
   if (computeCapability === undefined) return undefined;
   const fit = cuda?.isPinned === true ? tensorflowFit(computeCapability) : 'ready';
   if (fit === 'none')
@@ -79,10 +110,15 @@ function driverFinding(installed: readonly GpuDetails[], cuda: NativeBuild | und
   if (driver === undefined) return [];
   const needs = installed.flatMap(({ name, computeCapability }) => {
     // A TensorFlow of the user's own may have code that older drivers read.
-    const needed = newerDriverNeeded(driver, cuda?.isPinned === false ? undefined : computeCapability);
+    const needed = newerDriverNeeded(
+      driver,
+      cuda?.isPinned === false ? undefined : computeCapability,
+    );
     return needed === undefined ? [] : { name, needed };
   });
   const greatest = needs.toSorted((a, b) => Number(b.needed) - Number(a.needed))[0];
-  const advice = greatest && `It is too old for ${greatest.name} with CUDA 12: install ${greatest.needed} or newer.`;
+  const advice =
+    greatest &&
+    `It is too old for ${greatest.name} with CUDA 12: install ${greatest.needed} or newer.`;
   return [findingOf('NVIDIA driver', `${driver}.`, advice)];
 }

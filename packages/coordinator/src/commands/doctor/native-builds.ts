@@ -2,12 +2,16 @@ import { type NativeKind, readRecord } from '@lockstep/tensorflow';
 
 export type NativeBuild = NonNullable<ReturnType<typeof findNativeBuild>>;
 
-/** Reads which libraries `lockstep-native` has installed. Undefined if none, or they are damaged: trying the backend will say why. */
+/**
+ * Reads which libraries `lockstep-native` has installed. Undefined if none, or they are damaged:
+ * trying the backend will say why.
+ */
 export function findNativeBuild(kind: NativeKind) {
   const record = readRecord(kind);
   if (record === undefined) return undefined;
   const { tensorflow, wheels } = record;
-  const versionOf = (name: string): string | undefined => wheels?.find((wheel) => wheel.name === name)?.version;
+  const versionOf = (name: string): string | undefined =>
+    wheels?.find((wheel) => wheel.name === name)?.version;
   const [cuda, cudnn] = [versionOf('nvidia-cuda-runtime-cu12'), versionOf('nvidia-cudnn-cu12')];
   return { tensorflow, isPinned: wheels !== undefined, cuda, cudnn };
 }

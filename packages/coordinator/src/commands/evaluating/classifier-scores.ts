@@ -1,5 +1,15 @@
-/** Scores in the features of a classifier that Lockstep has trained, which describes pictures of the model and of the data. */
-import { dataInputs, elementCount, LockstepError, type Log, maximumPictures, type NumberSpec } from '@lockstep/shared';
+/**
+ * Scores in the features of a classifier that Lockstep has trained, which describes pictures of the
+ * model and of the data.
+ */
+import {
+  dataInputs,
+  elementCount,
+  LockstepError,
+  type Log,
+  maximumPictures,
+  type NumberSpec,
+} from '@lockstep/shared';
 import type { PictureShape } from '../../reporting/grid.ts';
 import { hashesOf, trainedNetworks } from '../../storage/run/results.ts';
 import { classShares, inceptionScore } from './scores/classes.ts';
@@ -10,7 +20,10 @@ import type { Trained } from '../trained/with-trained.ts';
 import { type Compared, firstRows, type Score } from './pixel-scores.ts';
 import { readTrainedRun, type TrainedRun } from '../trained/trained-run.ts';
 
-/** What a classifier returns for a set of pictures: a row of features and a row of class probabilities for each. */
+/**
+ * What a classifier returns for a set of pictures: a row of features and a row of class
+ * probabilities for each.
+ */
 interface Described {
   readonly features: Rows;
   readonly probabilities: Rows;
@@ -19,23 +32,35 @@ interface Described {
 export type ClassifierFacts = Awaited<ReturnType<typeof classifierScores>>['facts'];
 
 export const sources = {
-  frechet: 'Heusel et al. 2017, GANs Trained by a Two Time-Scale Update Rule Converge to a Local Nash Equilibrium',
-  precision: 'Kynkaanniemi et al. 2019, Improved Precision and Recall Metric for Assessing Generative Models',
+  frechet:
+    'Heusel et al. 2017, GANs Trained by a Two Time-Scale Update Rule Converge to a Local Nash Equilibrium',
+  precision:
+    'Kynkaanniemi et al. 2019, Improved Precision and Recall Metric for Assessing Generative Models',
   inception: 'Salimans et al. 2016, Improved Techniques for Training GANs, section 4',
 } as const;
 
 /** Reads the run of --classifier. Throws `usage` if it does not classify pictures of this size. */
-export async function readClassifier(runDir: string, shape: PictureShape, log: Log): Promise<TrainedRun> {
-  const run = await readTrainedRun({ runDir, step: undefined, recipe: undefined }, (sentence) => log.info(sentence));
+export async function readClassifier(
+  runDir: string,
+  shape: PictureShape,
+  log: Log,
+): Promise<TrainedRun> {
+  const run = await readTrainedRun({ runDir, step: undefined, recipe: undefined }, (sentence) =>
+    log.info(sentence),
+  );
   const { recipe } = run.prepared;
   const fail = (problem: string): never => {
-    throw new LockstepError('usage', `--classifier ${runDir}: ${problem}. Give the run directory of a trained classifier.`);
+    throw new LockstepError(
+      'usage',
+      `--classifier ${runDir}: ${problem}. Give the run directory of a trained classifier.`,
+    );
   };
   const { describe } = recipe;
   if (describe === undefined) return fail(`its recipe '${recipe.name}' has no describe`);
   const { spec } = dataInputs(recipe).find(({ name }) => name === describe.input)!;
   const [expected, pixels] = [elementCount(spec.shape), elementCount(shape)];
-  if (expected !== pixels) fail(`it classifies images of ${expected} numbers, and these have ${pixels}`);
+  if (expected !== pixels)
+    fail(`it classifies images of ${expected} numbers, and these have ${pixels}`);
   return run;
 }
 
@@ -53,47 +78,70 @@ export async function classifierScores(
     const described = new Float32Array((bytes.length / pixels) * width);
     for (let start = 0; start * pixels < bytes.length; start += maximumPictures) {
       const part = bytes.subarray(start * pixels, (start + maximumPictures) * pixels);
-      described.set((await generate({ count: part.length / pixels, samples: part }, run)).values, start * width);
+      described.set(
+        (await generate({ count: part.length / pixels, samples: part }, run)).values,
+        start * width,
+      );
     }
     let from = 0;
     return sets.map(({ count }) => {
       const own = described.subarray(from * width, (from += count) * width);
-      return { features: columnsOf(own, width, 0, describe.features), probabilities: columnsOf(own, width, describe.features, width) };
+      return {
+        features: columnsOf(own, width, 0, describe.features),
+        probabilities: columnsOf(own, width, describe.features, width),
+      };
     });
   };
-  log.info(`Features of ${samples.count} images and ${test.count} of the test split, by the classifier in ${run.path}.`);
-  const [generated, real, seen] = (await describeAll([samples, test, firstRows(allTraining, test.count)])) as [
-    Described,
-    Described,
-    Described,
-  ];
+  log.info(
+    `Features of ${samples.count} images and ${test.count} of the test split, by the classifier in ${run.path}.`,
+  );
+  const [generated, real, seen] = (await describeAll([
+    samples,
+    test,
+    firstRows(allTraining, test.count),
+  ])) as [Described, Described, Described];
   const { runId, cursor } = run.checkpoint;
   const { weightsSha256 } = await hashesOf(trainedNetworks(run.checkpoint));
-  return { facts: { runId, step: cursor.step, weightsSha256 }, scores: await scoresOf(generated, real, seen, classNames(run)) };
+  return {
+    facts: { runId, step: cursor.step, weightsSha256 },
+    scores: await scoresOf(generated, real, seen, classNames(run)),
+  };
 }
 
-/** Converts pixels from [0, 1] to bytes, as evaluations with Inception's features do by reading picture files. */
+/**
+ * Converts pixels from [0, 1] to bytes, as evaluations with Inception's features do by reading
+ * picture files.
+ */
 export function bytesOf(values: Float32Array): Uint8Array {
   const bytes = new Uint8Array(values.length);
   // For millions of values a loop is much faster than Uint8Array.from.
-  for (let index = 0; index < values.length; index += 1) bytes[index] = Math.round(Math.min(1, Math.max(0, values[index]!)) * 255);
+  for (let index = 0; index < values.length; index += 1)
+    bytes[index] = Math.round(Math.min(1, Math.max(0, values[index]!)) * 255);
   return bytes;
 }
 
 function columnsOf(values: Float32Array, width: number, from: number, to: number): Rows {
   const rows = values.length / width;
   const columns = new Float32Array(rows * (to - from));
-  for (let row = 0; row < rows; row += 1) columns.set(values.subarray(row * width + from, row * width + to), row * (to - from));
+  for (let row = 0; row < rows; row += 1)
+    columns.set(values.subarray(row * width + from, row * width + to), row * (to - from));
   return rowsOf(columns, to - from);
 }
 
 /** Names of the classes that a classifier tells apart, if its data has any. */
 export function classNames({ prepared: { recipe } }: TrainedRun): readonly string[] {
-  const specs = Object.values(recipe.data ?? {}).filter((spec): spec is NumberSpec => 'classes' in spec);
+  const specs = Object.values(recipe.data ?? {}).filter(
+    (spec): spec is NumberSpec => 'classes' in spec,
+  );
   return specs.find(({ classes }) => classes === recipe.describe!.classes)?.names ?? [];
 }
 
-async function scoresOf(generated: Described, real: Described, seen: Described, names: readonly string[]): Promise<Score[]> {
+async function scoresOf(
+  generated: Described,
+  real: Described,
+  seen: Described,
+  names: readonly string[],
+): Promise<Score[]> {
   const { precision, recall } = await precisionRecall(generated.features, real.features);
   const inception = inceptionScore(generated.probabilities);
   const on = `${generated.features.count} images and ${real.features.count} of the test split, in ${generated.features.width} features of the classifier`;

@@ -1,7 +1,16 @@
-/** `coordinator evaluate` for music, sound and video: each measure of the model's samples beside that of held-out data and of a baseline. */
+/**
+ * `coordinator evaluate` for music, sound and video: each measure of the model's samples beside
+ * that of held-out data and of a baseline.
+ */
 import { join } from 'node:path';
 import type { RecipeMedium, Samples } from '@lockstep/data';
-import { conditionOf, conditionRows, makeDirectory, textGenerator, writeFileAtomically } from '@lockstep/shared';
+import {
+  conditionOf,
+  conditionRows,
+  makeDirectory,
+  textGenerator,
+  writeFileAtomically,
+} from '@lockstep/shared';
 import { encodeDrawings, previewOf } from '../../reporting/media.ts';
 import { hashesOf, trainedNetworks } from '../../storage/run/results.ts';
 import { copiesAmong, someSamples, withSplit } from '../trained/media-data.ts';
@@ -30,43 +39,84 @@ interface Compared {
   readonly baseline: number | undefined;
 }
 
-export async function evaluateMedia(trained: Trained, media: RecipeMedium, asked: Asked): Promise<void> {
+export async function evaluateMedia(
+  trained: Trained,
+  media: RecipeMedium,
+  asked: Asked,
+): Promise<void> {
   const { run, log, directoryIn } = trained;
   const { prepared, checkpoint } = run;
   const reader = await media.medium.loadReader();
-  const read = (split: 'train' | 'test'): Promise<Samples> => withSplit(run, split, (dataset) => someSamples(dataset, media, mostReal));
+  const read = (split: 'train' | 'test'): Promise<Samples> =>
+    withSplit(run, split, (dataset) => someSamples(dataset, media, mostReal));
   const references = { training: await read('train'), heldOut: await read('test') };
   const { backend, ...generated } = await generateSet(trained, media, asked);
   const baseline = reader.baseline(references, media.format);
-  const [ofModel, ...others] = [generated, references.heldOut, baseline].map((set) => reader.measure(set, references, media.format));
+  const [ofModel, ...others] = [generated, references.heldOut, baseline].map((set) =>
+    reader.measure(set, references, media.format),
+  );
   const measures = ofModel!.map(({ value, ...measure }): Compared => {
-    const [heldOut, ofBaseline] = others.map((all) => all.find(({ name }) => name === measure.name)?.value);
+    const [heldOut, ofBaseline] = others.map(
+      (all) => all.find(({ name }) => name === measure.name)?.value,
+    );
     return { ...measure, generated: value, heldOut, baseline: ofBaseline };
   });
   const notice = await copiesAmong(generated.samples, media, run);
 
   const { runId, cursor } = checkpoint;
-  const about = { notice, runId, recipe: prepared.recipe.name, step: cursor.step, ...(await hashesOf(trainedNetworks(checkpoint))) };
+  const about = {
+    notice,
+    runId,
+    recipe: prepared.recipe.name,
+    step: cursor.step,
+    ...(await hashesOf(trainedNetworks(checkpoint))),
+  };
   const { source, sha256 } = prepared.dataset;
   const drawn = { samples: generated.samples.length, seed: asked.seed, backend };
-  const evaluation = { ...about, dataset: source, datasetSha256: sha256, ...drawn, baseline: baseline.name, measures };
+  const evaluation = {
+    ...about,
+    dataset: source,
+    datasetSha256: sha256,
+    ...drawn,
+    baseline: baseline.name,
+    measures,
+  };
   const facts = [
     ['Recipe', `${about.recipe}, step ${about.step}`],
     ['Data', `${source}, ${references.heldOut.samples.length} held-out samples`],
     ['Samples', `${drawn.samples}, seed ${drawn.seed}, generated on ${backend}`],
     ['Baseline', baseline.name],
   ] as const;
-  const sets = Object.entries({ 'Generated, not chosen': generated, 'Held out': references.heldOut, Baseline: baseline });
-  const sections = [tableOf(measures), ...(await Promise.all(sets.map(([title, set]) => figureOf(title, set, media))))];
+  const sets = Object.entries({
+    'Generated, not chosen': generated,
+    'Held out': references.heldOut,
+    Baseline: baseline,
+  });
+  const sections = [
+    tableOf(measures),
+    ...(await Promise.all(sets.map(([title, set]) => figureOf(title, set, media)))),
+  ];
   const directory = directoryIn('evaluation');
   await makeDirectory(directory);
-  await writeFileAtomically(join(directory, 'evaluation.json'), `${JSON.stringify(evaluation, undefined, 2)}\n`);
+  await writeFileAtomically(
+    join(directory, 'evaluation.json'),
+    `${JSON.stringify(evaluation, undefined, 2)}\n`,
+  );
   await writeFileAtomically(
     join(directory, 'report.html'),
-    renderReport({ title: `Evaluation of ${runId}`, notice, facts, scores: [], pictures: [], sections }),
+    renderReport({
+      title: `Evaluation of ${runId}`,
+      notice,
+      facts,
+      scores: [],
+      pictures: [],
+      sections,
+    }),
   );
   for (const { name, unit, ...each } of measures)
-    log.info(`${name}: ${`${shown(each.generated)} ${unit}`.trim()} (held out ${shown(each.heldOut)}, baseline ${shown(each.baseline)})`);
+    log.info(
+      `${name}: ${`${shown(each.generated)} ${unit}`.trim()} (held out ${shown(each.heldOut)}, baseline ${shown(each.baseline)})`,
+    );
   log.info(`The baseline: ${baseline.name}.`);
   if (notice !== undefined) log.warn(notice);
   log.info(`Report: ${join(directory, 'report.html')}`);
@@ -80,10 +130,21 @@ async function generateSet(
   const { recipe } = run.prepared;
   const writing = textGenerator(recipe) && media.medium.tokensOf!(media.format);
   const count = asked.count ?? usualCounts[writing === undefined ? 'levels' : 'tokens'];
-  log.info(`Generating ${count} ${media.medium.nouns.sample}s with ${recipe.name} after step ${run.checkpoint.cursor.step}, seed ${seed}.`);
-  const { values, backend } = await generate({ count, pictureSet: seed, ...(writing && { writing }) });
-  const [classes = new Int32Array(count)] = conditionOf(recipe).classes === undefined ? [] : Object.values(conditionRows(recipe, 0, count));
-  return { samples: media.samplesIn(values, count, writing?.prompt), labels: [...classes], backend };
+  log.info(
+    `Generating ${count} ${media.medium.nouns.sample}s with ${recipe.name} after step ${run.checkpoint.cursor.step}, seed ${seed}.`,
+  );
+  const { values, backend } = await generate({
+    count,
+    pictureSet: seed,
+    ...(writing && { writing }),
+  });
+  const [classes = new Int32Array(count)] =
+    conditionOf(recipe).classes === undefined ? [] : Object.values(conditionRows(recipe, 0, count));
+  return {
+    samples: media.samplesIn(values, count, writing?.prompt),
+    labels: [...classes],
+    backend,
+  };
 }
 
 const shown = (value: number | undefined): string =>
@@ -91,18 +152,25 @@ const shown = (value: number | undefined): string =>
 
 function tableOf(measures: readonly Compared[]): string {
   const rows = measures.map(({ name, unit, method, generated, heldOut, baseline }) => {
-    const values = [generated, heldOut, baseline].map((value) => `<td class="value">${shown(value)} ${escape(unit)}</td>`);
+    const values = [generated, heldOut, baseline].map(
+      (value) => `<td class="value">${shown(value)} ${escape(unit)}</td>`,
+    );
     return `<tr><th scope="row">${escape(name)}</th>${values.join('')}<td>${escape(method)}</td></tr>`;
   });
-  const head = '<tr><th>Measure</th><th>Generated</th><th>Held out</th><th>Baseline</th><th>How it was computed</th></tr>';
+  const head =
+    '<tr><th>Measure</th><th>Generated</th><th>Held out</th><th>Baseline</th><th>How it was computed</th></tr>';
   return `<h2>Measures</h2>\n<table>${head}\n${rows.join('\n')}</table>`;
 }
 
 /** Samples at equal distances, so that they have several classes: as an image, and to play. */
 async function figureOf(title: string, { samples }: Samples, media: RecipeMedium): Promise<string> {
   const count = Math.min(shownSamples, samples.length);
-  const some = Array.from({ length: count }, (_, index) => samples[Math.floor((index * samples.length) / count)]!);
-  const address = (type: string, bytes: Uint8Array): string => `data:${type};base64,${Buffer.from(bytes).toString('base64')}`;
+  const some = Array.from(
+    { length: count },
+    (_, index) => samples[Math.floor((index * samples.length) / count)]!,
+  );
+  const address = (type: string, bytes: Uint8Array): string =>
+    `data:${type};base64,${Buffer.from(bytes).toString('base64')}`;
   const { ending, bytes } = await previewOf(media, some);
   const player =
     ending === 'wav'

@@ -20,7 +20,8 @@ export interface Score {
 }
 
 /** What people read: 'Class 3 (dogs)'. */
-export const titleOf = ({ name, label }: Pick<Score, 'name' | 'label'>): string => (label === undefined ? name : `${name} (${label})`);
+export const titleOf = ({ name, label }: Pick<Score, 'name' | 'label'>): string =>
+  label === undefined ? name : `${name} (${label})`;
 
 export type PixelScores = Awaited<ReturnType<typeof pixelScores>>;
 
@@ -42,7 +43,9 @@ const neighboursShown = 32;
 
 export async function pixelScores({ samples, training, test, shape }: Compared, log: Log) {
   const scores = test === undefined ? [] : await heldOutScores(samples, training, test, log);
-  log.info(`Nearest neighbours of ${Math.min(comparedRows, samples.count)} images in ${training.count} of training.`);
+  log.info(
+    `Nearest neighbours of ${Math.min(comparedRows, samples.count)} images in ${training.count} of training.`,
+  );
   const found = await nearest(firstRows(samples, comparedRows), training);
   const [height, width, channels = 1] = shape;
   if (channels === 1 && height >= ssimWindow && width >= ssimWindow) {
@@ -54,18 +57,32 @@ export async function pixelScores({ samples, training, test, shape }: Compared, 
       source: 'Wang et al. 2004, Image quality assessment; pairs as in Odena et al. 2017',
     });
   }
-  /** Indices of the model's pictures, each with the nearest training picture and their Euclidean distance. */
+  /**
+   * Indices of the model's pictures, each with the nearest training picture and their Euclidean
+   * distance.
+   */
   const neighbours = [...found.index].map((row, sample) => ({
     sample,
     training: row,
     distance: Math.sqrt(found.squaredDistance[sample]!),
   }));
-  return { scores, neighbours: neighbours.toSorted((a, b) => a.distance - b.distance).slice(0, neighboursShown) };
+  return {
+    scores,
+    neighbours: neighbours.toSorted((a, b) => a.distance - b.distance).slice(0, neighboursShown),
+  };
 }
 
-async function heldOutScores(samples: Rows, training: Rows, test: Rows, log: Log): Promise<Score[]> {
+async function heldOutScores(
+  samples: Rows,
+  training: Rows,
+  test: Rows,
+  log: Log,
+): Promise<Score[]> {
   log.info(`Parzen window: ${samples.count} images and ${test.count} of the test split.`);
-  const validation = rowsOf(training.values.subarray(-validationRows * training.width), training.width);
+  const validation = rowsOf(
+    training.values.subarray(-validationRows * training.width),
+    training.width,
+  );
   const parzen = await parzenScore(samples, { validation, test });
   const compared = firstRows(samples, comparedRows);
   const closer = await shareCloserToTraining(compared, firstRows(training, test.count), test);
@@ -76,7 +93,8 @@ async function heldOutScores(samples: Rows, training: Rows, test: Rows, log: Log
       standardError: parzen.standardError,
       unit: 'nats',
       method: `Mean over ${test.count} test images, a Gaussian of standard deviation ${parzen.sigma.toFixed(4)} on each of ${samples.count} images of the model; the deviation is the best of ${parzen.validation.length} on the last ${validationRows} training images. ${samples.width} pixels in [0, 1], not binarised. Higher is better.`,
-      source: 'Goodfellow et al. 2014, Generative Adversarial Nets, section 5; Breuleux et al. 2011',
+      source:
+        'Goodfellow et al. 2014, Generative Adversarial Nets, section 5; Breuleux et al. 2011',
     },
     {
       name: 'Closer to training than to test',

@@ -36,7 +36,14 @@ const style = `
   .bar.real { background: #0072b2; }
 `;
 
-export function renderReport({ title, notice, facts, scores, pictures, sections = [] }: Report): string {
+export function renderReport({
+  title,
+  notice,
+  facts,
+  scores,
+  pictures,
+  sections = [],
+}: Report): string {
   const rows = scores.map(
     (score) =>
       `<tr><th scope="row">${escape(titleOf(score))}</th><td class="value">${valueOf(score)}</td><td>${escape(score.method)}<br><small>${escape(score.source)}</small></td></tr>`,
@@ -66,5 +73,9 @@ function valueOf({ value, standardError, unit }: Score): string {
 }
 
 export function escape(text: string): string {
-  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;');
+  return text
+    .replaceAll('&', '&amp;')
+    .replaceAll('<', '&lt;')
+    .replaceAll('>', '&gt;')
+    .replaceAll('"', '&quot;');
 }

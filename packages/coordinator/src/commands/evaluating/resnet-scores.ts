@@ -1,6 +1,15 @@
-/** Scores in the features of a pretrained ResNet, which this process computes for images of the model and of the training data. */
+/**
+ * Scores in the features of a pretrained ResNet, which this process computes for images of the
+ * model and of the training data.
+ */
 import { setImmediate } from 'node:timers/promises';
-import { describeBase, plainBase, readBaseWeights, resnetBase, resnetFeatures } from '@lockstep/models';
+import {
+  describeBase,
+  plainBase,
+  readBaseWeights,
+  resnetBase,
+  resnetFeatures,
+} from '@lockstep/models';
 import { type BackendChoice, type Base, type Log, type Tensor4D, type Tf } from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import type { PictureShape } from '../../reporting/grid.ts';
@@ -13,34 +22,63 @@ import { type Compared, firstRows, type Score } from './pixel-scores.ts';
 
 export type ResNet = Awaited<ReturnType<typeof readResNet>>;
 
-/** The most images of the model, and of the data, whose features are computed. Each takes a core some 20 ms. */
+/**
+ * The most images of the model, and of the data, whose features are computed. Each takes a core
+ * some 20 ms.
+ */
 export const mostFeatureImages = 1000;
-/** The fewest training images: each half of them needs a covariance, and each image a third nearest neighbour. */
+/**
+ * The fewest training images: each half of them needs a covariance, and each image a third nearest
+ * neighbour.
+ */
 export const fewestFeatureImages = 4;
-/** All images are resized to a square of this side, so that scores of models with different sizes can be compared. */
+/**
+ * All images are resized to a square of this side, so that scores of models with different sizes
+ * can be compared.
+ */
 const side = 128;
 const batchSize = 20;
 
-/** Finds or downloads a ResNet. Throws `init-invalid` if it is none, or the error of the download. */
+/**
+ * Finds or downloads a ResNet. Throws `init-invalid` if it is none, or the error of the download.
+ */
 export async function readResNet(place: string, log: Log) {
   const base = await describeBase(place, (sentence) => log.info(sentence));
-  return { facts: { source: base.source ?? place, sha256: base.sha256 }, weights: await readBaseWeights(place, base, resnetBase()) };
+  return {
+    facts: { source: base.source ?? place, sha256: base.sha256 },
+    weights: await readBaseWeights(place, base, resnetBase()),
+  };
 }
 
-/** FID, KID, precision and recall of the model's images against the training images, as is usual: test splits are too small for them. */
-export async function resnetScores({ facts, weights }: ResNet, compared: Compared, backend: BackendChoice, log: Log): Promise<Score[]> {
-  const [samples, training] = [firstRows(compared.samples, mostFeatureImages), evenlySpaced(compared.training, mostFeatureImages)];
-  log.info(`Features of ${samples.count} images and ${training.count} of training, by ${facts.source}.`);
+/**
+ * FID, KID, precision and recall of the model's images against the training images, as is usual:
+ * test splits are too small for them.
+ */
+export async function resnetScores(
+  { facts, weights }: ResNet,
+  compared: Compared,
+  backend: BackendChoice,
+  log: Log,
+): Promise<Score[]> {
+  const [samples, training] = [
+    firstRows(compared.samples, mostFeatureImages),
+    evenlySpaced(compared.training, mostFeatureImages),
+  ];
+  log.info(
+    `Features of ${samples.count} images and ${training.count} of training, by ${facts.source}.`,
+  );
   const tf = await loadTensorFlow({ backend });
   const resnet = plainBase(tf, weights);
   const generated = await featuresOf(tf, resnet, samples, compared.shape);
   const real = await featuresOf(tf, resnet, training, compared.shape);
   resnet.dispose();
-  const half = (first: number): Rows => rowsAt(real, Math.floor(real.count / 2), (index) => 2 * index + first);
+  const half = (first: number): Rows =>
+    rowsAt(real, Math.floor(real.count / 2), (index) => 2 * index + first);
   const [even, odd] = [half(0), half(1)];
   const { precision, recall } = await precisionRecall(generated, real);
   const on = `${generated.count} images and ${real.count} of training, at ${side} x ${side} pixels, in the ${real.width} features of ${facts.source}`;
-  const ofHalves = (distance: number): string => `Lower is better; two halves of the training images have ${distance.toPrecision(4)}.`;
+  const ofHalves = (distance: number): string =>
+    `Lower is better; two halves of the training images have ${distance.toPrecision(4)}.`;
   return [
     {
       name: 'FID (ResNet)',
@@ -60,7 +98,8 @@ export async function resnetScores({ facts, weights }: ResNet, compared: Compare
       name: 'Precision (ResNet)',
       value: precision,
       unit: 'share',
-      method: "Share of the images within the third nearest neighbour's distance of a training image, in the same features. 1 is best.",
+      method:
+        "Share of the images within the third nearest neighbour's distance of a training image, in the same features. 1 is best.",
       source: sources.precision,
     },
     {
@@ -73,15 +112,29 @@ export async function resnetScores({ facts, weights }: ResNet, compared: Compare
   ];
 }
 
-/** The means of the last stage's feature maps, for pixels that are rounded to bytes as in a file. */
-async function featuresOf(tf: Tf, resnet: Base, { values, count, width }: Rows, [rows, columns]: PictureShape): Promise<Rows> {
+/**
+ * The means of the last stage's feature maps, for pixels that are rounded to bytes as in a file.
+ */
+async function featuresOf(
+  tf: Tf,
+  resnet: Base,
+  { values, count, width }: Rows,
+  [rows, columns]: PictureShape,
+): Promise<Rows> {
   const parts: Float32Array[] = [];
   for (let start = 0; start < count; start += batchSize) {
     // Lets the event loop handle signals.
     await setImmediate();
-    const pixels = Float32Array.from(bytesOf(values.subarray(start * width, (start + batchSize) * width)));
+    const pixels = Float32Array.from(
+      bytesOf(values.subarray(start * width, (start + batchSize) * width)),
+    );
     const features = tf.tidy(() => {
-      const images = tf.tensor(pixels, [pixels.length / width, rows, columns, width / (rows * columns)]) as Tensor4D;
+      const images = tf.tensor(pixels, [
+        pixels.length / width,
+        rows,
+        columns,
+        width / (rows * columns),
+      ]) as Tensor4D;
       const resized = tf.image.resizeBilinear(images, [side, side], false, true);
       return tf.mean(resnetFeatures(tf, resnet, resized, { range: [0, 255] }).at(-1)!, [1, 2]);
     });
@@ -94,7 +147,9 @@ async function featuresOf(tf: Tf, resnet: Base, { values, count, width }: Rows, 
 
 /** At most `most` rows from all over a table: data is often sorted by class. */
 function evenlySpaced(rows: Rows, most: number): Rows {
-  return rows.count <= most ? rows : rowsAt(rows, most, (index) => Math.floor((index * rows.count) / most));
+  return rows.count <= most
+    ? rows
+    : rowsAt(rows, most, (index) => Math.floor((index * rows.count) / most));
 }
 
 function rowsAt({ values, width }: Rows, count: number, rowOf: (index: number) => number): Rows {

@@ -3,16 +3,26 @@ import { constants } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { indexFile, listTensors, weightsFile } from '@lockstep/models';
-import { type ExportedRun, makeDirectory, onDisk, type RunBase, type RunSettings, writeFileAtomically } from '@lockstep/shared';
+import {
+  type ExportedRun,
+  makeDirectory,
+  onDisk,
+  type RunBase,
+  type RunSettings,
+  writeFileAtomically,
+} from '@lockstep/shared';
 
 /**
- * Copies each base that is not from the hub to `bases/NAME` of an export, as a folder that `--init-from` takes. Returns the entry of
- * export.json that says where the bases are.
+ * Copies each base that is not from the hub to `bases/NAME` of an export, as a folder that
+ * `--init-from` takes. Returns the entry of export.json that says where the bases are.
  *
- * @example
- * await exportBases('export', run); // { bases: { backbone: { sha256: '9f2c...', from: 'bases/backbone' } } }
+ * @example await exportBases('export', run); // { bases: { backbone: { sha256: '9f2c...', from:
+ * 'bases/backbone' } } }
  */
-export async function exportBases(directory: string, { bases, recipe }: RunSettings): Promise<Pick<ExportedRun, 'bases'>> {
+export async function exportBases(
+  directory: string,
+  { bases, recipe }: RunSettings,
+): Promise<Pick<ExportedRun, 'bases'>> {
   if (bases === undefined) return {};
   const entries = Object.entries(bases);
   for (const [name, base] of entries) {
@@ -21,9 +31,20 @@ export async function exportBases(directory: string, { bases, recipe }: RunSetti
     await copyBase(base, folder);
     // With several bases, the run does not say whose it is. export.json has it in any case.
     const config = entries.length === 1 ? recipe.given?.base?.config : undefined;
-    if (config !== undefined) await writeFileAtomically(join(folder, 'config.json'), `${JSON.stringify(config, undefined, 2)}\n`);
+    if (config !== undefined)
+      await writeFileAtomically(
+        join(folder, 'config.json'),
+        `${JSON.stringify(config, undefined, 2)}\n`,
+      );
   }
-  return { bases: Object.fromEntries(entries.map(([name, { sha256, source }]) => [name, { sha256, from: source ?? `bases/${name}` }])) };
+  return {
+    bases: Object.fromEntries(
+      entries.map(([name, { sha256, source }]) => [
+        name,
+        { sha256, from: source ?? `bases/${name}` },
+      ]),
+    ),
+  };
 }
 
 async function copyBase({ files }: RunBase, folder: string): Promise<void> {
@@ -36,5 +57,8 @@ async function copyBase({ files }: RunBase, folder: string): Promise<void> {
     if (files.length > 1) for (const tensor of await listTensors(path)) map[tensor.name] = name;
   }
   if (files.length > 1)
-    await writeFileAtomically(join(folder, indexFile), `${JSON.stringify({ metadata: {}, weight_map: map }, undefined, 2)}\n`);
+    await writeFileAtomically(
+      join(folder, indexFile),
+      `${JSON.stringify({ metadata: {}, weight_map: map }, undefined, 2)}\n`,
+    );
 }

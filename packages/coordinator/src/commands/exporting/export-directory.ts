@@ -1,4 +1,7 @@
-/** The directory of an export. It gets its files only once all are written, so an export that fails or is interrupted can be repeated. */
+/**
+ * The directory of an export. It gets its files only once all are written, so an export that fails
+ * or is interrupted can be repeated.
+ */
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
@@ -12,40 +15,59 @@ import {
   writeFileAtomically,
 } from '@lockstep/shared';
 
-/** Lists the files of an export while they are moved into place, so that the next one knows what an interruption has left. */
+/**
+ * Lists the files of an export while they are moved into place, so that the next one knows what an
+ * interruption has left.
+ */
 const movingName = `${temporaryPrefix}export.txt`;
 
 async function leftIn(directory: string, names: readonly string[]): Promise<string[]> {
   const path = join(directory, movingName);
-  const moving = names.includes(movingName) ? (await onDisk(path, () => readFile(path, 'utf8'))).split('\n') : [];
+  const moving = names.includes(movingName)
+    ? (await onDisk(path, () => readFile(path, 'utf8'))).split('\n')
+    : [];
   return names.filter((name) => moving.includes(name));
 }
 
-/** Throws `usage` unless the directory is new or empty. What an interrupted export has left does not count. */
+/**
+ * Throws `usage` unless the directory is new or empty. What an interrupted export has left does not
+ * count.
+ */
 export async function checkEmpty(directory: string): Promise<void> {
   const names = (await exists(directory)) ? await onDisk(directory, () => readdir(directory)) : [];
   const left = await leftIn(directory, names);
   const name = names.find((each) => !isTemporary(each) && !left.includes(each));
   if (name !== undefined)
-    throw new LockstepError('usage', `${directory} is not empty (${name}): give --to a directory that is new or empty.`);
+    throw new LockstepError(
+      'usage',
+      `${directory} is not empty (${name}): give --to a directory that is new or empty.`,
+    );
 }
 
 /**
- * Has `write` fill a staging directory, and moves its files into `directory`. That is not replaced as a whole: it may be a mount point, or
- * the user's current directory. A page's `index.html` comes last: if it is there, all files are.
+ * Has `write` fill a staging directory, and moves its files into `directory`. That is not replaced
+ * as a whole: it may be a mount point, or the user's current directory. A page's `index.html` comes
+ * last: if it is there, all files are.
  */
-export async function fillDirectory<T>(directory: string, write: (staging: string) => Promise<T>): Promise<T> {
+export async function fillDirectory<T>(
+  directory: string,
+  write: (staging: string) => Promise<T>,
+): Promise<T> {
   const staging = join(directory, `${temporaryPrefix}export`);
-  const remove = (path: string): Promise<void> => onDisk(path, () => rm(path, { recursive: true, force: true }));
+  const remove = (path: string): Promise<void> =>
+    onDisk(path, () => rm(path, { recursive: true, force: true }));
   await remove(staging);
   await makeDirectory(staging);
   try {
-    for (const name of await leftIn(directory, await onDisk(directory, () => readdir(directory)))) await remove(join(directory, name));
+    for (const name of await leftIn(directory, await onDisk(directory, () => readdir(directory))))
+      await remove(join(directory, name));
     await remove(join(directory, movingName));
     const written = await write(staging);
     const names = await onDisk(staging, () => readdir(staging));
     await writeFileAtomically(join(directory, movingName), names.join('\n'));
-    for (const name of names.toSorted((one, other) => Number(one === 'index.html') - Number(other === 'index.html')))
+    for (const name of names.toSorted(
+      (one, other) => Number(one === 'index.html') - Number(other === 'index.html'),
+    ))
       await onDisk(directory, () => renamePatiently(join(staging, name), join(directory, name)));
     await remove(join(directory, movingName));
     return written;

@@ -1,4 +1,7 @@
-/** `coordinator export`: chooses the format, and writes that of TensorFlow.js: the model, and a page that generates with it in a browser. */
+/**
+ * `coordinator export`: chooses the format, and writes that of TensorFlow.js: the model, and a page
+ * that generates with it in a browser.
+ */
 import { copyFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import {
@@ -39,7 +42,8 @@ const exportTable = {
   ...trainedRunTable,
   to: { describe: 'Directory for the files: a new one or an empty one', check: filePath },
   format: {
-    defaultDescription: 'peft after LoRA, safetensors after fine-tuning all weights of a Llama, else tfjs',
+    defaultDescription:
+      'peft after LoRA, safetensors after fine-tuning all weights of a Llama, else tfjs',
     describe:
       'tfjs: the model and a web page; onnx: the model for ONNX Runtime. For a fine-tuned Llama, peft: the LoRA adapter; safetensors: the merged model, for transformers; gguf: the merged model, for llama.cpp and Ollama',
     check: choice(['tfjs', 'onnx', 'peft', 'safetensors', 'gguf'] as const),
@@ -55,11 +59,21 @@ const exportTable = {
 const usage = {
   name: 'coordinator export',
   synopsis: '--to DIR [OPTIONS]',
-  purpose: 'Writes a trained model for TensorFlow.js or ONNX Runtime, or a fine-tuned language model for PEFT, transformers or llama.cpp.',
+  purpose:
+    'Writes a trained model for TensorFlow.js or ONNX Runtime, or a fine-tuned language model for PEFT, transformers or llama.cpp.',
   examples: [
-    ['coordinator export --run-dir runs/mine --to digits', 'write digits/index.html and digits/model/'],
-    ['coordinator export --format onnx --to prices', 'write model.onnx, and programs that run it in Node, Python and a browser'],
-    ['coordinator export --format gguf --to support-bot', 'write model.gguf and a Modelfile for Ollama'],
+    [
+      'coordinator export --run-dir runs/mine --to digits',
+      'write digits/index.html and digits/model/',
+    ],
+    [
+      'coordinator export --format onnx --to prices',
+      'write model.onnx, and programs that run it in Node, Python and a browser',
+    ],
+    [
+      'coordinator export --format gguf --to support-bot',
+      'write model.gguf and a Modelfile for Ollama',
+    ],
   ],
 } as const;
 
@@ -69,22 +83,35 @@ const lockstepModule = 'authoring.js';
 const recipeFile = 'recipe.js';
 
 const refusalsOfLlama = {
-  tfjs: (usual: string) => `TensorFlow.js cannot load a fine-tuned Llama. Use --format ${usual}, or gguf to run it in Node.`,
+  tfjs: (usual: string) =>
+    `TensorFlow.js cannot load a fine-tuned Llama. Use --format ${usual}, or gguf to run it in Node.`,
   onnx: (usual: string) =>
     `A fine-tuned Llama is not exported to ONNX. Use --format gguf for a GGUF file, which runs as widely, or ${usual}.`,
 };
 
 export async function exportModel(argv: readonly string[]): Promise<number> {
-  const { to, format: asked, dtype, logLevel, ...request } = await readOptions(argv, exportTable, usage);
-  if (to === undefined) throw new LockstepError('usage', 'coordinator export needs a directory that is new or empty: add --to DIR.');
+  const {
+    to,
+    format: asked,
+    dtype,
+    logLevel,
+    ...request
+  } = await readOptions(argv, exportTable, usage);
+  if (to === undefined)
+    throw new LockstepError(
+      'usage',
+      'coordinator export needs a directory that is new or empty: add --to DIR.',
+    );
   const log = createLog({ level: logLevel });
   const directory = resolve(to);
   await checkEmpty(directory);
-  if (dtype === 'q8_0' && asked !== 'gguf') throw new LockstepError('usage', '--dtype q8_0 exists only in GGUF files: add --format gguf.');
+  if (dtype === 'q8_0' && asked !== 'gguf')
+    throw new LockstepError('usage', '--dtype q8_0 exists only in GGUF files: add --format gguf.');
   const run = await readTrainedRun(request, (sentence) => log.info(sentence));
   const usual = usualFormat(run);
   const format = asked ?? usual ?? 'tfjs';
-  if (format !== 'tfjs' && format !== 'onnx') await exportLanguageModel(run, { directory, format, dtype }, log);
+  if (format !== 'tfjs' && format !== 'onnx')
+    await exportLanguageModel(run, { directory, format, dtype }, log);
   else if (usual !== undefined) throw new LockstepError('usage', refusalsOfLlama[format](usual));
   else if ((dtype ?? 'float32') !== 'float32')
     throw new LockstepError(
@@ -96,10 +123,14 @@ export async function exportModel(argv: readonly string[]): Promise<number> {
 }
 
 async function exportForTfjs(directory: string, run: TrainedRun, log: Log): Promise<void> {
-  const exportsIn = (place: string): readonly Export[] => exportsOf({ modelPath: join(place, 'model') }, trainedNetworks(run.checkpoint));
+  const exportsIn = (place: string): readonly Export[] =>
+    exportsOf({ modelPath: join(place, 'model') }, trainedNetworks(run.checkpoint));
   const exported = exportsIn(directory);
-  for (const { directory: path, manifest, weights, state } of exported) await checkLoads(basename(path), filesOf(manifest, weights, state));
-  const { hasPage } = await fillDirectory(directory, (staging) => writeExport(staging, run, exportsIn(staging)));
+  for (const { directory: path, manifest, weights, state } of exported)
+    await checkLoads(basename(path), filesOf(manifest, weights, state));
+  const { hasPage } = await fillDirectory(directory, (staging) =>
+    writeExport(staging, run, exportsIn(staging)),
+  );
   for (const { directory: path } of exported) log.info(`Model: ${join(path, 'model.json')}`);
   log.info(
     hasPage
@@ -109,24 +140,45 @@ async function exportForTfjs(directory: string, run: TrainedRun, log: Log): Prom
 }
 
 /** Writes a run's networks, and a web page for them if a browser can load all that they need. */
-async function writeExport(directory: string, run: TrainedRun, exported: readonly Export[]): Promise<{ readonly hasPage: boolean }> {
-  for (const { directory: path, manifest, weights, state } of exported) await exportNetwork(path, manifest, weights, state);
+async function writeExport(
+  directory: string,
+  run: TrainedRun,
+  exported: readonly Export[],
+): Promise<{ readonly hasPage: boolean }> {
+  for (const { directory: path, manifest, weights, state } of exported)
+    await exportNetwork(path, manifest, weights, state);
   const { recipeFile: source } = run.prepared;
   const copied = [...pageFiles, ...(source === undefined ? [] : [lockstepModule])];
   if (source !== undefined) await writeRecipe(directory, source, run);
-  const needsBases = Object.values<BaseSpec>(run.prepared.recipe.bases ?? {}).some(({ onlyInTraining }) => onlyInTraining !== true);
+  const needsBases = Object.values<BaseSpec>(run.prepared.recipe.bases ?? {}).some(
+    ({ onlyInTraining }) => onlyInTraining !== true,
+  );
   const bases = needsBases ? await exportBases(directory, run.prepared.run) : {};
   const classifier = await exportClassifier(directory, run);
-  const description = { ...(await describe(run, exported)), ...bases, ...classifier, ...(await textsOf(directory, run)) };
-  await writeFileAtomically(join(directory, 'export.json'), `${JSON.stringify(description, undefined, 2)}\n`);
+  const description = {
+    ...(await describe(run, exported)),
+    ...bases,
+    ...classifier,
+    ...(await textsOf(directory, run)),
+  };
+  await writeFileAtomically(
+    join(directory, 'export.json'),
+    `${JSON.stringify(description, undefined, 2)}\n`,
+  );
   if (bases.bases !== undefined && classifier.classifies === undefined) return { hasPage: false };
-  for (const name of copied) await copy(workerFile('dist', 'drawing-page', name), join(directory, name));
+  for (const name of copied)
+    await copy(workerFile('dist', 'drawing-page', name), join(directory, name));
   await copy(workerFile('dist', 'drawing-page', 'page.html'), join(directory, 'index.html'));
   return { hasPage: true };
 }
 
-/** Copies the tokenizer of a run that writes text, if it has one. Returns its entry for export.json. */
-async function textsOf(directory: string, { path, prepared }: TrainedRun): Promise<Pick<ExportedRun, 'texts'>> {
+/**
+ * Copies the tokenizer of a run that writes text, if it has one. Returns its entry for export.json.
+ */
+async function textsOf(
+  directory: string,
+  { path, prepared }: TrainedRun,
+): Promise<Pick<ExportedRun, 'texts'>> {
   if (textGenerator(prepared.recipe) === undefined) return {};
   const source = join(path, tokenizerName);
   if (!(await exists(source))) return { texts: {} };
@@ -138,11 +190,18 @@ function copy(source: string, target: string): Promise<void> {
   return onDisk(target, () => copyFile(source, target));
 }
 
-async function writeRecipe(directory: string, source: string, { prepared }: TrainedRun): Promise<void> {
+async function writeRecipe(
+  directory: string,
+  source: string,
+  { prepared }: TrainedRun,
+): Promise<void> {
   const { texts, hash } = await recipeModules(source, recipeFile, `./${lockstepModule}`);
   const { given } = prepared.run.recipe;
   if ((given === undefined ? hash : hashWith(hash, given)) !== prepared.run.recipe.hash)
-    throw new LockstepError('recipe-invalid', `${source} has changed while the export was made: export again.`);
+    throw new LockstepError(
+      'recipe-invalid',
+      `${source} has changed while the export was made: export again.`,
+    );
   for (const [name, text] of texts) await writeFileAtomically(join(directory, name), text);
 }
 
@@ -151,7 +210,8 @@ async function describe(run: TrainedRun, exported: readonly Export[]): Promise<E
   const { recipe } = prepared;
   const { given } = prepared.run.recipe;
   const names = exported.map(({ directory }) => basename(directory));
-  const fileOf = (name: string): string => `model/${names.includes(`${name}-average`) ? `${name}-average` : name}/model.json`;
+  const fileOf = (name: string): string =>
+    `model/${names.includes(`${name}-average`) ? `${name}-average` : name}/model.json`;
   return {
     runId: checkpoint.runId,
     recipe: recipe.name,

@@ -1,6 +1,16 @@
-/** Exports a run that has fine-tuned a language model, in the formats of PEFT, transformers and llama.cpp. */
+/**
+ * Exports a run that has fine-tuned a language model, in the formats of PEFT, transformers and
+ * llama.cpp.
+ */
 import { basename, dirname, join } from 'node:path';
-import { chatFormatOf, readTokenizerConfig, servedChatOf, type StoredTokenizer, systemPromptOf, type Understanding } from '@lockstep/data';
+import {
+  chatFormatOf,
+  readTokenizerConfig,
+  servedChatOf,
+  type StoredTokenizer,
+  systemPromptOf,
+  type Understanding,
+} from '@lockstep/data';
 import {
   adapterOf,
   type Dtype,
@@ -13,7 +23,14 @@ import {
   transformersFiles,
   writeTensorFile,
 } from '@lockstep/models';
-import { type BaseSpec, LockstepError, type Log, type Logger, shellWord, writeFileAtomically } from '@lockstep/shared';
+import {
+  type BaseSpec,
+  LockstepError,
+  type Log,
+  type Logger,
+  shellWord,
+  writeFileAtomically,
+} from '@lockstep/shared';
 import { type TrainedNetwork, trainedNetworks } from '../../storage/run/results.ts';
 import type { TrainedRun } from '../trained/trained-run.ts';
 import { fillDirectory } from './export-directory.ts';
@@ -29,7 +46,8 @@ const formats = {
   },
   safetensors: {
     filesOf: transformersFiles,
-    usage: (directory: string) => `In Python: transformers.pipeline("text-generation", ${JSON.stringify(directory)})`,
+    usage: (directory: string) =>
+      `In Python: transformers.pipeline("text-generation", ${JSON.stringify(directory)})`,
   },
   gguf: {
     filesOf: ggufFiles,
@@ -38,7 +56,8 @@ const formats = {
   },
 } as const;
 
-const onOtherBits = 'On the model in other bits, it computes slightly other numbers; --format safetensors or gguf has the very base.';
+const onOtherBits =
+  'On the model in other bits, it computes slightly other numbers; --format safetensors or gguf has the very base.';
 const withThoseWeights = 'Those rounded weights are in this file, with the adapter added.';
 
 /** PEFT cannot find a base that is a GGUF file by itself. */
@@ -49,7 +68,10 @@ function peftOnGguf(directory: string, file: string): string {
 
 export type LanguageModelFormat = keyof typeof formats;
 
-/** The format that holds what a run has trained and no more. Undefined if it has not fine-tuned a language model. */
+/**
+ * The format that holds what a run has trained and no more. Undefined if it has not fine-tuned a
+ * language model.
+ */
 export function usualFormat(run: TrainedRun): LanguageModelFormat | undefined {
   const network = adapterNetworkOf(run);
   return network && (adapterOf(network.manifest)!.lora ? 'peft' : 'safetensors');
@@ -65,45 +87,80 @@ interface Wanted {
   readonly dtype: Dtype | undefined;
 }
 
-export async function exportLanguageModel(run: TrainedRun, { directory, format, dtype }: Wanted, log: Log): Promise<void> {
+export async function exportLanguageModel(
+  run: TrainedRun,
+  { directory, format, dtype }: Wanted,
+  log: Log,
+): Promise<void> {
   const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
   const { filesOf, usage } = formats[format];
   const model = await fineTunedOf(run, format, basename(directory));
   const { weightsName, weights, texts, multimodalBase } = await filesOf(model, dtype, say);
   const path = join(directory, weightsName);
   const bytes = await fillDirectory(directory, async (staging) => {
-    for (const [name, text] of Object.entries(texts)) await writeFileAtomically(join(staging, name), text);
+    for (const [name, text] of Object.entries(texts))
+      await writeFileAtomically(join(staging, name), text);
     return writeTensorFile(join(staging, weightsName), weights, say);
   });
-  const types = [...new Set(weights.tensors.filter(({ shape }) => shape.length > 1).map((tensor) => tensor.dtype))];
-  log.info(`Model of step ${run.checkpoint.cursor.step}: ${path} (${types.join(' and ')}, ${sizeText(bytes)})`);
+  const types = [
+    ...new Set(
+      weights.tensors.filter(({ shape }) => shape.length > 1).map((tensor) => tensor.dtype),
+    ),
+  ];
+  log.info(
+    `Model of step ${run.checkpoint.cursor.step}: ${path} (${types.join(' and ')}, ${sizeText(bytes)})`,
+  );
   const quantized = quantizedBaseOf(model);
-  if (quantized !== undefined) log.info(`It was trained on ${quantized}. ${format === 'peft' ? onOtherBits : withThoseWeights}`);
+  if (quantized !== undefined)
+    log.info(
+      `It was trained on ${quantized}. ${format === 'peft' ? onOtherBits : withThoseWeights}`,
+    );
   const [file] = model.base.paths as [string];
   if (format === 'peft' && (await isGguf(file))) log.info(peftOnGguf(directory, file));
   else log.info(usage(directory, path, multimodalBase));
   if (model.systemPrompt !== undefined)
-    log.info(`Give it the system prompt that it was trained with: ${JSON.stringify(model.systemPrompt)}`);
+    log.info(
+      `Give it the system prompt that it was trained with: ${JSON.stringify(model.systemPrompt)}`,
+    );
 }
 
 async function fineTunedOf(run: TrainedRun, format: string, name: string): Promise<FineTuned> {
   const { prepared } = run;
   const refuse = (problem: string): never => {
-    throw new LockstepError('usage', `--format ${format} is for a fine-tuned model of the Llama family, and ${run.path} ${problem}.`);
+    throw new LockstepError(
+      'usage',
+      `--format ${format} is for a fine-tuned model of the Llama family, and ${run.path} ${problem}.`,
+    );
   };
-  const network = adapterNetworkOf(run) ?? refuse(`has trained the recipe '${prepared.recipe.name}'. Leave out --format`);
-  const [[base], [spec]] = [Object.values(prepared.run.bases ?? {}), Object.values<BaseSpec>(prepared.recipe.bases ?? {})];
+  const network =
+    adapterNetworkOf(run) ??
+    refuse(`has trained the recipe '${prepared.recipe.name}'. Leave out --format`);
+  const [[base], [spec]] = [
+    Object.values(prepared.run.bases ?? {}),
+    Object.values<BaseSpec>(prepared.recipe.bases ?? {}),
+  ];
   const { config, quantizedBytes } = prepared.run.recipe.given?.base ?? {};
   const isQuantized = quantizedBytes !== undefined;
   if (base === undefined || config === undefined || prepared.tokenizer === undefined)
-    return refuse('did not begin with the config.json and tokenizer.json of one. Train with --init-from and its name or folder');
+    return refuse(
+      'did not begin with the config.json and tokenizer.json of one. Train with --init-from and its name or folder',
+    );
   return {
     name,
-    base: { config, paths: base.files.map(({ path }) => path), source: base.source, bits: spec?.bits, isQuantized },
+    base: {
+      config,
+      paths: base.files.map(({ path }) => path),
+      source: base.source,
+      bits: spec?.bits,
+      isQuantized,
+    },
     adapter: { manifest: network.manifest, weights: network.average ?? network.weights },
     systemPrompt: systemPromptOf(prepared.understood),
     // What a private run publishes may not tell whether one of its chats had a call or a thought.
-    ...(await tokenizerAndChatOf(prepared.tokenizer, prepared.run.privacy === undefined ? prepared.understood : undefined)),
+    ...(await tokenizerAndChatOf(
+      prepared.tokenizer,
+      prepared.run.privacy === undefined ? prepared.understood : undefined,
+    )),
   };
 }
 
@@ -112,12 +169,23 @@ async function tokenizerAndChatOf(
   understood: Understanding | undefined,
 ): Promise<Pick<FineTuned, 'tokenizer' | 'chat'>> {
   const [format, config] = [await chatFormatOf(stored), await readTokenizerConfig(stored)];
-  const { added_tokens: added = [] } = JSON.parse(stored.json) as { added_tokens?: { id: number; content: string }[] };
+  const { added_tokens: added = [] } = JSON.parse(stored.json) as {
+    added_tokens?: { id: number; content: string }[];
+  };
   const [bos, eos] = [config.bos_token, config.eos_token].map(
-    (token) => added.find(({ content }) => content === (typeof token === 'string' ? token : token?.content))?.id,
+    (token) =>
+      added.find(({ content }) => content === (typeof token === 'string' ? token : token?.content))
+        ?.id,
   );
   return {
-    tokenizer: { json: stored.json, config, bos, eos, addsBos: format.textStart.length > 0, stops: format.stops },
+    tokenizer: {
+      json: stored.json,
+      config,
+      bos,
+      eos,
+      addsBos: format.textStart.length > 0,
+      stops: format.stops,
+    },
     chat: servedChatOf(format, config, understood),
   };
 }

@@ -1,4 +1,7 @@
-/** `coordinator inspect`: shows the plan of a run, stored or not yet begun, and some samples as the model would get them. */
+/**
+ * `coordinator inspect`: shows the plan of a run, stored or not yet begun, and some samples as the
+ * model would get them.
+ */
 import {
   checkGiven,
   dataInputs,
@@ -34,23 +37,34 @@ import { gridOf, mediaOf, readSamples, sampleLines, type Samples } from './sampl
 
 const ownTable = {
   count: { default: 8, describe: 'Number of samples to show', check: whole(0, 1024) },
-  out: { describe: 'Write the images of these samples to this PNG file, and beside it music, sound or video to play', check: filePath },
+  out: {
+    describe:
+      'Write the images of these samples to this PNG file, and beside it music, sound or video to play',
+    check: filePath,
+  },
 } as const satisfies OptionTable;
 
 /** The options of training that decide how data is read. */
 const shared = ['data', 'recipe', 'set', 'initFrom', 'tokenizer', 'include', 'exclude', 'folders', 'splits', 'holdOut', 'labels', 'captions', 'pictureSize', 'fields', 'target', 'columns', 'sheet', 'decimal'] as const; // prettier-ignore
 
 const inspectTable = {
-  ...(Object.fromEntries(shared.map((name) => [name, optionTable[name]])) as Pick<typeof optionTable, (typeof shared)[number]>),
+  ...(Object.fromEntries(shared.map((name) => [name, optionTable[name]])) as Pick<
+    typeof optionTable,
+    (typeof shared)[number]
+  >),
   runDir: { describe: 'Show the data as this run reads it', check: filePath },
   ...ownTable,
 } as const satisfies OptionTable;
 
 const usage = {
   name: 'coordinator inspect',
-  purpose: 'Shows what is understood of a data set, and some samples as the model gets them. Trains nothing.',
+  purpose:
+    'Shows what is understood of a data set, and some samples as the model gets them. Trains nothing.',
   examples: [
-    ['coordinator inspect --data archive.zip --out samples.png', 'files, splits, classes and captions, and a grid of some samples'],
+    [
+      'coordinator inspect --data archive.zip --out samples.png',
+      'files, splits, classes and captions, and a grid of some samples',
+    ],
     ['coordinator inspect --run-dir runs/mine', 'the data of a run'],
   ],
 } as const;
@@ -59,15 +73,31 @@ const usage = {
 const mostDetails = 1000;
 
 /** Control characters in names and texts would steer the terminal. */
-const print = (line = ''): void => void process.stdout.write(`${line.replaceAll(/[^\P{Cc}\n]/gu, '\ufffd')}\n`);
+const print = (line = ''): void =>
+  void process.stdout.write(`${line.replaceAll(/[^\P{Cc}\n]/gu, '\ufffd')}\n`);
 
 export async function inspect(argv: readonly string[]): Promise<number> {
-  const { count: typedCount, out: typedOut, ...typed } = await parseCommandLine(argv, inspectTable, usage);
-  const { count = ownTable.count.default, out } = checkGiven(ownTable, { count: typedCount, out: typedOut });
-  const commandLine = { typed, resume: typed.runDir !== undefined, step: undefined, config: undefined };
+  const {
+    count: typedCount,
+    out: typedOut,
+    ...typed
+  } = await parseCommandLine(argv, inspectTable, usage);
+  const { count = ownTable.count.default, out } = checkGiven(ownTable, {
+    count: typedCount,
+    out: typedOut,
+  });
+  const commandLine = {
+    typed,
+    resume: typed.runDir !== undefined,
+    step: undefined,
+    config: undefined,
+  };
   const origin = await findOrigin(commandLine);
   if (commandLine.resume && origin.resumes === undefined)
-    throw new LockstepError('usage', `${String(typed.runDir)} holds no run: give the directory of one with --run-dir, or give --data.`);
+    throw new LockstepError(
+      'usage',
+      `${String(typed.runDir)} holds no run: give the directory of one with --run-dir, or give --data.`,
+    );
   const about = origin.base && aboutOf(origin.base.file);
   const say = (sentence: string): void => print(sentence);
   const resolved = resolveOptions(commandLine, origin.base);
@@ -79,7 +109,10 @@ export async function inspect(argv: readonly string[]): Promise<number> {
   try {
     printRecipe(chosen, about);
     print(`\n${dataset.source}`);
-    for (const decision of understandingOf(about?.data, [...(dataset.decisions ?? []), ...(chosen.decisions ?? [])]).decisions)
+    for (const decision of understandingOf(about?.data, [
+      ...(dataset.decisions ?? []),
+      ...(chosen.decisions ?? []),
+    ]).decisions)
       printDecision(decision);
     printFormerRules(about);
     for (const note of dataset.notes ?? []) print(note);
@@ -87,11 +120,13 @@ export async function inspect(argv: readonly string[]): Promise<number> {
     print(
       `\n${await describeTestSplit(request)}\nThe training split has ${dataset.count.toLocaleString('en')} samples, with these fields:`,
     );
-    for (const { name, shape, dtype } of dataset.fields) print(`    ${name}: ${[shape.join(' x '), dtype].join(' ').trim()}`);
+    for (const { name, shape, dtype } of dataset.fields)
+      print(`    ${name}: ${[shape.join(' x '), dtype].join(' ').trim()}`);
     checkFields(chosen.recipe, dataset);
     const samples = readSamples(dataset, inputs, count);
     if (count > 0) print(`\nSamples, as the recipe ${chosen.recipe.name} reads them:`);
-    for (const line of sampleLines(samples, dataset, tokenizer && (await tokenizerOf(tokenizer)))) print(`    ${line}`);
+    for (const line of sampleLines(samples, dataset, tokenizer && (await tokenizerOf(tokenizer))))
+      print(`    ${line}`);
     if (out !== undefined) await writeSamples(samples, mediumOf(chosen.recipe), out);
   } finally {
     dataset.close();
@@ -101,8 +136,15 @@ export async function inspect(argv: readonly string[]): Promise<number> {
   return 0;
 }
 
-async function writeSamples(samples: Samples, media: RecipeMedium | undefined, out: string): Promise<void> {
-  await writeFileAtomically(out, await (media === undefined ? gridOf(samples) : encodeDrawings(media, mediaOf(samples, media))));
+async function writeSamples(
+  samples: Samples,
+  media: RecipeMedium | undefined,
+  out: string,
+): Promise<void> {
+  await writeFileAtomically(
+    out,
+    await (media === undefined ? gridOf(samples) : encodeDrawings(media, mediaOf(samples, media))),
+  );
   print(`\nTheir images: ${out}`);
   if (media === undefined) return;
   const { ending, bytes } = await previewOf(media, mediaOf(samples, media));
@@ -113,8 +155,11 @@ async function writeSamples(samples: Samples, media: RecipeMedium | undefined, o
 
 function printRecipe({ recipe, file, given }: ChosenRecipe, about: About | undefined): void {
   const settings = Object.entries(given?.settings ?? {}).map(([name, value]) => `${name}=${value}`);
-  print(`\nRecipe: ${file ?? recipe.name}${settings.length === 0 ? '' : `, with ${settings.join(' ')}`}`);
-  if (about?.privacy !== undefined) print(`Privacy: epsilon ${about.privacy.epsilon}, delta ${about.privacy.delta}`);
+  print(
+    `\nRecipe: ${file ?? recipe.name}${settings.length === 0 ? '' : `, with ${settings.join(' ')}`}`,
+  );
+  if (about?.privacy !== undefined)
+    print(`Privacy: epsilon ${about.privacy.epsilon}, delta ${about.privacy.delta}`);
 }
 
 function printFormerRules(about: About | undefined): void {

@@ -29,33 +29,54 @@ const [mostNumbers, mostCharacters] = [8, 300];
 /** Reads samples at equal distances in the data set, so that they show several classes. */
 export function readSamples(dataset: Dataset, inputs: readonly DataInput[], most: number): Samples {
   const count = Math.min(most, dataset.count);
-  const ids = Uint32Array.from({ length: count }, (_, index) => Math.floor((index * dataset.count) / count));
+  const ids = Uint32Array.from({ length: count }, (_, index) =>
+    Math.floor((index * dataset.count) / count),
+  );
   const columns = inputs.flatMap((input) => {
     const [field, reader] = [fieldOf(input, dataset), createSampleReader([input], dataset)];
-    const rowOf = (id: number): number[] => [...numbersIn(input.dtype, reader.read([Uint32Array.of(id)], new Uint8Array(input.rowBytes)))];
+    const rowOf = (id: number): number[] => [
+      ...numbersIn(input.dtype, reader.read([Uint32Array.of(id)], new Uint8Array(input.rowBytes))),
+    ];
     return field === undefined ? [] : [{ input, field, rows: Array.from(ids, rowOf) }];
   });
   return { ids, columns };
 }
 
 /** A line for each sample. Without a tokenizer, tokens are bytes. */
-export function sampleLines({ ids, columns }: Samples, { nameOf }: Dataset, tokenizer: Tokenizer = byteTokenizer): string[] {
+export function sampleLines(
+  { ids, columns }: Samples,
+  { nameOf }: Dataset,
+  tokenizer: Tokenizer = byteTokenizer,
+): string[] {
   return Array.from(ids, (id, row) => {
-    const cells = columns.map((column) => `${column.field.name} ${inWords(column, column.rows[row]!, tokenizer)}`);
+    const cells = columns.map(
+      (column) => `${column.field.name} ${inWords(column, column.rows[row]!, tokenizer)}`,
+    );
     return `${nameOf?.(id) ?? id}: ${cells.join('; ')}`;
   });
 }
 
-function inWords({ input: { spec, dtype }, field }: Column, values: readonly number[], tokenizer: Tokenizer): string {
+function inWords(
+  { input: { spec, dtype }, field }: Column,
+  values: readonly number[],
+  tokenizer: Tokenizer,
+): string {
   const { names, vocabulary } = field;
   if ('range' in spec)
     return `${spec.shape.join(' x ')}, mean level ${Math.round(values.reduce((sum, each) => sum + each, 0) / values.length)}`;
   if (isCaption(field)) return JSON.stringify(values.map((word) => names![word]).join(' ').trim()); // prettier-ignore
-  if (field.name === 'tokens' && vocabulary !== undefined) return JSON.stringify(tokenizer.decode(values).slice(0, mostCharacters));
+  if (field.name === 'tokens' && vocabulary !== undefined)
+    return JSON.stringify(tokenizer.decode(values).slice(0, mostCharacters));
   const shown = values.slice(0, mostNumbers).map((value, index) => {
-    if (dtype !== 'float32') return names?.[value] === undefined ? String(value) : `${value} (${names[value]})`;
-    const [mean, deviation] = [spec.mean, spec.deviation].map((moment) => (typeof moment === 'object' ? moment[index] : moment));
-    const standardized = spec.standardize === true ? ` (standardized ${((value - mean!) / deviation!).toFixed(2)})` : '';
+    if (dtype !== 'float32')
+      return names?.[value] === undefined ? String(value) : `${value} (${names[value]})`;
+    const [mean, deviation] = [spec.mean, spec.deviation].map((moment) =>
+      typeof moment === 'object' ? moment[index] : moment,
+    );
+    const standardized =
+      spec.standardize === true
+        ? ` (standardized ${((value - mean!) / deviation!).toFixed(2)})`
+        : '';
     return `${Number(value.toPrecision(7))}${standardized}`;
   });
   return shown.join(', ') + (values.length > mostNumbers ? ', ...' : '');
@@ -64,7 +85,8 @@ function inWords({ input: { spec, dtype }, field }: Column, values: readonly num
 /** The images of the samples as a PNG file. Throws `usage` if there are none. */
 export function gridOf({ ids, columns }: Samples): Promise<Buffer> {
   const pictures = columns.find(({ input }) => 'range' in input.spec);
-  if (pictures === undefined || ids.length === 0) throw new LockstepError('usage', '--out is for samples with images. Drop it.');
+  if (pictures === undefined || ids.length === 0)
+    throw new LockstepError('usage', '--out is for samples with images. Drop it.');
   const shape = pictureShape(pictures.input.spec.shape, pictures.field.shape);
   return encodeGrid(Float32Array.from(pictures.rows.flat()), {
     count: ids.length,
@@ -77,6 +99,7 @@ export function gridOf({ ids, columns }: Samples): Promise<Buffer> {
 /** The samples of a medium's field. Throws `usage` if there are none. */
 export function mediaOf({ columns }: Samples, { field }: RecipeMedium): readonly Sample[] {
   const { rows } = columns.find(({ input }) => input.name === field)!;
-  if (rows.length === 0) throw new LockstepError('usage', '--out writes samples, and --count is 0. Drop one of them.');
+  if (rows.length === 0)
+    throw new LockstepError('usage', '--out writes samples, and --count is 0. Drop one of them.');
   return rows;
 }

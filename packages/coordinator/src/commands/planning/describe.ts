@@ -4,24 +4,41 @@ import { type Arrangement, type Cluster, type Estimate, estimate } from './estim
 
 type PlannedCluster = Cluster & Required<Pick<Cluster, 'threads' | 'costs'>>;
 
-/** The text that `coordinator plan` prints. `samples`: how many one GPU computes in `computeSeconds`. */
+/**
+ * The text that `coordinator plan` prints. `samples`: how many one GPU computes in
+ * `computeSeconds`.
+ */
 export function describePlan(cluster: PlannedCluster, samples: number): string {
   const options = arrangements(cluster).map((arrangement) => estimate(cluster, arrangement));
   const best = bestOf(cluster, options);
   const { threads, costs } = cluster;
   const { threads: known } = costsWith(costs, threads);
   const count = (number: number): string => (number === 1 ? 'one thread' : `${number} threads`);
-  const assumed = known === threads ? '' : `; for ${count(threads)} by arithmetic (docs/guides/gpus.md)`;
+  const assumed =
+    known === threads ? '' : `; for ${count(threads)} by arithmetic (docs/guides/gpus.md)`;
   const measured = `Constants of ${costs.machine}, measured with ${count(known)} (${costs.date})${assumed}.`;
   const batches = batchesFor(cluster, best, samples);
   const gpus = cluster.hosts * cluster.gpus;
-  return [...batchTable(gpus, batches), '', advice(cluster, best, batches), '', ...tableOf(cluster, options), '', measured].join('\n');
+  return [
+    ...batchTable(gpus, batches),
+    '',
+    advice(cluster, best, batches),
+    '',
+    ...tableOf(cluster, options),
+    '',
+    measured,
+  ].join('\n');
 }
 
-/** Ways to connect the workers of a cluster, the default first. On one host, a worker for each GPU is as fast as one for all. */
+/**
+ * Ways to connect the workers of a cluster, the default first. On one host, a worker for each GPU
+ * is as fast as one for all.
+ */
 function arrangements({ hosts, gpus }: Cluster): readonly Arrangement[] {
   const workers = hosts > 1 && gpus > 1 ? [false, true] : [false];
-  return workers.flatMap((isHostOneWorker) => (['mesh', 'star'] as const).map((topology) => ({ topology, isHostOneWorker })));
+  return workers.flatMap((isHostOneWorker) =>
+    (['mesh', 'star'] as const).map((topology) => ({ topology, isHostOneWorker })),
+  );
 }
 
 function tableOf({ hosts, computeSeconds }: Cluster, options: readonly Estimate[]): string[] {
@@ -29,7 +46,9 @@ function tableOf({ hosts, computeSeconds }: Cluster, options: readonly Estimate[
     name.padEnd(40) + options.map((option) => cell(option).padStart(10)).join('');
   const isSummed = options.some(({ isHostOneWorker }) => isHostOneWorker);
   const network = [
-    ...(isSummed ? [row('A worker for each', ({ isHostOneWorker }) => (isHostOneWorker ? 'host' : 'GPU'))] : []),
+    ...(isSummed
+      ? [row('A worker for each', ({ isHostOneWorker }) => (isHostOneWorker ? 'host' : 'GPU'))]
+      : []),
     row('Gradients over the busiest link', ({ gradientBytes }) => size(gradientBytes)),
     row('Weights over the busiest link', ({ weightBytes }) => size(weightBytes)),
     row('Time of the network', ({ linkSeconds }) => time(linkSeconds)),
@@ -61,23 +80,41 @@ function bestOf({ computeSeconds }: Cluster, options: readonly Estimate[]): Esti
 
 type Batch = ReturnType<typeof batchesFor>[number];
 
-/** Batches up to the first that is large enough. Only the time of computing grows with them. `share`: that of computing in a step. */
+/**
+ * Batches up to the first that is large enough. Only the time of computing grows with them.
+ * `share`: that of computing in a step.
+ */
 function batchesFor({ hosts, gpus, computeSeconds }: Cluster, best: Estimate, samples: number) {
   const otherSeconds = best.stepSeconds - computeSeconds;
   const batches = factors.map((factor) => {
     const stepSeconds = computeSeconds * factor + otherSeconds;
-    return { size: hosts * gpus * samples * factor, stepSeconds, share: (computeSeconds * factor) / stepSeconds };
+    return {
+      size: hosts * gpus * samples * factor,
+      stepSeconds,
+      share: (computeSeconds * factor) / stepSeconds,
+    };
   });
   const enough = batches.findIndex(({ share }) => share >= goodShare);
   return enough < 0 ? batches : batches.slice(0, enough + 1);
 }
 
 function batchTable(gpus: number, batches: readonly Batch[]): string[] {
-  const row = (name: string, ...cells: readonly string[]): string => name.padEnd(40) + cells.map((cell) => cell.padStart(12)).join('');
+  const row = (name: string, ...cells: readonly string[]): string =>
+    name.padEnd(40) + cells.map((cell) => cell.padStart(12)).join('');
   return [
-    row(gpus === 1 ? 'For one GPU' : `For ${gpus} GPUs, a shard for each`, 'a step', 'computing', 'speed-up'),
+    row(
+      gpus === 1 ? 'For one GPU' : `For ${gpus} GPUs, a shard for each`,
+      'a step',
+      'computing',
+      'speed-up',
+    ),
     ...batches.map(({ size: batch, stepSeconds, share }) =>
-      row(`  ${flagsOf(batch, gpus)}`, time(stepSeconds), percent(share), `${(gpus * share).toFixed(1)} x`),
+      row(
+        `  ${flagsOf(batch, gpus)}`,
+        time(stepSeconds),
+        percent(share),
+        `${(gpus * share).toFixed(1)} x`,
+      ),
     ),
   ];
 }
@@ -89,12 +126,14 @@ function flagsOf(batchSize: number, gpus: number): string {
 
 function advice({ hosts, gpus, wire }: Cluster, best: Estimate, batches: readonly Batch[]): string {
   const together = best.isHostOneWorker ? `worker --processes ${gpus} on each host` : undefined;
-  const changes = [hosts > 1 || best.topology === 'star' ? `--topology ${best.topology}` : undefined, together].filter(
-    (change) => change !== undefined,
-  );
+  const changes = [
+    hosts > 1 || best.topology === 'star' ? `--topology ${best.topology}` : undefined,
+    together,
+  ].filter((change) => change !== undefined);
   const arrangement = changes.length === 0 ? [] : [`Use ${changes.join(', and ')}.`];
   const [first, last] = [batches[0]!, batches.at(-1)!];
-  if (first.share >= goodShare) return [...arrangement, `${flagsOf(first.size, hosts * gpus)} is enough.`].join(' ');
+  if (first.share >= goodShare)
+    return [...arrangement, `${flagsOf(first.size, hosts * gpus)} is enough.`].join(' ');
   const limit = limitOf(best);
   const wait = `With small batches most of a step is waiting for ${limit}.`;
   const remedy =
@@ -103,7 +142,9 @@ function advice({ hosts, gpus, wire }: Cluster, best: Estimate, batches: readonl
       : 'No batch of a sensible size makes up for that: take fewer GPUs.';
   const fewer =
     limit === 'the network' && wireBytes(wire).gradient >= 2
-      ? ['--wire bf16-both sends gradients and weights in half the bytes, fp8-int8 in a quarter (docs/guides/clusters.md).']
+      ? [
+          '--wire bf16-both sends gradients and weights in half the bytes, fp8-int8 in a quarter (docs/guides/clusters.md).',
+        ]
       : [];
   return [...arrangement, wait, remedy, ...fewer].join(' ');
 }

@@ -22,45 +22,87 @@ const unitBits = { Mb: 1e6, Gb: 1e9 } as const;
 const planTable = {
   hosts: { default: 2, describe: 'Number of machines', check: whole(1, 1024) },
   gpus: { default: 1, describe: 'GPUs in each machine', check: whole(1, 64) },
-  parameters: { default: 1e6, describe: 'Parameters of all networks together, such as 100e6', check: real(1, 1e12) },
-  stepMs: { default: 100, describe: 'Milliseconds in which one GPU computes its share of a batch', check: real(0, 1e7) },
-  gpuCopies: { describe: "Add a worker's copies to and from its GPU, where --step-ms is the GPU's time alone", check: truth },
-  samples: { default: usualShardSamples, describe: 'Samples in that share', check: whole(1, 2 ** 20) },
+  parameters: {
+    default: 1e6,
+    describe: 'Parameters of all networks together, such as 100e6',
+    check: real(1, 1e12),
+  },
+  stepMs: {
+    default: 100,
+    describe: 'Milliseconds in which one GPU computes its share of a batch',
+    check: real(0, 1e7),
+  },
+  gpuCopies: {
+    describe: "Add a worker's copies to and from its GPU, where --step-ms is the GPU's time alone",
+    check: truth,
+  },
+  samples: {
+    default: usualShardSamples,
+    describe: 'Samples in that share',
+    check: whole(1, 2 ** 20),
+  },
   link: {
     default: '10Gb',
     describe: "Speed of each machine's network in bits a second, such as 100Mb or 25Gb",
     placeholder: 'SPEED',
     check: matching(/^\d{1,6}(\.\d{1,3})?[MG]b$/, 'a number of Mb or Gb, such as 25Gb'),
   },
-  phases: { default: 2, describe: 'Updates of networks in a step: two for a plain GAN', check: whole(1, 1000) },
+  phases: {
+    default: 2,
+    describe: 'Updates of networks in a step: two for a plain GAN',
+    check: whole(1, 1000),
+  },
   wire: { default: 'float32', describe: "The coordinator's --wire", check: choice(wireFormats) },
   threads: {
-    defaultDescription: 'those of a host with four cores for each GPU; with --constants, the most in the file',
+    defaultDescription:
+      'those of a host with four cores for each GPU; with --constants, the most in the file',
     describe: "The coordinator's --threads",
     check: whole(1, 1024),
   },
   constants: {
     defaultDescription: "those of this project's test machine",
-    describe: 'File with the speed of your processors, from npm run bench -- kernels --threads 1,2,4,8 --constants FILE',
+    describe:
+      'File with the speed of your processors, from npm run bench -- kernels --threads 1,2,4,8 --constants FILE',
     check: filePath,
   },
 } as const satisfies OptionTable;
 
 const usage = {
   name: 'coordinator plan',
-  purpose: 'Estimates the time of a step, and says what limits it and which --batch-size and --shards the GPUs need.',
+  purpose:
+    'Estimates the time of a step, and says what limits it and which --batch-size and --shards the GPUs need.',
   examples: [
-    ['coordinator plan --hosts 1 --gpus 8 --parameters 100e6 --step-ms 400', 'one machine with eight GPUs'],
-    ['coordinator plan --hosts 8 --gpus 8 --parameters 100e6 --link 25Gb', 'eight such machines, on a faster network'],
+    [
+      'coordinator plan --hosts 1 --gpus 8 --parameters 100e6 --step-ms 400',
+      'one machine with eight GPUs',
+    ],
+    [
+      'coordinator plan --hosts 8 --gpus 8 --parameters 100e6 --link 25Gb',
+      'eight such machines, on a faster network',
+    ],
   ],
 } as const;
 
 export async function plan(argv: readonly string[]): Promise<number> {
-  const { link, stepMs, constants, samples, threads, ...options } = await readOptions(argv, planTable, usage);
-  const linkBitsPerSecond = Number(link.slice(0, -2)) * unitBits[link.slice(-2) as keyof typeof unitBits];
+  const { link, stepMs, constants, samples, threads, ...options } = await readOptions(
+    argv,
+    planTable,
+    usage,
+  );
+  const linkBitsPerSecond =
+    Number(link.slice(0, -2)) * unitBits[link.slice(-2) as keyof typeof unitBits];
   const costs = constants === undefined ? usualCosts : await readCosts(constants);
-  const usualThreads = constants === undefined ? threadsBeside(0, coresPerGpu * options.gpus) : costs.secondsPerByte.at(-1)!.threads;
-  const cluster = { ...options, linkBitsPerSecond, computeSeconds: stepMs / 1000, threads: threads ?? usualThreads, costs };
+  const usualThreads =
+    constants === undefined
+      ? threadsBeside(0, coresPerGpu * options.gpus)
+      : costs.secondsPerByte.at(-1)!.threads;
+  const cluster = {
+    ...options,
+    linkBitsPerSecond,
+    computeSeconds: stepMs / 1000,
+    threads: threads ?? usualThreads,
+    costs,
+  };
   console.log(describePlan(cluster, samples));
   return 0;
 }

@@ -8,25 +8,45 @@ import { costsWith, readCosts, usualCosts } from './costs.ts';
 import { describePlan } from './describe.ts';
 import { type Cluster, estimate } from './estimate.ts';
 
-/** Round figures for tests of the formulas, which stay when the usual constants are measured again. */
-const costs = { ...usualCosts, secondsPerByte: [{ threads: 1, added: 0.25e-9, updated: 0.5e-9, message: 0.7e-9 }] };
-const cluster = { hosts: 8, gpus: 8, parameters: 100e6, linkBitsPerSecond: 25e9, computeSeconds: 0.4, costs };
+/**
+ * Round figures for tests of the formulas, which stay when the usual constants are measured again.
+ */
+const costs = {
+  ...usualCosts,
+  secondsPerByte: [{ threads: 1, added: 0.25e-9, updated: 0.5e-9, message: 0.7e-9 }],
+};
+const cluster = {
+  hosts: 8,
+  gpus: 8,
+  parameters: 100e6,
+  linkBitsPerSecond: 25e9,
+  computeSeconds: 0.4,
+  costs,
+};
 const oneHost = { ...cluster, hosts: 1 };
 /** Adding and updating take a fifth of the time with eight threads. */
 const threaded = {
   ...costs,
-  secondsPerByte: [...costs.secondsPerByte, { threads: 8, added: 0.05e-9, updated: 0.1e-9, message: 0.7e-9 }],
+  secondsPerByte: [
+    ...costs.secondsPerByte,
+    { threads: 8, added: 0.05e-9, updated: 0.1e-9, message: 0.7e-9 },
+  ],
 };
 
-const arranged = (topology: 'star' | 'mesh', isHostOneWorker = false, changes: Partial<Cluster> = {}) =>
-  estimate({ ...cluster, ...changes }, { topology, isHostOneWorker });
-const planned = (changes: Partial<Cluster> = {}) => describePlan({ ...cluster, threads: 1, ...changes }, 64);
+const arranged = (
+  topology: 'star' | 'mesh',
+  isHostOneWorker = false,
+  changes: Partial<Cluster> = {},
+) => estimate({ ...cluster, ...changes }, { topology, isHostOneWorker });
+const planned = (changes: Partial<Cluster> = {}) =>
+  describePlan({ ...cluster, threads: 1, ...changes }, 64);
 
 test('in a star each worker on another host sends its gradient and gets the weights; in a mesh only slices of gradients travel', () => {
   const [star, mesh] = [arranged('star'), arranged('mesh')];
   assert.equal(star.gradientBytes, 56 * 400e6);
   assert.equal(star.weightBytes, 56 * 400e6);
-  // Each of the eight sends seven eighths of its gradient to other hosts, and then as much of the sum. It receives meanwhile.
+  // Each of the eight sends seven eighths of its gradient to other hosts, and then as much of the
+  // sum. It receives meanwhile.
   assert.deepEqual([mesh.gradientBytes, mesh.weightBytes], [2 * 8 * 0.875 * 400e6, 0]);
   assert.equal(mesh.linkSeconds, (8 * mesh.gradientBytes) / 25e9);
 });
@@ -35,7 +55,9 @@ test('a host that is one worker gets one copy, and its own processor adds the gr
   assert.equal(arranged('star', true).weightBytes, arranged('star').weightBytes / 8);
   assert.equal(arranged('mesh', true).gradientBytes, 2 * 0.875 * 400e6);
   assert.deepEqual(
-    [true, false].map((isHostOneWorker) => arranged('mesh', isHostOneWorker).workerSeconds.toFixed(2)),
+    [true, false].map((isHostOneWorker) =>
+      arranged('mesh', isHostOneWorker).workerSeconds.toFixed(2),
+    ),
     ['0.94', '0.04'],
   );
 });
@@ -46,17 +68,32 @@ test('with --wire bf16 gradients take half the bytes, and weights as many as bef
     assert.equal(rounded.gradientBytes, exact.gradientBytes / 2);
     assert.equal(rounded.weightBytes, exact.weightBytes);
     assert.equal(rounded.linkSeconds, exact.linkSeconds * (topology === 'star' ? 0.75 : 0.5));
-    assert.equal(arranged(topology, false, { wire: 'bf16-both' }).linkSeconds, exact.linkSeconds / 2);
+    assert.equal(
+      arranged(topology, false, { wire: 'bf16-both' }).linkSeconds,
+      exact.linkSeconds / 2,
+    );
   }
 });
 
 test('on one host nothing crosses a link, and the coordinator adds up what its own GPUs have computed, with its threads', () => {
   const alone = arranged('star', false, { hosts: 1 });
   assert.deepEqual([alone.linkSeconds, alone.messageSeconds, alone.exchangeSeconds], [0, 0, 0]);
-  const rounded = ({ addingSeconds, updatingSeconds, workerSeconds, stepSeconds }: typeof alone): string[] =>
-    [addingSeconds, updatingSeconds, workerSeconds, stepSeconds].map((seconds) => seconds.toFixed(2));
+  const rounded = ({
+    addingSeconds,
+    updatingSeconds,
+    workerSeconds,
+    stepSeconds,
+  }: typeof alone): string[] =>
+    [addingSeconds, updatingSeconds, workerSeconds, stepSeconds].map((seconds) =>
+      seconds.toFixed(2),
+    );
   assert.deepEqual(rounded(alone), ['0.70', '0.20', '0.20', '1.50']);
-  assert.deepEqual(rounded(arranged('star', false, { hosts: 1, threads: 8, costs: threaded })), ['0.14', '0.04', '0.20', '0.78']);
+  assert.deepEqual(rounded(arranged('star', false, { hosts: 1, threads: 8, costs: threaded })), [
+    '0.14',
+    '0.04',
+    '0.20',
+    '0.78',
+  ]);
   // More threads than were measured share the work evenly, until memory is the limit.
   const [two, sixteen] = [costsWith(costs, 2), costsWith(costs, 16)];
   assert.deepEqual([two.added, two.updated, two.threads], [0.125e-9, 0.25e-9, 1]);
@@ -71,7 +108,10 @@ test('says which batch and how many shards the GPUs need, up to where computing 
   assert.match(text, /^For 8 GPUs, a shard for each +a step +computing +speed-up$/m);
   assert.match(text, /^ {2}--batch-size 512 +58 ms +34 % +2\.8 x$/m);
   assert.match(text, /^ {2}--batch-size 4096 --shards 8 +198 ms +81 % +6\.5 x$/m);
-  assert.match(text, /^With small batches .* the GPUs' copies\. Take the largest batch that your model learns well from, up to 4096\.$/m);
+  assert.match(
+    text,
+    /^With small batches .* the GPUs' copies\. Take the largest batch that your model learns well from, up to 4096\.$/m,
+  );
   assert.match(text, /^A step of the smallest batch +mesh +star\n[^]*^A step +58 ms +1\.1 s$/m);
   assert.doesNotMatch(text, /--batch-size 8192|--topology|network/);
   assert.match(planned({ ...oneHost, parameters: 1e6 }), /^--batch-size 512 is enough\.$/m);
@@ -82,7 +122,14 @@ test('says which batch and how many shards the GPUs need, up to where computing 
 });
 
 test('with copies to the GPU, the plan for gpt2 is within a fifth of the step that the stand-in predicts', () => {
-  const gpt2 = { hosts: 1, gpus: 4, parameters: 123.75e6, computeSeconds: 0.03, gpuCopies: true, costs: usualCosts };
+  const gpt2 = {
+    hosts: 1,
+    gpus: 4,
+    parameters: 123.75e6,
+    computeSeconds: 0.03,
+    gpuCopies: true,
+    costs: usualCosts,
+  };
   assert.ok(Math.abs(arranged('star', false, gpt2).stepSeconds / 1.426 - 1) < 0.2);
 });
 
@@ -93,8 +140,18 @@ test('with small models and quick GPUs round trips count', () => {
 });
 
 test('between two workers on a fast link a star is quicker than a mesh, as measured', () => {
-  const small = { hosts: 3, gpus: 1, parameters: 1.15e6, linkBitsPerSecond: 1e9, phases: 2, wire: 'fp8-int8', costs: usualCosts } as const;
-  assert.ok(arranged('star', false, small).stepSeconds < arranged('mesh', false, small).stepSeconds);
+  const small = {
+    hosts: 3,
+    gpus: 1,
+    parameters: 1.15e6,
+    linkBitsPerSecond: 1e9,
+    phases: 2,
+    wire: 'fp8-int8',
+    costs: usualCosts,
+  } as const;
+  assert.ok(
+    arranged('star', false, small).stepSeconds < arranged('mesh', false, small).stepSeconds,
+  );
 });
 
 test('says how tensors should travel between hosts', () => {
@@ -103,7 +160,10 @@ test('says how tensors should travel between hosts', () => {
     planned({ linkBitsPerSecond: 5e9 }),
     /^Use --topology mesh, and worker --processes 8 on each host\. .* for the network\. .* --wire bf16-both sends gradients and weights in half the bytes/m,
   );
-  assert.match(planned({ gpus: 1, linkBitsPerSecond: 1e13 }), /^Use --topology mesh\. .* waiting for the workers' processors\./m);
+  assert.match(
+    planned({ gpus: 1, linkBitsPerSecond: 1e13 }),
+    /^Use --topology mesh\. .* waiting for the workers' processors\./m,
+  );
 });
 
 test('constants come from a file of the benchmark, and another file is refused with what makes one', async (t) => {
@@ -115,9 +175,15 @@ test('constants come from a file of the benchmark, and another file is refused w
   const [one, eight] = threaded.secondsPerByte;
   for (const [text, pattern] of [
     ['{', /is not JSON/],
-    [JSON.stringify({ ...threaded, secondsPerByte: [] }), /'secondsPerByte': expected ascending threads, from 1/],
+    [
+      JSON.stringify({ ...threaded, secondsPerByte: [] }),
+      /'secondsPerByte': expected ascending threads, from 1/,
+    ],
     [JSON.stringify({ ...threaded, secondsPerByte: [eight, one] }), /expected ascending threads/],
-    [JSON.stringify({ ...threaded, secondsPerByte: [{ ...one, added: 1 }] }), /'secondsPerByte\.0\.added'/],
+    [
+      JSON.stringify({ ...threaded, secondsPerByte: [{ ...one, added: 1 }] }),
+      /'secondsPerByte\.0\.added'/,
+    ],
   ] as const) {
     await writeFile(path, text);
     await assert.rejects(

@@ -1,4 +1,7 @@
-/** A trained model that answers for new samples, in this process: what `coordinator predict` and `loadPredictor` share. */
+/**
+ * A trained model that answers for new samples, in this process: what `coordinator predict` and
+ * `loadPredictor` share.
+ */
 import {
   commandFor,
   dataInputs,
@@ -22,28 +25,40 @@ export interface Prediction {
   readonly probability?: number;
   /** The probability of each class, by its name. Absent for numbers. */
   readonly probabilities?: Readonly<Record<string, number>>;
-  /** The cells that were read as missing, since they hold no number, no date, or a category that the model has not learned. */
+  /**
+   * The cells that were read as missing, since they hold no number, no date, or a category that the
+   * model has not learned.
+   */
   readonly unread: ModelSample['unread'];
 }
 
 export interface Predictor {
-  /** Answers for rows, each an object with a value for every column that the model reads, or for the paths of images. */
+  /**
+   * Answers for rows, each an object with a value for every column that the model reads, or for the
+   * paths of images.
+   */
   predict(samples: readonly (Readonly<Record<string, unknown>> | string)[]): Promise<Prediction[]>;
   /** Frees the tensors of the model. */
   dispose(): void;
 }
 
 /**
- * Loads the model of a run, which answers for new rows or images. They are read and scaled as in training. It takes the newest
- * checkpoint, or that of `step`. `recipe` is where the run's recipe file is, if it has moved. Throws `LockstepError`.
+ * Loads the model of a run, which answers for new rows or images. They are read and scaled as in
+ * training. It takes the newest checkpoint, or that of `step`. `recipe` is where the run's recipe
+ * file is, if it has moved. Throws `LockstepError`.
  *
  * @example
  * import { loadPredictor, loadTensorFlow } from 'lockstep';
  *
- * const predictor = await loadPredictor(await loadTensorFlow(), 'runs/trees');
- * for (const { prediction, probability } of await predictor.predict([{ length: 4.9, width: 3.1 }])) console.log(prediction, probability);
+ * const predictor = await loadPredictor(await loadTensorFlow(), 'runs/trees'); for (const {
+ * prediction, probability } of await predictor.predict([{ length: 4.9, width: 3.1 }]))
+ * console.log(prediction, probability);
  */
-export async function loadPredictor(tf: Tf, runDir: string, { step, recipe }: { step?: number; recipe?: string } = {}): Promise<Predictor> {
+export async function loadPredictor(
+  tf: Tf,
+  runDir: string,
+  { step, recipe }: { step?: number; recipe?: string } = {},
+): Promise<Predictor> {
   const task = await readTask({ runDir, step, recipe }, () => {});
   const model = await loadAnswering(tf, task);
   return {
@@ -52,7 +67,9 @@ export async function loadPredictor(tf: Tf, runDir: string, { step, recipe }: { 
       for (let start = 0; start < values.length; start += task.batchSize) {
         const samples: ModelSample[] = [];
         for (const value of values.slice(start, start + task.batchSize))
-          samples.push(await task.source.of(value, `The sample at index ${start + samples.length}`));
+          samples.push(
+            await task.source.of(value, `The sample at index ${start + samples.length}`),
+          );
         predictions.push(...(await model.answer(samples)));
       }
       return predictions;
@@ -83,7 +100,10 @@ export async function readTask(request: TrainedRunRequest, say: Logger): Promise
   const { recipe, understood, run: settings } = run.prepared;
   const { name, target, inputs: names, output } = predictionOf(recipe);
   const inputs = dataInputs(recipe).filter((input) => names.includes(input.name));
-  const numbers = inputs.reduce((sum, { spec }) => sum + (('classes' in spec && spec.classes) || elementCount(spec.shape)), 0);
+  const numbers = inputs.reduce(
+    (sum, { spec }) => sum + (('classes' in spec && spec.classes) || elementCount(spec.shape)),
+    0,
+  );
   return {
     run,
     name: settings.recipe.given?.target?.column ?? name,
@@ -95,7 +115,9 @@ export async function readTask(request: TrainedRunRequest, say: Logger): Promise
   };
 }
 
-/** What a recipe predicts: by its `predict`, or else by the `describe` of a classifier of images. */
+/**
+ * What a recipe predicts: by its `predict`, or else by the `describe` of a classifier of images.
+ */
 export function predictionOf({
   name,
   data = {},
@@ -103,18 +125,33 @@ export function predictionOf({
   describe,
   generate,
 }: Recipe): Pick<Task, 'name' | 'target' | 'output'> & { inputs: readonly string[] } {
-  if (predict !== undefined) return { ...predict, name: predict.target, target: data[predict.target] as NumberSpec };
+  if (predict !== undefined)
+    return { ...predict, name: predict.target, target: data[predict.target] as NumberSpec };
   if (describe !== undefined) {
     const { input, classes, outputs } = describe;
-    const labels = Object.entries(data).find(([, spec]) => 'classes' in spec && spec.classes === classes && spec.shape.length === 0);
-    const target = (labels?.[1] as NumberSpec | undefined) ?? { shape: [], dtype: 'int32', classes };
-    return { name: labels?.[0] ?? 'label', target, inputs: [input], output: (context) => outputs(context).logits };
+    const labels = Object.entries(data).find(
+      ([, spec]) => 'classes' in spec && spec.classes === classes && spec.shape.length === 0,
+    );
+    const target = (labels?.[1] as NumberSpec | undefined) ?? {
+      shape: [],
+      dtype: 'int32',
+      classes,
+    };
+    return {
+      name: labels?.[0] ?? 'label',
+      target,
+      inputs: [input],
+      output: (context) => outputs(context).logits,
+    };
   }
   const advice =
     generate === undefined
       ? "Add 'predict' to it (docs/guides/tables.md)"
       : `It generates samples: use '${commandFor('coordinator')} sample'`;
-  throw new LockstepError('usage', `The recipe '${name}' does not say how its model answers for new samples. ${advice}.`);
+  throw new LockstepError(
+    'usage',
+    `The recipe '${name}' does not say how its model answers for new samples. ${advice}.`,
+  );
 }
 
 export interface Answering {
@@ -123,7 +160,10 @@ export interface Answering {
   readonly dispose: () => void;
 }
 
-export async function loadAnswering(tf: Tf, { run, target, inputs, output }: Task): Promise<Answering> {
+export async function loadAnswering(
+  tf: Tf,
+  { run, target, inputs, output }: Task,
+): Promise<Answering> {
   const { recipe } = run.prepared;
   const { networks, dispose } = await loadNetworks(tf, run);
   const width = target.classes ?? 1;
@@ -137,16 +177,20 @@ export async function loadAnswering(tf: Tf, { run, target, inputs, output }: Tas
     });
     const before = useArithmetic(tf, run.prepared.run.arithmetic ?? 1);
     try {
-      const found = tf.reshape(output({ tf, networks, ...Object.fromEntries(tensors) } as Parameters<typeof output>[0]), [
-        samples.length,
-        width,
-      ]);
+      const found = tf.reshape(
+        output({ tf, networks, ...Object.fromEntries(tensors) } as Parameters<typeof output>[0]),
+        [samples.length, width],
+      );
       return target.classes === undefined ? found : tf.softmax(found);
     } catch (cause) {
       const why = (cause as Error).message.split('\n')[0]!.replace(/\.$/, '');
-      throw new LockstepError('recipe-invalid', `Recipe '${recipe.name}' must predict [n, ${width}] numbers, and failed: ${why}.`, {
-        cause,
-      });
+      throw new LockstepError(
+        'recipe-invalid',
+        `Recipe '${recipe.name}' must predict [n, ${width}] numbers, and failed: ${why}.`,
+        {
+          cause,
+        },
+      );
     } finally {
       // The rest of the program computes as it did.
       useArithmetic(tf, before);
@@ -157,17 +201,32 @@ export async function loadAnswering(tf: Tf, { run, target, inputs, output }: Tas
       if (samples.length === 0) return [];
       const tensor = tf.tidy(() => outputOf(samples));
       const numbers = await tensor.data<'float32'>().finally(() => tensor.dispose());
-      return samples.map(({ unread }, row) => ({ ...answerOf(target, numbers.subarray(row * width, (row + 1) * width)), unread }));
+      return samples.map(({ unread }, row) => ({
+        ...answerOf(target, numbers.subarray(row * width, (row + 1) * width)),
+        unread,
+      }));
     },
     dispose,
   };
 }
 
 /** `numbers`: the probability of each class, or the one number that the network gives. */
-export function answerOf({ classes, names, standardize, mean, deviation }: NumberSpec, numbers: Float32Array): Omit<Prediction, 'unread'> {
-  if (classes === undefined) return { prediction: standardize === true ? numbers[0]! * Number(deviation) + Number(mean) : numbers[0]! };
+export function answerOf(
+  { classes, names, standardize, mean, deviation }: NumberSpec,
+  numbers: Float32Array,
+): Omit<Prediction, 'unread'> {
+  if (classes === undefined)
+    return {
+      prediction:
+        standardize === true ? numbers[0]! * Number(deviation) + Number(mean) : numbers[0]!,
+    };
   const nameOf = (index: number): string => names?.[index] ?? String(index);
-  const best = numbers.reduce((highest, number, index) => (number > numbers[highest]! ? index : highest), 0);
-  const probabilities = Object.fromEntries(Array.from(numbers, (number, index) => [nameOf(index), number]));
+  const best = numbers.reduce(
+    (highest, number, index) => (number > numbers[highest]! ? index : highest),
+    0,
+  );
+  const probabilities = Object.fromEntries(
+    Array.from(numbers, (number, index) => [nameOf(index), number]),
+  );
   return { prediction: nameOf(best), probability: numbers[best]!, probabilities };
 }

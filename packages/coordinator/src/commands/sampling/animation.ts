@@ -1,4 +1,7 @@
-/** Joins PNG files of one size into an animated PNG that loops (www.w3.org/TR/png-3, section 4.9). Browsers play it, and it loses nothing. */
+/**
+ * Joins PNG files of one size into an animated PNG that loops (www.w3.org/TR/png-3, section 4.9).
+ * Browsers play it, and it loses nothing.
+ */
 import { crc32 } from 'node:zlib';
 
 const signatureBytes = 8;
@@ -9,19 +12,35 @@ export function encodeAnimation(frames: readonly Buffer[]): Buffer {
   let sequence = 0;
   const chunks = frames.flatMap((frame, index) => {
     // Width and height; no offset; the delay as a fraction; and the frame replaces the one before.
-    const control = chunk('fcTL', words(sequence++), header.subarray(0, 8), words(0, 0, 2 ** 16 + framesPerSecond), Buffer.alloc(2));
+    const control = chunk(
+      'fcTL',
+      words(sequence++),
+      header.subarray(0, 8),
+      words(0, 0, 2 ** 16 + framesPerSecond),
+      Buffer.alloc(2),
+    );
     const pixels = dataOf(frame, 'IDAT');
-    return [control, index === 0 ? chunk('IDAT', pixels) : chunk('fdAT', words(sequence++), pixels)];
+    return [
+      control,
+      index === 0 ? chunk('IDAT', pixels) : chunk('fdAT', words(sequence++), pixels),
+    ];
   });
   const signature = frames[0]!.subarray(0, signatureBytes);
-  return Buffer.concat([signature, chunk('IHDR', header), chunk('acTL', words(frames.length, 0)), ...chunks, chunk('IEND')]);
+  return Buffer.concat([
+    signature,
+    chunk('IHDR', header),
+    chunk('acTL', words(frames.length, 0)),
+    ...chunks,
+    chunk('IEND'),
+  ]);
 }
 
 /** The data of all chunks of one type. */
 function dataOf(png: Buffer, type: string): Buffer {
   const parts: Buffer[] = [];
   for (let at = signatureBytes; at < png.length; at += 12 + png.readUInt32BE(at))
-    if (png.toString('latin1', at + 4, at + 8) === type) parts.push(png.subarray(at + 8, at + 8 + png.readUInt32BE(at)));
+    if (png.toString('latin1', at + 4, at + 8) === type)
+      parts.push(png.subarray(at + 8, at + 8 + png.readUInt32BE(at)));
   return Buffer.concat(parts);
 }
 

@@ -1,4 +1,7 @@
-/** `coordinator sample` for a fine-tuned language model: its answers, the first of which is printed as its tokens come. */
+/**
+ * `coordinator sample` for a fine-tuned language model: its answers, the first of which is printed
+ * as its tokens come.
+ */
 import { systemPromptOf } from '@lockstep/data';
 import type { TextRequest } from '@lockstep/shared';
 import { answerFormat, chatFormatOfRun } from '../../reporting/answers.ts';
@@ -17,7 +20,12 @@ export async function answersOf(
   { path, prepared }: TrainedRun,
   { count, system = systemPromptOf(prepared.understood), ...asked }: AnswerRequest,
 ): Promise<{ readonly request: GenerateRequest; readonly files: (tokens: Float32Array) => Files }> {
-  const { writing, textOf, texts } = answerFormat(prepared.recipe, await chatFormatOfRun(path), asked, system);
+  const { writing, textOf, texts } = answerFormat(
+    prepared.recipe,
+    await chatFormatOfRun(path),
+    asked,
+    system,
+  );
   const streamed: number[] = [];
   let printed = 0;
   const printUpTo = (text: string): void => {

@@ -7,11 +7,17 @@ import type { Layout } from '../trained/with-trained.ts';
 export type Files = AsyncIterable<readonly [name: string, content: string | Uint8Array]>;
 
 /** A PNG of each picture as the model made it, a grid of all, and their values for NumPy. */
-export async function* pictureFiles(pictures: Float32Array, { count, shape, range, gridCount }: Layout): Files {
+export async function* pictureFiles(
+  pictures: Float32Array,
+  { count, shape, range, gridCount }: Layout,
+): Files {
   const length = pictures.length / count;
   for (let index = 0; index < count; index += 1) {
     const picture = pictures.subarray(index * length, (index + 1) * length);
-    yield [`${numberOf(index, count)}.png`, await encodeGrid(picture, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 })];
+    yield [
+      `${numberOf(index, count)}.png`,
+      await encodeGrid(picture, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 }),
+    ];
   }
   // As wide as the grids of the run, if the pictures fit into one.
   const columns = count <= gridCount ? gridColumns : Math.ceil(Math.sqrt(count));
@@ -26,14 +32,18 @@ export async function* numberFiles(samples: Float32Array, count: number, recipe:
 }
 
 export async function* textFiles(texts: readonly string[]): Files {
-  for (const [index, text] of texts.entries()) yield [`${numberOf(index, texts.length)}.txt`, `${text}\n`];
+  for (const [index, text] of texts.entries())
+    yield [`${numberOf(index, texts.length)}.txt`, `${text}\n`];
 }
 
 export function numberOf(index: number, count: number): string {
   return String(index).padStart(String(count - 1).length, '0');
 }
 
-/** Encodes float32 values in version 1.0 of NumPy's format: numpy.org/doc/stable/reference/generated/numpy.lib.format.html. */
+/**
+ * Encodes float32 values in version 1.0 of NumPy's format:
+ * numpy.org/doc/stable/reference/generated/numpy.lib.format.html.
+ */
 function encodeNpy(values: Float32Array, shape: readonly number[]): Buffer {
   const description = `{'descr': '<f4', 'fortran_order': False, 'shape': (${shape.join(', ')}), }`;
   // Values begin at a multiple of 64 bytes.

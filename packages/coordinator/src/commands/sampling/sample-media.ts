@@ -1,6 +1,13 @@
 /** `coordinator sample` for music, sound and video. */
 import { type RecipeMedium, type Start, UnusableSource } from '@lockstep/data';
-import { gridPictures, LockstepError, type Log, maximumPrompt, type Recipe, textGenerator } from '@lockstep/shared';
+import {
+  gridPictures,
+  LockstepError,
+  type Log,
+  maximumPrompt,
+  type Recipe,
+  textGenerator,
+} from '@lockstep/shared';
 import { encodeDrawings, previewOf } from '../../reporting/media.ts';
 import type { GenerateRequest } from '../trained/generate.ts';
 import { copiesAmong } from '../trained/media-data.ts';
@@ -25,9 +32,13 @@ interface Asked {
 const usualSequences = 4;
 
 /** The options of `sample` that apply to a recipe of media, beside those for all samples. */
-export async function optionsOfMedia(recipe: Recipe, { medium }: RecipeMedium): Promise<readonly (keyof Asked)[]> {
+export async function optionsOfMedia(
+  recipe: Recipe,
+  { medium }: RecipeMedium,
+): Promise<readonly (keyof Asked)[]> {
   const canStart = (await medium.loadReader()).startFrom !== undefined;
-  if (textGenerator(recipe) !== undefined) return ['temperature', 'topK', 'topP', 'length', ...(canStart ? (['from'] as const) : [])];
+  if (textGenerator(recipe) !== undefined)
+    return ['temperature', 'topK', 'topP', 'length', ...(canStart ? (['from'] as const) : [])];
   return canStart && recipe.edit !== undefined ? ['class', 'from', 'mask', 'strength'] : ['class'];
 }
 
@@ -36,8 +47,14 @@ export async function mediaSamplesOf(run: TrainedRun, media: RecipeMedium, asked
   const { from, mask, class: className } = asked;
   const start = await startOf(media, asked, log);
   const { request, prompt } =
-    textGenerator(recipe) === undefined ? levelsRequest(recipe, asked, start, log) : tokensRequest(recipe, media, asked, start);
-  const names = [className && inName(className), from && `from-${stemInName(from)}`, mask && `mask-${stemInName(mask)}`];
+    textGenerator(recipe) === undefined
+      ? levelsRequest(recipe, asked, start, log)
+      : tokensRequest(recipe, media, asked, start);
+  const names = [
+    className && inName(className),
+    from && `from-${stemInName(from)}`,
+    mask && `mask-${stemInName(mask)}`,
+  ];
   async function* files(generated: Float32Array): Files {
     const samples = media.samplesIn(generated, request.count, prompt);
     for (const [index, sample] of samples.entries()) {
@@ -49,8 +66,14 @@ export async function mediaSamplesOf(run: TrainedRun, media: RecipeMedium, asked
     yield [`all.${preview.ending}`, preview.bytes];
     yield ['all.png', await encodeDrawings(media, samples.slice(0, mostInGrid))];
     // What was given to start from may well be training data.
-    const own = start === undefined ? samples : prompt === undefined ? [] : media.samplesIn(generated, request.count);
-    const copies = own.length === 0 ? undefined : await copiesAmong(own, media, run).catch(unchecked);
+    const own =
+      start === undefined
+        ? samples
+        : prompt === undefined
+          ? []
+          : media.samplesIn(generated, request.count);
+    const copies =
+      own.length === 0 ? undefined : await copiesAmong(own, media, run).catch(unchecked);
     if (copies !== undefined) log.warn(copies);
   }
   return { request, files, suffix: names.filter(Boolean).join('-') || undefined };
@@ -63,7 +86,11 @@ function unchecked(error: unknown): string {
   return `The samples are not checked for copies of the training data. ${error.message}`;
 }
 
-async function startOf({ medium, format }: RecipeMedium, { from, mask, strength }: Asked, log: Log): Promise<Start | undefined> {
+async function startOf(
+  { medium, format }: RecipeMedium,
+  { from, mask, strength }: Asked,
+  log: Log,
+): Promise<Start | undefined> {
   if (from === undefined && (mask ?? strength) === undefined) return undefined;
   if (from === undefined)
     throw new LockstepError(
@@ -72,12 +99,19 @@ async function startOf({ medium, format }: RecipeMedium, { from, mask, strength 
     );
   const remarks = new Set<string>();
   try {
-    const start = await (await medium.loadReader()).startFrom!({ from, mask }, format, (predicate) => remarks.add(predicate));
-    for (const predicate of remarks) log.info(`${from} is read as those ${medium.nouns.source}s that ${predicate}.`);
+    const start = await (
+      await medium.loadReader()
+    ).startFrom!({ from, mask }, format, (predicate) => remarks.add(predicate));
+    for (const predicate of remarks)
+      log.info(`${from} is read as those ${medium.nouns.source}s that ${predicate}.`);
     return start;
   } catch (cause) {
     if (!(cause instanceof UnusableSource)) throw cause;
-    throw new LockstepError('data-invalid', `${from} cannot be used: ${cause.message}. Give --from another file.`, { cause });
+    throw new LockstepError(
+      'data-invalid',
+      `${from} cannot be used: ${cause.message}. Give --from another file.`,
+      { cause },
+    );
   }
 }
 
@@ -87,25 +121,60 @@ interface Requested {
   readonly prompt?: readonly number[];
 }
 
-function tokensRequest(recipe: Recipe, { medium, format }: RecipeMedium, asked: Asked, start: Start | undefined): Requested {
+function tokensRequest(
+  recipe: Recipe,
+  { medium, format }: RecipeMedium,
+  asked: Asked,
+  start: Start | undefined,
+): Requested {
   const usual = medium.tokensOf!(format);
-  const { count = usualSequences, temperature = usual.temperature, topK = usual.topK, topP = usual.topP, length = usual.length } = asked;
+  const {
+    count = usualSequences,
+    temperature = usual.temperature,
+    topK = usual.topK,
+    topP = usual.topP,
+    length = usual.length,
+  } = asked;
   const prompt = start === undefined ? usual.prompt : Array.from(start.sample);
   const seen = prompt.slice(-Math.min(textGenerator(recipe)!.context, maximumPrompt));
   // A length that was asked for is meant: the model may not end the sample earlier.
   const minLength = asked.length ?? usual.minLength ?? 0;
   return {
-    request: { count, writing: { ...usual, prompt: seen, temperature, topK, length, minLength, ...(topP !== undefined && { topP }) } },
+    request: {
+      count,
+      writing: {
+        ...usual,
+        prompt: seen,
+        temperature,
+        topK,
+        length,
+        minLength,
+        ...(topP !== undefined && { topP }),
+      },
+    },
     prompt,
   };
 }
 
-function levelsRequest(recipe: Recipe, asked: Asked, start: Start | undefined, log: Log): Requested {
+function levelsRequest(
+  recipe: Recipe,
+  asked: Asked,
+  start: Start | undefined,
+  log: Log,
+): Requested {
   const pictureClass = wantedOf(recipe, { class: asked.class, prompt: undefined }, log);
   // Of all classes, as many as the run's grids have.
-  const { count = start === undefined && pictureClass === undefined ? gridPictures(recipe) : 8, strength = 1 } = asked;
+  const {
+    count = start === undefined && pictureClass === undefined ? gridPictures(recipe) : 8,
+    strength = 1,
+  } = asked;
   if (start === undefined) return { request: { count, pictureClass } };
   return {
-    request: { count, pictureClass, strength, samples: Uint8Array.from([...Array.from(start.sample), ...start.mask!], Math.round) },
+    request: {
+      count,
+      pictureClass,
+      strength,
+      samples: Uint8Array.from([...Array.from(start.sample), ...start.mask!], Math.round),
+    },
   };
 }

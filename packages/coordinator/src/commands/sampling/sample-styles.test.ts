@@ -15,12 +15,24 @@ test('the options decide how many images there are, and the name of their direct
   assert.deepEqual(asked({ truncation: 0, count: 3 }), [undefined, 'truncation-0']);
   assert.deepEqual(asked({ mix: 3 }), [16, 'mix-3']);
   assert.deepEqual(asked({ path: 3, truncation: 0.5 }), [72, 'truncation-0.5-path-3']);
-  assert.throws(() => asked({ mix: 2, path: 2 }), { code: 'usage', message: /--mix and --path both/ });
+  assert.throws(() => asked({ mix: 2, path: 2 }), {
+    code: 'usage',
+    message: /--mix and --path both/,
+  });
 });
 
 test('they are refused for a recipe without styles, and styles for a recipe without images', () => {
-  assert.throws(() => styledOf(builtInRecipe('gan'), { ...none, path: 2 }), { code: 'usage', message: /--path is for .* 'gan' has none/ });
+  assert.throws(() => styledOf(builtInRecipe('gan'), { ...none, path: 2 }), {
+    code: 'usage',
+    message: /--path is for .* 'gan' has none/,
+  });
   const { styles } = builtInRecipe('stylegan');
-  assert.throws(() => checkRecipe({ ...builtInRecipe('gpt'), styles }, 'It'), /styles is for recipes that generate images/);
-  assert.throws(() => checkRecipe({ ...builtInRecipe('stylegan'), styles: { ...styles, inputs: ['w'] } }, 'It'), /no random input: 'w'/);
+  assert.throws(
+    () => checkRecipe({ ...builtInRecipe('gpt'), styles }, 'It'),
+    /styles is for recipes that generate images/,
+  );
+  assert.throws(
+    () => checkRecipe({ ...builtInRecipe('stylegan'), styles: { ...styles, inputs: ['w'] } }, 'It'),
+    /no random input: 'w'/,
+  );
 });

@@ -1,4 +1,7 @@
-/** `coordinator sample`: what a trained model draws or writes, as files. The same seed gives the same pictures and texts. */
+/**
+ * `coordinator sample`: what a trained model draws or writes, as files. The same seed gives the
+ * same pictures and texts.
+ */
 import { join } from 'node:path';
 import { generatedMedium, type RecipeMedium } from '@lockstep/data';
 import {
@@ -49,7 +52,8 @@ const sampleTable = {
     check: text,
   },
   prompt: {
-    describe: 'For images learned with captions: what to generate. For chats: the message. For text: the beginning',
+    describe:
+      'For images learned with captions: what to generate. For chats: the message. For text: the beginning',
     check: (flag: string, value: unknown): string => (value === '' ? value : text(flag, value)),
   },
   ...stylesTable,
@@ -61,7 +65,8 @@ const sampleTable = {
   ...fromTable,
   temperature: {
     default: usualTexts.temperature,
-    describe: 'For text and music: higher is more random; 0 always takes the likeliest token, as one answer in a chat does by default',
+    describe:
+      'For text and music: higher is more random; 0 always takes the likeliest token, as one answer in a chat does by default',
     check: real(0, 100),
   },
   topK: {
@@ -71,7 +76,8 @@ const sampleTable = {
   },
   topP: {
     default: 1,
-    describe: 'For text and music: and among the fewest of those whose probabilities add up to this share',
+    describe:
+      'For text and music: and among the fewest of those whose probabilities add up to this share',
     check: real(0, 1),
   },
   length: {
@@ -105,12 +111,24 @@ const usage = {
     ['coordinator sample', 'images, numbers or a text of the newest run'],
     ['coordinator sample --run-dir runs/mine --count 100 --seed 1', 'a hundred other images'],
     ['coordinator sample --class cat --count 16', 'cats, from a model of a folder with classes'],
-    ["coordinator sample --prompt 'a red heart' --count 16", 'hearts, from a model of images with captions'],
-    ['coordinator sample --path 4 --truncation 0.8', 'an animation through four typical images, from stylegan'],
-    ["coordinator sample --prompt 'Where is my parcel?'", 'the answer of a model that was fine-tuned on chats'],
+    [
+      "coordinator sample --prompt 'a red heart' --count 16",
+      'hearts, from a model of images with captions',
+    ],
+    [
+      'coordinator sample --path 4 --truncation 0.8',
+      'an animation through four typical images, from stylegan',
+    ],
+    [
+      "coordinator sample --prompt 'Where is my parcel?'",
+      'the answer of a model that was fine-tuned on chats',
+    ],
     ["coordinator sample --prompt 'Once upon' --length 500", 'a longer text'],
     ['coordinator sample --from tune.mid --length 2000', 'the continuation of a piece of music'],
-    ['coordinator sample --from photo.png --count 16', 'variations of an image; with --mask FILE, its white part is filled in'],
+    [
+      'coordinator sample --from photo.png --count 16',
+      'variations of an image; with --mask FILE, its white part is filled in',
+    ],
   ],
 } as const;
 
@@ -119,7 +137,9 @@ export async function sample(argv: readonly string[]): Promise<number> {
   const options = { ...defaultsOf(sampleTable), ...typed };
   // Standard output is for texts alone.
   const outputFor = (recipe: Recipe | undefined) =>
-    recipe === undefined || (textGenerator(recipe) && !generatedMedium(recipe)) ? process.stderr : process.stdout;
+    recipe === undefined || (textGenerator(recipe) && !generatedMedium(recipe))
+      ? process.stderr
+      : process.stdout;
   const work = async (trained: Trained): Promise<void> => {
     const { run, log, generate, directoryIn } = trained;
     const { recipe } = run.prepared;
@@ -127,13 +147,18 @@ export async function sample(argv: readonly string[]): Promise<number> {
     const { what, request, suffix, files } = await (media === undefined
       ? withEditing(run, options, typed, log)
       : ofMedia(run, media, typed, log));
-    log.info(`Sampling ${recipe.name} after step ${run.checkpoint.cursor.step}: count ${request.count}, seed ${options.seed}.`);
+    log.info(
+      `Sampling ${recipe.name} after step ${run.checkpoint.cursor.step}: count ${request.count}, seed ${options.seed}.`,
+    );
     const { values, backend } = await generate({ pictureSet: options.seed, ...request });
     const made = files(values);
     const directory = directoryIn('samples', suffix);
     await makeDirectory(directory);
-    for await (const [name, content] of made) await writeFileAtomically(join(directory, name), content);
-    log.info(`${request.count === 1 ? 'A sample' : `${request.count} ${what}`} in ${directory}, made by ${backend}.`);
+    for await (const [name, content] of made)
+      await writeFileAtomically(join(directory, name), content);
+    log.info(
+      `${request.count === 1 ? 'A sample' : `${request.count} ${what}`} in ${directory}, made by ${backend}.`,
+    );
   };
   return withTrained(options, work, outputFor);
 }
@@ -148,17 +173,34 @@ interface Samples<What = string> {
   readonly files: (generated: Float32Array) => Files;
 }
 
-async function ofMedia(run: TrainedRun, media: RecipeMedium, typed: Partial<SampleOptions>, log: Log): Promise<Samples> {
+async function ofMedia(
+  run: TrainedRun,
+  media: RecipeMedium,
+  typed: Partial<SampleOptions>,
+  log: Log,
+): Promise<Samples> {
   const { recipe } = run.prepared;
   const what = `${media.medium.nouns.sample}s`;
-  const applying: readonly string[] = [...Object.keys(samplingTable), 'count', ...(await optionsOfMedia(recipe, media))];
+  const applying: readonly string[] = [
+    ...Object.keys(samplingTable),
+    'count',
+    ...(await optionsOfMedia(recipe, media)),
+  ];
   const other = Object.keys(typed).find((name) => !applying.includes(name));
   if (other !== undefined)
-    throw new LockstepError('usage', `${flagOf(other)} is not for the ${what} that the recipe '${recipe.name}' makes. Drop it.`);
+    throw new LockstepError(
+      'usage',
+      `${flagOf(other)} is not for the ${what} that the recipe '${recipe.name}' makes. Drop it.`,
+    );
   return { what, ...(await mediaSamplesOf(run, media, typed, log)) };
 }
 
-async function withEditing(run: TrainedRun, options: SampleOptions, typed: Partial<SampleOptions>, log: Log): Promise<Samples> {
+async function withEditing(
+  run: TrainedRun,
+  options: SampleOptions,
+  typed: Partial<SampleOptions>,
+  log: Log,
+): Promise<Samples> {
   const isRandom = ['temperature', 'seed', 'topP'].some((name) => name in typed);
   const { what, request, suffix, files } = await samplesOf(run, options, log, isRandom);
   for (const [name, kinds] of Object.entries(kindsByOption))
@@ -177,7 +219,12 @@ async function withEditing(run: TrainedRun, options: SampleOptions, typed: Parti
 }
 
 /** `isRandom`: whether a seed, a temperature or a top-p was asked for. */
-async function samplesOf(run: TrainedRun, options: SampleOptions, log: Log, isRandom: boolean): Promise<Samples<Kind>> {
+async function samplesOf(
+  run: TrainedRun,
+  options: SampleOptions,
+  log: Log,
+  isRandom: boolean,
+): Promise<Samples<Kind>> {
   const { recipe } = run.prepared;
   const styled = styledOf(recipe, options);
   const decode = textGenerator(recipe)?.decode;
@@ -191,7 +238,13 @@ async function samplesOf(run: TrainedRun, options: SampleOptions, log: Log, isRa
   }
   if (textGenerator(recipe) !== undefined) {
     const { count = 1, prompt = '', temperature, topK, topP, length } = options;
-    const { writing, texts } = textFormat(recipe, await tokenizerOfRun(run.path), { prompt, temperature, topK, topP, length });
+    const { writing, texts } = textFormat(recipe, await tokenizerOfRun(run.path), {
+      prompt,
+      temperature,
+      topK,
+      topP,
+      length,
+    });
     const files = (tokens: Float32Array): Files => {
       const written = texts(tokens);
       process.stdout.write(joinTexts(written));
@@ -201,7 +254,11 @@ async function samplesOf(run: TrainedRun, options: SampleOptions, log: Log, isRa
   }
   if (pictureGenerator(recipe) !== undefined && pictureInput(recipe) === undefined) {
     const { count = 1000 } = options;
-    return { what: 'rows of numbers', request: { count }, files: (values) => numberFiles(values, count, recipe) };
+    return {
+      what: 'rows of numbers',
+      request: { count },
+      files: (values) => numberFiles(values, count, recipe),
+    };
   }
   const { count = styled?.count ?? 64, prompt, class: className } = options;
   const layout = layoutOf(run, count);
@@ -209,5 +266,10 @@ async function samplesOf(run: TrainedRun, options: SampleOptions, log: Log, isRa
   const named = inName(prompt ?? className ?? '');
   const suffix = [named, styled?.suffix].filter(Boolean).join('-') || undefined;
   const request = { count, pictureClass, styling: styled?.styling };
-  return { what: 'images', request, suffix, files: (pictures) => (styled?.files ?? pictureFiles)(pictures, layout) };
+  return {
+    what: 'images',
+    request,
+    suffix,
+    files: (pictures) => (styled?.files ?? pictureFiles)(pictures, layout),
+  };
 }

@@ -8,7 +8,10 @@ import { wantedOf } from './wanted.ts';
 const log = createLog({ level: 'error' });
 const learned = (label: Partial<ClassSpec>): Recipe => {
   const given = givenMnist({ width: 8, guidance: 2, drawingSteps: 2, flip: true });
-  return builtInRecipe('pictures', { ...given, data: { ...given.data, label: { shape: [], dtype: 'int32', classes: 1, ...label } } });
+  return builtInRecipe('pictures', {
+    ...given,
+    data: { ...given.data, label: { shape: [], dtype: 'int32', classes: 1, ...label } },
+  });
 };
 
 test('a class is found however its accents are stored, and in any letter case', () => {
@@ -25,5 +28,8 @@ test('a model of pictures without classes has none to choose from', () => {
     { class: 'dog', prompt: undefined },
     { class: undefined, prompt: 'dog' },
   ])
-    assert.throws(() => wantedOf(learned({}), asked, log), /has learned images without (classes|captions)\. Drop it\.$/);
+    assert.throws(
+      () => wantedOf(learned({}), asked, log),
+      /has learned images without (classes|captions)\. Drop it\.$/,
+    );
 });

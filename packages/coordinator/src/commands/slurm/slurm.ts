@@ -1,4 +1,7 @@
-/** `coordinator slurm` runs in every task of a Slurm step: the first becomes the coordinator, and each a worker. */
+/**
+ * `coordinator slurm` runs in every task of a Slurm step: the first becomes the coordinator, and
+ * each a worker.
+ */
 import { execFile, spawn } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
@@ -8,12 +11,22 @@ import { type CommandLine, parseCommandLine } from '../../options/command-line.t
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { findOrigin } from '../../setup/origin.ts';
-import { coordinatorDefaults, gpusOf, roles, type SlurmTask, taskOf, workerArguments } from './task.ts';
+import {
+  coordinatorDefaults,
+  gpusOf,
+  roles,
+  type SlurmTask,
+  taskOf,
+  workerArguments,
+} from './task.ts';
 
 const workerProgram = workerFile('bin', 'worker.js');
 const scontrolTimeoutMs = 60_000;
 
-/** Runs this task of a Slurm job as coordinator, worker or both. `argv`: [coordinator|worker] and the options of training. */
+/**
+ * Runs this task of a Slurm job as coordinator, worker or both. `argv`: [coordinator|worker] and
+ * the options of training.
+ */
 export async function slurm(
   argv: readonly string[],
   train: (commandLine: CommandLine, isOneJob: boolean) => Promise<number>,
@@ -27,19 +40,35 @@ export async function slurm(
   // --backend is for workers. The coordinator refuses it without --spawn.
   const { backend = optionTable.backend.default, ...own } = typed;
   const commandLine = { ...source, typed: own };
-  const workerArgs = task.isWorker ? await argumentsOf(task, commandLine, optionTable.backend.check('--backend', backend)) : [];
+  const workerArgs = task.isWorker
+    ? await argumentsOf(task, commandLine, optionTable.backend.check('--backend', backend))
+    : [];
   if (!task.isCoordinator) return becomeWorker(workerArgs);
-  // The worker ends with the coordinator, whose end closes the IPC channel. Like any task, it is not restarted.
-  if (task.isWorker) spawn(process.execPath, [workerProgram, ...workerArgs], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+  // The worker ends with the coordinator, whose end closes the IPC channel. Like any task, it is
+  // not restarted.
+  if (task.isWorker)
+    spawn(process.execPath, [workerProgram, ...workerArgs], {
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    });
   return train(commandLine, true);
 }
 
-async function argumentsOf(task: SlurmTask, commandLine: CommandLine, backend: Options['backend']): Promise<string[]> {
+async function argumentsOf(
+  task: SlurmTask,
+  commandLine: CommandLine,
+  backend: Options['backend'],
+): Promise<string[]> {
   const options = { ...resolveOptions(commandLine, (await findOrigin(commandLine)).base), backend };
-  return workerArguments(task, options, { host: await hostOf(task.nodes), gpus: await takeGpus(task, options) });
+  return workerArguments(task, options, {
+    host: await hostOf(task.nodes),
+    gpus: await takeGpus(task, options),
+  });
 }
 
-/** Runs the worker's program, which ends this process: it gets Slurm's signals and gives the task its exit code. */
+/**
+ * Runs the worker's program, which ends this process: it gets Slurm's signals and gives the task
+ * its exit code.
+ */
 async function becomeWorker(args: readonly string[]): Promise<never> {
   process.argv.splice(1, Infinity, workerProgram, ...args);
   await import(pathToFileURL(workerProgram).href);
@@ -52,7 +81,8 @@ async function takeGpus(task: SlurmTask, { backend }: Pick<Options, 'backend'>):
   // Without a driver, `--backend auto` chooses one that needs no GPU.
   const visible = await visibleGpus(process.env).catch(() => []);
   const own = gpusOf(task, visible);
-  if (own.length < visible.length) process.env['CUDA_VISIBLE_DEVICES'] = own.map(({ uuid }) => uuid).join(',');
+  if (own.length < visible.length)
+    process.env['CUDA_VISIBLE_DEVICES'] = own.map(({ uuid }) => uuid).join(',');
   return own.length;
 }
 
@@ -61,14 +91,22 @@ async function hostOf(nodes: string): Promise<string> {
   const first = (await scontrol('show', 'hostnames', nodes)).split('\n')[0]!;
   const address = /\bNodeAddr=(\S+)/.exec(await scontrol('show', 'node', first))?.[1];
   if (address === undefined)
-    throw new LockstepError('address-invalid', `scontrol show node ${first} prints no NodeAddr, so workers cannot find the coordinator.`);
+    throw new LockstepError(
+      'address-invalid',
+      `scontrol show node ${first} prints no NodeAddr, so workers cannot find the coordinator.`,
+    );
   return address;
 }
 
 async function scontrol(...args: readonly string[]): Promise<string> {
   try {
-    return (await promisify(execFile)('scontrol', [...args], { timeout: scontrolTimeoutMs })).stdout;
+    return (await promisify(execFile)('scontrol', [...args], { timeout: scontrolTimeoutMs }))
+      .stdout;
   } catch (error) {
-    throw new LockstepError('address-invalid', `scontrol ${args.join(' ')} failed: ${(error as Error).message.trim()}.`, { cause: error });
+    throw new LockstepError(
+      'address-invalid',
+      `scontrol ${args.join(' ')} failed: ${(error as Error).message.trim()}.`,
+      { cause: error },
+    );
   }
 }

@@ -30,11 +30,17 @@ const isUsage = (pattern: RegExp) => (error: unknown) =>
 describe('a task of a Slurm step', () => {
   test('is refused outside of a step, with the name of what is missing', () => {
     for (const name of Object.keys(variables).filter((each) => each !== 'SLURM_JOB_NODELIST'))
-      assert.throws(() => taskOf({ ...variables, [name]: undefined }, undefined), isUsage(new RegExp(`no ${name}: start it`)));
+      assert.throws(
+        () => taskOf({ ...variables, [name]: undefined }, undefined),
+        isUsage(new RegExp(`no ${name}: start it`)),
+      );
   });
 
   test('is a worker, and the first is the coordinator as well, unless the step has one role', () => {
-    const roleOf = (environment: NodeJS.ProcessEnv, role?: 'coordinator' | 'worker'): [boolean, boolean] => {
+    const roleOf = (
+      environment: NodeJS.ProcessEnv,
+      role?: 'coordinator' | 'worker',
+    ): [boolean, boolean] => {
       const task = taskOf(environment, role);
       return [task.isCoordinator, task.isWorker];
     };
@@ -58,7 +64,12 @@ test('a coordinator waits for all tasks of a step that has no roles, at a port o
 
 test('a task has all GPUs that it sees, or its part of those that all tasks of its node see', () => {
   const eight = [0, 1, 2, 3, 4, 5, 6, 7];
-  const gpusFor = (layout: string, index: string, changes: object = {}, visible = eight): readonly number[] => {
+  const gpusFor = (
+    layout: string,
+    index: string,
+    changes: object = {},
+    visible = eight,
+  ): readonly number[] => {
     const places = { SLURM_STEP_TASKS_PER_NODE: layout, SLURM_LOCALID: index, ...changes };
     return gpusOf(taskOf({ ...variables, ...places }, undefined), visible);
   };
@@ -71,7 +82,10 @@ test('a task has all GPUs that it sees, or its part of those that all tasks of i
     ['0', '1', '2'].map((index) => gpusFor('3(x2)', index).length),
     [2, 3, 3],
   );
-  assert.throws(() => gpusFor('8(x2)', '5', {}, [0, 1]), { code: 'gpu-unavailable', message: /8 tasks on this node see 2 GPUs/ });
+  assert.throws(() => gpusFor('8(x2)', '5', {}, [0, 1]), {
+    code: 'gpu-unavailable',
+    message: /8 tasks on this node see 2 GPUs/,
+  });
 });
 
 describe('the arguments of a worker', () => {
@@ -81,24 +95,46 @@ describe('the arguments of a worker', () => {
 
   test('lead to the first node, under a name that stays the same', () => {
     assert.deepEqual(workerArguments(task, options, place), [...common, '--backend', 'auto']);
-    assert.equal(workerArguments(task, options, { ...place, host: 'fe80::1' })[1], 'tcp://[fe80::1]:24567');
-    assert.equal(workerArguments(task, { ...options, bind: 'tcp://ib0:6000' }, place)[1], 'tcp://ib0:6000');
+    assert.equal(
+      workerArguments(task, options, { ...place, host: 'fe80::1' })[1],
+      'tcp://[fe80::1]:24567',
+    );
+    assert.equal(
+      workerArguments(task, { ...options, bind: 'tcp://ib0:6000' }, place)[1],
+      'tcp://ib0:6000',
+    );
     for (const bind of ['tcp://0.0.0.0:0', 'tcp://0.0.0.0:*', 'ipc:///tmp/x'])
-      assert.throws(() => workerArguments(task, { ...options, bind }, place), isUsage(/workers learn it from nobody else/));
+      assert.throws(
+        () => workerArguments(task, { ...options, bind }, place),
+        isUsage(/workers learn it from nobody else/),
+      );
   });
 
   test('take all of its GPUs', () => {
-    const gpuOf = (gpus: number): string[] => workerArguments(task, { ...options, backend: 'cuda' }, { ...place, gpus }).slice(6);
+    const gpuOf = (gpus: number): string[] =>
+      workerArguments(task, { ...options, backend: 'cuda' }, { ...place, gpus }).slice(6);
     assert.deepEqual(gpuOf(1), ['--backend', 'cuda', '--gpu', '0']);
     assert.deepEqual(gpuOf(8), ['--backend', 'cuda', '--processes', '8']);
     assert.deepEqual(gpuOf(0), ['--backend', 'cuda']);
   });
 
-  test("hold what is the run's, as far as a worker needs it", { skip: process.platform !== 'linux' && 'needs Linux' }, () => {
-    const given = { ...options, keys: 'keys', recipe: 'mine.mjs', metricsHost: optionTable.metricsHost.default };
-    const expected = ['--backend', 'auto', '--key', 'keys/worker.key', '--recipe', 'mine.mjs'];
-    assert.deepEqual(workerArguments(task, given, place).slice(6), expected);
-    const metrics = ['--metrics-host', '0.0.0.0', '--metrics-port', '0'];
-    assert.deepEqual(workerArguments(task, { ...options, metricsHost: '0.0.0.0' }, place).slice(8), metrics);
-  });
+  test(
+    "hold what is the run's, as far as a worker needs it",
+    { skip: process.platform !== 'linux' && 'needs Linux' },
+    () => {
+      const given = {
+        ...options,
+        keys: 'keys',
+        recipe: 'mine.mjs',
+        metricsHost: optionTable.metricsHost.default,
+      };
+      const expected = ['--backend', 'auto', '--key', 'keys/worker.key', '--recipe', 'mine.mjs'];
+      assert.deepEqual(workerArguments(task, given, place).slice(6), expected);
+      const metrics = ['--metrics-host', '0.0.0.0', '--metrics-port', '0'];
+      assert.deepEqual(
+        workerArguments(task, { ...options, metricsHost: '0.0.0.0' }, place).slice(8),
+        metrics,
+      );
+    },
+  );
 });

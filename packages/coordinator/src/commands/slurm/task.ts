@@ -1,16 +1,25 @@
-/** Decides from Slurm's variables what a task of a Slurm step does in a run, and with which arguments. */
+/**
+ * Decides from Slurm's variables what a task of a Slurm step does in a run, and with which
+ * arguments.
+ */
 import { join } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models';
 import type { Options } from '../../options/option-table.ts';
 
 export const roles = ['coordinator', 'worker'] as const;
-/** What all tasks of a Slurm job step are in the run. Without a role, all are workers, and the first is the coordinator as well. */
+/**
+ * What all tasks of a Slurm job step are in the run. Without a role, all are workers, and the first
+ * is the coordinator as well.
+ */
 type Role = (typeof roles)[number];
 
 export type SlurmTask = ReturnType<typeof taskOf>;
 
-/** Reads from Slurm's variables which task of a job step this process is. Throws `usage` if it is none. */
+/**
+ * Reads from Slurm's variables which task of a job step this process is. Throws `usage` if it is
+ * none.
+ */
 export function taskOf(environment: NodeJS.ProcessEnv, role: Role | undefined) {
   const read = (name: string): string => {
     const value = environment[name];
@@ -35,7 +44,10 @@ export function taskOf(environment: NodeJS.ProcessEnv, role: Role | undefined) {
     hasOwnGpus: environment['SLURM_GPUS_PER_TASK'] !== undefined,
     tasks: Number(read('SLURM_STEP_NUM_TASKS')),
     jobId: Number(read('SLURM_JOB_ID')),
-    /** Names of the run's nodes as Slurm writes them, `n[1-4]`. The first has the coordinator, maybe in another step of the job. */
+    /**
+     * Names of the run's nodes as Slurm writes them, `n[1-4]`. The first has the coordinator, maybe
+     * in another step of the job.
+     */
     nodes: read(role === undefined ? 'SLURM_STEP_NODELIST' : 'SLURM_JOB_NODELIST'),
   };
 }
@@ -49,8 +61,14 @@ function tasksOn(node: number, counts: string): number {
   return each[node] ?? 1;
 }
 
-/** The GPUs that a Slurm task uses: all that it sees, or its part if the tasks of its node see the same ones. */
-export function gpusOf<T>({ localIndex, localTasks, hasOwnGpus }: SlurmTask, visible: readonly T[]): readonly T[] {
+/**
+ * The GPUs that a Slurm task uses: all that it sees, or its part if the tasks of its node see the
+ * same ones.
+ */
+export function gpusOf<T>(
+  { localIndex, localTasks, hasOwnGpus }: SlurmTask,
+  visible: readonly T[],
+): readonly T[] {
   if (hasOwnGpus || visible.length <= 1) return visible;
   if (visible.length < localTasks)
     throw new LockstepError(
@@ -61,15 +79,30 @@ export function gpusOf<T>({ localIndex, localTasks, hasOwnGpus }: SlurmTask, vis
   return visible.slice(startOf(localIndex), startOf(localIndex + 1));
 }
 
-/** Flags of the coordinator in a Slurm job. Those of the user override them. Every task can compute the port, and jobs on one node differ in it. */
+/**
+ * Flags of the coordinator in a Slurm job. Those of the user override them. Every task can compute
+ * the port, and jobs on one node differ in it.
+ */
 export function coordinatorDefaults({ hasRole, tasks, jobId }: SlurmTask): string[] {
   const workers = hasRole ? [] : ['--workers', String(tasks)];
-  return [...workers, '--bind', `tcp://0.0.0.0:${20_000 + (jobId % 10_000)}`, '--metrics-port', '0'];
+  return [
+    ...workers,
+    '--bind',
+    `tcp://0.0.0.0:${20_000 + (jobId % 10_000)}`,
+    '--metrics-port',
+    '0',
+  ];
 }
 
-type SharedOptions = Pick<Options, 'bind' | 'keys' | 'backend' | 'recipe' | 'logLevel' | 'metricsHost' | 'metricsToken'>;
+type SharedOptions = Pick<
+  Options,
+  'bind' | 'keys' | 'backend' | 'recipe' | 'logLevel' | 'metricsHost' | 'metricsToken'
+>;
 
-/** The worker's command line in a Slurm job. Throws `usage` for an endpoint that workers on other nodes cannot know. */
+/**
+ * The worker's command line in a Slurm job. Throws `usage` for an endpoint that workers on other
+ * nodes cannot know.
+ */
 export function workerArguments(
   { index }: SlurmTask,
   options: SharedOptions,
@@ -77,7 +110,10 @@ export function workerArguments(
 ): string[] {
   const { bind, keys, backend, recipe, logLevel, metricsHost, metricsToken } = options;
   if (!/^tcp:\/\/.*:[1-9]\d*$/.test(bind))
-    throw new LockstepError('usage', `--bind ${bind}: with Slurm it must be tcp://HOST:PORT, since workers learn it from nobody else.`);
+    throw new LockstepError(
+      'usage',
+      `--bind ${bind}: with Slurm it must be tcp://HOST:PORT, since workers learn it from nobody else.`,
+    );
   const address = host.includes(':') ? `[${host}]` : host;
   const isBuiltIn = recipe === undefined || recipeNames.includes(recipe.toLowerCase());
   const servesMetrics = /^(0\.0\.0\.0|::)$/.test(metricsHost);
@@ -87,7 +123,8 @@ export function workerArguments(
     name: `task-${index}`,
     'log-level': logLevel,
     backend,
-    // Several GPUs compute as one worker, so that the network carries one copy of the tensors to the node.
+    // Several GPUs compute as one worker, so that the network carries one copy of the tensors to
+    // the node.
     processes: gpus > 1 ? gpus : undefined,
     gpu: gpus === 1 ? 0 : undefined,
     key: keys === undefined ? undefined : join(keys, 'worker.key'),
@@ -96,5 +133,7 @@ export function workerArguments(
     'metrics-port': servesMetrics ? 0 : undefined,
     'metrics-token': metricsToken,
   };
-  return Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}`, String(value)]));
+  return Object.entries(flags).flatMap(([flag, value]) =>
+    value === undefined ? [] : [`--${flag}`, String(value)],
+  );
 }

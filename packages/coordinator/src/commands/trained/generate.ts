@@ -1,4 +1,7 @@
-/** Generates images, texts or rows with a trained model on a local worker, as the last grid of a run that is otherwise finished. */
+/**
+ * Generates images, texts or rows with a trained model on a local worker, as the last grid of a run
+ * that is otherwise finished.
+ */
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -26,10 +29,19 @@ import type { Plan } from '../../training/core/plan.ts';
 import { Runtime, type RuntimeOptions } from '../../training/runtime.ts';
 import type { TrainedRun } from './trained-run.ts';
 
-/** What a model generates. `pictureSet` chooses its random inputs: 0 gives the samples of the run's grids. */
-export interface GenerateRequest extends Pick<Plan, 'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'> {
+/**
+ * What a model generates. `pictureSet` chooses its random inputs: 0 gives the samples of the run's
+ * grids.
+ */
+export interface GenerateRequest extends Pick<
+  Plan,
+  'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'
+> {
   readonly count: number;
-  /** Pictures for a classifier to describe instead, with the recipe's `describe`: [count, ...shape] of its input. */
+  /**
+   * Pictures for a classifier to describe instead, with the recipe's `describe`: [count, ...shape]
+   * of its input.
+   */
   readonly samples?: Uint8Array;
   /** With it, `samples` are an image and its mask for the recipe's `edit`. */
   readonly strength?: number;
@@ -46,7 +58,10 @@ export interface GenerateSettings {
 }
 
 export interface Generated {
-  /** Pictures [count, ...shape], tokens of texts [count, length], or a classifier's output for `samples` [count, features + classes]. */
+  /**
+   * Pictures [count, ...shape], tokens of texts [count, length], or a classifier's output for
+   * `samples` [count, features + classes].
+   */
   readonly values: Float32Array;
   /** The backend that computed them, such as `wasm`. On another one, the last bits may differ. */
   readonly backend: string;
@@ -55,16 +70,33 @@ export interface Generated {
 const workers = 1;
 /** Longest time for the worker to join. It first builds the networks, and loads their bases. */
 const joinTimeoutMs = 600_000;
-/** Longest time to generate. All samples come in one message, which takes long with convolutions on a slow processor. */
+/**
+ * Longest time to generate. All samples come in one message, which takes long with convolutions on
+ * a slow processor.
+ */
 const workerTimeoutMs = 3_600_000;
 const workerGraceMs = 800;
 
 /** Makes pictures or texts with the model of a run. Throws `stopped` after `stop`. */
-export async function generateWith(run: TrainedRun, request: GenerateRequest, settings: GenerateSettings): Promise<Generated> {
+export async function generateWith(
+  run: TrainedRun,
+  request: GenerateRequest,
+  settings: GenerateSettings,
+): Promise<Generated> {
   const { log, logLevel, stop } = settings;
   const known = { checkpoint: undefined, config: run.checkpoint.backend };
-  const backend = await chooseBackend({ backend: settings.backend, spawn: true }, known, (sentence) => log.info(sentence));
-  const spawning = { ...run.options, workers, backend, logLevel, recipeFile: run.prepared.recipeFile };
+  const backend = await chooseBackend(
+    { backend: settings.backend, spawn: true },
+    known,
+    (sentence) => log.info(sentence),
+  );
+  const spawning = {
+    ...run.options,
+    workers,
+    backend,
+    logLevel,
+    recipeFile: run.prepared.recipeFile,
+  };
   const devices = await findDevices(spawning, process.env, log);
   const logDirectory = await mkdtemp(join(tmpdir(), 'lockstep-draw-'));
   const generated = { values: new Float32Array(), backend: '' };
@@ -74,14 +106,21 @@ export async function generateWith(run: TrainedRun, request: GenerateRequest, se
       if (fact.do !== 'record') return;
       const { entry } = fact;
       if (entry.event === 'worker-joined') generated.backend = entry.backend;
-      if (entry.event === 'worker-failed' || entry.event === 'worker-refused') log.warn(`Worker ${entry.worker}: ${entry.reason}`);
+      if (entry.event === 'worker-failed' || entry.event === 'worker-refused')
+        log.warn(`Worker ${entry.worker}: ${entry.reason}`);
     },
   };
   let localWorkers: LocalWorkers | undefined;
   try {
     const transport = await listen('tcp://127.0.0.1:0');
-    const participants: RuntimeOptions['participants'] = (taking) => localWorkers?.watch(taking.values());
-    const runtime = new Runtime({ ...(await finishedRun(run, request)), transport, recorder, participants });
+    const participants: RuntimeOptions['participants'] = (taking) =>
+      localWorkers?.watch(taking.values());
+    const runtime = new Runtime({
+      ...(await finishedRun(run, request)),
+      transport,
+      recorder,
+      participants,
+    });
     localWorkers = startLocalWorkers({
       workers: planLocalWorkers({ ...spawning, endpoint: transport.endpoint }, devices),
       launcher: await findLauncher(),
@@ -93,7 +132,11 @@ export async function generateWith(run: TrainedRun, request: GenerateRequest, se
     void stop.then((reason) => runtime.stop({ reason }));
     const { outcome, reason, code, bug } = await runtime.ended;
     if (bug !== undefined) throw bug;
-    if (outcome !== 'completed') throw new LockstepError(code ?? (outcome === 'stopped' ? 'stopped' : 'compute-failed'), reason);
+    if (outcome !== 'completed')
+      throw new LockstepError(
+        code ?? (outcome === 'stopped' ? 'stopped' : 'compute-failed'),
+        reason,
+      );
     return generated;
   } finally {
     await localWorkers?.stop(workerGraceMs);
@@ -127,7 +170,9 @@ async function finishedRun(
     ...request,
     gridSamples: count,
   };
-  const model = atOnce(createModel(recipe, manifestsOf(checkpoint), run.seed, undefined, checkpoint.networks));
+  const model = atOnce(
+    createModel(recipe, manifestsOf(checkpoint), run.seed, undefined, checkpoint.networks),
+  );
   // A checkpoint may lie inside a step. No round follows it here.
   const cursor = { ...checkpoint.cursor, step: plan.totalSteps, phase: 0, repetition: 0 };
   const start = await startOf(plan, { ...checkpoint, cursor }, () => Promise.resolve(false));
@@ -138,7 +183,10 @@ async function finishedRun(
     batches: { bytes: 0, at: () => undefined, until: () => undefined },
     described: samples && {
       samples: wholeFloats(samples),
-      width: plan.strength === undefined ? recipe.describe!.features + recipe.describe!.classes : undefined,
+      width:
+        plan.strength === undefined
+          ? recipe.describe!.features + recipe.describe!.classes
+          : undefined,
     },
     carriers: createCarriers(options.carrier),
     onToken,

@@ -1,4 +1,7 @@
-/** The networks and bases of a trained run, in this process, as the functions of its recipe get them outside of training. */
+/**
+ * The networks and bases of a trained run, in this process, as the functions of its recipe get them
+ * outside of training.
+ */
 import { basename } from 'node:path';
 import { plainBase, readBaseWeights } from '@lockstep/models';
 import type { Apply, Base, BaseSpec, LayersModel, Tensor, Tf } from '@lockstep/shared';
@@ -15,8 +18,16 @@ export interface LoadedNetworks {
 }
 
 /** Takes averaged weights where a network has them. Throws `recipe-invalid` and `init-invalid`. */
-export async function loadNetworks(tf: Tf, { prepared: { recipe, run }, checkpoint }: TrainedRun): Promise<LoadedNetworks> {
-  const exported = new Map(exportsOf({ modelPath: '' }, trainedNetworks(checkpoint)).map((each) => [basename(each.directory), each]));
+export async function loadNetworks(
+  tf: Tf,
+  { prepared: { recipe, run }, checkpoint }: TrainedRun,
+): Promise<LoadedNetworks> {
+  const exported = new Map(
+    exportsOf({ modelPath: '' }, trainedNetworks(checkpoint)).map((each) => [
+      basename(each.directory),
+      each,
+    ]),
+  );
   const models = new Map<string, LayersModel>();
   for (const name of Object.keys(recipe.networks)) {
     const { manifest, weights, state } = exported.get(`${name}-average`) ?? exported.get(name)!;
@@ -25,16 +36,27 @@ export async function loadNetworks(tf: Tf, { prepared: { recipe, run }, checkpoi
   const specs: Readonly<Record<string, BaseSpec>> = recipe.bases ?? {};
   const bases = new Map<string, ReturnType<typeof plainBase>>();
   for (const [name, base] of Object.entries(run.bases ?? {}))
-    if (specs[name]?.onlyInTraining !== true) bases.set(name, plainBase(tf, await readBaseWeights(name, base, specs[name])));
+    if (specs[name]?.onlyInTraining !== true)
+      bases.set(name, plainBase(tf, await readBaseWeights(name, base, specs[name])));
   return {
-    networks: { ...Object.fromEntries([...models].map(([name, model]) => [name, applyOf(model)])), ...Object.fromEntries(bases) },
+    networks: {
+      ...Object.fromEntries([...models].map(([name, model]) => [name, applyOf(model)])),
+      ...Object.fromEntries(bases),
+    },
     models,
     dispose: () => [...models.values(), ...bases.values()].forEach((each) => each.dispose()),
   };
 }
 
 function applyOf(model: LayersModel): Apply {
-  const weights = Object.fromEntries(model.weights.map((weight) => [weight.originalName, weight.read()]));
-  const frozenWeights = Object.fromEntries(model.nonTrainableWeights.map((weight) => [weight.originalName, weight.read()]));
-  return Object.assign((...inputs: Tensor[]) => model.apply(inputs, { training: false }), { weights, frozenWeights }) as unknown as Apply;
+  const weights = Object.fromEntries(
+    model.weights.map((weight) => [weight.originalName, weight.read()]),
+  );
+  const frozenWeights = Object.fromEntries(
+    model.nonTrainableWeights.map((weight) => [weight.originalName, weight.read()]),
+  );
+  return Object.assign((...inputs: Tensor[]) => model.apply(inputs, { training: false }), {
+    weights,
+    frozenWeights,
+  }) as unknown as Apply;
 }

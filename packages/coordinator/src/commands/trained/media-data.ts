@@ -13,7 +13,11 @@ import {
 import type { TrainedRun } from './trained-run.ts';
 
 /** Opens a split for `work`. Throws `data-invalid`. */
-export async function withSplit<T>({ prepared }: TrainedRun, split: Split, work: (dataset: Dataset) => T): Promise<T> {
+export async function withSplit<T>(
+  { prepared }: TrainedRun,
+  split: Split,
+  work: (dataset: Dataset) => T,
+): Promise<T> {
   const dataset = await openDataset({ ...prepared.request, split });
   try {
     return work(dataset);
@@ -33,12 +37,24 @@ function read(dataset: Dataset, name: string, id: number): Sample | undefined {
 /** At most `most` samples, at equal distances. */
 export function someSamples(dataset: Dataset, { field }: RecipeMedium, most: number): Samples {
   const count = Math.min(most, dataset.count);
-  const ids = Array.from({ length: count }, (_, index) => Math.floor((index * dataset.count) / count));
-  return { samples: ids.map((id) => read(dataset, field, id)!), labels: ids.map((id) => read(dataset, 'label', id)?.[0] ?? 0) };
+  const ids = Array.from({ length: count }, (_, index) =>
+    Math.floor((index * dataset.count) / count),
+  );
+  return {
+    samples: ids.map((id) => read(dataset, field, id)!),
+    labels: ids.map((id) => read(dataset, 'label', id)?.[0] ?? 0),
+  };
 }
 
-/** A sentence on the samples that copy the training data. Undefined if none does, or the medium cannot tell. Throws `data-invalid`. */
-export async function copiesAmong(samples: readonly Sample[], media: RecipeMedium, run: TrainedRun): Promise<string | undefined> {
+/**
+ * A sentence on the samples that copy the training data. Undefined if none does, or the medium
+ * cannot tell. Throws `data-invalid`.
+ */
+export async function copiesAmong(
+  samples: readonly Sample[],
+  media: RecipeMedium,
+  run: TrainedRun,
+): Promise<string | undefined> {
   const reader = await media.medium.loadReader();
   if (reader.warnOfCopies === undefined) return undefined;
   return withSplit(run, 'train', (dataset) => {

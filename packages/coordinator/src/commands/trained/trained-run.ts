@@ -20,8 +20,16 @@ export interface TrainedRun {
 }
 
 export const trainedRunTable = {
-  runDir: { defaultDescription: 'the newest in runs/ that has a checkpoint', describe: 'Run directory', check: filePath },
-  step: { defaultDescription: 'the newest', describe: 'Step of the checkpoint to use', check: whole(0, 2 ** 31) },
+  runDir: {
+    defaultDescription: 'the newest in runs/ that has a checkpoint',
+    describe: 'Run directory',
+    check: filePath,
+  },
+  step: {
+    defaultDescription: 'the newest',
+    describe: 'Step of the checkpoint to use',
+    check: whole(0, 2 ** 31),
+  },
   recipe: { describe: 'Where the recipe file of the run is now, if it has moved', check: filePath },
 } as const satisfies OptionTable;
 
@@ -34,7 +42,10 @@ export interface TrainedRunRequest extends ValuesOf<typeof trainedRunTable> {
   readonly ignoresData?: boolean;
 }
 
-export async function readTrainedRun(request: TrainedRunRequest, say: (sentence: string) => void): Promise<TrainedRun> {
+export async function readTrainedRun(
+  request: TrainedRunRequest,
+  say: (sentence: string) => void,
+): Promise<TrainedRun> {
   const { runDir, step, recipe, data, readsData = false, ignoresData = false } = request;
   const given = Object.entries({ runDir, recipe, data }).filter(([, value]) => value !== undefined);
   const commandLine = { typed: Object.fromEntries(given), resume: true, step, config: undefined };
@@ -42,17 +53,29 @@ export async function readTrainedRun(request: TrainedRunRequest, say: (sentence:
   if (origin.resumes === undefined) {
     const near = runDir === undefined ? [] : await runsNear(runDir);
     const meant = near.length === 0 ? '' : `, such as ${near.join(', ')}`;
-    throw new LockstepError('usage', `${runDir ?? 'The directory runs/'} holds no run: give the directory of one with --run-dir${meant}.`);
+    throw new LockstepError(
+      'usage',
+      `${runDir ?? 'The directory runs/'} holds no run: give the directory of one with --run-dir${meant}.`,
+    );
   }
   if (origin.choice !== undefined) say(origin.choice);
   const path = resolve(origin.resumes);
   const options = resolveOptions(commandLine, origin.base);
   const directory = join(path, 'checkpoints');
-  const { checkpoint, path: from } = step === undefined ? await newest(directory) : await checkpointOfStep(directory, step);
+  const { checkpoint, path: from } =
+    step === undefined ? await newest(directory) : await checkpointOfStep(directory, step);
   const better = step === undefined ? await betterStep(path, checkpoint.cursor.step) : undefined;
   if (better !== undefined) say(`${better.sentence} --step ${better.step} takes that one.`);
-  const open = readsData ? undefined : ({ request }: Opening) => openFields(ignoresData ? undefined : request, checkpoint.datasetSha256);
-  const prepared = await prepare({ ...options, evaluateEvery: undefined }, aboutOf(origin.base!.file), say, { open });
+  const open = readsData
+    ? undefined
+    : ({ request }: Opening) =>
+        openFields(ignoresData ? undefined : request, checkpoint.datasetSha256);
+  const prepared = await prepare(
+    { ...options, evaluateEvery: undefined },
+    aboutOf(origin.base!.file),
+    say,
+    { open },
+  );
   await prepared.dataset.close();
   checkCheckpoint(checkpoint, from, prepared);
   return { path, options, prepared, checkpoint };
@@ -61,5 +84,8 @@ export async function readTrainedRun(request: TrainedRunRequest, say: (sentence:
 async function newest(directory: string): Promise<Latest> {
   const { latest, skipped } = await latestCheckpoint(directory);
   if (latest !== undefined) return latest;
-  throw new LockstepError('resume-invalid', skipped[0] ?? `${directory} has no checkpoint yet: let the run train until it has one.`);
+  throw new LockstepError(
+    'resume-invalid',
+    skipped[0] ?? `${directory} has no checkpoint yet: let the run train until it has one.`,
+  );
 }

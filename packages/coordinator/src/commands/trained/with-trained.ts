@@ -25,13 +25,31 @@ import { fieldOf } from '@lockstep/data';
 import { pictureShape } from '../../reporting/grid.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { generateWith, type Generated, type GenerateRequest } from './generate.ts';
-import { readTrainedRun, type TrainedRun, trainedRunTable, type TrainedRunRequest } from './trained-run.ts';
+import {
+  readTrainedRun,
+  type TrainedRun,
+  trainedRunTable,
+  type TrainedRunRequest,
+} from './trained-run.ts';
 
 export const samplingTable = {
   ...trainedRunTable,
-  seed: { default: 0, describe: "Each seed gives other samples. 0 gives those of the run's grids", check: whole(0, 2 ** 32 - 1) },
-  backend: { default: 'auto', defaultDescription: 'that of the run', describe: 'What to compute with', check: choice(backendChoices) },
-  to: { defaultDescription: 'a new one in the run directory', describe: 'Directory for the files', check: filePath },
+  seed: {
+    default: 0,
+    describe: "Each seed gives other samples. 0 gives those of the run's grids",
+    check: whole(0, 2 ** 32 - 1),
+  },
+  backend: {
+    default: 'auto',
+    defaultDescription: 'that of the run',
+    describe: 'What to compute with',
+    check: choice(backendChoices),
+  },
+  to: {
+    defaultDescription: 'a new one in the run directory',
+    describe: 'Directory for the files',
+    check: filePath,
+  },
   logLevel: { default: 'info', describe: 'Least important lines to log', check: choice(logLevels) },
 } as const satisfies OptionTable;
 
@@ -40,13 +58,16 @@ export interface Trained {
   readonly log: Log;
   /** Generates with the model of `run`, or describes images with that of `other`, a classifier. */
   readonly generate: (request: GenerateRequest, other?: TrainedRun) => Promise<Generated>;
-  /** Returns the directory for the command's files: --to, or a new one in this folder of the run. */
+  /**
+   * Returns the directory for the command's files: --to, or a new one in this folder of the run.
+   */
   readonly directoryIn: (folder: string, suffix?: string) => string;
 }
 
 /**
- * Reads a trained run and does `work` with its model. Resolves with the exit code when that is done, or a signal asks the program to stop.
- * `outputFor` says where log lines go; its recipe is undefined until the run is read.
+ * Reads a trained run and does `work` with its model. Resolves with the exit code when that is
+ * done, or a signal asks the program to stop. `outputFor` says where log lines go; its recipe is
+ * undefined until the run is read.
  */
 export async function withTrained(
   options: ValuesOf<typeof samplingTable> & TrainedRunRequest,
@@ -55,7 +76,10 @@ export async function withTrained(
 ): Promise<number> {
   const { seed, backend, logLevel, to } = options;
   let output = outputFor(undefined);
-  const log = createLog({ level: logLevel, destination: { write: (line) => output.write(line), isTTY: output.isTTY } });
+  const log = createLog({
+    level: logLevel,
+    destination: { write: (line) => output.write(line), isTTY: output.isTTY },
+  });
   const signalled = stopSignals(log);
   const stop = signalled.then(({ reason }) => reason);
   const run = await readTrainedRun(options, (sentence) => log.info(sentence));
@@ -83,17 +107,27 @@ export async function withTrained(
 
 export type Layout = ReturnType<typeof layoutOf>;
 
-/** Size and value range of the pictures that a run draws. Throws `usage` for a recipe that draws no pictures. */
+/**
+ * Size and value range of the pictures that a run draws. Throws `usage` for a recipe that draws no
+ * pictures.
+ */
 export function layoutOf({ prepared: { recipe, dataset } }: TrainedRun, count: number) {
   const input = pictureInput(recipe);
   if (pictureGenerator(recipe) === undefined || input === undefined) {
     const why =
-      recipe.generate === undefined ? 'has no generate' : textGenerator(recipe) === undefined ? 'generates numbers' : 'generates text';
+      recipe.generate === undefined
+        ? 'has no generate'
+        : textGenerator(recipe) === undefined
+          ? 'generates numbers'
+          : 'generates text';
     const advice =
       recipe.generate === undefined && recipe.evaluations !== undefined
         ? `To measure it on held-out data, train it with --evaluate-every epoch, and with --hold-out 0.1 if the data has no test split.${(recipe.predict ?? recipe.describe) ? ` '${commandFor('coordinator')} predict --data PATH' answers for new samples.` : ''}`
         : 'Give --run-dir a run that does.';
-    throw new LockstepError('usage', `The recipe '${recipe.name}' generates no images: it ${why}. ${advice}`);
+    throw new LockstepError(
+      'usage',
+      `The recipe '${recipe.name}' generates no images: it ${why}. ${advice}`,
+    );
   }
   const { shape, range } = input.spec;
   const field = fieldOf(input, dataset);

@@ -1,4 +1,7 @@
-/** Keeps a run's port open until Prometheus has its final values. Without them, a complete run looks like one that died shortly before its end. */
+/**
+ * Keeps a run's port open until Prometheus has its final values. Without them, a complete run looks
+ * like one that died shortly before its end.
+ */
 
 /** Longest wait for the last scrape. The Prometheus of deploy/ comes every two seconds. */
 const usualPatienceMs = 6_000;
@@ -9,12 +12,18 @@ export function createLastScrape(patienceMs: number = usualPatienceMs) {
   let isScraped = false;
   let end: (() => void) | undefined;
   return {
-    /** Notes that a scrape begins. Returns the function to call when its answer is sent, if it is the last one. */
+    /**
+     * Notes that a scrape begins. Returns the function to call when its answer is sent, if it is
+     * the last one.
+     */
     begin(): (() => void) | undefined {
       isScraped = true;
       return end;
     },
-    /** Resolves when a scrape that begins from now on is answered, or is overdue; at once if there never was one. */
+    /**
+     * Resolves when a scrape that begins from now on is answered, or is overdue; at once if there
+     * never was one.
+     */
     async wait(): Promise<void> {
       if (!isScraped) return;
       let timer: NodeJS.Timeout | undefined;

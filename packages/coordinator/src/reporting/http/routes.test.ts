@@ -18,7 +18,11 @@ const status: Status = {
 
 function create(current: () => Status = () => status) {
   const registry = new Registry();
-  const counter = new Counter({ name: 'lockstep_test_total', help: 'Test.', registers: [registry] });
+  const counter = new Counter({
+    name: 'lockstep_test_total',
+    help: 'Test.',
+    registers: [registry],
+  });
   const clock = { nowMs: 0 };
   const lastScrape = createLastScrape();
   const routes = createRoutes({
@@ -31,7 +35,8 @@ function create(current: () => Status = () => status) {
   });
   const answer = async (path: string, query?: string): Promise<Answer & { body: string }> => {
     const { body, ...rest } =
-      (await routes[path]?.answer?.(path, undefined, new URLSearchParams(query))) ?? assert.fail(`no route ${path}`);
+      (await routes[path]?.answer?.(path, undefined, new URLSearchParams(query))) ??
+      assert.fail(`no route ${path}`);
     return { ...rest, body: String(body) };
   };
   return { registry, counter, clock, lastScrape, routes, answer };
@@ -92,7 +97,11 @@ test('/metrics is fresh again after a quarter of a second', async () => {
 
 test('/healthz is live whatever the run does', async () => {
   const { answer } = create(() => assert.fail('asked for the status'));
-  assert.deepEqual(await answer('/healthz'), { code: 200, type: 'text/plain; charset=utf-8', body: 'live\n' });
+  assert.deepEqual(await answer('/healthz'), {
+    code: 200,
+    type: 'text/plain; charset=utf-8',
+    body: 'live\n',
+  });
 });
 
 test('/readyz answers 503 and why, and 200 once the run is ready', async () => {

@@ -19,8 +19,15 @@ export interface Route {
   /** What the path serves. The server answers a request for an unknown path with these texts. */
   readonly about: string;
   /** Answers a request. `asked` is the HOST:PORT by which the client knows this server. */
-  readonly answer?: (path: string, asked?: string, query?: URLSearchParams) => Answer | Promise<Answer>;
-  /** Replaces `answer` for a response that stays open. Returns false, and does nothing, if too many are open. */
+  readonly answer?: (
+    path: string,
+    asked?: string,
+    query?: URLSearchParams,
+  ) => Answer | Promise<Answer>;
+  /**
+   * Replaces `answer` for a response that stays open. Returns false, and does nothing, if too many
+   * are open.
+   */
   readonly stream?: (response: ServerResponse) => boolean;
   /** Whether the path is served under any host name, for programs such as Prometheus. */
   readonly byAnyName?: boolean;
@@ -38,12 +45,22 @@ export interface RouteSources {
   readonly registry: Registry;
   readonly lastScrape: LastScrape;
   readonly status: () => Status;
-  /** Addresses at which the coordinator and the workers serve metrics, in the format of Prometheus's http_sd. */
+  /**
+   * Addresses at which the coordinator and the workers serve metrics, in the format of Prometheus's
+   * http_sd.
+   */
   readonly targets: (asked: string | undefined) => unknown;
   readonly nowMs: () => number;
 }
 
-export function createRoutes({ runId, registry, lastScrape, status, targets, nowMs }: RouteSources): Routes {
+export function createRoutes({
+  runId,
+  registry,
+  lastScrape,
+  status,
+  targets,
+  nowMs,
+}: RouteSources): Routes {
   const render = createMetricsText(registry, nowMs);
   return {
     '/metrics': {
@@ -51,12 +68,16 @@ export function createRoutes({ runId, registry, lastScrape, status, targets, now
       byAnyName: true,
       allows: createRateLimit(scrapesPerSecond, nowMs),
       async answer(_path, _asked, query) {
-        // A Prometheus that follows /sd names the run. It goes on asking for an ended one, and would store this run's values under that name.
+        // A Prometheus that follows /sd names the run. It goes on asking for an ended one, and
+        // would store this run's values under that name.
         const run = query?.get('run') ?? undefined;
-        if (run !== undefined && run !== runId) return plain(404, `that run has ended; this is ${runId}`);
+        if (run !== undefined && run !== runId)
+          return plain(404, `that run has ended; this is ${runId}`);
         const sent = run === undefined ? undefined : lastScrape.begin();
         const answer = { code: 200, type: registry.contentType };
-        return sent === undefined ? { ...answer, body: await render() } : { ...answer, body: await registry.metrics(), sent };
+        return sent === undefined
+          ? { ...answer, body: await render() }
+          : { ...answer, body: await registry.metrics(), sent };
       },
     },
     '/sd': {
@@ -64,7 +85,12 @@ export function createRoutes({ runId, registry, lastScrape, status, targets, now
       answer: (_, asked) => json(targets(asked)),
       byAnyName: true,
     },
-    '/healthz': { about: '200 while the process lives', answer: () => plain(200, 'live'), byAnyName: true, isOpen: true },
+    '/healthz': {
+      about: '200 while the process lives',
+      answer: () => plain(200, 'live'),
+      byAnyName: true,
+      isOpen: true,
+    },
     '/readyz': {
       about: '200 while the run advances or is done, otherwise 503 and why',
       answer() {
@@ -74,7 +100,10 @@ export function createRoutes({ runId, registry, lastScrape, status, targets, now
       byAnyName: true,
       isOpen: true,
     },
-    '/status': { about: 'the state of the run as JSON, and one sentence that says why', answer: () => json(status()) },
+    '/status': {
+      about: 'the state of the run as JSON, and one sentence that says why',
+      answer: () => json(status()),
+    },
   };
 }
 
@@ -83,5 +112,9 @@ export function plain(code: number, text: string): Answer {
 }
 
 function json(value: unknown): Answer {
-  return { code: 200, type: 'application/json; charset=utf-8', body: `${JSON.stringify(value, null, 2)}\n` };
+  return {
+    code: 200,
+    type: 'application/json; charset=utf-8',
+    body: `${JSON.stringify(value, null, 2)}\n`,
+  };
 }

@@ -1,4 +1,7 @@
-/** The coordinator's HTTP server. It shares the event loop with training, so everything is bounded, and request bodies are not read. */
+/**
+ * The coordinator's HTTP server. It shares the event loop with training, so everything is bounded,
+ * and request bodies are not read.
+ */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { hostAndPort, listenHttp, reachableAddress } from '@lockstep/shared';
@@ -8,7 +11,10 @@ import { type Answer, plain, type Route, type Routes } from './routes.ts';
 
 const defaultLimits = {
   connections: 64,
-  /** Longest times for a client to send the headers of a request, to send the whole request, and to take the answer. */
+  /**
+   * Longest times for a client to send the headers of a request, to send the whole request, and to
+   * take the answer.
+   */
   headersMs: 5_000,
   requestMs: 10_000,
   answerMs: 30_000,
@@ -29,7 +35,10 @@ export interface HttpServerOptions {
   readonly publicUrl?: string | undefined;
   /** Token that clients must show; undefined: everybody may read. */
   readonly token?: string | undefined;
-  /** Called with the next link to the live page when one has been used. With a token, each works once. */
+  /**
+   * Called with the next link to the live page when one has been used. With a token, each works
+   * once.
+   */
   readonly linkUsed?: (link: string) => void;
   readonly warn: (sentence: string) => void;
   readonly limits?: Partial<typeof defaultLimits>;
@@ -46,7 +55,8 @@ export async function startHttpServer(options: HttpServerOptions) {
     const page = publicUrl?.replace(/\/?$/, '/') ?? `http://${reachableAddress({ host, port })}/`;
     return `${page}${access?.link() ?? ''}`;
   };
-  const access = token === undefined ? undefined : createTokenAccess(token, () => options.linkUsed?.(link()));
+  const access =
+    token === undefined ? undefined : createTokenAccess(token, () => options.linkUsed?.(link()));
   const answer = answerer(options, limits, access);
   const server = createServer(
     {
@@ -59,7 +69,9 @@ export async function startHttpServer(options: HttpServerOptions) {
   );
   server.maxConnections = limits.connections;
   const { address: host, port } = await listenHttp(server, options.host, options.port);
-  server.on('error', (error) => warn(`the metrics server met an error and goes on: ${error.message}`));
+  server.on('error', (error) =>
+    warn(`the metrics server met an error and goes on: ${error.message}`),
+  );
   let closed: Promise<void> | undefined;
   /** Frees the port and ends every connection. Safe to repeat. */
   const close = (): Promise<void> =>
@@ -88,10 +100,13 @@ function answerer(
       // Until the refusal, nothing else that this client sends is read.
       request.socket.pause();
       await delay(refusalMs, undefined, { ref: false });
-      if (!response.destroyed) send(request, response, plain(429, 'asked too often: at most twenty times a second'));
+      if (!response.destroyed)
+        send(request, response, plain(429, 'asked too often: at most twenty times a second'));
       return;
     }
-    const refusal = refusalOf(request, route, names) ?? (route?.isOpen === true ? undefined : access?.stop(request));
+    const refusal =
+      refusalOf(request, route, names) ??
+      (route?.isOpen === true ? undefined : access?.stop(request));
     if (refusal !== undefined) return send(request, response, refusal);
     if (route?.stream !== undefined) {
       clearTimeout(overdue);
@@ -100,9 +115,13 @@ function answerer(
     let answer: Answer;
     try {
       const query = new URLSearchParams(request.url?.slice(path.length));
-      answer = (await route?.answer?.(path, addressIn(request.headers.host), query)) ?? notServed(routes);
+      answer =
+        (await route?.answer?.(path, addressIn(request.headers.host), query)) ?? notServed(routes);
     } catch (error) {
-      if (!warned.has(served)) warn(`${served} cannot be served: ${error instanceof Error ? error.message : String(error)}`);
+      if (!warned.has(served))
+        warn(
+          `${served} cannot be served: ${error instanceof Error ? error.message : String(error)}`,
+        );
       warned.add(served);
       answer = plain(500, 'this cannot be served; the log of the coordinator says why');
     }
@@ -110,14 +129,22 @@ function answerer(
   };
 }
 
-function routeOf(routes: ReadonlyMap<string, Route>, path: string): readonly [string, Route | undefined] {
+function routeOf(
+  routes: ReadonlyMap<string, Route>,
+  path: string,
+): readonly [string, Route | undefined] {
   const above = path.slice(0, path.indexOf('/', 1) + 1);
   return routes.has(path) ? [path, routes.get(path)] : [above, routes.get(above)];
 }
 
-function refusalOf({ method, headers }: IncomingMessage, route: Route | undefined, names: readonly string[]): Answer | undefined {
+function refusalOf(
+  { method, headers }: IncomingMessage,
+  route: Route | undefined,
+  names: readonly string[],
+): Answer | undefined {
   if (method !== 'GET' && method !== 'HEAD') return plain(405, 'only GET and HEAD are served');
-  if (route === undefined || route.byAnyName === true || isOwnHost(headers.host, names)) return undefined;
+  if (route === undefined || route.byAnyName === true || isOwnHost(headers.host, names))
+    return undefined;
   return plain(
     421,
     'this is not served under that name; use an address (http://127.0.0.1), or start with --metrics-url and the address in your browser',
@@ -129,7 +156,10 @@ function notServed(routes: ReadonlyMap<string, Route>): Answer {
   return plain(404, ['nothing is served under this path; these are:', ...known].join('\n'));
 }
 
-/** HTTP headers of every answer. Browsers load only this server's own files, and show them in no frame of another site. */
+/**
+ * HTTP headers of every answer. Browsers load only this server's own files, and show them in no
+ * frame of another site.
+ */
 const commonHeaders = {
   'cache-control': 'no-store',
   'x-content-type-options': 'nosniff',
@@ -139,7 +169,11 @@ const commonHeaders = {
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 };
 
-function send(request: IncomingMessage, response: ServerResponse, { code, type, body, headers, sent }: Answer): void {
+function send(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { code, type, body, headers, sent }: Answer,
+): void {
   response.writeHead(code, {
     ...commonHeaders,
     'content-type': type,
@@ -153,9 +187,17 @@ function send(request: IncomingMessage, response: ServerResponse, { code, type, 
   response.end(request.method === 'HEAD' ? undefined : body, sent);
 }
 
-function stream(request: IncomingMessage, response: ServerResponse, open: NonNullable<Route['stream']>): void {
+function stream(
+  request: IncomingMessage,
+  response: ServerResponse,
+  open: NonNullable<Route['stream']>,
+): void {
   // Only set, since there may still be another answer. The last one tells nginx not to buffer.
-  const headers = { ...commonHeaders, 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' };
+  const headers = {
+    ...commonHeaders,
+    'content-type': 'text/event-stream',
+    'x-accel-buffering': 'no',
+  };
   for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
   if (request.method === 'HEAD') return void response.end();
   if (!open(response)) send(request, response, plain(503, 'too many pages are open; close one'));

@@ -6,7 +6,11 @@ test('points are kept as they come while there is room', () => {
   const store = createCurveStore(8);
   store.add(1, { 'loss.g': 0.5, 'loss.d': 1 });
   store.add(2, { 'loss.g': 0.25 });
-  assert.deepEqual(store.all(), { from: 0, steps: [1, 2], series: { 'loss.g': [0.5, 0.25], 'loss.d': [1, null] } });
+  assert.deepEqual(store.all(), {
+    from: 0,
+    steps: [1, 2],
+    series: { 'loss.g': [0.5, 0.25], 'loss.d': [1, null] },
+  });
 });
 
 test('a long run keeps its bound; each point is the mean of the same number of steps', () => {
@@ -27,7 +31,11 @@ test('steps that were there already, and metrics that are no finite numbers, are
   store.add(5, { x: 100 });
   store.add(3, { x: 100 });
   store.add(6, { x: Infinity, y: 'text' });
-  assert.deepEqual(store.all(), { from: 0, steps: [5, 6], series: { x: [1, null], y: [null, null] } });
+  assert.deepEqual(store.all(), {
+    from: 0,
+    steps: [5, 6],
+    series: { x: [1, null], y: [null, null] },
+  });
 });
 
 test('metrics of one step may come one after the other, and each counts once', () => {
@@ -38,7 +46,8 @@ test('metrics of one step may come one after the other, and each counts once', (
   assert.deepEqual(store.news(), { from: 0, steps: [10], series: { x: [1], y: [2] } });
   store.add(10, { x: 100 });
   assert.equal(store.news(), undefined);
-  for (let step = 11; step <= 18; step += 1) for (const name of ['x', 'y', 'x']) store.add(step, { [name]: step });
+  for (let step = 11; step <= 18; step += 1)
+    for (const name of ['x', 'y', 'x']) store.add(step, { [name]: step });
   const { series } = store.all();
   assert.ok(series['x']!.length > 1);
   assert.deepEqual(series['x']!.slice(1), series['y']!.slice(1));
@@ -46,7 +55,10 @@ test('metrics of one step may come one after the other, and each counts once', (
 
 test('names are bounded', () => {
   const store = createCurveStore(8);
-  store.add(1, Object.fromEntries(Array.from({ length: 1000 }, (_, index) => [`name-${index}`, 1])));
+  store.add(
+    1,
+    Object.fromEntries(Array.from({ length: 1000 }, (_, index) => [`name-${index}`, 1])),
+  );
   assert.equal(Object.keys(store.all().series).length, 64);
 });
 
@@ -61,6 +73,10 @@ test('whoever puts news to what it had has what all of it is', () => {
     steps = [...steps.slice(0, from), ...newSteps];
     values = [...values.slice(0, from), ...series['x']!];
     assert.equal(store.news(), undefined);
-    assert.deepEqual({ steps, values }, { steps: store.all().steps, values: store.all().series['x'] }, `step ${step}`);
+    assert.deepEqual(
+      { steps, values },
+      { steps: store.all().steps, values: store.all().series['x'] },
+      `step ${step}`,
+    );
   }
 });

@@ -1,8 +1,14 @@
-/** Curves of bounded size, whatever the length of a run: if there are too many points, the means of neighbours replace them. */
+/**
+ * Curves of bounded size, whatever the length of a run: if there are too many points, the means of
+ * neighbours replace them.
+ */
 import type { Curves } from './messages.ts';
 
 interface Point {
-  /** Number of this point in a chart's curves, from 0. The point stands for `stride` steps, from `index * stride + 1` on. */
+  /**
+   * Number of this point in a chart's curves, from 0. The point stands for `stride` steps, from
+   * `index * stride + 1` on.
+   */
   index: number;
   lastStep: number;
   /** Sum and number of each curve's values in the steps of this point, by the curve's name. */
@@ -20,7 +26,10 @@ export function createCurveStore(limit = maximumPoints) {
   const names = new Set<string>();
   let points: Point[] = [];
   let stride = 1;
-  /** Number of the first point that `news` has not returned yet; undefined if nothing has changed since. */
+  /**
+   * Number of the first point that `news` has not returned yet; undefined if nothing has changed
+   * since.
+   */
   let firstNew: number | undefined = 0;
   const namesOfLast = new Set<string>();
 
@@ -50,7 +59,10 @@ export function createCurveStore(limit = maximumPoints) {
   }
 
   return {
-    /** Adds the values of a step to their curves, by name. Ignores earlier steps, repeated values, and those that are no finite numbers. */
+    /**
+     * Adds the values of a step to their curves, by name. Ignores earlier steps, repeated values,
+     * and those that are no finite numbers.
+     */
     add(step: number, stats: Readonly<Record<string, unknown>>): void {
       const last = points.at(-1);
       if (last !== undefined && step < last.lastStep) return;
@@ -60,7 +72,13 @@ export function createCurveStore(limit = maximumPoints) {
       const point = last?.index === index ? last : { index, lastStep: step, sums: new Map() };
       for (const [name, value] of Object.entries(stats)) {
         if (names.size < maximumSeries) names.add(name);
-        if (!names.has(name) || namesOfLast.has(name) || typeof value !== 'number' || !Number.isFinite(value)) continue;
+        if (
+          !names.has(name) ||
+          namesOfLast.has(name) ||
+          typeof value !== 'number' ||
+          !Number.isFinite(value)
+        )
+          continue;
         namesOfLast.add(name);
         addTo(point, name, value, 1);
         isNew = true;

@@ -16,17 +16,23 @@ const sentences: Readonly<Record<string, string>> = {
   'worker-quarantined': 'Worker {worker} is in quarantine: {reason}',
   'worker-wrong': 'Worker {worker} was wrong: {reason}',
   'shards-reassigned': 'Shards {shards} of worker {worker} are assigned again.',
-  'best-evaluation': 'The best evaluation so far, after step {step}: {evaluation} has {metric} {value}.',
+  'best-evaluation':
+    'The best evaluation so far, after step {step}: {evaluation} has {metric} {value}.',
   checkpoint: 'Checkpoint {path}.',
   'lines-lost': '{lines} lines of {file} are lost.',
 };
 
-/** Writes an entry of events.jsonl as a sentence for people. For a kind of event without one, this is the reason in the entry. */
+/**
+ * Writes an entry of events.jsonl as a sentence for people. For a kind of event without one, this
+ * is the reason in the entry.
+ */
 export function sentenceOf(entry: Entry): string {
   const event = String(entry['event']);
   const other = entry['reason'] === undefined ? '{event}' : '{reason}';
   const sentence = Object.hasOwn(sentences, event) ? sentences[event]! : other;
-  const text = sentence.replaceAll(/\{(\w+)\}/g, (_, name: string) => word(name === 'path' ? basename(String(entry[name])) : entry[name]));
+  const text = sentence.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
+    word(name === 'path' ? basename(String(entry[name])) : entry[name]),
+  );
   return /[.!?]$/.test(text) ? text : `${text}.`;
 }
 

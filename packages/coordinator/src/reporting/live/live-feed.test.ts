@@ -16,7 +16,12 @@ const patience = { timeout: 30_000 };
 async function serve(t: TestContext, runs: readonly RunView[], warnings: string[] = []) {
   const warn = (sentence: string): void => void warnings.push(sentence);
   const feed: LiveFeed = createLiveFeed(runs, warn);
-  const server = await startHttpServer({ host: '127.0.0.1', port: 0, routes: pageRoutes(runs, feed), warn });
+  const server = await startHttpServer({
+    host: '127.0.0.1',
+    port: 0,
+    routes: pageRoutes(runs, feed),
+    warn,
+  });
   t.after(() => server.close());
   return { feed, ...server };
 }
@@ -32,7 +37,8 @@ async function listenTo(t: TestContext, url: string) {
       text += chunk;
       for (let end = text.indexOf('\n\n'); end >= 0; end = text.indexOf('\n\n')) {
         const [message] = [text.slice(0, end), (text = text.slice(end + 2))];
-        if (message.startsWith('data: ')) yield JSON.parse(message.slice('data: '.length)) as RunMessage;
+        if (message.startsWith('data: '))
+          yield JSON.parse(message.slice('data: '.length)) as RunMessage;
       }
     }
   })();
@@ -46,66 +52,104 @@ async function listenTo(t: TestContext, url: string) {
   return { response, messages, next, close: () => abort.abort() };
 }
 
-test('a page hears everything of every run, then what is new, then how it ended', patience, async (t) => {
-  const [one, two] = [await writtenRun(t), await writtenRun(t)];
-  await one.losses(1, 3);
-  const { url, feed } = await serve(t, [createRunView(one.path), createRunView(two.path)]);
-  const page = await listenTo(t, url);
-  assert.match(page.response.headers.get('content-type')!, /^text\/event-stream/);
-  const [first, second] = [(await page.messages.next()).value as RunMessage, (await page.messages.next()).value as RunMessage];
-  assert.deepEqual([first.run, first.count, first.curves?.steps, second.run], [0, 2, [1, 2, 3], 1]);
-  await two.losses(1, 1);
-  const news = await page.next(({ run, head }) => run === 1 && head?.step === 1);
-  assert.deepEqual(news.curves?.steps, [1]);
-  await one.event('coordinator-ended', { outcome: 'completed', reason: 'All done.' });
-  const ended = feed.end();
-  assert.equal((await page.next(({ head }) => head?.state === 'finished')).head?.reason, 'All done.');
-  await ended;
-  for await (const { run } of page.messages) assert.notEqual(run, undefined);
-});
+test(
+  'a page hears everything of every run, then what is new, then how it ended',
+  patience,
+  async (t) => {
+    const [one, two] = [await writtenRun(t), await writtenRun(t)];
+    await one.losses(1, 3);
+    const { url, feed } = await serve(t, [createRunView(one.path), createRunView(two.path)]);
+    const page = await listenTo(t, url);
+    assert.match(page.response.headers.get('content-type')!, /^text\/event-stream/);
+    const [first, second] = [
+      (await page.messages.next()).value as RunMessage,
+      (await page.messages.next()).value as RunMessage,
+    ];
+    assert.deepEqual(
+      [first.run, first.count, first.curves?.steps, second.run],
+      [0, 2, [1, 2, 3], 1],
+    );
+    await two.losses(1, 1);
+    const news = await page.next(({ run, head }) => run === 1 && head?.step === 1);
+    assert.deepEqual(news.curves?.steps, [1]);
+    await one.event('coordinator-ended', { outcome: 'completed', reason: 'All done.' });
+    const ended = feed.end();
+    assert.equal(
+      (await page.next(({ head }) => head?.state === 'finished')).head?.reason,
+      'All done.',
+    );
+    await ended;
+    for await (const { run } of page.messages) assert.notEqual(run, undefined);
+  },
+);
 
-test('the end waits for a page that fetches the last pictures, until it leaves', patience, async (t) => {
-  const run = await writtenRun(t);
-  const { url, feed } = await serve(t, [createRunView(run.path)]);
-  const page = await listenTo(t, url);
-  await page.next(({ head }) => head !== undefined);
-  await run.grid(100, 'the last ones');
-  const order: string[] = [];
-  const ended = feed.end().then(() => order.push('end'));
-  assert.deepEqual((await page.next(({ grids }) => grids !== undefined)).grids, [100]);
-  await page.next(({ isLast }) => isLast === true);
-  assert.equal(await (await fetch(`${url}/grids/0/step-000100.png`)).text(), 'the last ones');
-  order.push('fetched');
-  page.close();
-  await ended;
-  assert.deepEqual(order, ['fetched', 'end']);
-});
+test(
+  'the end waits for a page that fetches the last pictures, until it leaves',
+  patience,
+  async (t) => {
+    const run = await writtenRun(t);
+    const { url, feed } = await serve(t, [createRunView(run.path)]);
+    const page = await listenTo(t, url);
+    await page.next(({ head }) => head !== undefined);
+    await run.grid(100, 'the last ones');
+    const order: string[] = [];
+    const ended = feed.end().then(() => order.push('end'));
+    assert.deepEqual((await page.next(({ grids }) => grids !== undefined)).grids, [100]);
+    await page.next(({ isLast }) => isLast === true);
+    assert.equal(await (await fetch(`${url}/grids/0/step-000100.png`)).text(), 'the last ones');
+    order.push('fetched');
+    page.close();
+    await ended;
+    assert.deepEqual(order, ['fetched', 'end']);
+  },
+);
 
-test('pages beyond the bound are refused, and there is room again when one closes', patience, async (t) => {
-  const run = await writtenRun(t);
-  const { url } = await serve(t, [createRunView(run.path)]);
-  const pages = [];
-  for (let number = 0; number < 16; number += 1) pages.push(await listenTo(t, url));
-  const refused = await fetch(`${url}/events`);
-  assert.deepEqual([refused.status, await refused.text()], [503, 'too many pages are open; close one\n']);
-  pages[0]!.close();
-  for (let status = 503; status !== 200;) {
-    const abort = new AbortController();
-    ({ status } = await fetch(`${url}/events`, { signal: abort.signal }));
-    abort.abort();
-  }
-});
+test(
+  'pages beyond the bound are refused, and there is room again when one closes',
+  patience,
+  async (t) => {
+    const run = await writtenRun(t);
+    const { url } = await serve(t, [createRunView(run.path)]);
+    const pages = [];
+    for (let number = 0; number < 16; number += 1) pages.push(await listenTo(t, url));
+    const refused = await fetch(`${url}/events`);
+    assert.deepEqual(
+      [refused.status, await refused.text()],
+      [503, 'too many pages are open; close one\n'],
+    );
+    pages[0]!.close();
+    for (let status = 503; status !== 200;) {
+      const abort = new AbortController();
+      ({ status } = await fetch(`${url}/events`, { signal: abort.signal }));
+      abort.abort();
+    }
+  },
+);
 
 test('a page that does not take what it is told is cut off', patience, async () => {
-  const events = Array.from({ length: 50_000 }, (_, index) => ({ time: 't', event: 'e', text: `${index}`.repeat(20) }));
-  const view: RunView = { path: '/', refresh: async () => {}, all: () => ({ events }) as never, news: () => ({ events }) };
+  const events = Array.from({ length: 50_000 }, (_, index) => ({
+    time: 't',
+    event: 'e',
+    text: `${index}`.repeat(20),
+  }));
+  const view: RunView = {
+    path: '/',
+    refresh: async () => {},
+    all: () => ({ events }) as never,
+    news: () => ({ events }),
+  };
   const unread = new PassThrough({ highWaterMark: 1 });
   assert.ok(createLiveFeed([view], assert.fail).connect(unread as never));
   await once(unread, 'close');
 });
 
 test('the end does not wait for such a page for ever', patience, async () => {
-  const view: RunView = { path: '/', refresh: async () => {}, all: () => ({ events: [] }) as never, news: () => ({}) };
+  const view: RunView = {
+    path: '/',
+    refresh: async () => {},
+    all: () => ({ events: [] }) as never,
+    news: () => ({}),
+  };
   const feed = createLiveFeed([view], assert.fail);
   const unread = new PassThrough({ highWaterMark: 1 });
   feed.connect(unread as never);
@@ -136,9 +180,15 @@ test('pictures and texts are served by run and step, and nothing else is', patie
   await run.text(250, '<b>Grüße');
   const { url, port } = await serve(t, [createRunView(run.path)]);
   const text = await fetch(`${url}/texts/0/step-000250.txt`);
-  assert.deepEqual([text.headers.get('content-type'), await text.text()], ['text/plain; charset=utf-8', '<b>Grüße']);
+  assert.deepEqual(
+    [text.headers.get('content-type'), await text.text()],
+    ['text/plain; charset=utf-8', '<b>Grüße'],
+  );
   const found = await fetch(`${url}/grids/0/step-000250.png?gan-1`);
-  assert.deepEqual([found.status, found.headers.get('content-type'), await found.text()], [200, 'image/png', 'png bytes']);
+  assert.deepEqual(
+    [found.status, found.headers.get('content-type'), await found.text()],
+    [200, 'image/png', 'png bytes'],
+  );
   const raw = async (path: string): Promise<string> => {
     const socket = connect(port, '127.0.0.1').setEncoding('utf8');
     socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`);
@@ -161,22 +211,32 @@ test('pictures and texts are served by run and step, and nothing else is', patie
     assert.match(await raw(path), /^HTTP\/1\.1 404 /, path);
 });
 
-test('the page comes with its program and style, and a policy that lets in nothing else', patience, async (t) => {
-  const run = await writtenRun(t);
-  const { url } = await serve(t, [createRunView(run.path)]);
-  const page = await fetch(`${url}/`);
-  const html = await page.text();
-  assert.equal(page.status, 200, html);
-  const policy = page.headers.get('content-security-policy')!;
-  for (const part of ["default-src 'none'", "script-src 'self'", "style-src 'self'", "img-src 'self'", "connect-src 'self'"])
-    assert.ok(policy.includes(part), part);
-  assert.doesNotMatch(policy, /unsafe|https?:|data:/);
-  assert.doesNotMatch(html, /<style|style=|<script(?! src)|https?:/);
-  for (const name of ['page.js', 'page.css']) {
-    const address = new RegExp(`${name.replace('.', '\\.')}\\?[0-9a-f]{16}`).exec(html)![0];
-    const asset = await fetch(`${url}/${address}`);
-    assert.equal(asset.status, 200);
-    assert.match(asset.headers.get('cache-control')!, /immutable/);
-    assert.ok((await asset.text()).length < 80_000);
-  }
-});
+test(
+  'the page comes with its program and style, and a policy that lets in nothing else',
+  patience,
+  async (t) => {
+    const run = await writtenRun(t);
+    const { url } = await serve(t, [createRunView(run.path)]);
+    const page = await fetch(`${url}/`);
+    const html = await page.text();
+    assert.equal(page.status, 200, html);
+    const policy = page.headers.get('content-security-policy')!;
+    for (const part of [
+      "default-src 'none'",
+      "script-src 'self'",
+      "style-src 'self'",
+      "img-src 'self'",
+      "connect-src 'self'",
+    ])
+      assert.ok(policy.includes(part), part);
+    assert.doesNotMatch(policy, /unsafe|https?:|data:/);
+    assert.doesNotMatch(html, /<style|style=|<script(?! src)|https?:/);
+    for (const name of ['page.js', 'page.css']) {
+      const address = new RegExp(`${name.replace('.', '\\.')}\\?[0-9a-f]{16}`).exec(html)![0];
+      const asset = await fetch(`${url}/${address}`);
+      assert.equal(asset.status, 200);
+      assert.match(asset.headers.get('cache-control')!, /immutable/);
+      assert.ok((await asset.text()).length < 80_000);
+    }
+  },
+);

@@ -1,4 +1,7 @@
-/** Sends runs to open live pages as server-sent events: first everything, then once a second what is new. */
+/**
+ * Sends runs to open live pages as server-sent events: first everything, then once a second what is
+ * new.
+ */
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import type { RunMessage } from './messages.ts';
@@ -8,11 +11,20 @@ export type LiveFeed = ReturnType<typeof createLiveFeed>;
 
 const maximumClients = 16;
 const updateEveryMs = 1_000;
-/** Most data that may wait for a slow page. One for which more is waiting is cut off: it connects again, and gets everything. */
+/**
+ * Most data that may wait for a slow page. One for which more is waiting is cut off: it connects
+ * again, and gets everything.
+ */
 const maximumWaitingBytes = 4 * 1024 * 1024;
-/** Longest time that the server, when it ends, waits for live pages to fetch their last pictures from a busy machine. */
+/**
+ * Longest time that the server, when it ends, waits for live pages to fetch their last pictures
+ * from a busy machine.
+ */
 const fetchingMs = 3_000;
-/** Longest time that the server, when it has ended its responses to the live pages, waits for them to close their connections. */
+/**
+ * Longest time that the server, when it has ended its responses to the live pages, waits for them
+ * to close their connections.
+ */
 const closingMs = 1_000;
 
 export function createLiveFeed(runs: readonly RunView[], warn: (sentence: string) => void) {
@@ -23,7 +35,9 @@ export function createLiveFeed(runs: readonly RunView[], warn: (sentence: string
   let hasWarned = false;
 
   const textOf = (partsOf: (run: RunView) => Omit<RunMessage, 'run' | 'count'>): string =>
-    runs.map((run, index) => messageOf({ run: index, count: runs.length, ...partsOf(run) })).join('');
+    runs
+      .map((run, index) => messageOf({ run: index, count: runs.length, ...partsOf(run) }))
+      .join('');
   async function refreshAndSend(): Promise<void> {
     try {
       for (const run of runs) await run.refresh();
@@ -34,7 +48,10 @@ export function createLiveFeed(runs: readonly RunView[], warn: (sentence: string
         clients.set(client, true);
       }
     } catch (error) {
-      if (!hasWarned) warn(`the live page cannot read the run: ${error instanceof Error ? error.message : String(error)}`);
+      if (!hasWarned)
+        warn(
+          `the live page cannot read the run: ${error instanceof Error ? error.message : String(error)}`,
+        );
       hasWarned = true;
     }
     clearTimeout(timer);
@@ -43,11 +60,16 @@ export function createLiveFeed(runs: readonly RunView[], warn: (sentence: string
   const update = (): Promise<void> => (updated = updated.then(refreshAndSend));
   const allClosed = async (durationMs: number): Promise<void> => {
     const signal = AbortSignal.timeout(durationMs);
-    await Promise.allSettled([...clients.keys()].map((client) => once(client, 'close', { signal })));
+    await Promise.allSettled(
+      [...clients.keys()].map((client) => once(client, 'close', { signal })),
+    );
   };
 
   return {
-    /** Keeps a live page up to date, in a response whose headers are set. Returns false, and does nothing, if too many pages are open. */
+    /**
+     * Keeps a live page up to date, in a response whose headers are set. Returns false, and does
+     * nothing, if too many pages are open.
+     */
     connect(response: ServerResponse): boolean {
       if (clients.size >= maximumClients) return false;
       clients.set(response, false);
@@ -59,11 +81,15 @@ export function createLiveFeed(runs: readonly RunView[], warn: (sentence: string
       void update();
       return true;
     },
-    /** Tells live pages that the server ends. Resolves when every page has fetched its last pictures and left, or after some seconds. */
+    /**
+     * Tells live pages that the server ends. Resolves when every page has fetched its last pictures
+     * and left, or after some seconds.
+     */
     async end(): Promise<void> {
       if (clients.size === 0) return;
       await update();
-      for (const client of clients.keys()) send(client, messageOf({ run: 0, count: runs.length, isLast: true }));
+      for (const client of clients.keys())
+        send(client, messageOf({ run: 0, count: runs.length, isLast: true }));
       await allClosed(fetchingMs);
       for (const client of clients.keys()) client.end();
       await allClosed(closingMs);
@@ -73,7 +99,9 @@ export function createLiveFeed(runs: readonly RunView[], warn: (sentence: string
 
 /** Writes a message to live pages as a server-sent event; empty for a run without news. */
 function messageOf({ run, count, ...parts }: RunMessage): string {
-  return Object.keys(parts).length === 0 ? '' : `data: ${JSON.stringify({ run, count, ...parts })}\n\n`;
+  return Object.keys(parts).length === 0
+    ? ''
+    : `data: ${JSON.stringify({ run, count, ...parts })}\n\n`;
 }
 
 function send(client: ServerResponse, text: string): void {

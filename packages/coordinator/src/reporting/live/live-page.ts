@@ -1,4 +1,7 @@
-/** The live page of the run that this process coordinates: adds metrics that no file holds to those from the run's files. */
+/**
+ * The live page of the run that this process coordinates: adds metrics that no file holds to those
+ * from the run's files.
+ */
 import type { Log, Recipe } from '@lockstep/shared';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
 import { type Counted, countedIn } from '../counted.ts';
@@ -31,7 +34,10 @@ export function createLivePage({ directory, recipe, status, workerTimes, log }: 
       steps,
       state: state === 'done' ? 'finishing' : state,
       workersWanted: workers.wanted,
-      workers: workers.each.map((worker) => ({ ...workerRow(worker), ...workerTimes()?.means(worker.name) })),
+      workers: workers.each.map((worker) => ({
+        ...workerRow(worker),
+        ...workerTimes()?.means(worker.name),
+      })),
       ...stats.head(),
     };
   };
@@ -40,9 +46,28 @@ export function createLivePage({ directory, recipe, status, workerTimes, log }: 
   return { stats, routes: pageRoutes(runs, feed), end: feed.end };
 }
 
-function workerRow({ name, host, device, state, shardsCommitted, lateSeconds, lateBecause, quarantined }: WorkerStatus): WorkerRow {
-  const late = lateBecause === null ? [] : [`${((lateSeconds ?? 0) * 1000).toFixed(0)} ms late: ${causeWords[lateBecause]}`];
-  return { name, host, device, state, shards: shardsCommitted, note: [...(quarantined ? ['In quarantine'] : []), ...late].join('. ') };
+function workerRow({
+  name,
+  host,
+  device,
+  state,
+  shardsCommitted,
+  lateSeconds,
+  lateBecause,
+  quarantined,
+}: WorkerStatus): WorkerRow {
+  const late =
+    lateBecause === null
+      ? []
+      : [`${((lateSeconds ?? 0) * 1000).toFixed(0)} ms late: ${causeWords[lateBecause]}`];
+  return {
+    name,
+    host,
+    device,
+    state,
+    shards: shardsCommitted,
+    note: [...(quarantined ? ['In quarantine'] : []), ...late].join('. '),
+  };
 }
 
 /** Measures where the time of a round goes, and how fast the run is. */
@@ -55,20 +80,34 @@ export function createLiveStats({ unit, perSample }: Counted) {
       'time-round'({ round: { phase }, seconds }) {
         const { idle, checkpoint, data, serialise, send, compute, wait, reduce, apply } = seconds;
         // Some parts are joined, so that the bar on the page stays readable.
-        const now = { compute, wait, send: data + serialise + send, reduce, apply, between: idle + checkpoint };
+        const now = {
+          compute,
+          wait,
+          send: data + serialise + send,
+          reduce,
+          apply,
+          between: idle + checkpoint,
+        };
         const before = phases.get(phase)?.seconds;
-        const means = Object.entries(now).map(([part, value]) => [part, runningMean(before?.[part as ShownPart], value)]);
+        const means = Object.entries(now).map(([part, value]) => [
+          part,
+          runningMean(before?.[part as ShownPart], value),
+        ]);
         phases.set(phase, { phase, seconds: Object.fromEntries(means) as PhaseTimes['seconds'] });
       },
       'report-step'({ line, images, seconds, rate }) {
         latest = rate;
-        if (seconds > 0) speed.add(line.step, { [`${unit}PerSecond`]: (images * perSample) / seconds });
+        if (seconds > 0)
+          speed.add(line.step, { [`${unit}PerSecond`]: (images * perSample) / seconds });
       },
     }),
     speed,
     head(): Pick<Head, 'phases' | 'rate' | 'imagesPerSecond' | 'remainingSeconds'> {
       const { imagesPerSecond, remainingSeconds } = latest;
-      const rate = imagesPerSecond === undefined ? undefined : { perSecond: imagesPerSecond * perSample, unit };
+      const rate =
+        imagesPerSecond === undefined
+          ? undefined
+          : { perSecond: imagesPerSecond * perSample, unit };
       return { rate, imagesPerSecond, remainingSeconds, phases: [...phases.values()] };
     },
   };

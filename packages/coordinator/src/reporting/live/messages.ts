@@ -1,7 +1,18 @@
-/** Messages from the server to the live page. Each part replaces the one before, so that a repeated message does no harm. */
+/**
+ * Messages from the server to the live page. Each part replaces the one before, so that a repeated
+ * message does no harm.
+ */
 
 /** State of a run. `quiet`: its files record no end, and have not changed for a while. */
-export type RunState = 'starting' | 'waiting' | 'training' | 'finishing' | 'finished' | 'stopped' | 'failed' | 'quiet';
+export type RunState =
+  | 'starting'
+  | 'waiting'
+  | 'training'
+  | 'finishing'
+  | 'finished'
+  | 'stopped'
+  | 'failed'
+  | 'quiet';
 
 export interface WorkerRow {
   readonly name: string;
@@ -10,7 +21,10 @@ export interface WorkerRow {
   readonly state: string;
   /** Time that the worker computes for a weight update: mean over about the last 30. */
   readonly computeSeconds?: number | undefined;
-  /** Share of the last weight updates for which this worker was the last to answer. Undefined if it was always the only one. */
+  /**
+   * Share of the last weight updates for which this worker was the last to answer. Undefined if it
+   * was always the only one.
+   */
   readonly lastShare?: number | undefined;
   readonly note?: string | undefined;
   readonly shards?: number | undefined;
@@ -19,7 +33,10 @@ export interface WorkerRow {
 /** Parts of the time from one weight update to the next, as the live page shows them. */
 export type ShownPart = 'compute' | 'wait' | 'send' | 'reduce' | 'apply' | 'between';
 
-/** How long each part of a weight update takes in one phase of a training step: means over the last updates. */
+/**
+ * How long each part of a weight update takes in one phase of a training step: means over the last
+ * updates.
+ */
 export interface PhaseTimes {
   readonly phase: string;
   readonly seconds: Readonly<Record<ShownPart, number>>;
@@ -45,14 +62,16 @@ export interface Head {
   readonly remainingSeconds?: number | undefined;
   readonly workersWanted?: number | undefined;
   /** The best evaluation so far, in a run with `--keep-best`. */
-  readonly best?: { readonly metric: string; readonly value: number; readonly step: number } | undefined;
+  readonly best?:
+    | { readonly metric: string; readonly value: number; readonly step: number }
+    | undefined;
   readonly workers: readonly WorkerRow[];
   readonly phases: readonly PhaseTimes[];
 }
 
 /**
- * Curves for the charts of the live page, such as losses over steps; a point may be the mean of several steps. These points replace the
- * ones that the page has, from number `from` on.
+ * Curves for the charts of the live page, such as losses over steps; a point may be the mean of
+ * several steps. These points replace the ones that the page has, from number `from` on.
  */
 export interface Curves {
   readonly from: number;
@@ -67,22 +86,34 @@ export interface EventRow {
   readonly text: string;
 }
 
-/** All that the live page shows of a run. `curves` come from losses.jsonl. `speed` begins with the coordinator's process. */
+/**
+ * All that the live page shows of a run. `curves` come from losses.jsonl. `speed` begins with the
+ * coordinator's process.
+ */
 export interface RunParts {
   readonly head: Head;
   readonly curves: Curves;
   readonly evaluations: Curves;
   readonly speed: Curves;
   readonly events: readonly EventRow[];
-  /** Steps after which the run saved pictures that the model drew; `texts`: steps with texts that it wrote. */
+  /**
+   * Steps after which the run saved pictures that the model drew; `texts`: steps with texts that it
+   * wrote.
+   */
   readonly grids: readonly number[];
   readonly texts: readonly number[];
 }
 
-/** A message to the live page about one of `count` runs. The first one of each run has all parts; later ones have those that changed. */
+/**
+ * A message to the live page about one of `count` runs. The first one of each run has all parts;
+ * later ones have those that changed.
+ */
 export interface RunMessage extends Partial<RunParts> {
   readonly run: number;
   readonly count: number;
-  /** Whether the server ends: the page then fetches the pictures that it lacks, and closes the stream. */
+  /**
+   * Whether the server ends: the page then fetches the pictures that it lacks, and closes the
+   * stream.
+   */
   readonly isLast?: true;
 }

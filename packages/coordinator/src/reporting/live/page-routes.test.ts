@@ -5,7 +5,8 @@ import { pageRoutes } from './page-routes.ts';
 
 test('the page asks for nothing at the top of its host, since a proxy may serve it below a path', async () => {
   const routes = pageRoutes([], { connect: () => true } as unknown as LiveFeed);
-  const textOf = async (path: string): Promise<string> => String((await routes[path]!.answer!(path)).body);
+  const textOf = async (path: string): Promise<string> =>
+    String((await routes[path]!.answer!(path)).body);
   const html = await textOf('/');
   const addresses = [...html.matchAll(/(?:href|src)="([^"]+)"/g)].map(([, address]) => address!);
   assert.equal(addresses.length, 3);

@@ -9,27 +9,46 @@ import { gridFolders } from './run-files.ts';
 import type { RunView } from './run-view.ts';
 
 /** Folder where the build puts the live page, for sources and for compiled code. */
-const built = join(dirname(createRequire(import.meta.url).resolve('@lockstep/coordinator/package.json')), 'dist/reporting/page');
+const built = join(
+  dirname(createRequire(import.meta.url).resolve('@lockstep/coordinator/package.json')),
+  'dist/reporting/page',
+);
 const maximumShownBytes = 64 * 1024 * 1024;
-/** HTTP headers that let browsers keep a file, for addresses that have a hash of the content, or the run's id. */
+/**
+ * HTTP headers that let browsers keep a file, for addresses that have a hash of the content, or the
+ * run's id.
+ */
 const keep = { 'cache-control': 'private, max-age=86400, immutable' };
 
 export function pageRoutes(runs: readonly RunView[], feed: LiveFeed): Routes {
   return {
     '/': { about: 'the live page, for a browser', answer: page },
-    '/page.js': { about: 'its program', answer: () => asset('page.js', 'text/javascript; charset=utf-8') },
+    '/page.js': {
+      about: 'its program',
+      answer: () => asset('page.js', 'text/javascript; charset=utf-8'),
+    },
     '/page.css': { about: 'its style', answer: () => asset('page.css', 'text/css; charset=utf-8') },
     '/icon.svg': { about: 'its icon', answer: () => asset('icon.svg', 'image/svg+xml') },
     '/events': { about: 'what it shows, as server-sent events', stream: feed.connect },
-    '/grids/': { about: `images: ${kinds.pictures.example}`, answer: (path) => sample(runs, path, 'pictures') },
-    '/texts/': { about: `texts: ${kinds.texts.example}`, answer: (path) => sample(runs, path, 'texts') },
+    '/grids/': {
+      about: `images: ${kinds.pictures.example}`,
+      answer: (path) => sample(runs, path, 'pictures'),
+    },
+    '/texts/': {
+      about: `texts: ${kinds.texts.example}`,
+      answer: (path) => sample(runs, path, 'texts'),
+    },
   };
 }
 
 async function page(): Promise<Answer> {
-  const [html, js, css] = await Promise.all(['page.html', 'page.js', 'page.css'].map((name) => readFile(join(built, name), 'utf8')));
+  const [html, js, css] = await Promise.all(
+    ['page.html', 'page.js', 'page.css'].map((name) => readFile(join(built, name), 'utf8')),
+  );
   const hash = (text: string) => sha256(new TextEncoder().encode(text)).slice(0, 16);
-  const body = html!.replace('page.js', `page.js?${hash(js!)}`).replace('page.css', `page.css?${hash(css!)}`);
+  const body = html!
+    .replace('page.js', `page.js?${hash(js!)}`)
+    .replace('page.css', `page.css?${hash(css!)}`);
   return { code: 200, type: 'text/html; charset=utf-8', body };
 }
 
@@ -57,12 +76,20 @@ const kinds = {
   },
 } as const;
 
-/** Answers a request for a picture or text that the model made. Only file names of the expected form are looked up on the disk. */
-async function sample(runs: readonly RunView[], asked: string, what: keyof typeof kinds): Promise<Answer> {
+/**
+ * Answers a request for a picture or text that the model made. Only file names of the expected form
+ * are looked up on the disk.
+ */
+async function sample(
+  runs: readonly RunView[],
+  asked: string,
+  what: keyof typeof kinds,
+): Promise<Answer> {
   const { path, example, folders } = kinds[what];
   const [, index = '', name = '', ending = ''] = path.exec(asked) ?? [];
   const run = index === '' ? undefined : runs[Number(index)];
-  if (run === undefined) return plain(404, `there are no such ${what}; an address looks like ${example}`);
+  if (run === undefined)
+    return plain(404, `there are no such ${what}; an address looks like ${example}`);
   for (const folder of folders) {
     const file = join(run.path, folder, name);
     const { size } = (await stat(file).catch(() => undefined)) ?? {};

@@ -10,14 +10,21 @@ import { createTail } from './tail.ts';
 
 type Line = Readonly<Record<string, unknown>>;
 
-/** Folders of a run that may have its grids of pictures. Runs of 0.1.0 have them in samples/, beside sets of `coordinator sample`. */
+/**
+ * Folders of a run that may have its grids of pictures. Runs of 0.1.0 have them in samples/, beside
+ * sets of `coordinator sample`.
+ */
 export const gridFolders = ['grids', 'samples'] as const;
 const maximumEvents = 100;
 /** Most grids, and most texts, that the live page offers. */
 const maximumShown = 2_000;
 /** Time without new data after which a run may have been killed, if its events record no end. */
 const quietMs = 120_000;
-const outcomes: Readonly<Record<string, RunState>> = { completed: 'finished', stopped: 'stopped', failed: 'failed' };
+const outcomes: Readonly<Record<string, RunState>> = {
+  completed: 'finished',
+  stopped: 'stopped',
+  failed: 'failed',
+};
 
 export function openRunFiles(path: string) {
   const curves = createCurveStore();
@@ -28,7 +35,9 @@ export function openRunFiles(path: string) {
   function takeLoss({ step: now, ...groups }: Line): void {
     if (typeof now !== 'number') return;
     step = Math.max(step, now);
-    const stats = Object.entries(groups).flatMap(([group, values]) => named(values, (name) => `${group}.${name}`));
+    const stats = Object.entries(groups).flatMap(([group, values]) =>
+      named(values, (name) => `${group}.${name}`),
+    );
     curves.add(now, Object.fromEntries(stats));
   }
   function takeEvaluation({ step, evaluation, metrics }: Line): void {
@@ -43,9 +52,13 @@ export function openRunFiles(path: string) {
   return {
     curves,
     evaluations,
-    /** Reads what is new in the run's files. Resolves with undefined if a resumed run has cut or replaced them: open them again. */
+    /**
+     * Reads what is new in the run's files. Resolves with undefined if a resumed run has cut or
+     * replaced them: open them again.
+     */
     async refresh() {
-      for (const { read, take } of tails) if (!(await read((text) => take(objectIn(text) ?? {})))) return undefined;
+      for (const { read, take } of tails)
+        if (!(await read((text) => take(objectIn(text) ?? {})))) return undefined;
       const { rows, end, ...found } = events.found();
       const head: Head = {
         name: basename(path),
@@ -56,12 +69,21 @@ export function openRunFiles(path: string) {
         ...(await activityIn(path)),
         ...(await previewIn(path)),
       };
-      return { head, end, events: rows, grids: await stepsIn(path, gridFolders, 'png'), texts: await stepsIn(path, ['texts'], 'txt') };
+      return {
+        head,
+        end,
+        events: rows,
+        grids: await stepsIn(path, gridFolders, 'png'),
+        texts: await stepsIn(path, ['texts'], 'txt'),
+      };
     },
   };
 }
 
-/** Collects what the entries of events.jsonl say: who takes part in the run, its best evaluation, and how it ended. */
+/**
+ * Collects what the entries of events.jsonl say: who takes part in the run, its best evaluation,
+ * and how it ended.
+ */
 function createEvents() {
   const workers = new Map<string, WorkerRow>();
   /** The last events of the run, the newest first. */
@@ -84,13 +106,19 @@ function createEvents() {
         workers.clear();
       } else if (row.event === 'coordinator-ended') {
         end = { state: outcomes[text('outcome')] ?? 'stopped', reason: text('reason') };
-        for (const each of workers.values()) if (each.state === 'joined') workers.set(each.name, { ...each, state: 'took part' });
+        for (const each of workers.values())
+          if (each.state === 'joined') workers.set(each.name, { ...each, state: 'took part' });
         for (const [name, shards] of Object.entries(entry['shardsCommitted'] ?? {}))
-          workers.set(name, { ...(workers.get(name) ?? { name, host: '', device: '', state: 'gone' }), shards });
+          workers.set(name, {
+            ...(workers.get(name) ?? { name, host: '', device: '', state: 'gone' }),
+            shards,
+          });
       } else if (row.event === 'best-evaluation') {
         const { value, step } = entry;
-        if (typeof value === 'number' && typeof step === 'number') best = { metric: text('metric'), value, step };
-      } else if (row.event === 'worker-joined') workers.set(name, { name, host: text('host'), device: text('device'), state: 'joined' });
+        if (typeof value === 'number' && typeof step === 'number')
+          best = { metric: text('metric'), value, step };
+      } else if (row.event === 'worker-joined')
+        workers.set(name, { name, host: text('host'), device: text('device'), state: 'joined' });
       else if (row.event === 'worker-left' && worker !== undefined)
         workers.set(name, { ...worker, state: 'gone', note: text('reason').slice(0, 200) });
     },
@@ -99,7 +127,9 @@ function createEvents() {
 }
 
 function named(values: unknown, nameOf: (name: string) => string): [string, unknown][] {
-  return typeof values === 'object' ? Object.entries(values ?? {}).map(([name, value]) => [nameOf(name), value]) : [];
+  return typeof values === 'object'
+    ? Object.entries(values ?? {}).map(([name, value]) => [nameOf(name), value])
+    : [];
 }
 
 const optional = <T extends z.ZodType>(type: T) => type.optional().catch(undefined);
@@ -116,12 +146,19 @@ const settingsSchema = z.object({
 
 /** Reads what config.json and, for a finished run, summary.json say of a run. */
 async function settingsIn(path: string) {
-  const read = async (name: string) => objectIn(await readFile(join(path, name), 'utf8').catch(() => ''));
+  const read = async (name: string) =>
+    objectIn(await readFile(join(path, name), 'utf8').catch(() => ''));
   const [config, summary] = [await read('config.json'), await read('summary.json')];
-  const found = settingsSchema.parse({ ...summary, ...config, recipe: summary?.['recipe'] ?? config?.['recipe'] });
+  const found = settingsSchema.parse({
+    ...summary,
+    ...config,
+    recipe: summary?.['recipe'] ?? config?.['recipe'],
+  });
   const { recipe = '', seed, steps, about, imagesPerSecond } = found;
   // Every summary has images per second, whatever its samples are.
-  const unit = (['tokens', 'samples', 'images'] as const).find((each) => found[`${each}PerSecond`] !== undefined);
+  const unit = (['tokens', 'samples', 'images'] as const).find(
+    (each) => found[`${each}PerSecond`] !== undefined,
+  );
   const rate = unit && { perSecond: found[`${unit}PerSecond`]!, unit };
   return { recipe, rows: about?.rows, seed, steps, rate, imagesPerSecond };
 }
@@ -129,22 +166,31 @@ async function settingsIn(path: string) {
 /** Finds the state of a run whose events record no end, from the time when it last wrote. */
 async function activityIn(path: string): Promise<Pick<Head, 'state' | 'reason'>> {
   const { mtimeMs = 0 } = (await stat(join(path, 'losses.jsonl')).catch(() => undefined)) ?? {};
-  if (Date.now() - mtimeMs <= quietMs) return { state: 'training', reason: 'The run is being written.' };
+  if (Date.now() - mtimeMs <= quietMs)
+    return { state: 'training', reason: 'The run is being written.' };
   return {
     state: 'quiet',
-    reason: 'No end is recorded, and nothing has been written for two minutes: the run waits for workers, or its coordinator was killed.',
+    reason:
+      'No end is recorded, and nothing has been written for two minutes: the run waits for workers, or its coordinator was killed.',
   };
 }
 
 async function previewIn(path: string): Promise<Pick<Head, 'preview'>> {
   const names = await readdir(join(path, 'grids')).catch(() => []);
-  const preview = (['wav', 'gif'] as const).find((ending) => names.some((name) => name.endsWith(`.${ending}`)));
+  const preview = (['wav', 'gif'] as const).find((ending) =>
+    names.some((name) => name.endsWith(`.${ending}`)),
+  );
   return preview === undefined ? {} : { preview };
 }
 
-/** Steps for which a run has files such as step-000250.png, ascending; of too many, evenly chosen ones. */
+/**
+ * Steps for which a run has files such as step-000250.png, ascending; of too many, evenly chosen
+ * ones.
+ */
 async function stepsIn(path: string, folders: readonly string[], type: string): Promise<number[]> {
-  const names = await Promise.all(folders.map((folder) => readdir(join(path, folder)).catch(() => [])));
+  const names = await Promise.all(
+    folders.map((folder) => readdir(join(path, folder)).catch(() => [])),
+  );
   const pattern = new RegExp(`^step-(\\d{6,15})\\.${type}$`);
   const found = names.flat().flatMap((name) => pattern.exec(name)?.slice(1).map(Number) ?? []);
   const steps = [...new Set(found)].sort((a, b) => a - b);

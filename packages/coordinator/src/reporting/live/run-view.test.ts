@@ -21,9 +21,15 @@ test('a run that is being written is told from its files, then only what is new'
   await run.grid(2);
   const view = createRunView(run.path);
   const { head, curves, events, grids } = await everything(view);
-  assert.deepEqual([head.state, head.runId, head.recipe, head.seed, head.step, head.steps], ['training', 'gan-1', 'gan', 7, 3, 100]);
+  assert.deepEqual(
+    [head.state, head.runId, head.recipe, head.seed, head.step, head.steps],
+    ['training', 'gan-1', 'gan', 7, 3, 100],
+  );
   assert.deepEqual(head.workers, [{ name: 'a', host: 'h', device: 'CPU', state: 'joined' }]);
-  assert.deepEqual(curves.series, { 'loss.generator': [0.1, 0.2, 0.3], 'metrics.realScore': [0.5, 0.5, 0.5] });
+  assert.deepEqual(curves.series, {
+    'loss.generator': [0.1, 0.2, 0.3],
+    'metrics.realScore': [0.5, 0.5, 0.5],
+  });
   assert.deepEqual(
     events.map(({ text }) => text),
     ['Worker a joined: CPU, host h.', 'Coordinator started (term 1) after step 0.'],
@@ -37,7 +43,11 @@ test('a run that is being written is told from its files, then only what is new'
   await view.refresh();
   const news = view.news();
   assert.deepEqual(Object.keys(news), ['head', 'curves']);
-  assert.deepEqual(news.curves, { from: 3, steps: [4], series: { 'loss.generator': [0.4], 'metrics.realScore': [0.5] } });
+  assert.deepEqual(news.curves, {
+    from: 3,
+    steps: [4],
+    series: { 'loss.generator': [0.4], 'metrics.realScore': [0.5] },
+  });
 });
 
 test('grids of 0.1.0 lie in samples/, beside the folders of coordinator sample', async (t) => {
@@ -88,7 +98,11 @@ test('an end is told with its reason, until a coordinator starts again', async (
   ]) {
     await run.event('coordinator-started', started);
     assert.equal((await everything(view)).head.state, 'training');
-    await run.event('coordinator-ended', { outcome, reason: `because ${outcome}`, shardsCommitted: { a: 12 } });
+    await run.event('coordinator-ended', {
+      outcome,
+      reason: `because ${outcome}`,
+      shardsCommitted: { a: 12 },
+    });
     const { head } = await everything(view);
     assert.deepEqual([head.state, head.reason], [state, `because ${outcome}`]);
     assert.equal(head.workers[0]?.shards, 12);
@@ -125,15 +139,27 @@ test('events are sentences; what a person wrote stays as it was', async (t) => {
   await run.event('some-later-event');
   assert.deepEqual(
     (await everything(createRunView(run.path))).events.map(({ text }) => text),
-    ['some-later-event.', 'Checkpoint step-000250.', 'Worker {reason} is gone: the connection was lost.', 'It draws {worker}.'],
+    [
+      'some-later-event.',
+      'Checkpoint step-000250.',
+      'Worker {reason} is gone: the connection was lost.',
+      'It draws {worker}.',
+    ],
   );
 });
 
 test('damaged and overlong files do no harm', async (t) => {
   const run = await writtenRun(t);
-  await writeFile(join(run.path, 'losses.jsonl'), 'not JSON\n[1]\n{"step":"x"}\nnull\n{"step":4,"loss":{"g":1e400}}\n');
-  await writeFile(join(run.path, 'events.jsonl'), `{}\nnull\n{"time":1,"event":2}\n${'x'.repeat(3_000_000)}\n`);
-  for (let number = 0; number < 150; number += 1) await run.event('worker-failed', { worker: 'w', reason: 'r'.repeat(2000) });
+  await writeFile(
+    join(run.path, 'losses.jsonl'),
+    'not JSON\n[1]\n{"step":"x"}\nnull\n{"step":4,"loss":{"g":1e400}}\n',
+  );
+  await writeFile(
+    join(run.path, 'events.jsonl'),
+    `{}\nnull\n{"time":1,"event":2}\n${'x'.repeat(3_000_000)}\n`,
+  );
+  for (let number = 0; number < 150; number += 1)
+    await run.event('worker-failed', { worker: 'w', reason: 'r'.repeat(2000) });
   const { curves, events } = await everything(createRunView(run.path));
   assert.deepEqual(curves, { from: 0, steps: [4], series: { 'loss.g': [null] } });
   assert.equal(events.length, 100);
@@ -145,10 +171,27 @@ test('what a coordinator knows wins over its files, but for the end', async (t) 
   const stats = createLiveStats({ unit: 'images', perSample: 1 });
   const tell = (fact: object): void => stats.tell(fact as Fact);
   const about = { runId: 'gan-1', recipe: 'gan', seed: 7, steps: 100, workersWanted: 2 };
-  const head = () => ({ ...about, state: 'training' as const, reason: 'why', step: 9, workers: [], ...stats.head() });
+  const head = () => ({
+    ...about,
+    state: 'training' as const,
+    reason: 'why',
+    step: 9,
+    workers: [],
+    ...stats.head(),
+  });
   const view = createRunView(run.path, { head, speed: stats.speed });
   for (let rounds = 0; rounds < 2; rounds += 1) {
-    const seconds = { idle: 1, checkpoint: 2, data: 4, serialise: 8, send: 16, compute: 0.3, wait: 0.1, reduce: 0.01, apply: 0.02 };
+    const seconds = {
+      idle: 1,
+      checkpoint: 2,
+      data: 4,
+      serialise: 8,
+      send: 16,
+      compute: 0.3,
+      wait: 0.1,
+      reduce: 0.01,
+      apply: 0.02,
+    };
     tell({ do: 'time-round', round: { phase: 'g' }, seconds });
   }
   const rate = { imagesPerSecond: 99, remainingSeconds: 5 };
@@ -159,9 +202,16 @@ test('what a coordinator knows wins over its files, but for the end', async (t) 
     ['training', 9, 5, { perSecond: 99, unit: 'images' }],
   );
   assert.deepEqual(shown.head.phases, [
-    { phase: 'g', seconds: { compute: 0.3, wait: 0.1, send: 28, reduce: 0.01, apply: 0.02, between: 3 } },
+    {
+      phase: 'g',
+      seconds: { compute: 0.3, wait: 0.1, send: 28, reduce: 0.01, apply: 0.02, between: 3 },
+    },
   ]);
   assert.deepEqual(shown.speed, { from: 0, steps: [1], series: { imagesPerSecond: [100] } });
-  await run.event('coordinator-ended', { outcome: 'failed', reason: 'it diverged', shardsCommitted: {} });
+  await run.event('coordinator-ended', {
+    outcome: 'failed',
+    reason: 'it diverged',
+    shardsCommitted: {},
+  });
   assert.deepEqual((await everything(view)).head.reason, 'it diverged');
 });

@@ -1,11 +1,17 @@
-/** A run as the live page shows it, from its files. The coordinator that trains the run adds what no file holds. */
+/**
+ * A run as the live page shows it, from its files. The coordinator that trains the run adds what no
+ * file holds.
+ */
 import { createCurveStore, type CurveStore } from './curve-store.ts';
 import type { Head, RunParts } from './messages.ts';
 import { openRunFiles } from './run-files.ts';
 
 export type RunView = ReturnType<typeof createRunView>;
 
-/** What a coordinator knows of its run beyond the files: its state and workers now, and the speed of each step. */
+/**
+ * What a coordinator knows of its run beyond the files: its state and workers now, and the speed of
+ * each step.
+ */
 export interface Coordinated {
   readonly head: () => Partial<Head>;
   readonly speed: CurveStore;
@@ -17,7 +23,8 @@ export function createRunView(path: string, coordinated?: Coordinated) {
   let shown: Omit<RunParts, 'curves' | 'evaluations' | 'speed'> | undefined;
   const speed = coordinated?.speed ?? createCurveStore();
   const sent = new Map<string, string>();
-  const curves = () => Object.entries({ curves: files.curves, evaluations: files.evaluations, speed });
+  const curves = () =>
+    Object.entries({ curves: files.curves, evaluations: files.evaluations, speed });
   /** Reads what is new in the run's files. Call it before `all` and `news`. */
   async function refresh(): Promise<void> {
     const found = await files.refresh();
@@ -31,7 +38,11 @@ export function createRunView(path: string, coordinated?: Coordinated) {
   return {
     path,
     refresh,
-    all: (): RunParts => ({ ...shown, ...Object.fromEntries(curves().map(([name, store]) => [name, store.all()])) }) as RunParts,
+    all: (): RunParts =>
+      ({
+        ...shown,
+        ...Object.fromEntries(curves().map(([name, store]) => [name, store.all()])),
+      }) as RunParts,
     /** Returns the parts of the run that have changed since the last call. */
     news(): Partial<RunParts> {
       const changed = Object.entries(shown!).filter(([name, part]) => {
@@ -40,7 +51,10 @@ export function createRunView(path: string, coordinated?: Coordinated) {
         return now !== before;
       });
       const grown = curves().map(([name, store]) => [name, store.news()] as const);
-      return Object.fromEntries([...changed, ...grown.filter(([, news]) => news !== undefined)]) as Partial<RunParts>;
+      return Object.fromEntries([
+        ...changed,
+        ...grown.filter(([, news]) => news !== undefined),
+      ]) as Partial<RunParts>;
     },
   };
 }

@@ -48,7 +48,8 @@ test('a file that was cut, or replaced, is told, and read from its start', async
   assert.deepEqual((await read()).lines, ['uno', 'dos']);
 });
 
-// Written in place, a file keeps its inode, as does a new file to which the file system gives the inode of a deleted one.
+// Written in place, a file keeps its inode, as does a new file to which the file system gives the
+// inode of a deleted one.
 for (const [kind, before, after] of [
   ['longer', 'one\ntwo\n', 'one\ndos\ntres\n'],
   ['as long', 'one\ntwo\n', 'one\ndos\n'],

@@ -26,12 +26,16 @@ export function createTail(path: string) {
     rest = Buffer.from(rest.subarray(lineEnd + 1));
   }
   return {
-    /** Calls `line` for each whole line that is new. Resolves with false if the file was cut or replaced: the next call reads it anew. */
+    /**
+     * Calls `line` for each whole line that is new. Resolves with false if the file was cut or
+     * replaced: the next call reads it anew.
+     */
     async read(line: (text: string) => void): Promise<boolean> {
       try {
         return await withFile(path, 'r', async (file) => {
           const { size, ino } = await file.stat();
-          // Size and inode are not enough: a file that was cut may have grown again, and a new file may get the inode of a deleted one.
+          // Size and inode are not enough: a file that was cut may have grown again, and a new file
+          // may get the inode of a deleted one.
           const endsAsBefore = last.equals(await readAt(file, end - last.length, end));
           if (!endsAsBefore || (inode !== undefined && ino !== inode)) {
             [end, rest, last, inode] = [0, Buffer.alloc(0), Buffer.alloc(0), undefined];

@@ -9,18 +9,39 @@ import { createMetrics, type Metrics } from './metrics.ts';
 import { directions, type PhasePart, phaseParts } from './table.ts';
 import { metricTable } from './table.ts';
 
-const recipe = { name: 'gan', networks: ['generator', 'discriminator'], phases: ['discriminator', 'generator'] };
+const recipe = {
+  name: 'gan',
+  networks: ['generator', 'discriminator'],
+  phases: ['discriminator', 'generator'],
+};
 const clock = { nowMs: 0 };
 const create = (options: { processMetrics: boolean } = { processMetrics: false }): Metrics =>
-  createMetrics({ recipe, runId: 'run-1', version: '0.1.0', seed: 7, nowMs: () => clock.nowMs, ...options });
+  createMetrics({
+    recipe,
+    runId: 'run-1',
+    version: '0.1.0',
+    seed: 7,
+    nowMs: () => clock.nowMs,
+    ...options,
+  });
 const tell = (metrics: Metrics, fact: object): void => metrics.tell(fact as Fact);
 const join = (metrics: Metrics, worker: string, host = 'host'): void =>
-  tell(metrics, { do: 'record', entry: { event: 'worker-joined', worker, host, backend: 'wasm', device: 'cpu', carrier: 'shm' } });
+  tell(metrics, {
+    do: 'record',
+    entry: { event: 'worker-joined', worker, host, backend: 'wasm', device: 'cpu', carrier: 'shm' },
+  });
 const leave = (metrics: Metrics, worker: string): void =>
   tell(metrics, { do: 'record', entry: { event: 'worker-left', worker, cause: 'timeout' } });
-const commit = (metrics: Metrics, round: object): void => tell(metrics, { do: 'time-round', round, seconds });
+const commit = (metrics: Metrics, round: object): void =>
+  tell(metrics, { do: 'time-round', round, seconds });
 const completeStep = (metrics: Metrics, step: number): void =>
-  tell(metrics, { do: 'report-step', line: { step }, images: 128, seconds: 0.47, rate: { remainingSeconds: 42 } });
+  tell(metrics, {
+    do: 'report-step',
+    line: { step },
+    images: 128,
+    seconds: 0.47,
+    rate: { remainingSeconds: 42 },
+  });
 /** Workers that are computing, and others that have no shard. */
 const changeState = (metrics: Metrics, computing: number, others: number): void => {
   const workers = Array.from({ length: computing + others }, (_, peer) => {
@@ -28,24 +49,50 @@ const changeState = (metrics: Metrics, computing: number, others: number): void 
     return [String(peer), { peer: String(peer), isReady: true, work }] as const;
   });
   const plan = { run: { shardCount: computing } };
-  tell(metrics, { do: 'change-state', state: { stage: 'training', plan, workers: new Map(workers) } });
+  tell(metrics, {
+    do: 'change-state',
+    state: { stage: 'training', plan, workers: new Map(workers) },
+  });
 };
-const seconds = Object.fromEntries(phaseParts.map((part, index) => [part, (index + 1) / 100])) as Record<PhasePart, number>;
+const seconds = Object.fromEntries(
+  phaseParts.map((part, index) => [part, (index + 1) / 100]),
+) as Record<PhasePart, number>;
 
 /** Every sample of a scrape: 'name{labels}' to its value, as text. */
 async function scrape({ registry }: Metrics): Promise<Map<string, string>> {
-  const lines = (await registry.metrics()).split('\n').filter((line) => line !== '' && !line.startsWith('#'));
-  return new Map(lines.map((line) => [line.slice(0, line.lastIndexOf(' ')), line.slice(line.lastIndexOf(' ') + 1)]));
+  const lines = (await registry.metrics())
+    .split('\n')
+    .filter((line) => line !== '' && !line.startsWith('#'));
+  return new Map(
+    lines.map((line) => [
+      line.slice(0, line.lastIndexOf(' ')),
+      line.slice(line.lastIndexOf(' ') + 1),
+    ]),
+  );
 }
 
 /** Something of everything. */
 function use(metrics: Metrics): void {
   metrics.planned({ term: 2, step: 500, steps: 1000, workersWanted: 4 });
   metrics.runsOn('wasm');
-  const network = (name: string, gradientNorm = 3, updateNorm: number | undefined = 0.01) => ({ name, gradientNorm, updateNorm });
+  const network = (name: string, gradientNorm = 3, updateNorm: number | undefined = 0.01) => ({
+    name,
+    gradientNorm,
+    updateNorm,
+  });
   const discriminator = [{ ...network('discriminator'), learningRate: 0.002 }];
-  commit(metrics, { phase: 'discriminator', networks: discriminator, loss: 0.7, metrics: { accuracy: 0.5 } });
-  commit(metrics, { metrics: {}, phase: 'generator', networks: [network('generator', 2)], loss: 1.5 });
+  commit(metrics, {
+    phase: 'discriminator',
+    networks: discriminator,
+    loss: 0.7,
+    metrics: { accuracy: 0.5 },
+  });
+  commit(metrics, {
+    metrics: {},
+    phase: 'generator',
+    networks: [network('generator', 2)],
+    loss: 1.5,
+  });
   const several = [network('generator', 3, undefined), network('encoder', 4)];
   commit(metrics, { metrics: {}, phase: 'encoder', networks: several, loss: 2.5 });
   tell(metrics, { do: 'count-nonfinite', cursor: { phase: 1 } });
@@ -59,8 +106,14 @@ function use(metrics: Metrics): void {
   leave(metrics, 'b');
   tell(metrics, { do: 'count-reassigned', shards: 2 });
   tell(metrics, { do: 'count-dropped', reason: 'other-round' });
-  for (const bytes of [1000, 24]) tell(metrics, { do: 'move-bytes', carrier: 'inline', direction: 'sent', bytes });
-  tell(metrics, { do: 'written-checkpoint', path: 'checkpoints/step-000501', seconds: 0.3, bytes: 4096 });
+  for (const bytes of [1000, 24])
+    tell(metrics, { do: 'move-bytes', carrier: 'inline', direction: 'sent', bytes });
+  tell(metrics, {
+    do: 'written-checkpoint',
+    path: 'checkpoints/step-000501',
+    seconds: 0.3,
+    bytes: 4096,
+  });
   metrics.instruments.checkpointFailures.inc({});
 }
 
@@ -79,7 +132,11 @@ test('known series of counters and histograms are exported as 0 before their fir
     'lockstep_workers_wrong_total',
     'lockstep_checkpoint_duration_seconds_count',
     'lockstep_checkpoint_failures_total',
-    ...recipe.phases.flatMap((phase) => phaseParts.map((part) => `lockstep_phase_time_seconds_total{phase="${phase}",part="${part}"}`)),
+    ...recipe.phases.flatMap((phase) =>
+      phaseParts.map(
+        (part) => `lockstep_phase_time_seconds_total{phase="${phase}",part="${part}"}`,
+      ),
+    ),
     ...recipe.phases.map((phase) => `lockstep_nonfinite_rounds_total{phase="${phase}"}`),
     ...refusalCodes.map((code) => `lockstep_worker_refusals_total{code="${code}"}`),
     ...handshakeRefusals.map((reason) => `lockstep_handshake_refusals_total{reason="${reason}"}`),
@@ -87,19 +144,30 @@ test('known series of counters and histograms are exported as 0 before their fir
     ...directions.map((direction) => `lockstep_damaged_messages_total{direction="${direction}"}`),
     ...dropReasons.map((reason) => `lockstep_results_dropped_total{reason="${reason}"}`),
     ...carrierNames.flatMap((carrier) =>
-      directions.map((direction) => `lockstep_transferred_bytes_total{carrier="${carrier}",direction="${direction}"}`),
+      directions.map(
+        (direction) =>
+          `lockstep_transferred_bytes_total{carrier="${carrier}",direction="${direction}"}`,
+      ),
     ),
   ];
   for (const series of zeros) assert.equal(samples.get(series), '0', series);
-  const gauges = Object.values(metricTable).filter(({ type, name }) => type === 'gauge' && !name.endsWith('_info'));
+  const gauges = Object.values(metricTable).filter(
+    ({ type, name }) => type === 'gauge' && !name.endsWith('_info'),
+  );
   assert.ok(gauges.length > 10);
   for (const { name } of gauges)
     assert.deepEqual(
       [...samples.keys()].filter((series) => series === name || series.startsWith(`${name}{`)),
       [],
     );
-  assert.equal(samples.get(`lockstep_build_info{version="0.1.0",protocol="${protocolVersion}"}`), '1');
-  assert.equal(samples.get('lockstep_run_info{run_id="run-1",recipe="gan",seed="7",backend=""}'), '1');
+  assert.equal(
+    samples.get(`lockstep_build_info{version="0.1.0",protocol="${protocolVersion}"}`),
+    '1',
+  );
+  assert.equal(
+    samples.get('lockstep_run_info{run_id="run-1",recipe="gan",seed="7",backend=""}'),
+    '1',
+  );
 });
 
 test('each event is seen in its metric', async (t) => {
@@ -130,14 +198,18 @@ test('each event is seen in its metric', async (t) => {
     'lockstep_recipe_metric{phase="discriminator",name="accuracy"}': '0.5',
     lockstep_step_duration_seconds_sum: '0.47',
     ...Object.fromEntries(
-      phaseParts.map((part) => [`lockstep_phase_time_seconds_total{phase="generator",part="${part}"}`, String(seconds[part])]),
+      phaseParts.map((part) => [
+        `lockstep_phase_time_seconds_total{phase="generator",part="${part}"}`,
+        String(seconds[part]),
+      ]),
     ),
     'lockstep_workers{state="computing"}': '3',
     'lockstep_workers{state="ready"}': '0',
     lockstep_worker_joins_total: '1',
     'lockstep_worker_leaves_total{reason="timeout"}': '1',
     'lockstep_worker_refusals_total{code="recipe-mismatch"}': '1',
-    'lockstep_worker_info{worker="a",name="a",host="host",backend="wasm",device="cpu",carrier="shm"}': '1',
+    'lockstep_worker_info{worker="a",name="a",host="host",backend="wasm",device="cpu",carrier="shm"}':
+      '1',
     'lockstep_worker_compute_seconds_sum{worker="a"}': '0.2',
     'lockstep_worker_answer_seconds_sum{worker="a"}': '0.25',
     'lockstep_worker_time_seconds_total{worker="a",part="link"}': '0.05',
@@ -153,15 +225,21 @@ test('each event is seen in its metric', async (t) => {
     lockstep_checkpoint_size_bytes: '4096',
     lockstep_checkpoint_failures_total: '1',
   };
-  for (const [series, value] of Object.entries(expected)) assert.equal(samples.get(series), value, series);
-  assert.equal([...samples.keys()].filter((series) => series.startsWith('lockstep_run_info')).length, 1, 'one run, one series');
+  for (const [series, value] of Object.entries(expected))
+    assert.equal(samples.get(series), value, series);
+  assert.equal(
+    [...samples.keys()].filter((series) => series.startsWith('lockstep_run_info')).length,
+    1,
+    'one run, one series',
+  );
   changeState(metrics, 0, 1);
   assert.equal((await scrape(metrics)).get('lockstep_workers{state="computing"}'), '0');
 });
 
 test("a worker's series begin when it joins and end a minute after it has left, if it is not back", async () => {
   const metrics = create();
-  const about = async (label: string): Promise<string[]> => [...(await scrape(metrics)).keys()].filter((name) => name.includes(label));
+  const about = async (label: string): Promise<string[]> =>
+    [...(await scrape(metrics)).keys()].filter((name) => name.includes(label));
   const series = 'lockstep_worker_compute_seconds_count{worker="a"}';
   assert.equal((await scrape(metrics)).get(series), undefined);
   join(metrics, 'a');
@@ -171,7 +249,11 @@ test("a worker's series begin when it joins and end a minute after it has left, 
   metrics.workerStands('a', { lateSeconds: 1, cause: 'compute' });
   const whole = await about('worker="a"');
   leave(metrics, 'a');
-  assert.deepEqual(await about('lockstep_worker_straggler'), [], 'who is gone keeps nobody waiting');
+  assert.deepEqual(
+    await about('lockstep_worker_straggler'),
+    [],
+    'who is gone keeps nobody waiting',
+  );
   join(metrics, 'a', 'elsewhere');
   assert.equal((await scrape(metrics)).get(series), '1', 'joining again keeps what was counted');
   assert.equal((await about('lockstep_worker_info{')).length, 1);
@@ -188,35 +270,54 @@ test('a part of a round that was measured below zero adds nothing', async () => 
   const metrics = create();
   const round = { phase: 'generator', networks: [], loss: 0, metrics: {} };
   tell(metrics, { do: 'time-round', round, seconds: { ...seconds, idle: -0.001 } });
-  assert.equal((await scrape(metrics)).get('lockstep_phase_time_seconds_total{phase="generator",part="idle"}'), '0');
+  assert.equal(
+    (await scrape(metrics)).get('lockstep_phase_time_seconds_total{phase="generator",part="idle"}'),
+    '0',
+  );
 });
 
 test('worker names and recipe metrics are bounded, whatever workers send', async () => {
   const metrics = create();
-  const round = { phase: 'generator', networks: [{ name: 'generator', gradientNorm: 0, updateNorm: 0 }], loss: 0 };
+  const round = {
+    phase: 'generator',
+    networks: [{ name: 'generator', gradientNorm: 0, updateNorm: 0 }],
+    loss: 0,
+  };
   for (let n = 0; n < 1000; n += 1) {
     join(metrics, `worker-${n}`);
     metrics.workerAnswered(`worker-${n}`, { answer: 0.2, compute: 0.1 });
     metrics.workerTook(`worker-${n}`, { compute: 0.1, link: 0.1, waiting: 0 });
     metrics.workerStands(`worker-${n}`, { lateSeconds: 0, cause: undefined });
   }
-  const stats = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, index) => [`m${index}`, index]));
+  const stats = (count: number) =>
+    Object.fromEntries(Array.from({ length: count }, (_, index) => [`m${index}`, index]));
   commit(metrics, { ...round, metrics: stats(1000) });
   const samples = await scrape(metrics);
-  const count = (prefix: string): number => [...samples.keys()].filter((name) => name.startsWith(prefix)).length;
+  const count = (prefix: string): number =>
+    [...samples.keys()].filter((name) => name.startsWith(prefix)).length;
   assert.equal(count('lockstep_worker_compute_seconds_count'), 257);
   assert.equal(samples.get('lockstep_worker_compute_seconds_count{worker="other"}'), '744');
   assert.equal(count('lockstep_worker_info{'), 256);
   assert.equal(count('lockstep_worker_late_seconds{'), 256);
   assert.equal(count('lockstep_recipe_metric{'), 32);
   tell(metrics, { do: 'complete-evaluation', line: { evaluation: 'test', metrics: stats(40) } });
-  const evaluated = [...(await scrape(metrics))].filter(([series]) => series.startsWith('lockstep_evaluation_metric{'));
+  const evaluated = [...(await scrape(metrics))].filter(([series]) =>
+    series.startsWith('lockstep_evaluation_metric{'),
+  );
   assert.equal(evaluated.length, 32);
   assert.deepEqual(evaluated[3], ['lockstep_evaluation_metric{evaluation="test",name="m3"}', '3']);
   const withoutUpdate = [{ name: 'generator', gradientNorm: 0, updateNorm: undefined }];
   commit(metrics, { ...round, networks: withoutUpdate, metrics: { m3: -1 } });
-  assert.equal((await scrape(metrics)).get('lockstep_recipe_metric{phase="generator",name="m3"}'), '-1', 'those that are known go on');
-  assert.equal((await scrape(metrics)).get('lockstep_update_norm{phase="generator",network="generator"}'), '0', 'the last there was');
+  assert.equal(
+    (await scrape(metrics)).get('lockstep_recipe_metric{phase="generator",name="m3"}'),
+    '-1',
+    'those that are known go on',
+  );
+  assert.equal(
+    (await scrape(metrics)).get('lockstep_update_norm{phase="generator",network="generator"}'),
+    '0',
+    'the last there was',
+  );
 });
 
 test('registries are their own: two runs in one process, and nothing in the global one', async () => {
@@ -236,13 +337,19 @@ test("the process's metrics come along, without gauges that are named _total", a
     gauges.filter((name) => name.endsWith('_total')),
     [],
   );
-  for (const { name } of Object.values(metricTable)) assert.match(text, new RegExp(`^# TYPE ${name} `, 'm'));
+  for (const { name } of Object.values(metricTable))
+    assert.match(text, new RegExp(`^# TYPE ${name} `, 'm'));
 });
 
 const hasPromtool = spawnSync('promtool', ['--version']).error === undefined;
 test(
   'promtool check metrics has nothing to say',
-  { skip: hasPromtool || process.env['LOCKSTEP_REQUIRE_PROMTOOL'] === '1' ? false : 'promtool is not on PATH (Debian: prometheus)' },
+  {
+    skip:
+      hasPromtool || process.env['LOCKSTEP_REQUIRE_PROMTOOL'] === '1'
+        ? false
+        : 'promtool is not on PATH (Debian: prometheus)',
+  },
   async () => {
     const fresh = create({ processMetrics: true });
     const used = create({ processMetrics: true });

@@ -1,19 +1,39 @@
-/** The run's metrics for Prometheus, from its facts. The number of label values that come from outside is bounded. */
-import { addProcessMetrics, createInstruments, type Instruments as InstrumentsOf, onScrape, protocolVersion } from '@lockstep/shared';
+/**
+ * The run's metrics for Prometheus, from its facts. The number of label values that come from
+ * outside is bounded.
+ */
+import {
+  addProcessMetrics,
+  createInstruments,
+  type Instruments as InstrumentsOf,
+  onScrape,
+  protocolVersion,
+} from '@lockstep/shared';
 import { Registry } from 'prom-client';
 import type { RecordEntry } from '../../training/core/reports.ts';
 import type { State } from '../../training/core/state.ts';
 import { countWorkers, workerStates } from '../../training/core/describe.ts';
 import { type Standing, stragglerCauses } from '../../training/core/stragglers.ts';
 import { type Fact, type RunSink, sinkOf } from '../fact.ts';
-import { metricTable, type Outcome, outcomes, phaseParts, type WorkerPart, workerParts } from './table.ts';
+import {
+  metricTable,
+  type Outcome,
+  outcomes,
+  phaseParts,
+  type WorkerPart,
+  workerParts,
+} from './table.ts';
 import { createWorkerLabels, overflow } from './worker-labels.ts';
 import { createWorkerSeries } from './worker-series.ts';
 
 type Instruments = InstrumentsOf<typeof metricTable>;
 
 export interface MetricsOptions {
-  readonly recipe: { readonly name: string; readonly networks: readonly string[]; readonly phases: readonly string[] };
+  readonly recipe: {
+    readonly name: string;
+    readonly networks: readonly string[];
+    readonly phases: readonly string[];
+  };
   readonly runId: string;
   readonly version: string;
   readonly seed: number;
@@ -24,8 +44,18 @@ export interface MetricsOptions {
 
 export type Metrics = ReturnType<typeof createMetrics>;
 
-/** Creates the metrics of a run. Each run has its own registry. Counters and histograms with known labels begin at 0. */
-export function createMetrics({ recipe, runId, version, seed, processMetrics = true, nowMs }: MetricsOptions) {
+/**
+ * Creates the metrics of a run. Each run has its own registry. Counters and histograms with known
+ * labels begin at 0.
+ */
+export function createMetrics({
+  recipe,
+  runId,
+  version,
+  seed,
+  processMetrics = true,
+  nowMs,
+}: MetricsOptions) {
   const registry = new Registry();
   const instruments = createInstruments(metricTable, registry, recipe);
   instruments.buildInfo.set({ version, protocol: protocolVersion }, 1);
@@ -42,7 +72,8 @@ export function createMetrics({ recipe, runId, version, seed, processMetrics = t
   };
   runsOn('');
   const endsAs = (found: Outcome | undefined): void => {
-    for (const outcome of outcomes) instruments.runOutcome.set({ outcome }, outcome === found ? 1 : 0);
+    for (const outcome of outcomes)
+      instruments.runOutcome.set({ outcome }, outcome === found ? 1 : 0);
   };
   const training = trainingMetrics(instruments, recipe.phases);
   return {
@@ -50,7 +81,12 @@ export function createMetrics({ recipe, runId, version, seed, processMetrics = t
     instruments,
     runsOn,
     endsAs,
-    planned(plan: { readonly term: number; readonly step: number; readonly steps: number; readonly workersWanted: number }): void {
+    planned(plan: {
+      readonly term: number;
+      readonly step: number;
+      readonly steps: number;
+      readonly workersWanted: number;
+    }): void {
       instruments.coordinatorTerm.set(plan.term);
       instruments.runStep.set(plan.step);
       instruments.runPlannedSteps.set(plan.steps);
@@ -71,7 +107,8 @@ function trainingMetrics(instruments: Instruments, phases: readonly string[]): R
   return sinkOf({
     'time-round'({ round: { phase, loss, networks, metrics }, seconds }) {
       // The parts are differences of times, and prom-client throws if a counter would decrease.
-      for (const part of phaseParts) instruments.phaseTime.inc({ phase, part }, Math.max(0, seconds[part]));
+      for (const part of phaseParts)
+        instruments.phaseTime.inc({ phase, part }, Math.max(0, seconds[part]));
       for (const { name: network, gradientNorm, learningRate, updateNorm } of networks) {
         instruments.loss.set({ phase, network }, loss);
         instruments.gradientNorm.set({ phase, network }, gradientNorm);
@@ -83,7 +120,8 @@ function trainingMetrics(instruments: Instruments, phases: readonly string[]): R
     },
     'report-step'({ line, images, seconds, rate }) {
       instruments.runStep.set(line.step);
-      if (line.privacy !== undefined) instruments.privacyEpsilon.set({ kind: 'spent' }, line.privacy.epsilon);
+      if (line.privacy !== undefined)
+        instruments.privacyEpsilon.set({ kind: 'spent' }, line.privacy.epsilon);
       instruments.steps.inc();
       instruments.images.inc(images);
       instruments.stepDuration.observe(seconds);
@@ -91,16 +129,19 @@ function trainingMetrics(instruments: Instruments, phases: readonly string[]): R
     },
     'complete-evaluation'({ line: { evaluation, metrics } }) {
       for (const [name, value] of Object.entries(metrics))
-        if (isEvaluated(evaluation, name)) instruments.evaluationMetric.set({ evaluation, name }, value);
+        if (isEvaluated(evaluation, name))
+          instruments.evaluationMetric.set({ evaluation, name }, value);
     },
     'written-checkpoint'({ bytes, seconds }) {
       instruments.checkpointSize.set(bytes);
       instruments.checkpointDuration.observe(seconds);
       instruments.checkpointLastSuccess.set(Date.now() / 1000);
     },
-    'move-bytes': ({ carrier, direction, bytes }) => instruments.transferredBytes.inc({ carrier, direction }, bytes),
+    'move-bytes': ({ carrier, direction, bytes }) =>
+      instruments.transferredBytes.inc({ carrier, direction }, bytes),
     refuse: ({ code }) => instruments.workerRefusals.inc({ code }),
-    'count-nonfinite': ({ cursor }) => instruments.nonFiniteRounds.inc({ phase: phases[cursor.phase]! }),
+    'count-nonfinite': ({ cursor }) =>
+      instruments.nonFiniteRounds.inc({ phase: phases[cursor.phase]! }),
     'count-reassigned': ({ shards }) => instruments.shardsReassigned.inc(shards),
     'count-copied': ({ shards }) => instruments.shardsCopied.inc(shards),
     'count-audited': ({ shards }) => instruments.shardsAudited.inc(shards),
@@ -116,7 +157,10 @@ function showState(instruments: Instruments, state: State): void {
   for (const each of workerStates) instruments.workers.set({ state: each }, counts[each]);
 }
 
-/** Makes the function that says whether a metric's name is one of the first 32 that a phase or an evaluation reports. */
+/**
+ * Makes the function that says whether a metric's name is one of the first 32 that a phase or an
+ * evaluation reports.
+ */
 function firstNames(): (owner: string, name: string) => boolean {
   const known = new Map<string, Set<string>>();
   return (owner, name) => {
@@ -132,7 +176,13 @@ function workerMetrics(instruments: Instruments, nowMs: () => number) {
   const labels = createWorkerLabels();
   const series = createWorkerSeries(instruments);
   const expire = (): void => labels.expire(nowMs()).forEach(series.end);
-  function join({ worker: name, host, backend, device, carrier }: Extract<RecordEntry, { event: 'worker-joined' }>): void {
+  function join({
+    worker: name,
+    host,
+    backend,
+    device,
+    carrier,
+  }: Extract<RecordEntry, { event: 'worker-joined' }>): void {
     expire();
     instruments.workerJoins.inc();
     series.begin({ worker: labels.join({ name, host }), name, host, backend, device, carrier });
@@ -151,13 +201,21 @@ function workerMetrics(instruments: Instruments, nowMs: () => number) {
       }
     },
     workerLabel: labels.of,
-    /** Observes the seconds that a worker took to answer one WORK, and how many of them it computed. */
-    workerAnswered(name: string, { answer, compute }: { readonly answer: number; readonly compute: number }): void {
+    /**
+     * Observes the seconds that a worker took to answer one WORK, and how many of them it computed.
+     */
+    workerAnswered(
+      name: string,
+      { answer, compute }: { readonly answer: number; readonly compute: number },
+    ): void {
       const worker = labels.of(name);
       workerCompute.observe({ worker }, compute);
       workerAnswer.observe({ worker }, answer);
     },
-    /** Adds the seconds that a worker computed, exchanged messages and waited in a round of training. */
+    /**
+     * Adds the seconds that a worker computed, exchanged messages and waited in a round of
+     * training.
+     */
     workerTook(name: string, seconds: Readonly<Record<WorkerPart, number>>): void {
       const worker = labels.of(name);
       for (const part of workerParts) workerTime.inc({ worker, part }, seconds[part]);
@@ -167,7 +225,8 @@ function workerMetrics(instruments: Instruments, nowMs: () => number) {
       const worker = labels.of(name);
       if (worker === overflow) return;
       workerLate.set({ worker }, lateSeconds);
-      for (const each of stragglerCauses) workerStraggler.set({ worker, cause: each }, cause === each ? 1 : 0);
+      for (const each of stragglerCauses)
+        workerStraggler.set({ worker, cause: each }, cause === each ? 1 : 0);
     },
   };
 }

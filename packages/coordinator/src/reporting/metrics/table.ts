@@ -1,15 +1,40 @@
-/** Every metric of the coordinator: docs/reference/metrics.md is made from this table, and dashboards rely on its names. */
-import { carrierNames, counter, gauge, handshakeRefusals, histogram, type MetricTable } from '@lockstep/shared';
+/**
+ * Every metric of the coordinator: docs/reference/metrics.md is made from this table, and
+ * dashboards rely on its names.
+ */
+import {
+  carrierNames,
+  counter,
+  gauge,
+  handshakeRefusals,
+  histogram,
+  type MetricTable,
+} from '@lockstep/shared';
 import { workerStates } from '../../training/core/describe.ts';
 import { dropReasons, leaveReasons, refusalCodes } from '../../training/core/reports.ts';
 import { stages } from '../../training/core/state.ts';
 import { stragglerCauses } from '../../training/core/stragglers.ts';
 
-/** The parts of the time from one weight update to the next, in order. They add up to the whole time. */
-export const phaseParts = ['idle', 'checkpoint', 'data', 'serialise', 'send', 'compute', 'wait', 'reduce', 'apply'] as const;
+/**
+ * The parts of the time from one weight update to the next, in order. They add up to the whole
+ * time.
+ */
+export const phaseParts = [
+  'idle',
+  'checkpoint',
+  'data',
+  'serialise',
+  'send',
+  'compute',
+  'wait',
+  'reduce',
+  'apply',
+] as const;
 export type PhasePart = (typeof phaseParts)[number];
 
-/** The parts of a worker's time for one weight update (a round), in order. They add up to the round. */
+/**
+ * The parts of a worker's time for one weight update (a round), in order. They add up to the round.
+ */
 export const workerParts = ['compute', 'link', 'waiting'] as const;
 export type WorkerPart = (typeof workerParts)[number];
 
@@ -18,28 +43,49 @@ export type Outcome = (typeof outcomes)[number];
 
 export const directions = ['sent', 'received'] as const;
 
-/** Upper bounds of histogram buckets for step times, in seconds: from a small step on a GPU to a large one on a slow CPU. */
-const stepBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
-/** Upper bounds of histogram buckets for workers' times: fewer, since every worker has its own series. */
+/**
+ * Upper bounds of histogram buckets for step times, in seconds: from a small step on a GPU to a
+ * large one on a slow CPU.
+ */
+const stepBuckets = [
+  0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60,
+];
+/**
+ * Upper bounds of histogram buckets for workers' times: fewer, since every worker has its own
+ * series.
+ */
 const workerBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 60];
 const checkpointBuckets = [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 
-/** Labels of metrics that exist for each phase, and in it for each network that the phase updates. */
+/**
+ * Labels of metrics that exist for each phase, and in it for each network that the phase updates.
+ */
 const ofNetwork = { phase: 'phases', network: 'networks' } as const;
 
 export const metricTable = {
-  buildInfo: gauge('lockstep_build_info', 'Always 1. Versions of the coordinator and of its protocol.', {
-    version: 'open',
-    protocol: 'open',
-  }),
-  runInfo: gauge('lockstep_run_info', 'Always 1. The run that is being trained. backend is empty until the first worker has joined.', {
-    run_id: 'open',
-    recipe: 'open',
-    seed: 'open',
-    backend: 'open',
-  }),
+  buildInfo: gauge(
+    'lockstep_build_info',
+    'Always 1. Versions of the coordinator and of its protocol.',
+    {
+      version: 'open',
+      protocol: 'open',
+    },
+  ),
+  runInfo: gauge(
+    'lockstep_run_info',
+    'Always 1. The run that is being trained. backend is empty until the first worker has joined.',
+    {
+      run_id: 'open',
+      recipe: 'open',
+      seed: 'open',
+      backend: 'open',
+    },
+  ),
   coordinatorTerm: gauge('lockstep_coordinator_term', "Number of starts of the run's coordinator."),
-  runStep: gauge('lockstep_run_step', 'Completed steps of the whole run. A resume sets it back to the checkpoint.'),
+  runStep: gauge(
+    'lockstep_run_step',
+    'Completed steps of the whole run. A resume sets it back to the checkpoint.',
+  ),
   runPlannedSteps: gauge('lockstep_run_planned_steps', 'Steps at which the run is complete.'),
   runStage: gauge(
     'lockstep_run_stage',
@@ -51,20 +97,42 @@ export const metricTable = {
     'Whether (1 or 0) the run has ended this way. A coordinator that Prometheus found at /sd waits up to six seconds for a last scrape, which has it.',
     { outcome: outcomes },
   ),
-  runRemaining: gauge('lockstep_run_remaining_seconds', 'Estimated time until the run is complete, at the speed of the last half minute.'),
+  runRemaining: gauge(
+    'lockstep_run_remaining_seconds',
+    'Estimated time until the run is complete, at the speed of the last half minute.',
+  ),
   steps: counter('lockstep_steps_total', 'Steps that this coordinator process completed.'),
-  images: counter('lockstep_images_total', 'Training samples in the steps that this coordinator process completed.'),
-  loss: gauge('lockstep_loss', "Mean loss over the batch in the phase's last round, for each network that the phase updates.", ofNetwork),
-  gradientNorm: gauge('lockstep_gradient_norm', "L2 norm of the network's gradient in the phase's last round, before clipping.", ofNetwork),
+  images: counter(
+    'lockstep_images_total',
+    'Training samples in the steps that this coordinator process completed.',
+  ),
+  loss: gauge(
+    'lockstep_loss',
+    "Mean loss over the batch in the phase's last round, for each network that the phase updates.",
+    ofNetwork,
+  ),
+  gradientNorm: gauge(
+    'lockstep_gradient_norm',
+    "L2 norm of the network's gradient in the phase's last round, before clipping.",
+    ofNetwork,
+  ),
   updateNorm: gauge(
     'lockstep_update_norm',
     "L2 norm of the change that a round of the phase made to the network's weights. Measured in one round every few seconds.",
     ofNetwork,
   ),
-  learningRate: gauge('lockstep_learning_rate', "The network's learning rate, if a schedule changes it.", { network: 'networks' }),
-  privacyEpsilon: gauge('lockstep_privacy_epsilon', 'The epsilon of a private run (--epsilon): what it has spent so far, and its budget.', {
-    kind: ['spent', 'budget'],
-  }),
+  learningRate: gauge(
+    'lockstep_learning_rate',
+    "The network's learning rate, if a schedule changes it.",
+    { network: 'networks' },
+  ),
+  privacyEpsilon: gauge(
+    'lockstep_privacy_epsilon',
+    'The epsilon of a private run (--epsilon): what it has spent so far, and its budget.',
+    {
+      kind: ['spent', 'budget'],
+    },
+  ),
   nonFiniteRounds: counter(
     'lockstep_nonfinite_rounds_total',
     'Rounds whose loss or gradient was not finite. Each is computed once more; if it is still not finite, the run ends or leaves the round out (--on-nonfinite).',
@@ -80,15 +148,26 @@ export const metricTable = {
     'A mean over a split that is not trained on, from the newest evaluation (--evaluate-every). At most 32 names an evaluation.',
     { evaluation: 'open', name: 'open' },
   ),
-  stepDuration: histogram(stepBuckets, 'lockstep_step_duration_seconds', "Time from a step's first WORK to its last weight update."),
+  stepDuration: histogram(
+    stepBuckets,
+    'lockstep_step_duration_seconds',
+    "Time from a step's first WORK to its last weight update.",
+  ),
   phaseTime: counter(
     'lockstep_phase_time_seconds_total',
     'Time from one commit to the next, by part: idle (no round was under way), checkpoint (until one has read the model), data (gathering samples), serialise, send, compute (forward and backward, of the slowest worker), wait (links, queues, other delays), reduce (adding shards), apply (clip, update). The parts add up.',
     { phase: 'phases', part: phaseParts },
   ),
-  workers: gauge('lockstep_workers', 'Connected workers. spare: ready, but without a shard in this round.', { state: workerStates }),
+  workers: gauge(
+    'lockstep_workers',
+    'Connected workers. spare: ready, but without a shard in this round.',
+    { state: workerStates },
+  ),
   workersWanted: gauge('lockstep_workers_wanted', 'Workers that the run was asked to train with.'),
-  workerJoins: counter('lockstep_worker_joins_total', 'Workers that joined, rejoining ones included.'),
+  workerJoins: counter(
+    'lockstep_worker_joins_total',
+    'Workers that joined, rejoining ones included.',
+  ),
   workerLeaves: counter(
     'lockstep_worker_leaves_total',
     'Workers that had joined and are gone: disconnected (the connection was lost), left (by themselves), timeout (they missed a deadline), expelled (for what they sent).',
@@ -98,9 +177,13 @@ export const metricTable = {
     'lockstep_worker_quarantines_total',
     'Quarantines of workers that were repeatedly late: for a while, such a worker gets shards only if no other worker can take them.',
   ),
-  workerRefusals: counter('lockstep_worker_refusals_total', 'Refused workers, by error code (docs/reference/exit-codes.md).', {
-    code: refusalCodes,
-  }),
+  workerRefusals: counter(
+    'lockstep_worker_refusals_total',
+    'Refused workers, by error code (docs/reference/exit-codes.md).',
+    {
+      code: refusalCodes,
+    },
+  ),
   handshakeRefusals: counter(
     'lockstep_handshake_refusals_total',
     'Connections that failed before their first message: a key that is unknown or revoked, a key on one side only, a wrong key of the coordinator, another protocol than ZeroMQ, or a closed connection.',
@@ -109,9 +192,21 @@ export const metricTable = {
   workerInfo: gauge(
     'lockstep_worker_info',
     'Always 1. A worker that has joined. worker is its --name, local-0 and so on if the coordinator started it, otherwise a slot, which it gets again when it is restarted. name is its name in the log. All series that name a worker end a minute after it has left; workers beyond 256 share the series other.',
-    { worker: 'open', name: 'open', host: 'open', backend: 'open', device: 'open', carrier: 'open' },
+    {
+      worker: 'open',
+      name: 'open',
+      host: 'open',
+      backend: 'open',
+      device: 'open',
+      carrier: 'open',
+    },
   ),
-  workerCompute: histogram(workerBuckets, 'lockstep_worker_compute_seconds', 'Time that a worker computed for a WORK.', { worker: 'open' }),
+  workerCompute: histogram(
+    workerBuckets,
+    'lockstep_worker_compute_seconds',
+    'Time that a worker computed for a WORK.',
+    { worker: 'open' },
+  ),
   workerAnswer: histogram(
     workerBuckets,
     'lockstep_worker_answer_seconds',
@@ -123,23 +218,43 @@ export const metricTable = {
     "A worker's time in committed rounds, by part: compute, link (messages under way, in queues or in its process), waiting (for other workers and the coordinator). The parts add up to its rounds; for an answer that came too late, to the time until it came.",
     { worker: 'open', part: workerParts },
   ),
-  workerLate: gauge('lockstep_worker_late_seconds', 'How much later than the median worker it answers: the median of its last rounds.', {
-    worker: 'open',
-  }),
+  workerLate: gauge(
+    'lockstep_worker_late_seconds',
+    'How much later than the median worker it answers: the median of its last rounds.',
+    {
+      worker: 'open',
+    },
+  ),
   workerStraggler: gauge(
     'lockstep_worker_straggler',
     'Whether (1 or 0) a worker is repeatedly late, by cause: compute (it computes longer), link (its messages take longer). Other workers wait for it, or compute its shards as well.',
     { worker: 'open', cause: stragglerCauses },
   ),
-  shardsReassigned: counter('lockstep_shards_reassigned_total', 'Shards of lost workers that were assigned again.'),
-  shardsCopied: counter('lockstep_shards_copied_total', 'Shards that another worker computed as well, because their answer was late.'),
-  shardsAudited: counter('lockstep_shards_audited_total', 'Shards that two workers computed with equal results (--audit).'),
-  auditDifferences: counter('lockstep_audit_differences_total', 'WORKs with two different answers. None counts until two workers agree.'),
+  shardsReassigned: counter(
+    'lockstep_shards_reassigned_total',
+    'Shards of lost workers that were assigned again.',
+  ),
+  shardsCopied: counter(
+    'lockstep_shards_copied_total',
+    'Shards that another worker computed as well, because their answer was late.',
+  ),
+  shardsAudited: counter(
+    'lockstep_shards_audited_total',
+    'Shards that two workers computed with equal results (--audit).',
+  ),
+  auditDifferences: counter(
+    'lockstep_audit_differences_total',
+    'WORKs with two different answers. None counts until two workers agree.',
+  ),
   workersWrong: counter(
     'lockstep_workers_wrong_total',
     'Workers whose answer differed from two equal ones. They get no more work, unless they corrected themselves when no other worker could decide.',
   ),
-  resultsDropped: counter('lockstep_results_dropped_total', 'Ignored results, by what did not match.', { reason: dropReasons }),
+  resultsDropped: counter(
+    'lockstep_results_dropped_total',
+    'Ignored results, by what did not match.',
+    { reason: dropReasons },
+  ),
   damagedMessages: counter(
     'lockstep_damaged_messages_total',
     'Messages whose tensors did not match their checksums. They are not used, and the WORK is sent again.',
@@ -150,11 +265,21 @@ export const metricTable = {
     "Bytes exchanged with workers: inline, all of the messages without the transport's own framing; shm, tensors in shared memory.",
     { carrier: carrierNames, direction: directions },
   ),
-  checkpointDuration: histogram(checkpointBuckets, 'lockstep_checkpoint_duration_seconds', 'Time that writing a checkpoint took.'),
+  checkpointDuration: histogram(
+    checkpointBuckets,
+    'lockstep_checkpoint_duration_seconds',
+    'Time that writing a checkpoint took.',
+  ),
   checkpointLastSuccess: gauge(
     'lockstep_checkpoint_last_success_timestamp_seconds',
     'When this coordinator process last wrote a checkpoint, in seconds since 1970.',
   ),
-  checkpointSize: gauge('lockstep_checkpoint_size_bytes', 'Size of the last checkpoint, all of its files together.'),
-  checkpointFailures: counter('lockstep_checkpoint_failures_total', 'Checkpoints that could not be written. The one before stays valid.'),
+  checkpointSize: gauge(
+    'lockstep_checkpoint_size_bytes',
+    'Size of the last checkpoint, all of its files together.',
+  ),
+  checkpointFailures: counter(
+    'lockstep_checkpoint_failures_total',
+    'Checkpoints that could not be written. The one before stays valid.',
+  ),
 } satisfies MetricTable;

@@ -1,9 +1,11 @@
 /**
- * The labels of workers in metrics: a bounded number, and the same ones when a worker is started again.
+ * The labels of workers in metrics: a bounded number, and the same ones when a worker is started
+ * again.
  *
- * A given name is its own label. A name that the worker made itself, from its host, its process and a few digits, is new after each start:
- * such a worker gets the first free slot. A label is kept for a minute after its worker has left, so that a worker that comes back goes on
- * in its own series.
+ * A given name is its own label. A name that the worker made itself, from its host, its process and
+ * a few digits, is new after each start: such a worker gets the first free slot. A label is kept
+ * for a minute after its worker has left, so that a worker that comes back goes on in its own
+ * series.
  */
 
 /** The label in metrics of all workers beyond the maximum number. */
@@ -24,7 +26,8 @@ export function createWorkerLabels() {
   function freeSlot(holders: ReadonlyMap<string, Labelled>): string {
     for (let number = 0; ; number += 1) {
       const holder = holders.get(`slot-${number}`);
-      if (holder === undefined || (holder.isSlot && holder.leftMs !== undefined)) return `slot-${number}`;
+      if (holder === undefined || (holder.isSlot && holder.leftMs !== undefined))
+        return `slot-${number}`;
     }
   }
   return {
@@ -52,7 +55,9 @@ export function createWorkerLabels() {
     },
     /** Forgets workers that left more than a minute ago, and returns their labels. */
     expire(nowMs: number): string[] {
-      const expired = [...workers].filter(([, { leftMs }]) => leftMs !== undefined && nowMs - leftMs >= labelGraceMs);
+      const expired = [...workers].filter(
+        ([, { leftMs }]) => leftMs !== undefined && nowMs - leftMs >= labelGraceMs,
+      );
       for (const [name] of expired) workers.delete(name);
       return expired.map(([, { label }]) => label);
     },

@@ -1,4 +1,7 @@
-/** Begins and ends the series that name a worker. prom-client removes a series only by all of its labels, so they are remembered here. */
+/**
+ * Begins and ends the series that name a worker. prom-client removes a series only by all of its
+ * labels, so they are remembered here.
+ */
 import type { Instruments } from '@lockstep/shared';
 import { stragglerCauses } from '../../training/core/stragglers.ts';
 import { type metricTable, workerParts } from './table.ts';
@@ -7,7 +10,10 @@ import { overflow } from './worker-labels.ts';
 type InfoLabels = Readonly<Record<keyof typeof metricTable.workerInfo.labels, string>>;
 
 interface WorkerSeries {
-  /** Begins the series of a worker that joins. A worker that comes back keeps what was counted under its label. */
+  /**
+   * Begins the series of a worker that joins. A worker that comes back keeps what was counted under
+   * its label.
+   */
   readonly begin: (info: InfoLabels) => void;
   /** Ends the series that say how late a worker is. */
   readonly endStanding: (worker: string) => void;
@@ -16,7 +22,8 @@ interface WorkerSeries {
 }
 
 export function createWorkerSeries(instruments: Instruments<typeof metricTable>): WorkerSeries {
-  const { workerInfo, workerCompute, workerAnswer, workerTime, workerLate, workerStraggler } = instruments;
+  const { workerInfo, workerCompute, workerAnswer, workerTime, workerLate, workerStraggler } =
+    instruments;
   /** The labels of lockstep_worker_info, for each worker label whose series have begun. */
   const begun = new Map<string, InfoLabels>();
 

@@ -2,12 +2,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { groupBySize, typicalSize } from './axes.ts';
 
-const groups = (sizes: Record<string, number>): string[] => groupBySize(new Map(Object.entries(sizes))).map((names) => names.join(''));
+const groups = (sizes: Record<string, number>): string[] =>
+  groupBySize(new Map(Object.entries(sizes))).map((names) => names.join(''));
 
 test('curves of like size share an axis, in their own order, and there are four axes at most', () => {
   assert.deepEqual(groups({ a: 1.3, b: 60, c: 0.7, d: 30 }), ['ac', 'bd']);
   assert.deepEqual(groups({ a: 1e5, b: 1e4, c: 1e3, d: 100, e: 10, f: 1 }), ['a', 'b', 'c', 'def']);
-  assert.deepEqual([groups({ a: 0, b: 50, c: 1 }), groups({ a: 0, b: 0 }), groups({})], [['ac', 'b'], ['ab'], []]);
+  assert.deepEqual(
+    [groups({ a: 0, b: 50, c: 1 }), groups({ a: 0, b: 0 }), groups({})],
+    [['ac', 'b'], ['ab'], []],
+  );
 });
 
 test('the size of a curve is that of most of its values', () => {

@@ -1,16 +1,29 @@
-/** Which curves share an axis: beside a curve of many times its size, a curve is a flat line at zero. Pure. */
+/**
+ * Which curves share an axis: beside a curve of many times its size, a curve is a flat line at
+ * zero. Pure.
+ */
 
-/** A curve gets another axis if one on the same axis would be more than this many times as large. */
+/**
+ * A curve gets another axis if one on the same axis would be more than this many times as large.
+ */
 const largestRatio = 5;
 const maximumAxes = 4;
 
-/** The size of a curve: the median of its magnitudes, which the first steps and single spikes do not change. */
+/**
+ * The size of a curve: the median of its magnitudes, which the first steps and single spikes do not
+ * change.
+ */
 export function typicalSize(values: readonly (number | null)[]): number {
-  const sizes = values.flatMap((value) => (value === null ? [] : [Math.abs(value)])).toSorted((one, other) => one - other);
+  const sizes = values
+    .flatMap((value) => (value === null ? [] : [Math.abs(value)]))
+    .toSorted((one, other) => one - other);
   return sizes[sizes.length >> 1] ?? 0;
 }
 
-/** Groups the names of curves by their sizes. Groups, and the names within them, keep the order of `sizes`. */
+/**
+ * Groups the names of curves by their sizes. Groups, and the names within them, keep the order of
+ * `sizes`.
+ */
 export function groupBySize(sizes: ReadonlyMap<string, number>): string[][] {
   const largestOfAxis: number[] = [];
   for (const size of [...sizes.values()].toSorted((one, other) => other - one)) {

@@ -1,4 +1,7 @@
-/** Charts over steps. Each curve of one run has its colour; of several runs, each run has its colour, and its curves have different dashes. */
+/**
+ * Charts over steps. Each curve of one run has its colour; of several runs, each run has its
+ * colour, and its curves have different dashes.
+ */
 import UPlot from 'uplot';
 import type { Curves } from '../live/messages.ts';
 import { groupBySize, typicalSize } from './axes.ts';
@@ -10,20 +13,50 @@ interface ChartKind {
   readonly title: (names: readonly string[]) => string;
   readonly curves: (run: Run) => Curves;
   readonly prefix: string;
-  /** A logarithmic axis shows curves of any size. Otherwise those of very different sizes get charts of their own. */
+  /**
+   * A logarithmic axis shows curves of any size. Otherwise those of very different sizes get charts
+   * of their own.
+   */
   readonly isLogarithmic?: boolean;
   /** Whether the values have no noise, so that a running mean would only lag behind them. */
   readonly isExact?: boolean;
 }
 
 const kinds: readonly ChartKind[] = [
-  { title: (names) => (names.length === 1 ? 'Loss' : 'Losses'), curves: (run) => run.curves, prefix: 'loss.' },
-  { title: (names) => (isGan(names) ? 'Discriminator' : 'Metrics'), curves: (run) => run.curves, prefix: 'metrics.' },
-  { title: () => 'Learning rate', curves: (run) => run.curves, prefix: 'learningRate.', isExact: true },
-  { title: () => 'Privacy budget spent', curves: (run) => run.curves, prefix: 'privacy.', isExact: true },
+  {
+    title: (names) => (names.length === 1 ? 'Loss' : 'Losses'),
+    curves: (run) => run.curves,
+    prefix: 'loss.',
+  },
+  {
+    title: (names) => (isGan(names) ? 'Discriminator' : 'Metrics'),
+    curves: (run) => run.curves,
+    prefix: 'metrics.',
+  },
+  {
+    title: () => 'Learning rate',
+    curves: (run) => run.curves,
+    prefix: 'learningRate.',
+    isExact: true,
+  },
+  {
+    title: () => 'Privacy budget spent',
+    curves: (run) => run.curves,
+    prefix: 'privacy.',
+    isExact: true,
+  },
   { title: () => 'Evaluations', curves: (run) => run.evaluations, prefix: '' },
-  { title: ([rate = '']) => perSecond(rate.replace('PerSecond', '')), curves: (run) => run.speed, prefix: '' },
-  { title: () => 'Gradient norms', curves: (run) => run.curves, prefix: 'gradientNorm.', isLogarithmic: true },
+  {
+    title: ([rate = '']) => perSecond(rate.replace('PerSecond', '')),
+    curves: (run) => run.speed,
+    prefix: '',
+  },
+  {
+    title: () => 'Gradient norms',
+    curves: (run) => run.curves,
+    prefix: 'gradientNorm.',
+    isLogarithmic: true,
+  },
 ];
 /** Usual names for the metrics of the built-in recipes, as charts show them. */
 const names: Readonly<Record<string, string>> = {
@@ -54,9 +87,14 @@ interface Line {
 
 export function createCharts() {
   // The charts of a kind stand together, however many it comes to need.
-  const groups = kinds.map((kind) => ({ kind, place: element('div', { className: 'chart-group' }), charts: [] as Chart[] }));
+  const groups = kinds.map((kind) => ({
+    kind,
+    place: element('div', { className: 'chart-group' }),
+    charts: [] as Chart[],
+  }));
   byId('charts').append(...groups.map(({ place }) => place));
-  const redraw = (): void => groups.flatMap(({ charts }) => charts).forEach((chart) => chart.redraw());
+  const redraw = (): void =>
+    groups.flatMap(({ charts }) => charts).forEach((chart) => chart.redraw());
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', redraw);
   return {
     draw(runs: readonly Run[]): void {
@@ -84,12 +122,19 @@ function createChart(kind: ChartKind, place: HTMLElement) {
 
   function showValues(index: number | null | undefined): void {
     const data = uplot?.data;
-    const values = lines.map((line, position) => (typeof index === 'number' ? data?.[position + 1]?.[index] : line.values.at(-1)));
-    caption.querySelectorAll('.value').forEach((node, position) => setText(node, formatFigure(values[position])));
+    const values = lines.map((line, position) =>
+      typeof index === 'number' ? data?.[position + 1]?.[index] : line.values.at(-1),
+    );
+    caption
+      .querySelectorAll('.value')
+      .forEach((node, position) => setText(node, formatFigure(values[position])));
   }
   function begin(title: string): void {
     uplot?.destroy();
-    caption.replaceChildren(element('span', { className: 'name', text: title }), ...lines.map(legendOf));
+    caption.replaceChildren(
+      element('span', { className: 'name', text: title }),
+      ...lines.map(legendOf),
+    );
     const hooks = { setCursor: [(chart: UPlot) => showValues(chart.cursor.idx)] };
     uplot = new UPlot({ ...optionsOf(kind, lines, plot.clientWidth), hooks }, undefined, plot);
   }
@@ -101,7 +146,11 @@ function createChart(kind: ChartKind, place: HTMLElement) {
       figure.hidden = lines.length === 0;
       if (figure.hidden) return;
       const title = kind.title(shown);
-      const nowShape = [title, isSmoothed(lines), ...lines.map(({ label, colour, dash }) => `${label} ${colour} ${dash}`)].join('\n');
+      const nowShape = [
+        title,
+        isSmoothed(lines),
+        ...lines.map(({ label, colour, dash }) => `${label} ${colour} ${dash}`),
+      ].join('\n');
       if (nowShape !== shape) begin(title);
       shape = nowShape;
       const tables = [(line: Line) => line.values, smoothed].flatMap((valuesOf) =>
@@ -109,7 +158,9 @@ function createChart(kind: ChartKind, place: HTMLElement) {
       );
       uplot!.setData(UPlot.join(tables as UPlot.AlignedData[]));
       showValues(uplot!.cursor.idx);
-      const last = lines.map(({ label, values }) => `${label} ${formatFigure(values.at(-1))}`).join(', ');
+      const last = lines
+        .map(({ label, values }) => `${label} ${formatFigure(values.at(-1))}`)
+        .join(', ');
       plot.setAttribute('aria-label', `${title}, last values: ${last}`);
     },
     redraw: () => uplot?.redraw(),
@@ -117,12 +168,18 @@ function createChart(kind: ChartKind, place: HTMLElement) {
 }
 
 /** The names of a kind's curves, for each of its charts. */
-function namesByAxis({ curves, prefix, isLogarithmic }: ChartKind, runs: readonly Run[]): string[][] {
+function namesByAxis(
+  { curves, prefix, isLogarithmic }: ChartKind,
+  runs: readonly Run[],
+): string[][] {
   const sizes = new Map<string, number>();
   for (const [key, values] of runs.flatMap((run) => Object.entries(curves(run).series))) {
     if (!key.startsWith(prefix)) continue;
     const name = key.slice(prefix.length);
-    sizes.set(name, Math.max(sizes.get(name) ?? 0, isLogarithmic === true ? 1 : typicalSize(values)));
+    sizes.set(
+      name,
+      Math.max(sizes.get(name) ?? 0, isLogarithmic === true ? 1 : typicalSize(values)),
+    );
   }
   // D(x) and D(G(z)) are read against each other, also when one of them is near 0.
   const scores = [...sizes.keys()].filter(isScore);
@@ -146,7 +203,10 @@ function linesOf(kind: ChartKind, runs: readonly Run[], found: readonly string[]
           steps,
           isSmoothed: kind.isExact !== true && values.length >= smoothFrom,
           // A logarithm of 0 cannot be drawn.
-          values: kind.isLogarithmic === true ? values.map((value) => (value !== null && value > 0 ? value : null)) : values,
+          values:
+            kind.isLogarithmic === true
+              ? values.map((value) => (value !== null && value > 0 ? value : null))
+              : values,
         },
       ];
     });
@@ -155,11 +215,14 @@ function linesOf(kind: ChartKind, runs: readonly Run[], found: readonly string[]
 
 const isSmoothed = (lines: readonly Line[]): boolean => lines.some((line) => line.isSmoothed);
 
-/** The smooth line over a curve: an exponential moving average; nothing for a curve that has none. */
+/**
+ * The smooth line over a curve: an exponential moving average; nothing for a curve that has none.
+ */
 function smoothed({ values, isSmoothed: hasLine }: Line): (number | null)[] {
   if (!hasLine) return values.map(() => null);
   const weight = 1 / Math.max(1, values.length * smoothShare);
-  // Dividing by the sum of the weights keeps the first value from dominating the start, as in TensorBoard.
+  // Dividing by the sum of the weights keeps the first value from dominating the start, as in
+  // TensorBoard.
   let [sum, weights] = [0, 0];
   return values.map((value) => {
     if (value !== null) [sum, weights] = [sum * (1 - weight) + value, weights * (1 - weight) + 1];
@@ -175,7 +238,10 @@ function legendOf({ label, colour, dash }: Line): HTMLElement {
   return item;
 }
 
-/** Makes a function that reads a colour from the page's style, since the theme may change. `alpha` has two hexadecimal digits. */
+/**
+ * Makes a function that reads a colour from the page's style, since the theme may change. `alpha`
+ * has two hexadecimal digits.
+ */
 const styleOf =
   (name: string, alpha = '') =>
   () =>
@@ -183,7 +249,11 @@ const styleOf =
 const powersOfTen = (_: UPlot, splits: readonly number[]): (number | null)[] =>
   splits.map((split) => (Number.isInteger(Math.log10(split)) ? split : null));
 
-function optionsOf({ isLogarithmic = false }: ChartKind, lines: readonly Line[], width: number): UPlot.Options {
+function optionsOf(
+  { isLogarithmic = false }: ChartKind,
+  lines: readonly Line[],
+  width: number,
+): UPlot.Options {
   const axis: UPlot.Axis = {
     stroke: styleOf('--muted'),
     font: '12px system-ui, sans-serif',
@@ -214,9 +284,15 @@ function optionsOf({ isLogarithmic = false }: ChartKind, lines: readonly Line[],
         size: 52,
         gap: 4,
         values: (_, splits) => splits.map(formatTick),
-        ...(isLogarithmic ? { filter: powersOfTen, grid: { ...axis.grid, filter: powersOfTen } } : {}),
+        ...(isLogarithmic
+          ? { filter: powersOfTen, grid: { ...axis.grid, filter: powersOfTen } }
+          : {}),
       },
     ],
-    series: [{}, ...lines.map((line) => lineOf(line, isPale ? '50' : '', isPale ? 1 : 1.5)), ...lines.map((line) => lineOf(line, '', 2))],
+    series: [
+      {},
+      ...lines.map((line) => lineOf(line, isPale ? '50' : '', isPale ? 1 : 1.5)),
+      ...lines.map((line) => lineOf(line, '', 2)),
+    ],
   };
 }

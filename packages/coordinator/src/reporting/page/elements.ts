@@ -1,4 +1,7 @@
-/** Helpers for the document. They change only what is different, since a change disturbs selections and screen readers. */
+/**
+ * Helpers for the document. They change only what is different, since a change disturbs selections
+ * and screen readers.
+ */
 
 export function byId(id: string): HTMLElement {
   return document.getElementById(id)!;
@@ -6,7 +9,9 @@ export function byId(id: string): HTMLElement {
 
 /** Makes an element from the template of the page with this id. */
 export function copyOf(id: string): HTMLElement {
-  return (byId(id) as HTMLTemplateElement).content.firstElementChild!.cloneNode(true) as HTMLElement;
+  return (byId(id) as HTMLTemplateElement).content.firstElementChild!.cloneNode(
+    true,
+  ) as HTMLElement;
 }
 
 interface Look {
@@ -16,7 +21,10 @@ interface Look {
   readonly colour?: number;
 }
 
-export function element<K extends keyof HTMLElementTagNameMap>(name: K, { className, text, colour }: Look = {}): HTMLElementTagNameMap[K] {
+export function element<K extends keyof HTMLElementTagNameMap>(
+  name: K,
+  { className, text, colour }: Look = {},
+): HTMLElementTagNameMap[K] {
   const made = document.createElement(name);
   if (className !== undefined) made.className = className;
   if (text !== undefined) made.textContent = text;
@@ -29,7 +37,11 @@ export function setText(node: Node, text: string): void {
 }
 
 /** Adds or removes children at the end of `parent` until there are `count`. */
-export function keepChildren(parent: HTMLElement, count: number, make: (index: number) => HTMLElement): HTMLElement[] {
+export function keepChildren(
+  parent: HTMLElement,
+  count: number,
+  make: (index: number) => HTMLElement,
+): HTMLElement[] {
   while (parent.children.length > count) parent.lastElementChild!.remove();
   while (parent.children.length < count) parent.append(make(parent.children.length));
   return [...parent.children] as HTMLElement[];
@@ -45,7 +57,10 @@ export interface Column<T> {
 }
 
 /** Adds a table to the section `${id}-section`, and returns the function that fills it. */
-export function createTable<T>(id: string, columns: readonly Column<T>[]): (rows: readonly T[]) => void {
+export function createTable<T>(
+  id: string,
+  columns: readonly Column<T>[],
+): (rows: readonly T[]) => void {
   const table = copyOf('table');
   table.setAttribute('aria-labelledby', `${id}-title`);
   const body = table.querySelector('tbody')!;
@@ -53,7 +68,10 @@ export function createTable<T>(id: string, columns: readonly Column<T>[]): (rows
   const heads = columns.map(({ title, kind, colour }) => {
     const head = element('th', { className: kind });
     head.scope = 'col';
-    head.append(...(colour === undefined ? [] : [element('span', { className: 'swatch', colour })]), title);
+    head.append(
+      ...(colour === undefined ? [] : [element('span', { className: 'swatch', colour })]),
+      title,
+    );
     return head;
   });
   table.querySelector('thead tr')!.append(...heads);
@@ -61,7 +79,9 @@ export function createTable<T>(id: string, columns: readonly Column<T>[]): (rows
   return (rows) => {
     const lines = keepChildren(body, rows.length, () => element('tr'));
     rows.forEach((row, index) => {
-      const cells = keepChildren(lines[index]!, columns.length, (column) => element('td', { className: columns[column]!.kind }));
+      const cells = keepChildren(lines[index]!, columns.length, (column) =>
+        element('td', { className: columns[column]!.kind }),
+      );
       columns.forEach(({ cell }, column) => {
         const shown = cell(row);
         if (typeof shown === 'string') setText(cells[column]!, shown);

@@ -3,5 +3,12 @@ import { test } from 'node:test';
 import { formatTick } from './format.ts';
 
 test('numbers beside a curve differ where the curve does', () => {
-  assert.deepEqual([0, 0.0005, 0.0015, 0.1 + 0.2, 12_500, null].map(formatTick), ['0', '0.0005', '0.0015', '0.3', '12,500', '']);
+  assert.deepEqual([0, 0.0005, 0.0015, 0.1 + 0.2, 12_500, null].map(formatTick), [
+    '0',
+    '0.0005',
+    '0.0015',
+    '0.3',
+    '12,500',
+    '',
+  ]);
 });

@@ -18,7 +18,9 @@ export function formatFigure(value: number | null | undefined): string {
 
 const ticks = new Intl.NumberFormat('en', { maximumSignificantDigits: 6 });
 
-/** A number beside a curve: 0.0005 for a learning rate, of which three decimals would make 0.001. */
+/**
+ * A number beside a curve: 0.0005 for a learning rate, of which three decimals would make 0.001.
+ */
 export function formatTick(value: number | null): string {
   return value === null ? '' : ticks.format(value);
 }
@@ -40,5 +42,7 @@ export function formatDuration(seconds: number | undefined): string {
 export function formatTime(iso: string): string {
   const time = new Date(iso);
   const isToday = time.toDateString() === new Date().toDateString();
-  return isToday ? time.toLocaleTimeString('en-GB') : time.toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'medium' });
+  return isToday
+    ? time.toLocaleTimeString('en-GB')
+    : time.toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'medium' });
 }

@@ -1,4 +1,7 @@
-/** The live page: draws the runs from the stream of events, and connects again when the stream breaks. */
+/**
+ * The live page: draws the runs from the stream of events, and connects again when the stream
+ * breaks.
+ */
 import type { RunMessage } from '../live/messages.ts';
 import { createCharts } from './charts.ts';
 import { createPictures } from './pictures.ts';
@@ -54,7 +57,8 @@ function connect(): void {
     waitMs = retryMs.first;
     const message = JSON.parse(data as string) as RunMessage;
     takeMessage(runs, message);
-    // A hidden page draws nothing, and the coordinator may be gone when it is shown: so pictures are fetched here.
+    // A hidden page draws nothing, and the coordinator may be gone when it is shown: so pictures
+    // are fetched here.
     const fetched = pictures.fetch(knownRuns());
     if (message.isLast === true) void fetched.then(leave);
     draw();

@@ -1,4 +1,7 @@
-/** The pictures or texts of each run, and the slider through their steps. It follows the newest until somebody moves it. */
+/**
+ * The pictures or texts of each run, and the slider through their steps. It follows the newest
+ * until somebody moves it.
+ */
 import { byId, copyOf, element, keepChildren, setText } from './elements.ts';
 import { formatCount } from './format.ts';
 import type { Run } from './runs.ts';
@@ -42,7 +45,10 @@ export function createPictures() {
     draw(now: readonly Run[]): void {
       runs = now;
       figures = keepChildren(byId('pictures'), runs.length, () => copyOf('picture'));
-      setText(byId('pictures-title'), runs.some(writes) ? 'Texts' : runs.some(({ head }) => head.preview) ? 'Samples' : 'Images');
+      setText(
+        byId('pictures-title'),
+        runs.some(writes) ? 'Texts' : runs.some(({ head }) => head.preview) ? 'Samples' : 'Images',
+      );
       const shown = steps[slider.valueAsNumber] ?? 0;
       steps = [...new Set(runs.flatMap(stepsOf))].toSorted((a, b) => a - b);
       byId('scrubber').hidden = steps.length < 2;
@@ -56,17 +62,32 @@ export function createPictures() {
   };
 }
 
-/** Whether the run's model writes texts instead of drawing pictures. Before the first text, the unit of the run's speed shows that. */
-const writes = ({ head, texts, grids }: Run): boolean => texts.length > 0 || (head.rate?.unit === 'tokens' && grids.length === 0);
+/**
+ * Whether the run's model writes texts instead of drawing pictures. Before the first text, the unit
+ * of the run's speed shows that.
+ */
+const writes = ({ head, texts, grids }: Run): boolean =>
+  texts.length > 0 || (head.rate?.unit === 'tokens' && grids.length === 0);
 const stepsOf = (run: Run): readonly number[] => (writes(run) ? run.texts : run.grids);
 
-function addressOf(index: number, run: Run, step: number, ending = run.head.preview === 'gif' ? 'gif' : 'png'): string {
+function addressOf(
+  index: number,
+  run: Run,
+  step: number,
+  ending = run.head.preview === 'gif' ? 'gif' : 'png',
+): string {
   const [folder, type] = writes(run) ? ['texts', 'txt'] : ['grids', ending];
   return `${folder}/${index}/step-${String(step).padStart(6, '0')}.${type}?${encodeURIComponent(run.head.runId)}`;
 }
 
 /** Shows the run's newest picture or text up to `step`. */
-function showRun(figure: HTMLElement, run: Run, index: number, step: number, isAlone: boolean): void {
+function showRun(
+  figure: HTMLElement,
+  run: Run,
+  index: number,
+  step: number,
+  isAlone: boolean,
+): void {
   const newest = stepsOf(run).findLast((each) => each <= step);
   figure.hidden = newest === undefined;
   if (newest === undefined) return;
@@ -76,30 +97,45 @@ function showRun(figure: HTMLElement, run: Run, index: number, step: number, isA
   text.hidden = !isText;
   const address = addressOf(index, run, newest);
   const rows = isText ? [] : (run.head.rows ?? []);
-  keepChildren(figure.querySelector('ol')!, rows.length, () => element('li')).forEach((item, row) => {
-    setText(item, rows[row]!);
-    // Long captions are cut off.
-    item.title = rows[row]!;
-  });
+  keepChildren(figure.querySelector('ol')!, rows.length, () => element('li')).forEach(
+    (item, row) => {
+      setText(item, rows[row]!);
+      // Long captions are cut off.
+      item.title = rows[row]!;
+    },
+  );
   if (isText) void showText(text, address);
   else if (picture.getAttribute('src') !== address) picture.src = address;
-  showSound(figure.querySelector('audio')!, run.head.preview === 'wav' ? addressOf(index, run, newest, 'wav') : undefined);
+  showSound(
+    figure.querySelector('audio')!,
+    run.head.preview === 'wav' ? addressOf(index, run, newest, 'wav') : undefined,
+  );
   picture.alt = `${run.head.preview === undefined ? 'Images' : 'Samples'} that ${run.head.name} generates after step ${newest}`;
-  setText(figure.querySelector('figcaption')!, isAlone ? '' : `${run.head.name}, step ${formatCount(newest)}`);
+  setText(
+    figure.querySelector('figcaption')!,
+    isAlone ? '' : `${run.head.name}, step ${formatCount(newest)}`,
+  );
 }
 
-/** What somebody listens to is not cut off by the sound of a newer step: that follows when it has ended. */
+/**
+ * What somebody listens to is not cut off by the sound of a newer step: that follows when it has
+ * ended.
+ */
 function showSound(audio: HTMLAudioElement, address: string | undefined): void {
   audio.hidden = address === undefined;
   const load = (): void => {
-    if (address !== undefined && audio.paused && audio.getAttribute('src') !== address) audio.src = address;
+    if (address !== undefined && audio.paused && audio.getAttribute('src') !== address)
+      audio.src = address;
   };
   // oxlint-disable-next-line unicorn/prefer-add-event-listener -- It replaces the listener of the step before.
   audio.onpause = load;
   load();
 }
 
-/** Fetches a text and shows it. Keeps the old text until the new one has arrived, and ignores it if another was chosen meanwhile. */
+/**
+ * Fetches a text and shows it. Keeps the old text until the new one has arrived, and ignores it if
+ * another was chosen meanwhile.
+ */
 async function showText(shown: HTMLElement, address: string): Promise<void> {
   if (shown.dataset['address'] === address) return;
   shown.dataset['address'] = address;
@@ -119,7 +155,10 @@ async function textAt(address: string): Promise<string | undefined> {
   }
 }
 
-/** The Play button: calls `begin`, then `advance` until that returns false. Returns a function that stops it. */
+/**
+ * The Play button: calls `begin`, then `advance` until that returns false. Returns a function that
+ * stops it.
+ */
 function createPlayer(begin: () => void, advance: () => boolean): () => void {
   const button = byId('play');
   let timer: ReturnType<typeof setInterval> | undefined;
@@ -137,13 +176,17 @@ function createPlayer(begin: () => void, advance: () => boolean): () => void {
   return stop;
 }
 
-/** Fetches pictures and texts ahead for the browser's cache, the newest first. Resolves when all are there, or have failed. */
+/**
+ * Fetches pictures and texts ahead for the browser's cache, the newest first. Resolves when all are
+ * there, or have failed.
+ */
 function createPreload(): (runs: readonly Run[]) => Promise<void> {
   const known = new Set<string>();
   let waiting: string[] = [];
   let fetched = Promise.resolve();
   const fetchAll = async (): Promise<void> => {
-    for (let address = waiting.pop(); address !== undefined; address = waiting.pop()) await textAt(address);
+    for (let address = waiting.pop(); address !== undefined; address = waiting.pop())
+      await textAt(address);
   };
   return (runs) => {
     const addresses = runs.flatMap((run, index) =>

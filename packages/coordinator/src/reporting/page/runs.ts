@@ -5,8 +5,14 @@ export type Run = RunParts;
 
 const noCurves: Curves = { from: 0, steps: [], series: {} };
 
-/** Updates a run with what a message from the server says. Changes `runs` in place. A run is undefined until its first message. */
-export function takeMessage(runs: (Run | undefined)[], { run, count, ...message }: RunMessage): void {
+/**
+ * Updates a run with what a message from the server says. Changes `runs` in place. A run is
+ * undefined until its first message.
+ */
+export function takeMessage(
+  runs: (Run | undefined)[],
+  { run, count, ...message }: RunMessage,
+): void {
   const { isLast: _, ...parts } = message;
   runs.length = count;
   const before = runs[run];
@@ -25,7 +31,10 @@ function joined(before: Curves = noCurves, news: Curves | undefined): Curves {
   if (news === undefined) return before;
   const { from } = news;
   const kept = before.steps.slice(0, from);
-  const valuesOf = (name: string) => [...(before.series[name] ?? kept.map(() => null)).slice(0, from), ...news.series[name]!];
+  const valuesOf = (name: string) => [
+    ...(before.series[name] ?? kept.map(() => null)).slice(0, from),
+    ...news.series[name]!,
+  ];
   const series = Object.fromEntries(Object.keys(news.series).map((name) => [name, valuesOf(name)]));
   return { from: 0, steps: [...kept, ...news.steps], series };
 }

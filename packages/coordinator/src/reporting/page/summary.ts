@@ -1,10 +1,37 @@
 /** The words and tables of the page. */
-import type { EventRow, Head, PhaseTimes, RunState, ShownPart, WorkerRow } from '../live/messages.ts';
-import { byId, type Column, copyOf, createTable, element, keepChildren, setText } from './elements.ts';
-import { formatCount, formatDuration, formatFigure, formatMilliseconds, formatTime, perSecond } from './format.ts';
+import type {
+  EventRow,
+  Head,
+  PhaseTimes,
+  RunState,
+  ShownPart,
+  WorkerRow,
+} from '../live/messages.ts';
+import {
+  byId,
+  type Column,
+  copyOf,
+  createTable,
+  element,
+  keepChildren,
+  setText,
+} from './elements.ts';
+import {
+  formatCount,
+  formatDuration,
+  formatFigure,
+  formatMilliseconds,
+  formatTime,
+  perSecond,
+} from './format.ts';
 import type { Run } from './runs.ts';
 
-const states: Readonly<Record<RunState, { readonly word: string; readonly look?: 'good' | 'bad'; readonly isOver?: true }>> = {
+const states: Readonly<
+  Record<
+    RunState,
+    { readonly word: string; readonly look?: 'good' | 'bad'; readonly isOver?: true }
+  >
+> = {
   starting: { word: 'Starting' },
   waiting: { word: 'Waiting' },
   training: { word: 'Training', look: 'good' },
@@ -26,7 +53,8 @@ const partsOfRound: readonly (readonly [ShownPart, title: string, colour: number
   ['apply', 'Apply', 3],
   ['between', 'Between', 4],
 ];
-const secondsOf = ({ seconds }: PhaseTimes): number => Object.values(seconds).reduce((sum, part) => sum + part, 0);
+const secondsOf = ({ seconds }: PhaseTimes): number =>
+  Object.values(seconds).reduce((sum, part) => sum + part, 0);
 const stepOf = ({ step, steps }: Head): string =>
   steps === undefined ? formatCount(step) : `${formatCount(step)} of ${formatCount(steps)}`;
 
@@ -34,7 +62,11 @@ const drawRuns = createTable<Head>('runs', [
   { title: 'Run', cell: ({ name }) => name },
   { title: 'State', cell: ({ state }) => states[state].word },
   { title: 'Step', cell: stepOf, kind: 'number' },
-  { title: 'Rate', cell: ({ rate }) => (rate === undefined ? '' : `${formatCount(rate.perSecond)} ${rate.unit}/s`), kind: 'number' },
+  {
+    title: 'Rate',
+    cell: ({ rate }) => (rate === undefined ? '' : `${formatCount(rate.perSecond)} ${rate.unit}/s`),
+    kind: 'number',
+  },
   { title: 'Recipe', cell: ({ recipe }) => recipe },
   { title: 'Seed', cell: ({ seed }) => String(seed ?? ''), kind: 'number' },
   { title: 'Why', cell: ({ reason }) => reason, kind: 'prose' },
@@ -42,7 +74,12 @@ const drawRuns = createTable<Head>('runs', [
 const drawPhases = createTable<PhaseTimes & { readonly longestSeconds: number }>('phases', [
   { title: 'Phase', cell: ({ phase }) => phase },
   ...partsOfRound.map(([part, title, colour]): Column<PhaseTimes> => {
-    return { title, colour, cell: ({ seconds }) => formatMilliseconds(seconds[part]), kind: 'number' };
+    return {
+      title,
+      colour,
+      cell: ({ seconds }) => formatMilliseconds(seconds[part]),
+      kind: 'number',
+    };
   }),
   { title: 'Round', cell: (phase) => formatMilliseconds(secondsOf(phase)), kind: 'number' },
   { title: 'Parts', cell: barOf, kind: 'wide' },
@@ -52,8 +89,16 @@ const drawWorkers = createTable<WorkerRow>('workers', [
   { title: 'State', cell: ({ state }) => state },
   { title: 'Device', cell: ({ device }) => device },
   { title: 'Host', cell: ({ host }) => host },
-  { title: 'Computes', cell: ({ computeSeconds }) => formatMilliseconds(computeSeconds), kind: 'number' },
-  { title: 'Answers last', cell: ({ lastShare }) => (lastShare === undefined ? '' : `${Math.round(lastShare * 100)} %`), kind: 'number' },
+  {
+    title: 'Computes',
+    cell: ({ computeSeconds }) => formatMilliseconds(computeSeconds),
+    kind: 'number',
+  },
+  {
+    title: 'Answers last',
+    cell: ({ lastShare }) => (lastShare === undefined ? '' : `${Math.round(lastShare * 100)} %`),
+    kind: 'number',
+  },
   { title: 'Shards', cell: ({ shards }) => formatCount(shards), kind: 'number' },
   { title: 'Note', cell: ({ note = '' }) => note, kind: 'prose' },
 ]);
@@ -68,7 +113,8 @@ export function drawSummary(runs: readonly Run[], isConnected: boolean): void {
   const { head, events } = runs[0]!;
   const { phases, workers } = head;
   document.body.classList.toggle('several', !isOne);
-  for (const id of ['progress', 'figures', 'workers-section', 'events-section']) byId(id).hidden = !isOne;
+  for (const id of ['progress', 'figures', 'workers-section', 'events-section'])
+    byId(id).hidden = !isOne;
   byId('runs-section').hidden = isOne;
   byId('phases-section').hidden = !isOne || phases.length === 0;
   setText(byId('title'), isOne ? head.name : `${heads.length} runs`);
@@ -92,11 +138,18 @@ function drawState(heads: readonly Head[], isConnected: boolean): void {
   line.replaceChildren(element('strong', { className: look, text: word }), ` ${why}`);
 }
 
-function stateOf(heads: readonly Head[], isConnected: boolean): { word: string; why: string; look?: string | undefined } {
+function stateOf(
+  heads: readonly Head[],
+  isConnected: boolean,
+): { word: string; why: string; look?: string | undefined } {
   const ended = heads.filter(isOver).length;
   // The coordinator of a run that has ended is gone, as it should be.
   if (!isConnected && ended < heads.length)
-    return { word: 'Connection lost, retrying.', why: 'What is shown is from before.', look: 'bad' };
+    return {
+      word: 'Connection lost, retrying.',
+      why: 'What is shown is from before.',
+      look: 'bad',
+    };
   if (heads.length > 1) return { word: `${ended} of ${heads.length} runs have ended.`, why: '' };
   const { state, reason } = heads[0]!;
   const { word, look } = states[state];
@@ -116,13 +169,18 @@ function drawFigures(head: Head): void {
     Step: stepOf(head),
     [perSecond(rate?.unit ?? '')]: formatCount(rate?.perSecond),
     Remaining: isOver(head) ? '' : formatDuration(head.remainingSeconds),
-    Best: best === undefined ? '' : `${best.metric} ${formatFigure(best.value)}, step ${formatCount(best.step)}`,
+    Best:
+      best === undefined
+        ? ''
+        : `${best.metric} ${formatFigure(best.value)}, step ${formatCount(best.step)}`,
     Workers: workersWanted === undefined ? String(workers.length) : `${live} of ${workersWanted}`,
     Recipe: head.recipe,
     Seed: String(head.seed ?? ''),
   }).filter(([, value]) => value !== '');
   const groups = keepChildren(byId('figures'), figures.length, () => copyOf('figure'));
-  figures.forEach((texts, index) => texts.forEach((text, child) => setText(groups[index]!.children[child]!, text)));
+  figures.forEach((texts, index) =>
+    texts.forEach((text, child) => setText(groups[index]!.children[child]!, text)),
+  );
 }
 
 function barOf(phase: PhaseTimes & { readonly longestSeconds: number }): HTMLElement {
@@ -139,7 +197,10 @@ function barOf(phase: PhaseTimes & { readonly longestSeconds: number }): HTMLEle
   return bar;
 }
 
-/** Watches for steps that take long. Returns a function to call every second, which then shows which workers the run waits for. */
+/**
+ * Watches for steps that take long. Returns a function to call every second, which then shows which
+ * workers the run waits for.
+ */
 export function createStallWatch(): (runs: readonly Run[], isConnected: boolean) => void {
   let step = -1;
   let sinceMs = 0;
@@ -150,7 +211,9 @@ export function createStallWatch(): (runs: readonly Run[], isConnected: boolean)
     step = head.step;
     const waitedMs = performance.now() - sinceMs;
     const line = byId('stalled');
-    line.hidden = !isConnected || runs.length > 1 || head.state !== 'training' || waitedMs < stalledMs;
-    if (!line.hidden) setText(line, `No step for ${formatDuration(waitedMs / 1000)}. ${head.reason}`);
+    line.hidden =
+      !isConnected || runs.length > 1 || head.state !== 'training' || waitedMs < stalledMs;
+    if (!line.hidden)
+      setText(line, `No step for ${formatDuration(waitedMs / 1000)}. ${head.reason}`);
   };
 }

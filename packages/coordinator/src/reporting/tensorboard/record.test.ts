@@ -17,7 +17,12 @@ test("records have the bytes of TensorBoard's own writer", () => {
     { tag: 'loss/generator', simple_value: 0.25 },
     { tag: 'b', simple_value: -3 },
   ];
-  const image = { height: 2, width: 200, colorspace: 3, encoded_image_string: Buffer.from('\x89PNG', 'latin1') };
+  const image = {
+    height: 2,
+    width: 200,
+    colorspace: 3,
+    encoded_image_string: Buffer.from('\x89PNG', 'latin1'),
+  };
   const events: Event[] = [
     { wall_time, file_version: 'brain.Event:2' },
     { wall_time, step: 300, session_log: { status: 1 } },

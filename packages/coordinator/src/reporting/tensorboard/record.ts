@@ -2,7 +2,10 @@
 import { createRequire } from 'node:module';
 import type protobuf from 'protobufjs';
 
-/** Format of TensorBoard's event files: the part of event.proto and summary.proto in TensorFlow that is used. */
+/**
+ * Format of TensorBoard's event files: the part of event.proto and summary.proto in TensorFlow that
+ * is used.
+ */
 const schema = `
   syntax = "proto3";
   message Event { double wall_time = 1; int64 step = 2; string file_version = 3; Summary summary = 5; SessionLog session_log = 7; }
@@ -26,7 +29,11 @@ export interface Event {
 
 export type SummaryValue = { readonly tag: string } & (
   | { readonly simple_value: number }
-  | { readonly image: Readonly<Record<'height' | 'width' | 'colorspace', number>> & { readonly encoded_image_string: Uint8Array } }
+  | {
+      readonly image: Readonly<Record<'height' | 'width' | 'colorspace', number>> & {
+        readonly encoded_image_string: Uint8Array;
+      };
+    }
   | {
       readonly tensor: { readonly dtype: number; readonly string_val: readonly Uint8Array[] };
       readonly metadata: { readonly plugin_data: { readonly plugin_name: string } };

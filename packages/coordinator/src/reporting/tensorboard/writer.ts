@@ -1,6 +1,7 @@
 /**
- * Writes a run for TensorBoard: the numbers of losses.jsonl and evaluations as scalars, and pictures or texts. Each coordinator of the run
- * writes a file of its own, with its number in the name: TensorBoard reads the files in the order of their names.
+ * Writes a run for TensorBoard: the numbers of losses.jsonl and evaluations as scalars, and
+ * pictures or texts. Each coordinator of the run writes a file of its own, with its number in the
+ * name: TensorBoard reads the files in the order of their names.
  */
 import { join } from 'node:path';
 import type { Log } from '@lockstep/shared';
@@ -12,17 +13,27 @@ export interface TensorBoardOptions {
   readonly directory: string;
   /** Number of this coordinator among those of the run. */
   readonly term: number;
-  /** Number of completed steps when the event file begins. TensorBoard forgets what earlier files hold of later steps. */
+  /**
+   * Number of completed steps when the event file begins. TensorBoard forgets what earlier files
+   * hold of later steps.
+   */
   readonly step: number;
   readonly log: Log;
 }
 
-export function createTensorBoardWriter({ directory, term, step: committed, log }: TensorBoardOptions): RunSink {
+export function createTensorBoardWriter({
+  directory,
+  term,
+  step: committed,
+  log,
+}: TensorBoardOptions): RunSink {
   const encode = createEncoder();
   // TensorBoard requires `tfevents` in the name.
   const path = join(directory, `events.out.tfevents.${String(term).padStart(6, '0')}`);
   const lost = (reason: string): void =>
-    log.warn(`Some of what TensorBoard would show is lost, and training goes on: ${path} cannot be written (${reason}).`);
+    log.warn(
+      `Some of what TensorBoard would show is lost, and training goes on: ${path} cannot be written (${reason}).`,
+    );
   const wallTime = (): number => Date.now() / 1000;
   const beginning = (): Uint8Array =>
     Buffer.concat([
@@ -41,7 +52,8 @@ export function createTensorBoardWriter({ directory, term, step: committed, log 
           ...scalarsOf({ imagesPerSecond }),
         ]);
       },
-      'complete-evaluation': ({ line: { step, evaluation, metrics } }) => write(step, scalarsOf(metrics, `${evaluation}/`)),
+      'complete-evaluation': ({ line: { step, evaluation, metrics } }) =>
+        write(step, scalarsOf(metrics, `${evaluation}/`)),
       'show-grid': ({ step, png }) => write(step, [{ tag: 'grid', image: imageOf(png) }]),
       'show-texts': ({ step, texts }) => write(step, [textOf('texts', texts)]),
     }),
@@ -49,7 +61,10 @@ export function createTensorBoardWriter({ directory, term, step: committed, log 
   };
 }
 
-/** Turns numbers into scalars for TensorBoard, which groups tags by what is before the slash. Leaves out other values. */
+/**
+ * Turns numbers into scalars for TensorBoard, which groups tags by what is before the slash. Leaves
+ * out other values.
+ */
 function scalarsOf(values: unknown, prefix = ''): SummaryValue[] {
   return Object.entries(values as object).flatMap(([name, value]: [string, unknown]) =>
     typeof value === 'number' ? [{ tag: `${prefix}${name}`, simple_value: value }] : [],
@@ -59,12 +74,21 @@ function scalarsOf(values: unknown, prefix = ''): SummaryValue[] {
 /** Turns a PNG into an image for TensorBoard, with the size from the PNG's first chunk. */
 function imageOf(png: Buffer) {
   const isColoured = png.readUInt8(25) === 2;
-  return { width: png.readUInt32BE(16), height: png.readUInt32BE(20), colorspace: isColoured ? 3 : 1, encoded_image_string: png };
+  return {
+    width: png.readUInt32BE(16),
+    height: png.readUInt32BE(20),
+    colorspace: isColoured ? 3 : 1,
+    encoded_image_string: png,
+  };
 }
 
 export function textOf(tag: string, text: string): SummaryValue {
   // TensorBoard renders Markdown, which leaves lines with four leading spaces as they are.
   const shown = Buffer.from(text.replaceAll(/^/gm, '    '));
   // Type 7 is a string.
-  return { tag, tensor: { dtype: 7, string_val: [shown] }, metadata: { plugin_data: { plugin_name: 'text' } } };
+  return {
+    tag,
+    tensor: { dtype: 7, string_val: [shown] },
+    metadata: { plugin_data: { plugin_name: 'text' } },
+  };
 }

@@ -1,4 +1,7 @@
-/** The lane of the timeline that shows steps, their rounds, and the wait for the last worker of each round. */
+/**
+ * The lane of the timeline that shows steps, their rounds, and the wait for the last worker of each
+ * round.
+ */
 import type { Effect } from '../../training/core/events.ts';
 import type { Plan } from '../../training/core/plan.ts';
 import type { Arguments, Lane, TraceFile } from './trace-file.ts';
@@ -7,9 +10,14 @@ export const steps: Lane = { process: 1, thread: 1 };
 
 export function createRoundLane(file: TraceFile, { phases }: Plan) {
   let stepStartMs: number | undefined;
-  /** Completed steps, and the time, when the timeline began to leave out steps; undefined while it shows them. */
+  /**
+   * Completed steps, and the time, when the timeline began to leave out steps; undefined while it
+   * shows them.
+   */
   let hidden: { readonly step: number; readonly startMs: number } | undefined;
-  let begun: { readonly startMs: number; assignedMs: number; answeredMs: number; last: string } | undefined;
+  let begun:
+    | { readonly startMs: number; assignedMs: number; answeredMs: number; last: string }
+    | undefined;
   const end = (name: string, endMs: number, args: Arguments): void => {
     if (begun === undefined) return;
     const { startMs, assignedMs, answeredMs, last } = begun;
@@ -19,7 +27,10 @@ export function createRoundLane(file: TraceFile, { phases }: Plan) {
     begun = undefined;
   };
   return {
-    /** Shows a step on the timeline, or leaves it out. Successive steps that are left out become one span. */
+    /**
+     * Shows a step on the timeline, or leaves it out. Successive steps that are left out become one
+     * span.
+     */
     show(isShown: boolean, step: number, atMs: number) {
       if (!isShown) hidden ??= { step, startMs: atMs };
       else if (hidden !== undefined) {

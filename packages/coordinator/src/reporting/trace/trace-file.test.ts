@@ -9,13 +9,23 @@ import { createTraceFile } from './trace-file.ts';
 test('a trace stops at its bound, and says so once, in the log and in the file', async (t) => {
   const path = join(scratchDirectory(t), 'trace.json');
   const told: string[] = [];
-  const log: Log = { debug: assert.fail, info: assert.fail, error: assert.fail, warn: (sentence) => told.push(sentence) };
+  const log: Log = {
+    debug: assert.fail,
+    info: assert.fail,
+    error: assert.fail,
+    warn: (sentence) => told.push(sentence),
+  };
   const file = createTraceFile(path, { clock: systemClock, log, maximumEvents: 20 });
-  for (let ms = 0; ms < 100; ms += 1) file.span({ process: 1, thread: 1 }, `span ${ms}`, ms, ms + 1, { ms });
+  for (let ms = 0; ms < 100; ms += 1)
+    file.span({ process: 1, thread: 1 }, `span ${ms}`, ms, ms + 1, { ms });
   await file.close();
   const content = readFileSync(path, 'utf8');
   const names = (JSON.parse(content) as { name: string }[]).map(({ name }) => name);
-  assert.deepEqual(names, ['trace-started', ...Array.from({ length: 20 }, (_, index) => `span ${index}`), 'trace-full']);
+  assert.deepEqual(names, [
+    'trace-started',
+    ...Array.from({ length: 20 }, (_, index) => `span ${index}`),
+    'trace-full',
+  ]);
   assert.equal(told.length, 1);
   assert.match(told[0]!, /full \(20 events\)/);
 });
@@ -34,7 +44,8 @@ test('events are written while the run goes on, and many of them at once', async
     },
   };
   const file = createTraceFile(path, { clock, log, maximumEvents: 100_000 });
-  const written = (): number => (existsSync(path) ? readFileSync(path, 'utf8').split('"span"').length - 1 : 0);
+  const written = (): number =>
+    existsSync(path) ? readFileSync(path, 'utf8').split('"span"').length - 1 : 0;
   const settle = async (count: number): Promise<void> => {
     while (written() < count) {
       for (const act of due) {
@@ -46,7 +57,8 @@ test('events are written while the run goes on, and many of them at once', async
   };
   file.span({ process: 1, thread: 1 }, 'span', 0, 1);
   await settle(1);
-  for (let index = 0; index < 5000; index += 1) file.span({ process: 1, thread: 1 }, 'span', index, index + 1);
+  for (let index = 0; index < 5000; index += 1)
+    file.span({ process: 1, thread: 1 }, 'span', index, index + 1);
   await settle(5001);
   await file.close();
   assert.equal((JSON.parse(readFileSync(path, 'utf8')) as object[]).length, 5002);

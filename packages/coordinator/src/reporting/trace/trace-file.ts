@@ -1,4 +1,7 @@
-/** A file of spans on lanes, in the JSON array format of Chrome's trace viewer and Perfetto. They also read one without an end. */
+/**
+ * A file of spans on lanes, in the JSON array format of Chrome's trace viewer and Perfetto. They
+ * also read one without an end.
+ */
 import type { Clock, Log, Timer } from '@lockstep/shared';
 import { createExpendableFile } from '../../storage/disk/expendable-file.ts';
 
@@ -17,22 +20,47 @@ export interface TraceFileOptions {
   readonly maximumEvents?: number;
 }
 
-/** Most events in a file: 100 MB, which viewers still open with ease, or a million steps with four workers. */
+/**
+ * Most events in a file: 100 MB, which viewers still open with ease, or a million steps with four
+ * workers.
+ */
 const usualEvents = 1_000_000;
 
-/** Longest time that events wait to be written. To serialise them together takes a third of the time. */
+/**
+ * Longest time that events wait to be written. To serialise them together takes a third of the
+ * time.
+ */
 const batchMs = 1000;
-/** Most events that wait to be written. With more, the garbage collector would move them to memory that it collects rarely. */
+/**
+ * Most events that wait to be written. With more, the garbage collector would move them to memory
+ * that it collects rarely.
+ */
 const batchEvents = 256;
 
 /** Creates a trace file. All times in calls are the coordinator's, in milliseconds. */
-export function createTraceFile(path: string, { clock, log, maximumEvents = usualEvents }: TraceFileOptions) {
+export function createTraceFile(
+  path: string,
+  { clock, log, maximumEvents = usualEvents }: TraceFileOptions,
+) {
   const originMs = clock.nowMs();
   const startedAt = new Date().toISOString();
   const lost = (reason: string): void =>
-    log.warn(`Some of the trace is lost, and training goes on: ${path} cannot be written (${reason}).`);
-  const first = { name: 'trace-started', ph: 'i', s: 'g', ts: 0, pid: 1, tid: 1, args: { startedAt } };
-  const file = createExpendableFile(path, { beginning: () => Buffer.from(`[\n${JSON.stringify(first)}`), lost });
+    log.warn(
+      `Some of the trace is lost, and training goes on: ${path} cannot be written (${reason}).`,
+    );
+  const first = {
+    name: 'trace-started',
+    ph: 'i',
+    s: 'g',
+    ts: 0,
+    pid: 1,
+    tid: 1,
+    args: { startedAt },
+  };
+  const file = createExpendableFile(path, {
+    beginning: () => Buffer.from(`[\n${JSON.stringify(first)}`),
+    lost,
+  });
   let batch: object[] = [];
   let timer: Timer | undefined;
   let events = 0;
@@ -48,16 +76,37 @@ export function createTraceFile(path: string, { clock, log, maximumEvents = usua
     if (events > maximumEvents) return;
     events += 1;
     const isFull = events > maximumEvents;
-    batch.push(isFull ? { name: 'trace-full', ph: 'i', s: 'g', ts: microseconds(clock.nowMs()), pid: 1, tid: 1 } : event);
-    if (isFull) log.warn(`The trace is full (${maximumEvents} events) and ends here; training goes on: ${path}`);
+    batch.push(
+      isFull
+        ? { name: 'trace-full', ph: 'i', s: 'g', ts: microseconds(clock.nowMs()), pid: 1, tid: 1 }
+        : event,
+    );
+    if (isFull)
+      log.warn(
+        `The trace is full (${maximumEvents} events) and ends here; training goes on: ${path}`,
+      );
     if (batch.length >= batchEvents) flush();
     else timer ??= clock.after(batchMs, flush);
   }
   return {
-    span({ process, thread }: Lane, name: string, startMs: number, endMs: number, args?: Arguments): void {
+    span(
+      { process, thread }: Lane,
+      name: string,
+      startMs: number,
+      endMs: number,
+      args?: Arguments,
+    ): void {
       // The end is rounded, not the duration: spans then nest as the times do.
       const ts = microseconds(startMs);
-      write({ name, ph: 'X', ts, dur: Math.max(0, microseconds(endMs) - ts), pid: process, tid: thread, args });
+      write({
+        name,
+        ph: 'X',
+        ts,
+        dur: Math.max(0, microseconds(endMs) - ts),
+        pid: process,
+        tid: thread,
+        args,
+      });
     },
     instant({ process, thread }: Lane, name: string, atMs: number, args?: Arguments): void {
       write({ name, ph: 'i', s: 'p', ts: microseconds(atMs), pid: process, tid: thread, args });
@@ -67,7 +116,13 @@ export function createTraceFile(path: string, { clock, log, maximumEvents = usua
       write({ name: 'process_name', ph: 'M', pid: process, args: { name } });
       write({ name: 'process_sort_index', ph: 'M', pid: process, args: { sort_index: process } });
       for (const [index, thread] of threads.entries())
-        write({ name: 'thread_name', ph: 'M', pid: process, tid: index + 1, args: { name: thread } });
+        write({
+          name: 'thread_name',
+          ph: 'M',
+          pid: process,
+          tid: index + 1,
+          args: { name: thread },
+        });
     },
     async close(): Promise<void> {
       flush();

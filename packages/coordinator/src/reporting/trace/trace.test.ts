@@ -16,7 +16,10 @@ interface Span {
   readonly dur: number;
 }
 
-const plan = { term: 1, phases: [{ name: 'only', updates: 'network', repeat: 1 }] } as unknown as Plan;
+const plan = {
+  term: 1,
+  phases: [{ name: 'only', updates: 'network', repeat: 1 }],
+} as unknown as Plan;
 const fence = { runId: 'r', term: 1, peer: 'p', round: 0 };
 const hello = { type: 'hello', peer: 'p', name: 'worker-a' } as unknown as Event;
 const settle: Effect = { do: 'settle', peer: 'p', carrier: 'inline' };
@@ -43,10 +46,20 @@ const result = (workId: number): Event => ({
   outcomes: [],
   computeSeconds: 0.02,
   payload: undefined,
-  times: { received: 1012, started: 1012, weights: 1013, shards: [1034], computed: 1034, sent: 1035 },
+  times: {
+    received: 1012,
+    started: 1012,
+    weights: 1013,
+    shards: [1034],
+    computed: 1034,
+    sent: 1035,
+  },
 });
 
-async function spansOf(t: Parameters<typeof scratchDirectory>[0], play: (trace: ReturnType<typeof createTrace>) => void): Promise<Span[]> {
+async function spansOf(
+  t: Parameters<typeof scratchDirectory>[0],
+  play: (trace: ReturnType<typeof createTrace>) => void,
+): Promise<Span[]> {
   const directory = scratchDirectory(t);
   const clock: Clock = { ...systemClock, nowMs: () => 0 };
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
@@ -55,7 +68,9 @@ async function spansOf(t: Parameters<typeof scratchDirectory>[0], play: (trace: 
   trace.effect(settle, 1, 1);
   play(trace);
   await trace.close();
-  return (JSON.parse(readFileSync(join(directory, 'trace.json'), 'utf8')) as (Span & { ph: string })[]).filter(({ ph }) => ph === 'X');
+  return (
+    JSON.parse(readFileSync(join(directory, 'trace.json'), 'utf8')) as (Span & { ph: string })[]
+  ).filter(({ ph }) => ph === 'X');
 }
 
 test('a worker that has read its order before the coordinator goes on is not shown after its answer came', async (t) => {
@@ -99,14 +114,30 @@ test('of a long run, the first hundred steps are shown and then the last ten of 
       trace.sending(atMs + 1);
       trace.effect({ ...(assign(step) as object), cursor } as Effect, atMs, atMs + 1);
       const received = atMs + 1002;
-      const times = { received, started: received, weights: received, shards: [received + 3], computed: received + 3, sent: received + 4 };
+      const times = {
+        received,
+        started: received,
+        weights: received,
+        shards: [received + 3],
+        computed: received + 3,
+        sent: received + 4,
+      };
       trace.event({ ...result(step), times } as Event, atMs + 7);
-      trace.effect({ do: 'commit', cursor, isBeingSent: false, isNormInBlocks: false, heldMs: 0 }, atMs + 7, atMs + 8);
-      trace.effect({ do: 'complete-step', cursor: { ...cursor, step: step + 1 } }, atMs + 9, atMs + 9);
+      trace.effect(
+        { do: 'commit', cursor, isBeingSent: false, isNormInBlocks: false, heldMs: 0 },
+        atMs + 7,
+        atMs + 8,
+      );
+      trace.effect(
+        { do: 'complete-step', cursor: { ...cursor, step: step + 1 } },
+        atMs + 9,
+        atMs + 9,
+      );
     }
   });
   const shown = Array.from({ length: 100 }, (_, index) => index + 1);
-  for (const last of [1000, 2000]) for (let step = last - 9; step <= last; step += 1) shown.push(step);
+  for (const last of [1000, 2000])
+    for (let step = last - 9; step <= last; step += 1) shown.push(step);
   assert.deepEqual(timed, shown);
   const named = (pattern: RegExp) => spans.filter(({ name }) => pattern.test(name));
   assert.deepEqual(
@@ -121,5 +152,9 @@ test('of a long run, the first hundred steps are shown and then the last ten of 
       ['steps 1001 to 1990, not shown', 9_900_000],
     ],
   );
-  assert.ok(Math.max(...spans.filter(({ name, pid }) => name === 'wait' && pid === 2).map(({ dur }) => dur)) < 10_000);
+  assert.ok(
+    Math.max(
+      ...spans.filter(({ name, pid }) => name === 'wait' && pid === 2).map(({ dur }) => dur),
+    ) < 10_000,
+  );
 });

@@ -1,4 +1,7 @@
-/** The timeline of a run, for `--trace`: the work of the coordinator and of every worker on one clock. docs/guides/monitoring.md explains the lanes. */
+/**
+ * The timeline of a run, for `--trace`: the work of the coordinator and of every worker on one
+ * clock. docs/guides/monitoring.md explains the lanes.
+ */
 import { join } from 'node:path';
 import type { Clock, Log, PeerId } from '@lockstep/shared';
 import type { Effect } from '../../training/core/events.ts';
@@ -16,8 +19,9 @@ export interface TraceOptions {
 }
 
 /**
- * Number of steps at the start that the timeline shows in full. Every span costs the coordinator time, and a long run repeats itself: after
- * the first hundred steps, the last ten of every thousand are shown. Grids, evaluations and events are always shown.
+ * Number of steps at the start that the timeline shows in full. Every span costs the coordinator
+ * time, and a long run repeats itself: after the first hundred steps, the last ten of every
+ * thousand are shown. Grids, evaluations and events are always shown.
  */
 const firstSteps = 100;
 const everySteps = 1000;
@@ -49,7 +53,8 @@ export function createTrace({ plan, directory, clock, log }: TraceOptions): Trac
     startStep ??= cursor.step;
     const done = cursor.step - startStep;
     const wasShowing = isShowing;
-    isShowing = task !== 'gradient' || done < firstSteps || done % everySteps >= everySteps - shownSteps;
+    isShowing =
+      task !== 'gradient' || done < firstSteps || done % everySteps >= everySteps - shownSteps;
     if (isShowing && !wasShowing) workers.resume();
     if (task === 'gradient') rounds.show(isShowing, cursor.step, atMs);
   }
@@ -75,18 +80,34 @@ export function createTrace({ plan, directory, clock, log }: TraceOptions): Trac
 }
 
 /** Adds the work of the coordinator's event loop to the timeline. */
-function traceLoop(file: TraceFile, effect: Effect, startMs: number, endMs: number, nameOf: (peer: PeerId) => string): void {
+function traceLoop(
+  file: TraceFile,
+  effect: Effect,
+  startMs: number,
+  endMs: number,
+  nameOf: (peer: PeerId) => string,
+): void {
   switch (effect.do) {
     case 'assign': {
       const { to, workId, shards, sends } = effect;
-      return file.span(loop, 'assign', startMs, endMs, { worker: nameOf(to), workId, shards, sends });
+      return file.span(loop, 'assign', startMs, endMs, {
+        worker: nameOf(to),
+        workId,
+        shards,
+        sends,
+      });
     }
     case 'accept':
-      return file.span(loop, 'reduce', startMs, endMs, { shards: effect.outcomes.map(({ shard }) => shard) });
+      return file.span(loop, 'reduce', startMs, endMs, {
+        shards: effect.outcomes.map(({ shard }) => shard),
+      });
     case 'commit':
       return file.span(loop, 'apply', startMs, endMs, { round: effect.cursor.round });
     case 'lend':
-      return file.span(loop, 'lend', startMs, endMs, { worker: nameOf(effect.to), sendsModel: effect.sendsModel });
+      return file.span(loop, 'lend', startMs, endMs, {
+        worker: nameOf(effect.to),
+        sendsModel: effect.sendsModel,
+      });
     case 'feed':
       return file.span(loop, 'hand out', startMs, endMs, { round: effect.cursor.round });
     case 'take-back':

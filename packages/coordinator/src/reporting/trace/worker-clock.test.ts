@@ -3,11 +3,25 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { createWorkerClock, type Exchange } from './worker-clock.ts';
 
-/** A worker whose clock is ahead by `offsetMs`: messages take so long there and back, computing so long between. */
-function exchangeAt(sentMs: number, offsetMs: number, thereMs: number, computeMs: number, backMs: number): Exchange {
+/**
+ * A worker whose clock is ahead by `offsetMs`: messages take so long there and back, computing so
+ * long between.
+ */
+function exchangeAt(
+  sentMs: number,
+  offsetMs: number,
+  thereMs: number,
+  computeMs: number,
+  backMs: number,
+): Exchange {
   const workReceivedMs = sentMs + thereMs + offsetMs;
   const resultSentMs = workReceivedMs + computeMs;
-  return { workSentMs: sentMs, workReceivedMs, resultSentMs, resultReceivedMs: resultSentMs - offsetMs + backMs };
+  return {
+    workSentMs: sentMs,
+    workReceivedMs,
+    resultSentMs,
+    resultReceivedMs: resultSentMs - offsetMs + backMs,
+  };
 }
 
 test('equal ways give the exact offset, and later, uneven ones do not spoil it', () => {

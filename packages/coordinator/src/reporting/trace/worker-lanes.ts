@@ -26,7 +26,10 @@ export function createWorkerLanes(file: TraceFile, { term }: Plan) {
   let sendingMs = 0;
   /** When the last rounds of a loan were handed out, by round. */
   const fedMs = new Map<number, number>();
-  /** Returns the number of a worker's group of lanes. A worker that is started again goes on in its group. */
+  /**
+   * Returns the number of a worker's group of lanes. A worker that is started again goes on in its
+   * group.
+   */
   function groupOf(name: string): number {
     const process = groups.get(name) ?? groups.size + 2;
     if (!groups.has(name)) file.group(process, name, ['work', 'link']);
@@ -35,7 +38,10 @@ export function createWorkerLanes(file: TraceFile, { term }: Plan) {
   }
   return {
     nameOf: (peer: PeerId): string => peers.get(peer)?.name ?? peer,
-    /** Shows what a worker did for the WORK message that the event answers, and returns its name; undefined for other events. */
+    /**
+     * Shows what a worker did for the WORK message that the event answers, and returns its name;
+     * undefined for other events.
+     */
     event(event: Event, atMs: number): string | undefined {
       if (event.type === 'hello') {
         const clock = peers.get(event.peer)?.clock ?? createWorkerClock();
@@ -46,8 +52,10 @@ export function createWorkerLanes(file: TraceFile, { term }: Plan) {
       const peer = peers.get(event.from);
       if (event.type === 'report') {
         const sentMs = fedMs.get(event.round);
-        if (event.term !== term || peer?.process === undefined || sentMs === undefined) return undefined;
-        if (event.times !== undefined) traceRound(file, peer, event, event.times, { sentMs, arrivedMs: atMs });
+        if (event.term !== term || peer?.process === undefined || sentMs === undefined)
+          return undefined;
+        if (event.times !== undefined)
+          traceRound(file, peer, event, event.times, { sentMs, arrivedMs: atMs });
         return peer.name;
       }
       if (event.term !== term || peer?.work?.workId !== event.workId) return undefined;
@@ -55,7 +63,10 @@ export function createWorkerLanes(file: TraceFile, { term }: Plan) {
       peer.work = undefined;
       return peer.name;
     },
-    /** Shows workers again after steps that were left out: nothing is known of the time since their last results. */
+    /**
+     * Shows workers again after steps that were left out: nothing is known of the time since their
+     * last results.
+     */
     resume: () => peers.forEach((peer) => void (peer.answeredMs = undefined)),
     sending(atMs: number): void {
       sendingMs = atMs;
@@ -80,15 +91,30 @@ export function createWorkerLanes(file: TraceFile, { term }: Plan) {
   };
 }
 
-function traceWork(file: TraceFile, peer: Peer, work: Assigned, times: WorkTimes, arrivedMs: number): void {
+function traceWork(
+  file: TraceFile,
+  peer: Peer,
+  work: Assigned,
+  times: WorkTimes,
+  arrivedMs: number,
+): void {
   const { sentMs, workId, task, cursor, sends } = work;
-  const bounds = { workSentMs: sentMs, workReceivedMs: times.received, resultSentMs: times.sent, resultReceivedMs: arrivedMs };
+  const bounds = {
+    workSentMs: sentMs,
+    workReceivedMs: times.received,
+    resultSentMs: times.sent,
+    resultReceivedMs: arrivedMs,
+  };
   const offsetMs = peer.clock.offsetMs(bounds);
   const at = (workerMs: number): number => workerMs - offsetMs;
   const [lane, link] = [1, 2].map((thread) => ({ process: peer.process!, thread })) as [Lane, Lane];
-  const span = (name: string, fromMs: number, toMs: number, args?: Arguments): void => file.span(lane, name, at(fromMs), at(toMs), args);
+  const span = (name: string, fromMs: number, toMs: number, args?: Arguments): void =>
+    file.span(lane, name, at(fromMs), at(toMs), args);
 
-  file.span(link, sends.length === 0 ? 'WORK' : 'WORK with weights', sentMs, at(times.received), { workId, sends });
+  file.span(link, sends.length === 0 ? 'WORK' : 'WORK with weights', sentMs, at(times.received), {
+    workId,
+    sends,
+  });
   file.span(link, 'RESULT', at(times.sent), arrivedMs, { workId });
   if (peer.answeredMs !== undefined) file.span(lane, 'wait', peer.answeredMs, at(times.received));
   peer.answeredMs = at(times.sent);
@@ -96,12 +122,22 @@ function traceWork(file: TraceFile, peer: Peer, work: Assigned, times: WorkTimes
   span('weights', times.started, times.weights, { sends });
   span('compute', times.weights, times.computed);
   const shards = work.shards.toSorted((left, right) => left - right);
-  for (const [index, doneMs] of times.shards.entries()) span(`shard ${shards[index]}`, times.shards[index - 1] ?? times.weights, doneMs);
+  for (const [index, doneMs] of times.shards.entries())
+    span(`shard ${shards[index]}`, times.shards[index - 1] ?? times.weights, doneMs);
   span('send', times.computed, times.sent);
 }
 
-/** A round of a loan. Its ROUND has left some rounds before, so the lane of messages would show nothing that anybody waits for. */
-function traceRound(file: TraceFile, peer: Peer, report: RoundReport, times: WorkTimes, way: { sentMs: number; arrivedMs: number }): void {
+/**
+ * A round of a loan. Its ROUND has left some rounds before, so the lane of messages would show
+ * nothing that anybody waits for.
+ */
+function traceRound(
+  file: TraceFile,
+  peer: Peer,
+  report: RoundReport,
+  times: WorkTimes,
+  way: { sentMs: number; arrivedMs: number },
+): void {
   const { received, started, computed, exchanged = computed, sent } = times;
   const offsetMs = peer.clock.offsetMs({
     workSentMs: way.sentMs,
@@ -109,11 +145,16 @@ function traceRound(file: TraceFile, peer: Peer, report: RoundReport, times: Wor
     resultSentMs: sent,
     resultReceivedMs: way.arrivedMs,
   });
-  // The offset is corrected with every message, and rounds follow each other closely: none may begin before the last one has ended.
-  const at = (workerMs: number): number => Math.max(workerMs - offsetMs, peer.answeredMs ?? -Infinity);
+  // The offset is corrected with every message, and rounds follow each other closely: none may
+  // begin before the last one has ended.
+  const at = (workerMs: number): number =>
+    Math.max(workerMs - offsetMs, peer.answeredMs ?? -Infinity);
   const lane = { process: peer.process!, thread: 1 };
   if (peer.answeredMs !== undefined) file.span(lane, 'wait', peer.answeredMs, at(started));
-  file.span(lane, `round ${report.round}`, at(started), at(sent), { loan: report.loan, shards: report.shards });
+  file.span(lane, `round ${report.round}`, at(started), at(sent), {
+    loan: report.loan,
+    shards: report.shards,
+  });
   file.span(lane, 'compute', at(started), at(computed));
   file.span(lane, 'exchange', at(computed), at(exchanged), { sentBytes: report.sentBytes });
   file.span(lane, 'apply', at(exchanged), at(sent));

@@ -17,9 +17,16 @@ import {
 } from '@lockstep/shared';
 import { keyFilesIn } from './run-keys.ts';
 
-const isName = matching(/^(?!coordinator$)[\w.-]{1,64}$/, "up to 64 letters, digits, '.', '_' and '-', but not 'coordinator'");
+const isName = matching(
+  /^(?!coordinator$)[\w.-]{1,64}$/,
+  "up to 64 letters, digits, '.', '_' and '-', but not 'coordinator'",
+);
 const table = {
-  keys: { default: 'keys', describe: 'Directory of the keys, which is made if there is none', check: filePath },
+  keys: {
+    default: 'keys',
+    describe: 'Directory of the keys, which is made if there is none',
+    check: filePath,
+  },
   worker: {
     defaultDescription: 'worker, if there is no key of a worker yet',
     describe: 'Names of keys to make for workers. Several workers may use one key',
@@ -29,10 +36,14 @@ const table = {
 } as const;
 const usage = {
   name: 'coordinator keys',
-  purpose: 'Makes keys, with which a coordinator and its workers recognize each other and encrypt their messages.',
+  purpose:
+    'Makes keys, with which a coordinator and its workers recognize each other and encrypt their messages.',
   examples: [
     ['coordinator keys', 'make keys/ with coordinator.key, worker.key and authorized-workers'],
-    ['coordinator keys --worker host-1 host-2', 'make one more key for each of two hosts, which can be revoked one by one'],
+    [
+      'coordinator keys --worker host-1 host-2',
+      'make one more key for each of two hosts, which can be revoked one by one',
+    ],
   ],
 } as const;
 
@@ -43,16 +54,22 @@ export async function makeKeys(argv: readonly string[]): Promise<number> {
   const directory = options.keys;
   const files = keyFilesIn(directory);
   await onDisk(directory, () => mkdir(directory, { recursive: true, mode: 0o700 }));
-  if (!(await exists(files.coordinator))) await writeNew(files.coordinator, coordinatorKeyText(createKeyPair()));
+  if (!(await exists(files.coordinator)))
+    await writeNew(files.coordinator, coordinatorKeyText(createKeyPair()));
   if (!(await exists(files.authorized))) await writeNew(files.authorized, listHeading);
-  if (!(await exists(files.token))) await writeNew(files.token, `${randomBytes(32).toString('base64url')}\n`);
+  if (!(await exists(files.token)))
+    await writeNew(files.token, `${randomBytes(32).toString('base64url')}\n`);
   const { publicKey: serverKey } = await readCoordinatorKey(files.coordinator);
   const known = await readAuthorizedWorkers(files.authorized);
   const names = options.worker ?? (known.size === 0 ? ['worker'] : []);
   const taken = new Set(known.values());
   for (const name of names) {
     const remedy = `remove its line and ${files.worker(name)} first`;
-    if (taken.has(name)) throw new LockstepError('usage', `${files.authorized} has a worker '${name}' already: ${remedy}.`);
+    if (taken.has(name))
+      throw new LockstepError(
+        'usage',
+        `${files.authorized} has a worker '${name}' already: ${remedy}.`,
+      );
     if (await exists(files.worker(name)))
       throw new LockstepError(
         'disk',
@@ -62,7 +79,9 @@ export async function makeKeys(argv: readonly string[]): Promise<number> {
     const pair = createKeyPair();
     // The list comes last, so that every key on it has a file.
     await writeNew(files.worker(name), workerKeyText({ ...pair, serverKey }));
-    await onDisk(files.authorized, () => appendFile(files.authorized, `${name} ${pair.publicKey}\n`));
+    await onDisk(files.authorized, () =>
+      appendFile(files.authorized, `${name} ${pair.publicKey}\n`),
+    );
   }
   process.stdout
     .write(`Keys are in ${directory}. Give the coordinator --keys ${directory}, and each worker --key and its own copy of ${files.worker(names[0] ?? 'NAME')}.
@@ -71,7 +90,10 @@ Whoever has that file can join. To revoke it, remove its line from ${files.autho
   return 0;
 }
 
-/** Writes a new file that only this user can read. Never replaces a key that is in use, and never leaves half of one. */
+/**
+ * Writes a new file that only this user can read. Never replaces a key that is in use, and never
+ * leaves half of one.
+ */
 async function writeNew(path: string, content: string): Promise<void> {
   await onDisk(path, async () => {
     try {

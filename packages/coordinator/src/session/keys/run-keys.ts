@@ -10,7 +10,10 @@ import {
   workerKeyText,
 } from '@lockstep/shared';
 
-/** Paths of the files in a directory of keys: those of the coordinator and its workers, and the token of the HTTP port. */
+/**
+ * Paths of the files in a directory of keys: those of the coordinator and its workers, and the
+ * token of the HTTP port.
+ */
 export const keyFilesIn = (directory: string) => ({
   coordinator: join(directory, 'coordinator.key'),
   authorized: join(directory, 'authorized-workers'),
@@ -22,7 +25,10 @@ const maximumListed = 10;
 
 export type RunKeys = Awaited<ReturnType<typeof openRunKeys>>;
 
-/** How often the list of keys is checked. Events would get lost on network file systems, and where Kubernetes swaps a directory. */
+/**
+ * How often the list of keys is checked. Events would get lost on network file systems, and where
+ * Kubernetes swaps a directory.
+ */
 const lookEveryMs = 1000;
 
 export async function openRunKeys(directory: string, log: Log) {
@@ -37,7 +43,9 @@ export async function openRunKeys(directory: string, log: Log) {
       authorized = await readAuthorizedWorkers(files.authorized);
     } catch (error) {
       // It may be in the middle of being replaced. To revoke all keys, leave an empty list.
-      return log.error(`${(error as Error).message} Until then, the keys that were on the list before stay valid.`);
+      return log.error(
+        `${(error as Error).message} Until then, the keys that were on the list before stay valid.`,
+      );
     }
     const gone = [...before].filter(([key]) => !authorized.has(key)).map(([, name]) => name);
     const added = [...authorized].filter(([key]) => !before.has(key)).map(([, name]) => name);
@@ -50,12 +58,25 @@ export async function openRunKeys(directory: string, log: Log) {
   }
 
   return {
-    server: { secretKey, allows: (key: string) => authorized.has(key) || key === spawned.publicKey },
-    /** The text of a key file for the workers that this coordinator starts. It is never written to a file. */
+    server: {
+      secretKey,
+      allows: (key: string) => authorized.has(key) || key === spawned.publicKey,
+    },
+    /**
+     * The text of a key file for the workers that this coordinator starts. It is never written to a
+     * file.
+     */
     spawned: workerKeyText(spawned),
-    /** Reads the list of workers' keys again whenever its file has changed, and calls `revoked` if keys were removed from it. */
+    /**
+     * Reads the list of workers' keys again whenever its file has changed, and calls `revoked` if
+     * keys were removed from it.
+     */
     watch: (revoked: () => void) =>
-      void watchFile(files.authorized, { interval: lookEveryMs, persistent: false }, () => void readAgain(revoked)),
+      void watchFile(
+        files.authorized,
+        { interval: lookEveryMs, persistent: false },
+        () => void readAgain(revoked),
+      ),
     close: () => unwatchFile(files.authorized),
   };
 }

@@ -20,22 +20,32 @@ async function withFault(code: string): Promise<NodeJS.ProcessEnv> {
 
 describe('the check of a backend', () => {
   test("repeats the worker's own sentence", async () => {
-    assert.match((await whyNot('cuda', { PATH: folder })) ?? '', /^No NVIDIA GPU can be used: nvidia-smi is not on the PATH\./);
+    assert.match(
+      (await whyNot('cuda', { PATH: folder })) ?? '',
+      /^No NVIDIA GPU can be used: nvidia-smi is not on the PATH\./,
+    );
   });
 
   test('says nothing about one that works', async () => {
     assert.equal(await whyNot('wasm', process.env), undefined);
   });
 
-  test('survives a library that crashes', { skip: process.platform === 'win32' && 'needs signals' }, async () => {
-    assert.equal(
-      await whyNot('cuda', await withFault("process.kill(process.pid, 'SIGSEGV');")),
-      "Backend cuda ended its check with SIGSEGV; 'npx --no -- worker --backend cuda' shows more.",
-    );
-  });
+  test(
+    'survives a library that crashes',
+    { skip: process.platform === 'win32' && 'needs signals' },
+    async () => {
+      assert.equal(
+        await whyNot('cuda', await withFault("process.kill(process.pid, 'SIGSEGV');")),
+        "Backend cuda ended its check with SIGSEGV; 'npx --no -- worker --backend cuda' shows more.",
+      );
+    },
+  );
 
   test('does not wait for ever for a library that hangs', async () => {
     const hangs = await withFault('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);');
-    assert.match((await whyNot('cuda', hangs, 200)) ?? '', /^Backend cuda did not load within 0\.2 seconds; /);
+    assert.match(
+      (await whyNot('cuda', hangs, 200)) ?? '',
+      /^Backend cuda did not load within 0\.2 seconds; /,
+    );
   });
 });

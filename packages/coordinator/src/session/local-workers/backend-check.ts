@@ -1,11 +1,17 @@
-/** Tries whether a backend works on this machine, in a process of its own: the coordinator loads no TensorFlow. */
+/**
+ * Tries whether a backend works on this machine, in a process of its own: the coordinator loads no
+ * TensorFlow.
+ */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { backendNames, commandFor } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { workerFile } from './worker-package.ts';
 
-/** How long the check of a backend may take. CUDA's libraries have gigabytes, and may come from a cold disk. A driver may hang. */
+/**
+ * How long the check of a backend may take. CUDA's libraries have gigabytes, and may come from a
+ * cold disk. A driver may hang.
+ */
 const defaultTimeoutMs = 60_000;
 
 export interface BackendCheck {
@@ -23,19 +29,26 @@ export interface BackendFinding {
   readonly device?: string;
   /** The version of TensorFlow, if the backend uses it. */
   readonly tensorflow?: string;
-  /** Identifies what the backend computes: equal on devices that compute the same bits. Only with `trains`. */
+  /**
+   * Identifies what the backend computes: equal on devices that compute the same bits. Only with
+   * `trains`.
+   */
   readonly fingerprint?: string;
 }
 
 export async function checkBackend(backend: string, check: BackendCheck): Promise<BackendFinding> {
   const { environment, gpu = '', trains = false, timeoutMs = defaultTimeoutMs } = check;
-  const child = fork(workerFile('dist', 'bundle', 'check-backend.js'), [backend, gpu, ...(trains ? ['train'] : [])], {
-    env: environment,
-    execArgv: [],
-    stdio: 'ignore',
-    timeout: timeoutMs,
-    killSignal: 'SIGKILL',
-  });
+  const child = fork(
+    workerFile('dist', 'bundle', 'check-backend.js'),
+    [backend, gpu, ...(trains ? ['train'] : [])],
+    {
+      env: environment,
+      execArgv: [],
+      stdio: 'ignore',
+      timeout: timeoutMs,
+      killSignal: 'SIGKILL',
+    },
+  );
   let answer: BackendFinding | undefined;
   child.once('message', (message) => (answer = message as BackendFinding));
   // 'close' follows the last message; 'exit' may come before it.
@@ -44,15 +57,26 @@ export async function checkBackend(backend: string, check: BackendCheck): Promis
   const how = child.killed
     ? `did not ${trains ? 'train' : 'load'} within ${timeoutMs / 1000} seconds`
     : `ended its check with ${signal ?? `exit code ${code}`}`;
-  return { reason: `Backend ${backend} ${how}; '${commandFor('worker')} --backend ${backend}' shows more.` };
+  return {
+    reason: `Backend ${backend} ${how}; '${commandFor('worker')} --backend ${backend}' shows more.`,
+  };
 }
 
 /** Why a backend does not load on this machine, in a sentence; undefined if it does. */
-export async function whyNot(backend: string, environment: NodeJS.ProcessEnv, timeoutMs?: number): Promise<string | undefined> {
-  return (await checkBackend(backend, { environment, ...(timeoutMs === undefined ? {} : { timeoutMs }) })).reason;
+export async function whyNot(
+  backend: string,
+  environment: NodeJS.ProcessEnv,
+  timeoutMs?: number,
+): Promise<string | undefined> {
+  return (
+    await checkBackend(backend, { environment, ...(timeoutMs === undefined ? {} : { timeoutMs }) })
+  ).reason;
 }
 
-/** Resolves `--backend auto` for a run that is resumed or repeated, to the backend that computed it: others give other last bits. */
+/**
+ * Resolves `--backend auto` for a run that is resumed or repeated, to the backend that computed it:
+ * others give other last bits.
+ */
 export async function chooseBackend(
   { backend, spawn }: Pick<Options, 'backend' | 'spawn'>,
   known: { readonly checkpoint: string | undefined; readonly config: string | undefined },
@@ -62,10 +86,13 @@ export async function chooseBackend(
   if (backend !== 'auto' || !spawn) return backend;
   const named = backendNames.find((name) => name === (known.checkpoint ?? known.config));
   if (named === undefined) return 'auto';
-  // Not checked: no other backend gives the checkpoint's fingerprint, which a resumed run must have.
+  // Not checked: no other backend gives the checkpoint's fingerprint, which a resumed run must
+  // have.
   if (known.checkpoint !== undefined) return named;
   const reason = await check(named, process.env);
   if (reason === undefined) return named;
-  say(`The run was started with --backend ${named}, which does not work here, so another one is chosen: ${reason}`);
+  say(
+    `The run was started with --backend ${named}, which does not work here, so another one is chosen: ${reason}`,
+  );
   return 'auto';
 }

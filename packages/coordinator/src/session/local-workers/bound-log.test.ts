@@ -27,7 +27,10 @@ test('a log that is too long is cut to a sentence and its last lines, while its 
     await boundLog(path, limits);
     write(2);
     const [sentence, ...lines] = (await readFile(path, 'utf8')).trimEnd().split('\n');
-    assert.match(sentence!, /^\(This log had \d+ bytes and was cut at \S+\. Its last lines follow\.\)$/);
+    assert.match(
+      sentence!,
+      /^\(This log had \d+ bytes and was cut at \S+\. Its last lines follow\.\)$/,
+    );
     assert.ok(lines.length > 5 && lines.length < 20, `${lines.length} lines`);
     assert.deepEqual(
       lines,

@@ -4,7 +4,10 @@ import { whyNot } from './backend-check.ts';
 
 const levels = { missing: 'debug', broken: 'warn', slow: 'warn' } as const;
 
-/** The GPUs for spawned workers, one each. For `auto`: none, and a warning says why, unless cuda works and there are enough for all. */
+/**
+ * The GPUs for spawned workers, one each. For `auto`: none, and a warning says why, unless cuda
+ * works and there are enough for all.
+ */
 export async function gpusForWorkers(
   { backend, workers }: Pick<Options, 'backend' | 'workers'>,
   environment: NodeJS.ProcessEnv,
@@ -14,18 +17,27 @@ export async function gpusForWorkers(
   if (backend !== 'auto') return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment) : [];
   const gpus = await gpusIfListed(environment, log);
   if (gpus.length === 0) return [];
-  const reasons = [tooFew(gpus.length, workers), await check('cuda', environment)].filter((reason) => reason !== undefined);
+  const reasons = [tooFew(gpus.length, workers), await check('cuda', environment)].filter(
+    (reason) => reason !== undefined,
+  );
   if (reasons.length === 0) return gpus;
   log.warn(`Workers run on the CPU: ${reasons.join(' ')}`);
   return [];
 }
 
-/** The largest group of GPUs with the same name: others would compute other bits, and their workers would be refused. */
+/**
+ * The largest group of GPUs with the same name: others would compute other bits, and their workers
+ * would be refused.
+ */
 export function gpusOfOneModel(gpus: readonly Gpu[], log: Log): readonly Gpu[] {
-  const models = [...new Set(gpus.map(({ name }) => name))].map((model) => gpus.filter(({ name }) => name === model));
+  const models = [...new Set(gpus.map(({ name }) => name))].map((model) =>
+    gpus.filter(({ name }) => name === model),
+  );
   const [largest = []] = models.toSorted((a, b) => b.length - a.length);
   if (largest.length < gpus.length)
-    log.info(`Only the GPUs named ${largest[0]!.name} are used: other models compute other bits (--allow-mixed-numerics uses all).`);
+    log.info(
+      `Only the GPUs named ${largest[0]!.name} are used: other models compute other bits (--allow-mixed-numerics uses all).`,
+    );
   return largest;
 }
 

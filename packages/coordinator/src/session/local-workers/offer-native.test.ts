@@ -28,12 +28,17 @@ async function happenings(
   const seen: string[] = [];
   const note = (line: string): void => void seen.push(line);
   const confirm =
-    answer === undefined ? undefined : async (question: string) => seen.push(`ask ${/\d+ MB/.exec(question)![0]}`) > 0 && answer;
+    answer === undefined
+      ? undefined
+      : async (question: string) => seen.push(`ask ${/\d+ MB/.exec(question)![0]}`) > 0 && answer;
   const offer = createNativeOffer(
     { spawn: true, backend: 'auto', initFrom: undefined, steps: undefined, ...options },
     isNew,
     {
-      log: { info: (line) => note(/lockstep-native[^']*/.exec(line)![0]), warn: () => note('warn') },
+      log: {
+        info: (line) => note(/lockstep-native[^']*/.exec(line)![0]),
+        warn: () => note('warn'),
+      },
       confirm,
       stop: new Promise(() => {}),
     },
@@ -41,7 +46,8 @@ async function happenings(
       hasGpu: async () => hasGpu,
       isInstalled: (kind) => installed.includes(kind),
       downloadBytes: (kind) => (kind === 'cuda' ? 900e6 : 274e6),
-      install: async (kind) => seen.push(`install ${kind}`) > 0 && fails !== true && installed.push(kind) > 0,
+      install: async (kind) =>
+        seen.push(`install ${kind}`) > 0 && fails !== true && installed.push(kind) > 0,
     },
   );
   await offer.atStart();
@@ -52,21 +58,39 @@ async function happenings(
 
 test('a long run on wasm offers TensorFlow in a terminal, and names the command elsewhere', async () => {
   assert.equal(await happenings(long, { answer: true }), '|, ask 274 MB, install tensorflow');
-  assert.equal(await happenings(long, { answer: true, fails: true }), '|, ask 274 MB, install tensorflow, warn');
+  assert.equal(
+    await happenings(long, { answer: true, fails: true }),
+    '|, ask 274 MB, install tensorflow, warn',
+  );
   assert.equal(await happenings(long, { answer: false }), '|, ask 274 MB, lockstep-native');
   assert.equal(await happenings(long, {}), '|, lockstep-native');
   assert.equal(await happenings(work(1000, [128], 'int32'), {}), '|, lockstep-native');
 });
 
 test('a GPU, a pretrained model and a named backend are seen before the data is read, and nothing is offered twice', async () => {
-  assert.equal(await happenings(long, { answer: true, hasGpu: true }), 'ask 900 MB, install cuda, |');
-  assert.equal(await happenings(short, { answer: false, hasGpu: true }), 'ask 900 MB, lockstep-native --cuda, |');
-  assert.equal(await happenings(long, { answer: false, options: { initFrom: 'hf:a/b' } }), 'ask 274 MB, lockstep-native, |');
-  assert.equal(await happenings(short, { answer: true, options: { backend: 'tensorflow' } }), 'ask 274 MB, install tensorflow, |');
+  assert.equal(
+    await happenings(long, { answer: true, hasGpu: true }),
+    'ask 900 MB, install cuda, |',
+  );
+  assert.equal(
+    await happenings(short, { answer: false, hasGpu: true }),
+    'ask 900 MB, lockstep-native --cuda, |',
+  );
+  assert.equal(
+    await happenings(long, { answer: false, options: { initFrom: 'hf:a/b' } }),
+    'ask 274 MB, lockstep-native, |',
+  );
+  assert.equal(
+    await happenings(short, { answer: true, options: { backend: 'tensorflow' } }),
+    'ask 274 MB, install tensorflow, |',
+  );
 });
 
 test('nothing is said to who would gain nothing, or has chosen', async () => {
-  assert.equal(await happenings(short, { answer: true, options: { initFrom: 'hf:a/b', steps: 3 } }), '|');
+  assert.equal(
+    await happenings(short, { answer: true, options: { initFrom: 'hf:a/b', steps: 3 } }),
+    '|',
+  );
   for (const situation of [
     { installed: ['tensorflow'] },
     { installed: ['cuda'], hasGpu: true },
@@ -74,5 +98,9 @@ test('nothing is said to who would gain nothing, or has chosen', async () => {
     { options: { spawn: false }, hasGpu: true },
     { options: { backend: 'wasm' }, hasGpu: true },
   ] satisfies Situation[])
-    assert.equal(await happenings(long, { answer: true, ...situation }), '|', JSON.stringify(situation));
+    assert.equal(
+      await happenings(long, { answer: true, ...situation }),
+      '|',
+      JSON.stringify(situation),
+    );
 });

@@ -1,9 +1,17 @@
-/** Offers to download TensorFlow before a new run that would be slow without it. Where nobody can be asked, it names the command. */
+/**
+ * Offers to download TensorFlow before a new run that would be slow without it. Where nobody can be
+ * asked, it names the command.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { elementCount, type Log, sizeText, visibleGpus } from '@lockstep/shared';
-import { downloadBytes, isNativeInstalled, nativeCommand, type NativeKind } from '@lockstep/tensorflow';
+import {
+  downloadBytes,
+  isNativeInstalled,
+  nativeCommand,
+  type NativeKind,
+} from '@lockstep/tensorflow';
 import type { Options } from '../../options/option-table.ts';
 
 /** Asks the user for yes or no. */
@@ -12,11 +20,16 @@ export type Confirm = (question: string) => Promise<boolean>;
 interface Work {
   readonly totalSteps: number;
   readonly run: { readonly batchSize: number };
-  readonly dataset: { readonly fields: readonly { readonly shape: readonly number[]; readonly dtype: string }[] };
+  readonly dataset: {
+    readonly fields: readonly { readonly shape: readonly number[]; readonly dtype: string }[];
+  };
 }
 
 export interface NativeOffer {
-  /** For what is known before the data is read: a GPU, which decides the run's defaults; a backend by its name; a pretrained model. */
+  /**
+   * For what is known before the data is read: a GPU, which decides the run's defaults; a backend
+   * by its name; a pretrained model.
+   */
   atStart(): Promise<void>;
   /** For a run whose length is known. */
   before(work: Work): Promise<void>;
@@ -36,16 +49,27 @@ const thisMachine = {
   install: runInstaller,
 };
 
-/** A run that reads more values takes minutes on `wasm`. `digits`, which takes less than one, reads half as many. */
+/**
+ * A run that reads more values takes minutes on `wasm`. `digits`, which takes less than one, reads
+ * half as many.
+ */
 const manyValues = 2e8;
 /** A token stands for the values of its embedding, which are at least as many. */
 const valuesOfToken = 64;
 /** With fewer steps, a pretrained model is only being tried. */
 const manySteps = 100;
 
-/** Each kind is offered once. `isNew`: whether the run is neither resumed nor repeated, which keep their backend. */
+/**
+ * Each kind is offered once. `isNew`: whether the run is neither resumed nor repeated, which keep
+ * their backend.
+ */
 export function createNativeOffer(
-  { spawn: spawns, backend, initFrom, steps = Infinity }: Pick<Options, 'spawn' | 'backend' | 'initFrom' | 'steps'>,
+  {
+    spawn: spawns,
+    backend,
+    initFrom,
+    steps = Infinity,
+  }: Pick<Options, 'spawn' | 'backend' | 'initFrom' | 'steps'>,
   isNew: boolean,
   { log, confirm, stop }: Offering,
   machine = thisMachine,
@@ -57,41 +81,71 @@ export function createNativeOffer(
     offered.add(kind);
     const command = `'${nativeCommand(kind)}' installs it (${sizeText(bytes)} to download).`;
     // Who looks for a GPU, or for a backend by its name, says by itself what is missing.
-    if (confirm === undefined) return kind === 'tensorflow' && backend === 'auto' ? log.info(`${why} ${command}`) : undefined;
-    if (!(await Promise.race([confirm(`${why} Download it now (${sizeText(bytes)}, once)?`), stop.then(() => false)])))
+    if (confirm === undefined)
+      return kind === 'tensorflow' && backend === 'auto'
+        ? log.info(`${why} ${command}`)
+        : undefined;
+    if (
+      !(await Promise.race([
+        confirm(`${why} Download it now (${sizeText(bytes)}, once)?`),
+        stop.then(() => false),
+      ]))
+    )
       log.info(`${command}${backend === 'auto' ? ' With --backend wasm, you are not asked.' : ''}`);
-    else if (!(await machine.install(kind, stop))) log.warn('TensorFlow was not installed: going on without it.');
+    else if (!(await machine.install(kind, stop)))
+      log.warn('TensorFlow was not installed: going on without it.');
   };
   const offerForCpu = async (): Promise<void> => {
-    if (machine.isInstalled('tensorflow') || (machine.isInstalled('cuda') && (await machine.hasGpu()))) return;
-    await offer('tensorflow', 'This run takes long on WebAssembly, and TensorFlow trains several times as fast.');
+    if (
+      machine.isInstalled('tensorflow') ||
+      (machine.isInstalled('cuda') && (await machine.hasGpu()))
+    )
+      return;
+    await offer(
+      'tensorflow',
+      'This run takes long on WebAssembly, and TensorFlow trains several times as fast.',
+    );
   };
   return {
     async atStart() {
       if (!spawns || !isNew) return;
-      if (backend === 'tensorflow') return offer(backend, '--backend tensorflow needs TensorFlow, which is not installed.');
-      const mayUseGpu = confirm !== undefined && (backend === 'auto' || backend === 'cuda') && !machine.isInstalled('cuda');
-      if (mayUseGpu && (await machine.hasGpu())) await offer('cuda', 'This machine has an NVIDIA GPU, which needs TensorFlow with CUDA.');
+      if (backend === 'tensorflow')
+        return offer(backend, '--backend tensorflow needs TensorFlow, which is not installed.');
+      const mayUseGpu =
+        confirm !== undefined &&
+        (backend === 'auto' || backend === 'cuda') &&
+        !machine.isInstalled('cuda');
+      if (mayUseGpu && (await machine.hasGpu()))
+        await offer('cuda', 'This machine has an NVIDIA GPU, which needs TensorFlow with CUDA.');
       if (backend === 'auto' && initFrom !== undefined && steps >= manySteps) await offerForCpu();
     },
     async before(work) {
-      if (spawns && isNew && backend === 'auto' && valuesRead(work) >= manyValues) await offerForCpu();
+      if (spawns && isNew && backend === 'auto' && valuesRead(work) >= manyValues)
+        await offerForCpu();
     },
   };
 }
 
-/** An estimate of a run's work: the size of its networks is known only when workers have built them. */
+/**
+ * An estimate of a run's work: the size of its networks is known only when workers have built them.
+ */
 function valuesRead({ totalSteps, run, dataset }: Work): number {
   const values = dataset.fields.map(
-    ({ shape, dtype }) => elementCount(shape) * (dtype === 'int32' && shape.length > 0 ? valuesOfToken : 1),
+    ({ shape, dtype }) =>
+      elementCount(shape) * (dtype === 'int32' && shape.length > 0 ? valuesOfToken : 1),
   );
   return totalSteps * run.batchSize * values.reduce((sum, each) => sum + each, 0);
 }
 
-/** Resolves with whether it has succeeded. It shows its own progress and errors, and each of its steps has a deadline. */
+/**
+ * Resolves with whether it has succeeded. It shows its own progress and errors, and each of its
+ * steps has a deadline.
+ */
 async function runInstaller(kind: NativeKind, stop: Promise<unknown>): Promise<boolean> {
   const program = createRequire(import.meta.url).resolve('@lockstep/tensorflow/lockstep-native');
-  const child = spawn(process.execPath, [program, ...(kind === 'cuda' ? ['--cuda'] : [])], { stdio: ['ignore', 2, 2] });
+  const child = spawn(process.execPath, [program, ...(kind === 'cuda' ? ['--cuda'] : [])], {
+    stdio: ['ignore', 2, 2],
+  });
   void stop.then(() => child.kill());
   const [code] = (await once(child, 'close')) as [number | null];
   return code === 0;

@@ -19,12 +19,19 @@ describe('local workers', () => {
     const planned = planLocalWorkers(options, { workers: 2, gpus, cores: [] });
     assert.deepEqual(
       planned.map(({ args, environment }) => [args.slice(-4), environment]),
-      ['0', '1'].map((index) => [['--gpu', index, '--backend', 'cuda'], { LOCKSTEP_ARITHMETIC: '1' }]),
+      ['0', '1'].map((index) => [
+        ['--gpu', index, '--backend', 'cuda'],
+        { LOCKSTEP_ARITHMETIC: '1' },
+      ]),
     );
   });
 
   test('without GPUs to assign, no worker takes one by itself', () => {
-    for (const { args, environment } of planLocalWorkers(options, { workers: 2, gpus: [], cores: [] })) {
+    for (const { args, environment } of planLocalWorkers(options, {
+      workers: 2,
+      gpus: [],
+      cores: [],
+    })) {
       assert.deepEqual(args.slice(-2), ['--backend', 'auto']);
       assert.deepEqual(environment, { CUDA_VISIBLE_DEVICES: '-1', LOCKSTEP_ARITHMETIC: '1' });
     }
@@ -33,18 +40,36 @@ describe('local workers', () => {
   test('more workers than GPUs are refused', () => {
     assert.throws(
       () => planLocalWorkers({ ...options, backend: 'cuda' }, { workers: 3, gpus, cores: [] }),
-      (error: LockstepError) => error.code === 'gpu-unavailable' && /--workers 3 .*Use --workers 2, or --backend wasm/.test(error.message),
+      (error: LockstepError) =>
+        error.code === 'gpu-unavailable' &&
+        /--workers 3 .*Use --workers 2, or --backend wasm/.test(error.message),
     );
   });
 
   test('without --workers each core gets one, as far as there are shards and memory', () => {
     const gibibyte = 2 ** 30;
-    const count = ({ cores = 8, memory = 64, shards = 16, weights = 0, backend = 'auto' as const, minWorkers = 1, audit = 0 }) =>
-      workersOnCpu({ backend, minWorkers, audit }, { shards, weightBytes: weights }, { cores, memoryBytes: memory * gibibyte });
+    const count = ({
+      cores = 8,
+      memory = 64,
+      shards = 16,
+      weights = 0,
+      backend = 'auto' as const,
+      minWorkers = 1,
+      audit = 0,
+    }) =>
+      workersOnCpu(
+        { backend, minWorkers, audit },
+        { shards, weightBytes: weights },
+        { cores, memoryBytes: memory * gibibyte },
+      );
     assert.equal(count({}), 8);
     assert.equal(count({ shards: 4 }), 4);
     assert.equal(count({ memory: 4 }), 3, 'beside the coordinator');
-    assert.equal(count({ memory: 8, weights: 82e6 * 4 }), 1, 'distilgpt2 takes 8.6 GB with two workers');
+    assert.equal(
+      count({ memory: 8, weights: 82e6 * 4 }),
+      1,
+      'distilgpt2 takes 8.6 GB with two workers',
+    );
     assert.equal(count({ memory: 0.5 }), 1);
     assert.equal(count({ cores: 1, audit: 0.1 }), 2, 'an audit compares two');
     assert.equal(count({ cores: 2, minWorkers: 3 }), 3);
@@ -53,6 +78,9 @@ describe('local workers', () => {
     const machine = { cores: 8, memoryBytes: 2 ** 36 };
     const options = { backend: 'webgpu', minWorkers: 1, audit: 0 } as const;
     assert.equal(workersOnCpu(options, { shards: 16, weightBytes: 0 }, machine), 1);
-    assert.equal(workersOnCpu({ ...options, audit: 0.1 }, { shards: 16, weightBytes: 0 }, machine), 2);
+    assert.equal(
+      workersOnCpu({ ...options, audit: 0.1 }, { shards: 16, weightBytes: 0 }, machine),
+      2,
+    );
   });
 });

@@ -24,13 +24,27 @@ function supervised() {
     },
   };
   const worker = { name: 'local-0', args: [], environment: {}, input: undefined, core: undefined };
-  const options = { workers: [worker], launcher: [], logDirectory: '/logs', gaveUp: (failure: Failure) => failures.push(failure), clock };
-  const workers = startLocalWorkers({ ...options, say: (sentence) => said.push(sentence) }, (_worker, _launcher, _log, _say, ended) => {
-    const pid = 100 + lives.length;
-    const life = { pid, end: ended };
-    lives.push(life);
-    return { pid, letGo: () => {}, kill: () => ended({ ...crash, how: 'SIGKILL' }), exited: Promise.resolve() };
-  });
+  const options = {
+    workers: [worker],
+    launcher: [],
+    logDirectory: '/logs',
+    gaveUp: (failure: Failure) => failures.push(failure),
+    clock,
+  };
+  const workers = startLocalWorkers(
+    { ...options, say: (sentence) => said.push(sentence) },
+    (_worker, _launcher, _log, _say, ended) => {
+      const pid = 100 + lives.length;
+      const life = { pid, end: ended };
+      lives.push(life);
+      return {
+        pid,
+        letGo: () => {},
+        kill: () => ended({ ...crash, how: 'SIGKILL' }),
+        exited: Promise.resolve(),
+      };
+    },
+  );
   return {
     said,
     failures,
@@ -63,7 +77,10 @@ describe('supervision of local workers', () => {
       pass(30_000);
     }
     assert.equal(lives.length, 7);
-    assert.match(failures[0]!.reason, /^Worker local-0 cannot run \(SIGABRT\)\. See its log, [/\\]logs[/\\]local-0\.log\.$/);
+    assert.match(
+      failures[0]!.reason,
+      /^Worker local-0 cannot run \(SIGABRT\)\. See its log, [/\\]logs[/\\]local-0\.log\.$/,
+    );
     assert.equal(said.length, 6);
   });
 
@@ -71,7 +88,10 @@ describe('supervision of local workers', () => {
     const { failures, lives, takesPart } = supervised();
     takesPart(1);
     lives[0]!.end({ code: 21, how: 'exit code 21', failure: undefined });
-    assert.match(failures[0]!.reason, /^Worker local-0 has ended \(exit code 21\)\. Somebody has stopped it\.$/);
+    assert.match(
+      failures[0]!.reason,
+      /^Worker local-0 has ended \(exit code 21\)\. Somebody has stopped it\.$/,
+    );
     assert.equal(lives.length, 1);
   });
 

@@ -1,17 +1,32 @@
-/** Supervises the local workers of `--spawn`: kills silent ones, and restarts those that end, unless they never get anything done. */
+/**
+ * Supervises the local workers of `--spawn`: kills silent ones, and restarts those that end, unless
+ * they never get anything done.
+ */
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { type Clock, type ErrorEntry, errorTable, type Failure, type Timer } from '@lockstep/shared';
+import {
+  type Clock,
+  type ErrorEntry,
+  errorTable,
+  type Failure,
+  type Timer,
+} from '@lockstep/shared';
 import type { LocalWorker } from './plan-local-workers.ts';
 import { type End, startWorkerProcess, type WorkerProcess } from './worker-process.ts';
 
 export interface SpawnOptions {
   readonly workers: readonly LocalWorker[];
-  /** Words to put before a worker's command, so that the kernel kills the worker when the coordinator ends; may be empty. */
+  /**
+   * Words to put before a worker's command, so that the kernel kills the worker when the
+   * coordinator ends; may be empty.
+   */
   readonly launcher: readonly string[];
   readonly logDirectory: string;
   readonly say: (sentence: string) => void;
-  /** Called when every worker has ended and none will be started again. `failure` is how the last one ended. */
+  /**
+   * Called when every worker has ended and none will be started again. `failure` is how the last
+   * one ended.
+   */
   readonly gaveUp: (failure: Failure) => void;
   readonly clock: Clock;
 }
@@ -29,13 +44,24 @@ export type LocalWorkers = ReturnType<typeof startLocalWorkers>;
 
 const firstBackoffMs = 250;
 const maximumBackoffMs = 30_000;
-/** The more processes of a worker ended within this time, the longer the wait before the next start. */
+/**
+ * The more processes of a worker ended within this time, the longer the wait before the next start.
+ */
 const rememberedMs = 300_000;
-/** How many processes of a worker in a row may end without a committed shard. After one more it is not started again. */
+/**
+ * How many processes of a worker in a row may end without a committed shard. After one more it is
+ * not started again.
+ */
 const maximumFruitless = 6;
-/** How long a worker that is not ready may be disconnected. It cannot connect while it loads CUDA's gigabytes or tries the recipe. */
+/**
+ * How long a worker that is not ready may be disconnected. It cannot connect while it loads CUDA's
+ * gigabytes or tries the recipe.
+ */
 const preparingMs = 120_000;
-/** How long a worker that was ready may be disconnected. It connects again at once, unless it is stopped or hangs. */
+/**
+ * How long a worker that was ready may be disconnected. It connects again at once, unless it is
+ * stopped or hangs.
+ */
 const silenceMs = 5_000;
 
 export function startLocalWorkers(options: SpawnOptions, startProcess = startWorkerProcess) {
@@ -48,26 +74,39 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
     return supervise(worker, logPath, options, startProcess, ({ code, how, failure }) => {
       left -= 1;
       const wasStopped = code === errorTable.stopped.exitCode;
-      const reason = failure?.reason ?? (wasStopped ? 'Somebody has stopped it.' : `See its log, ${logPath}.`);
+      const reason =
+        failure?.reason ?? (wasStopped ? 'Somebody has stopped it.' : `See its log, ${logPath}.`);
       if (left > 0) {
         // Whoever stops all processes at once, as Slurm does, needs no warning of each.
         if (!wasStopped) say(`Worker ${name} ended (${how}) and is not started again. ${reason}`);
       } else
         options.gaveUp(
-          failure ?? { code: 'workers-missing', reason: `Worker ${name} ${wasStopped ? 'has ended' : 'cannot run'} (${how}). ${reason}` },
+          failure ?? {
+            code: 'workers-missing',
+            reason: `Worker ${name} ${wasStopped ? 'has ended' : 'cannot run'} (${how}). ${reason}`,
+          },
         );
     });
   });
   return {
-    /** Takes the list of connected workers, after every change. A local worker that is missing in it for too long is killed. */
+    /**
+     * Takes the list of connected workers, after every change. A local worker that is missing in it
+     * for too long is killed.
+     */
     watch(participants: Iterable<Participant>): void {
-      const here = new Map([...participants].filter((each) => each.host === host).map((each) => [each.pid, each]));
+      const here = new Map(
+        [...participants].filter((each) => each.host === host).map((each) => [each.pid, each]),
+      );
       for (const worker of supervised) worker.watch(here);
     },
-    /** Starts no more workers, and resolves when every one has ended. Those that still run after `graceMs` are killed. */
+    /**
+     * Starts no more workers, and resolves when every one has ended. Those that still run after
+     * `graceMs` are killed.
+     */
     async stop(graceMs: number): Promise<void> {
       const running = supervised.flatMap((worker) => worker.stop() ?? []);
-      // Most have been told that the run is over, and end by that. Others were told to wait for the next coordinator.
+      // Most have been told that the run is over, and end by that. Others were told to wait for the
+      // next coordinator.
       const letting = clock.after(graceMs / 2, () => running.forEach((each) => each.letGo()));
       const killing = clock.after(graceMs, () => running.forEach((each) => each.kill()));
       await Promise.all(running.map(({ exited }) => exited));
@@ -123,7 +162,10 @@ function supervise(
   }
   start();
   return {
-    /** Takes the connected workers of this host, by process ID, and kills this one if it is missing among them for too long. */
+    /**
+     * Takes the connected workers of this host, by process ID, and kills this one if it is missing
+     * among them for too long.
+     */
     watch(here: ReadonlyMap<number | undefined, Participant>): void {
       if (stopping || process === undefined) return;
       const participant = here.get(process.pid);
@@ -136,7 +178,10 @@ function supervise(
       ({ isReady } = participant);
       isFruitful ||= participant.shardsCommitted > 0;
     },
-    /** Ends the supervision: nothing is started or killed any more. Returns the process that still runs, if one does. */
+    /**
+     * Ends the supervision: nothing is started or killed any more. Returns the process that still
+     * runs, if one does.
+     */
     stop(): WorkerProcess | undefined {
       stopping = true;
       timer?.cancel();
@@ -145,8 +190,13 @@ function supervise(
   };
 }
 
-/** Whether a worker that ended with this exit code would do so again. A crash has no exit code, or one that no error has. */
+/**
+ * Whether a worker that ended with this exit code would do so again. A crash has no exit code, or
+ * one that no error has.
+ */
 function isFinal(exitCode: number | null): boolean {
-  const entry: ErrorEntry | undefined = Object.values(errorTable).find((each) => each.exitCode === exitCode);
+  const entry: ErrorEntry | undefined = Object.values(errorTable).find(
+    (each) => each.exitCode === exitCode,
+  );
   return entry !== undefined && entry.retryable !== true;
 }

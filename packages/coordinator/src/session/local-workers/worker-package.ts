@@ -3,5 +3,8 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
 export function workerFile(...path: readonly string[]): string {
-  return join(dirname(createRequire(import.meta.url).resolve('@lockstep/worker/package.json')), ...path);
+  return join(
+    dirname(createRequire(import.meta.url).resolve('@lockstep/worker/package.json')),
+    ...path,
+  );
 }

@@ -4,16 +4,29 @@ import { dateFeatures } from '@lockstep/data';
 import { Budget } from '../../training/privacy/noisy-counts.ts';
 import { noisyCalendar } from './calendar.ts';
 
-/** The weekdays that noise leaves of rows which are spread over the first so many days of the week. */
-function weekdaysOf(rows: number, days: number, statisticsNoise: number, key: number): readonly number[] {
-  const dates = dateFeatures.map((name) => Float32Array.from({ length: rows }, (_, row) => row % (name === 'hour' ? 24 : days)));
-  const budget = Budget.of({ key: new Uint8Array(32).fill(key), epsilon: 1, delta: 1e-5, statisticsNoise }, 1);
+/**
+ * The weekdays that noise leaves of rows which are spread over the first so many days of the week.
+ */
+function weekdaysOf(
+  rows: number,
+  days: number,
+  statisticsNoise: number,
+  key: number,
+): readonly number[] {
+  const dates = dateFeatures.map((name) =>
+    Float32Array.from({ length: rows }, (_, row) => row % (name === 'hour' ? 24 : days)),
+  );
+  const budget = Budget.of(
+    { key: new Uint8Array(32).fill(key), epsilon: 1, delta: 1e-5, statisticsNoise },
+    1,
+  );
   return noisyCalendar(dates, true, budget).weekdays;
 }
 
 test('noise takes no ordinary weekday away, however strong it is', () => {
   for (const noise of [5, 10, 20, 40, 80])
-    for (let key = 0; key < 20; key += 1) assert.ok(!weekdaysOf(1000, 7, noise, key).includes(0), `noise ${noise}, key ${key}`);
+    for (let key = 0; key < 20; key += 1)
+      assert.ok(!weekdaysOf(1000, 7, noise, key).includes(0), `noise ${noise}, key ${key}`);
 });
 
 test('with little noise, a weekend without rows stays so', () => {

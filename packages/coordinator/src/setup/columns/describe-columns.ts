@@ -1,4 +1,7 @@
-/** Turns the distributions of a table's columns into what a recipe is given. It sees no row, and so can tell nothing that they do not. */
+/**
+ * Turns the distributions of a table's columns into what a recipe is given. It sees no row, and so
+ * can tell nothing that they do not.
+ */
 import type { GivenColumn, NumberFormat, NumberSpec, RecipeGiven } from '@lockstep/shared';
 import type { Field } from '@lockstep/data';
 import type { Distribution, Numbers } from './distributions.ts';
@@ -9,50 +12,107 @@ export interface DescribedColumns extends Pick<RecipeGiven, 'target'> {
   readonly columns: readonly GivenColumn[];
 }
 
-/** What may be said of a field without looking at a row. `writing` is only there in a run without privacy. */
-export type Heading = Pick<Field, 'name' | 'storedName' | 'shape' | 'isTarget' | 'isDate' | 'writing'>;
+/**
+ * What may be said of a field without looking at a row. `writing` is only there in a run without
+ * privacy.
+ */
+export type Heading = Pick<
+  Field,
+  'name' | 'storedName' | 'shape' | 'isTarget' | 'isDate' | 'writing'
+>;
 
 const whole = (count: number): number => Math.max(1, Math.round(count));
 
-/** `hasCounts`: whether the recipe takes the whole distribution of each column. Others get bounds, means and deviations. */
-export function describeColumns(distributions: Iterable<readonly [Heading, Distribution]>, hasCounts: boolean): DescribedColumns {
+/**
+ * `hasCounts`: whether the recipe takes the whole distribution of each column. Others get bounds,
+ * means and deviations.
+ */
+export function describeColumns(
+  distributions: Iterable<readonly [Heading, Distribution]>,
+  hasCounts: boolean,
+): DescribedColumns {
   const specs: Record<string, NumberSpec> = {};
   const columns: GivenColumn[] = [];
   let target: RecipeGiven['target'];
-  for (const [{ name: field, storedName: name = field, shape, isTarget, isDate, writing }, distribution] of distributions) {
-    const countsOf = (cells: readonly { readonly count: number }[], missing: number): Pick<GivenColumn, 'hasMissing' | 'counts'> => ({
+  for (const [
+    { name: field, storedName: name = field, shape, isTarget, isDate, writing },
+    distribution,
+  ] of distributions) {
+    const countsOf = (
+      cells: readonly { readonly count: number }[],
+      missing: number,
+    ): Pick<GivenColumn, 'hasMissing' | 'counts'> => ({
       hasMissing: missing > 0,
-      ...(hasCounts && { counts: [...cells.map(({ count }) => count), ...(missing > 0 ? [missing] : [])].map(whole) }),
+      ...(hasCounts && {
+        counts: [...cells.map(({ count }) => count), ...(missing > 0 ? [missing] : [])].map(whole),
+      }),
     });
     if ('categories' in distribution) {
       const { categories, missing } = distribution;
-      specs[field] = { shape, dtype: 'int32', classes: categories.length, names: categories.map((each) => each.name), missing: -1 };
+      specs[field] = {
+        shape,
+        dtype: 'int32',
+        classes: categories.length,
+        names: categories.map((each) => each.name),
+        missing: -1,
+      };
       columns.push({ name, field, ...countsOf(categories, missing) });
-      if (isTarget) target = { field, column: name, classCounts: categories.map(({ count }) => whole(count)) };
+      if (isTarget)
+        target = { field, column: name, classCounts: categories.map(({ count }) => whole(count)) };
       continue;
     }
     const [first] = distribution.elements;
-    specs[field] = { shape, dtype: 'float32', ...(!hasCounts && momentsIn(distribution.elements, shape)) };
+    specs[field] = {
+      shape,
+      dtype: 'float32',
+      ...(!hasCounts && momentsIn(distribution.elements, shape)),
+    };
     if (first === undefined || (shape.length > 0 && !(isDate && hasCounts))) continue;
     const { bins, decimals, missing } = first;
-    const ranges = { lows: bins.map(({ low }) => low), highs: bins.map(({ high }) => high), decimals };
-    const own = { ranges, ...(isDate ? ofDates(first, distribution) : writing && { format: writing }) };
-    columns.push({ name, field, ...countsOf(bins, missing), ...(hasCounts ? own : { numbers: boundsOf(first) }) });
+    const ranges = {
+      lows: bins.map(({ low }) => low),
+      highs: bins.map(({ high }) => high),
+      decimals,
+    };
+    const own = {
+      ranges,
+      ...(isDate ? ofDates(first, distribution) : writing && { format: writing }),
+    };
+    columns.push({
+      name,
+      field,
+      ...countsOf(bins, missing),
+      ...(hasCounts ? own : { numbers: boundsOf(first) }),
+    });
     if (isTarget) target = { field, column: name, least: Math.min(0, bins[0]!.low) };
   }
   return { specs, columns, ...(target && { target }) };
 }
 
-function momentsIn(elements: readonly (Histogram | undefined)[], shape: readonly number[]): Pick<NumberSpec, 'mean' | 'deviation'> {
-  const all = elements.map((each) => (each === undefined ? { mean: 0, deviation: 1 } : momentsOf(each)));
-  return shape.length === 0 ? all[0]! : { mean: all.map(({ mean }) => mean), deviation: all.map(({ deviation }) => deviation) };
+function momentsIn(
+  elements: readonly (Histogram | undefined)[],
+  shape: readonly number[],
+): Pick<NumberSpec, 'mean' | 'deviation'> {
+  const all = elements.map((each) =>
+    each === undefined ? { mean: 0, deviation: 1 } : momentsOf(each),
+  );
+  return shape.length === 0
+    ? all[0]!
+    : { mean: all.map(({ mean }) => mean), deviation: all.map(({ deviation }) => deviation) };
 }
 
-function ofDates(days: Histogram, { calendar, precision }: Numbers): Pick<GivenColumn, 'format' | 'calendar'> {
-  const described = (date: NonNullable<NumberFormat['date']>) => ({ format: { date }, ...(calendar && { calendar }) });
+function ofDates(
+  days: Histogram,
+  { calendar, precision }: Numbers,
+): Pick<GivenColumn, 'format' | 'calendar'> {
+  const described = (date: NonNullable<NumberFormat['date']>) => ({
+    format: { date },
+    ...(calendar && { calendar }),
+  });
   if (areWholeIn(days)) return described('day');
   // A time without a date is read as one of the first day.
-  if (days.bins[0]!.low >= 0 && days.bins.at(-1)!.high <= 1) return { format: { date: precision === 'second' ? 'seconds' : 'time' } };
+  if (days.bins[0]!.low >= 0 && days.bins.at(-1)!.high <= 1)
+    return { format: { date: precision === 'second' ? 'seconds' : 'time' } };
   return described(precision === 'hour' ? 'hour' : 'minute');
 }
 

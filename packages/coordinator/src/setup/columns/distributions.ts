@@ -1,8 +1,21 @@
-/** The distribution of each column of a table: exact, or from counts with noise. All that a private run says of a column comes from here. */
+/**
+ * The distribution of each column of a table: exact, or from counts with noise. All that a private
+ * run says of a column comes from here.
+ */
 import { elementCount } from '@lockstep/shared';
 import { type Dataset, type Field, fieldBytes, numbersIn } from '@lockstep/data';
-import { Budget, commonValues, type StatisticsPrivacy } from '../../training/privacy/noisy-counts.ts';
-import { type Calendar, calendarBudget, exactCalendar, noisyCalendar, precisionOf } from './calendar.ts';
+import {
+  Budget,
+  commonValues,
+  type StatisticsPrivacy,
+} from '../../training/privacy/noisy-counts.ts';
+import {
+  type Calendar,
+  calendarBudget,
+  exactCalendar,
+  noisyCalendar,
+  precisionOf,
+} from './calendar.ts';
 import { exactHistogram } from './exact-histogram.ts';
 import { areWholeIn, type Histogram, totalOf } from './histogram.ts';
 import { noisyHistogram } from './noisy-histogram.ts';
@@ -29,7 +42,10 @@ export interface Wanted {
   readonly fields: readonly Field[];
   /** About the most bins of a histogram. */
   readonly bins: number;
-  /** Whether a date is described by its day alone, and not by each of the numbers that it is read as. */
+  /**
+   * Whether a date is described by its day alone, and not by each of the numbers that it is read
+   * as.
+   */
   readonly isDayEnough: boolean;
 }
 
@@ -37,11 +53,17 @@ export interface Wanted {
 export function valuesOf(table: Table, field: Field): (Float32Array | Int32Array)[] {
   const bytes = new Uint8Array(table.count * fieldBytes(field));
   table.read(field.name, Uint32Array.from({ length: table.count }, (_, id) => id), bytes); // prettier-ignore
-  const [values, width] = [numbersIn(field.dtype, bytes) as Float32Array | Int32Array, elementCount(field.shape)];
-  return Array.from({ length: width }, (_, element) => values.filter((_each, index) => index % width === element));
+  const [values, width] = [
+    numbersIn(field.dtype, bytes) as Float32Array | Int32Array,
+    elementCount(field.shape),
+  ];
+  return Array.from({ length: width }, (_, element) =>
+    values.filter((_each, index) => index % width === element),
+  );
 }
 
-const widthOf = ({ isDate, shape }: Field, { isDayEnough }: Wanted): number => (isDate && isDayEnough ? 1 : elementCount(shape));
+const widthOf = ({ isDate, shape }: Field, { isDayEnough }: Wanted): number =>
+  isDate && isDayEnough ? 1 : elementCount(shape);
 
 export function exactDistributions(table: Table, wanted: Wanted): Map<Field, Distribution> {
   const of = (field: Field): Distribution => {
@@ -55,15 +77,24 @@ export function exactDistributions(table: Table, wanted: Wanted): Map<Field, Dis
 }
 
 function exactNumbers(values: readonly Float32Array[], field: Field, wanted: Wanted): Numbers {
-  const elements = values.slice(0, widthOf(field, wanted)).map((each) => exactHistogram(each, wanted.bins));
+  const elements = values
+    .slice(0, widthOf(field, wanted))
+    .map((each) => exactHistogram(each, wanted.bins));
   if (!(field.isDate && wanted.isDayEnough) || elements[0] === undefined) return { elements };
-  return { elements, calendar: exactCalendar(values, !areWholeIn(elements[0])), precision: precisionOf(values) };
+  return {
+    elements,
+    calendar: exactCalendar(values, !areWholeIn(elements[0])),
+    precision: precisionOf(values),
+  };
 }
 
 export interface NoisyDistributions {
   /** Without the fields of which nothing can be said. */
   readonly distributions: Map<Field, Distribution>;
-  /** For the log: the rows that a category of each field needed to be named, or its type to be certain. */
+  /**
+   * For the log: the rows that a category of each field needed to be named, or its type to be
+   * certain.
+   */
   readonly thresholds: Map<Field, number>;
   /** The fields whose type one row might have decided. */
   readonly undecided: readonly Field[];
@@ -73,13 +104,22 @@ export interface NoisyDistributions {
 const weights = { number: 1, category: 1, classes: 3 } as const;
 
 /** `rows`: the public number of rows. */
-export function noisyDistributions(table: Table, rows: number, wanted: Wanted, privacy: StatisticsPrivacy): NoisyDistributions {
+export function noisyDistributions(
+  table: Table,
+  rows: number,
+  wanted: Wanted,
+  privacy: StatisticsPrivacy,
+): NoisyDistributions {
   const budget = Budget.of(privacy, wanted.fields.reduce((sum, field) => sum + 1 + 2 * widthOf(field, wanted), 0)); // prettier-ignore
   const [distributions, thresholds] = [new Map<Field, Distribution>(), new Map<Field, number>()];
   const undecided = undecidedAmong(wanted.fields, rows, budget, thresholds);
   const fields = wanted.fields.filter((field) => !undecided.includes(field));
   const weightOf = (field: Field): number =>
-    field.names === undefined ? weights.number * widthOf(field, wanted) : field.isTarget ? weights.classes : weights.category;
+    field.names === undefined
+      ? weights.number * widthOf(field, wanted)
+      : field.isTarget
+        ? weights.classes
+        : weights.category;
   for (const [index, own] of budget.divide(1, fields.map(weightOf)).entries()) {
     const field = fields[index]!;
     const values = valuesOf(table, field);
@@ -96,24 +136,44 @@ export function noisyDistributions(table: Table, rows: number, wanted: Wanted, p
 }
 
 /**
- * The columns whose vote on their type was not won clearly. Where one row changes the winner, the margin is at most 1, and hardly ever passes
- * the threshold: the type of any other column tells nothing of a row (propose-test-release: Dwork & Lei 2009).
+ * The columns whose vote on their type was not won clearly. Where one row changes the winner, the
+ * margin is at most 1, and hardly ever passes the threshold: the type of any other column tells
+ * nothing of a row (propose-test-release: Dwork & Lei 2009).
  */
-function undecidedAmong(fields: readonly Field[], rows: number, budget: Budget, thresholds: Map<Field, number>): Field[] {
+function undecidedAmong(
+  fields: readonly Field[],
+  rows: number,
+  budget: Budget,
+  thresholds: Map<Field, number>,
+): Field[] {
   const voted = fields.filter(({ margin }) => margin !== undefined);
   if (voted.length === 0) return [];
   // If the budget allows it, a threshold of about a third of the rows.
   const share = budget.shareFor(rows / 20 / Math.sqrt(voted.length), 0.03, 0.15);
   const noises = budget.divide(share, voted.map(() => 1)).map((each) => each.spend(1)); // prettier-ignore
   for (const field of voted) thresholds.set(field, noises[0]!.threshold);
-  return voted.filter(({ margin }, index) => noises[index]!.add(margin!) <= noises[index]!.threshold);
+  return voted.filter(
+    ({ margin }, index) => noises[index]!.add(margin!) <= noises[index]!.threshold,
+  );
 }
 
-function noisyNumbers(values: readonly Float32Array[], field: Field, rows: number, wanted: Wanted, budget: Budget): Numbers {
+function noisyNumbers(
+  values: readonly Float32Array[],
+  field: Field,
+  rows: number,
+  wanted: Wanted,
+  budget: Budget,
+): Numbers {
   const forCalendar = field.isDate && wanted.isDayEnough ? calendarBudget(rows, budget) : undefined;
   const budgets = budget.divide(1, Array<number>(widthOf(field, wanted)).fill(1));
-  const elements = budgets.map((own, element) => noisyHistogram(values[element]!, rows, wanted.bins, own));
-  return { elements, ...(forCalendar && elements[0] && { calendar: noisyCalendar(values, !areWholeIn(elements[0]), forCalendar) }) };
+  const elements = budgets.map((own, element) =>
+    noisyHistogram(values[element]!, rows, wanted.bins, own),
+  );
+  return {
+    elements,
+    ...(forCalendar &&
+      elements[0] && { calendar: noisyCalendar(values, !areWholeIn(elements[0]), forCalendar) }),
+  };
 }
 
 function noisyCategories(values: Int32Array, names: readonly string[], budget: Budget): Categories {
@@ -121,8 +181,12 @@ function noisyCategories(values: Int32Array, names: readonly string[], budget: B
   const found = [...common].map(([index, count]) => ({ name: names[index]!, count }));
   // The order follows from these names alone.
   const areNumbers = found.every(({ name }) => Number.isFinite(Number(name)));
-  const bySize = (left: string, right: string): number => (areNumbers && Number(left) - Number(right)) || (left < right ? -1 : 1);
+  const bySize = (left: string, right: string): number =>
+    (areNumbers && Number(left) - Number(right)) || (left < right ? -1 : 1);
   const noise = budget.spend(1);
   const rest = noise.add(values.filter((index) => !common.has(index)).length);
-  return { categories: found.toSorted((left, right) => bySize(left.name, right.name)), missing: rest > 2.5 * noise.deviation ? rest : 0 };
+  return {
+    categories: found.toSorted((left, right) => bySize(left.name, right.name)),
+    missing: rest > 2.5 * noise.deviation ? rest : 0,
+  };
 }

@@ -19,18 +19,30 @@ export function exactHistogram(values: Float32Array, wanted: number): Histogram 
   // One odd value in a hundred does not give all others its decimals.
   const allDecimals = Int32Array.from(distinct.filter(({ low }) => low !== 0), ({ low }) => decimalsOf(low)).sort(); // prettier-ignore
   const decimals = allDecimals[Math.ceil(0.99 * (allDecimals.length - 1))] ?? 0;
-  const areRepeated = distinct.length <= mostForValues * wanted && 4 * distinct.length <= sorted.length;
-  const areSparse = (distinct.at(-1)!.high - distinct[0]!.low) * Number(`1e${decimals}`) > 2 * distinct.length;
-  const bins = distinct.length <= wanted || (areRepeated && areSparse) ? distinct : joined(grouped(distinct, wanted), 3 * wanted);
+  const areRepeated =
+    distinct.length <= mostForValues * wanted && 4 * distinct.length <= sorted.length;
+  const areSparse =
+    (distinct.at(-1)!.high - distinct[0]!.low) * Number(`1e${decimals}`) > 2 * distinct.length;
+  const bins =
+    distinct.length <= wanted || (areRepeated && areSparse)
+      ? distinct
+      : joined(grouped(distinct, wanted), 3 * wanted);
   return { bins, decimals, missing: values.length - sorted.length };
 }
 
 function grouped(distinct: readonly Bin[], wanted: number): Bin[] {
   const total = totalOf(distinct);
   const size = total / wanted;
-  const tail = Array.from({ length: tailHalvings }, (_, index) => size / (2 << index)).filter((rows) => rows >= 2);
-  const cuts = [...Array.from({ length: wanted }, (_, index) => index * size), ...tail, ...tail.map((rows) => total - rows)];
-  const cutsUpTo = (rank: number): number => cuts.reduce((sum, cut) => sum + Number(cut <= rank), 0);
+  const tail = Array.from({ length: tailHalvings }, (_, index) => size / (2 << index)).filter(
+    (rows) => rows >= 2,
+  );
+  const cuts = [
+    ...Array.from({ length: wanted }, (_, index) => index * size),
+    ...tail,
+    ...tail.map((rows) => total - rows),
+  ];
+  const cutsUpTo = (rank: number): number =>
+    cuts.reduce((sum, cut) => sum + Number(cut <= rank), 0);
   const standsOut = ({ count }: Bin): boolean => count >= Math.max(3, size / 2);
   const groups: Bin[][] = [];
   let [rank, passed] = [0, 0];
@@ -40,7 +52,9 @@ function grouped(distinct: readonly Bin[], wanted: number): Bin[] {
     groups.at(-1)!.push(value);
     [rank, passed] = [rank + value.count, now];
   }
-  return groups.flatMap(cutAtGap).map((group) => ({ low: group[0]!.low, high: group.at(-1)!.high, count: totalOf(group) }));
+  return groups
+    .flatMap(cutAtGap)
+    .map((group) => ({ low: group[0]!.low, high: group.at(-1)!.high, count: totalOf(group) }));
 }
 
 /** Cuts a group that is mostly one gap, as between -999 and the real values. */

@@ -1,4 +1,7 @@
-/** The distribution of a column of numbers, as bins of any width. A value that stands out has a bin to itself. */
+/**
+ * The distribution of a column of numbers, as bins of any width. A value that stands out has a bin
+ * to itself.
+ */
 
 /** The numbers from `low` to `high`, both included. */
 export interface Bin {
@@ -16,7 +19,8 @@ export interface Histogram {
   readonly missing: number;
 }
 
-export const totalOf = (bins: readonly { readonly count: number }[]): number => bins.reduce((sum, { count }) => sum + count, 0);
+export const totalOf = (bins: readonly { readonly count: number }[]): number =>
+  bins.reduce((sum, { count }) => sum + count, 0);
 
 export const areWholeIn = ({ bins, decimals }: Histogram): boolean =>
   decimals <= 0 && bins.every(({ low, high }) => Number.isInteger(low) && Number.isInteger(high));
@@ -49,15 +53,31 @@ export function joined(bins: readonly Bin[], most: number): Bin[] {
   while (left.length > most) {
     const sums = left.slice(1).map(({ count }, index) => count + left[index]!.count);
     const index = sums.indexOf(Math.min(...sums));
-    left.splice(index, 2, { low: left[index]!.low, high: left[index + 1]!.high, count: sums[index]! });
+    left.splice(index, 2, {
+      low: left[index]!.low,
+      high: left[index + 1]!.high,
+      count: sums[index]!,
+    });
   }
   return left;
 }
 
 /** The mean and the standard deviation, if the rows of each bin are spread evenly over it. */
-export function momentsOf({ bins }: Histogram): { readonly mean: number; readonly deviation: number } {
+export function momentsOf({ bins }: Histogram): {
+  readonly mean: number;
+  readonly deviation: number;
+} {
   const meanOf = (stat: (middle: number, width: number) => number): number =>
-    bins.reduce((sum, { low, high, count }) => sum + count * stat((low + high) / 2, high - low), 0) / totalOf(bins);
+    bins.reduce(
+      (sum, { low, high, count }) => sum + count * stat((low + high) / 2, high - low),
+      0,
+    ) / totalOf(bins);
   const mean = meanOf((middle) => middle);
-  return { mean, deviation: Math.sqrt(meanOf((middle, width) => (middle - mean) * (middle - mean) + (width * width) / 12)) || 1 };
+  return {
+    mean,
+    deviation:
+      Math.sqrt(
+        meanOf((middle, width) => (middle - mean) * (middle - mean) + (width * width) / 12),
+      ) || 1,
+  };
 }

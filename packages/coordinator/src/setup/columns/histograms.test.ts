@@ -10,7 +10,12 @@ import { damageOf, sentenceOn } from './noise-damage.ts';
 import { noisyHistogram } from './noisy-histogram.ts';
 
 const keyOf = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);
-const privacyOf = (statisticsNoise: number, byte = 1) => ({ key: keyOf(byte), epsilon: 3, delta: 1e-5, statisticsNoise });
+const privacyOf = (statisticsNoise: number, byte = 1) => ({
+  key: keyOf(byte),
+  epsilon: 3,
+  delta: 1e-5,
+  statisticsNoise,
+});
 const cents = (value: number): number => Math.round(100 * value) / 100;
 
 /** Kinds of columns, from a standard normal and the number of the row. */
@@ -30,19 +35,29 @@ const kinds: Readonly<Record<string, (normal: number, row: number) => number>> =
   'a rare event': (_, row) => Number(row % 8 === 0),
 };
 
-const columnOf = (kind: string, rows: number): Float32Array => Float32Array.from(secureRandom(keyOf(0)).normals(rows), kinds[kind]);
+const columnOf = (kind: string, rows: number): Float32Array =>
+  Float32Array.from(secureRandom(keyOf(0)).normals(rows), kinds[kind]);
 
-/** The largest difference between the share of rows up to a value in the column, and in the histogram. */
+/**
+ * The largest difference between the share of rows up to a value in the column, and in the
+ * histogram.
+ */
 function gapOf(column: Float32Array, { bins, decimals }: Histogram): number {
   const sorted = column.filter(Number.isFinite).sort();
   const step = 10 ** -decimals;
   const shareUpTo = (value: number): number =>
     bins.reduce(
-      (sum, { low, high, count }) => sum + (value < Math.fround(low) ? 0 : count * Math.min(1, (value - low + step) / (high - low + step))),
+      (sum, { low, high, count }) =>
+        sum +
+        (value < Math.fround(low)
+          ? 0
+          : count * Math.min(1, (value - low + step) / (high - low + step))),
       0,
     );
   const gaps = sorted.map((value, rank) =>
-    sorted[rank + 1] === value ? 0 : Math.abs((rank + 1) / sorted.length - shareUpTo(value) / totalOf(bins)),
+    sorted[rank + 1] === value
+      ? 0
+      : Math.abs((rank + 1) / sorted.length - shareUpTo(value) / totalOf(bins)),
   );
   return Math.max(...gaps);
 }
@@ -52,7 +67,8 @@ for (const kind of Object.keys(kinds))
     const [many, few] = [columnOf(kind, 4000), columnOf(kind, 600)];
     const exact = exactHistogram(many, 32)!;
     // The noise of one of six columns at epsilon 3.
-    const noisy = (column: Float32Array): Histogram => noisyHistogram(column, column.length, 32, Budget.of(privacyOf(4.5), 12))!;
+    const noisy = (column: Float32Array): Histogram =>
+      noisyHistogram(column, column.length, 32, Budget.of(privacyOf(4.5), 12))!;
     for (const [column, histogram, bound] of [
       [many, exact, 0.015],
       [many, noisy(many), 0.03],
@@ -60,7 +76,12 @@ for (const kind of Object.keys(kinds))
     ] as const) {
       // prettier-ignore
       assert.ok(gapOf(column, histogram) < bound, `${gapOf(column, histogram)} with ${column.length} rows`);
-      assert.ok(histogram.bins.every(({ low, high }, index) => low <= high && low > (histogram.bins[index - 1]?.high ?? -Infinity)));
+      assert.ok(
+        histogram.bins.every(
+          ({ low, high }, index) =>
+            low <= high && low > (histogram.bins[index - 1]?.high ?? -Infinity),
+        ),
+      );
       assert.ok(Math.abs(histogram.missing - column.filter(Number.isNaN).length) < 25);
     }
     const finite = many.filter(Number.isFinite);
@@ -83,11 +104,13 @@ test('few values stay themselves, and others keep their decimals and their gaps'
 test('noise makes up no values, and the rare steps of a scale are found', () => {
   const valuesIn = (cell: (row: number) => number, byte: number): number[] => {
     const column = Float32Array.from({ length: 1000 }, (_, row) => cell(row));
-    return noisyHistogram(column, 1000, 32, Budget.of(privacyOf(3.75, byte), 20))!.bins.flatMap(({ low, high }) => [
-      ...new Set([low, high]),
-    ]);
+    return noisyHistogram(column, 1000, 32, Budget.of(privacyOf(3.75, byte), 20))!.bins.flatMap(
+      ({ low, high }) => [...new Set([low, high])],
+    );
   };
-  const made = Array.from({ length: 100 }, (_, byte) => valuesIn((row) => [7, 30, 90][row % 3]!, byte));
+  const made = Array.from({ length: 100 }, (_, byte) =>
+    valuesIn((row) => [7, 30, 90][row % 3]!, byte),
+  );
   assert.deepEqual(new Set(made.flat()), new Set([7, 30, 90]));
   const rare: readonly [(row: number) => number, number[]][] = [
     [(row) => Number(row < 27), [0, 1]],
@@ -102,10 +125,17 @@ function tableOf(rows: number, columns: Readonly<Record<string, (row: number) =>
   return {
     count: rows,
     read: (name, ids, out) =>
-      new (name === 'illness' ? Int32Array : Float32Array)(out.buffer as ArrayBuffer).set(Array.from(ids, columns[name]!)),
+      new (name === 'illness' ? Int32Array : Float32Array)(out.buffer as ArrayBuffer).set(
+        Array.from(ids, columns[name]!),
+      ),
   };
 }
-const illness: Field = { name: 'illness', shape: [], dtype: 'int32', names: ['cold', 'dragon pox', 'flu'] };
+const illness: Field = {
+  name: 'illness',
+  shape: [],
+  dtype: 'int32',
+  names: ['cold', 'dragon pox', 'flu'],
+};
 const year: Field = { name: 'year', shape: [], dtype: 'float32' };
 const wanted = { fields: [illness, year], bins: 32, isDayEnough: true };
 /** Row 0 is one of a kind in each column. */
@@ -117,13 +147,24 @@ const patients = (rows: number): Table =>
 
 test('private distributions tell nothing of the one, and have the noise that the accountant assumes', () => {
   const errors = Array.from({ length: 40 }, (_, byte) => {
-    const [ofIllness, ofYear] = noisyDistributions(patients(2000), 2000, wanted, privacyOf(4.5, byte)).distributions.values();
+    const [ofIllness, ofYear] = noisyDistributions(
+      patients(2000),
+      2000,
+      wanted,
+      privacyOf(4.5, byte),
+    ).distributions.values();
     assert.ok('categories' in ofIllness! && 'elements' in ofYear!);
     assert.deepEqual(ofIllness.categories.map(({ name }) => name), ['cold', 'flu']); // prettier-ignore
-    assert.ok(ofYear.elements[0]!.bins.every(({ low, high }) => high < 99_999 - 1000 || low > 99_999 + 1000 || high - low > 1000));
+    assert.ok(
+      ofYear.elements[0]!.bins.every(
+        ({ low, high }) => high < 99_999 - 1000 || low > 99_999 + 1000 || high - low > 1000,
+      ),
+    );
     return [ofIllness.categories[0]!.count - 1800, ofIllness.categories[1]!.count - 199];
   }).flat();
-  const deviation = Math.sqrt(errors.reduce((sum, error) => sum + error * error, 0) / errors.length);
+  const deviation = Math.sqrt(
+    errors.reduce((sum, error) => sum + error * error, 0) / errors.length,
+  );
   assert.ok(Math.abs(deviation / (4.5 / Math.sqrt(0.85 / 2)) - 1) < 0.2, `${deviation}`);
 });
 
@@ -138,9 +179,16 @@ test('all histograms together spend the budget once', () => {
 
 test('a column that noise has ruined is named, with a number of rows that does mend it', () => {
   const sentenceAt = (rows: number): string | undefined => {
-    const damage = damageOf(patients(rows), illness, noisyDistributions(patients(rows), rows, wanted, privacyOf(4.5)));
+    const damage = damageOf(
+      patients(rows),
+      illness,
+      noisyDistributions(patients(rows), rows, wanted, privacyOf(4.5)),
+    );
     return damage && sentenceOn(damage, rows, 3);
   };
-  const [, rows] = /'illness' has lost the categories of 10 % of its rows\. About (\d+) rows would do/.exec(sentenceAt(200)!)!;
+  const [, rows] =
+    /'illness' has lost the categories of 10 % of its rows\. About (\d+) rows would do/.exec(
+      sentenceAt(200)!,
+    )!;
   assert.equal(sentenceAt(Number(rows)), undefined);
 });

@@ -1,4 +1,7 @@
-/** Says which columns noise has ruined, and what would help. It compares with the real rows, so its sentences are for the log alone. */
+/**
+ * Says which columns noise has ruined, and what would help. It compares with the real rows, so its
+ * sentences are for the log alone.
+ */
 import type { Field } from '@lockstep/data';
 import { shellWord } from '@lockstep/shared';
 import { type Categories, type NoisyDistributions, type Table, valuesOf } from './distributions.ts';
@@ -8,11 +11,16 @@ export interface Damage {
   readonly field: Field;
   /** The end of a sentence that begins with the column's name. */
   readonly what: string;
-  /** About how many times as many rows, or as high an epsilon, would mend it. Undefined if neither would. */
+  /**
+   * About how many times as many rows, or as high an epsilon, would mend it. Undefined if neither
+   * would.
+   */
   readonly factor?: number;
 }
 
-/** The share of a column's rows that may be wrong without a warning, and that which advice aims at. */
+/**
+ * The share of a column's rows that may be wrong without a warning, and that which advice aims at.
+ */
 const [tolerated, aimedAt] = [0.15, 0.05];
 /** A column with one value left is ruined if more than this share of its rows has another. */
 const toleratedOthers = 0.005;
@@ -21,45 +29,86 @@ const reserve = 1.5;
 
 const percent = (share: number): string => `${Number((100 * share).toPrecision(2))} %`;
 
-export function damageOf(table: Table, field: Field, { distributions, thresholds, undecided }: NoisyDistributions): Damage | undefined {
-  const [values, threshold, found] = [valuesOf(table, field)[0]!, thresholds.get(field)!, distributions.get(field)];
-  const filled = values.filter((value) => (field.names === undefined ? Number.isFinite(value) : value >= 0)).sort();
+export function damageOf(
+  table: Table,
+  field: Field,
+  { distributions, thresholds, undecided }: NoisyDistributions,
+): Damage | undefined {
+  const [values, threshold, found] = [
+    valuesOf(table, field)[0]!,
+    thresholds.get(field)!,
+    distributions.get(field),
+  ];
+  const filled = values
+    .filter((value) => (field.names === undefined ? Number.isFinite(value) : value >= 0))
+    .sort();
   if (filled.length === 0) return { field, what: 'is left out, since it is empty' };
   if (undecided.includes(field)) {
     const option = `--columns ${shellWord(`${field.storedName ?? field.name}=number`)} or =category`;
     return field.margin! < filled.length / 2
-      ? { field, what: `is left out, since its cells are of several kinds (write them alike, or give ${option})` }
-      : { field, what: 'is left out, since it has too few values', factor: (2 * reserve * threshold) / field.margin! };
+      ? {
+          field,
+          what: `is left out, since its cells are of several kinds (write them alike, or give ${option})`,
+        }
+      : {
+          field,
+          what: 'is left out, since it has too few values',
+          factor: (2 * reserve * threshold) / field.margin!,
+        };
   }
-  if (field.names !== undefined) return damageOfCategories(field, filled, found as Categories | undefined, threshold);
+  if (field.names !== undefined)
+    return damageOfCategories(field, filled, found as Categories | undefined, threshold);
   const histogram = found !== undefined && 'elements' in found ? found.elements[0] : undefined;
   if (histogram === undefined)
-    return { field, what: 'is left out, since noise hides its numbers', factor: Math.max(2, (4 * threshold) / filled.length) };
+    return {
+      field,
+      what: 'is left out, since noise hides its numbers',
+      factor: Math.max(2, (4 * threshold) / filled.length),
+    };
   const [{ low }, { high }] = [histogram.bins[0]!, histogram.bins.at(-1)!];
   const others = low === high ? filled.filter((value) => value !== Math.fround(low)).length : 0;
   if (others > toleratedOthers * filled.length)
-    return { field, what: `has lost all values but ${low}`, factor: Math.max(2, (reserve * threshold) / others) };
+    return {
+      field,
+      what: `has lost all values but ${low}`,
+      factor: Math.max(2, (reserve * threshold) / others),
+    };
   const error = largestGap(filled, histogram);
-  return error > tolerated ? { field, what: `is distorted, by ${percent(error)} of its rows`, factor: error / aimedAt } : undefined;
+  return error > tolerated
+    ? { field, what: `is distorted, by ${percent(error)} of its rows`, factor: error / aimedAt }
+    : undefined;
 }
 
-function damageOfCategories(field: Field, filled: Iterable<number>, found: Categories | undefined, threshold: number): Damage | undefined {
+function damageOfCategories(
+  field: Field,
+  filled: Iterable<number>,
+  found: Categories | undefined,
+  threshold: number,
+): Damage | undefined {
   const all = field.names!.map((name) => ({ name, count: 0 }));
   for (const index of filled) all[index]!.count += 1;
   const named = new Set(found?.categories.map(({ name }) => name));
-  const lost = all.filter(({ name, count }) => count > 0 && !named.has(name)).toSorted((left, right) => right.count - left.count);
+  const lost = all
+    .filter(({ name, count }) => count > 0 && !named.has(name))
+    .toSorted((left, right) => right.count - left.count);
   const share = totalOf(lost) / totalOf(all);
   if (share <= (named.size > 1 ? tolerated : toleratedOthers)) return undefined;
   // The rarest category that would have to be named.
   let left = totalOf(lost);
   const { count } = lost.find((each) => (left -= each.count) <= aimedAt * totalOf(all))!;
-  if (named.size === 0 && lost[0]!.count <= 2) return { field, what: 'is left out, since nearly all its values are different' };
+  if (named.size === 0 && lost[0]!.count <= 2)
+    return { field, what: 'is left out, since nearly all its values are different' };
   const what =
-    named.size === 0 ? 'is left out, since no category is common enough' : `has lost the categories of ${percent(share)} of its rows`;
+    named.size === 0
+      ? 'is left out, since no category is common enough'
+      : `has lost the categories of ${percent(share)} of its rows`;
   return { field, what, factor: Math.max(2, (reserve * threshold) / count) };
 }
 
-/** The largest difference between the real share of rows below a number and the histogram's (Kolmogorov-Smirnov), at the ends of its bins. */
+/**
+ * The largest difference between the real share of rows below a number and the histogram's
+ * (Kolmogorov-Smirnov), at the ends of its bins.
+ */
 function largestGap(sorted: ArrayLike<number>, { bins }: Histogram): number {
   const total = totalOf(bins);
   let [rank, below, gap] = [0, 0, 0];

@@ -1,7 +1,16 @@
-/** Decides which files are the frozen bases of a run, and finds them again when it is resumed. Their weights are never read here. */
+/**
+ * Decides which files are the frozen bases of a run, and finds them again when it is resumed. Their
+ * weights are never read here.
+ */
 import { readFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { describeBase, findBaseFile, isPublishedModel, isRemote, readBaseConfig } from '@lockstep/models';
+import {
+  describeBase,
+  findBaseFile,
+  isPublishedModel,
+  isRemote,
+  readBaseConfig,
+} from '@lockstep/models';
 import {
   type BaseFile,
   type BaseSpec,
@@ -29,15 +38,20 @@ export interface BaseSources {
   readonly initFrom: string | undefined;
 }
 
-const specsOf = ({ recipe }: BaseSources): [string, BaseSpec][] => Object.entries<BaseSpec>(recipe.bases ?? {});
+const specsOf = ({ recipe }: BaseSources): [string, BaseSpec][] =>
+  Object.entries<BaseSpec>(recipe.bases ?? {});
 
 /**
- * The config.json of the model that `--init-from` names, or of the base of the run or adapter that it names. No weights are downloaded for it.
+ * The config.json of the model that `--init-from` names, or of the base of the run or adapter that
+ * it names. No weights are downloaded for it.
  *
- * @example
- * (await givenBase({ initFrom: 'hf:HuggingFaceTB/SmolLM2-135M' }, say))?.config['model_type']; // 'llama'
+ * @example (await givenBase({ initFrom: 'hf:HuggingFaceTB/SmolLM2-135M' },
+ * say))?.config['model_type']; // 'llama'
  */
-export async function givenBase({ initFrom }: Pick<BaseSources, 'initFrom'>, say: Logger): Promise<GivenBase | undefined> {
+export async function givenBase(
+  { initFrom }: Pick<BaseSources, 'initFrom'>,
+  say: Logger,
+): Promise<GivenBase | undefined> {
   if (initFrom === undefined) return undefined;
   const { place } = partsOf(initFrom);
   const run = await aboutRun(place);
@@ -55,21 +69,31 @@ async function aboutRun(place: string): Promise<Readonly<Record<string, unknown>
 }
 
 /**
- * The base that `--init-from` names: `NAME=PLACE`, or a published model alone if it can mean only one. Undefined if it names the start of
- * trained networks instead: a run, an adapter, a TF.js model, or `NETWORK=PLACE`.
+ * The base that `--init-from` names: `NAME=PLACE`, or a published model alone if it can mean only
+ * one. Undefined if it names the start of trained networks instead: a run, an adapter, a TF.js
+ * model, or `NETWORK=PLACE`.
  */
-export async function baseNamedBy(sources: BaseSources): Promise<{ readonly name: string; readonly place: string } | undefined> {
+export async function baseNamedBy(
+  sources: BaseSources,
+): Promise<{ readonly name: string; readonly place: string } | undefined> {
   const specs = specsOf(sources);
   if (sources.initFrom === undefined || specs.length === 0) return undefined;
   const { named, place } = partsOf(sources.initFrom);
-  if (named !== undefined) return specs.some(([name]) => name === named) ? { name: named, place } : undefined;
-  const isLayersModel = !isPublishedModel(place) && (place.endsWith('.json') || (await exists(join(place, 'model.json'))));
-  if (isLayersModel || (await runAt(place)) !== undefined || (await adapterAt(place)) !== undefined) return undefined;
+  if (named !== undefined)
+    return specs.some(([name]) => name === named) ? { name: named, place } : undefined;
+  const isLayersModel =
+    !isPublishedModel(place) &&
+    (place.endsWith('.json') || (await exists(join(place, 'model.json'))));
+  if (isLayersModel || (await runAt(place)) !== undefined || (await adapterAt(place)) !== undefined)
+    return undefined;
   const open = specs.length === 1 ? specs : specs.filter(([, { from }]) => from === undefined);
   if (open.length === 1) return { name: open[0]![0], place };
   const names = specs.map(([name]) => name);
   const advice = `say which one it is, as in --init-from ${names[0]}=${place}`;
-  throw new LockstepError('usage', `The recipe '${sources.recipe.name}' has the bases ${names.join(', ')}: ${advice}.`);
+  throw new LockstepError(
+    'usage',
+    `The recipe '${sources.recipe.name}' has the bases ${names.join(', ')}: ${advice}.`,
+  );
 }
 
 /** Where a recipe says that a base is. A path is relative to the recipe's file. */
@@ -77,41 +101,71 @@ function placeOf({ from }: BaseSpec, { recipeFile }: BaseSources): string | unde
   return from === undefined || isRemote(from) ? from : resolve(dirname(recipeFile ?? '.'), from);
 }
 
-/** Where the first base is that a recipe names itself: its tokenizer is the run's, unless an option names another. */
+/**
+ * Where the first base is that a recipe names itself: its tokenizer is the run's, unless an option
+ * names another.
+ */
 export function firstNamedBase(sources: BaseSources): string | undefined {
   return specsOf(sources).flatMap(([, spec]) => placeOf(spec, sources) ?? [])[0];
 }
 
 /**
- * Finds and hashes the bases of a run; undefined if its recipe has none. `stored`: those that a resumed run began with.
+ * Finds and hashes the bases of a run; undefined if its recipe has none. `stored`: those that a
+ * resumed run began with.
  *
  * @example
  * const bases = await findBases({ recipe, recipeFile, initFrom: './my-model' }, about?.bases, say);
  */
-export async function findBases(sources: BaseSources, stored: RunBases | undefined, say: Logger): Promise<RunBases | undefined> {
+export async function findBases(
+  sources: BaseSources,
+  stored: RunBases | undefined,
+  say: Logger,
+): Promise<RunBases | undefined> {
   const specs = specsOf(sources);
   if (specs.length === 0) return undefined;
   const named = await baseNamedBy(sources);
   // Networks that were trained on a base are of no use on another.
   const known = stored ?? (await basesOfRun(sources.initFrom));
   const adapter =
-    stored === undefined && sources.initFrom !== undefined ? await adapterAt(partsOf(sources.initFrom).place, say) : undefined;
+    stored === undefined && sources.initFrom !== undefined
+      ? await adapterAt(partsOf(sources.initFrom).place, say)
+      : undefined;
   const bases: Record<string, RunBase> = {};
   for (const [name, spec] of specs) {
     const place = named?.name === name ? named.place : (placeOf(spec, sources) ?? adapter?.base);
     const before = known?.[name];
     const advice = `name it with --init-from ${specs.length === 1 ? '' : `${name}=`}hf:OWNER/NAME, or with a folder that has model.safetensors`;
-    if (before !== undefined) bases[name] = await findAgain(name, before, named?.name === name ? place : undefined, place, say);
-    else if (place !== undefined) say(sentenceOn(name, place, (bases[name] = await describeBase(place, say))));
-    else throw new LockstepError('usage', `The recipe '${sources.recipe.name}' computes with a pretrained model, '${name}': ${advice}.`);
+    if (before !== undefined)
+      bases[name] = await findAgain(
+        name,
+        before,
+        named?.name === name ? place : undefined,
+        place,
+        say,
+      );
+    else if (place !== undefined)
+      say(sentenceOn(name, place, (bases[name] = await describeBase(place, say))));
+    else
+      throw new LockstepError(
+        'usage',
+        `The recipe '${sources.recipe.name}' computes with a pretrained model, '${name}': ${advice}.`,
+      );
   }
   const count = Object.values(bases).reduce((sum, { files }) => sum + files.length, 0);
   if (count <= maximumBaseFiles) return bases;
-  const advice = "Save them in larger ones, with save_pretrained(max_shard_size='5GB') of transformers.";
-  throw new LockstepError('init-invalid', `The bases have ${count} files, and at most ${maximumBaseFiles} are possible. ${advice}`);
+  const advice =
+    "Save them in larger ones, with save_pretrained(max_shard_size='5GB') of transformers.";
+  throw new LockstepError(
+    'init-invalid',
+    `The bases have ${count} files, and at most ${maximumBaseFiles} are possible. ${advice}`,
+  );
 }
 
-function sentenceOn(name: string, place: string, { sha256, source = place, files }: RunBase): string {
+function sentenceOn(
+  name: string,
+  place: string,
+  { sha256, source = place, files }: RunBase,
+): string {
   const size = sizeText(files.reduce((sum, { bytes }) => sum + bytes, 0));
   return `The base '${name}' is ${source}, and stays frozen: ${size}, SHA-256 ${sha256.slice(0, 12)}.`;
 }
@@ -128,29 +182,50 @@ export async function withOwnCopies(bases: RunBases, directory: string): Promise
     return (await exists(path)) ? { ...file, path } : file;
   };
   const found: Record<string, RunBase> = {};
-  for (const [name, base] of Object.entries(bases)) found[name] = { ...base, files: await Promise.all(base.files.map(own)) };
+  for (const [name, base] of Object.entries(bases))
+    found[name] = { ...base, files: await Promise.all(base.files.map(own)) };
   return found;
 }
 
-/** Finds the files of a base that a run began with. `named`: where `--init-from` says that it is; `place`: that, or the recipe's. */
-async function findAgain(name: string, base: RunBase, named: string | undefined, place: string | undefined, say: Logger): Promise<RunBase> {
+/**
+ * Finds the files of a base that a run began with. `named`: where `--init-from` says that it is;
+ * `place`: that, or the recipe's.
+ */
+async function findAgain(
+  name: string,
+  base: RunBase,
+  named: string | undefined,
+  place: string | undefined,
+  say: Logger,
+): Promise<RunBase> {
   const refuse = (problem: string): never => {
     const advice = `Restore it, or tell the run where it is now: ${commandFor('coordinator')} --resume --run-dir RUN --init-from ${name}=PLACE`;
-    throw new LockstepError('resume-invalid', `The base '${name}' of the run (SHA-256 ${base.sha256.slice(0, 12)}) ${problem}. ${advice}.`);
+    throw new LockstepError(
+      'resume-invalid',
+      `The base '${name}' of the run (SHA-256 ${base.sha256.slice(0, 12)}) ${problem}. ${advice}.`,
+    );
   };
   const at = async (where: string): Promise<RunBase> => {
     const found = await describeBase(where, say);
-    return found.sha256 === base.sha256 ? { ...base, ...found } : refuse(`is not the model at ${where} (${found.sha256.slice(0, 12)})`);
+    return found.sha256 === base.sha256
+      ? { ...base, ...found }
+      : refuse(`is not the model at ${where} (${found.sha256.slice(0, 12)})`);
   };
-  const isOwnSource = (where: string): boolean => base.source === where || base.source?.startsWith(`${where}@`) === true;
-  if (named !== undefined && (isRemote(named) ? !isOwnSource(named) : await exists(named))) return at(named);
+  const isOwnSource = (where: string): boolean =>
+    base.source === where || base.source?.startsWith(`${where}@`) === true;
+  if (named !== undefined && (isRemote(named) ? !isOwnSource(named) : await exists(named)))
+    return at(named);
   const files: BaseFile[] = [];
   for (const file of base.files) {
     const path = await findBaseFile(file, say);
     if (path !== undefined) files.push({ ...file, path });
     else if (base.source !== undefined) return at(base.source);
-    else if (await exists(file.path)) refuse(`has changed: ${file.path} is not the file that the run began with`);
-    else return place !== undefined && (await exists(place)) ? at(place) : refuse(`is gone: there is no ${file.path}`);
+    else if (await exists(file.path))
+      refuse(`has changed: ${file.path} is not the file that the run began with`);
+    else
+      return place !== undefined && (await exists(place))
+        ? at(place)
+        : refuse(`is gone: there is no ${file.path}`);
   }
   return { ...base, files };
 }

@@ -6,8 +6,13 @@ import { type GivenWeights, takeWeights } from './given-weights.ts';
 
 const initializer = { kind: 'constant', value: 0 } as const;
 
-function manifest(weights: readonly [string, number][], state: readonly [string, number][] = []): Manifest {
-  const layout = (named: readonly [string, number][]): { parameters: Parameter[]; length: number } => {
+function manifest(
+  weights: readonly [string, number][],
+  state: readonly [string, number][] = [],
+): Manifest {
+  const layout = (
+    named: readonly [string, number][],
+  ): { parameters: Parameter[]; length: number } => {
     let length = 0;
     const parameters = named.map(([name, size]) => {
       length += size;
@@ -16,11 +21,18 @@ function manifest(weights: readonly [string, number][], state: readonly [string,
     return { parameters, length };
   };
   const { parameters, length } = layout(state);
-  const moved = { parameters: parameters.map((parameter) => ({ ...parameter, momentum: 0.9 })), length };
+  const moved = {
+    parameters: parameters.map((parameter) => ({ ...parameter, momentum: 0.9 })),
+    length,
+  };
   return { ...layout(weights), ...(state.length === 0 ? {} : { state: moved }), topology: {} };
 }
 
-const weight = (name: string, ...values: number[]): NamedWeight => ({ name, shape: [values.length], values: Float32Array.from(values) });
+const weight = (name: string, ...values: number[]): NamedWeight => ({
+  name,
+  shape: [values.length],
+  values: Float32Array.from(values),
+});
 const given = (networks: Readonly<Record<string, readonly NamedWeight[]>>): GivenWeights => ({
   place: 'old',
   sha256: '',
@@ -42,9 +54,22 @@ test('weights and state are taken by name, from whichever flat they were in, and
     ),
     head: manifest([['a', 1]]),
   };
-  const source = given({ base: [weight('b', 3, 4), weight('frozen', 5), weight('gone', 9), weight('mean', 6), weight('a', 1)], other: [] });
+  const source = given({
+    base: [
+      weight('b', 3, 4),
+      weight('frozen', 5),
+      weight('gone', 9),
+      weight('mean', 6),
+      weight('a', 1),
+    ],
+    other: [],
+  });
   const { sentence, isWhole, fill } = takeWeights(source, manifests);
-  const [weights, state, head] = [Float32Array.of(-1, -2, -3, -4, -5), Float32Array.of(-6, -7), Float32Array.of(-8)];
+  const [weights, state, head] = [
+    Float32Array.of(-1, -2, -3, -4, -5),
+    Float32Array.of(-6, -7),
+    Float32Array.of(-8),
+  ];
   fill('base', weights, state);
   fill('head', head, undefined);
   assert.deepEqual([...weights], [1, -2, -3, 3, 4]);
@@ -55,7 +80,10 @@ test('weights and state are taken by name, from whichever flat they were in, and
     'Starting from the weights of old: base takes 4 of 5 (missing, so newly initialized: new; not used: gone); head takes 0 of 1. Not used: other.',
   );
   assert.equal(isWhole, false);
-  assert.equal(takeWeights(given({ head: [weight('a', 1)] }), { head: manifests.head }).isWhole, true);
+  assert.equal(
+    takeWeights(given({ head: [weight('a', 1)] }), { head: manifests.head }).isWhole,
+    true,
+  );
 });
 
 test('another shape is refused, with file, network, weight and both shapes', () => {
@@ -79,7 +107,8 @@ test('a source that gives nothing is refused, with the names on both sides', () 
   const many = Array.from({ length: 27 }, (_, index) => weight(`w${index}`, 0));
   assert.throws(() => takeWeights(given({ old: many }), { base: manifest([['a', 1]]) }), {
     code: 'init-invalid',
-    message: /none of its weights \(old: w0, .*old: w23 and 3 more\) has the name of one in the recipe \(base: a\)/,
+    message:
+      /none of its weights \(old: w0, .*old: w23 and 3 more\) has the name of one in the recipe \(base: a\)/,
   });
 });
 
@@ -94,12 +123,14 @@ test('what an optimizer remembers goes where its weights go, and another kind of
     ['a/b', 1],
   ];
   const taken = takeWeights(source, { net: manifest(layout) });
-  const optimizerOf = (spec: Parameters<typeof createOptimizer>[0]) => atOnce(createOptimizer(spec, new Float32Array(3)));
+  const optimizerOf = (spec: Parameters<typeof createOptimizer>[0]) =>
+    atOnce(createOptimizer(spec, new Float32Array(3)));
   const optimizer = optimizerOf({ kind: 'sgd', learningRate: 1, momentum: 0.5 });
   taken.restore('net', optimizer);
   assert.deepEqual([...optimizer.state().slots['velocity']!], [0, 0, 6]);
   assert.throws(() => taken.restore('net', optimizerOf({ kind: 'adam', learningRate: 1 })), {
     code: 'init-invalid',
-    message: /network 'net' was trained by sgd .*and the recipe has adam \(m, v\): use the same optimizer, or drop --init-optimizer/,
+    message:
+      /network 'net' was trained by sgd .*and the recipe has adam \(m, v\): use the same optimizer, or drop --init-optimizer/,
   });
 });

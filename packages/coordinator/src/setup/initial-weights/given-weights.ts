@@ -1,6 +1,20 @@
 /** Starts a new run from given weights (`--init-from`) instead of drawn ones. Pure. */
-import { elementCount, free, LockstepError, type Manifests, nameFirst, type Optimizer, type Parameter } from '@lockstep/shared';
-import { type Architecture, type Matches, matchNames, type NamedWeight, parametersOf } from '@lockstep/models';
+import {
+  elementCount,
+  free,
+  LockstepError,
+  type Manifests,
+  nameFirst,
+  type Optimizer,
+  type Parameter,
+} from '@lockstep/shared';
+import {
+  type Architecture,
+  type Matches,
+  matchNames,
+  type NamedWeight,
+  parametersOf,
+} from '@lockstep/models';
 import { type Axis, copyByNames, describeNew, placementOf } from './axes.ts';
 
 const maximumNamed = 24;
@@ -19,18 +33,32 @@ export interface GivenWeights {
   readonly networks: ReadonlyMap<string, readonly NamedWeight[]>;
   readonly architecture?: Architecture;
   readonly axes?: readonly Axis[] | undefined;
-  /** What the optimizer of each network remembers, by the network's name; only with --init-optimizer. */
+  /**
+   * What the optimizer of each network remembers, by the network's name; only with --init-optimizer.
+   */
   readonly optimizers?: ReadonlyMap<string, GivenOptimizer>;
 }
 
-/** Matches the weights of --init-from with the recipe's. Throws `init-invalid` if a shape differs or no name is the same. */
-export function takeWeights({ place, networks, architecture, axes, optimizers }: GivenWeights, manifests: Manifests) {
+/**
+ * Matches the weights of --init-from with the recipe's. Throws `init-invalid` if a shape differs or
+ * no name is the same.
+ */
+export function takeWeights(
+  { place, networks, architecture, axes, optimizers }: GivenWeights,
+  manifests: Manifests,
+) {
   const refuse = (problem: string): never => {
     throw new LockstepError('init-invalid', `--init-from ${place}: ${problem}`);
   };
   const pairs = Object.entries(manifests).map(([network, manifest]) => {
     const weights = networks.get(network) ?? [];
-    return { network, manifest, weights, given: matchNames(weights, manifest), wanted: parametersOf(manifest) };
+    return {
+      network,
+      manifest,
+      weights,
+      given: matchNames(weights, manifest),
+      wanted: parametersOf(manifest),
+    };
   });
   const pairOf = (network: string) => pairs.find((pair) => pair.network === network)!;
   for (const { network, manifest, given, wanted } of pairs) {
@@ -57,7 +85,10 @@ export function takeWeights({ place, networks, architecture, axes, optimizers }:
   const rest = `${optimizers === undefined ? '' : ' Its optimizers go on.'}${unused}${describeNew(axes)}`;
   return {
     sentence: `Starting from the weights of ${place}: ${parts.join('; ')}.${rest}`,
-    /** Whether every weight of the recipe was taken from the source, and none of the source was left out. */
+    /**
+     * Whether every weight of the recipe was taken from the source, and none of the source was left
+     * out.
+     */
     isWhole: others.length === 0 && pairs.every(isTakenWhole),
     /** Overwrites the randomly drawn weights of a network with the given ones. */
     fill(network: string, weights: Float32Array, state: Float32Array | undefined): void {
@@ -65,19 +96,27 @@ export function takeWeights({ place, networks, architecture, axes, optimizers }:
       copy(manifest.parameters, given, weights, axes);
       if (state !== undefined) copy(manifest.state!.parameters, given, state, axes);
     },
-    /** Gives an optimizer what the source's optimizer remembers (--init-optimizer). Throws `init-invalid` if that is of another kind. */
+    /**
+     * Gives an optimizer what the source's optimizer remembers (--init-optimizer). Throws
+     * `init-invalid` if that is of another kind.
+     */
     restore(network: string, optimizer: Optimizer): void {
       const before = optimizers?.get(network);
       if (before === undefined) return;
       const { manifest, given } = pairOf(network);
       const start = optimizer.state().slots;
-      const [was, is] = [before.slots, start].map((slots) => Object.keys(slots).toSorted().join(', ') || 'without memory');
+      const [was, is] = [before.slots, start].map(
+        (slots) => Object.keys(slots).toSorted().join(', ') || 'without memory',
+      );
       if (before.kind !== optimizer.kind || was !== is)
         refuse(
           `network '${network}' was trained by ${before.kind} (${was}), and the recipe has ${optimizer.kind} (${is}): use the same optimizer, or drop --init-optimizer.`,
         );
       const slots = Object.fromEntries(
-        Object.entries(start).map(([slot, flat]) => [slot, filledSlot(flat, before.slots[slot]!, manifest.parameters, given, axes)]),
+        Object.entries(start).map(([slot, flat]) => [
+          slot,
+          filledSlot(flat, before.slots[slot]!, manifest.parameters, given, axes),
+        ]),
       );
       optimizer.restore({ slots, scalars: before.scalars });
     },
@@ -88,15 +127,22 @@ export function takeWeights({ place, networks, architecture, axes, optimizers }:
   };
 }
 
-/** Lists the weights of networks for a message: 'generator: hidden/kernel, generator: hidden/bias'. */
-function namesOf(networks: readonly (readonly [string, readonly { readonly name: string }[]])[]): string {
+/**
+ * Lists the weights of networks for a message: 'generator: hidden/kernel, generator: hidden/bias'.
+ */
+function namesOf(
+  networks: readonly (readonly [string, readonly { readonly name: string }[]])[],
+): string {
   return nameFirst(
     networks.flatMap(([network, weights]) => weights.map(({ name }) => `${network}: ${name}`)),
     maximumNamed,
   );
 }
 
-/** One array that a new optimizer remembers, such as Adam's first moments, with the given values where there are any. */
+/**
+ * One array that a new optimizer remembers, such as Adam's first moments, with the given values
+ * where there are any.
+ */
 function filledSlot(
   flat: Float32Array,
   values: readonly NamedWeight[],
@@ -106,7 +152,12 @@ function filledSlot(
 ): Float32Array {
   const byName = new Map(values.map((weight) => [weight.name, weight]));
   const filled = flat.slice();
-  copy(parameters, new Map([...given].map(([name, weight]) => [name, byName.get(weight.name)])), filled, axes);
+  copy(
+    parameters,
+    new Map([...given].map(([name, weight]) => [name, byName.get(weight.name)])),
+    filled,
+    axes,
+  );
   return filled;
 }
 
@@ -121,27 +172,66 @@ function copy(
     if (weight === undefined) continue;
     const place = placementOf({ name, shape, offset }, weight.shape, axes);
     if (place === undefined) flat.set(weight.values.subarray(0, elementCount(shape)), offset);
-    else copyByNames(weight.values, weight.shape, flat.subarray(offset, offset + elementCount(shape)), shape, place);
+    else
+      copyByNames(
+        weight.values,
+        weight.shape,
+        flat.subarray(offset, offset + elementCount(shape)),
+        shape,
+        place,
+      );
   }
 }
 
-/** Whether a weight can be taken: it has the recipe's shape, or differs by what the recipe does not need, or by named axes alone. */
-function fits(found: NamedWeight, parameter: Parameter, axes: readonly Axis[] | undefined): boolean {
+/**
+ * Whether a weight can be taken: it has the recipe's shape, or differs by what the recipe does not
+ * need, or by named axes alone.
+ */
+function fits(
+  found: NamedWeight,
+  parameter: Parameter,
+  axes: readonly Axis[] | undefined,
+): boolean {
   const isSame = found.shape.join() === parameter.shape.join();
-  return isSame || hasSpareRows(found, parameter) || placementOf(parameter, found.shape, axes) !== undefined;
+  return (
+    isSame ||
+    hasSpareRows(found, parameter) ||
+    placementOf(parameter, found.shape, axes) !== undefined
+  );
 }
 
-/** Whether a weight has more rows than the recipe needs: embeddings of positions, of which shorter texts need only the first. */
-function hasSpareRows(found: NamedWeight, { name, shape }: Pick<Parameter, 'name' | 'shape'>): boolean {
-  return name === 'positions/embeddings' && found.shape[0]! > shape[0]! && found.shape.slice(1).join() === shape.slice(1).join();
+/**
+ * Whether a weight has more rows than the recipe needs: embeddings of positions, of which shorter
+ * texts need only the first.
+ */
+function hasSpareRows(
+  found: NamedWeight,
+  { name, shape }: Pick<Parameter, 'name' | 'shape'>,
+): boolean {
+  return (
+    name === 'positions/embeddings' &&
+    found.shape[0]! > shape[0]! &&
+    found.shape.slice(1).join() === shape.slice(1).join()
+  );
 }
 
 type Setting = string | number;
 
-const settingNames = { heads: 'number of attention heads', activation: 'activation function', epsilon: 'epsilon of layer normalization' };
+const settingNames = {
+  heads: 'number of attention heads',
+  activation: 'activation function',
+  epsilon: 'epsilon of layer normalization',
+};
 
-/** Says which setting of the given model, such as its number of attention heads, no layer of the recipe's network has, if any. */
-function differenceOf(architecture: Architecture | undefined, topology: unknown, network: string): string | undefined {
+/**
+ * Says which setting of the given model, such as its number of attention heads, no layer of the
+ * recipe's network has, if any.
+ */
+function differenceOf(
+  architecture: Architecture | undefined,
+  topology: unknown,
+  network: string,
+): string | undefined {
   for (const [name, what] of Object.entries(settingNames)) {
     const there = architecture?.[name as keyof Architecture];
     const here = settingsOf(topology, name).filter((value) => value !== 'linear');
@@ -155,7 +245,9 @@ function differenceOf(architecture: Architecture | undefined, topology: unknown,
 function settingsOf(topology: unknown, wanted: string): Setting[] {
   if (typeof topology !== 'object' || topology === null) return [];
   return Object.entries(topology).flatMap(([name, value]: [string, unknown]) =>
-    name === wanted && (typeof value === 'string' || typeof value === 'number') ? [value] : settingsOf(value, wanted),
+    name === wanted && (typeof value === 'string' || typeof value === 'number')
+      ? [value]
+      : settingsOf(value, wanted),
   );
 }
 
@@ -170,17 +262,29 @@ function isTakenWhole({ weights, given, wanted }: Pair): boolean {
   return given.size === wanted.length && new Set(given.values()).size === weights.length;
 }
 
-/** Says how many weights a network takes: 'takes 6 of 8 (missing, so newly initialized: logits/kernel, logits/bias; not used: old/kernel)'. */
+/**
+ * Says how many weights a network takes: 'takes 6 of 8 (missing, so newly initialized:
+ * logits/kernel, logits/bias; not used: old/kernel)'.
+ */
 function described({ weights, given, wanted }: Pair): string {
   const absent = wanted.filter(({ name }) => !given.has(name)).map(({ name }) => name);
   const used = new Set(given.values());
   const unused = weights.filter((weight) => !used.has(weight)).map(({ name }) => name);
-  const rows = wanted.find((weight) => given.has(weight.name) && hasSpareRows(given.get(weight.name)!, weight));
+  const rows = wanted.find(
+    (weight) => given.has(weight.name) && hasSpareRows(given.get(weight.name)!, weight),
+  );
   const notes = [
-    ...(rows === undefined ? [] : [`of ${rows.name} the first ${rows.shape[0]} of ${given.get(rows.name)!.shape[0]} rows`]),
-    ...(absent.length > 0 && absent.length < wanted.length ? [`missing, so newly initialized: ${nameFirst(absent, maximumNamed)}`] : []),
+    ...(rows === undefined
+      ? []
+      : [`of ${rows.name} the first ${rows.shape[0]} of ${given.get(rows.name)!.shape[0]} rows`]),
+    ...(absent.length > 0 && absent.length < wanted.length
+      ? [`missing, so newly initialized: ${nameFirst(absent, maximumNamed)}`]
+      : []),
     ...(unused.length > 0 ? [`not used: ${nameFirst(unused, maximumNamed)}`] : []),
   ];
-  const count = absent.length === 0 ? `all ${wanted.length}` : `${wanted.length - absent.length} of ${wanted.length}`;
+  const count =
+    absent.length === 0
+      ? `all ${wanted.length}`
+      : `${wanted.length - absent.length} of ${wanted.length}`;
   return `takes ${count}${notes.length === 0 ? '' : ` (${notes.join('; ')})`}`;
 }

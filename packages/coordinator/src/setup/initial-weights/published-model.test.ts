@@ -1,4 +1,7 @@
-/** Models as Hugging Face publishes them: which files, which network, and how a recipe that is a little different takes them. */
+/**
+ * Models as Hugging Face publishes them: which files, which network, and how a recipe that is a
+ * little different takes them.
+ */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,27 +16,48 @@ const silent = assert.fail;
 
 /** A network with positions, and attention of two heads. */
 function manifestWith(rows: number): Manifest {
-  const parameters = [{ name: 'positions/embeddings', shape: [rows, 1], offset: 0, initializer: { kind: 'constant', value: 0 } as const }];
+  const parameters = [
+    {
+      name: 'positions/embeddings',
+      shape: [rows, 1],
+      offset: 0,
+      initializer: { kind: 'constant', value: 0 } as const,
+    },
+  ];
   const layers = [
     { name: 'heads', heads: 2 },
     { name: 'expand', activation: 'linear' },
     { name: 'gelu', activation: 'gelu_new' },
     { name: 'norm', epsilon: 1e-5 },
   ];
-  return { parameters, length: rows, topology: { config: { layers: layers.map((config) => ({ config })) } } };
+  return {
+    parameters,
+    length: rows,
+    topology: { config: { layers: layers.map((config) => ({ config })) } },
+  };
 }
 
 test('a folder, its file and its index give the same weights', async (t) => {
   const folder = scratchDirectory(t);
   const [positions, kernel] = [float32([3, 1], 1, 2, 3), float32([1], 4)];
   const path = join(folder, 'model.safetensors');
-  writeSafetensors(path, { 'wpe.weight': positions, 'own.kernel': kernel, 'lm_head.weight': kernel });
-  const whole = [await readWeights(folder, ['net'], silent), await readWeights(`net=${path}`, ['other', 'net'], silent)];
+  writeSafetensors(path, {
+    'wpe.weight': positions,
+    'own.kernel': kernel,
+    'lm_head.weight': kernel,
+  });
+  const whole = [
+    await readWeights(folder, ['net'], silent),
+    await readWeights(`net=${path}`, ['other', 'net'], silent),
+  ];
 
   const parts = scratchDirectory(t);
   writeSafetensors(join(parts, 'a.safetensors'), { 'transformer.wpe.weight': positions });
   writeSafetensors(join(parts, 'b.safetensors'), { 'own.kernel': kernel });
-  const index = { metadata: {}, weight_map: { 'transformer.wpe.weight': 'a.safetensors', 'own.kernel': 'b.safetensors' } };
+  const index = {
+    metadata: {},
+    weight_map: { 'transformer.wpe.weight': 'a.safetensors', 'own.kernel': 'b.safetensors' },
+  };
   writeFileSync(join(parts, 'model.safetensors.index.json'), JSON.stringify(index));
   for (const { networks, sha256 } of [...whole, await readWeights(parts, ['net'], silent)]) {
     assert.deepEqual(
@@ -45,8 +69,13 @@ test('a folder, its file and its index give the same weights', async (t) => {
     );
     assert.equal(sha256, whole[0]!.sha256);
   }
-  writeFileSync(join(parts, 'model.safetensors.index.json'), JSON.stringify({ weight_map: { a: '../a.safetensors' } }));
-  await assert.rejects(readWeights(parts, ['net'], silent), { message: /names the file \.\.\/a\.safetensors, which is not in its folder/ });
+  writeFileSync(
+    join(parts, 'model.safetensors.index.json'),
+    JSON.stringify({ weight_map: { a: '../a.safetensors' } }),
+  );
+  await assert.rejects(readWeights(parts, ['net'], silent), {
+    message: /names the file \.\.\/a\.safetensors, which is not in its folder/,
+  });
   writeFileSync(join(parts, 'model.safetensors.index.json'), '{}');
   await assert.rejects(readWeights(parts, ['net'], silent), {
     code: 'init-invalid',
@@ -58,7 +87,9 @@ test('a recipe that sees fewer positions takes the first, and one that sees more
   const folder = scratchDirectory(t);
   writeSafetensors(join(folder, 'model.safetensors'), { 'wpe.weight': float32([3, 1], 1, 2, 3) });
   const given = await readWeights(folder, ['net'], silent);
-  assert.throws(() => takeWeights(given, { net: manifestWith(4) }), { message: /has the shape \[3, 1\] there and \[4, 1\] in the recipe/ });
+  assert.throws(() => takeWeights(given, { net: manifestWith(4) }), {
+    message: /has the shape \[3, 1\] there and \[4, 1\] in the recipe/,
+  });
   const { sentence, isWhole, fill, release } = takeWeights(given, { net: manifestWith(2) });
   const weights = new Float32Array(2);
   fill('net', weights, undefined);
@@ -74,26 +105,50 @@ test('an architecture that no shape shows is compared with the recipe, and anoth
   writeSafetensors(join(folder, 'model.safetensors'), { 'wpe.weight': float32([2, 1], 1, 2) });
   const take = async (config: object): Promise<boolean> => {
     writeFileSync(join(folder, 'config.json'), JSON.stringify(config));
-    return takeWeights(await readWeights(folder, ['net'], silent), { net: manifestWith(2) }).isWhole;
+    return takeWeights(await readWeights(folder, ['net'], silent), { net: manifestWith(2) })
+      .isWhole;
   };
-  const same = { n_head: 2, activation_function: 'gelu_new', layer_norm_epsilon: 1e-5, scale_attn_weights: true };
-  for (const config of [same, { model_type: 'gpt2', n_head: 2 }, { activation_function: 'gelu_pytorch_tanh' }, {}])
+  const same = {
+    n_head: 2,
+    activation_function: 'gelu_new',
+    layer_norm_epsilon: 1e-5,
+    scale_attn_weights: true,
+  };
+  for (const config of [
+    same,
+    { model_type: 'gpt2', n_head: 2 },
+    { activation_function: 'gelu_pytorch_tanh' },
+    {},
+  ])
     assert.equal(await take(config), true, JSON.stringify(config));
   const refused: [object, RegExp][] = [
-    [{ n_head: 12 }, /number of attention heads is 12 there and 2 in network 'net' of the recipe, .*Give the recipe 12\.$/],
+    [
+      { n_head: 12 },
+      /number of attention heads is 12 there and 2 in network 'net' of the recipe, .*Give the recipe 12\.$/,
+    ],
     [{ model_type: 'gpt2' }, /number of attention heads is 12 there/],
-    [{ activation_function: 'gelu' }, /the activation function is gelu there and gelu_new in .*Give the recipe gelu\.$/],
+    [
+      { activation_function: 'gelu' },
+      /the activation function is gelu there and gelu_new in .*Give the recipe gelu\.$/,
+    ],
     [{ activation_function: 'silu' }, /is swish there/],
-    [{ layer_norm_epsilon: 1e-12 }, /the epsilon of layer normalization is 1e-12 there and 0\.00001 in/],
+    [
+      { layer_norm_epsilon: 1e-12 },
+      /the epsilon of layer normalization is 1e-12 there and 0\.00001 in/,
+    ],
   ];
-  for (const [config, message] of refused) await assert.rejects(take(config), { code: 'init-invalid', message });
+  for (const [config, message] of refused)
+    await assert.rejects(take(config), { code: 'init-invalid', message });
 });
 
 test('another scale of the scores of attention is moved into the queries', async (t) => {
   const folder = scratchDirectory(t);
   // Two heads of 4 numbers: queries, keys and values have 8 columns each.
   const ones = float32([24], ...Array<number>(24).fill(1));
-  writeSafetensors(join(folder, 'model.safetensors'), { 'h.0.attn.c_attn.bias': ones, 'h.1.attn.c_attn.bias': ones });
+  writeSafetensors(join(folder, 'model.safetensors'), {
+    'h.0.attn.c_attn.bias': ones,
+    'h.1.attn.c_attn.bias': ones,
+  });
   const queries = async (config: object): Promise<number[]> => {
     writeFileSync(join(folder, 'config.json'), JSON.stringify({ n_head: 2, ...config }));
     const weights = (await readWeights(folder, ['net'], silent)).networks.get('net')!;

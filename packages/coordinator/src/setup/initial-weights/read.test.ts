@@ -1,4 +1,7 @@
-/** Sources of initial weights on disk: what Lockstep exports, what TF.js saves, and what is refused. Runs are in `test/e2e/init-from.test.ts`. */
+/**
+ * Sources of initial weights on disk: what Lockstep exports, what TF.js saves, and what is refused.
+ * Runs are in `test/e2e/init-from.test.ts`.
+ */
 import assert from 'node:assert/strict';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +11,8 @@ import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { exportNetwork } from '../../storage/run/model-export.ts';
 import { absoluteSource, readWeights as read } from './read.ts';
 
-const readWeights = (source: string, networks: readonly string[]) => read(source, networks, assert.fail);
+const readWeights = (source: string, networks: readonly string[]) =>
+  read(source, networks, assert.fail);
 
 /** As `tf.LayersModel.save` writes it, the weights cut into files of these sizes. */
 async function save(directory: string, model: tf.LayersModel, cutAt: number): Promise<string> {
@@ -18,9 +22,16 @@ async function save(directory: string, model: tf.LayersModel, cutAt: number): Pr
       mkdirSync(join(directory, 'shards'), { recursive: true });
       writeFileSync(join(directory, 'shards', 'a.bin'), bytes.subarray(0, cutAt));
       writeFileSync(join(directory, 'shards', 'b.bin'), bytes.subarray(cutAt));
-      const weightsManifest = [{ paths: ['shards/a.bin', 'shards/b.bin'], weights: artifacts.weightSpecs }];
-      writeFileSync(join(directory, 'model.json'), JSON.stringify({ format: 'layers-model', modelTopology: {}, weightsManifest }));
-      return Promise.resolve({ modelArtifactsInfo: { dateSaved: new Date(0), modelTopologyType: 'JSON' as const } });
+      const weightsManifest = [
+        { paths: ['shards/a.bin', 'shards/b.bin'], weights: artifacts.weightSpecs },
+      ];
+      writeFileSync(
+        join(directory, 'model.json'),
+        JSON.stringify({ format: 'layers-model', modelTopology: {}, weightsManifest }),
+      );
+      return Promise.resolve({
+        modelArtifactsInfo: { dateSaved: new Date(0), modelTopologyType: 'JSON' as const },
+      });
     },
   });
   return join(directory, 'model.json');
@@ -28,7 +39,11 @@ async function save(directory: string, model: tf.LayersModel, cutAt: number): Pr
 
 test('a model that TF.js saved, in several files, gives every weight by name', async (t) => {
   await tf.setBackend('cpu');
-  const model = tf.sequential({ layers: [tf.layers.dense({ name: 'hidden', inputShape: [3], units: 2, biasInitializer: 'ones' })] });
+  const model = tf.sequential({
+    layers: [
+      tf.layers.dense({ name: 'hidden', inputShape: [3], units: 2, biasInitializer: 'ones' }),
+    ],
+  });
   const path = await save(scratchDirectory(t), model, 10);
   for (const source of [path, join(path, '..'), `only=${path}`]) {
     const { networks } = await readWeights(source, ['only']);
@@ -44,14 +59,24 @@ test('a model that TF.js saved, in several files, gives every weight by name', a
 test('an export of Lockstep gives weights and state; its hash is that of the numbers', async (t) => {
   const initializer = { kind: 'constant', value: 0 } as const;
   const parameters = [{ name: 'a/kernel', shape: [2], offset: 0, initializer }];
-  const state = { parameters: [{ name: 'a/moving_mean', shape: [1], offset: 0, initializer, momentum: 0.9 }], length: 1 };
+  const state = {
+    parameters: [{ name: 'a/moving_mean', shape: [1], offset: 0, initializer, momentum: 0.9 }],
+    length: 1,
+  };
   const write = async (name: string, value: number): Promise<string> => {
     const directory = join(scratchDirectory(t), name);
-    await exportNetwork(directory, { parameters, length: 2, state, topology: {} }, Float32Array.of(1, value), Float32Array.of(3));
+    await exportNetwork(
+      directory,
+      { parameters, length: 2, state, topology: {} },
+      Float32Array.of(1, value),
+      Float32Array.of(3),
+    );
     return directory;
   };
   const [one, same, other] = await Promise.all(
-    [write('one', 2), write('same', 2), write('other', 4)].map(async (path) => readWeights(await path, ['net'])),
+    [write('one', 2), write('same', 2), write('other', 4)].map(async (path) =>
+      readWeights(await path, ['net']),
+    ),
   );
   assert.deepEqual(
     one!.networks.get('net')!.map(({ name, values }) => [name, ...values]),
@@ -67,7 +92,12 @@ test('an export of Lockstep gives weights and state; its hash is that of the num
 test('weights that the converter made smaller, and what an optimizer remembers, are read as TF.js reads them', async (t) => {
   const directory = scratchDirectory(t);
   const weights = [
-    { name: 'a/kernel', shape: [3], dtype: 'float32', quantization: { dtype: 'uint8', min: -1, scale: 0.5 } },
+    {
+      name: 'a/kernel',
+      shape: [3],
+      dtype: 'float32',
+      quantization: { dtype: 'uint8', min: -1, scale: 0.5 },
+    },
     { name: 'a/bias', shape: [1], dtype: 'float32', quantization: { dtype: 'float16' } },
     { name: 'a/count', shape: [], dtype: 'int32' },
     { name: 'iter', shape: [], dtype: 'int32', group: 'optimizer' },
@@ -76,7 +106,10 @@ test('weights that the converter made smaller, and what an optimizer remembers, 
   const model = `\uFEFF${JSON.stringify({ format: 'layers-model', weightsManifest: [{ paths: ['w.bin'], weights }] })}`;
   writeFileSync(join(directory, 'model.json'), model);
   const oneAndAHalf = [0x00, 0x3e];
-  const numbers = [...new Uint8Array(Int32Array.of(7, 9).buffer), ...new Uint8Array(Float32Array.of(2.5).buffer)];
+  const numbers = [
+    ...new Uint8Array(Int32Array.of(7, 9).buffer),
+    ...new Uint8Array(Float32Array.of(2.5).buffer),
+  ];
   writeFileSync(join(directory, 'w.bin'), Uint8Array.of(0, 2, 255, ...oneAndAHalf, ...numbers));
   const { networks } = await readWeights(directory, ['net']);
   assert.deepEqual(
@@ -91,10 +124,16 @@ test('weights that the converter made smaller, and what an optimizer remembers, 
 });
 
 describe('refused, with the file and what to do:', () => {
-  const one = (weights: object[], paths = ['w.bin']): object => ({ weightsManifest: [{ paths, weights }] });
+  const one = (weights: object[], paths = ['w.bin']): object => ({
+    weightsManifest: [{ paths, weights }],
+  });
   const float = { name: 'a/kernel', shape: [2], dtype: 'float32' };
   for (const [name, content, says] of [
-    ['another format', { format: 'graph-model', weightsManifest: [] }, /it is of the format 'graph-model', and a layers model is needed/],
+    [
+      'another format',
+      { format: 'graph-model', weightsManifest: [] },
+      /it is of the format 'graph-model', and a layers model is needed/,
+    ],
     [
       'numbers of another kind',
       one([{ ...float, dtype: 'complex64' }]),
@@ -105,10 +144,26 @@ describe('refused, with the file and what to do:', () => {
       one([{ ...float, shape: [8], quantization: { dtype: 'uint8' } }]),
       /TF\.js does not decode weight 'a\/kernel': .*min and scale/,
     ],
-    ['a file too many', one([{ ...float, shape: [1] }]), /have 8 bytes, and its weights 4: save it again/],
-    ['a file that is missing', one([float], ['x.bin']), /x\.bin cannot be used: it cannot be read: there is no such file/],
-    ['a file elsewhere', one([float], ['../w.bin']), /names the file \.\.\/w\.bin, which is not in its folder/],
-    ['numbers that are not finite', one([{ ...float, name: 'nan' }]), /weight 'nan' of network 'net' holds numbers that are not finite/],
+    [
+      'a file too many',
+      one([{ ...float, shape: [1] }]),
+      /have 8 bytes, and its weights 4: save it again/,
+    ],
+    [
+      'a file that is missing',
+      one([float], ['x.bin']),
+      /x\.bin cannot be used: it cannot be read: there is no such file/,
+    ],
+    [
+      'a file elsewhere',
+      one([float], ['../w.bin']),
+      /names the file \.\.\/w\.bin, which is not in its folder/,
+    ],
+    [
+      'numbers that are not finite',
+      one([{ ...float, name: 'nan' }]),
+      /weight 'nan' of network 'net' holds numbers that are not finite/,
+    ],
   ] as const) {
     test(name, async (t) => {
       const directory = scratchDirectory(t);
@@ -120,16 +175,23 @@ describe('refused, with the file and what to do:', () => {
   }
 
   test('a name of no network', async (t) => {
-    const path = await save(scratchDirectory(t), tf.sequential({ layers: [tf.layers.dense({ inputShape: [1], units: 1 })] }), 4);
+    const path = await save(
+      scratchDirectory(t),
+      tf.sequential({ layers: [tf.layers.dense({ inputShape: [1], units: 1 })] }),
+      4,
+    );
     await assert.rejects(readWeights(`wrong=${path}`, ['net']), {
       message: /there is no network 'wrong', and the recipe has net: write --init-from net=/,
     });
     rmSync(path);
     await assert.rejects(readWeights(`net=${join(path, '..')}`, ['net']), {
-      message: /cannot be used: it is no run directory, and has neither model\.json nor model\.safetensors\./,
+      message:
+        /cannot be used: it is no run directory, and has neither model\.json nor model\.safetensors\./,
     });
     writeFileSync(join(path, '../pytorch_model.bin'), '');
-    await assert.rejects(readWeights(`net=${join(path, '..')}`, ['net']), { message: /it is a file of PyTorch: save .* save_pretrained/ });
+    await assert.rejects(readWeights(`net=${join(path, '..')}`, ['net']), {
+      message: /it is a file of PyTorch: save .* save_pretrained/,
+    });
   });
 });
 

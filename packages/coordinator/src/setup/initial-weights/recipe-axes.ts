@@ -1,4 +1,7 @@
-/** The classes, words and features that a recipe has for the data of an earlier run, and for that of the new one. */
+/**
+ * The classes, words and features that a recipe has for the data of an earlier run, and for that of
+ * the new one.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { dataInputs, type DataSpec, elementCount, type Given, type Recipe } from '@lockstep/shared';
 import type { Axis } from './axes.ts';
@@ -16,23 +19,40 @@ export function changedAxes(earlier: Made, now: Made): Axis[] {
     there: classesOf(earlier.given.data[field]),
     here: classesOf(spec),
   }));
-  const features: Axis = { kind: 'features', there: featuresOf(earlier.recipe), here: featuresOf(now.recipe) };
-  return [...ofFields, features].filter(({ there, here }) => there.length > 0 && here.length > 0 && !isDeepStrictEqual(there, here));
+  const features: Axis = {
+    kind: 'features',
+    there: featuresOf(earlier.recipe),
+    here: featuresOf(now.recipe),
+  };
+  return [...ofFields, features].filter(
+    ({ there, here }) => there.length > 0 && here.length > 0 && !isDeepStrictEqual(there, here),
+  );
 }
 
-/** Classes without names are called by their numbers. Tokens are no classes: their numbers are the tokenizer's. */
+/**
+ * Classes without names are called by their numbers. Tokens are no classes: their numbers are the
+ * tokenizer's.
+ */
 function classesOf(spec: DataSpec | undefined): readonly string[] {
   if (spec === undefined || 'range' in spec) return [];
-  return spec.names ?? Array.from({ length: spec.shape.length === 0 ? (spec.classes ?? 0) : 0 }, (_, index) => String(index));
+  return (
+    spec.names ??
+    Array.from({ length: spec.shape.length === 0 ? (spec.classes ?? 0) : 0 }, (_, index) =>
+      String(index),
+    )
+  );
 }
 
 function featuresOf(recipe: Recipe | undefined): readonly string[] {
-  if (recipe?.featureNames !== undefined || recipe?.predict === undefined) return recipe?.featureNames ?? [];
+  if (recipe?.featureNames !== undefined || recipe?.predict === undefined)
+    return recipe?.featureNames ?? [];
   const inputs = dataInputs(recipe);
   return recipe.predict.inputs.flatMap((field) => {
     const { spec } = inputs.find(({ name }) => name === field)!;
     if ('range' in spec) return [];
     const classes = classesOf(spec).map((name) => `${field}=${name}`);
-    return classes.length > 0 ? classes : Array.from({ length: elementCount(spec.shape) }, (_, index) => `${field}[${index}]`);
+    return classes.length > 0
+      ? classes
+      : Array.from({ length: elementCount(spec.shape) }, (_, index) => `${field}[${index}]`);
   });
 }

@@ -1,7 +1,19 @@
-/** What a new run inherits of the run or adapter that `--init-from` names, unless flags say otherwise: recipe, options and settings. */
+/**
+ * What a new run inherits of the run or adapter that `--init-from` names, unless flags say
+ * otherwise: recipe, options and settings.
+ */
 import { isAbsolute, resolve } from 'node:path';
 import { z } from 'zod';
-import { defaultsOf, exists, flagOf, LockstepError, type Needs, type Logger, type Settings, shellWord } from '@lockstep/shared';
+import {
+  defaultsOf,
+  exists,
+  flagOf,
+  LockstepError,
+  type Needs,
+  type Logger,
+  type Settings,
+  shellWord,
+} from '@lockstep/shared';
 import { usualRecipes } from '@lockstep/models';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { type ConfigFile, fileOptions } from '../../options/resolve-options.ts';
@@ -9,7 +21,10 @@ import { readRunConfig } from '../../storage/run/run-directory.ts';
 import { type About, aboutOf } from '../config-file.ts';
 import { adapterAt, partsOf, runAt } from '../initial-weights/read.ts';
 
-/** The topic of the decision that says what a run has inherited. Its value lists the settings among that, for the stage after it. */
+/**
+ * The topic of the decision that says what a run has inherited. Its value lists the settings among
+ * that, for the stage after it.
+ */
 export const inheritedTopic = 'inherited';
 
 export interface EarlierRun {
@@ -26,8 +41,13 @@ export interface EarlierStage {
   readonly run?: EarlierRun;
 }
 
-/** What config.json says of the run that `--init-from` names. Undefined for other sources, and for bare checkpoints. */
-export async function readEarlierRun(initFrom: string | undefined): Promise<EarlierRun | undefined> {
+/**
+ * What config.json says of the run that `--init-from` names. Undefined for other sources, and for
+ * bare checkpoints.
+ */
+export async function readEarlierRun(
+  initFrom: string | undefined,
+): Promise<EarlierRun | undefined> {
   const directory = initFrom === undefined ? undefined : await runAt(initFrom);
   const path = resolve(directory ?? '', 'config.json');
   if (directory === undefined || !(await exists(path))) return undefined;
@@ -42,16 +62,39 @@ export async function readEarlierStage({ initFrom }: Options): Promise<EarlierSt
     return adapter && { settings: adapter.settings, chosen: Object.keys(adapter.settings) };
   }
   const { options, about } = run;
-  const inherited = z.array(z.string()).safeParse(about.data?.decisions.find(({ topic }) => topic === inheritedTopic)?.value).data ?? [];
-  return { run, settings: about.given?.settings ?? {}, chosen: [...inherited, ...namesSet(options)] };
+  const inherited =
+    z
+      .array(z.string())
+      .safeParse(about.data?.decisions.find(({ topic }) => topic === inheritedTopic)?.value).data ??
+    [];
+  return {
+    run,
+    settings: about.given?.settings ?? {},
+    chosen: [...inherited, ...namesSet(options)],
+  };
 }
 
 export const namesSet = ({ set = [] }: Options): string[] => set.map((each) => each.split('=')[0]!);
 
-/** Options that say what the files of the data mean. Those that choose among samples, such as `--hold-out`, could not be taken back. */
-const readingOptions = ['folders', 'splits', 'labels', 'captions', 'fields', 'columns', 'sheet', 'decimal'] as const;
+/**
+ * Options that say what the files of the data mean. Those that choose among samples, such as
+ * `--hold-out`, could not be taken back.
+ */
+const readingOptions = [
+  'folders',
+  'splits',
+  'labels',
+  'captions',
+  'fields',
+  'columns',
+  'sheet',
+  'decimal',
+] as const;
 
-/** The options of a new run, with the recipe of the earlier one and, for data at the same place, how that was read. */
+/**
+ * The options of a new run, with the recipe of the earlier one and, for data at the same place, how
+ * that was read.
+ */
 export async function inheritOptions(options: Options, say: Logger): Promise<Options> {
   const earlier = (await readEarlierRun(options.initFrom))?.options;
   if (earlier === undefined) return options;
@@ -61,15 +104,24 @@ export async function inheritOptions(options: Options, say: Logger): Promise<Opt
       true,
     );
   // No recipe and no data mean MNIST, if the earlier recipe is a default for it.
-  const isForMnist = earlier.recipe === usualRecipes.mnist || earlier.recipe === usualRecipes.denseMnist;
+  const isForMnist =
+    earlier.recipe === usualRecipes.mnist || earlier.recipe === usualRecipes.denseMnist;
   const takesData = options.recipe === undefined && options.data === undefined && !isForMnist;
-  const isSamePlace = takesData || (options.data !== undefined && resolve(options.data) === earlier.data);
-  const names = ['recipe', ...(takesData ? (['data'] as const) : []), ...(isSamePlace ? readingOptions : [])] as const;
+  const isSamePlace =
+    takesData || (options.data !== undefined && resolve(options.data) === earlier.data);
+  const names = [
+    'recipe',
+    ...(takesData ? (['data'] as const) : []),
+    ...(isSamePlace ? readingOptions : []),
+  ] as const;
   const usual = defaultsOf(optionTable);
-  const taken = names.filter((name) => options[name] === usual[name] && earlier[name] !== usual[name]);
+  const taken = names.filter(
+    (name) => options[name] === usual[name] && earlier[name] !== usual[name],
+  );
   for (const name of taken) {
     const place = earlier[name]!;
-    if ((name !== 'recipe' && name !== 'data') || !isAbsolute(place) || (await exists(place))) continue;
+    if ((name !== 'recipe' && name !== 'data') || !isAbsolute(place) || (await exists(place)))
+      continue;
     const flag = flagOf(name);
     throw new LockstepError(
       `${name}-invalid`,
@@ -81,14 +133,20 @@ export async function inheritOptions(options: Options, say: Logger): Promise<Opt
   return { ...options, ...inherited };
 }
 
-export function describeInherited({ initFrom }: Options, inherited: Readonly<Record<string, string>>): string {
-  const flags = Object.entries(inherited).map(([name, value]) => `${flagOf(name)} ${shellWord(value)}`);
+export function describeInherited(
+  { initFrom }: Options,
+  inherited: Readonly<Record<string, string>>,
+): string {
+  const flags = Object.entries(inherited).map(
+    ([name, value]) => `${flagOf(name)} ${shellWord(value)}`,
+  );
   return `As in the run ${initFrom}: ${flags.join(' ')}.`;
 }
 
 /**
- * The earlier stage's values for settings of the recipe: those that were chosen and, for the same built-in recipe, all, since a release may
- * have changed a default. A default in a user's file is their choice. `differing`: settings with other values, which nobody has asked for.
+ * The earlier stage's values for settings of the recipe: those that were chosen and, for the same
+ * built-in recipe, all, since a release may have changed a default. A default in a user's file is
+ * their choice. `differing`: settings with other values, which nobody has asked for.
  */
 export function inheritSettings(
   earlier: EarlierStage,
@@ -97,13 +155,22 @@ export function inheritSettings(
   needs: Needs,
 ): { readonly settings: Settings; readonly differing: readonly string[] } {
   const { recipe } = earlier.run?.options ?? {};
-  const isSameBuiltIn = recipe !== undefined && !isAbsolute(recipe) && recipe === options.recipe?.toLowerCase();
+  const isSameBuiltIn =
+    recipe !== undefined && !isAbsolute(recipe) && recipe === options.recipe?.toLowerCase();
   // Memory is a matter of the machine, and a table's target is found by its column.
-  const decided = [...namesSet(options), needs.memory?.recompute, earlier.run?.about.given?.target && needs.target];
+  const decided = [
+    ...namesSet(options),
+    needs.memory?.recompute,
+    earlier.run?.about.given?.target && needs.target,
+  ];
   const others = Object.entries(earlier.settings).filter(
-    ([name, value]) => typeof defaults[name] === typeof value && defaults[name] !== value && !decided.includes(name),
+    ([name, value]) =>
+      typeof defaults[name] === typeof value && defaults[name] !== value && !decided.includes(name),
   );
   const isTaken = ([name]: readonly [string, unknown]): boolean =>
     isSameBuiltIn || earlier.chosen.includes(name) || name === needs.untrainedTokens;
-  return { settings: Object.fromEntries(others.filter(isTaken)), differing: others.filter((each) => !isTaken(each)).map(([name]) => name) };
+  return {
+    settings: Object.fromEntries(others.filter(isTaken)),
+    differing: others.filter((each) => !isTaken(each)).map(([name]) => name),
+  };
 }

@@ -1,9 +1,16 @@
 /**
- * Describes new data in the terms of an earlier run, so that its weights mean what they meant: numbers are scaled as they were, and classes
- * keep their numbers. New classes come after the known ones, which stay even if the new data lacks them. Pure.
+ * Describes new data in the terms of an earlier run, so that its weights mean what they meant:
+ * numbers are scaled as they were, and classes keep their numbers. New classes come after the known
+ * ones, which stay even if the new data lacks them. Pure.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type DataSpec, type Given, type GivenColumn, nameFirst, type NumberSpec } from '@lockstep/shared';
+import {
+  type DataSpec,
+  type Given,
+  type GivenColumn,
+  nameFirst,
+  type NumberSpec,
+} from '@lockstep/shared';
 import type { ClassOrder } from '@lockstep/data';
 
 export interface InheritedData {
@@ -21,11 +28,16 @@ const maximumNames = 24_000;
 
 const listed = (names: readonly string[]): string => nameFirst(names, 12);
 
-/** The fields of numbers and classes. Data without labels has a `label` of one class, which stands for nothing. */
+/**
+ * The fields of numbers and classes. Data without labels has a `label` of one class, which stands
+ * for nothing.
+ */
 function numberFields({ data }: Given): Map<string, NumberSpec> {
   const isReal = (entry: [string, DataSpec]): entry is [string, NumberSpec] => {
     const [name, spec] = entry;
-    return !('range' in spec) && !(name === 'label' && spec.classes === 1 && spec.names === undefined);
+    return (
+      !('range' in spec) && !(name === 'label' && spec.classes === 1 && spec.names === undefined)
+    );
   };
   return new Map(Object.entries(data).filter(isReal));
 }
@@ -40,13 +52,20 @@ export function inheritData(earlier: Given, now: Given): InheritedData {
     // The words of captions are found by their names, and tokens are the tokenizer's.
     if (was === undefined || (spec.dtype === 'int32' && spec.shape.length > 0)) continue;
     if (was.dtype !== spec.dtype || was.shape.join() !== spec.shape.join()) {
-      warnings.push(`${field} has another type or shape than in the earlier run: what was learned of it does not apply.`);
+      warnings.push(
+        `${field} has another type or shape than in the earlier run: what was learned of it does not apply.`,
+      );
     } else if (spec.dtype === 'float32') {
       if (was.mean === undefined && spec.mean === undefined) continue;
       specs[field] = was;
       scaled.push(field);
     } else if (was.names !== undefined || spec.names !== undefined) {
-      const { names, warning } = mergeClasses(field, was.names, spec.names, field === (now.target?.field ?? 'label'));
+      const { names, warning } = mergeClasses(
+        field,
+        was.names,
+        spec.names,
+        field === (now.target?.field ?? 'label'),
+      );
       if (warning !== undefined) warnings.push(warning);
       if (names === undefined) continue;
       specs[field] = { ...spec, classes: names.length, names };
@@ -57,11 +76,21 @@ export function inheritData(earlier: Given, now: Given): InheritedData {
   if ((earlier.target ?? earlier.columns) !== undefined)
     warnings.push(...changedColumns(earlier, now, [...before.keys()], [...fields.keys()]));
   // Fields keep their order too: networks read them side by side.
-  const order = [...new Set([...Object.keys(earlier.data), ...Object.keys(now.data)])].filter((field) => Object.hasOwn(now.data, field));
-  const data = Object.fromEntries(order.map((field) => [field, specs[field] ?? now.data[field]!])) as Given['data'];
-  const columns = now.columns && order.flatMap((field) => columnOf(field, earlier, now, specs[field]) ?? []);
+  const order = [...new Set([...Object.keys(earlier.data), ...Object.keys(now.data)])].filter(
+    (field) => Object.hasOwn(now.data, field),
+  );
+  const data = Object.fromEntries(
+    order.map((field) => [field, specs[field] ?? now.data[field]!]),
+  ) as Given['data'];
+  const columns =
+    now.columns && order.flatMap((field) => columnOf(field, earlier, now, specs[field]) ?? []);
   return {
-    given: { ...now, data, ...(now.target && { target: withLeastOf(earlier, targetOf(now, classOrder)) }), ...(columns && { columns }) },
+    given: {
+      ...now,
+      data,
+      ...(now.target && { target: withLeastOf(earlier, targetOf(now, classOrder)) }),
+      ...(columns && { columns }),
+    },
     classOrder,
     taken: [
       ...(scaled.length > 0 ? [`the scaling of ${listed(scaled)}`] : []),
@@ -71,7 +100,10 @@ export function inheritData(earlier: Given, now: Given): InheritedData {
   };
 }
 
-/** `isLearned`: whether the classes are what the model predicts or generates. If all of those are new, the task is another. */
+/**
+ * `isLearned`: whether the classes are what the model predicts or generates. If all of those are
+ * new, the task is another.
+ */
 function mergeClasses(
   field: string,
   known: readonly string[] | undefined,
@@ -79,28 +111,55 @@ function mergeClasses(
   isLearned: boolean,
 ): { readonly names?: readonly string[]; readonly warning?: string } {
   if (known === undefined || found === undefined)
-    return { warning: `The classes of ${field} have names in only one of the two runs, so they are matched by their numbers.` };
+    return {
+      warning: `The classes of ${field} have names in only one of the two runs, so they are matched by their numbers.`,
+    };
   const [knownSet, foundSet] = [new Set(known), new Set(found)];
-  const [added, absent] = [found.filter((name) => !knownSet.has(name)), known.filter((name) => !foundSet.has(name))];
+  const [added, absent] = [
+    found.filter((name) => !knownSet.has(name)),
+    known.filter((name) => !foundSet.has(name)),
+  ];
   const names = [...known, ...added];
   if (isLearned && added.length === found.length)
-    return { warning: `All classes of ${field} are new: they replace those of the earlier run, ${listed(known)}.` };
+    return {
+      warning: `All classes of ${field} are new: they replace those of the earlier run, ${listed(known)}.`,
+    };
   if (names.join('').length > maximumNames)
-    return { warning: `${field} has too many classes in the two runs together: they are numbered anew, and must be learned again.` };
+    return {
+      warning: `${field} has too many classes in the two runs together: they are numbered anew, and must be learned again.`,
+    };
   const changes = [
     ...(added.length > 0 ? [`New in ${field}, and yet to be learned: ${listed(added)}.`] : []),
-    ...(absent.length > 0 ? [`The model keeps these classes of ${field}, which the data no longer has: ${listed(absent)}.`] : []),
+    ...(absent.length > 0
+      ? [
+          `The model keeps these classes of ${field}, which the data no longer has: ${listed(absent)}.`,
+        ]
+      : []),
   ];
   return { names, ...(changes.length > 0 && { warning: changes.join(' ') }) };
 }
 
-function changedColumns(earlier: Given, now: Given, before: readonly string[], fields: readonly string[]): string[] {
-  const [added, absent] = [fields.filter((field) => !before.includes(field)), before.filter((field) => !fields.includes(field))];
+function changedColumns(
+  earlier: Given,
+  now: Given,
+  before: readonly string[],
+  fields: readonly string[],
+): string[] {
+  const [added, absent] = [
+    fields.filter((field) => !before.includes(field)),
+    before.filter((field) => !fields.includes(field)),
+  ];
   const [was, is] = [earlier.target?.field, now.target?.field];
   return [
     ...(added.length > 0 ? [`New columns, which are yet to be learned: ${listed(added)}.`] : []),
-    ...(absent.length > 0 ? [`Columns of the earlier run that are not read now: ${listed(absent)}. What it learned of them is lost.`] : []),
-    ...(was !== undefined && is !== undefined && was !== is ? [`The earlier run predicted ${was}, and this one predicts ${is}.`] : []),
+    ...(absent.length > 0
+      ? [
+          `Columns of the earlier run that are not read now: ${listed(absent)}. What it learned of them is lost.`,
+        ]
+      : []),
+    ...(was !== undefined && is !== undefined && was !== is
+      ? [`The earlier run predicted ${was}, and this one predicts ${is}.`]
+      : []),
   ];
 }
 
@@ -113,20 +172,44 @@ function targetOf({ data, target }: Given, order: ClassOrder): NonNullable<Given
     : { ...target!, classCounts: names.map((name) => classCounts[own.indexOf(name)] ?? 0) };
 }
 
-/** Predictions stay above half of a target's least value. The earlier bound stays, unless the new data goes below it. */
-function withLeastOf({ target: was }: Given, target: NonNullable<Given['target']>): NonNullable<Given['target']> {
+/**
+ * Predictions stay above half of a target's least value. The earlier bound stays, unless the new
+ * data goes below it.
+ */
+function withLeastOf(
+  { target: was }: Given,
+  target: NonNullable<Given['target']>,
+): NonNullable<Given['target']> {
   const { least, ...others } = target;
   if (least === undefined || was?.field !== target.field) return target;
-  return was.least === undefined ? others : { ...others, least: least < was.least / 2 ? Math.min(least, was.least) : was.least };
+  return was.least === undefined
+    ? others
+    : { ...others, least: least < was.least / 2 ? Math.min(least, was.least) : was.least };
 }
 
-/** A column keeps its bins, and its cell for missing values. One with counts has those of the new data, in the inherited order of its classes. */
-function columnOf(field: string, earlier: Given, now: Given, inherited: NumberSpec | undefined): GivenColumn | undefined {
-  const [was, is] = [earlier, now].map(({ columns }) => columns?.find((column) => column.field === field));
+/**
+ * A column keeps its bins, and its cell for missing values. One with counts has those of the new
+ * data, in the inherited order of its classes.
+ */
+function columnOf(
+  field: string,
+  earlier: Given,
+  now: Given,
+  inherited: NumberSpec | undefined,
+): GivenColumn | undefined {
+  const [was, is] = [earlier, now].map(({ columns }) =>
+    columns?.find((column) => column.field === field),
+  );
   if (is?.counts !== undefined) {
     const [counts, { names: own }] = [is.counts, now.data[field] as NumberSpec];
     if (own === undefined || inherited?.names === undefined) return is;
-    return { ...is, counts: [...inherited.names.map((name) => counts[own.indexOf(name)] ?? 1), ...counts.slice(own.length)] };
+    return {
+      ...is,
+      counts: [
+        ...inherited.names.map((name) => counts[own.indexOf(name)] ?? 1),
+        ...counts.slice(own.length),
+      ],
+    };
   }
   return is === undefined || was === undefined || inherited === undefined
     ? is

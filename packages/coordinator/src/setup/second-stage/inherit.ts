@@ -1,4 +1,7 @@
-/** Gives a recipe function the terms of the stage before, and says what was inherited and what could not be. */
+/**
+ * Gives a recipe function the terms of the stage before, and says what was inherited and what could
+ * not be.
+ */
 import type { Given, Settings } from '@lockstep/shared';
 import { type ClassOrder, classOrderTopic, type Decision } from '@lockstep/data';
 import { type EarlierStage, inheritedTopic } from './earlier-stage.ts';
@@ -17,9 +20,18 @@ export function inherit(
   { settings, differing }: { readonly settings: Settings; readonly differing: readonly string[] },
 ): Inherited {
   const before = earlier.run?.about.given;
-  const { given, classOrder = {}, taken = [], warnings = [] } = before === undefined ? { given: own } : inheritData(before, own);
-  const assigned = (values: Settings, names = Object.keys(values)): string => names.map((name) => `${name}=${values[name]}`).join(' ');
-  const parts = [...(Object.keys(settings).length > 0 ? [`--set ${assigned(settings)}`] : []), ...taken];
+  const {
+    given,
+    classOrder = {},
+    taken = [],
+    warnings = [],
+  } = before === undefined ? { given: own } : inheritData(before, own);
+  const assigned = (values: Settings, names = Object.keys(values)): string =>
+    names.map((name) => `${name}=${values[name]}`).join(' ');
+  const parts = [
+    ...(Object.keys(settings).length > 0 ? [`--set ${assigned(settings)}`] : []),
+    ...taken,
+  ];
   const others = `The weights were trained with other settings than the recipe's, ${assigned(given.settings, [...differing])}. To go on as they were: --set ${assigned(earlier.settings, [...differing])}.`;
   const changes = [...warnings, ...(differing.length > 0 ? [others] : [])];
   const reordered = Object.keys(classOrder);
@@ -30,7 +42,9 @@ export function inherit(
       isObvious: parts.length === 0,
       value: Object.keys(settings),
     },
-    ...(changes.length > 0 ? [{ topic: 'not inherited', summary: changes.join(' '), isWarning: true }] : []),
+    ...(changes.length > 0
+      ? [{ topic: 'not inherited', summary: changes.join(' '), isWarning: true }]
+      : []),
     ...(reordered.length > 0
       ? [
           {

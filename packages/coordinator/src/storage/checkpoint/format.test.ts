@@ -8,32 +8,51 @@ import { type Checkpoint, decodeHeader, headerFileName } from './header.ts';
 import { exampleCheckpoint, filesOf } from './testing.ts';
 
 function decode(files: ReadonlyMap<string, Uint8Array>): Checkpoint {
-  return decodeCheckpoint(decodeHeader(files.get(headerFileName)!, `/run/${headerFileName}`), files, '/run');
+  return decodeCheckpoint(
+    decodeHeader(files.get(headerFileName)!, `/run/${headerFileName}`),
+    files,
+    '/run',
+  );
 }
 
 /** deepEqual takes any NaN for equal to any other; flats must keep their exact bits. */
 function bitsOf({ networks }: Checkpoint): string[] {
-  const hex = (flat: Float32Array): string => Buffer.from(flat.buffer, flat.byteOffset, flat.byteLength).toString('hex');
-  return networks.flatMap(({ weights, optimizer }) => [weights, ...Object.values(optimizer.slots)].map(hex));
+  const hex = (flat: Float32Array): string =>
+    Buffer.from(flat.buffer, flat.byteOffset, flat.byteLength).toString('hex');
+  return networks.flatMap(({ weights, optimizer }) =>
+    [weights, ...Object.values(optimizer.slots)].map(hex),
+  );
 }
 
 /** fast-check's records may lack a prototype, and deepEqual compares prototypes. */
-const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> => fc.record<T>(model, { noNullPrototype: true });
+const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
+  fc.record<T>(model, { noNullPrototype: true });
 const identifier = fc
   .string({ minLength: 1, maxLength: 20, unit: 'grapheme' })
   .filter((text) => text !== '__proto__' && text.length <= 128);
 const hash = fc.stringMatching(/^[0-9a-f]{64}$/);
 const finite = fc.double({ noNaN: true, noDefaultInfinity: true });
 const flat = (length: number) =>
-  fc.uint8Array({ minLength: length * 4, maxLength: length * 4 }).map((bytes) => new Float32Array(bytes.slice().buffer));
+  fc
+    .uint8Array({ minLength: length * 4, maxLength: length * 4 })
+    .map((bytes) => new Float32Array(bytes.slice().buffer));
 // JSON writes -0 as 0. A partial ends up as JSON anyway (losses.jsonl); scalars do not.
-const json = fc.jsonValue().map((value) => JSON.parse(JSON.stringify(value)) as Checkpoint['partial']);
+const json = fc
+  .jsonValue()
+  .map((value) => JSON.parse(JSON.stringify(value)) as Checkpoint['partial']);
 
 const network = fc.integer({ min: 0, max: 20 }).chain((length) =>
   record({
     name: identifier,
     manifest: record({
-      parameters: fc.constant([{ name: 'dense/kernel', shape: [length], offset: 0, initializer: { kind: 'constant', value: 0 } as const }]),
+      parameters: fc.constant([
+        {
+          name: 'dense/kernel',
+          shape: [length],
+          offset: 0,
+          initializer: { kind: 'constant', value: 0 } as const,
+        },
+      ]),
       length: fc.constant(length),
       topology: fc.dictionary(identifier, json, { noNullPrototype: true }),
     }),
@@ -104,7 +123,10 @@ describe('the format of a checkpoint', () => {
 
   test('gives names that every file system keeps apart', () => {
     const example = exampleCheckpoint(3);
-    const networks = ['a', 'A', '../a', 'network-1', 'é'].map((name) => ({ ...example.networks[0]!, name }));
+    const networks = ['a', 'A', '../a', 'network-1', 'é'].map((name) => ({
+      ...example.networks[0]!,
+      name,
+    }));
     const names = [...filesOf({ ...example, networks }).keys()];
     assert.equal(new Set(names.map((name) => name.toLowerCase())).size, 5 * 3 + 1);
     for (const name of names) assert.match(name, /^[A-Za-z0-9][A-Za-z0-9._-]*\.(bin|json)$/);
@@ -119,20 +141,31 @@ describe('the format of a checkpoint', () => {
 
   test('refuses numbers that JSON cannot hold (except in the partial, where they become null), and slots of another length', () => {
     const example = exampleCheckpoint(3);
-    const [first, second] = example.networks as [(typeof example.networks)[0], (typeof example.networks)[0]];
+    const [first, second] = example.networks as [
+      (typeof example.networks)[0],
+      (typeof example.networks)[0],
+    ];
     const withOptimizer = (optimizer: object): Checkpoint => ({
       ...example,
       networks: [first, { ...second, optimizer: { ...second.optimizer, ...optimizer } }],
     });
     for (const bad of [NaN, Infinity, -Infinity]) {
-      assert.throws(() => filesOf(withOptimizer({ scalars: { accBeta1: bad } })), /networks\.1\.optimizer\.scalars\.accBeta1/);
-      assert.deepEqual(decode(filesOf({ ...example, partial: { loss: [1, bad] } })).partial, { loss: [1, null] });
+      assert.throws(
+        () => filesOf(withOptimizer({ scalars: { accBeta1: bad } })),
+        /networks\.1\.optimizer\.scalars\.accBeta1/,
+      );
+      assert.deepEqual(decode(filesOf({ ...example, partial: { loss: [1, bad] } })).partial, {
+        loss: [1, null],
+      });
     }
     assert.throws(
       () => filesOf(withOptimizer({ slots: { m: new Float32Array(3) } })),
       /generator's adam-m has 3 elements, its manifest 257/,
     );
-    assert.throws(() => filesOf({ ...example, roundsIntoStep: 1 }), /1 rounds into the step, but phase 0/);
+    assert.throws(
+      () => filesOf({ ...example, roundsIntoStep: 1 }),
+      /1 rounds into the step, but phase 0/,
+    );
   });
 
   test('notices every changed bit and every truncation of checkpoint.json', () => {
@@ -156,7 +189,10 @@ describe('the format of a checkpoint', () => {
 
   test('names the file and what is wrong with it', () => {
     const files = filesOf(exampleCheckpoint(3));
-    const changed = (name: string, change: (bytes: Buffer) => Uint8Array | undefined): Map<string, Uint8Array> => {
+    const changed = (
+      name: string,
+      change: (bytes: Buffer) => Uint8Array | undefined,
+    ): Map<string, Uint8Array> => {
       const copy = new Map(files);
       const bytes = change(Buffer.from(files.get(name)!));
       if (bytes === undefined) copy.delete(name);
@@ -164,16 +200,26 @@ describe('the format of a checkpoint', () => {
       return copy;
     };
     const weights = 'generator.weights.bin';
-    const json = (change: (text: string) => string) => changed(headerFileName, (bytes) => Buffer.from(change(bytes.toString())));
+    const json = (change: (text: string) => string) =>
+      changed(headerFileName, (bytes) => Buffer.from(change(bytes.toString())));
     const cases: [Map<string, Uint8Array>, RegExp][] = [
       [changed(weights, () => undefined), /run[/\\]generator\.weights\.bin is missing/],
-      [changed(weights, (bytes) => bytes.subarray(0, 100)), /run[/\\]generator\.weights\.bin has 100 bytes instead of 1028/],
+      [
+        changed(weights, (bytes) => bytes.subarray(0, 100)),
+        /run[/\\]generator\.weights\.bin has 100 bytes instead of 1028/,
+      ],
       [
         changed(weights, (bytes) => (bytes.writeUint8(bytes[500]! ^ 4, 500), bytes)),
         /run[/\\]generator\.weights\.bin does not match its checksum/,
       ],
-      [json((text) => text.slice(0, 50)), /run[/\\]checkpoint\.json is not a JSON object \(truncated/],
-      [json((text) => text.replace('"seed": 42', '"seed": 43')), /run[/\\]checkpoint\.json does not match its own checksum/],
+      [
+        json((text) => text.slice(0, 50)),
+        /run[/\\]checkpoint\.json is not a JSON object \(truncated/,
+      ],
+      [
+        json((text) => text.replace('"seed": 42', '"seed": 43')),
+        /run[/\\]checkpoint\.json does not match its own checksum/,
+      ],
       [
         json((text) => text.replace('"formatVersion": 2', '"formatVersion": 3')),
         /format version 3, written by Lockstep 0\.1\.0; this Lockstep reads versions 1 and 2/,
@@ -188,16 +234,28 @@ describe('the format of a checkpoint', () => {
 test('state is kept, and a header that lacks it for a manifest that has it is refused', () => {
   const example = exampleCheckpoint(3);
   const parameters = [
-    { name: 'norm/moving_mean', shape: [2], offset: 0, initializer: { kind: 'constant', value: 0 } as const, momentum: 0.99 },
+    {
+      name: 'norm/moving_mean',
+      shape: [2],
+      offset: 0,
+      initializer: { kind: 'constant', value: 0 } as const,
+      momentum: 0.99,
+    },
   ];
   const [first, ...others] = example.networks;
   const network = { ...first!, manifest: { ...first!.manifest, state: { parameters, length: 2 } } };
-  const whole = { ...example, networks: [{ ...network, state: Float32Array.of(1, -2) }, ...others] };
+  const whole = {
+    ...example,
+    networks: [{ ...network, state: Float32Array.of(1, -2) }, ...others],
+  };
   assert.deepEqual(decode(filesOf(whole)), whole);
   assert.ok(filesOf(whole).has('discriminator.state.bin'));
   const lacking = filesOf({ ...example, networks: [network, ...others] });
   assert.throws(
     () => decode(lacking),
-    (error) => error instanceof LockstepError && error.code === 'resume-invalid' && /the state of discriminator/.test(error.message),
+    (error) =>
+      error instanceof LockstepError &&
+      error.code === 'resume-invalid' &&
+      /the state of discriminator/.test(error.message),
   );
 });

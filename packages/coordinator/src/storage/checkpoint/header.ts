@@ -15,7 +15,9 @@ import {
 import { z } from 'zod';
 import type { SavedNetwork } from '../../training/arithmetic/model.ts';
 
-/** The version of the checkpoint format, raised by any change that an older Lockstep would misread. */
+/**
+ * The version of the checkpoint format, raised by any change that an older Lockstep would misread.
+ */
 export const formatVersion = 2;
 export const headerFileName = 'checkpoint.json';
 /** The largest checkpoint.json that is read, far more than any topology takes. */
@@ -34,7 +36,11 @@ const network = z.strictObject({
   manifest: manifestSchema,
   /** The name of the file with the network's weights. `slots` and `state` name files too. */
   weights: fileName,
-  optimizer: z.strictObject({ kind: name, slots: z.record(name, fileName), scalars: z.record(name, scalar) }),
+  optimizer: z.strictObject({
+    kind: name,
+    slots: z.record(name, fileName),
+    scalars: z.record(name, scalar),
+  }),
   state: fileName.exactOptional(),
 });
 const header = z.strictObject({
@@ -48,7 +54,9 @@ const header = z.strictObject({
     seed: count,
     batchSize: z.int().min(1),
     shardCount: z.int().min(1),
-    /** How the recipe's phases run. Absent in checkpoints of format 1, whose fingerprint covers it. */
+    /**
+     * How the recipe's phases run. Absent in checkpoints of format 1, whose fingerprint covers it.
+     */
     execution: z.enum(executions).exactOptional(),
     onNonfinite: z.enum(nonfinitePolicies).exactOptional(),
     wire: z.enum(wireFormats).exactOptional(),
@@ -58,12 +66,21 @@ const header = z.strictObject({
     evaluateEvery: z.int().min(1).exactOptional(),
     privacy: privacySchema.exactOptional(),
   }),
-  cursor: z.strictObject({ step: count, phase: count, repetition: count, round: count, samplePosition: count }),
+  cursor: z.strictObject({
+    step: count,
+    phase: count,
+    repetition: count,
+    round: count,
+    samplePosition: count,
+  }),
   /** How many rounds of the step after `cursor.step` are committed. */
   roundsIntoStep: count,
   /** How many rounds of training were left out because their gradients were not finite. */
   skippedRounds: count.exactOptional(),
-  /** The backend that computed the run, such as `wasm`. Only the fingerprint must be the same on a resume. */
+  /**
+   * The backend that computed the run, such as `wasm`. Only the fingerprint must be the same on a
+   * resume.
+   */
   backend: name,
   fingerprint: hex,
   datasetSha256: hex,
@@ -74,10 +91,14 @@ const header = z.strictObject({
 });
 export type Header = z.infer<typeof header>;
 
-/** The bytes of checkpoint.json. Throws a plain Error for a value that breaks the schema, which is a bug. */
+/**
+ * The bytes of checkpoint.json. Throws a plain Error for a value that breaks the schema, which is a
+ * bug.
+ */
 export function encodeHeader(value: Header): Uint8Array {
   const checked = header.safeParse(value);
-  if (!checked.success) throw new Error(`a checkpoint cannot be written: ${explain(checked.error)}`);
+  if (!checked.success)
+    throw new Error(`a checkpoint cannot be written: ${explain(checked.error)}`);
   return Buffer.from(textOf(value));
 }
 
@@ -85,9 +106,11 @@ export function encodeHeader(value: Header): Uint8Array {
 export function decodeHeader(bytes: Uint8Array, path: string): Header {
   const raw = objectIn(Buffer.from(bytes).toString());
   if (raw === undefined) throw invalid(path, 'is not a JSON object (truncated or damaged)');
-  if (raw['formatVersion'] !== formatVersion && raw['formatVersion'] !== 1) throw invalid(path, versionSentence(raw));
+  if (raw['formatVersion'] !== formatVersion && raw['formatVersion'] !== 1)
+    throw invalid(path, versionSentence(raw));
   const { sha256: _, ...written } = raw;
-  if (!Buffer.from(textOf(written)).equals(bytes)) throw invalid(path, 'does not match its own checksum');
+  if (!Buffer.from(textOf(written)).equals(bytes))
+    throw invalid(path, 'does not match its own checksum');
   const body = raw['formatVersion'] === 1 ? fromFormat1(written) : written;
   const checked = header.safeParse(body);
   if (!checked.success) throw invalid(path, `holds a bad value (${explain(checked.error)})`);
@@ -95,8 +118,17 @@ export function decodeHeader(bytes: Uint8Array, path: string): Header {
   return body as Header;
 }
 
-/** Turns a checkpoint.json of format 1 into one of format 2: it had the fields of `run` at the top level. */
-function fromFormat1({ recipe, seed, batchSize, shardCount, ...rest }: Record<string, unknown>): Record<string, unknown> {
+/**
+ * Turns a checkpoint.json of format 1 into one of format 2: it had the fields of `run` at the top
+ * level.
+ */
+function fromFormat1({
+  recipe,
+  seed,
+  batchSize,
+  shardCount,
+  ...rest
+}: Record<string, unknown>): Record<string, unknown> {
   return { ...rest, formatVersion, run: { recipe, seed, batchSize, shardCount } };
 }
 
@@ -104,7 +136,10 @@ export function invalid(path: string, what: string): LockstepError {
   return new LockstepError('resume-invalid', `The checkpoint is not usable: ${path} ${what}.`);
 }
 
-/** The text of checkpoint.json, which ends with a checksum of the rest. JSON.parse and JSON.stringify give the same text again. */
+/**
+ * The text of checkpoint.json, which ends with a checksum of the rest. JSON.parse and
+ * JSON.stringify give the same text again.
+ */
 function textOf(body: object): string {
   const text = (value: object): string => `${JSON.stringify(value, undefined, 2)}\n`;
   return text({ ...body, sha256: sha256(text(body)) });
@@ -113,7 +148,10 @@ function textOf(body: object): string {
 function versionSentence(raw: Readonly<Record<string, unknown>>): string {
   const { formatVersion: found, lockstepVersion } = raw;
   if (typeof found !== 'number') return 'has no format version';
-  const writer = typeof lockstepVersion === 'string' ? `, written by Lockstep ${lockstepVersion.slice(0, 40)}` : '';
+  const writer =
+    typeof lockstepVersion === 'string'
+      ? `, written by Lockstep ${lockstepVersion.slice(0, 40)}`
+      : '';
   return `has format version ${found}${writer}; this Lockstep reads versions 1 and ${formatVersion}: resume with the one that wrote it`;
 }
 

@@ -1,10 +1,26 @@
-/** Reads and checks checkpoints. Changes nothing on disk, so any process may use it during a run. */
+/**
+ * Reads and checks checkpoints. Changes nothing on disk, so any process may use it during a run.
+ */
 import { readdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { ignoring, LockstepError, onDisk, readAt, systemErrorCode, withFile } from '@lockstep/shared';
+import {
+  ignoring,
+  LockstepError,
+  onDisk,
+  readAt,
+  systemErrorCode,
+  withFile,
+} from '@lockstep/shared';
 import { sha256OfFiles } from '../disk/hash-files.ts';
 import { decodeCheckpoint, wrongLength } from './format.ts';
-import { type Checkpoint, decodeHeader, type Header, headerFileName, invalid, maximumHeaderBytes } from './header.ts';
+import {
+  type Checkpoint,
+  decodeHeader,
+  type Header,
+  headerFileName,
+  invalid,
+  maximumHeaderBytes,
+} from './header.ts';
 import { checkpointName, comparePositions, parseCheckpointName } from './name.ts';
 
 export interface Latest {
@@ -25,7 +41,10 @@ export async function readCheckpoint(path: string): Promise<Checkpoint> {
   return decodeCheckpoint(header, files, path);
 }
 
-/** Reads the newest usable checkpoint in a directory. `skipped` says for each newer one why it is not usable. */
+/**
+ * Reads the newest usable checkpoint in a directory. `skipped` says for each newer one why it is
+ * not usable.
+ */
 export async function latestCheckpoint(directory: string) {
   const skipped: string[] = [];
   for (const name of await checkpointNames(directory)) {
@@ -39,12 +58,18 @@ export async function latestCheckpoint(directory: string) {
   return { latest: undefined, skipped };
 }
 
-/** Reads the newest checkpoint with so many completed steps. Throws `resume-invalid` if there is none, naming the others. */
+/**
+ * Reads the newest checkpoint with so many completed steps. Throws `resume-invalid` if there is
+ * none, naming the others.
+ */
 export async function checkpointOfStep(directory: string, step: number): Promise<Latest> {
   const names = await checkpointNames(directory);
   const name = names.find((each) => parseCheckpointName(each)!.step === step);
   if (name !== undefined) return readNamed(join(directory, name));
-  const found = names.length === 0 ? 'has no checkpoint' : `has these checkpoints: ${names.toReversed().join(', ')}`;
+  const found =
+    names.length === 0
+      ? 'has no checkpoint'
+      : `has these checkpoints: ${names.toReversed().join(', ')}`;
   const sentence = `There is no checkpoint of step ${step}: ${directory} ${found}. --keep says how many are kept.`;
   throw new LockstepError('resume-invalid', sentence);
 }
@@ -55,15 +80,21 @@ async function readNamed(path: string): Promise<Latest> {
   return { path, checkpoint };
 }
 
-/** Whether a checkpoint can be resumed. `skipsHashes`: do not read all weights to compare their hashes, which is slow. */
+/**
+ * Whether a checkpoint can be resumed. `skipsHashes`: do not read all weights to compare their
+ * hashes, which is slow.
+ */
 export async function isUsable(path: string, skipsHashes: boolean): Promise<boolean> {
   try {
     const header = await readHeader(path);
     checkName(path, header);
     const files = Object.entries(header.files);
-    for (const [name, { length }] of files) if ((await sizeOf(join(path, name))) !== length) return false;
+    for (const [name, { length }] of files)
+      if ((await sizeOf(join(path, name))) !== length) return false;
     if (skipsHashes) return true;
-    const hashes = await reading(path, () => sha256OfFiles(files.map(([name]) => join(path, name))));
+    const hashes = await reading(path, () =>
+      sha256OfFiles(files.map(([name]) => join(path, name))),
+    );
     return files.every(([, { sha256 }], index) => sha256 === hashes[index]);
   } catch (error) {
     if (error instanceof LockstepError) return false;
@@ -71,7 +102,10 @@ export async function isUsable(path: string, skipsHashes: boolean): Promise<bool
   }
 }
 
-/** Names of the checkpoints in a directory, usable or not, newest first. None if there is no directory. */
+/**
+ * Names of the checkpoints in a directory, usable or not, newest first. None if there is no
+ * directory.
+ */
 export async function checkpointNames(directory: string): Promise<string[]> {
   const names = await onDisk(directory, () => ignoring(readdir(directory), 'ENOENT'));
   return (names ?? [])
@@ -82,12 +116,19 @@ export async function checkpointNames(directory: string): Promise<string[]> {
 async function readHeader(path: string): Promise<Header> {
   const file = join(path, headerFileName);
   const size = await sizeOf(file);
-  if (size > maximumHeaderBytes) throw invalid(file, `has ${size} bytes, more than any ${headerFileName} can have`);
+  if (size > maximumHeaderBytes)
+    throw invalid(file, `has ${size} bytes, more than any ${headerFileName} can have`);
   return decodeHeader(await readWhole(file, size), file);
 }
 
-/** Refuses a checkpoint whose directory was renamed by hand: the name decides which checkpoint is the newest. */
-function checkName(path: string, { cursor, roundsIntoStep }: Pick<Checkpoint, 'cursor' | 'roundsIntoStep'>): void {
+/**
+ * Refuses a checkpoint whose directory was renamed by hand: the name decides which checkpoint is
+ * the newest.
+ */
+function checkName(
+  path: string,
+  { cursor, roundsIntoStep }: Pick<Checkpoint, 'cursor' | 'roundsIntoStep'>,
+): void {
   const name = checkpointName({ step: cursor.step, roundsIntoStep });
   if (basename(path) !== name) throw invalid(path, `holds ${name}: rename it to that`);
 }
@@ -96,7 +137,10 @@ async function readWhole(path: string, size: number): Promise<Uint8Array> {
   return reading(path, () => withFile(path, 'r', (file) => readAt(file, 0, size)));
 }
 
-/** The size of a file. Refuses anything but a plain file before it is opened: a pipe would block for ever. */
+/**
+ * The size of a file. Refuses anything but a plain file before it is opened: a pipe would block for
+ * ever.
+ */
 async function sizeOf(path: string): Promise<number> {
   const found = await reading(path, () => stat(path));
   if (!found.isFile()) throw invalid(path, 'is not a plain file');
@@ -107,6 +151,9 @@ async function reading<T>(path: string, work: () => Promise<T>): Promise<T> {
   return work().catch((error: unknown) => {
     const code = systemErrorCode(error);
     if (code === undefined) throw error;
-    throw invalid(path, code === 'ENOENT' || code === 'ENOTDIR' ? 'is missing' : `cannot be read (${code})`);
+    throw invalid(
+      path,
+      code === 'ENOENT' || code === 'ENOTDIR' ? 'is missing' : `cannot be read (${code})`,
+    );
   });
 }

@@ -2,7 +2,17 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync } from 'node:fs';
-import { cp, mkdir, readFile, rename, rm, stat, truncate, unlink, writeFile } from 'node:fs/promises';
+import {
+  cp,
+  mkdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  truncate,
+  unlink,
+  writeFile,
+} from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { TestContext } from 'node:test';
@@ -23,7 +33,9 @@ describe('the checkpoint store', () => {
     const written = await store.write(exampleCheckpoint(500, 1));
     assert.equal(basename(written.path), 'step-000500-round-1');
     assert.deepEqual(await readCheckpoint(written.path), exampleCheckpoint(500, 1));
-    const sizes = await Promise.all(fileNames(written.path).map(async (name) => (await stat(join(written.path, name))).size));
+    const sizes = await Promise.all(
+      fileNames(written.path).map(async (name) => (await stat(join(written.path, name))).size),
+    );
     assert.equal(
       written.bytes,
       sizes.reduce((sum, size) => sum + size, 0),
@@ -38,13 +50,18 @@ describe('the checkpoint store', () => {
       const expected = exampleCheckpoint(1, 0, length);
       const checkpoint = structuredClone(expected);
       const spoil = (): void =>
-        checkpoint.networks.forEach(({ weights, optimizer }) => [weights, optimizer.slots['m']!].map((flat) => flat.fill(7)));
+        checkpoint.networks.forEach(({ weights, optimizer }) =>
+          [weights, optimizer.slots['m']!].map((flat) => flat.fill(7)),
+        );
       await store.write(checkpoint, { taken: spoil, signal: new AbortController().signal });
       assert.deepEqual((await latestCheckpoint(store.directory)).latest?.checkpoint, expected);
       const given = new AbortController();
       given.abort(new LockstepError('disk', 'Too slow.'));
       const next = { ...expected, cursor: exampleCheckpoint(2).cursor };
-      await assert.rejects(store.write(next, { taken: () => {}, signal: given.signal }), /Too slow/);
+      await assert.rejects(
+        store.write(next, { taken: () => {}, signal: given.signal }),
+        /Too slow/,
+      );
       assert.deepEqual(fileNames(store.directory), ['step-000001']);
     });
   }
@@ -86,7 +103,9 @@ describe('the checkpoint store', () => {
     assert.deepEqual(fileNames(store.directory), ['step-000001']);
     await assert.rejects(
       checkpointOfStep(store.directory, 2),
-      (error) => error instanceof LockstepError && /no checkpoint of step 2.*step-000001/.test(error.message),
+      (error) =>
+        error instanceof LockstepError &&
+        /no checkpoint of step 2.*step-000001/.test(error.message),
     );
   });
 
@@ -109,7 +128,8 @@ describe('the checkpoint store', () => {
   test('keeps the best one too, however old it is', async (t) => {
     const store = await openCheckpointStore(scratchDirectory(t), 2);
     const taking = { taken: () => {}, signal: new AbortController().signal };
-    for (const step of [1, 2, 3, 4, 5]) await store.write(exampleCheckpoint(step), { ...taking, bestStep: step < 2 ? 1 : 2 });
+    for (const step of [1, 2, 3, 4, 5])
+      await store.write(exampleCheckpoint(step), { ...taking, bestStep: step < 2 ? 1 : 2 });
     assert.deepEqual(fileNames(store.directory), ['step-000002', 'step-000004', 'step-000005']);
   });
 
@@ -132,7 +152,10 @@ describe('the checkpoint store', () => {
     await Promise.all([5, 6, 6, 7, 8].map((step) => store.write(exampleCheckpoint(step))));
     assert.deepEqual(fileNames(store.directory), ['step-000006', 'step-000007', 'step-000008']);
     for (const step of [6, 7, 8])
-      assert.deepEqual(await readCheckpoint(join(store.directory, `step-00000${step}`)), exampleCheckpoint(step));
+      assert.deepEqual(
+        await readCheckpoint(join(store.directory, `step-00000${step}`)),
+        exampleCheckpoint(step),
+      );
   });
 });
 
@@ -180,8 +203,15 @@ describe('writing where a checkpoint exists already', () => {
 });
 
 describe('a damaged checkpoint', () => {
-  /** Two checkpoints, the newer one damaged. The older must be found, the newer be named with its fault. */
-  async function damage(t: TestContext, act: (newest: string) => Promise<void>, sentence: RegExp): Promise<void> {
+  /**
+   * Two checkpoints, the newer one damaged. The older must be found, the newer be named with its
+   * fault.
+   */
+  async function damage(
+    t: TestContext,
+    act: (newest: string) => Promise<void>,
+    sentence: RegExp,
+  ): Promise<void> {
     const store = await openCheckpointStore(scratchDirectory(t));
     await store.write(exampleCheckpoint(1));
     const { path } = await store.write(exampleCheckpoint(2));
@@ -208,9 +238,17 @@ describe('a damaged checkpoint', () => {
         assert.ok(skipped[0]!.includes(file), skipped[0]);
       }
       await writeFile(file, whole.subarray(0, -1));
-      assert.equal(basename((await latestCheckpoint(store.directory)).latest!.path), 'step-000001', name);
+      assert.equal(
+        basename((await latestCheckpoint(store.directory)).latest!.path),
+        'step-000001',
+        name,
+      );
       await writeFile(file, whole);
-      assert.equal(basename((await latestCheckpoint(store.directory)).latest!.path), 'step-000002', name);
+      assert.equal(
+        basename((await latestCheckpoint(store.directory)).latest!.path),
+        'step-000002',
+        name,
+      );
     }
   });
 
@@ -224,36 +262,58 @@ describe('a damaged checkpoint', () => {
         const flipped = Buffer.from(whole);
         flipped[at]! ^= 0x10;
         await writeFile(join(path, name), flipped);
-        assert.equal(basename((await latestCheckpoint(store.directory)).latest!.path), 'step-000001', `${name} at ${at}`);
+        assert.equal(
+          basename((await latestCheckpoint(store.directory)).latest!.path),
+          'step-000001',
+          `${name} at ${at}`,
+        );
       }
       await writeFile(join(path, name), whole);
     }
   });
 
   test('is passed over for a missing file', (t) =>
-    damage(t, (path) => unlink(join(path, 'generator.adam-v.bin')), /generator\.adam-v\.bin is missing/));
+    damage(
+      t,
+      (path) => unlink(join(path, 'generator.adam-v.bin')),
+      /generator\.adam-v\.bin is missing/,
+    ));
   test('is passed over for a missing checkpoint.json', (t) =>
     damage(t, (path) => unlink(join(path, 'checkpoint.json')), /checkpoint\.json is missing/));
   test('is passed over if it is empty', (t) =>
-    damage(t, (path) => rm(path, { recursive: true }).then(() => mkdir(path)), /checkpoint\.json is missing/));
-  test('is passed over if it is a file', (t) =>
-    damage(t, (path) => rm(path, { recursive: true }).then(() => writeFile(path, 'x')), /checkpoint\.json is missing/));
-  test('is passed over if a file is a pipe', { skip: process.platform === 'win32' && 'needs mkfifo' }, (t) =>
     damage(
       t,
-      async (path) => {
-        await unlink(join(path, 'generator.weights.bin'));
-        execFileSync('mkfifo', [join(path, 'generator.weights.bin')]);
-      },
-      /generator\.weights\.bin is not a plain file/,
-    ),
+      (path) => rm(path, { recursive: true }).then(() => mkdir(path)),
+      /checkpoint\.json is missing/,
+    ));
+  test('is passed over if it is a file', (t) =>
+    damage(
+      t,
+      (path) => rm(path, { recursive: true }).then(() => writeFile(path, 'x')),
+      /checkpoint\.json is missing/,
+    ));
+  test(
+    'is passed over if a file is a pipe',
+    { skip: process.platform === 'win32' && 'needs mkfifo' },
+    (t) =>
+      damage(
+        t,
+        async (path) => {
+          await unlink(join(path, 'generator.weights.bin'));
+          execFileSync('mkfifo', [join(path, 'generator.weights.bin')]);
+        },
+        /generator\.weights\.bin is not a plain file/,
+      ),
   );
   test('is passed over for another format version', (t) =>
     damage(
       t,
       async (path) => {
         const file = join(path, 'checkpoint.json');
-        await writeFile(file, (await readFile(file, 'utf8')).replace('"formatVersion": 2', '"formatVersion": 9'));
+        await writeFile(
+          file,
+          (await readFile(file, 'utf8')).replace('"formatVersion": 2', '"formatVersion": 9'),
+        );
       },
       /format version 9.* reads versions 1 and 2/,
     ));
@@ -302,7 +362,10 @@ describe('a disk that fails', () => {
   test('a file in place of the directory is named in the error', async (t) => {
     const file = join(scratchDirectory(t), 'checkpoints');
     await writeFile(file, '');
-    await assert.rejects(openCheckpointStore(file), isDiskError(/checkpoints: there is a file where a directory is needed/));
+    await assert.rejects(
+      openCheckpointStore(file),
+      isDiskError(/checkpoints: there is a file where a directory is needed/),
+    );
   });
 
   test('full or read-only: older checkpoints stay, and nothing unfinished is left', async (t) => {
@@ -315,11 +378,20 @@ describe('a disk that fails', () => {
       isDiskError(/step-000002: the disk is full \(ENOSPC\)\. Free space/),
     );
     assert.deepEqual(fileNames(store.directory), ['step-000001']);
-    assert.deepEqual((await latestCheckpoint(store.directory)).latest?.checkpoint, exampleCheckpoint(1));
+    assert.deepEqual(
+      (await latestCheckpoint(store.directory)).latest?.checkpoint,
+      exampleCheckpoint(1),
+    );
     await store.write(exampleCheckpoint(3));
     execFileSync('mount', ['-o', 'remount,ro', mounted]);
-    await assert.rejects(store.write(exampleCheckpoint(4)), isDiskError(/step-000004: its file system is read-only \(EROFS\)/));
-    assert.deepEqual((await latestCheckpoint(store.directory)).latest?.checkpoint, exampleCheckpoint(3));
+    await assert.rejects(
+      store.write(exampleCheckpoint(4)),
+      isDiskError(/step-000004: its file system is read-only \(EROFS\)/),
+    );
+    assert.deepEqual(
+      (await latestCheckpoint(store.directory)).latest?.checkpoint,
+      exampleCheckpoint(3),
+    );
   });
 });
 
@@ -338,20 +410,32 @@ describe('kill -9 while writing', () => {
     }
   `;
 
-  const whole = (directory: string): string[] => fileNames(directory).filter((name) => name.startsWith('step-'));
-  const unfinished = (directory: string): string[] => fileNames(directory).filter((name) => name.startsWith('.tmp-'));
+  const whole = (directory: string): string[] =>
+    fileNames(directory).filter((name) => name.startsWith('step-'));
+  const unfinished = (directory: string): string[] =>
+    fileNames(directory).filter((name) => name.startsWith('.tmp-'));
 
   function unfinishedFiles(directory: string): number {
-    return unfinished(directory).reduce((sum, name) => sum + (countFiles(join(directory, name)) ?? 0), 0);
+    return unfinished(directory).reduce(
+      (sum, name) => sum + (countFiles(join(directory, name)) ?? 0),
+      0,
+    );
   }
 
-  /** Kills a writing child as soon as it has finished a checkpoint in each directory and `files` files of another in the first. */
+  /**
+   * Kills a writing child as soon as it has finished a checkpoint in each directory and `files`
+   * files of another in the first.
+   */
   async function killAmid(directories: readonly string[], files: number): Promise<void> {
     const before = directories.map((directory) => whole(directory).join());
-    const child = spawn(process.execPath, [...(await bundledProgram(program)), ...directories], { stdio: ['ignore', 'ignore', 'inherit'] });
+    const child = spawn(process.execPath, [...(await bundledProgram(program)), ...directories], {
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
     const exit = once(child, 'exit');
-    const ready = (): boolean => directories.every((directory, index) => whole(directory).join() !== before[index]);
-    while (child.exitCode === null && !(ready() && unfinishedFiles(directories[0]!) >= files)) await pause(1);
+    const ready = (): boolean =>
+      directories.every((directory, index) => whole(directory).join() !== before[index]);
+    while (child.exitCode === null && !(ready() && unfinishedFiles(directories[0]!) >= files))
+      await pause(1);
     child.kill('SIGKILL');
     assert.deepEqual(await exit, [null, 'SIGKILL']);
   }

@@ -1,21 +1,35 @@
 /**
- * Writes the checkpoints of a run so that a path holds a whole, valid checkpoint or nothing (invariant I5), and removes old ones. Only for
- * the process that holds the run directory's lock.
+ * Writes the checkpoints of a run so that a path holds a whole, valid checkpoint or nothing
+ * (invariant I5), and removes old ones. Only for the process that holds the run directory's lock.
  */
 import { writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { makeDirectory, removeDirectory, sha256InPieces, sweepTemporaries, writeDirectoryAtomically } from '@lockstep/shared';
+import {
+  makeDirectory,
+  removeDirectory,
+  sha256InPieces,
+  sweepTemporaries,
+  writeDirectoryAtomically,
+} from '@lockstep/shared';
 import { sha256OfFiles } from '../disk/hash-files.ts';
 import { type Encoded, encodeCheckpoint } from './format.ts';
 import { type Checkpoint, headerFileName } from './header.ts';
 import { checkpointName, stepName } from './name.ts';
 import { checkpointNames, isUsable } from './read.ts';
 
-/** How training and the writing of a checkpoint share the model's memory, from which it is written. */
+/**
+ * How training and the writing of a checkpoint share the model's memory, from which it is written.
+ */
 export interface Taking {
-  /** Called when the model's memory has been read, at the end at the latest: training may change it then. */
+  /**
+   * Called when the model's memory has been read, at the end at the latest: training may change it
+   * then.
+   */
   readonly taken: () => void;
-  /** Aborted if training changes the model too early: the checkpoint is then discarded, and `write` throws the signal's reason. */
+  /**
+   * Aborted if training changes the model too early: the checkpoint is then discarded, and `write`
+   * throws the signal's reason.
+   */
   readonly signal: AbortSignal;
   /** The step of the best evaluation, whose checkpoint is kept, however old it is. */
   readonly bestStep?: number | undefined;
@@ -28,31 +42,53 @@ export interface Written {
 
 export interface CheckpointStore {
   readonly directory: string;
-  /** Writes a checkpoint, and removes old ones. Resolves when it would survive power loss. Throws `disk`; older ones are then untouched. */
+  /**
+   * Writes a checkpoint, and removes old ones. Resolves when it would survive power loss. Throws
+   * `disk`; older ones are then untouched.
+   */
   write(checkpoint: Checkpoint, taking?: Taking): Promise<Written>;
 }
 
-/** Size from which a thread hashes a checkpoint's files, while training goes on. Hashing less is faster than starting a thread. */
+/**
+ * Size from which a thread hashes a checkpoint's files, while training goes on. Hashing less is
+ * faster than starting a thread.
+ */
 const largeBytes = 2 ** 25;
 
-/** Opens a directory of checkpoints, and removes what a killed process left. `keep`: how many usable ones to keep. Throws `disk`. */
+/**
+ * Opens a directory of checkpoints, and removes what a killed process left. `keep`: how many usable
+ * ones to keep. Throws `disk`.
+ */
 export async function openCheckpointStore(directory: string, keep = 3): Promise<CheckpointStore> {
-  if (!Number.isInteger(keep) || keep < 1) throw new Error(`keep is ${keep}; it must be an integer of at least 1`);
+  if (!Number.isInteger(keep) || keep < 1)
+    throw new Error(`keep is ${keep}; it must be an integer of at least 1`);
   await makeDirectory(directory);
   await sweepTemporaries(directory);
-  /** Checkpoints that this process wrote or has read in full, so that `prune` need not read their weights again. */
+  /**
+   * Checkpoints that this process wrote or has read in full, so that `prune` need not read their
+   * weights again.
+   */
   const checked = new Set<string>();
   let previous: Promise<unknown> = Promise.resolve();
 
-  async function writeAndPrune(checkpoint: Checkpoint, taking: Taking | undefined): Promise<Written> {
-    const name = checkpointName({ step: checkpoint.cursor.step, roundsIntoStep: checkpoint.roundsIntoStep });
+  async function writeAndPrune(
+    checkpoint: Checkpoint,
+    taking: Taking | undefined,
+  ): Promise<Written> {
+    const name = checkpointName({
+      step: checkpoint.cursor.step,
+      roundsIntoStep: checkpoint.roundsIntoStep,
+    });
     const path = join(directory, name);
     const bytes = await writeFiles(path, encodeCheckpoint(checkpoint), taking);
     checked.add(name);
     await prune(name, taking?.bestStep === undefined ? undefined : stepName(taking.bestStep));
     return { path, bytes };
   }
-  /** Keeps the newest usable checkpoints, the one just written and the best. Removes all older ones, usable or not. */
+  /**
+   * Keeps the newest usable checkpoints, the one just written and the best. Removes all older ones,
+   * usable or not.
+   */
   async function prune(justWritten: string, best: string | undefined): Promise<void> {
     let kept = 0;
     for (const name of await checkpointNames(directory)) {
@@ -85,13 +121,22 @@ export async function removeNewer(path: string): Promise<string[]> {
 }
 
 /** Writes the files of a checkpoint. Resolves with the size of all together. */
-async function writeFiles(path: string, { flats, headerOf }: Encoded, taking?: Taking): Promise<number> {
+async function writeFiles(
+  path: string,
+  { flats, headerOf }: Encoded,
+  taking?: Taking,
+): Promise<number> {
   const flatBytes = [...flats.values()].reduce((sum, { byteLength }) => sum + byteLength, 0);
   const early: string[] = [];
-  if (flatBytes < largeBytes) for (const bytes of flats.values()) early.push(await sha256InPieces(bytes));
+  if (flatBytes < largeBytes)
+    for (const bytes of flats.values()) early.push(await sha256InPieces(bytes));
   let headerBytes = 0;
   const complete = async (directory: string): Promise<void> => {
-    const header = headerOf(early.length > 0 ? early : await sha256OfFiles([...flats.keys()].map((name) => join(directory, name))));
+    const header = headerOf(
+      early.length > 0
+        ? early
+        : await sha256OfFiles([...flats.keys()].map((name) => join(directory, name))),
+    );
     headerBytes = header.byteLength;
     await writeFile(join(directory, headerFileName), header);
   };

@@ -17,7 +17,8 @@ function played() {
   const writes: Write[] = [];
   const notes: string[] = [];
   const writer = createCheckpointWriter({
-    write: (checkpoint, taking) => new Promise((done, fail) => void writes.push({ checkpoint, ...taking, done, fail })),
+    write: (checkpoint, taking) =>
+      new Promise((done, fail) => void writes.push({ checkpoint, ...taking, done, fail })),
     written: () => notes.push('written'),
     failed: (error) => notes.push((error as Error).message),
     taken: () => notes.push('taken'),
@@ -73,5 +74,9 @@ test('one that is given up is kept from coming into place', () => {
   writer.write(exampleCheckpoint(1), false);
   writer.giveUp();
   const { reason } = writes[0]!.signal as { reason: unknown };
-  assert.ok(reason instanceof LockstepError && reason.code === 'disk' && /did not take the checkpoint in time/.test(reason.message));
+  assert.ok(
+    reason instanceof LockstepError &&
+      reason.code === 'disk' &&
+      /did not take the checkpoint in time/.test(reason.message),
+  );
 });

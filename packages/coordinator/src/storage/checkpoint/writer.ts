@@ -1,4 +1,7 @@
-/** Writes checkpoints during training, from the model's own memory. If one fails, training continues, and the next one tries again. */
+/**
+ * Writes checkpoints during training, from the model's own memory. If one fails, training
+ * continues, and the next one tries again.
+ */
 import { LockstepError } from '@lockstep/shared';
 import type { Checkpoint } from './header.ts';
 import type { Taking, Written } from './store.ts';
@@ -10,7 +13,10 @@ interface WriterOptions {
   readonly written: (result: Written, seconds: number) => void;
   /** `isLast`: of the run, so that `retry` writes it once more. */
   readonly failed: (error: unknown, isLast: boolean) => void;
-  /** Called when the model's memory has been read, at the latest after `written` or `failed`: training may change it then. */
+  /**
+   * Called when the model's memory has been read, at the latest after `written` or `failed`:
+   * training may change it then.
+   */
   readonly taken: () => void;
   readonly settled: () => void;
   readonly nowMs: () => number;
@@ -18,12 +24,25 @@ interface WriterOptions {
 
 interface Entry {
   readonly checkpoint: Checkpoint;
-  /** Whether training does not change the model after this checkpoint, so that it can be written again. */
+  /**
+   * Whether training does not change the model after this checkpoint, so that it can be written
+   * again.
+   */
   readonly isLast: boolean;
 }
 
-export function createCheckpointWriter({ write, written, failed, taken, settled, nowMs }: WriterOptions) {
-  /** The checkpoint to write next. One is enough: during a write, the core asks only for the run's last. */
+export function createCheckpointWriter({
+  write,
+  written,
+  failed,
+  taken,
+  settled,
+  nowMs,
+}: WriterOptions) {
+  /**
+   * The checkpoint to write next. One is enough: during a write, the core asks only for the run's
+   * last.
+   */
   let waiting: Entry | undefined;
   let writing: Promise<void> | undefined;
   let reading = new AbortController();
@@ -58,15 +77,22 @@ export function createCheckpointWriter({ write, written, failed, taken, settled,
     },
     /** Discards the checkpoint that is being written: training is about to change the model. */
     giveUp(): void {
-      const sentence = 'The disk did not take the checkpoint in time, and training went on. Check the disk, or choose another --run-dir.';
+      const sentence =
+        'The disk did not take the checkpoint in time, and training went on. Check the disk, or choose another --run-dir.';
       reading.abort(new LockstepError('disk', sentence));
     },
-    /** Waits until no checkpoint is being written. Resolves with the error of the last write if it failed. */
+    /**
+     * Waits until no checkpoint is being written. Resolves with the error of the last write if it
+     * failed.
+     */
     async settled(): Promise<unknown> {
       await writing;
       return unwritten?.error;
     },
-    /** Waits until no checkpoint is being written. If the run's last one failed, writes it once more, and throws if that fails too. */
+    /**
+     * Waits until no checkpoint is being written. If the run's last one failed, writes it once
+     * more, and throws if that fails too.
+     */
     async retry(): Promise<void> {
       await writing;
       // Training has changed the model since any earlier one.

@@ -27,7 +27,8 @@ test('what is appended reaches the disk without a close, after the beginning', a
   const file = createExpendableFile(path, { beginning: () => Buffer.from('begin '), lost: noLoss });
   file.append(Buffer.from('one '));
   file.append(Buffer.from('two'));
-  while (!existsSync(path) || readFileSync(path, 'utf8') !== 'begin one two') await new Promise(setImmediate);
+  while (!existsSync(path) || readFileSync(path, 'utf8') !== 'begin one two')
+    await new Promise(setImmediate);
   await file.close();
 });
 

@@ -1,4 +1,7 @@
-/** A file that a run can do without, such as a timeline. Bytes are appended in the background, and lost if the disk does not take them. */
+/**
+ * A file that a run can do without, such as a timeline. Bytes are appended in the background, and
+ * lost if the disk does not take them.
+ */
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { makeDirectory, writeAt } from '@lockstep/shared';
@@ -11,8 +14,14 @@ interface ExpendableFileOptions {
   readonly maximumWaitingBytes?: number;
 }
 
-/** Makes or replaces a file that a run can do without, with the first appended bytes. Never throws, and never makes the caller wait. */
-export function createExpendableFile(path: string, { beginning, lost, maximumWaitingBytes = 2 ** 23 }: ExpendableFileOptions) {
+/**
+ * Makes or replaces a file that a run can do without, with the first appended bytes. Never throws,
+ * and never makes the caller wait.
+ */
+export function createExpendableFile(
+  path: string,
+  { beginning, lost, maximumWaitingBytes = 2 ** 23 }: ExpendableFileOptions,
+) {
   let file: FileHandle | undefined;
   let end = 0;
   let waiting: Uint8Array[] = [];

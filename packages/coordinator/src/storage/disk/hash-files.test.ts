@@ -16,7 +16,16 @@ test('files have the hashes of their bytes, whoever finds them, and whatever bec
   });
   const expected = contents.map(sha256);
   assert.deepEqual(await sha256OfFiles(paths), expected);
-  for (const program of ['process.exit(1)', 'throw new Error("on purpose")', 'import "nothing"', 'no program', ''])
+  for (const program of [
+    'process.exit(1)',
+    'throw new Error("on purpose")',
+    'import "nothing"',
+    'no program',
+    '',
+  ])
     assert.deepEqual(await sha256OfFiles(paths, program), expected, program);
-  await assert.rejects(sha256OfFiles([paths[0]!, join(directory, 'missing')]), (error) => systemErrorCode(error) === 'ENOENT');
+  await assert.rejects(
+    sha256OfFiles([paths[0]!, join(directory, 'missing')]),
+    (error) => systemErrorCode(error) === 'ENOENT',
+  );
 });

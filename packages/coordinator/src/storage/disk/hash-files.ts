@@ -17,8 +17,14 @@ const hashing = `
     return hash.digest('hex');
   }));`;
 
-/** The SHA-256 of each file. A thread computes them, or this one if that fails: 300 MB would block the event loop for a round. */
-export async function sha256OfFiles(paths: readonly string[], program = hashing): Promise<readonly string[]> {
+/**
+ * The SHA-256 of each file. A thread computes them, or this one if that fails: 300 MB would block
+ * the event loop for a round.
+ */
+export async function sha256OfFiles(
+  paths: readonly string[],
+  program = hashing,
+): Promise<readonly string[]> {
   const found = await inThread(paths, program).catch(() => undefined);
   if (found !== undefined) return found;
   const hashes: string[] = [];
@@ -30,9 +36,15 @@ export async function sha256OfFiles(paths: readonly string[], program = hashing)
   return hashes;
 }
 
-async function inThread(paths: readonly string[], program: string): Promise<readonly string[] | undefined> {
+async function inThread(
+  paths: readonly string[],
+  program: string,
+): Promise<readonly string[] | undefined> {
   // Without `execArgv`, modules that a person preloads for the program would run in the thread too.
-  const thread = new Worker(new URL(`data:text/javascript,${encodeURIComponent(program)}`), { workerData: paths, execArgv: [] });
+  const thread = new Worker(new URL(`data:text/javascript,${encodeURIComponent(program)}`), {
+    workerData: paths,
+    execArgv: [],
+  });
   const exit = once(thread, 'exit').then(() => undefined);
   const [hashes] = ((await Promise.race([once(thread, 'message'), exit])) ?? []) as [string[]?];
   return hashes;

@@ -1,5 +1,14 @@
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import promises from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { hostname } from 'node:os';
@@ -52,7 +61,11 @@ async function take(t: TestContext, directory: string, scope: string): Promise<T
   const clock = manualClock();
   const warnings: string[] = [];
   const path = join(directory, leaseName);
-  const lease = await acquireLease(directory, { clock, scope, warn: (sentence) => void warnings.push(sentence) });
+  const lease = await acquireLease(directory, {
+    clock,
+    scope,
+    warn: (sentence) => void warnings.push(sentence),
+  });
   t.after(() => lease.release());
   return {
     lease,
@@ -75,7 +88,12 @@ const nobody = { warn: () => {} };
 
 /** As Node reports it on Azure Files, for one. */
 const noLinks = (): Promise<never> =>
-  Promise.reject(Object.assign(new Error('ENOSYS: function not implemented, link'), { code: 'ENOSYS', errno: -38 }));
+  Promise.reject(
+    Object.assign(new Error('ENOSYS: function not implemented, link'), {
+      code: 'ENOSYS',
+      errno: -38,
+    }),
+  );
 
 function replaceLink(replacement: typeof promises.link): void {
   promises.link = replacement;
@@ -92,8 +110,14 @@ for (const hasLinks of [true, false])
       const directory = scratchDirectory(t);
       const { lease, path, renewed } = await take(t, directory, 'host a');
       await renewed();
-      const { host, pid, renewals } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>;
-      assert.deepEqual({ host, pid, renewals }, { host: hostname(), pid: process.pid, renewals: 1 });
+      const { host, pid, renewals } = JSON.parse(readFileSync(path, 'utf8')) as Record<
+        string,
+        unknown
+      >;
+      assert.deepEqual(
+        { host, pid, renewals },
+        { host: hostname(), pid: process.pid, renewals: 1 },
+      );
       await lease.release();
       assert.deepEqual(readdirSync(directory), []);
     });
@@ -103,16 +127,26 @@ for (const hasLinks of [true, false])
       const first = await take(t, directory, 'host a');
       const renewing = setInterval(first.clock.tick, 1);
       t.after(() => clearInterval(renewing));
-      await assert.rejects(acquireLease(directory, { clock: patientClock, scope: 'host b', ...nobody }), inUse);
+      await assert.rejects(
+        acquireLease(directory, { clock: patientClock, scope: 'host b', ...nobody }),
+        inUse,
+      );
     });
 
     test('that is renewed no more is taken over, and its holder is told if it comes back', async (t) => {
       const directory = scratchDirectory(t);
       const first = await take(t, directory, 'host a');
       const warnings: string[] = [];
-      const second = await acquireLease(directory, { clock: fastClock, scope: 'host b', warn: (sentence) => void warnings.push(sentence) });
+      const second = await acquireLease(directory, {
+        clock: fastClock,
+        scope: 'host b',
+        warn: (sentence) => void warnings.push(sentence),
+      });
       t.after(() => second.release());
-      assert.match(warnings.join(), /^Waiting up to 15 s to see whether process \d+ on \S+ still trains the run in \S+\.$/);
+      assert.match(
+        warnings.join(),
+        /^Waiting up to 15 s to see whether process \d+ on \S+ still trains the run in \S+\.$/,
+      );
       first.clock.tick();
       const error = await first.lease.lost;
       assert.equal(error.code, 'address-in-use');
@@ -142,17 +176,27 @@ for (const hasLinks of [true, false])
           acquireLease(directory, { clock: fastClock, scope: `host ${index}`, ...nobody }),
         );
         const settled = await Promise.allSettled(contenders);
-        const held = settled.filter((each) => each.status === 'fulfilled').map(({ value }) => value);
+        const held = settled
+          .filter((each) => each.status === 'fulfilled')
+          .map(({ value }) => value);
         for (const lease of held) t.after(() => lease.release());
-        // Those that held it in turn, on a machine that is slow for this clock, are told so at their next looks.
+        // Those that held it in turn, on a machine that is slow for this clock, are told so at
+        // their next looks.
         let lost = 0;
         for (const lease of held) void lease.lost.then(() => (lost += 1));
         while (lost < held.length - 1) await turn();
-        const { token } = JSON.parse(readFileSync(join(directory, leaseName), 'utf8')) as { token: string };
+        const { token } = JSON.parse(readFileSync(join(directory, leaseName), 'utf8')) as {
+          token: string;
+        };
         await turns(20);
         assert.equal(lost, held.length - 1);
-        assert.equal((JSON.parse(readFileSync(join(directory, leaseName), 'utf8')) as { token: string }).token, token);
-        for (const each of settled) if (each.status === 'rejected') assert.equal((each.reason as LockstepError).code, 'address-in-use');
+        assert.equal(
+          (JSON.parse(readFileSync(join(directory, leaseName), 'utf8')) as { token: string }).token,
+          token,
+        );
+        for (const each of settled)
+          if (each.status === 'rejected')
+            assert.equal((each.reason as LockstepError).code, 'address-in-use');
       }
     });
 
@@ -170,7 +214,9 @@ for (const hasLinks of [true, false])
       const directory = scratchDirectory(t);
       for (const text of ['', 'nonsense', '{"token":1}', '[]']) {
         writeFileSync(join(directory, leaseName), text);
-        await (await acquireLease(directory, { clock: fastClock, scope: 'host a', ...nobody })).release();
+        await (
+          await acquireLease(directory, { clock: fastClock, scope: 'host a', ...nobody })
+        ).release();
         assert.deepEqual(readdirSync(directory), []);
       }
     });

@@ -1,15 +1,26 @@
 /**
- * Lets only one coordinator use a run directory among all hosts that share its disk: its holder renews a file there, the lease.
+ * Lets only one coordinator use a run directory among all hosts that share its disk: its holder
+ * renews a file there, the lease.
  *
- * Clocks of two hosts are never compared: a process that finds a lease watches by its own clock whether it is renewed. One of this host is
- * not watched, since the caller holds the lock of `lock.ts`, which the kernel has taken from the former holder. A holder that was suspended
- * finds another one's lease when it renews its own, and must end.
+ * Clocks of two hosts are never compared: a process that finds a lease watches by its own clock
+ * whether it is renewed. One of this host is not watched, since the caller holds the lock of
+ * `lock.ts`, which the kernel has taken from the former holder. A holder that was suspended finds
+ * another one's lease when it renews its own, and must end.
  */
 import { randomBytes } from 'node:crypto';
 import { link, readFile, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
-import { type Clock, ignoring, LockstepError, onDisk, renamePatiently, succeeds, systemErrorCode, valueIn } from '@lockstep/shared';
+import {
+  type Clock,
+  ignoring,
+  LockstepError,
+  onDisk,
+  renamePatiently,
+  succeeds,
+  systemErrorCode,
+  valueIn,
+} from '@lockstep/shared';
 import { z } from 'zod';
 import { scopeOfLocks } from './kernel-lock.ts';
 
@@ -27,7 +38,10 @@ const leaseSchema = z.object({
 type LeaseFile = z.infer<typeof leaseSchema>;
 
 const renewEveryMs = 2000;
-/** A lease that is not renewed for so long has lost its holder. A shared disk may delay renewals for as long. */
+/**
+ * A lease that is not renewed for so long has lost its holder. A shared disk may delay renewals for
+ * as long.
+ */
 const expiresAfterMs = 15_000;
 const lookEveryMs = 250;
 /** How often a process tries to take a lease. An attempt fails when another process is quicker. */
@@ -42,12 +56,21 @@ interface LeaseOptions {
   readonly scope?: string;
 }
 
-/** Takes the lease of a run directory, which must exist. Throws `address-in-use`, naming host and process of its holder, or `disk`. */
+/**
+ * Takes the lease of a run directory, which must exist. Throws `address-in-use`, naming host and
+ * process of its holder, or `disk`.
+ */
 export async function acquireLease(directory: string, { clock, warn, scope }: LeaseOptions) {
   const path = join(directory, leaseName);
   const token = randomBytes(16).toString('hex');
   const host = hostname().slice(0, 256);
-  const own: LeaseFile = { token, host, pid: process.pid, scope: scope ?? (await scopeOfLocks()) ?? token, renewals: 0 };
+  const own: LeaseFile = {
+    token,
+    host,
+    pid: process.pid,
+    scope: scope ?? (await scopeOfLocks()) ?? token,
+    renewals: 0,
+  };
   await onDisk(path, async () => {
     for (let attempt = 1; !(await create(path, own)); attempt += 1) {
       const found = await readIfThere(path);
@@ -61,7 +84,12 @@ export async function acquireLease(directory: string, { clock, warn, scope }: Le
   return renewRegularly(path, own, clock, warn);
 }
 
-function renewRegularly(path: string, own: LeaseFile, clock: Clock, warn: (sentence: string) => void) {
+function renewRegularly(
+  path: string,
+  own: LeaseFile,
+  clock: Clock,
+  warn: (sentence: string) => void,
+) {
   let isReleasedOrLost = false;
   let isFailing = false;
   let { renewals } = own;
@@ -70,16 +98,19 @@ function renewRegularly(path: string, own: LeaseFile, clock: Clock, warn: (sente
   const lost = new Promise<LockstepError>((resolve) => (lose = resolve));
   const renew = async (): Promise<void> => {
     const text = await readIfThere(path);
-    // Another process took it for an expired one and is about to put it back, or it was deleted by hand.
+    // Another process took it for an expired one and is about to put it back, or it was deleted by
+    // hand.
     if (text === undefined) return void (await create(path, { ...own, renewals }));
     const holder = parse(text);
-    // A lease that cannot be read is being written, by this process before it was killed or by the next holder.
+    // A lease that cannot be read is being written, by this process before it was killed or by the
+    // next holder.
     if (holder !== undefined && holder.token !== own.token) {
       isReleasedOrLost = true;
       return lose(takenOver(path, holder));
     }
     renewals += 1;
-    // In place, and closed: a reader on another host, which opens the file anew, sees it on NFS as well.
+    // In place, and closed: a reader on another host, which opens the file anew, sees it on NFS as
+    // well.
     await writeFile(path, textOf({ ...own, renewals }), { flag: 'r+' });
   };
   const renewOrWarn = async (): Promise<void> => {
@@ -87,12 +118,16 @@ function renewRegularly(path: string, own: LeaseFile, clock: Clock, warn: (sente
       await renew();
       isFailing = false;
     } catch (error) {
-      if (!isFailing) warn(`${path} cannot be renewed (${(error as Error).message}): it is tried again, and training continues.`);
+      if (!isFailing)
+        warn(
+          `${path} cannot be renewed (${(error as Error).message}): it is tried again, and training continues.`,
+        );
       isFailing = true;
     }
     if (!isReleasedOrLost) timer = next();
   };
-  const next = (): ReturnType<Clock['after']> => clock.after(renewEveryMs, () => void (renewing = renewOrWarn()));
+  const next = (): ReturnType<Clock['after']> =>
+    clock.after(renewEveryMs, () => void (renewing = renewOrWarn()));
   let timer = next();
   return {
     /** Resolves when another coordinator has taken the run directory over: this one must end. */
@@ -107,9 +142,19 @@ function renewRegularly(path: string, own: LeaseFile, clock: Clock, warn: (sente
   };
 }
 
-/** Watches another process's lease until it expires. Throws `address-in-use` if it changes, since its holder then lives. */
-async function watchUntilExpired(path: string, first: string, clock: Clock, warn: (sentence: string) => void): Promise<void> {
-  warn(`Waiting up to ${expiresAfterMs / 1000} s to see whether ${nameOf(parse(first))} still trains the run in ${dirname(path)}.`);
+/**
+ * Watches another process's lease until it expires. Throws `address-in-use` if it changes, since
+ * its holder then lives.
+ */
+async function watchUntilExpired(
+  path: string,
+  first: string,
+  clock: Clock,
+  warn: (sentence: string) => void,
+): Promise<void> {
+  warn(
+    `Waiting up to ${expiresAfterMs / 1000} s to see whether ${nameOf(parse(first))} still trains the run in ${dirname(path)}.`,
+  );
   const deadlineMs = clock.nowMs() + expiresAfterMs;
   while (clock.nowMs() < deadlineMs) {
     await new Promise<void>((resolve) => clock.after(lookEveryMs, resolve));
@@ -119,7 +164,10 @@ async function watchUntilExpired(path: string, first: string, clock: Clock, warn
   }
 }
 
-/** Removes an expired lease. If several processes see it expire, only one can rename it. A newer one renamed by mistake is put back. */
+/**
+ * Removes an expired lease. If several processes see it expire, only one can rename it. A newer one
+ * renamed by mistake is put back.
+ */
 async function removeExpired(path: string, expired: string, token: string): Promise<void> {
   const aside = join(dirname(path), `.tmp-lease-${token}`);
   if (!(await succeeds(renamePatiently(path, aside), 'ENOENT'))) return;
@@ -141,8 +189,9 @@ async function create(path: string, content: LeaseFile): Promise<boolean> {
 }
 
 /**
- * Makes the file `from` appear at `to` as well; false if `to` exists. A link appears with all of its content, and NFS refuses a second one
- * reliably. Without links, the new file is empty at first, and counts as somebody's lease until its content follows.
+ * Makes the file `from` appear at `to` as well; false if `to` exists. A link appears with all of
+ * its content, and NFS refuses a second one reliably. Without links, the new file is empty at
+ * first, and counts as somebody's lease until its content follows.
  */
 async function linkIfFree(from: string, to: string): Promise<boolean> {
   const linked = link(from, to).catch(async (error: unknown) => {
@@ -171,11 +220,17 @@ function nameOf(holder: LeaseFile | undefined): string {
 
 function inUse(path: string, holder: LeaseFile | undefined): LockstepError {
   const remedy = 'stop it, or choose another --run-dir';
-  return new LockstepError('address-in-use', `The run directory ${dirname(path)} is in use by ${nameOf(holder)}: ${remedy}.`);
+  return new LockstepError(
+    'address-in-use',
+    `The run directory ${dirname(path)} is in use by ${nameOf(holder)}: ${remedy}.`,
+  );
 }
 
 function takenOver(path: string, holder: LeaseFile): LockstepError {
   const cause = `was not renewed for ${expiresAfterMs / 1000} s (this process, or its disk, stood still)`;
   const result = `now belongs to ${nameOf(holder)}: this coordinator ends, and the run goes on there`;
-  return new LockstepError('address-in-use', `The run directory ${dirname(path)} ${cause}, and ${result}.`);
+  return new LockstepError(
+    'address-in-use',
+    `The run directory ${dirname(path)} ${cause}, and ${result}.`,
+  );
 }

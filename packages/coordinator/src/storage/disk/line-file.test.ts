@@ -65,14 +65,17 @@ describe('reading lines', () => {
     writeFileSync(path, Buffer.alloc(2 * 1024 * 1024));
     await assert.rejects(
       read(path),
-      (error) => error instanceof LockstepError && /x is damaged: the line at byte 0 has no end/.test(error.message),
+      (error) =>
+        error instanceof LockstepError &&
+        /x is damaged: the line at byte 0 has no end/.test(error.message),
     );
   });
 
   test('parses only objects, and no torn line', () => {
     const line = (text: string, isWhole = true): Line => ({ text, end: 0, isWhole });
     assert.deepEqual(parseLine(line('{"a":1}')), { a: 1 });
-    for (const text of ['', '1', 'null', '[1]', '{"a":', '\0\0']) assert.equal(parseLine(line(text)), undefined);
+    for (const text of ['', '1', 'null', '[1]', '{"a":', '\0\0'])
+      assert.equal(parseLine(line(text)), undefined);
     assert.equal(parseLine(line('{"a":1}', false)), undefined);
   });
 });
@@ -136,7 +139,10 @@ describe('appending lines', () => {
     for (const text of texts) file.append(text);
     await assert.rejects(
       file.flush(),
-      (error) => error instanceof LockstepError && error.code === 'disk' && /x: the disk is full/.test(error.message),
+      (error) =>
+        error instanceof LockstepError &&
+        error.code === 'disk' &&
+        /x: the disk is full/.test(error.message),
     );
     rmSync(ballast);
     file.append('last');

@@ -1,7 +1,15 @@
 /** Files of lines (JSON Lines): appended to in the background, and read back after a crash. */
 import { constants, createReadStream } from 'node:fs';
 import { type FileHandle, open, truncate } from 'node:fs/promises';
-import { diskError, LockstepError, objectIn, onDisk, sync, systemErrorCode, writeAt } from '@lockstep/shared';
+import {
+  diskError,
+  LockstepError,
+  objectIn,
+  onDisk,
+  sync,
+  systemErrorCode,
+  writeAt,
+} from '@lockstep/shared';
 
 const maximumLineBytes = 1024 * 1024;
 /** How many bytes may wait for a disk that does not answer. Further lines are dropped. */
@@ -12,11 +20,17 @@ const droppedBetweenTries = 1024;
 export type LineFile = Awaited<ReturnType<typeof openLineFile>>;
 
 /**
- * Opens a file of lines, and cuts a torn last one. `dropped`: called with the number of lines lost once a failed disk works again. With
- * `beforeFirstLine`, the file is left alone until there is a line to write, and that function has resolved.
+ * Opens a file of lines, and cuts a torn last one. `dropped`: called with the number of lines lost
+ * once a failed disk works again. With `beforeFirstLine`, the file is left alone until there is a
+ * line to write, and that function has resolved.
  */
-export async function openLineFile(path: string, dropped: (lines: number) => void, beforeFirstLine?: () => Promise<void>) {
-  // At explicit places, so that a write that failed half-way (a full disk) is repeated over its own beginning.
+export async function openLineFile(
+  path: string,
+  dropped: (lines: number) => void,
+  beforeFirstLine?: () => Promise<void>,
+) {
+  // At explicit places, so that a write that failed half-way (a full disk) is repeated over its own
+  // beginning.
   let [file, end] = beforeFirstLine === undefined ? await openAtEnd(path) : [undefined, 0];
   let waiting: string[] = [];
   let waitingBytes = 0;
@@ -52,7 +66,10 @@ export async function openLineFile(path: string, dropped: (lines: number) => voi
     if (failure !== undefined) throw failure;
   }
   return {
-    /** Adds a line (without its line end), in order and in the background. Never throws: `flush` reports a disk that fails. */
+    /**
+     * Adds a line (without its line end), in order and in the background. Never throws: `flush`
+     * reports a disk that fails.
+     */
     append(line: string): void {
       if (waitingBytes > maximumWaitingBytes) {
         droppedLines += 1;
@@ -63,7 +80,10 @@ export async function openLineFile(path: string, dropped: (lines: number) => voi
       }
       writing ??= write();
     },
-    /** Writes all lines so far. Resolves when they would survive power loss. Throws `disk`; what is not written is tried again. */
+    /**
+     * Writes all lines so far. Resolves when they would survive power loss. Throws `disk`; what is
+     * not written is tried again.
+     */
     async flush(): Promise<void> {
       await settle();
       await onDisk(path, async () => file?.datasync());
@@ -106,13 +126,17 @@ export async function* linesOf(path: string): AsyncGenerator<Line> {
       }
       const advice = 'Restore a good copy, or choose another --run-dir.';
       if (rest.length > maximumLineBytes)
-        throw new LockstepError('resume-invalid', `${path} is damaged: the line at byte ${start} has no end. ${advice}`);
+        throw new LockstepError(
+          'resume-invalid',
+          `${path} is damaged: the line at byte ${start} has no end. ${advice}`,
+        );
     }
   } catch (error) {
     if (systemErrorCode(error) === 'ENOENT') return;
     throw diskError(error, path);
   }
-  if (rest.length > 0) yield { text: rest.toString('utf8'), end: start + rest.length, isWhole: false };
+  if (rest.length > 0)
+    yield { text: rest.toString('utf8'), end: start + rest.length, isWhole: false };
 }
 
 /** The JSON object that a line holds; undefined for anything else. */

@@ -16,11 +16,18 @@ import { acquireLock } from './lock.ts';
 const inUseBy =
   (owner: string, what = '') =>
   (error: unknown) =>
-    error instanceof LockstepError && error.code === 'address-in-use' && error.message.includes(`${what} is in use by ${owner}: stop it`);
+    error instanceof LockstepError &&
+    error.code === 'address-in-use' &&
+    error.message.includes(`${what} is in use by ${owner}: stop it`);
 const lockModule = JSON.stringify(new URL('./lock.ts', import.meta.url).href);
 
-/** A process that runs `code` (after which it holds a lock), says so, and stays until it is killed. */
-async function holder(t: TestContext, code: string): Promise<ChildProcess & { readonly pid: number }> {
+/**
+ * A process that runs `code` (after which it holds a lock), says so, and stays until it is killed.
+ */
+async function holder(
+  t: TestContext,
+  code: string,
+): Promise<ChildProcess & { readonly pid: number }> {
   const program = `import { acquireLock } from ${lockModule}; ${code}; console.log('held'); setInterval(() => {}, 1e6);`;
   const child = spawn(process.execPath, await bundledProgram(program), {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -40,7 +47,10 @@ describe('a lock', () => {
   test('has one holder, and is free after it is released', async (t) => {
     const directory = scratchDirectory(t);
     const lock = await acquireLock('run-directory', directory);
-    await assert.rejects(acquireLock('run-directory', directory), inUseBy(`process ${process.pid}`, `run directory ${directory}`));
+    await assert.rejects(
+      acquireLock('run-directory', directory),
+      inUseBy(`process ${process.pid}`, `run directory ${directory}`),
+    );
     await lock.release();
     await (await acquireLock('run-directory', directory)).release();
   });
@@ -82,7 +92,9 @@ describe('a lock', () => {
   test('does not keep its process alive', async (t) => {
     const child = spawn(
       process.execPath,
-      await bundledProgram(`import { acquireLock } from ${lockModule}; await acquireLock('endpoint', 'tcp://127.0.0.1:${process.pid}');`),
+      await bundledProgram(
+        `import { acquireLock } from ${lockModule}; await acquireLock('endpoint', 'tcp://127.0.0.1:${process.pid}');`,
+      ),
       { stdio: ['ignore', 'ignore', 'inherit'] },
     );
     t.after(() => child.kill('SIGKILL'));
@@ -98,7 +110,10 @@ describe('what is locked', () => {
     if (system.name !== 'Windows') symlinkSync(parent, alias);
     const lock = await acquireLock('run-directory', join(parent, 'runs', 'one'));
     const refused = inUseBy(`process ${process.pid}`);
-    await assert.rejects(acquireLock('run-directory', join(alias, 'runs', 'two', '..', 'one')), refused);
+    await assert.rejects(
+      acquireLock('run-directory', join(alias, 'runs', 'two', '..', 'one')),
+      refused,
+    );
     mkdirSync(join(parent, 'runs', 'one'), { recursive: true });
     await assert.rejects(acquireLock('run-directory', join(alias, 'runs', 'one')), refused);
     await (await acquireLock('run-directory', join(parent, 'runs', 'two'))).release();
@@ -113,25 +128,45 @@ describe('what is locked', () => {
       await acquireLock('endpoint', `tcp://127.0.0.1:${process.pid}`),
       await acquireLock('run-directory', `${directory}/x.sock`),
     ];
-    await assert.rejects(acquireLock('endpoint', `ipc://${directory}/../${basename(directory)}/x.sock`), inUseBy(`process ${process.pid}`));
-    await assert.rejects(acquireLock('endpoint', `ipc://@${directory}`), /choose free ports with --bind/);
-    await assert.rejects(acquireLock('endpoint', `tcp://127.0.0.1:${process.pid}`), /choose free ports with --bind/);
+    await assert.rejects(
+      acquireLock('endpoint', `ipc://${directory}/../${basename(directory)}/x.sock`),
+      inUseBy(`process ${process.pid}`),
+    );
+    await assert.rejects(
+      acquireLock('endpoint', `ipc://@${directory}`),
+      /choose free ports with --bind/,
+    );
+    await assert.rejects(
+      acquireLock('endpoint', `tcp://127.0.0.1:${process.pid}`),
+      /choose free ports with --bind/,
+    );
     for (const lock of locks) await lock.release();
   });
 
   test('is nothing if the system chooses the address', async () => {
     for (const endpoint of ['tcp://127.0.0.1:0', 'tcp://*:*', 'ipc://*']) {
-      const locks = [await acquireLock('endpoint', endpoint), await acquireLock('endpoint', endpoint)];
+      const locks = [
+        await acquireLock('endpoint', endpoint),
+        await acquireLock('endpoint', endpoint),
+      ];
       for (const lock of locks) await lock.release();
     }
   });
 });
 
 describe('a stranger who connects', { skip: !system.isLinux && 'needs Linux' }, () => {
-  /** The abstract address of the lock on a directory, found by asking every lock on this machine. */
+  /**
+   * The abstract address of the lock on a directory, found by asking every lock on this machine.
+   */
   async function addressOfLock(directory: string): Promise<string> {
-    for (const [name] of readFileSync('/proc/net/unix', 'utf8').matchAll(/@lockstep-[0-9a-f]{64}-+(?=\n)/g)) {
-      assert.equal(name.length, 108, 'all of an address: shorter ones differ between versions of Node');
+    for (const [name] of readFileSync('/proc/net/unix', 'utf8').matchAll(
+      /@lockstep-[0-9a-f]{64}-+(?=\n)/g,
+    )) {
+      assert.equal(
+        name.length,
+        108,
+        'all of an address: shorter ones differ between versions of Node',
+      );
       const address = `\0${name.slice(1)}`;
       if ((await textFrom(address)).includes(`"what":"run directory ${directory}"`)) return address;
     }
@@ -149,7 +184,10 @@ describe('a stranger who connects', { skip: !system.isLinux && 'needs Linux' }, 
 
   test('is answered and disconnected, and does not affect the holder', async (t) => {
     const directory = scratchDirectory(t);
-    const child = await holder(t, `await acquireLock('run-directory', ${JSON.stringify(directory)})`);
+    const child = await holder(
+      t,
+      `await acquireLock('run-directory', ${JSON.stringify(directory)})`,
+    );
     const address = await addressOfLock(directory);
     const strangers = Array.from({ length: 49 }, () => connect(address));
     for (const [index, stranger] of strangers.entries()) {
@@ -157,7 +195,11 @@ describe('a stranger who connects', { skip: !system.isLinux && 'needs Linux' }, 
       if (index % 3 === 0) stranger.write(Buffer.alloc(1_000_000));
       if (index % 3 === 1) stranger.destroy();
     }
-    assert.deepEqual(JSON.parse(await textFrom(address)), { pid: child.pid, host: hostname(), what: `run directory ${directory}` });
+    assert.deepEqual(JSON.parse(await textFrom(address)), {
+      pid: child.pid,
+      host: hostname(),
+      what: `run directory ${directory}`,
+    });
     assert.equal(child.exitCode, null);
     await assert.rejects(acquireLock('run-directory', directory), inUseBy(`process ${child.pid}`));
     await kill(child);

@@ -1,6 +1,7 @@
 /**
- * Lets only one coordinator on this host use a run directory or an endpoint: a second bind on one ipc path *succeeds* and leaves the first
- * one deaf. Other hosts and network namespaces (containers) do not see these locks: see `lease.ts`.
+ * Lets only one coordinator on this host use a run directory or an endpoint: a second bind on one
+ * ipc path *succeeds* and leaves the first one deaf. Other hosts and network namespaces
+ * (containers) do not see these locks: see `lease.ts`.
  */
 import { realpath } from 'node:fs/promises';
 import { hostname } from 'node:os';
@@ -10,10 +11,16 @@ import { type KernelLock, tryKernelLock } from './kernel-lock.ts';
 
 const kinds = {
   'run-directory': { name: 'run directory', other: 'another --run-dir' },
-  endpoint: { name: 'endpoint', other: 'free ports with --bind tcp://127.0.0.1:0 --metrics-port 0' },
+  endpoint: {
+    name: 'endpoint',
+    other: 'free ports with --bind tcp://127.0.0.1:0 --metrics-port 0',
+  },
 } as const;
 
-/** Locks a directory or an endpoint (`tcp://...`), which need not exist yet. Throws `address-in-use`, naming the process that holds it. */
+/**
+ * Locks a directory or an endpoint (`tcp://...`), which need not exist yet. Throws
+ * `address-in-use`, naming the process that holds it.
+ */
 export async function acquireLock(kind: keyof typeof kinds, key: string): Promise<KernelLock> {
   const identity = kind === 'endpoint' ? await canonicalEndpoint(key) : await canonicalPath(key);
   if (identity === undefined) return { release: async () => {} };
@@ -21,16 +28,24 @@ export async function acquireLock(kind: keyof typeof kinds, key: string): Promis
   const what = `${name} ${key}`;
   const spelled = system.ignoresCase ? identity.normalize().toLowerCase() : identity;
   const note = `${JSON.stringify({ pid: process.pid, host: hostname(), what: what.slice(0, 1000) })}\n`;
-  const tried = await tryKernelLock(`lockstep-${sha256(`${kind}\0${spelled}`)}`, note).catch((error: Error) => {
-    throw new LockstepError('disk', `Cannot lock ${what}: ${error.message}.`, { cause: error });
-  });
+  const tried = await tryKernelLock(`lockstep-${sha256(`${kind}\0${spelled}`)}`, note).catch(
+    (error: Error) => {
+      throw new LockstepError('disk', `Cannot lock ${what}: ${error.message}.`, { cause: error });
+    },
+  );
   if ('release' in tried) return tried;
   const pid = objectIn(tried.noteOfHolder)?.['pid'];
   const holder = typeof pid === 'number' ? `process ${pid}` : 'another process';
-  throw new LockstepError('address-in-use', `The ${what} is in use by ${holder}: stop it, or choose ${other}.`);
+  throw new LockstepError(
+    'address-in-use',
+    `The ${what} is in use by ${holder}: stop it, or choose ${other}.`,
+  );
 }
 
-/** One name for one directory or file, however its path is written. Links are resolved as far as the path exists. */
+/**
+ * One name for one directory or file, however its path is written. Links are resolved as far as the
+ * path exists.
+ */
 async function canonicalPath(path: string): Promise<string> {
   const absolute = resolve(path);
   try {
@@ -41,7 +56,10 @@ async function canonicalPath(path: string): Promise<string> {
   }
 }
 
-/** One name for one endpoint, however it is written; undefined for one that the system chooses (`tcp://*:0`), which is always free. */
+/**
+ * One name for one endpoint, however it is written; undefined for one that the system chooses
+ * (`tcp://*:0`), which is always free.
+ */
 async function canonicalEndpoint(endpoint: string): Promise<string | undefined> {
   if (/^ipc:\/\/\*$|^tcp:.*:(0|\*)$/.test(endpoint)) return undefined;
   const path = /^ipc:\/\/([^@].*)$/.exec(endpoint)?.[1];

@@ -1,4 +1,7 @@
-/** A store that answers every third request with 503, keeps folders as objects, and is named in Amazon's own file alone. */
+/**
+ * A store that answers every third request with 503, keeps folders as objects, and is named in
+ * Amazon's own file alone.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -18,29 +21,43 @@ import { restoreRun } from './restore.ts';
 function startStore(objects: Map<string, Buffer>): Server {
   const uploads = new Map<string, Buffer>();
   let requests = 0;
-  const answer = async (request: IncomingMessage): Promise<{ status?: number; body?: string | Buffer }> => {
+  const answer = async (
+    request: IncomingMessage,
+  ): Promise<{ status?: number; body?: string | Buffer }> => {
     const { pathname, searchParams: query } = new URL(request.url!, 'http://store');
     const body = await buffer(request);
     requests += 1;
-    if (requests % 3 === 0) return { status: 503, body: '<Error><Code>ServiceUnavailable</Code><Message>Busy</Message></Error>' };
+    if (requests % 3 === 0)
+      return {
+        status: 503,
+        body: '<Error><Code>ServiceUnavailable</Code><Message>Busy</Message></Error>',
+      };
     const [, bucket, key] = /^\/([^/]*)\/?(.*)$/.exec(decodeURIComponent(pathname))!;
     assert.equal(bucket, 'runs');
     assert.match(request.headers.authorization!, /\/elsewhere\/s3\//);
     const upload = query.get('uploadId');
-    if (request.method === 'POST' && upload === null) return { body: '<R><UploadId>one</UploadId></R>' };
+    if (request.method === 'POST' && upload === null)
+      return { body: '<R><UploadId>one</UploadId></R>' };
     if (request.method === 'POST') {
-      const parts = [...body.toString().matchAll(/<PartNumber>(\d+)</g)].map(([, part]) => uploads.get(part!)!);
+      const parts = [...body.toString().matchAll(/<PartNumber>(\d+)</g)].map(([, part]) =>
+        uploads.get(part!)!,
+      );
       objects.set(key!, Buffer.concat(parts));
       return { body: '<R><Key>x</Key></R>' };
     }
-    if (request.method === 'PUT') (upload === null ? objects : uploads).set(query.get('partNumber') ?? key!, body);
+    if (request.method === 'PUT')
+      (upload === null ? objects : uploads).set(query.get('partNumber') ?? key!, body);
     else if (request.method === 'DELETE') objects.delete(key!);
     else if (key !== '') return { body: objects.get(key!)! };
     const names = [...objects.keys()].filter((name) => name.startsWith(query.get('prefix') ?? ''));
-    return { body: `<R><IsTruncated>false</IsTruncated>${names.map((name) => `<Contents><Key>${name}</Key></Contents>`).join('')}</R>` };
+    return {
+      body: `<R><IsTruncated>false</IsTruncated>${names.map((name) => `<Contents><Key>${name}</Key></Contents>`).join('')}</R>`,
+    };
   };
   return createServer((request, response) => {
-    void answer(request).then(({ status = 200, body = '' }) => response.writeHead(status, { ETag: '"x"' }).end(body));
+    void answer(request).then(({ status = 200, body = '' }) =>
+      response.writeHead(status, { ETag: '"x"' }).end(body),
+    );
   });
 }
 
@@ -58,9 +75,14 @@ async function configure(t: TestContext, store: Server): Promise<void> {
     'aws_secret_access_key = b',
   ];
   await writeFile(file, lines.join('\n'));
-  const own = { AWS_CONFIG_FILE: file, AWS_SHARED_CREDENTIALS_FILE: file, AWS_EC2_METADATA_DISABLED: 'true' };
+  const own = {
+    AWS_CONFIG_FILE: file,
+    AWS_SHARED_CREDENTIALS_FILE: file,
+    AWS_EC2_METADATA_DISABLED: 'true',
+  };
   const before = { ...process.env };
-  for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
+  for (const name of Object.keys(process.env))
+    if (name.startsWith('AWS_')) delete process.env[name];
   Object.assign(process.env, own);
   t.after(() => {
     for (const name of Object.keys(own)) delete process.env[name];
@@ -79,8 +101,14 @@ test('a store that is busy at every third request keeps a whole copy, of long fi
 
   objects.set('mine/checkpoints/', Buffer.alloc(0));
   await mkdir(join(directory, 'checkpoints'));
-  const files = { 'config.json': '{}', 'losses.jsonl': 'line\n', 'checkpoints/long': 'x'.repeat(2500), 'empty.log': '' };
-  for (const [name, content] of Object.entries(files)) await writeFile(join(directory, name), content);
+  const files = {
+    'config.json': '{}',
+    'losses.jsonl': 'line\n',
+    'checkpoints/long': 'x'.repeat(2500),
+    'empty.log': '',
+  };
+  for (const [name, content] of Object.entries(files))
+    await writeFile(join(directory, name), content);
   const copy = createCopy(directory, bucket);
   await copy({ whole: false });
   await writeFile(join(directory, 'losses.jsonl'), 'line\nnext\n');
@@ -100,16 +128,29 @@ test('a store that stays silent, before its answer or within it, is given up wit
   const directory = scratchDirectory(t);
   await writeFile(join(directory, 'config.json'), '{}');
   const bucket = await openBucket('s3://runs/mine', 1000, 100);
-  const silence = { code: 'disk', message: /^s3:\/\/runs\/mine cannot be used: the store sent nothing for 0\.1 s\./ };
+  const silence = {
+    code: 'disk',
+    message: /^s3:\/\/runs\/mine cannot be used: the store sent nothing for 0\.1 s\./,
+  };
   await assert.rejects(bucket.list(), silence);
   await assert.rejects(bucket.get('half').then(text), silence);
   const log = { warn: assert.fail } as never;
-  await assert.rejects(createMirror(directory, bucket, log).finish(), { code: 'disk', message: /sent nothing .* The run is whole in / });
+  await assert.rejects(createMirror(directory, bucket, log).finish(), {
+    code: 'disk',
+    message: /sent nothing .* The run is whole in /,
+  });
 });
 
 test('the version of the client that people are told to install is the one that is tested', async () => {
-  const read = (path: string): Promise<string> => readFile(fileURLToPath(new URL(`../../../../../${path}`, import.meta.url)), 'utf8');
-  const { devDependencies } = JSON.parse(await read('package.json')) as { devDependencies: Record<string, string> };
+  const read = (path: string): Promise<string> =>
+    readFile(fileURLToPath(new URL(`../../../../../${path}`, import.meta.url)), 'utf8');
+  const { devDependencies } = JSON.parse(await read('package.json')) as {
+    devDependencies: Record<string, string>;
+  };
   assert.equal(devDependencies['@aws-sdk/client-s3'], clientVersion);
-  assert.ok((await read('docs/guides/clusters.md')).includes(`npm install @aws-sdk/client-s3@${clientVersion}\n`));
+  assert.ok(
+    (await read('docs/guides/clusters.md')).includes(
+      `npm install @aws-sdk/client-s3@${clientVersion}\n`,
+    ),
+  );
 });

@@ -1,48 +1,74 @@
 /**
- * Objects below `s3://BUCKET/PREFIX`, on any store with Amazon's S3 protocol. Users install the package @aws-sdk/client-s3 themselves,
- * since it is as large as the coordinator. It finds credentials, region and other stores in variables, ~/.aws or the machine's role.
+ * Objects below `s3://BUCKET/PREFIX`, on any store with Amazon's S3 protocol. Users install the
+ * package @aws-sdk/client-s3 themselves, since it is as large as the coordinator. It finds
+ * credentials, region and other stores in variables, ~/.aws or the machine's role.
  */
 import type { FileHandle } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import type * as Aws from '@aws-sdk/client-s3';
 import { LockstepError, readAt, withFile } from '@lockstep/shared';
 
-/** Files in an S3 store, named by paths below the prefix. Every function throws `disk` if the store refuses or cannot be reached. */
+/**
+ * Files in an S3 store, named by paths below the prefix. Every function throws `disk` if the store
+ * refuses or cannot be reached.
+ */
 export interface Bucket {
   readonly url: string;
-  /** The names of all files in the bucket, without the empty objects that consoles make for folders. */
+  /**
+   * The names of all files in the bucket, without the empty objects that consoles make for folders.
+   */
   list(): Promise<string[]>;
-  /** Uploads the bytes from `start` to `end` of a file, which may be growing; fewer if it was cut meanwhile. */
+  /**
+   * Uploads the bytes from `start` to `end` of a file, which may be growing; fewer if it was cut
+   * meanwhile.
+   */
   put(name: string, path: string, start: number, end: number): Promise<void>;
   get(name: string): Promise<Readable>;
   remove(name: string): Promise<void>;
 }
 
-/** How much of a file is uploaded in one request: held in memory, since the client cannot repeat a stream, and hashed in one go. */
+/**
+ * How much of a file is uploaded in one request: held in memory, since the client cannot repeat a
+ * stream, and hashed in one go.
+ */
 const usualPartBytes = 16 * 1024 * 1024;
 const maximumParts = 10_000;
-/** The version of @aws-sdk/client-s3 to install, which fixes those of all that it loads. Newer ones need Node 22. */
+/**
+ * The version of @aws-sdk/client-s3 to install, which fixes those of all that it loads. Newer ones
+ * need Node 22.
+ */
 export const clientVersion = '3.972.0';
 /** How often each request is tried. A busy store answers with 503. */
 const maximumAttempts = 6;
 
-/** How long a connection to the store may carry no byte. A slow upload is not silent, however long it takes. */
+/**
+ * How long a connection to the store may carry no byte. A slow upload is not silent, however long
+ * it takes.
+ */
 const usualSilenceMs = 20_000;
 /** How often a request is tried that gets no answer. */
 const maximumSilences = 2;
 
-/** The error of a store that did not answer in time. Its name is none that the client repeats a request for. */
+/**
+ * The error of a store that did not answer in time. Its name is none that the client repeats a
+ * request for.
+ */
 export class NoAnswer extends Error {
   override readonly name = 'NoAnswer';
 }
 
-export async function openBucket(url: string, partBytes = usualPartBytes, silenceMs = usualSilenceMs): Promise<Bucket> {
+export async function openBucket(
+  url: string,
+  partBytes = usualPartBytes,
+  silenceMs = usualSilenceMs,
+): Promise<Bucket> {
   const [, bucketName = '', path = ''] = /^s3:\/\/([^/]+)\/?(.*?)\/*$/.exec(url) ?? [];
   const prefix = path === '' ? '' : `${path}/`;
   const aws = await loadClient(url);
   const client = await createClient(aws, bucketName, silenceMs);
   const at = (name: string) => ({ Bucket: bucketName, Key: prefix + name });
-  const unusable = (error: unknown) => new LockstepError('disk', `${url} cannot be used: ${reasonOf(error)}`, { cause: error });
+  const unusable = (error: unknown) =>
+    new LockstepError('disk', `${url} cannot be used: ${reasonOf(error)}`, { cause: error });
   const asking = async <T>(work: () => Promise<T>): Promise<T> => {
     try {
       return await work();
@@ -63,13 +89,22 @@ export async function openBucket(url: string, partBytes = usualPartBytes, silenc
       asking(async () => {
         const names: string[] = [];
         const pages = aws.paginateListObjectsV2({ client }, { Bucket: bucketName, Prefix: prefix });
-        for await (const { Contents = [] } of pages) names.push(...Contents.map(({ Key }) => Key!.slice(prefix.length)));
+        for await (const { Contents = [] } of pages)
+          names.push(...Contents.map(({ Key }) => Key!.slice(prefix.length)));
         return names.filter((name) => name !== '' && !name.endsWith('/'));
       }),
     put: (name, path, start, end) =>
-      withFile(path, 'r', (file) => asking(() => upload(aws, client, at(name), { file, start, end, partBytes }))),
-    get: (name) => asking(async () => Readable.from(download((await client.send(new aws.GetObjectCommand(at(name)))).Body as Readable))),
-    remove: (name) => asking(async () => void (await client.send(new aws.DeleteObjectCommand(at(name))))),
+      withFile(path, 'r', (file) =>
+        asking(() => upload(aws, client, at(name), { file, start, end, partBytes })),
+      ),
+    get: (name) =>
+      asking(async () =>
+        Readable.from(
+          download((await client.send(new aws.GetObjectCommand(at(name)))).Body as Readable),
+        ),
+      ),
+    remove: (name) =>
+      asking(async () => void (await client.send(new aws.DeleteObjectCommand(at(name))))),
   };
 }
 
@@ -88,7 +123,9 @@ async function upload(
   { file, start, end, partBytes }: Content,
 ): Promise<void> {
   if (end - start <= partBytes)
-    return void (await client.send(new aws.PutObjectCommand({ ...place, Body: await readAt(file, start, end) })));
+    return void (await client.send(
+      new aws.PutObjectCommand({ ...place, Body: await readAt(file, start, end) }),
+    ));
   const step = Math.max(partBytes, Math.ceil((end - start) / maximumParts));
   const { UploadId } = await client.send(new aws.CreateMultipartUploadCommand(place));
   try {
@@ -96,10 +133,14 @@ async function upload(
     for (let from = start; from < end; from += step) {
       const PartNumber = Parts.length + 1;
       const Body = await readAt(file, from, Math.min(end, from + step));
-      const { ETag } = await client.send(new aws.UploadPartCommand({ ...place, UploadId, PartNumber, Body }));
+      const { ETag } = await client.send(
+        new aws.UploadPartCommand({ ...place, UploadId, PartNumber, Body }),
+      );
       Parts.push({ PartNumber, ETag });
     }
-    await client.send(new aws.CompleteMultipartUploadCommand({ ...place, UploadId, MultipartUpload: { Parts } }));
+    await client.send(
+      new aws.CompleteMultipartUploadCommand({ ...place, UploadId, MultipartUpload: { Parts } }),
+    );
   } catch (error) {
     // Otherwise the parts would be stored, and paid for.
     await client.send(new aws.AbortMultipartUploadCommand({ ...place, UploadId })).catch(() => {});
@@ -117,7 +158,11 @@ async function loadClient(url: string): Promise<typeof Aws> {
   }
 }
 
-async function createClient({ S3Client: Client }: typeof Aws, bucket: string, silenceMs: number): Promise<Aws.S3Client> {
+async function createClient(
+  { S3Client: Client }: typeof Aws,
+  bucket: string,
+  silenceMs: number,
+): Promise<Aws.S3Client> {
   // The default of Amazon's command line. Other stores know no regions.
   const region = await new Client().config.region().catch(() => 'us-east-1');
   const client = new Client({
@@ -130,11 +175,15 @@ async function createClient({ S3Client: Client }: typeof Aws, bucket: string, si
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
   });
-  // Other stores seldom have a host name for every bucket. Only the client knows which store is used, so its requests are changed.
+  // Other stores seldom have a host name for every bucket. Only the client knows which store is
+  // used, so its requests are changed.
   client.middlewareStack.add(
     (next) => (args) => {
       const request = args.request as { hostname: string; path: string };
-      if (request.hostname.startsWith(`${bucket}.`) && !/\.amazonaws\.\w+(\.cn)?$/.test(request.hostname)) {
+      if (
+        request.hostname.startsWith(`${bucket}.`) &&
+        !/\.amazonaws\.\w+(\.cn)?$/.test(request.hostname)
+      ) {
         request.hostname = request.hostname.slice(bucket.length + 1);
         request.path = `/${bucket}${request.path}`;
       }
@@ -156,20 +205,29 @@ async function createClient({ S3Client: Client }: typeof Aws, bucket: string, si
   return client;
 }
 
-/** Whether an error is a time-out of the client's own. It gives broken connections the same name, but those have a code. */
+/**
+ * Whether an error is a time-out of the client's own. It gives broken connections the same name,
+ * but those have a code.
+ */
 function isSilence(error: unknown): boolean {
   const { name, code } = error as NodeJS.ErrnoException;
   return name === 'TimeoutError' && code === undefined;
 }
 
 function noAnswer(silenceMs: number): NoAnswer {
-  return new NoAnswer(`the store sent nothing for ${silenceMs / 1000} s. Check that it runs, and the network to it.`);
+  return new NoAnswer(
+    `the store sent nothing for ${silenceMs / 1000} s. Check that it runs, and the network to it.`,
+  );
 }
 
-/** Says why the store cannot be used, and what to check. Half of the errors have no useful message, so their names are given too. */
+/**
+ * Says why the store cannot be used, and what to check. Half of the errors have no useful message,
+ * so their names are given too.
+ */
 function reasonOf(error: unknown): string {
   if (error instanceof NoAnswer) return error.message;
   const { name, message } = error as Error;
-  const reason = message === '' || message === 'UnknownError' ? name : `${message.replace(/\.$/, '')} (${name})`;
+  const reason =
+    message === '' || message === 'UnknownError' ? name : `${message.replace(/\.$/, '')} (${name})`;
   return `${reason}. Check the bucket, the credentials (AWS_ACCESS_KEY_ID, or those of AWS_PROFILE) and, for a store that is not Amazon's, AWS_ENDPOINT_URL.`;
 }

@@ -13,7 +13,10 @@ import { createCopy } from './copy.ts';
 import { createMirror } from './mirror.ts';
 import { restoreRun } from './restore.ts';
 
-function memoryBucket(): Bucket & { readonly objects: Map<string, string>; readonly requests: string[] } {
+function memoryBucket(): Bucket & {
+  readonly objects: Map<string, string>;
+  readonly requests: string[];
+} {
   const [objects, requests] = [new Map<string, string>(), [] as string[]];
   return {
     url: 's3://memory',
@@ -65,7 +68,10 @@ test('a file that grows is sent about once, in few objects, and comes back whole
   const [directory, other] = [scratchDirectory(t), join(scratchDirectory(t), 'run')];
   const bucket = memoryBucket();
   let sent = 0;
-  const copy = createCopy(directory, { ...bucket, put: (...args) => ((sent += args[3] - args[2]), bucket.put(...args)) });
+  const copy = createCopy(directory, {
+    ...bucket,
+    put: (...args) => ((sent += args[3] - args[2]), bucket.put(...args)),
+  });
   const path = join(directory, 'losses.jsonl');
   const copied = async (): Promise<string> => {
     await rm(other, { recursive: true, force: true });
@@ -106,17 +112,24 @@ test('a store that fails does not fail a checkpoint, and gets the next one', asy
   let failures = 1;
   const failing = {
     ...bucket,
-    put: (...args: Parameters<Bucket['put']>) => (failures-- > 0 ? Promise.reject(new Error('No.')) : put(...args)),
+    put: (...args: Parameters<Bucket['put']>) =>
+      failures-- > 0 ? Promise.reject(new Error('No.')) : put(...args),
   };
   const warnings: string[] = [];
-  const mirror = createMirror(directory, failing, { ...silent, warn: (sentence) => void warnings.push(sentence) });
+  const mirror = createMirror(directory, failing, {
+    ...silent,
+    warn: (sentence) => void warnings.push(sentence),
+  });
   const written = { path: '', bytes: 0 };
   const store = mirror.follow({ write: async () => written } as unknown as CheckpointStore);
   await writeFile(join(directory, 'losses.jsonl'), 'one\n');
   assert.equal(await store.write({} as never), written);
   await store.write({} as never);
   await mirror.finish();
-  assert.match(warnings.join(), /^The copy of this run is not up to date: No\. Training goes on; the next checkpoint tries again\.$/);
+  assert.match(
+    warnings.join(),
+    /^The copy of this run is not up to date: No\. Training goes on; the next checkpoint tries again\.$/,
+  );
   assert.deepEqual([...bucket.objects], [['losses.jsonl', 'one\n']]);
 });
 
@@ -124,7 +137,10 @@ test('a run comes back whole, and nowhere else than into its directory', async (
   const directory = join(scratchDirectory(t), 'new', 'run');
   const bucket = memoryBucket();
   assert.equal(await restoreRun(directory, bucket), false);
-  bucket.objects.set('config.json', '{}').set('checkpoints/one/checkpoint.json', 'one').set('../outside', '');
+  bucket.objects
+    .set('config.json', '{}')
+    .set('checkpoints/one/checkpoint.json', 'one')
+    .set('../outside', '');
   assert.equal(await restoreRun(directory, bucket), true);
   assert.deepEqual((await readdir(directory, { recursive: true })).toSorted(), [
     'checkpoints',
@@ -141,21 +157,34 @@ test('a store that is slower than checkpoints are removed keeps its last whole o
   const bucket = memoryBucket();
   bucket.objects.set('checkpoints/old/checkpoint.json', 'old');
   await mkdir(join(directory, 'checkpoints', 'new'), { recursive: true });
-  for (const name of ['a.bin', 'checkpoint.json']) await writeFile(join(directory, 'checkpoints', 'new', name), name);
+  for (const name of ['a.bin', 'checkpoint.json'])
+    await writeFile(join(directory, 'checkpoints', 'new', name), name);
   const put: Bucket['put'] = async (...args) => {
     await bucket.put(...args);
     await rm(join(directory, 'checkpoints', 'new', 'checkpoint.json'));
   };
-  await assert.rejects(createCopy(directory, { ...bucket, put })({ whole: false }), /removed faster .* --keep/);
+  await assert.rejects(
+    createCopy(directory, { ...bucket, put })({ whole: false }),
+    /removed faster .* --keep/,
+  );
   assert.ok(bucket.objects.has('checkpoints/old/checkpoint.json'));
 });
 
 test('a base that is not from the hub is copied once, before the first checkpoint, and a restored run uses that copy', async (t) => {
-  const [directory, elsewhere, restored] = [scratchDirectory(t), scratchDirectory(t), join(scratchDirectory(t), 'run')];
+  const [directory, elsewhere, restored] = [
+    scratchDirectory(t),
+    scratchDirectory(t),
+    join(scratchDirectory(t), 'run'),
+  ];
   await mkdir(join(directory, 'checkpoints', 'one'), { recursive: true });
   await writeFile(join(directory, 'checkpoints', 'one', 'checkpoint.json'), '');
   await writeFile(join(directory, 'config.json'), '{}');
-  const file = { name: 'model.safetensors', bytes: 7, sha256: 'abc', path: join(elsewhere, 'model.safetensors') };
+  const file = {
+    name: 'model.safetensors',
+    bytes: 7,
+    sha256: 'abc',
+    path: join(elsewhere, 'model.safetensors'),
+  };
   await writeFile(file.path, 'weights');
   const bases = {
     own: { sha256: 'abc', files: [file] },
@@ -163,7 +192,11 @@ test('a base that is not from the hub is copied once, before the first checkpoin
   };
   const bucket = memoryBucket();
   await createMirror(directory, bucket, silent, bases).finish();
-  assert.deepEqual(bucket.requests, ['put config.json', 'put bases/abc.safetensors', 'put checkpoints/one/checkpoint.json']);
+  assert.deepEqual(bucket.requests, [
+    'put config.json',
+    'put bases/abc.safetensors',
+    'put checkpoints/one/checkpoint.json',
+  ]);
   await rm(file.path);
   await restoreRun(restored, bucket);
   const found = await withOwnCopies(bases, restored);

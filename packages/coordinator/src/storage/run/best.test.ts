@@ -23,18 +23,41 @@ function judged(metric: string, values: readonly number[], patience?: number, na
   };
   const lines = values.map((value, index) => line(index + 1, { [name]: value }));
   const best = createBest(options, []);
-  return { best, options, lines, said, verdicts: lines.map((each) => Object.keys(best.take(each)).join()) };
+  return {
+    best,
+    options,
+    lines,
+    said,
+    verdicts: lines.map((each) => Object.keys(best.take(each)).join()),
+  };
 }
 
 test('the highest or the lowest counts, as it is asked for; an equal one is no better', () => {
-  assert.deepEqual(judged('accuracy:max', [0.5, 0.7, 0.7, NaN, 0.8]).verdicts, ['isBest', 'isBest', '', '', 'isBest']);
-  assert.deepEqual(judged('test/loss:min', [3, 4, 2], undefined, 'loss').verdicts, ['isBest', '', 'isBest']);
+  assert.deepEqual(judged('accuracy:max', [0.5, 0.7, 0.7, NaN, 0.8]).verdicts, [
+    'isBest',
+    'isBest',
+    '',
+    '',
+    'isBest',
+  ]);
+  assert.deepEqual(judged('test/loss:min', [3, 4, 2], undefined, 'loss').verdicts, [
+    'isBest',
+    '',
+    'isBest',
+  ]);
   assert.deepEqual(judged('accuracy:min', [0.5, 0.7, 0.4]).verdicts, ['isBest', '', 'isBest']);
-  assert.match(judged('accuracy:max', [0.5]).said[0]!, /^The highest accuracy so far: the checkpoint of step 1 is kept/);
+  assert.match(
+    judged('accuracy:max', [0.5]).said[0]!,
+    /^The highest accuracy so far: the checkpoint of step 1 is kept/,
+  );
 });
 
 test('patience counts evaluations in a row, and a resumed run knows all of it again', () => {
-  const { best, options, lines, verdicts, said } = judged('accuracy:max', [0.5, 0.4, 0.6, 0.5, 0.6], 2);
+  const { best, options, lines, verdicts, said } = judged(
+    'accuracy:max',
+    [0.5, 0.4, 0.6, 0.5, 0.6],
+    2,
+  );
   assert.deepEqual(verdicts, ['isBest', '', 'isBest', '', 'isEnough']);
   assert.match(said.at(-1)!, /2 evaluations in a row were no better than that of step 3/);
   for (const known of [best, createBest(options, lines)]) {
@@ -42,7 +65,11 @@ test('patience counts evaluations in a row, and a resumed run knows all of it ag
     assert.deepEqual([known.endedWith(5), known.endedWith(6)], [true, false]);
   }
   assert.deepEqual(createBest(options, lines.slice(0, 4)).take(lines[4]!), { isEnough: true });
-  assert.equal(createBest({ ...options, patience: 3 }, lines).endedWith(5), false, 'with more patience it goes on');
+  assert.equal(
+    createBest({ ...options, patience: 3 }, lines).endedWith(5),
+    false,
+    'with more patience it goes on',
+  );
 });
 
 test('of several evaluations the first that has the metric counts, and one that none has ends the run', () => {

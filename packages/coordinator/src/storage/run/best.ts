@@ -1,4 +1,7 @@
-/** Keeps track of the best evaluation of a run (`--keep-best`), and ends the run when no later one is better (`--patience`). */
+/**
+ * Keeps track of the best evaluation of a run (`--keep-best`), and ends the run when no later one
+ * is better (`--patience`).
+ */
 import { judgedMetric, judgedValue, type Log } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import type { Verdict } from '../../training/core/events.ts';
@@ -7,19 +10,31 @@ import type { BestEvaluation } from './summary.ts';
 export type Best = ReturnType<typeof createBest>;
 
 export interface BestOptions {
-  /** The metric that says which evaluation is best, and whether its lowest or highest value is: `test/loss:min`. */
+  /**
+   * The metric that says which evaluation is best, and whether its lowest or highest value is:
+   * `test/loss:min`.
+   */
   readonly metric: string;
   /** The run ends after so many evaluations in a row that are not better; undefined: never. */
   readonly patience: number | undefined;
-  /** How many steps the run has. After the last one, a missing metric is a warning instead of an error. */
+  /**
+   * How many steps the run has. After the last one, a missing metric is a warning instead of an
+   * error.
+   */
   readonly totalSteps: number;
-  /** The name of the recipe's last evaluation: if that does not have the metric either, the metric is missing. */
+  /**
+   * The name of the recipe's last evaluation: if that does not have the metric either, the metric
+   * is missing.
+   */
   readonly lastEvaluation: string;
   readonly better: (found: BestEvaluation) => void;
   readonly log: Pick<Log, 'info' | 'warn'>;
 }
 
-/** Keeps track of the best evaluation, by evaluations alone, so that a resumed run ends at the same step. `history`: its earlier ones. */
+/**
+ * Keeps track of the best evaluation, by evaluations alone, so that a resumed run ends at the same
+ * step. `history`: its earlier ones.
+ */
 export function createBest(
   { metric, patience = Infinity, totalSteps, lastEvaluation, better, log }: BestOptions,
   history: readonly EvaluationLine[],
@@ -33,7 +48,8 @@ export function createBest(
   const metrics = new Set<string>();
 
   const isBetter = (value: number): boolean =>
-    Number.isFinite(value) && (best === undefined || (order === 'min' ? value < best.value : value > best.value));
+    Number.isFinite(value) &&
+    (best === undefined || (order === 'min' ? value < best.value : value > best.value));
   const judge = (line: EvaluationLine): Verdict | undefined => {
     const { step, evaluation } = line;
     for (const each of Object.keys(line.metrics)) metrics.add(`${evaluation}/${each}`);
@@ -57,17 +73,26 @@ export function createBest(
         const sentence = `--keep-best ${metric}: no evaluation has it. There are ${[...metrics].join(', ')}.`;
         // Only a run that was never evaluated before is refused: others went on without the metric.
         if (history.length === 0 && line.step < totalSteps)
-          return { refusal: { code: 'usage', reason: `${sentence} Name one of these when you resume it (--keep-best).` } };
+          return {
+            refusal: {
+              code: 'usage',
+              reason: `${sentence} Name one of these when you resume it (--keep-best).`,
+            },
+          };
         log.warn(sentence);
       }
       if (verdict?.isBest) {
         const extreme = order === 'min' ? 'lowest' : 'highest';
-        log.info(`The ${extreme} ${name} so far: the checkpoint of step ${line.step} is kept (--keep-best ${metric}).`);
+        log.info(
+          `The ${extreme} ${name} so far: the checkpoint of step ${line.step} is kept (--keep-best ${metric}).`,
+        );
         better(best!);
       }
       if (verdict?.isEnough) {
         const since = worse === 1 ? 'The evaluation was' : `${worse} evaluations in a row were`;
-        log.info(`${since} no better than that of step ${best?.step ?? 0}: the run ends here (--patience).`);
+        log.info(
+          `${since} no better than that of step ${best?.step ?? 0}: the run ends here (--patience).`,
+        );
       }
       return verdict ?? {};
     },

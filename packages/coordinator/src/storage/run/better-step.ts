@@ -1,4 +1,7 @@
-/** Finds out whether a run has kept a better checkpoint (`--keep-best`) than the one that is about to be used. */
+/**
+ * Finds out whether a run has kept a better checkpoint (`--keep-best`) than the one that is about
+ * to be used.
+ */
 import { join } from 'node:path';
 import { exists, judgedMetric } from '@lockstep/shared';
 import { stepName } from '../checkpoint/name.ts';
@@ -14,8 +17,13 @@ export interface BetterStep {
   readonly sentence: string;
 }
 
-export async function betterStep(directory: string, taken: number): Promise<BetterStep | undefined> {
-  const { keepBest: metric } = ((await readRunConfig(directory).catch(() => undefined)) ?? {}) as { readonly keepBest?: unknown };
+export async function betterStep(
+  directory: string,
+  taken: number,
+): Promise<BetterStep | undefined> {
+  const { keepBest: metric } = ((await readRunConfig(directory).catch(() => undefined)) ?? {}) as {
+    readonly keepBest?: unknown;
+  };
   if (typeof metric !== 'string' || judgedMetric(metric) === undefined) return undefined;
   const ignore = (): void => {};
   const options = {

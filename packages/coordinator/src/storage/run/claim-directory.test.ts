@@ -10,7 +10,10 @@ import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 async function claim(place: string, recipe: string): Promise<{ path: string; firstMade: string }> {
   const program = `import { claimRunDirectory } from ${JSON.stringify(new URL('run-directory.ts', import.meta.url).href)};
     console.log(JSON.stringify(await claimRunDirectory(${JSON.stringify(recipe)}, new Date(Date.UTC(2026, 0, 2, 3, 4, 5)))));`;
-  const child = spawn(process.execPath, await bundledProgram(program), { cwd: place, stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, await bundledProgram(program), {
+    cwd: place,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   let output = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text));
   assert.equal(await new Promise((resolve) => child.once('close', resolve)), 0);
@@ -19,7 +22,9 @@ async function claim(place: string, recipe: string): Promise<{ path: string; fir
 
 test('processes that begin in one second get directories of their own, and one of them has made runs/', async (t) => {
   const place = scratchDirectory(t);
-  const claims = await Promise.all(Array.from({ length: 5 }, () => claim(place, './my recipe.mjs')));
+  const claims = await Promise.all(
+    Array.from({ length: 5 }, () => claim(place, './my recipe.mjs')),
+  );
   const names = ['', '-2', '-3', '-4', '-5'].map((suffix) => `my-recipe-20260102-030405${suffix}`);
   assert.deepEqual(
     claims.map(({ path }) => path).toSorted(),
@@ -27,7 +32,8 @@ test('processes that begin in one second get directories of their own, and one o
   );
   assert.deepEqual(readdirSync(join(place, 'runs')).toSorted(), names);
   assert.ok(claims.some(({ firstMade }) => firstMade === join(place, 'runs')));
-  for (const { path, firstMade } of claims) assert.ok(firstMade === path || firstMade === join(place, 'runs'), firstMade);
+  for (const { path, firstMade } of claims)
+    assert.ok(firstMade === path || firstMade === join(place, 'runs'), firstMade);
 });
 
 test('what exists already is never taken, whether a file or an empty directory', async (t) => {

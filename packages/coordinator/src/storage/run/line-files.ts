@@ -1,4 +1,7 @@
-/** The run's files of JSON lines. losses.jsonl and evaluations.jsonl have no times, so that equal runs have equal files. */
+/**
+ * The run's files of JSON lines. losses.jsonl and evaluations.jsonl have no times, so that equal
+ * runs have equal files.
+ */
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { LockstepError, onDisk, renamePatiently, syncDirectory } from '@lockstep/shared';
@@ -14,7 +17,10 @@ export interface LossLine {
   readonly [field: string]: unknown;
 }
 
-/** Makes losses.jsonl end with step `steps`. If earlier lines are missing, keeps it under another name, and resolves with a warning. */
+/**
+ * Makes losses.jsonl end with step `steps`. If earlier lines are missing, keeps it under another
+ * name, and resolves with a warning.
+ */
 export async function cutLosses(path: string, steps: number): Promise<string | undefined> {
   if (steps === 0) {
     if (existsSync(path)) await cutFile(path, 0);
@@ -23,11 +29,16 @@ export async function cutLosses(path: string, steps: number): Promise<string | u
   const fault = await cutAfter(path, steps);
   if (fault === undefined) return undefined;
   const hasContent = (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0;
-  const kept = hasContent ? `, and its old content is kept in ${await setAside(path, steps + 1)}` : '';
+  const kept = hasContent
+    ? `, and its old content is kept in ${await setAside(path, steps + 1)}`
+    : '';
   return `${path} ${fault}, but the checkpoint is of step ${steps}. It begins again with step ${steps + 1}${kept}; the weights are not affected.`;
 }
 
-/** Removes from losses.jsonl what follows step `steps`, or says what is wrong with the lines up to it. */
+/**
+ * Removes from losses.jsonl what follows step `steps`, or says what is wrong with the lines up to
+ * it.
+ */
 async function cutAfter(path: string, steps: number): Promise<string | undefined> {
   let count = 0;
   let last: number | undefined;
@@ -52,7 +63,10 @@ async function cutAfter(path: string, steps: number): Promise<string | undefined
   return undefined;
 }
 
-/** Renames a losses.jsonl that cannot be continued, and resolves with its new path. Never replaces an earlier one. */
+/**
+ * Renames a losses.jsonl that cannot be continued, and resolves with its new path. Never replaces
+ * an earlier one.
+ */
 async function setAside(path: string, nextStep: number): Promise<string> {
   const stem = join(dirname(path), `${basename(path, '.jsonl')}.before-${stepName(nextStep)}`);
   let aside = `${stem}.jsonl`;
@@ -99,18 +113,24 @@ export const maximumEventLength = 16_384;
 const shortString = 500;
 const shortList = 50;
 
-/** The line of events.jsonl for an event. One that would be too long is shortened and marked `"shortened": true`. */
+/**
+ * The line of events.jsonl for an event. One that would be too long is shortened and marked
+ * `"shortened": true`.
+ */
 export function eventLine(event: RunEvent, time: Date): string {
   const whole = { time: time.toISOString(), ...event };
   const line = JSON.stringify(whole);
   if (line.length <= maximumEventLength) return line;
-  const shortened = JSON.stringify({ ...whole, shortened: true }, (_, value: unknown) => shorten(value));
+  const shortened = JSON.stringify({ ...whole, shortened: true }, (_, value: unknown) =>
+    shorten(value),
+  );
   if (shortened.length <= maximumEventLength) return shortened;
   return JSON.stringify({ time: whole.time, event: shorten(event.event), shortened: true });
 }
 
 function shorten(value: unknown): unknown {
-  if (typeof value === 'string' && value.length > shortString) return `${value.slice(0, shortString)}…`;
+  if (typeof value === 'string' && value.length > shortString)
+    return `${value.slice(0, shortString)}…`;
   return Array.isArray(value) ? value.slice(0, shortList) : value;
 }
 
@@ -118,12 +138,18 @@ export const eventsName = 'events.jsonl';
 
 /** Whether a run has ever written a checkpoint, by events.jsonl. */
 export async function hadCheckpoint(directory: string): Promise<boolean> {
-  for await (const line of linesOf(join(directory, eventsName))) if (parseLine(line)?.['event'] === 'checkpoint') return true;
+  for await (const line of linesOf(join(directory, eventsName)))
+    if (parseLine(line)?.['event'] === 'checkpoint') return true;
   return false;
 }
 
-/** The highest term of earlier coordinators (0 if there were none), and the workers that an audit found wrong, by events.jsonl. */
-export async function earlierLives(path: string): Promise<{ readonly term: number; readonly wrongWorkers: readonly string[] }> {
+/**
+ * The highest term of earlier coordinators (0 if there were none), and the workers that an audit
+ * found wrong, by events.jsonl.
+ */
+export async function earlierLives(
+  path: string,
+): Promise<{ readonly term: number; readonly wrongWorkers: readonly string[] }> {
   let last = 0;
   const wrongWorkers = new Set<string>();
   for await (const line of linesOf(path)) {
@@ -131,8 +157,10 @@ export async function earlierLives(path: string): Promise<{ readonly term: numbe
     if (!/coordinator-started|worker-wrong/.test(line.text)) continue;
     const { event, worker, quarantined, epoch, term = epoch } = parseLine(line) ?? {};
     // The term was called `epoch` up to version 0.1.0.
-    if (event === 'coordinator-started' && typeof term === 'number' && Number.isSafeInteger(term)) last = Math.max(last, term);
-    if (event === 'worker-wrong' && quarantined === true && typeof worker === 'string') wrongWorkers.add(worker);
+    if (event === 'coordinator-started' && typeof term === 'number' && Number.isSafeInteger(term))
+      last = Math.max(last, term);
+    if (event === 'worker-wrong' && quarantined === true && typeof worker === 'string')
+      wrongWorkers.add(worker);
   }
   return { term: last, wrongWorkers: [...wrongWorkers] };
 }

@@ -22,28 +22,51 @@ function smallModel(): tf.LayersModel {
 }
 
 /** A model's manifest and flat, as a worker would report them. */
-function flatten(model: tf.LayersModel, variables = model.weights): { manifest: Manifest; weights: Float32Array } {
+function flatten(
+  model: tf.LayersModel,
+  variables = model.weights,
+): { manifest: Manifest; weights: Float32Array } {
   let offset = 0;
   const parameters = variables.map(({ originalName, shape }) => {
-    const parameter = { name: originalName, shape: shape as number[], offset, initializer: { kind: 'constant', value: 0 } as const };
+    const parameter = {
+      name: originalName,
+      shape: shape as number[],
+      offset,
+      initializer: { kind: 'constant', value: 0 } as const,
+    };
     offset += elementCount(parameter.shape);
     return parameter;
   });
   const weights = new Float32Array(offset);
-  variables.forEach((variable, index) => weights.set(variable.read().dataSync(), parameters[index]!.offset));
-  return { manifest: { parameters, length: offset, topology: model.toJSON(null, false) as Record<string, unknown> }, weights };
+  variables.forEach((variable, index) =>
+    weights.set(variable.read().dataSync(), parameters[index]!.offset),
+  );
+  return {
+    manifest: {
+      parameters,
+      length: offset,
+      topology: model.toJSON(null, false) as Record<string, unknown>,
+    },
+    weights,
+  };
 }
 
 /** Reads an export with TF.js's own loader of layers models. */
 function load(directory: string): Promise<tf.LayersModel> {
-  const { modelTopology, weightsManifest, format } = JSON.parse(readFileSync(join(directory, 'model.json'), 'utf8')) as {
+  const { modelTopology, weightsManifest, format } = JSON.parse(
+    readFileSync(join(directory, 'model.json'), 'utf8'),
+  ) as {
     modelTopology: object;
     format: string;
     weightsManifest: { paths: string[]; weights: tf.io.WeightsManifestEntry[] }[];
   };
   assert.equal(format, 'layers-model');
   const weightSpecs = weightsManifest.flatMap(({ weights }) => weights);
-  const bytes = Buffer.concat(weightsManifest.flatMap(({ paths }) => paths.map((path) => readFileSync(join(directory, path)))));
+  const bytes = Buffer.concat(
+    weightsManifest.flatMap(({ paths }) =>
+      paths.map((path) => readFileSync(join(directory, path))),
+    ),
+  );
   const weightData = bytes.buffer.slice(bytes.byteOffset, bytes.byteOffset + bytes.byteLength);
   return tf.loadLayersModel({ load: async () => ({ modelTopology, weightSpecs, weightData }) });
 }
@@ -62,7 +85,9 @@ describe('an exported network', () => {
       model.layers.map(({ name }) => name),
     );
     const input = tf.randomNormal([6, 5], 0, 1, 'float32', 3);
-    const predict = (some: tf.LayersModel): number[] => [...(some.predict(input) as tf.Tensor).dataSync()];
+    const predict = (some: tf.LayersModel): number[] => [
+      ...(some.predict(input) as tf.Tensor).dataSync(),
+    ];
     assert.deepEqual(predict(loaded), predict(model));
     assert.ok(new Set(predict(loaded)).size > 10, 'predictions are not all the same');
   });
@@ -112,7 +137,10 @@ describe('an exported network', () => {
       ),
       false,
     );
-    await assert.rejects(exportNetwork(directory, manifest, trained.weights), /the manifest 6, the weights 0/);
+    await assert.rejects(
+      exportNetwork(directory, manifest, trained.weights),
+      /the manifest 6, the weights 0/,
+    );
   });
 
   test('replaces an older export as a whole', async (t) => {
@@ -141,8 +169,14 @@ describe('an exported network', () => {
   test("is refused if the flat is not the manifest's", async (t) => {
     const { manifest, weights } = flatten(smallModel());
     const directory = join(scratchDirectory(t), 'generator');
-    await assert.rejects(exportNetwork(directory, manifest, weights.subarray(1)), /the manifest 136, the weights 135/);
+    await assert.rejects(
+      exportNetwork(directory, manifest, weights.subarray(1)),
+      /the manifest 136, the weights 135/,
+    );
     const [first, ...others] = manifest.parameters;
-    await assert.rejects(exportNetwork(directory, { ...manifest, parameters: [...others, first!] }, weights), /expected 0/);
+    await assert.rejects(
+      exportNetwork(directory, { ...manifest, parameters: [...others, first!] }, weights),
+      /expected 0/,
+    );
   });
 });

@@ -1,16 +1,39 @@
-/** A network as files that `tf.loadLayersModel` reads: `model.json`, `weights.bin`, and `state.bin` if it has state. */
+/**
+ * A network as files that `tf.loadLayersModel` reads: `model.json`, `weights.bin`, and `state.bin`
+ * if it has state.
+ */
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { elementCount, type Layout, littleEndianBytes, makeDirectory, type Manifest, writeDirectoryAtomically } from '@lockstep/shared';
+import {
+  elementCount,
+  type Layout,
+  littleEndianBytes,
+  makeDirectory,
+  type Manifest,
+  writeDirectoryAtomically,
+} from '@lockstep/shared';
 import { effectiveWeights } from '../../training/arithmetic/spectral.ts';
 
-/** Writes or replaces a network's TF.js model in `directory`. Throws `disk`; the old export is then as it was. */
-export async function exportNetwork(directory: string, manifest: Manifest, weights: Float32Array, state?: Float32Array): Promise<void> {
+/**
+ * Writes or replaces a network's TF.js model in `directory`. Throws `disk`; the old export is then
+ * as it was.
+ */
+export async function exportNetwork(
+  directory: string,
+  manifest: Manifest,
+  weights: Float32Array,
+  state?: Float32Array,
+): Promise<void> {
   await makeDirectory(dirname(directory));
   await writeDirectoryAtomically(directory, filesOf(manifest, weights, state));
 }
 
-export async function isExported(directory: string, manifest: Manifest, weights: Float32Array, state?: Float32Array): Promise<boolean> {
+export async function isExported(
+  directory: string,
+  manifest: Manifest,
+  weights: Float32Array,
+  state?: Float32Array,
+): Promise<boolean> {
   for (const [name, content] of filesOf(manifest, weights, state)) {
     // A file that cannot be read is written again, and an error is reported then.
     const found = await readFile(join(directory, name)).catch(() => undefined);
@@ -19,11 +42,25 @@ export async function isExported(directory: string, manifest: Manifest, weights:
   return true;
 }
 
-export function filesOf(manifest: Manifest, weights: Float32Array, state: Float32Array | undefined): Map<string, Uint8Array> {
-  const groups = [{ file: 'weights.bin', layout: manifest as Layout, flat: effectiveWeights(manifest, weights, state) }];
+export function filesOf(
+  manifest: Manifest,
+  weights: Float32Array,
+  state: Float32Array | undefined,
+): Map<string, Uint8Array> {
+  const groups = [
+    {
+      file: 'weights.bin',
+      layout: manifest as Layout,
+      flat: effectiveWeights(manifest, weights, state),
+    },
+  ];
   const averages = averagesOf(manifest);
   if (averages.length > 0)
-    groups.push({ file: 'state.bin', layout: averages, flat: (state ?? new Float32Array(0)).subarray(0, averages.length) });
+    groups.push({
+      file: 'state.bin',
+      layout: averages,
+      flat: (state ?? new Float32Array(0)).subarray(0, averages.length),
+    });
   for (const { layout, flat } of groups) checkLayout(layout, flat);
   const model = {
     format: 'layers-model',
@@ -42,20 +79,32 @@ export function filesOf(manifest: Manifest, weights: Float32Array, state: Float3
   ]);
 }
 
-/** The exported part of a network's state: not the vectors of spectral normalization, which come last and which TF.js lacks. */
+/**
+ * The exported part of a network's state: not the vectors of spectral normalization, which come
+ * last and which TF.js lacks.
+ */
 function averagesOf({ state }: Manifest): Layout {
   const parameters = (state?.parameters ?? []).filter(({ normalizes }) => normalizes === undefined);
-  return { parameters, length: parameters.reduce((sum, { shape }) => sum + elementCount(shape), 0) };
+  return {
+    parameters,
+    length: parameters.reduce((sum, { shape }) => sum + elementCount(shape), 0),
+  };
 }
 
-/** Throws if the weights are not in the manifest's order, without gaps: TF.js reads each file in that way. */
+/**
+ * Throws if the weights are not in the manifest's order, without gaps: TF.js reads each file in
+ * that way.
+ */
 function checkLayout(manifest: Layout, weights: Float32Array): void {
   let offset = 0;
   for (const { name, shape, offset: found } of manifest.parameters) {
-    if (found !== offset) throw new Error(`${name} is at offset ${found} of its flat, expected ${offset}`);
+    if (found !== offset)
+      throw new Error(`${name} is at offset ${found} of its flat, expected ${offset}`);
     offset += elementCount(shape);
   }
   if (offset !== manifest.length || offset !== weights.length) {
-    throw new Error(`parameters have ${offset} elements, the manifest ${manifest.length}, the weights ${weights.length}`);
+    throw new Error(
+      `parameters have ${offset} elements, the manifest ${manifest.length}, the weights ${weights.length}`,
+    );
   }
 }

@@ -24,19 +24,36 @@ export function trainedNetworks({ networks }: Pick<Checkpoint, 'networks'>): Tra
   return networks.map((network) => ({ ...network, average: network.optimizer.slots['average'] }));
 }
 
-/** A network to export to a directory of its name: `generator`, or `generator-average` with the average of the weights. */
+/**
+ * A network to export to a directory of its name: `generator`, or `generator-average` with the
+ * average of the weights.
+ */
 export interface Export extends Pick<TrainedNetwork, 'manifest' | 'weights' | 'state'> {
   readonly directory: string;
 }
 
-export function exportsOf({ modelPath }: Pick<RunDirectory, 'modelPath'>, networks: readonly TrainedNetwork[]): Export[] {
+export function exportsOf(
+  { modelPath }: Pick<RunDirectory, 'modelPath'>,
+  networks: readonly TrainedNetwork[],
+): Export[] {
   return networks.flatMap(({ name, manifest, weights, state, average }) => [
     { directory: join(modelPath, name), manifest, weights, state },
-    ...(average === undefined ? [] : [{ directory: join(modelPath, `${name}-average`), manifest, weights: average, state }]),
+    ...(average === undefined
+      ? []
+      : [{ directory: join(modelPath, `${name}-average`), manifest, weights: average, state }]),
   ]);
 }
 
-type Measured = Pick<Summary, 'runId' | 'seconds' | 'imagesPerSecond' | 'tokensPerSecond' | 'samplesPerSecond' | 'backend' | 'workers'>;
+type Measured = Pick<
+  Summary,
+  | 'runId'
+  | 'seconds'
+  | 'imagesPerSecond'
+  | 'tokensPerSecond'
+  | 'samplesPerSecond'
+  | 'backend'
+  | 'workers'
+>;
 
 export interface FinishedRun {
   readonly prepared: Pick<Plan, 'run' | 'phases' | 'totalSteps'> & { readonly recipe: Recipe };
@@ -58,19 +75,26 @@ export async function resultsOf(finished: FinishedRun, { runId, ...measured }: M
     images: totalSteps * imagesPerStep(phases, run.batchSize),
     ...measured,
     ...(await hashesOf(networks)),
-    ...(run.privacy && { privacy: { ...run.privacy, epsilon: epsilonAfter(prepared)!(totalSteps) } }),
+    ...(run.privacy && {
+      privacy: { ...run.privacy, epsilon: epsilonAfter(prepared)!(totalSteps) },
+    }),
     ...(bestModel === undefined ? {} : { best: bestModel.summary }),
   };
   const bestExports = exportsOf({ modelPath: directory.bestModelPath }, bestModel?.networks ?? []);
   return { summary, exports: [...exportsOf(directory, networks), ...bestExports] };
 }
 
-/** The model of the best evaluation, from its checkpoint. Undefined if there is none or, with a warning, if it cannot be used. */
+/**
+ * The model of the best evaluation, from its checkpoint. Undefined if there is none or, with a
+ * warning, if it cannot be used.
+ */
 async function readBestModel(best: Best | undefined, { checkpointsPath }: RunDirectory, log: Log) {
   const found = best?.found();
   if (found === undefined) return undefined;
   try {
-    const networks = trainedNetworks(await readCheckpoint(join(checkpointsPath, stepName(found.step))));
+    const networks = trainedNetworks(
+      await readCheckpoint(join(checkpointsPath, stepName(found.step))),
+    );
     return { networks, summary: { ...found, ...(await hashesOf(networks)) } };
   } catch (error) {
     if (!(error instanceof LockstepError) || error.code !== 'resume-invalid') throw error;
@@ -79,24 +103,38 @@ async function readBestModel(best: Best | undefined, { checkpointsPath }: RunDir
   }
 }
 
-/** Writes the exported networks, and summary.json last: if that matches the weights, all exports are complete. */
-export async function writeResults(directory: RunDirectory, exports: readonly Export[], summary: Summary): Promise<void> {
-  for (const { directory: path, manifest, weights, state } of exports) await exportNetwork(path, manifest, weights, state);
+/**
+ * Writes the exported networks, and summary.json last: if that matches the weights, all exports are
+ * complete.
+ */
+export async function writeResults(
+  directory: RunDirectory,
+  exports: readonly Export[],
+  summary: Summary,
+): Promise<void> {
+  for (const { directory: path, manifest, weights, state } of exports)
+    await exportNetwork(path, manifest, weights, state);
   await directory.writeSummary(summary);
 }
 
 export async function areExported(exports: readonly Export[]): Promise<boolean> {
-  for (const { directory, manifest, weights, state } of exports) if (!(await isExported(directory, manifest, weights, state))) return false;
+  for (const { directory, manifest, weights, state } of exports)
+    if (!(await isExported(directory, manifest, weights, state))) return false;
   return true;
 }
 
 export async function hashesOf(networks: readonly TrainedNetwork[]): Promise<WeightHashes> {
   const hashes = async (part: 'weights' | 'state' | 'average'): Promise<Record<string, string>> => {
     const found: Record<string, string> = {};
-    for (const { name, [part]: flat } of networks) if (flat !== undefined) found[name] = await flatSha256(flat);
+    for (const { name, [part]: flat } of networks)
+      if (flat !== undefined) found[name] = await flatSha256(flat);
     return found;
   };
-  const [weightsSha256, stateSha256, averageSha256] = [await hashes('weights'), await hashes('state'), await hashes('average')];
+  const [weightsSha256, stateSha256, averageSha256] = [
+    await hashes('weights'),
+    await hashes('state'),
+    await hashes('average'),
+  ];
   return {
     weightsSha256,
     ...(Object.keys(stateSha256).length > 0 ? { stateSha256 } : {}),
@@ -109,16 +147,25 @@ export function tellResults(
   directory: RunDirectory,
   log: Log,
 ): void {
-  for (const [what, hashes] of Object.entries({ Weights: weightsSha256, State: stateSha256, Average: averageSha256 }))
-    for (const [name, hash] of Object.entries(hashes)) log.debug(`${what} of ${name}: sha256 ${hash}`);
+  for (const [what, hashes] of Object.entries({
+    Weights: weightsSha256,
+    State: stateSha256,
+    Average: averageSha256,
+  }))
+    for (const [name, hash] of Object.entries(hashes))
+      log.debug(`${what} of ${name}: sha256 ${hash}`);
   // Enough to compare two runs by eye. summary.json has all digits.
   const starts = Object.entries(weightsSha256).map(([name, hash]) => `${name} ${hash.slice(0, 8)}`);
   log.info(`Weights (SHA-256): ${starts.join(', ')}`);
   if (best !== undefined) {
     const value = Number(best.value.toPrecision(5));
-    log.info(`The best model, with ${best.metric} ${value} after step ${best.step}: ${directory.bestModelPath}`);
+    log.info(
+      `The best model, with ${best.metric} ${value} after step ${best.step}: ${directory.bestModelPath}`,
+    );
   }
-  log.info(`${best === undefined ? 'The trained model' : `The last one, after step ${steps}`}: ${directory.modelPath}`);
+  log.info(
+    `${best === undefined ? 'The trained model' : `The last one, after step ${steps}`}: ${directory.modelPath}`,
+  );
   if (privacy !== undefined)
     log.info(
       `The model is differentially private, with epsilon ${privacy.epsilon} and delta ${privacy.delta}. Delete its privacy secret, unless you will repeat the run.`,

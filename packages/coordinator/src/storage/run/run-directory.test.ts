@@ -8,7 +8,12 @@ import { openCheckpointStore } from '../checkpoint/store.ts';
 import { exampleCheckpoint } from '../checkpoint/testing.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { earlierLives, eventLine, maximumEventLength } from './line-files.ts';
-import { createRunDirectory, holdsRun, readRunConfig, resumeRunDirectory } from './run-directory.ts';
+import {
+  createRunDirectory,
+  holdsRun,
+  readRunConfig,
+  resumeRunDirectory,
+} from './run-directory.ts';
 
 const now = (): Date => new Date('2026-01-02T03:04:05.678Z');
 const isError = (code: ErrorCode, sentence: RegExp) => (error: unknown) =>
@@ -25,11 +30,24 @@ describe('a new run directory', () => {
     const run = await createRunDirectory(path, { seed: 42 }, { now });
     run.appendLoss({ step: 1, images: 128, loss: { generator: 0.5 } });
     run.appendEvent({ event: 'worker-joined', worker: 'w1', host: 'h', pid: 7 });
-    assert.equal(await run.writeGrid(500, Buffer.from('png')), join(path, 'grids', 'step-000500.png'));
+    assert.equal(
+      await run.writeGrid(500, Buffer.from('png')),
+      join(path, 'grids', 'step-000500.png'),
+    );
     await run.close();
-    assert.deepEqual(readdirSync(path), ['checkpoints', 'config.json', 'events.jsonl', 'grids', 'losses.jsonl', 'model']);
+    assert.deepEqual(readdirSync(path), [
+      'checkpoints',
+      'config.json',
+      'events.jsonl',
+      'grids',
+      'losses.jsonl',
+      'model',
+    ]);
     assert.deepEqual(await readRunConfig(path), { seed: 42 });
-    assert.equal(readFileSync(join(path, 'losses.jsonl'), 'utf8'), '{"step":1,"images":128,"loss":{"generator":0.5}}\n');
+    assert.equal(
+      readFileSync(join(path, 'losses.jsonl'), 'utf8'),
+      '{"step":1,"images":128,"loss":{"generator":0.5}}\n',
+    );
     assert.deepEqual(linesIn(join(path, 'events.jsonl')), [
       { time: '2026-01-02T03:04:05.678Z', event: 'worker-joined', worker: 'w1', host: 'h', pid: 7 },
     ]);
@@ -51,7 +69,11 @@ describe('a new run directory', () => {
     const beside = await createRunDirectory(join(place, 'mine'), {});
     await beside.close();
     await beside.remove();
-    assert.deepEqual(readdirSync(place, { recursive: true }), ['mine', join('mine', 'grids'), join('mine', 'grids', 'cat.png')]);
+    assert.deepEqual(readdirSync(place, { recursive: true }), [
+      'mine',
+      join('mine', 'grids'),
+      join('mine', 'grids', 'cat.png'),
+    ]);
   });
 
   test('replaces config.json and summary.json as a whole', async (t) => {
@@ -77,7 +99,10 @@ describe('a new run directory', () => {
   });
 
   test('is refused if a run is there, whatever is left of it', async (t) => {
-    const refused = isError('run-exists', /holds a run already\. Add --resume to continue it, or choose another --run-dir\./);
+    const refused = isError(
+      'run-exists',
+      /holds a run already\. Add --resume to continue it, or choose another --run-dir\./,
+    );
     const path = join(scratchDirectory(t), 'one');
     await (await createRunDirectory(path, {})).close();
     await assert.rejects(createRunDirectory(path, {}), refused);
@@ -89,7 +114,9 @@ describe('a new run directory', () => {
       assert.deepEqual(readdirSync(other), [name]);
     }
     const checkpointed = scratchDirectory(t);
-    await (await openCheckpointStore(join(checkpointed, 'checkpoints'))).write(exampleCheckpoint(1));
+    await (
+      await openCheckpointStore(join(checkpointed, 'checkpoints'))
+    ).write(exampleCheckpoint(1));
     await assert.rejects(createRunDirectory(checkpointed, {}), refused);
   });
 
@@ -107,17 +134,29 @@ describe('a new run directory', () => {
   test('that cannot be made is a disk error', async (t) => {
     const file = join(scratchDirectory(t), 'file');
     writeFileSync(file, '');
-    await assert.rejects(createRunDirectory(join(file, 'run'), {}), isError('disk', /file.*there is a file where a directory is needed/));
-    await assert.rejects(createRunDirectory(file, {}), isError('disk', /file.*there is a file where a directory is needed/));
+    await assert.rejects(
+      createRunDirectory(join(file, 'run'), {}),
+      isError('disk', /file.*there is a file where a directory is needed/),
+    );
+    await assert.rejects(
+      createRunDirectory(file, {}),
+      isError('disk', /file.*there is a file where a directory is needed/),
+    );
   });
 });
 
 describe('the config of a run', () => {
   test('that is missing or not JSON is refused', async (t) => {
     const path = scratchDirectory(t);
-    await assert.rejects(readRunConfig(path), isError('resume-invalid', /holds a part of a run, but no config\.json/));
+    await assert.rejects(
+      readRunConfig(path),
+      isError('resume-invalid', /holds a part of a run, but no config\.json/),
+    );
     writeFileSync(join(path, 'config.json'), '{"a":');
-    await assert.rejects(readRunConfig(path), isError('config-invalid', /config\.json is not valid JSON/));
+    await assert.rejects(
+      readRunConfig(path),
+      isError('config-invalid', /config\.json is not valid JSON/),
+    );
     writeFileSync(join(path, 'config.json'), Buffer.alloc(2 * 1024 * 1024, ' '));
     await assert.rejects(readRunConfig(path), isError('config-invalid', /2097152 bytes/));
   });
@@ -125,13 +164,17 @@ describe('the config of a run', () => {
 
 describe('resuming', () => {
   /** A run whose losses.jsonl holds this text. */
-  async function runWith(t: Parameters<typeof scratchDirectory>[0], losses: string): Promise<string> {
+  async function runWith(
+    t: Parameters<typeof scratchDirectory>[0],
+    losses: string,
+  ): Promise<string> {
     const path = scratchDirectory(t);
     await (await createRunDirectory(path, {})).close();
     writeFileSync(join(path, 'losses.jsonl'), losses);
     return path;
   }
-  const lines = (...steps: number[]): string => steps.map((step) => `{"step":${step},"images":${step * 128}}\n`).join('');
+  const lines = (...steps: number[]): string =>
+    steps.map((step) => `{"step":${step},"images":${step * 128}}\n`).join('');
 
   test('keeps exactly the losses up to the checkpoint, and continues after them', async (t) => {
     for (const [losses, steps, kept] of [
@@ -157,7 +200,10 @@ describe('resuming', () => {
 
   test('keeps losses with a gap under another name, says so, and begins again after the checkpoint', async (t) => {
     for (const [losses, sentence] of [
-      [lines(1, 2), /losses\.jsonl ends with step 2, but the checkpoint is of step 3\. It begins again with step 4, and .*kept in/],
+      [
+        lines(1, 2),
+        /losses\.jsonl ends with step 2, but the checkpoint is of step 3\. It begins again with step 4, and .*kept in/,
+      ],
       [lines(1, 3, 4), /goes from step 1 to step 3/],
       [`${lines(1)}{"st\n${lines(3)}`, /is damaged in line 2/],
       [lines(4, 5), /begins with step 4/],
@@ -191,7 +237,14 @@ describe('resuming', () => {
         told.join(),
         /losses\.jsonl is missing or empty, but the checkpoint is of step 3\. It begins again with step 4; the weights are not affected\.$/,
       );
-      assert.deepEqual(readdirSync(path), ['checkpoints', 'config.json', 'events.jsonl', 'grids', 'losses.jsonl', 'model']);
+      assert.deepEqual(readdirSync(path), [
+        'checkpoints',
+        'config.json',
+        'events.jsonl',
+        'grids',
+        'losses.jsonl',
+        'model',
+      ]);
     }
   });
 
@@ -212,12 +265,18 @@ describe('epochs', () => {
     const events = join(path, 'events.jsonl');
     const first = await createRunDirectory(path, {}, { now });
     assert.equal(await first.recordStart({ host: 'h' }), 1);
-    assert.deepEqual(linesIn(events), [{ time: '2026-01-02T03:04:05.678Z', event: 'coordinator-started', term: 1, host: 'h' }]);
+    assert.deepEqual(linesIn(events), [
+      { time: '2026-01-02T03:04:05.678Z', event: 'coordinator-started', term: 1, host: 'h' },
+    ]);
     first.appendEvent({ event: 'worker-joined', worker: 'coordinator-started', term: 99 });
     await first.close();
-    writeFileSync(events, `not JSON coordinator-started\n{"event":"coordinator-started","term":"7"}\n{"event":"coordinator-started","epo`, {
-      flag: 'a',
-    });
+    writeFileSync(
+      events,
+      `not JSON coordinator-started\n{"event":"coordinator-started","term":"7"}\n{"event":"coordinator-started","epo`,
+      {
+        flag: 'a',
+      },
+    );
     assert.deepEqual(await earlierLives(events), { term: 1, wrongWorkers: [] });
     const second = await resumeRunDirectory(path, 0, { warn: assert.fail });
     assert.equal(await second.recordStart({}), 2);
@@ -231,8 +290,20 @@ test('workers that an audit found wrong are known to every later coordinator of 
   const path = scratchDirectory(t);
   const first = await createRunDirectory(path, {}, { now });
   assert.deepEqual(first.wrongWorkers, []);
-  first.appendEvent({ event: 'worker-wrong', worker: 'a', quarantined: true, reason: 'r', round: 1 });
-  first.appendEvent({ event: 'worker-wrong', worker: 'b', quarantined: false, reason: 'r', round: 1 });
+  first.appendEvent({
+    event: 'worker-wrong',
+    worker: 'a',
+    quarantined: true,
+    reason: 'r',
+    round: 1,
+  });
+  first.appendEvent({
+    event: 'worker-wrong',
+    worker: 'b',
+    quarantined: false,
+    reason: 'r',
+    round: 1,
+  });
   first.appendEvent({ event: 'worker-failed', worker: 'c', reason: 'worker-wrong' });
   await first.close();
   const second = await resumeRunDirectory(path, 0, { warn: assert.fail });
@@ -244,7 +315,14 @@ describe('an event line', () => {
   test('is bounded, and says that it was shortened', () => {
     const short = eventLine({ event: 'x', text: 'y'.repeat(1000) }, now());
     assert.equal((JSON.parse(short) as { text: string }).text.length, 1000);
-    const long = eventLine({ event: 'x', reason: 'y'.repeat(100_000), shards: Array.from({ length: 4096 }, (_, index) => index) }, now());
+    const long = eventLine(
+      {
+        event: 'x',
+        reason: 'y'.repeat(100_000),
+        shards: Array.from({ length: 4096 }, (_, index) => index),
+      },
+      now(),
+    );
     assert.ok(long.length <= maximumEventLength);
     assert.deepEqual(JSON.parse(long), {
       time: '2026-01-02T03:04:05.678Z',
@@ -253,8 +331,18 @@ describe('an event line', () => {
       shards: Array.from({ length: 50 }, (_, index) => index),
       shortened: true,
     });
-    const wide = eventLine({ event: 'x', ...Object.fromEntries(Array.from({ length: 5000 }, (_, index) => [`field${index}`, 1])) }, now());
-    assert.deepEqual(JSON.parse(wide), { time: '2026-01-02T03:04:05.678Z', event: 'x', shortened: true });
+    const wide = eventLine(
+      {
+        event: 'x',
+        ...Object.fromEntries(Array.from({ length: 5000 }, (_, index) => [`field${index}`, 1])),
+      },
+      now(),
+    );
+    assert.deepEqual(JSON.parse(wide), {
+      time: '2026-01-02T03:04:05.678Z',
+      event: 'x',
+      shortened: true,
+    });
   });
 });
 
@@ -269,11 +357,15 @@ test('evaluations.jsonl ends with the step that a run goes on from, and says how
     metrics: { loss: step === 2 ? NaN : 1 },
   });
   for (const step of [1, 2, 3]) run.appendLoss({ step, images: step });
-  for (const step of [1, 2, 3]) for (const name of ['a', 'b']) run.appendEvaluation(line(step, name));
+  for (const step of [1, 2, 3])
+    for (const name of ['a', 'b']) run.appendEvaluation(line(step, name));
   await run.close();
   const file = join(path, 'evaluations.jsonl');
   const lines = readFileSync(file, 'utf8').split('\n');
-  assert.equal(lines[2], '{"step":2,"evaluation":"a","split":"test","samples":2,"metrics":{"loss":null}}');
+  assert.equal(
+    lines[2],
+    '{"step":2,"evaluation":"a","split":"test","samples":2,"metrics":{"loss":null}}',
+  );
   const resumed = await resumeRunDirectory(path, 2, { warn: assert.fail });
   assert.equal(resumed.evaluated.length, 2);
   await resumed.close();

@@ -1,4 +1,6 @@
-/** The run directory `runs/<name>/`: the files that a run writes for people and for its own resume. */
+/**
+ * The run directory `runs/<name>/`: the files that a run writes for people and for its own resume.
+ */
 import { mkdir, readFile, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join, parse, resolve } from 'node:path';
 import { tokenizerConfigName } from '@lockstep/data';
@@ -42,29 +44,54 @@ export interface RunDirectory {
   readonly bestModelPath: string;
   /** Names of workers that an audit found wrong before this process opened the run. */
   readonly wrongWorkers: readonly string[];
-  /** Results of the last completed step's evaluations that were made before this process opened the run. */
+  /**
+   * Results of the last completed step's evaluations that were made before this process opened the
+   * run.
+   */
   readonly evaluated: readonly EvaluationLine[];
-  /** Removes what the run had recorded after the checkpoint that it resumes, unless that is done. The first new line does so too. */
+  /**
+   * Removes what the run had recorded after the checkpoint that it resumes, unless that is done.
+   * The first new line does so too.
+   */
   rewind(): Promise<void>;
   appendLoss(line: LossLine): void;
   /** Adds a line to evaluations.jsonl. Only for a directory that was opened with `evaluates`. */
   appendEvaluation(line: EvaluationLine): void;
   /** Adds a line with the time to events.jsonl. Overlong strings and lists are shortened. */
   appendEvent(event: RunEvent): void;
-  /** Adds the start of this coordinator to events.jsonl, with the next term. Wait for it before a worker can see the term. */
+  /**
+   * Adds the start of this coordinator to events.jsonl, with the next term. Wait for it before a
+   * worker can see the term.
+   */
   recordStart(fields: Readonly<Record<string, unknown>>): Promise<number>;
-  /** How many events, evaluations and grids this process has written: the live page reads them again when it rises. */
+  /**
+   * How many events, evaluations and grids this process has written: the live page reads them again
+   * when it rises.
+   */
   handedOver(): number;
-  /** Writes all lines so far. Resolves when they would survive power loss. Call it before each checkpoint: a resume needs them. */
+  /**
+   * Writes all lines so far. Resolves when they would survive power loss. Call it before each
+   * checkpoint: a resume needs them.
+   */
   flush(): Promise<void>;
   writeConfig(config: object): Promise<void>;
-  /** Writes the samples of a step, `grids/step-000500.png`, and before it a file `beside`: their numbers, or a preview. Resolves with the picture's path. */
-  writeGrid(step: number, png: Uint8Array, beside?: { readonly ending: string; readonly bytes: Uint8Array }): Promise<string>;
+  /**
+   * Writes the samples of a step, `grids/step-000500.png`, and before it a file `beside`: their
+   * numbers, or a preview. Resolves with the picture's path.
+   */
+  writeGrid(
+    step: number,
+    png: Uint8Array,
+    beside?: { readonly ending: string; readonly bytes: Uint8Array },
+  ): Promise<string>;
   /** Writes the texts that a step's model generates, and resolves with their path. */
   writeTexts(step: number, texts: string): Promise<string>;
   writeSummary(summary: Summary): Promise<void>;
   close(): Promise<void>;
-  /** Removes the directory of a new run that never began, after `close`: only what `createRunDirectory` made. Never throws. */
+  /**
+   * Removes the directory of a new run that never began, after `close`: only what
+   * `createRunDirectory` made. Never throws.
+   */
   remove(): Promise<void>;
 }
 
@@ -77,7 +104,10 @@ export interface RunDirectoryOptions {
   readonly tokenizerConfig?: string | undefined;
   /** The outermost directory that was made for this run already, to be removed with it. */
   readonly firstMade?: string | undefined;
-  /** Removes later checkpoints, for a run that goes back. Nothing is removed before `rewind`: the run may yet fail to start. */
+  /**
+   * Removes later checkpoints, for a run that goes back. Nothing is removed before `rewind`: the
+   * run may yet fail to start.
+   */
   readonly removeLater?: (() => Promise<void>) | undefined;
 }
 
@@ -89,17 +119,34 @@ const folders = ['grids', 'checkpoints', 'model'];
 const maximumConfigBytes = 1024 * 1024;
 
 /** Makes the directory of a new run. Throws `run-exists` if it holds a run already, or `disk`. */
-export async function createRunDirectory(path: string, config: object, options: RunDirectoryOptions = {}): Promise<RunDirectory> {
+export async function createRunDirectory(
+  path: string,
+  config: object,
+  options: RunDirectoryOptions = {},
+): Promise<RunDirectory> {
   if (await holdsRun(path))
-    throw new LockstepError('run-exists', `${path} holds a run already. Add --resume to continue it, or choose another --run-dir.`);
+    throw new LockstepError(
+      'run-exists',
+      `${path} holds a run already. Add --resume to continue it, or choose another --run-dir.`,
+    );
   const firstMade = options.firstMade ?? (await makeDirectory(path));
   await makeContents(path, options);
   await writeJson(join(path, configName), config);
-  return { ...(await openRunDirectory(path, 0, [], options)), remove: () => removeUnused(path, firstMade) };
+  return {
+    ...(await openRunDirectory(path, 0, [], options)),
+    remove: () => removeUnused(path, firstMade),
+  };
 }
 
-/** Continues a run from a checkpoint of `completedSteps`: removes later losses and evaluations, and what a killed process left. */
-export async function resumeRunDirectory(path: string, completedSteps: number, options: RunDirectoryOptions): Promise<RunDirectory> {
+/**
+ * Continues a run from a checkpoint of `completedSteps`: removes later losses and evaluations, and
+ * what a killed process left.
+ */
+export async function resumeRunDirectory(
+  path: string,
+  completedSteps: number,
+  options: RunDirectoryOptions,
+): Promise<RunDirectory> {
   await makeContents(path, options);
   for (const name of ['', 'grids', 'model', 'texts', 'best-model'])
     if (await exists(join(path, name))) await sweepTemporaries(join(path, name));
@@ -120,19 +167,39 @@ export async function resumeRunDirectory(path: string, completedSteps: number, o
   const isDeferred = options.removeLater !== undefined;
   if (!isDeferred) await rewind();
   const evaluated = (await readEvaluations(path)).filter(({ step }) => step === completedSteps);
-  return openRunDirectory(path, completedSteps, evaluated, options, isDeferred ? rewind : undefined);
+  return openRunDirectory(
+    path,
+    completedSteps,
+    evaluated,
+    options,
+    isDeferred ? rewind : undefined,
+  );
 }
 
-/** What config.json holds, unchecked. Throws `resume-invalid` if it is missing, `config-invalid` if it is not JSON. */
+/**
+ * What config.json holds, unchecked. Throws `resume-invalid` if it is missing, `config-invalid` if
+ * it is not JSON.
+ */
 export async function readRunConfig(path: string): Promise<unknown> {
   const file = join(path, configName);
   const advice = 'restore that file, or choose another --run-dir';
-  if (!(await exists(file))) throw new LockstepError('resume-invalid', `${path} holds a part of a run, but no ${configName}: ${advice}.`);
+  if (!(await exists(file)))
+    throw new LockstepError(
+      'resume-invalid',
+      `${path} holds a part of a run, but no ${configName}: ${advice}.`,
+    );
   const { size } = await onDisk(file, () => stat(file));
-  if (size > maximumConfigBytes) throw new LockstepError('config-invalid', `${file} has ${size} bytes: it is no config of a run.`);
+  if (size > maximumConfigBytes)
+    throw new LockstepError(
+      'config-invalid',
+      `${file} has ${size} bytes: it is no config of a run.`,
+    );
   const value = valueIn(decodeText(await onDisk(file, () => readFile(file))));
   if (value === undefined)
-    throw new LockstepError('config-invalid', `${file} is not valid JSON. Restore a good copy, or choose another --run-dir.`);
+    throw new LockstepError(
+      'config-invalid',
+      `${file} is not valid JSON. Restore a good copy, or choose another --run-dir.`,
+    );
   return value;
 }
 
@@ -143,7 +210,8 @@ export async function readSummary(path: string): Promise<unknown> {
 
 /** Whether a directory holds anything of a run. */
 export async function holdsRun(path: string): Promise<boolean> {
-  for (const name of [configName, lossesName, eventsName, summaryName]) if (await exists(join(path, name))) return true;
+  for (const name of [configName, lossesName, eventsName, summaryName])
+    if (await exists(join(path, name))) return true;
   return (await checkpointNames(join(path, 'checkpoints'))).length > 0;
 }
 
@@ -158,7 +226,8 @@ async function openRunDirectory(
     warn(`${lines} lines of ${join(path, name)} are lost: the disk failed for too long.`);
     appendEvent({ event: 'lines-lost', file: name, lines });
   };
-  const open = (name: string) => openLineFile(join(path, name), dropped(name), name === eventsName ? undefined : rewind);
+  const open = (name: string) =>
+    openLineFile(join(path, name), dropped(name), name === eventsName ? undefined : rewind);
   const losses = await open(lossesName);
   const events = await open(eventsName);
   const evaluations = evaluates ? await open(evaluationsName) : undefined;
@@ -182,7 +251,8 @@ async function openRunDirectory(
     evaluated,
     rewind: async () => rewind?.(),
     appendLoss(line) {
-      if (line.step !== lastStep + 1) throw new Error(`losses of step ${line.step} after those of step ${lastStep}`);
+      if (line.step !== lastStep + 1)
+        throw new Error(`losses of step ${line.step} after those of step ${lastStep}`);
       losses.append(JSON.stringify(line));
       lastStep = line.step;
     },
@@ -207,7 +277,10 @@ async function openRunDirectory(
 }
 
 /** Makes the functions that write grids and texts. `written` is called after each file. */
-function shownFiles(path: string, written: () => void): Pick<RunDirectory, 'writeGrid' | 'writeTexts'> {
+function shownFiles(
+  path: string,
+  written: () => void,
+): Pick<RunDirectory, 'writeGrid' | 'writeTexts'> {
   const write = async (name: string, content: Uint8Array | string): Promise<string> => {
     await writeFileAtomically(join(path, name), content);
     written();
@@ -215,7 +288,8 @@ function shownFiles(path: string, written: () => void): Pick<RunDirectory, 'writ
   };
   return {
     async writeGrid(step, png, beside) {
-      if (beside !== undefined) await write(`grids/${stepName(step)}.${beside.ending}`, beside.bytes);
+      if (beside !== undefined)
+        await write(`grids/${stepName(step)}.${beside.ending}`, beside.bytes);
       return write(`grids/${stepName(step)}.png`, png);
     },
     async writeTexts(step, texts) {
@@ -231,15 +305,23 @@ async function closeAll(files: readonly LineFile[]): Promise<void> {
   for (const closing of closings) if (closing.status === 'rejected') throw closing.reason;
 }
 
-async function makeContents(path: string, { tokenizer, tokenizerConfig }: RunDirectoryOptions): Promise<void> {
+async function makeContents(
+  path: string,
+  { tokenizer, tokenizerConfig }: RunDirectoryOptions,
+): Promise<void> {
   for (const name of folders) await makeDirectory(join(path, name));
   if (tokenizer !== undefined) await writeFileAtomically(join(path, tokenizerName), tokenizer);
-  if (tokenizerConfig !== undefined) await writeFileAtomically(join(path, tokenizerConfigName), tokenizerConfig);
+  if (tokenizerConfig !== undefined)
+    await writeFileAtomically(join(path, tokenizerConfigName), tokenizerConfig);
 }
 
-/** Removes the directory of a run that never began, up to the first that was made. Only empty ones go: others may use them. */
+/**
+ * Removes the directory of a run that never began, up to the first that was made. Only empty ones
+ * go: others may use them.
+ */
 async function removeUnused(path: string, firstMade: string | undefined): Promise<void> {
-  // config.json is written first and removed last: a directory without it is not a run that --resume could continue.
+  // config.json is written first and removed last: a directory without it is not a run that --resume
+  // could continue.
   for (const name of [
     lossesName,
     evaluationsName,
@@ -254,7 +336,8 @@ async function removeUnused(path: string, firstMade: string | undefined): Promis
     await rm(join(path, name), { force: true }).catch(() => {});
   for (const name of folders) await rmdir(join(path, name)).catch(() => {});
   if (firstMade === undefined) return;
-  for (let directory = path; directory.length >= firstMade.length; directory = dirname(directory)) await rmdir(directory).catch(() => {});
+  for (let directory = path; directory.length >= firstMade.length; directory = dirname(directory))
+    await rmdir(directory).catch(() => {});
 }
 
 async function writeJson(path: string, value: object): Promise<void> {
@@ -265,10 +348,14 @@ async function writeJson(path: string, value: object): Promise<void> {
 const maximumAttempts = 100;
 
 /**
- * Makes a directory for a new run without --run-dir: `runs/gan-20261123-130501`. Other runs of that second, on any host that shares the
- * disk, get `-2`, `-3` and so on. `firstMade`: the outermost directory that was made.
+ * Makes a directory for a new run without --run-dir: `runs/gan-20261123-130501`. Other runs of that
+ * second, on any host that shares the disk, get `-2`, `-3` and so on. `firstMade`: the outermost
+ * directory that was made.
  */
-export async function claimRunDirectory(recipe: string, now: Date): Promise<{ readonly path: string; readonly firstMade: string }> {
+export async function claimRunDirectory(
+  recipe: string,
+  now: Date,
+): Promise<{ readonly path: string; readonly firstMade: string }> {
   const [day, time] = now
     .toISOString()
     .replace(/[-:]|\..*$/g, '')
@@ -279,7 +366,8 @@ export async function claimRunDirectory(recipe: string, now: Date): Promise<{ re
     const path = attempt === 1 ? wanted : `${wanted}-${attempt}`;
     firstMade = (await makeDirectory(dirname(path))) ?? firstMade;
     // ENOENT: a coordinator that was refused has just removed the runs/ directory that it had made.
-    if (await onDisk(path, () => succeeds(mkdir(path), 'EEXIST', 'ENOENT'))) return { path, firstMade: firstMade ?? path };
+    if (await onDisk(path, () => succeeds(mkdir(path), 'EEXIST', 'ENOENT')))
+      return { path, firstMade: firstMade ?? path };
   }
   const sentence = `${maximumAttempts} runs have begun in ${dirname(wanted)} in this second. Name a directory with --run-dir.`;
   throw new LockstepError('disk', sentence);

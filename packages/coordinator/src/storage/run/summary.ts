@@ -1,7 +1,10 @@
 /** summary.json: what a finished run was, and what it made. People's scripts rely on the fields. */
 import { littleEndianBytes, type Privacy, sha256InPieces } from '@lockstep/shared';
 
-/** Hashes of trained weights, by network: SHA-256, in hex, over all weights as little-endian float32 numbers. */
+/**
+ * Hashes of trained weights, by network: SHA-256, in hex, over all weights as little-endian float32
+ * numbers.
+ */
 export interface WeightHashes {
   readonly weightsSha256: Readonly<Record<string, string>>;
   /** Hashes of the state (moving averages of batch normalization) of the networks that have any. */
@@ -17,8 +20,9 @@ export interface Summary extends WeightHashes {
   readonly steps: number;
   readonly images: number;
   /**
-   * Training time of the coordinator that wrote this, without earlier ones: from its first WORK message to the last commit. Null, as are
-   * the speed and `workers`, if `--resume` found all steps done.
+   * Training time of the coordinator that wrote this, without earlier ones: from its first WORK
+   * message to the last commit. Null, as are the speed and `workers`, if `--resume` found all steps
+   * done.
    */
   readonly seconds: number | null;
   /** The speed of training, without its first 10 steps. */

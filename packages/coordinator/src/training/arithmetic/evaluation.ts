@@ -1,4 +1,7 @@
-/** The evaluation under way. Metrics are combined in the order of shards and batches, in float64: the same for any workers. */
+/**
+ * The evaluation under way. Metrics are combined in the order of shards and batches, in float64:
+ * the same for any workers.
+ */
 import {
   evaluationShards,
   type EvaluationSpec,
@@ -8,11 +11,19 @@ import {
   type ShardOutcome,
   shardStarts,
 } from '@lockstep/shared';
-import { type Cursor, type EvaluationBatch, firstEvaluation, nextEvaluation } from '../core/cursor.ts';
+import {
+  type Cursor,
+  type EvaluationBatch,
+  firstEvaluation,
+  nextEvaluation,
+} from '../core/cursor.ts';
 import type { Plan } from '../core/plan.ts';
 import type { HeldOut } from '../data/held-out.ts';
 
-/** The results of one evaluation, as a line of evaluations.jsonl. Numbers that are not finite become null there. */
+/**
+ * The results of one evaluation, as a line of evaluations.jsonl. Numbers that are not finite become
+ * null there.
+ */
 export interface EvaluationLine {
   readonly step: number;
   readonly evaluation: string;
@@ -32,33 +43,46 @@ export function createEvaluation(
   let sums: Record<string, number> = {};
   let weights = 0;
   const shardCount = (): number => evaluationShards(batch.count, plan.run.shardCount);
-  const until = (next: EvaluationBatch | undefined): Promise<void> | undefined => next && heldOut.until(next);
+  const until = (next: EvaluationBatch | undefined): Promise<void> | undefined =>
+    next && heldOut.until(next);
   return {
     begin(next: EvaluationBatch): void {
       batch = next;
       outcomes = [];
       if (batch.start === 0) [sums, weights] = [{}, 0];
     },
-    /** Copies what the evaluation reads of these shards' samples to `memory`, in shard order, and returns those bytes. */
+    /**
+     * Copies what the evaluation reads of these shards' samples to `memory`, in shard order, and
+     * returns those bytes.
+     */
     samples(shards: readonly number[], memory: Uint8Array): Uint8Array {
       const starts = shardStarts(batch.count, shardCount());
       const sizes = shardSizes(batch.count, shardCount());
-      const ranges = shards.map((shard) => ({ start: starts[shard]!, end: starts[shard]! + sizes[shard]! }));
+      const ranges = shards.map((shard) => ({
+        start: starts[shard]!,
+        end: starts[shard]! + sizes[shard]!,
+      }));
       return heldOut.at(batch).gather(ranges, memory);
     },
     accept(results: readonly ShardOutcome[]): void {
       for (const outcome of results) outcomes[outcome.shard] = outcome;
     },
-    /** Adds the metrics of a batch to those of the evaluation. Returns the evaluation's results with the last batch. */
+    /**
+     * Adds the metrics of a batch to those of the evaluation. Returns the evaluation's results with
+     * the last batch.
+     */
     complete(isLast: boolean, step: number): EvaluationLine | undefined {
       for (const [shard, size] of shardSizes(batch.count, shardCount()).entries()) {
         const { metrics, weight = size } = outcomes[shard]!;
         weights += weight;
-        for (const [name, value] of Object.entries(metrics)) sums[name] = (sums[name] ?? 0) + value * weight;
+        for (const [name, value] of Object.entries(metrics))
+          sums[name] = (sums[name] ?? 0) + value * weight;
       }
       if (!isLast) return undefined;
       const { name, split = 'test' } = recipe.evaluations![batch.evaluation]!;
-      const means = Object.fromEntries(Object.entries(sums).map(([metric, sum]) => [metric, sum / weights]));
+      const means = Object.fromEntries(
+        Object.entries(sums).map(([metric, sum]) => [metric, sum / weights]),
+      );
       return {
         step,
         evaluation: name,
@@ -67,22 +91,37 @@ export function createEvaluation(
         metrics: summaryOf(recipe.evaluations![batch.evaluation]!, means),
       };
     },
-    /** Resolves when the samples of the first evaluation batch due at this point are in memory; undefined if none are awaited. */
+    /**
+     * Resolves when the samples of the first evaluation batch due at this point are in memory;
+     * undefined if none are awaited.
+     */
     untilFirst: (cursor: Cursor): Promise<void> | undefined => until(firstEvaluation(plan, cursor)),
-    untilAfter: (tallied: EvaluationBatch): Promise<void> | undefined => until(nextEvaluation(plan, tallied)),
+    untilAfter: (tallied: EvaluationBatch): Promise<void> | undefined =>
+      until(nextEvaluation(plan, tallied)),
   };
 }
 
 /** The metrics that an evaluation reports. Throws `recipe-invalid` if its `summarize` fails. */
-function summaryOf({ name, summarize }: EvaluationSpec, means: EvaluationLine['metrics']): EvaluationLine['metrics'] {
+function summaryOf(
+  { name, summarize }: EvaluationSpec,
+  means: EvaluationLine['metrics'],
+): EvaluationLine['metrics'] {
   if (summarize === undefined) return means;
   try {
     const metrics = Object.entries(summarize(means));
     // The limits of `metrics`: each becomes a time series.
-    const isMetric = ([metric, value]: [string, unknown]): boolean => /^[A-Za-z]\w{0,63}$/.test(metric) && typeof value === 'number';
-    if (metrics.length > 0 && metrics.length <= 32 && metrics.every(isMetric)) return Object.fromEntries(metrics);
-    throw new Error('it must return an object of 1 to 32 numbers, with names of letters, digits and _');
+    const isMetric = ([metric, value]: [string, unknown]): boolean =>
+      /^[A-Za-z]\w{0,63}$/.test(metric) && typeof value === 'number';
+    if (metrics.length > 0 && metrics.length <= 32 && metrics.every(isMetric))
+      return Object.fromEntries(metrics);
+    throw new Error(
+      'it must return an object of 1 to 32 numbers, with names of letters, digits and _',
+    );
   } catch (cause) {
-    throw new LockstepError('recipe-invalid', `Evaluation '${name}': summarize failed: ${(cause as Error).message}.`, { cause });
+    throw new LockstepError(
+      'recipe-invalid',
+      `Evaluation '${name}': summarize failed: ${(cause as Error).message}.`,
+      { cause },
+    );
   }
 }

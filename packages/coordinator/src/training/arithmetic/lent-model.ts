@@ -1,5 +1,14 @@
-/** The model as a loan carries it, there and back: network by network the weights, the optimizer's slots and the state. */
-import { copyWith, movedLength, type Chunked, type RoundReport, type Threads } from '@lockstep/shared';
+/**
+ * The model as a loan carries it, there and back: network by network the weights, the optimizer's
+ * slots and the state.
+ */
+import {
+  copyWith,
+  movedLength,
+  type Chunked,
+  type RoundReport,
+  type Threads,
+} from '@lockstep/shared';
 import type { Model, Network } from './model.ts';
 import type { Committed } from './round.ts';
 import { prepareToChange } from './sent-weights.ts';
@@ -22,8 +31,15 @@ interface Returned {
   readonly isBeingSent: boolean;
 }
 
-/** Overwrites the model with a replica's. Its arrays have all arrived: a sender that dies now cannot leave half of it. */
-export function* takeBack(model: Model, { flats, updates, isBeingSent }: Returned, threads: Threads): Chunked<void> {
+/**
+ * Overwrites the model with a replica's. Its arrays have all arrived: a sender that dies now cannot
+ * leave half of it.
+ */
+export function* takeBack(
+  model: Model,
+  { flats, updates, isBeingSent }: Returned,
+  threads: Threads,
+): Chunked<void> {
   const left = [...flats];
   for (const network of model.values()) {
     yield* prepareToChange(network, isBeingSent, threads);
@@ -32,9 +48,26 @@ export function* takeBack(model: Model, { flats, updates, isBeingSent }: Returne
   }
 }
 
-/** Losses, norms and times of a round, from its members' reports. The times are those of the one that computed longest, for which all waited. */
+/**
+ * Losses, norms and times of a round, from its members' reports. The times are those of the one
+ * that computed longest, for which all waited.
+ */
 export function committedOf(phase: string, reports: readonly RoundReport[]): Committed {
-  const { loss, metrics, networks, seconds } = reports.reduce((last, each) => (each.seconds.compute > last.seconds.compute ? each : last));
-  const updated = networks.map(({ name, gradientNorm, updateNorm, learningRate }) => ({ name, gradientNorm, updateNorm, learningRate }));
-  return { phase, loss, metrics, networks: updated, reduceSeconds: seconds.reduce, applySeconds: seconds.apply };
+  const { loss, metrics, networks, seconds } = reports.reduce((last, each) =>
+    each.seconds.compute > last.seconds.compute ? each : last,
+  );
+  const updated = networks.map(({ name, gradientNorm, updateNorm, learningRate }) => ({
+    name,
+    gradientNorm,
+    updateNorm,
+    learningRate,
+  }));
+  return {
+    phase,
+    loss,
+    metrics,
+    networks: updated,
+    reduceSeconds: seconds.reduce,
+    applySeconds: seconds.apply,
+  };
 }

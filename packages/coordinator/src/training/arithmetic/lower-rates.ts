@@ -3,7 +3,10 @@ import type { Failure, Recipe, RunSettings } from '@lockstep/shared';
 import type { EvaluationLine } from './evaluation.ts';
 import type { Model } from './model.ts';
 
-/** Lowers learning rates whose metric has stopped getting better. Returns sentences for people, and an error if the metric is missing. */
+/**
+ * Lowers learning rates whose metric has stopped getting better. Returns sentences for people, and
+ * an error if the metric is missing.
+ */
 export function lowerRates(
   model: Model,
   { evaluations = [], optimizers }: Pick<Recipe, 'evaluations' | 'optimizers'>,
@@ -20,7 +23,9 @@ export function lowerRates(
     if (plateau.take(line)) {
       const rate = Number(rateAt!(line.step).toPrecision(3));
       const waited = patience === 1 ? 'An evaluation' : `${patience} evaluations in a row`;
-      sentences.push(`${waited} brought no better ${metric}: the learning rate of ${name} is lowered to ${rate}.`);
+      sentences.push(
+        `${waited} brought no better ${metric}: the learning rate of ${name} is lowered to ${rate}.`,
+      );
     }
     if (line.evaluation === evaluations.at(-1)?.name && !plateau.hasJudged()) {
       const reason = `The learning rate of ${name} goes by ${metric} (reduceOnPlateau), and no evaluation of the recipe has it. Name one that there is, and start a new run.`;

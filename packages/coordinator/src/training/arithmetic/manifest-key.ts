@@ -1,4 +1,7 @@
-/** Manifests as a text that is equal for equal ones: what decides the numbers counts, the topology does not. Pure. */
+/**
+ * Manifests as a text that is equal for equal ones: what decides the numbers counts, the topology
+ * does not. Pure.
+ */
 import type { Manifests } from '@lockstep/shared';
 
 export function manifestKeyOf(manifests: Manifests): string {
@@ -11,7 +14,13 @@ export function manifestKeyOf(manifests: Manifests): string {
       sorted(initializer),
       sorted(constraint),
     ]),
-    state?.parameters.map(({ name, shape, offset, initializer, momentum }) => [name, shape, offset, sorted(initializer), momentum]),
+    state?.parameters.map(({ name, shape, offset, initializer, momentum }) => [
+      name,
+      shape,
+      offset,
+      sorted(initializer),
+      momentum,
+    ]),
   ]);
   return JSON.stringify(networks.toSorted(([a], [b]) => (a! < b! ? -1 : 1)));
 }

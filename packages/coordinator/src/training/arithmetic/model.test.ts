@@ -1,4 +1,7 @@
-/** What a commit does to a network: check, clip, update, and a copy to send that is never written again. */
+/**
+ * What a commit does to a network: check, clip, update, and a copy to send that is never written
+ * again.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -20,21 +23,32 @@ import type { Network } from './model.ts';
 import * as sent from './sent-weights.ts';
 
 /** Without pauses. */
-const createModel = (...args: Parameters<typeof model.createModel>) => atOnce(model.createModel(...args));
-const applyGradients = (...args: Parameters<typeof applyInParts<Network>>) => atOnce(applyInParts(...args));
+const createModel = (...args: Parameters<typeof model.createModel>) =>
+  atOnce(model.createModel(...args));
+const applyGradients = (...args: Parameters<typeof applyInParts<Network>>) =>
+  atOnce(applyInParts(...args));
 const weightsToSend = (network: Network) => atOnce(sent.weightsToSend(network));
 const saved = (trained: model.Model) => structuredClone(model.savedModel(trained));
 
 /** More than one block of the kernels, and not a whole number of lanes. */
 const length = 8192 + 13;
-const parameter = { name: 'only/kernel', shape: [length], offset: 0, initializer: { kind: 'normal', mean: 0, deviation: 1 } } as const;
+const parameter = {
+  name: 'only/kernel',
+  shape: [length],
+  offset: 0,
+  initializer: { kind: 'normal', mean: 0, deviation: 1 },
+} as const;
 const manifests: Manifests = { only: { parameters: [parameter], length, topology: {} } };
-const normals = (round: number): Float32Array => inputRows({ shape: [length], distribution: 'normal' }, 5, streams.inputs, round, 0, 1);
+const normals = (round: number): Float32Array =>
+  inputRows({ shape: [length], distribution: 'normal' }, 5, streams.inputs, round, 0, 1);
 const bitsOf = (flat: Float32Array): Uint32Array => new Uint32Array(flat.slice().buffer);
 
 /** All of a recipe that a model reads. */
 function recipeWith(optimizer: OptimizerSpec): Recipe {
-  return { networks: { only: () => undefined }, optimizers: { only: optimizer } } as unknown as Recipe;
+  return {
+    networks: { only: () => undefined },
+    optimizers: { only: optimizer },
+  } as unknown as Recipe;
 }
 
 function networkWith(recipe: Recipe, saved?: Parameters<typeof createModel>[4]): Network {
@@ -49,20 +63,33 @@ for (const bad of [Number.NaN, Infinity, -Infinity]) {
   test(`a gradient with one ${bad} anywhere changes nothing`, () => {
     const network = networkWith(recipeWith({ kind: 'adam', learningRate: 1e-3 }));
     applyGradients([network], sgd, normals(1), { step });
-    const before = structuredClone({ weights: network.weights.slice(), state: network.optimizer.state() });
+    const before = structuredClone({
+      weights: network.weights.slice(),
+      state: network.optimizer.state(),
+    });
     for (const at of [0, 7, 8191, 8192, length - 1]) {
       const gradient = normals(2);
       gradient[at] = bad;
       assert.equal(applyGradients([network], sgd, gradient, { step }), undefined);
     }
-    assert.deepEqual({ weights: network.weights.slice(), state: network.optimizer.state() }, before);
+    assert.deepEqual(
+      { weights: network.weights.slice(), state: network.optimizer.state() },
+      before,
+    );
   });
 }
 
 test('the largest finite gradients are applied', () => {
   const network = networkWith(sgd);
-  const [applied] = applyGradients([network], sgd, new Float32Array(length).fill(3.4028234663852886e38), { step })!;
-  assert.ok(Math.abs(applied!.gradientNorm / (3.4028234663852886e38 * Math.sqrt(length)) - 1) < 1e-12);
+  const [applied] = applyGradients(
+    [network],
+    sgd,
+    new Float32Array(length).fill(3.4028234663852886e38),
+    { step },
+  )!;
+  assert.ok(
+    Math.abs(applied!.gradientNorm / (3.4028234663852886e38 * Math.sqrt(length)) - 1) < 1e-12,
+  );
 });
 
 test('a gradient longer than the limit is clipped, any other is applied as it is; the norm reported is the one before clipping', () => {
@@ -75,26 +102,40 @@ test('a gradient longer than the limit is clipped, any other is applied as it is
     const [applied] = applyGradients([network], recipe, gradient, { step })!;
     assert.ok(Math.abs(applied!.gradientNorm / norm - 1) < 1e-12);
     const scale = clipNorm < norm ? Math.fround(clipNorm / applied!.gradientNorm) : 1;
-    const expected = before.map((weight, index) => weight + Math.fround(-0.5 * Math.fround(gradient[index]! * scale)));
+    const expected = before.map(
+      (weight, index) => weight + Math.fround(-0.5 * Math.fround(gradient[index]! * scale)),
+    );
     assert.deepEqual(bitsOf(network.weights), bitsOf(expected));
     assert.deepEqual(gradient, normals(1));
   }
 });
 
 test('weights that were sent are the same for everybody until the next commit, and stay as they are if they may still be read', () => {
-  const share = (_: string, length: number) => ready({ flat: new Float32Array(length), changes: () => {} });
+  const share = (_: string, length: number) =>
+    ready({ flat: new Float32Array(length), changes: () => {} });
   for (const [isShared, isBeingSent] of [
     [false, false],
     [false, true],
     [true, false],
     [true, true],
   ]) {
-    const network = createModel(sgd, manifests, 1, undefined, undefined, undefined, isShared ? share : undefined).get('only')!;
+    const network = createModel(
+      sgd,
+      manifests,
+      1,
+      undefined,
+      undefined,
+      undefined,
+      isShared ? share : undefined,
+    ).get('only')!;
     const [before, first] = [network.weights, weightsToSend(network)];
     const bits = bitsOf(first);
     assert.deepEqual(bits, bitsOf(before));
     assert.equal(weightsToSend(network), first);
-    applyGradients([network], sgd, normals(1), { step, beforeChange: () => sent.prepareToChange(network, isBeingSent!, oneThread) });
+    applyGradients([network], sgd, normals(1), {
+      step,
+      beforeChange: () => sent.prepareToChange(network, isBeingSent!, oneThread),
+    });
     if (isShared || isBeingSent) assert.deepEqual(bitsOf(first), bits);
     // Where workers of this host read them, weights stay; and nobody copies what nobody reads.
     assert.equal(network.weights === before, isShared || !isBeingSent);
@@ -108,9 +149,11 @@ test('weights that were sent are the same for everybody until the next commit, a
 test('a model continues from what was saved, bit for bit', () => {
   const recipe = recipeWith({ kind: 'adam', learningRate: 1e-3 });
   const straight = createModel(recipe, manifests, 1, undefined);
-  for (let round = 1; round <= 3; round += 1) applyGradients([straight.get('only')!], recipe, normals(round), { step });
+  for (let round = 1; round <= 3; round += 1)
+    applyGradients([straight.get('only')!], recipe, normals(round), { step });
   const resumed = createModel(recipe, manifests, 1, undefined, saved(straight));
-  for (const model of [straight, resumed]) applyGradients([model.get('only')!], recipe, normals(4), { step });
+  for (const model of [straight, resumed])
+    applyGradients([model.get('only')!], recipe, normals(4), { step });
   assert.deepEqual(saved(resumed), saved(straight));
 });
 
@@ -120,8 +163,13 @@ test('a flat of several networks updates each as alone, by its own optimizer and
     first: { kind: 'sgd', learningRate: 0.5 },
     only: { kind: 'adam', learningRate: 1e-3, clipNorm: 0.01 },
   };
-  const recipe = { networks: { first: () => undefined, only: () => undefined }, optimizers } as unknown as Recipe;
-  const create = (): Network[] => [...createModel(recipe, { first: short, only: manifests['only']! }, 1, undefined).values()];
+  const recipe = {
+    networks: { first: () => undefined, only: () => undefined },
+    optimizers,
+  } as unknown as Recipe;
+  const create = (): Network[] => [
+    ...createModel(recipe, { first: short, only: manifests['only']! }, 1, undefined).values(),
+  ];
   const [together, alone] = [create(), create()];
   for (let round = 1; round <= 3; round += 1) {
     const gradients = [normals(round).subarray(0, 5), normals(round + 10)];
@@ -129,19 +177,25 @@ test('a flat of several networks updates each as alone, by its own optimizer and
     const stats = applyGradients(together, recipe, flat, { step, isMeasured: true });
     assert.deepEqual(
       stats,
-      alone.map((network, index) => applyGradients([network], recipe, gradients[index]!, { step, isMeasured: true })![0]),
+      alone.map(
+        (network, index) =>
+          applyGradients([network], recipe, gradients[index]!, { step, isMeasured: true })![0],
+      ),
     );
     assert.deepEqual(
       together.map(({ weights }) => bitsOf(weights)),
       alone.map(({ weights }) => bitsOf(weights)),
     );
-    for (const at of [2, 5 + 8192]) assert.equal(applyGradients(together, recipe, flat.with(at, NaN), { step }), undefined);
+    for (const at of [2, 5 + 8192])
+      assert.equal(applyGradients(together, recipe, flat.with(at, NaN), { step }), undefined);
   }
 });
 
 test('long flats are worked on in parts, with the bits of the plain loops, and others get their turn between them', () => {
   const long = partLength * 2 + 13;
-  const wide: Manifests = { only: { parameters: [{ ...parameter, shape: [long] }], length: long, topology: {} } };
+  const wide: Manifests = {
+    only: { parameters: [{ ...parameter, shape: [long] }], length: long, topology: {} },
+  };
   const turnsOf = <T>(work: Generator<undefined, T, undefined>): { turns: number; value: T } => {
     for (let turns = 0; ; turns += 1) {
       const { done, value } = work.next();
@@ -154,11 +208,19 @@ test('long flats are worked on in parts, with the bits of the plain loops, and o
   const network = created.value.get('only')!;
   const before = network.weights.slice();
   const gradient = inputRows({ shape: [long], distribution: 'normal' }, 5, streams.inputs, 1, 0, 1);
-  const { turns, value } = turnsOf(applyInParts([network], sgd, gradient, { step, isMeasured: true }));
+  const { turns, value } = turnsOf(
+    applyInParts([network], sgd, gradient, { step, isMeasured: true }),
+  );
   // Of the norm, and of the update.
   assert.equal(turns, 4);
-  assert.deepEqual(bitsOf(network.weights), bitsOf(before.map((weight, index) => weight + Math.fround(-0.5 * gradient[index]!))));
-  const squares = before.reduce((sum, weight, index) => sum + (network.weights[index]! - weight) ** 2, 0);
+  assert.deepEqual(
+    bitsOf(network.weights),
+    bitsOf(before.map((weight, index) => weight + Math.fround(-0.5 * gradient[index]!))),
+  );
+  const squares = before.reduce(
+    (sum, weight, index) => sum + (network.weights[index]! - weight) ** 2,
+    0,
+  );
   assert.ok(Math.abs(value![0]!.updateNorm! / Math.sqrt(squares) - 1) < 1e-7);
 });
 
@@ -169,7 +231,11 @@ test('moments behind the gradients move the state of each network, and one that 
     length: 2,
   });
   const small = { parameters: [{ ...parameter, shape: [3] }], length: 3, topology: {} };
-  const both: Manifests = { a: { ...small, state: stateOf('a', 0.5)! }, b: small, c: { ...small, state: stateOf('c', 0)! } };
+  const both: Manifests = {
+    a: { ...small, state: stateOf('a', 0.5)! },
+    b: small,
+    c: { ...small, state: stateOf('c', 0)! },
+  };
   const recipe = {
     networks: { a: () => undefined, b: () => undefined, c: () => undefined },
     optimizers: { a: sgd.optimizers['only'], b: sgd.optimizers['only'], c: sgd.optimizers['only'] },
@@ -187,7 +253,8 @@ test('moments behind the gradients move the state of each network, and one that 
   );
   assert.equal(answer.length, answerLength(Object.values(both)));
   const before = structuredClone(saved(moved));
-  for (const at of [10, 12]) assert.equal(applyGradients(networks, recipe, answer.with(at, NaN), { step }), undefined);
+  for (const at of [10, 12])
+    assert.equal(applyGradients(networks, recipe, answer.with(at, NaN), { step }), undefined);
   assert.deepEqual(saved(moved), before);
   const stats = applyGradients(networks, recipe, answer, { step })!;
   assert.deepEqual(

@@ -1,4 +1,7 @@
-/** The model: the weights, state and optimizer of every network, as they begin, and as checkpoints hold them. `applyGradients` changes them. */
+/**
+ * The model: the weights, state and optimizer of every network, as they begin, and as checkpoints
+ * hold them. `applyGradients` changes them.
+ */
 import {
   createOptimizer,
   free,
@@ -20,9 +23,15 @@ import type { RoundedWeights } from './rounded-weights.ts';
 export interface Network extends TrainedNetwork {
   /** Every commit changes them: in place, unless ZeroMQ may still read them. */
   weights: Float32Array;
-  /** The shared memory in which workers of this host read the weights; undefined if memory is not shared. */
+  /**
+   * The shared memory in which workers of this host read the weights; undefined if memory is not
+   * shared.
+   */
   readonly shared: SharedFlat | undefined;
-  /** The weights as messages to workers carry them (the array itself or a copy), until the next commit. */
+  /**
+   * The weights as messages to workers carry them (the array itself or a copy), until the next
+   * commit.
+   */
   sent: Float32Array | undefined;
   /** A rounded copy of the weights, if `--wire` asks for one. */
   rounded?: RoundedWeights;
@@ -39,13 +48,26 @@ export interface SavedNetwork {
 
 export type Model = ReadonlyMap<string, Network>;
 
-/** Overwrites the randomly drawn initial weights and state of a network, for a run that starts from weights of another. */
-export type Fill = (network: string, weights: Float32Array, state: Float32Array | undefined) => void;
+/**
+ * Overwrites the randomly drawn initial weights and state of a network, for a run that starts from
+ * weights of another.
+ */
+export type Fill = (
+  network: string,
+  weights: Float32Array,
+  state: Float32Array | undefined,
+) => void;
 
-/** Allocates shared memory for the weights of a network, which workers of this host can read. Undefined if none can. */
+/**
+ * Allocates shared memory for the weights of a network, which workers of this host can read.
+ * Undefined if none can.
+ */
 export type Share = (network: string, length: number) => Chunked<SharedFlat | undefined>;
 
-/** Creates the networks as they are at the start of a run, or as `saved`. `learningRate` replaces the recipe's for every network. */
+/**
+ * Creates the networks as they are at the start of a run, or as `saved`. `learningRate` replaces
+ * the recipe's for every network.
+ */
 export function* createModel(
   recipe: Recipe,
   manifests: Manifests,
@@ -59,12 +81,16 @@ export function* createModel(
   for (const [index, name] of Object.keys(recipe.networks).entries()) {
     const manifest = manifests[name]!;
     const before = saved?.find((network) => network.name === name);
-    const initial = before?.weights ?? (yield* initialFlatInParts(manifest, seed, streams.initialWeights + index));
+    const initial =
+      before?.weights ??
+      (yield* initialFlatInParts(manifest, seed, streams.initialWeights + index));
     const state = before?.state?.slice() ?? initialState(manifest, seed, index);
     if (before === undefined) fill?.(name, initial, state);
     const shared = yield* share(name, manifest.length);
     const weights = shared?.flat ?? new Float32Array(manifest.length);
-    yield* inParts(initial.length, (start, end) => weights.set(initial.subarray(start, end), start));
+    yield* inParts(initial.length, (start, end) =>
+      weights.set(initial.subarray(start, end), start),
+    );
     const optimizer = yield* createOptimizer(recipe.optimizers[name]!, weights, learningRate);
     if (before !== undefined) optimizer.restore(before.optimizer);
     // They are megabytes, and copied by now.
@@ -74,7 +100,10 @@ export function* createModel(
   return model;
 }
 
-/** The networks as they are now, for a checkpoint: not copies, so no gradient may be applied while they are in use. */
+/**
+ * The networks as they are now, for a checkpoint: not copies, so no gradient may be applied while
+ * they are in use.
+ */
 export function savedModel(model: Model): SavedNetwork[] {
   return [...model.values()].map(({ name, manifest, weights, optimizer, state }) => ({
     name,

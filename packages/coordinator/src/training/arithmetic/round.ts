@@ -1,4 +1,7 @@
-/** The round under way, from its samples to the optimizer: its batch, the sum of its gradients, its losses. */
+/**
+ * The round under way, from its samples to the optimizer: its batch, the sum of its gradients, its
+ * losses.
+ */
 import {
   answerLength,
   applyGradients,
@@ -34,7 +37,10 @@ export interface Committed {
   readonly applySeconds: number;
 }
 
-/** Why a training round cannot update the weights: its loss or gradient is not finite. Its metrics may be NaN or infinite. */
+/**
+ * Why a training round cannot update the weights: its loss or gradient is not finite. Its metrics
+ * may be NaN or infinite.
+ */
 export interface NotFinite extends Pick<Committed, 'phase' | 'loss' | 'metrics' | 'networks'> {
   readonly reason: string;
 }
@@ -68,42 +74,75 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
   const trainedLength = manifests.reduce((total, manifest) => total + manifest.length, 0);
   const batch = options.batches.at(cursor);
   const poisson = batch?.poisson;
-  if (options.run.privacy !== undefined && batch !== undefined && poisson === undefined) throw new Error('a private run has no sampler');
+  if (options.run.privacy !== undefined && batch !== undefined && poisson === undefined)
+    throw new Error('a private run has no sampler');
   const sizes = shardSizes(poisson?.ids.length ?? batchSize, shardCount);
   const sum = createTreeSum(shardCount, pool, roundedPart(wire, manifests), threads);
   const outcomes: ShardOutcome[] = Array.from({ length: shardCount });
   let reduceMs = 0;
 
   return {
-    /** Number of elements in each array that a worker answers with: gradients, then batch statistics. */
+    /**
+     * Number of elements in each array that a worker answers with: gradients, then batch
+     * statistics.
+     */
     length,
     /** What workers are told of the batch of a private run. */
     poisson: poisson && { samples: poisson.ids.length, seed: poisson.seed },
-    /** Returns what the phase reads of these shards' samples, in shard order. The next call may overwrite them. */
-    samples: (shards: readonly number[]): Uint8Array => gatherShards(batch, shards, options.run, sampleMemory),
-    /** Adds a worker's answer to the sum of gradients, and notes its losses. `flats` must stay as they are until `detach` or `commit`. */
-    *accept(nodes: readonly TreeNode[], flats: readonly Float32Array[], results: readonly ShardOutcome[]): Chunked<void> {
+    /**
+     * Returns what the phase reads of these shards' samples, in shard order. The next call may
+     * overwrite them.
+     */
+    samples: (shards: readonly number[]): Uint8Array =>
+      gatherShards(batch, shards, options.run, sampleMemory),
+    /**
+     * Adds a worker's answer to the sum of gradients, and notes its losses. `flats` must stay as
+     * they are until `detach` or `commit`.
+     */
+    *accept(
+      nodes: readonly TreeNode[],
+      flats: readonly Float32Array[],
+      results: readonly ShardOutcome[],
+    ): Chunked<void> {
       const startMs = nowMs();
       for (const [index, node] of nodes.entries()) yield* sum.add(node, flats[index]!);
       for (const outcome of results) outcomes[outcome.shard] = outcome;
       reduceMs += nowMs() - startMs;
     },
-    /** Copies sums of gradients that lie in the memory of a worker, which may write there once it has the next WORK. */
+    /**
+     * Copies sums of gradients that lie in the memory of a worker, which may write there once it
+     * has the next WORK.
+     */
     detach: sum.detach,
-    /** Updates the weights, once the gradients of all shards have arrived: checks, clips and applies the gradient. */
+    /**
+     * Updates the weights, once the gradients of all shards have arrived: checks, clips and applies
+     * the gradient.
+     */
     *commit({ isBeingSent, ...how }: CommitOptions): Chunked<Committed | NotFinite> {
       const startMs = nowMs();
       const { factor, ...stats } = batchStats(outcomes, sizes);
       const gradient = sum.total()!;
       if (poisson !== undefined) yield* poisson.privatize(gradient.subarray(0, trainedLength));
-      const beforeChange = (network: Network): Chunked<void> => prepareToChange(network, isBeingSent, threads);
-      const options = { ...how, step: cursor.step, factor: poisson === undefined ? factor : 1, threads, beforeChange };
+      const beforeChange = (network: Network): Chunked<void> =>
+        prepareToChange(network, isBeingSent, threads);
+      const options = {
+        ...how,
+        step: cursor.step,
+        factor: poisson === undefined ? factor : 1,
+        threads,
+        beforeChange,
+      };
       // The loss has no noise, so it may decide nothing in a private run.
       const updated =
-        Number.isFinite(stats.loss) || poisson !== undefined ? yield* applyGradients(networks, recipe, gradient, options) : undefined;
+        Number.isFinite(stats.loss) || poisson !== undefined
+          ? yield* applyGradients(networks, recipe, gradient, options)
+          : undefined;
       pool.give(gradient);
       if (updated !== undefined) {
-        const seconds = { reduceSeconds: reduceMs / 1000, applySeconds: (nowMs() - startMs) / 1000 };
+        const seconds = {
+          reduceSeconds: reduceMs / 1000,
+          applySeconds: (nowMs() - startMs) / 1000,
+        };
         return { phase: phase.name, ...stats, networks: updated, ...seconds };
       }
       return notFinite({ phase: phase.name, ...stats }, networks, cursor.step);
@@ -111,7 +150,10 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
   };
 }
 
-/** Returns the samples of these shards of a batch, for which it may use `memory`. None for a phase that reads no data. */
+/**
+ * Returns the samples of these shards of a batch, for which it may use `memory`. None for a phase
+ * that reads no data.
+ */
 export function gatherShards(
   batch: Batch | undefined,
   shards: readonly number[],
@@ -120,19 +162,33 @@ export function gatherShards(
 ): Uint8Array {
   if (batch === undefined || shards.length === 0) return memory.subarray(0, 0);
   const samples = batch.poisson?.ids.length ?? run.batchSize;
-  const [sizes, starts] = [shardSizes(samples, run.shardCount), shardStarts(samples, run.shardCount)];
+  const [sizes, starts] = [
+    shardSizes(samples, run.shardCount),
+    shardStarts(samples, run.shardCount),
+  ];
   return batch.gather(
     shards.map((shard) => ({ start: starts[shard]!, end: starts[shard]! + sizes[shard]! })),
     memory,
   );
 }
 
-function notFinite(stats: Pick<Committed, 'phase' | 'loss' | 'metrics'>, networks: readonly Network[], step: number): NotFinite {
+function notFinite(
+  stats: Pick<Committed, 'phase' | 'loss' | 'metrics'>,
+  networks: readonly Network[],
+  step: number,
+): NotFinite {
   const where = `step ${step + 1}, phase ${stats.phase}`;
   const isLossFinite = Number.isFinite(stats.loss);
-  const reason = isLossFinite ? `The gradient of ${where} is not finite.` : `The loss of ${where} is ${stats.loss}.`;
+  const reason = isLossFinite
+    ? `The gradient of ${where} is not finite.`
+    : `The loss of ${where} is ${stats.loss}.`;
   const unchanged = networks.map(({ name, optimizer }): UpdatedNetwork => {
-    return { name, gradientNorm: NaN, updateNorm: undefined, learningRate: optimizer.rateAt?.(step) };
+    return {
+      name,
+      gradientNorm: NaN,
+      updateNorm: undefined,
+      learningRate: optimizer.rateAt?.(step),
+    };
   });
   return { ...stats, networks: unchanged, reason };
 }

@@ -1,18 +1,24 @@
-/** Rounded weights are packed into the same memory in every round, unless a message may still be read from it. */
+/**
+ * Rounded weights are packed into the same memory in every round, unless a message may still be
+ * read from it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { atOnce, inlineCarrier } from '@lockstep/shared';
 import { createRoundedWeights } from './rounded-weights.ts';
 
 const length = 100_003;
-const weightsOf = (version: number) => Float32Array.from({ length }, (_, index) => Math.sin(index + version));
+const weightsOf = (version: number) =>
+  Float32Array.from({ length }, (_, index) => Math.sin(index + version));
 
 function framesOf(copy: ReturnType<typeof createRoundedWeights>, version: number) {
-  return atOnce(inlineCarrier.pack([{ ...atOnce(copy.of(weightsOf(version))), key: '', version }])).frames;
+  return atOnce(inlineCarrier.pack([{ ...atOnce(copy.of(weightsOf(version))), key: '', version }]))
+    .frames;
 }
 
 for (const format of ['bf16', 'int8'] as const) {
-  const fresh = (version: number) => Buffer.concat(framesOf(createRoundedWeights(length, format), version));
+  const fresh = (version: number) =>
+    Buffer.concat(framesOf(createRoundedWeights(length, format), version));
 
   test(`${format}: no round takes new memory`, () => {
     const copy = createRoundedWeights(length, format);

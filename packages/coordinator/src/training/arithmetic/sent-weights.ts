@@ -1,22 +1,49 @@
-/** The weights as messages carry them, and what keeps those messages whole when the weights change. */
-import { copyWith, oneThread, type Chunked, type ShortFormat, type Threads } from '@lockstep/shared';
+/**
+ * The weights as messages carry them, and what keeps those messages whole when the weights change.
+ */
+import {
+  copyWith,
+  oneThread,
+  type Chunked,
+  type ShortFormat,
+  type Threads,
+} from '@lockstep/shared';
 import type { Network } from './model.ts';
 import { createRoundedWeights, type RoundedWeights } from './rounded-weights.ts';
 
-/** The weights as messages carry them: a copy where memory is shared. Otherwise ZeroMQ reads the weights themselves after `send`. */
+/**
+ * The weights as messages carry them: a copy where memory is shared. Otherwise ZeroMQ reads the
+ * weights themselves after `send`.
+ */
 export function* weightsToSend(network: Network, threads = oneThread): Chunked<Float32Array> {
-  // Checksums are remembered by view (`kernels/checksum.ts`), so each version gets a view of its own.
-  network.sent ??= network.shared === undefined ? network.weights.subarray() : yield* copyWith(threads, network.weights);
+  // Checksums are remembered by view (`kernels/checksum.ts`), so each version gets a view of its
+  // own.
+  network.sent ??=
+    network.shared === undefined
+      ? network.weights.subarray()
+      : yield* copyWith(threads, network.weights);
   return network.sent;
 }
 
 /** The weights as messages carry them in a short format. */
-export function roundedWeights(network: Network, format: ShortFormat): ReturnType<RoundedWeights['of']> {
-  return (network.rounded ??= createRoundedWeights(network.weights.length, format)).of(network.weights);
+export function roundedWeights(
+  network: Network,
+  format: ShortFormat,
+): ReturnType<RoundedWeights['of']> {
+  return (network.rounded ??= createRoundedWeights(network.weights.length, format)).of(
+    network.weights,
+  );
 }
 
-/** To be called before a network's weights change. `isBeingSent`: ZeroMQ may still read them for a message, so a copy takes their place. */
-export function* prepareToChange(network: Network, isBeingSent: boolean, threads: Threads): Chunked<void> {
+/**
+ * To be called before a network's weights change. `isBeingSent`: ZeroMQ may still read them for a
+ * message, so a copy takes their place.
+ */
+export function* prepareToChange(
+  network: Network,
+  isBeingSent: boolean,
+  threads: Threads,
+): Chunked<void> {
   const { shared, sent, weights } = network;
   if (shared !== undefined) shared.changes();
   else if (isBeingSent && sent !== undefined) network.weights = yield* copyWith(threads, weights);

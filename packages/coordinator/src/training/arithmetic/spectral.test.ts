@@ -12,7 +12,16 @@ const manifest: Manifest = {
   length: 8,
   topology: {},
   state: {
-    parameters: [{ name: 'score/kernel/u', shape: [2], offset: 0, initializer, momentum: 0, normalizes: 'score/kernel' }],
+    parameters: [
+      {
+        name: 'score/kernel/u',
+        shape: [2],
+        offset: 0,
+        initializer,
+        momentum: 0,
+        normalizes: 'score/kernel',
+      },
+    ],
     length: 2,
   },
 };
@@ -21,7 +30,10 @@ test('kernels are divided by their largest singular value, everything else stays
   const weights = Float32Array.of(0, 4, 0, 0, 0.5, 0, 7, 8);
   const before = weights.slice();
   // The singular values are 4 and 0.5, with the unit vectors on the right.
-  assert.deepEqual([...effectiveWeights(manifest, weights, Float32Array.of(0, 1))], [0, 1, 0, 0, 0.125, 0, 7, 8]);
+  assert.deepEqual(
+    [...effectiveWeights(manifest, weights, Float32Array.of(0, 1))],
+    [0, 1, 0, 0, 0.125, 0, 7, 8],
+  );
   assert.deepEqual(weights, before);
 });
 

@@ -1,10 +1,14 @@
 /**
- * For exports: kernels with spectral normalization, divided by their largest singular value. It is found by one power iteration, as in
- * training (worker, `networks/spectral-normalization.ts`), in float64 and rounded once.
+ * For exports: kernels with spectral normalization, divided by their largest singular value. It is
+ * found by one power iteration, as in training (worker, `networks/spectral-normalization.ts`), in
+ * float64 and rounded once.
  */
 import { elementCount, type Manifest } from '@lockstep/shared';
 
-/** The weights with spectral normalization applied: a copy in which kernels are divided, or `weights` itself if the network has none. */
+/**
+ * The weights with spectral normalization applied: a copy in which kernels are divided, or
+ * `weights` itself if the network has none.
+ */
 export function effectiveWeights(
   { parameters, state: layout }: Manifest,
   weights: Float32Array,
@@ -22,18 +26,23 @@ export function effectiveWeights(
   return divided;
 }
 
-/** The largest singular value of `matrix`, by one power iteration from `u`. The matrix has shape [rows, u.length], row-major. */
+/**
+ * The largest singular value of `matrix`, by one power iteration from `u`. The matrix has shape
+ * [rows, u.length], row-major.
+ */
 function largestSingularValue(matrix: Float32Array, u: Float32Array): number {
   const columns = u.length;
   const rows = matrix.length / columns;
   const v = new Float64Array(rows);
   for (let row = 0; row < rows; row += 1) {
-    for (let column = 0; column < columns; column += 1) v[row]! += matrix[row * columns + column]! * u[column]!;
+    for (let column = 0; column < columns; column += 1)
+      v[row]! += matrix[row * columns + column]! * u[column]!;
   }
   const norm = lengthOf(v);
   const image = new Float64Array(columns);
   for (let row = 0; row < rows; row += 1) {
-    for (let column = 0; column < columns; column += 1) image[column]! += (matrix[row * columns + column]! * v[row]!) / norm;
+    for (let column = 0; column < columns; column += 1)
+      image[column]! += (matrix[row * columns + column]! * v[row]!) / norm;
   }
   return lengthOf(image);
 }

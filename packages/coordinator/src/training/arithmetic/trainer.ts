@@ -1,4 +1,7 @@
-/** The numbers of a run: carries out the effects of the core that touch tensors, on the model and on the round under way. */
+/**
+ * The numbers of a run: carries out the effects of the core that touch tensors, on the model and on
+ * the round under way.
+ */
 import {
   answerLength,
   type Clock,
@@ -36,14 +39,20 @@ export interface TrainerOptions {
   readonly clock: Clock;
 }
 
-/** Pictures that a `generate` task is given: for a classifier to describe in `width` numbers each, or one to start from. */
+/**
+ * Pictures that a `generate` task is given: for a classifier to describe in `width` numbers each,
+ * or one to start from.
+ */
 export interface Described {
   /** The bytes of the pictures, filled up to whole float32. */
   readonly samples: Uint8Array;
   readonly width: number | undefined;
 }
 
-/** How often the norm of an update is measured, on one thread, and the greatest share of the time that this takes. */
+/**
+ * How often the norm of an update is measured, on one thread, and the greatest share of the time
+ * that this takes.
+ */
 const [measureEveryMs, measureShare] = [5000, 1 / 50];
 
 export type Trainer = ReturnType<typeof createTrainer>;
@@ -58,7 +67,8 @@ export function createTrainer(options: TrainerOptions) {
   let round: Round | undefined;
   let pool: FlatPool | undefined;
   /** The buffer in which the samples of each WORK are gathered in turn. */
-  const sampleMemory = described?.samples ?? new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
+  const sampleMemory =
+    described?.samples ?? new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
   /** When the norm of a phase's next update is measured, by the index of the phase. */
   const measureDueMs = new Map<number, number>();
 
@@ -73,7 +83,19 @@ export function createTrainer(options: TrainerOptions) {
       if (effect.evaluation !== undefined) evaluation!.begin(effect.evaluation);
       if (effect.task !== 'gradient' || effect.isLent) return;
       pool ??= createSumPool(plan, model!);
-      round = beginRound({ recipe, batches, run: plan.run, model: model!, sampleMemory, pool, threads, nowMs: clock.nowMs }, effect.cursor);
+      round = beginRound(
+        {
+          recipe,
+          batches,
+          run: plan.run,
+          model: model!,
+          sampleMemory,
+          pool,
+          threads,
+          nowMs: clock.nowMs,
+        },
+        effect.cursor,
+      );
     },
     sampleMemory,
     poisson: () => round?.poisson,
@@ -83,50 +105,92 @@ export function createTrainer(options: TrainerOptions) {
       if (task === 'evaluate') return evaluation!.samples(shards, sampleMemory);
       return round?.samples(shards) ?? described?.samples ?? noSamples;
     },
-    /** The samples of these shards of a round that is handed out in a loan, once `batches.until` has them. */
-    samplesAt: (cursor: Cursor, shards: readonly number[]): Uint8Array => gatherShards(batches.at(cursor), shards, plan.run, sampleMemory),
+    /**
+     * The samples of these shards of a round that is handed out in a loan, once `batches.until` has
+     * them.
+     */
+    samplesAt: (cursor: Cursor, shards: readonly number[]): Uint8Array =>
+      gatherShards(batches.at(cursor), shards, plan.run, sampleMemory),
     takeBack: ({ payload, ...effect }: Do<'take-back'>): Chunked<void> =>
       takeBack(model!, { ...effect, flats: payload as readonly Float32Array[] }, threads),
-    /** Copies sums that lie in the memory of a worker, which may write there once it has the next WORK. */
+    /**
+     * Copies sums that lie in the memory of a worker, which may write there once it has the next
+     * WORK.
+     */
     *detach(): Chunked<void> {
       if (round !== undefined) yield* round.detach();
     },
-    /** Lengths of the arrays with which a worker answers the task under way. `nodes`: the number of its sums of gradients. */
+    /**
+     * Lengths of the arrays with which a worker answers the task under way. `nodes`: the number of
+     * its sums of gradients.
+     */
     answerLengths(task: TaskKind, nodes: number): number[] {
       if (task === 'gradient') return Array<number>(nodes).fill(round!.length);
       if (task === 'return') return returnLengths(model!);
       if (task === 'evaluate') return [];
-      return [plan.gridSamples * (described?.width ?? plan.writing?.length ?? elementCount(sampleInput(recipe)!.spec.shape))];
+      return [
+        plan.gridSamples *
+          (described?.width ??
+            plan.writing?.length ??
+            elementCount(sampleInput(recipe)!.spec.shape)),
+      ];
     },
-    /** Allocates memory for an array of a worker's answer. `accept` takes it over; otherwise `release` it. */
-    allocate: (length: number): Float32Array => (round === undefined ? new Float32Array(length) : pool!.take(length)),
+    /**
+     * Allocates memory for an array of a worker's answer. `accept` takes it over; otherwise
+     * `release` it.
+     */
+    allocate: (length: number): Float32Array =>
+      round === undefined ? new Float32Array(length) : pool!.take(length),
     release: (flat: Float32Array): void => pool?.give(flat),
-    /** Adds a worker's answer to the round or evaluation under way. Its arrays must stay as they are until `detach` or `commit`. */
+    /**
+     * Adds a worker's answer to the round or evaluation under way. Its arrays must stay as they are
+     * until `detach` or `commit`.
+     */
     *accept({ nodes, outcomes, payload }: Do<'accept'>): Chunked<void> {
       if (round === undefined) evaluation!.accept(outcomes);
       else yield* round.accept(nodes, payload as readonly Float32Array[], outcomes);
     },
-    *commit({ cursor: { phase }, isBeingSent, isNormInBlocks }: Do<'commit'>): Chunked<Committed | NotFinite> {
+    *commit({
+      cursor: { phase },
+      isBeingSent,
+      isNormInBlocks,
+    }: Do<'commit'>): Chunked<Committed | NotFinite> {
       const startMs = clock.nowMs();
       const isMeasured = startMs >= (measureDueMs.get(phase) ?? -Infinity);
       const committed = yield* round!.commit({ isMeasured, isBeingSent, isNormInBlocks });
-      if (isMeasured) measureDueMs.set(phase, startMs + Math.max(measureEveryMs, (clock.nowMs() - startMs) / measureShare));
+      if (isMeasured)
+        measureDueMs.set(
+          phase,
+          startMs + Math.max(measureEveryMs, (clock.nowMs() - startMs) / measureShare),
+        );
       return committed;
     },
-    /** Ends a batch of an evaluation. Returns the evaluation's results, once its last batch is complete. */
-    tally: ({ isLast, step }: Do<'tally'>): EvaluationLine | undefined => evaluation!.complete(isLast, step),
-    /** Resolves when the samples that are needed at this cursor are in memory, those of an evaluation too; undefined if they are. */
+    /**
+     * Ends a batch of an evaluation. Returns the evaluation's results, once its last batch is
+     * complete.
+     */
+    tally: ({ isLast, step }: Do<'tally'>): EvaluationLine | undefined =>
+      evaluation!.complete(isLast, step),
+    /**
+     * Resolves when the samples that are needed at this cursor are in memory, those of an
+     * evaluation too; undefined if they are.
+     */
     until(next: Cursor): Promise<void> | undefined {
       const [samples, evaluated] = [batches.until(next), evaluation?.untilFirst(next)];
-      return samples === undefined || evaluated === undefined ? (samples ?? evaluated) : Promise.all([samples, evaluated]).then(() => {});
+      return samples === undefined || evaluated === undefined
+        ? (samples ?? evaluated)
+        : Promise.all([samples, evaluated]).then(() => {});
     },
-    untilAfter: (tallied: EvaluationBatch): Promise<void> | undefined => evaluation!.untilAfter(tallied),
+    untilAfter: (tallied: EvaluationBatch): Promise<void> | undefined =>
+      evaluation!.untilAfter(tallied),
   };
 }
 
 function createSumPool({ run, phases }: Plan, model: Model): FlatPool {
   // One more than wait in the tree: the next to arrive.
   const count = Math.ceil(run.shardCount / 2) + 1;
-  const longest = Math.max(...phases.map(({ updates }) => answerLength(updates.map((name) => model.get(name)!.manifest))));
+  const longest = Math.max(
+    ...phases.map(({ updates }) => answerLength(updates.map((name) => model.get(name)!.manifest))),
+  );
   return createFlatPool(count, createArena(count, longest), longest);
 }

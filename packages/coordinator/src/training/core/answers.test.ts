@@ -9,7 +9,11 @@ test('what a worker sent makes no refusal longer than a message may be', () => {
   const state = create({ workersWanted: 1 });
   join(state, 'a');
   const outcomes = Array.from({ length: 4096 }, () => ({ shard: 2 ** 40, loss: 1, metrics: {} }));
-  const effects = step(state, { ...(result(state, 'a', [0, 1, 2, 3]) as Extract<Event, { type: 'result' }>), outcomes }, 1);
+  const effects = step(
+    state,
+    { ...(result(state, 'a', [0, 1, 2, 3]) as Extract<Event, { type: 'result' }>), outcomes },
+    1,
+  );
   assert.deepEqual(
     refusals(effects).map(({ reason }) => reason.length),
     [2000],
@@ -18,9 +22,16 @@ test('what a worker sent makes no refusal longer than a message may be', () => {
 
 test('a result of an evaluation without metrics of its shards sends the worker away', () => {
   const evaluate = { everySteps: 1, evaluations: [{ name: 'test', samples: 8 }] };
-  const state = create({ workersWanted: 1, evaluate }, { evaluation: { evaluation: 0, start: 0, count: 8 } });
+  const state = create(
+    { workersWanted: 1, evaluate },
+    { evaluation: { evaluation: 0, start: 0, count: 8 } },
+  );
   join(state, 'a');
-  const effects = step(state, { ...result(state, 'a', [0, 1, 2, 3], {}, 'evaluate'), outcomes: [] } as Event, 0);
+  const effects = step(
+    state,
+    { ...result(state, 'a', [0, 1, 2, 3], {}, 'evaluate'), outcomes: [] } as Event,
+    0,
+  );
   assert.match(JSON.stringify(effects[0]), /its losses are of shards {2}instead of 0,1,2,3/);
 });
 
@@ -51,7 +62,13 @@ test('refuses a worker whose result covers other shards than it was assigned', (
   const state = create();
   join(state, 'a', 'b');
   const effects = step(state, result(state, 'a', [0, 1, 2, 3]), 0);
-  assert.deepEqual(kinds(effects), ['refuse', 'worker-refused', 'worker-left', 'shards-reassigned', 'count-reassigned']);
+  assert.deepEqual(kinds(effects), [
+    'refuse',
+    'worker-refused',
+    'worker-left',
+    'shards-reassigned',
+    'count-reassigned',
+  ]);
   assert.match(JSON.stringify(effects), /covers shards 0,1,2,3 instead of 0,1/);
 });
 
@@ -59,9 +76,22 @@ test('a worker that lacks weights gets them with the work again, a bounded numbe
   const state = create();
   join(state, 'a', 'b');
   const need = (): Effect[] =>
-    step(state, { type: 'need', from: 'a', ...fence(state, 'a'), workId: state.workers.get('a')!.work!.id, networks: ['generator'] }, 0);
+    step(
+      state,
+      {
+        type: 'need',
+        from: 'a',
+        ...fence(state, 'a'),
+        workId: state.workers.get('a')!.work!.id,
+        networks: ['generator'],
+      },
+      0,
+    );
   const [again] = need();
-  assert.deepEqual(again?.do === 'assign' && { shards: again.shards, sends: again.sends }, { shards: [0, 1], sends: ['generator'] });
+  assert.deepEqual(again?.do === 'assign' && { shards: again.shards, sends: again.sends }, {
+    shards: [0, 1],
+    sends: ['generator'],
+  });
   need();
   need();
   assert.equal(kinds(need())[0], 'refuse');
@@ -73,18 +103,29 @@ test('tensors that were damaged on their way are counted and asked for again, a 
   const damaged = (direction: 'sent' | 'received'): Effect[] => {
     const { id } = state.workers.get('a')!.work!;
     const networks = direction === 'sent' ? ['generator'] : [];
-    return step(state, { type: 'need', from: 'a', ...fence(state, 'a'), workId: id, networks, damaged: direction }, 0);
+    return step(
+      state,
+      { type: 'need', from: 'a', ...fence(state, 'a'), workId: id, networks, damaged: direction },
+      0,
+    );
   };
   const [counted, again] = damaged('received');
   assert.deepEqual(counted, { do: 'count-damaged', direction: 'received' });
-  assert.deepEqual(again?.do === 'assign' && { shards: again.shards, sends: again.sends }, { shards: [0, 1], sends: [] });
+  assert.deepEqual(again?.do === 'assign' && { shards: again.shards, sends: again.sends }, {
+    shards: [0, 1],
+    sends: [],
+  });
   assert.deepEqual(kinds(damaged('sent')), ['count-damaged', 'assign']);
   // A whole answer clears the count.
   step(state, result(state, 'a', [0, 1]), 0);
   step(state, result(state, 'b', [2, 3]), 0);
   step(state, { type: 'committed' }, 0);
-  for (const direction of ['sent', 'received', 'sent'] as const) assert.deepEqual(kinds(damaged(direction)), ['count-damaged', 'assign']);
+  for (const direction of ['sent', 'received', 'sent'] as const)
+    assert.deepEqual(kinds(damaged(direction)), ['count-damaged', 'assign']);
   const last = damaged('received');
   assert.deepEqual(kinds(last).slice(0, 2), ['count-damaged', 'refuse']);
-  assert.match(JSON.stringify(last[1]), /Tensors arrived damaged 4 times in a row\. Check the network/);
+  assert.match(
+    JSON.stringify(last[1]),
+    /Tensors arrived damaged 4 times in a row\. Check the network/,
+  );
 });

@@ -1,4 +1,7 @@
-/** What follows from a RESULT. Messages that do not match the state of the core are dropped and counted here (invariant I3). */
+/**
+ * What follows from a RESULT. Messages that do not match the state of the core are dropped and
+ * counted here (invariant I3).
+ */
 import { cover, isNode, nodeKey, type PeerId, shardsUnder } from '@lockstep/shared';
 import { auditOf, unassign } from './audit.ts';
 import type { Event } from './events.ts';
@@ -12,8 +15,14 @@ import { confirm } from './verdicts.ts';
 type Fenced = Extract<Event, { from: PeerId }>;
 type Result = Extract<Event, { type: 'result' }>;
 
-/** Why a worker's message must be ignored; undefined if it counts. READY, READ and LEAVE may come in any round. */
-export function dropReasonOf({ plan, workers, cursor, task, loan }: State, event: Fenced): DropReason | undefined {
+/**
+ * Why a worker's message must be ignored; undefined if it counts. READY, READ and LEAVE may come in
+ * any round.
+ */
+export function dropReasonOf(
+  { plan, workers, cursor, task, loan }: State,
+  event: Fenced,
+): DropReason | undefined {
   if (event.runId !== plan.runId) return 'other-run';
   if (event.term !== plan.term) return 'other-term';
   const worker = workers.get(event.from);
@@ -22,7 +31,8 @@ export function dropReasonOf({ plan, workers, cursor, task, loan }: State, event
   if (event.type === 'report' || event.type === 'stopped') {
     const { replica } = worker;
     if (replica?.isTraining !== true || event.loan !== replica.loan) return 'unasked';
-    return event.type === 'stopped' || (event.round === replica.round && event.round < (loan?.fed.round ?? Infinity))
+    return event.type === 'stopped' ||
+      (event.round === replica.round && event.round < (loan?.fed.round ?? Infinity))
       ? undefined
       : 'other-round';
   }
@@ -38,7 +48,8 @@ export function senderOf(state: State, event: Fenced): Worker | undefined {
   const reason = dropReasonOf(state, event);
   if (reason === undefined) return state.workers.get(event.from)!;
   state.effects.push({ do: 'count-dropped', reason });
-  // The worker believes that it takes part, but it timed out, or the coordinator was restarted. After BYE it says HELLO again.
+  // The worker believes that it takes part, but it timed out, or the coordinator was restarted.
+  // After BYE it says HELLO again.
   if (reason === 'unknown-worker' || reason === 'other-term') dismiss(state, event.from, '');
   return undefined;
 }
@@ -53,7 +64,8 @@ export function takeResult(state: State, event: Result): void {
   const task = state.task!;
   const { shards } = worker.work!;
   const fault = faultOf(event, shards, task.shards.length);
-  if (fault !== undefined) return refuse(state, event.from, 'compute-failed', `Its result was unusable: ${fault}.`);
+  if (fault !== undefined)
+    return refuse(state, event.from, 'compute-failed', `Its result was unusable: ${fault}.`);
   worker.needRequests = 0;
   noteInTime(worker);
   const { peer } = worker;
@@ -74,12 +86,19 @@ export function takeResult(state: State, event: Result): void {
   measureAndRelease(state, worker, event);
   const { nodes, outcomes, payload } = event;
   if (task.kind === 'generate') task.generated = payload;
-  else if (task.kind === 'return') state.loan!.returned = { payload, reports: worker.replica!.reports };
+  else if (task.kind === 'return')
+    state.loan!.returned = { payload, reports: worker.replica!.reports };
   else state.effects.push({ do: 'accept', nodes, outcomes, payload });
 }
 
-/** The worker whose answer comes too late, since others have completed its WORK: the answer is dropped, but it may be given work again. */
-export function lateWorker(state: State, event: Extract<Event, { workId: number }>): Worker | undefined {
+/**
+ * The worker whose answer comes too late, since others have completed its WORK: the answer is
+ * dropped, but it may be given work again.
+ */
+export function lateWorker(
+  state: State,
+  event: Extract<Event, { workId: number }>,
+): Worker | undefined {
   const reason = dropReasonOf(state, event);
   if (reason !== 'superseded' && reason !== 'other-round') return undefined;
   const worker = state.workers.get(event.from)!;
@@ -93,20 +112,39 @@ function measureAndRelease(state: State, worker: Worker, { task, computeSeconds 
   const answerMs = state.nowMs - sinceMs;
   learn(state.pace, worker.pace, { kind, msPerShard: answerMs / size, counts });
   const times = { answerSeconds: answerMs / 1000, computeSeconds };
-  state.effects.push({ do: 'measure', worker: worker.name, task, phase: kind, shards: size, ...times, counts });
+  state.effects.push({
+    do: 'measure',
+    worker: worker.name,
+    task,
+    phase: kind,
+    shards: size,
+    ...times,
+    counts,
+  });
   worker.work = undefined;
 }
 
-/** What is wrong with a worker's result; undefined if it is sound. It must cover exactly the shards that were assigned, each once. */
-function faultOf({ task, nodes, outcomes }: Result, shards: readonly number[], shardCount: number): string | undefined {
+/**
+ * What is wrong with a worker's result; undefined if it is sound. It must cover exactly the shards
+ * that were assigned, each once.
+ */
+function faultOf(
+  { task, nodes, outcomes }: Result,
+  shards: readonly number[],
+  shardCount: number,
+): string | undefined {
   if (task === 'generate' || task === 'return') return undefined;
   if (task === 'gradient') {
-    if (!nodes.every((node) => isNode(node, shardCount))) return 'it names subtrees that do not exist';
+    if (!nodes.every((node) => isNode(node, shardCount)))
+      return 'it names subtrees that do not exist';
     const subtrees = cover(shards, shardCount);
-    if (nodes.length !== subtrees.length) return `it has sums of ${nodes.length} subtrees instead of ${subtrees.length}`;
+    if (nodes.length !== subtrees.length)
+      return `it has sums of ${nodes.length} subtrees instead of ${subtrees.length}`;
     if (nodes.map(nodeKey).join() !== subtrees.map(nodeKey).join())
       return `it covers shards ${nodes.flatMap((node) => shardsUnder(node, shardCount)).join()} instead of ${shards.join()}`;
   }
   const judged = outcomes.map(({ shard }) => shard).join();
-  return judged === shards.join() ? undefined : `its losses are of shards ${judged} instead of ${shards.join()}`;
+  return judged === shards.join()
+    ? undefined
+    : `its losses are of shards ${judged} instead of ${shards.join()}`;
 }

@@ -17,7 +17,11 @@ test('commits when every shard is in, and sends only what the commit changed', (
   const state = create();
   join(state, 'a', 'b');
   assert.deepEqual(kinds(step(state, result(state, 'b', [2, 3]), 0)), ['measure', 'accept']);
-  assert.deepEqual(kinds(step(state, result(state, 'a', [0, 1]), 0)), ['measure', 'accept', 'commit']);
+  assert.deepEqual(kinds(step(state, result(state, 'a', [0, 1]), 0)), [
+    'measure',
+    'accept',
+    'commit',
+  ]);
   const effects = step(state, { type: 'committed' }, 0);
   assert.deepEqual(assignedIn(effects), { a: [0, 1], b: [2, 3] });
   const assigned = effects.find((effect) => effect.do === 'assign')!;
@@ -32,7 +36,11 @@ test('reassigns the shards of a lost worker, to whichever worker is idle first',
   assert.deepEqual(kinds(lost), ['worker-left', 'shards-reassigned', 'count-reassigned']);
   const effects = step(state, result(state, 'b', [2, 3]), 0);
   assert.deepEqual(assignedIn(effects), { b: [0, 1] });
-  assert.deepEqual(kinds(step(state, result(state, 'b', [0, 1]), 0)), ['measure', 'accept', 'commit']);
+  assert.deepEqual(kinds(step(state, result(state, 'b', [0, 1]), 0)), [
+    'measure',
+    'accept',
+    'commit',
+  ]);
 });
 
 test('a late worker gets waiting shards at once, or takes part from the next round', () => {
@@ -47,6 +55,8 @@ test('workers beyond the shards are spares, and the record says which flag would
   const state = create({ workersWanted: 5 });
   const effects = join(state, 'a', 'b', 'c', 'd', 'e');
   assert.deepEqual(assignedIn(effects), { a: [0], b: [1], c: [2], d: [3] });
-  const start = effects.find((effect) => effect.do === 'record' && effect.entry.event === 'training');
+  const start = effects.find(
+    (effect) => effect.do === 'record' && effect.entry.event === 'training',
+  );
   assert.match(JSON.stringify(start), /1 of them is a hot spare; --shards 5 would use all/);
 });

@@ -1,4 +1,7 @@
-/** Which worker computes which shards: the first time, and a second time if the first is late or audited. */
+/**
+ * Which worker computes which shards: the first time, and a second time if the first is late or
+ * audited.
+ */
 import { assignShards, evaluationShards } from '@lockstep/shared';
 import { beginAudit, endAuditsOfOne, shardsToAudit } from './audit.ts';
 import type { TaskKind } from './events.ts';
@@ -6,18 +9,28 @@ import { idleWorkers, lateAfterMs, lateShards } from './pace.ts';
 import type { ShardState, State, Worker } from './state.ts';
 import { versionsOfTask } from './versions.ts';
 
-/** Begins the next task: the next batch of an evaluation, else the grid of pictures that is due, else the round of training. */
+/**
+ * Begins the next task: the next batch of an evaluation, else the grid of pictures that is due,
+ * else the round of training.
+ */
 export function beginTask(state: State): void {
   const { evaluation, gridDue, cursor, plan } = state;
   const { shardCount } = plan.run;
-  if (evaluation !== undefined) createTask(state, 'evaluate', evaluationShards(evaluation.count, shardCount));
+  if (evaluation !== undefined)
+    createTask(state, 'evaluate', evaluationShards(evaluation.count, shardCount));
   else if (gridDue) createTask(state, 'generate', 1);
   else {
     createTask(state, 'gradient', shardCount);
     // A worker that computes a gradient frees its replica.
-    for (const worker of state.workers.values()) if (worker.replica?.isTraining === false) worker.replica = undefined;
+    for (const worker of state.workers.values())
+      if (worker.replica?.isTraining === false) worker.replica = undefined;
   }
-  state.effects.push({ do: 'begin', task: state.task!.kind, cursor, ...(evaluation === undefined ? {} : { evaluation }) });
+  state.effects.push({
+    do: 'begin',
+    task: state.task!.kind,
+    cursor,
+    ...(evaluation === undefined ? {} : { evaluation }),
+  });
 }
 
 /** Begins the task that ends a loan: one worker sends its replica. */
@@ -32,7 +45,10 @@ function createTask(state: State, kind: TaskKind, shardCount: number): void {
   state.task = { kind, shards, audits: [], ...times, generated: undefined };
 }
 
-/** Gives waiting shards to idle workers; then, to those that are still idle, shards that are audited or late. */
+/**
+ * Gives waiting shards to idle workers; then, to those that are still idle, shards that are audited
+ * or late.
+ */
 export function assign(state: State): void {
   const task = state.task!;
   endAuditsOfOne(state);
@@ -50,12 +66,18 @@ export function assign(state: State): void {
     task.lateAfterMs = lateAfterMs(state.pace, paceKind(state), task.largest);
   }
   for (const shards of shardsToAudit(state)) copy(state, shards);
-  for (const shards of lateShards(state)) if (copy(state, shards)) state.effects.push({ do: 'count-copied', shards: shards.length });
+  for (const shards of lateShards(state))
+    if (copy(state, shards)) state.effects.push({ do: 'count-copied', shards: shards.length });
 }
 
-/** Has shards computed by a second worker, the fastest idle one that may compute them; false if there is none. */
+/**
+ * Has shards computed by a second worker, the fastest idle one that may compute them; false if
+ * there is none.
+ */
 function copy(state: State, shards: readonly number[]): boolean {
-  const [fastest] = idleWorkers(state, shards).toSorted((a, b) => a.pace.slowness - b.pace.slowness);
+  const [fastest] = idleWorkers(state, shards).toSorted(
+    (a, b) => a.pace.slowness - b.pace.slowness,
+  );
   if (fastest !== undefined) order(state, fastest, shards);
   return fastest !== undefined;
 }
@@ -68,7 +90,9 @@ function order(state: State, worker: Worker, shards: readonly number[]): void {
   for (const shard of shards) task.shards[shard] = 'assigned';
   task.largest = Math.max(task.largest, shards.length);
   const versions = versionsOfTask(state);
-  const sends = plan.networks.filter((network) => network in versions && worker.holds[network] !== versions[network]);
+  const sends = plan.networks.filter(
+    (network) => network in versions && worker.holds[network] !== versions[network],
+  );
   const held = sends.filter((network) => worker.holds[network] !== undefined);
   Object.assign(worker.holds, versions);
   const workId = state.nextWorkId;
@@ -76,21 +100,35 @@ function order(state: State, worker: Worker, shards: readonly number[]): void {
   worker.deadlineMs = nowMs + answerTimeoutMs(state);
   worker.work = { id: workId, kind: paceKind(state), size: shards.length, shards, sinceMs: nowMs };
   // Workers cannot know the batches of a private run.
-  const hasData = worker.hasData && plan.run.privacy === undefined && task.kind === 'gradient' && plan.phases[cursor.phase]!.readsData;
+  const hasData =
+    worker.hasData &&
+    plan.run.privacy === undefined &&
+    task.kind === 'gradient' &&
+    plan.phases[cursor.phase]!.readsData;
   const message = { workId, task: task.kind, shards, versions, sends } as const;
   state.effects.push({ do: 'assign', to, seat, cursor, evaluation, hasData, held, ...message });
 }
 
-/** How many times longer than other answers texts may take: the model runs once for each token, and all texts are one answer. */
+/**
+ * How many times longer than other answers texts may take: the model runs once for each token, and
+ * all texts are one answer.
+ */
 const timesForTexts = 10;
 
 function answerTimeoutMs({ plan, task }: State): number {
-  return plan.workerTimeoutMs * (task!.kind === 'generate' && plan.writing !== undefined ? timesForTexts : 1);
+  return (
+    plan.workerTimeoutMs *
+    (task!.kind === 'generate' && plan.writing !== undefined ? timesForTexts : 1)
+  );
 }
 
-/** A number for each phase, for pictures, for each evaluation and for returns, by which the usual times of workers are kept. */
+/**
+ * A number for each phase, for pictures, for each evaluation and for returns, by which the usual
+ * times of workers are kept.
+ */
 function paceKind({ plan, cursor, evaluation, task }: State): number {
   if (task!.kind === 'gradient') return cursor.phase;
-  if (task!.kind === 'return') return plan.phases.length + 1 + (plan.evaluate?.evaluations.length ?? 0);
+  if (task!.kind === 'return')
+    return plan.phases.length + 1 + (plan.evaluate?.evaluations.length ?? 0);
   return plan.phases.length + (task!.kind === 'generate' ? 0 : 1 + evaluation!.evaluation);
 }

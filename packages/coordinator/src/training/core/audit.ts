@@ -1,27 +1,39 @@
 /**
- * Audits: WORKs that a second worker computes too. What follows from their answers is in `verdicts.ts`.
+ * Audits: WORKs that a second worker computes too. What follows from their answers is in
+ * `verdicts.ts`.
  *
- * An answer counts once two workers of different names have given the same, by its hash. Where two differ, a third decides; where there is
- * none, each computes once more. Whole WORKs are audited, since what is compared is what workers send: sums over subtrees.
+ * An answer counts once two workers of different names have given the same, by its hash. Where two
+ * differ, a third decides; where there is none, each computes once more. Whole WORKs are audited,
+ * since what is compared is what workers send: sums over subtrees.
  */
 import { sequence, streams, uniform } from '@lockstep/shared';
 import { readyWorkers, shardsOwed, type State, type Task, type Worker } from './state.ts';
 
 export interface Audit {
   readonly shards: readonly number[];
-  /** Hashes of workers' results for these shards so far, by the worker's name: a machine that joins again is no second opinion. */
+  /**
+   * Hashes of workers' results for these shards so far, by the worker's name: a machine that joins
+   * again is no second opinion.
+   */
   readonly answers: Map<string, string[]>;
 }
 
-/** How many times one worker may compute the same audited shards. The second time it can correct an error that was an accident. */
+/**
+ * How many times one worker may compute the same audited shards. The second time it can correct an
+ * error that was an accident.
+ */
 const maximumAnswers = 2;
 
-/** Whether a second worker checks the result of these shards. The first shard decides: so the audited share is always `auditRate`. */
+/**
+ * Whether a second worker checks the result of these shards. The first shard decides: so the
+ * audited share is always `auditRate`.
+ */
 function isChosen(state: State, shards: readonly number[]): boolean {
   const { plan, cursor, task, repeatedRound } = state;
   if (task?.kind !== 'gradient') return false;
   // A worker may be to blame for the gradient that was not finite.
-  if (repeatedRound === cursor.round && !plan.allowMixedNumerics) return readyWorkers(state).length > 1;
+  if (repeatedRound === cursor.round && !plan.allowMixedNumerics)
+    return readyWorkers(state).length > 1;
   if (plan.auditRate === 0) return false;
   return uniform(sequence(plan.run.seed, streams.audit, cursor.round, shards[0]!)) < plan.auditRate;
 }
@@ -35,24 +47,38 @@ export function auditOf(task: Task | undefined, shards: readonly number[]): Audi
 }
 
 function isComputed(state: State, { shards }: Audit, workers: number): boolean {
-  return [...state.workers.values()].filter((worker) => shardsOwed(worker)[0] === shards[0]).length >= workers;
+  return (
+    [...state.workers.values()].filter((worker) => shardsOwed(worker)[0] === shards[0]).length >=
+    workers
+  );
 }
 
-/** Whether a worker may compute these shards. No worker answers an audit again before every other one has. */
+/**
+ * Whether a worker may compute these shards. No worker answers an audit again before every other
+ * one has.
+ */
 export function mayCompute(state: State, shards: readonly number[], worker: Worker): boolean {
   const audit = auditOf(state.task, shards);
   if (audit === undefined) return true;
   const times = ({ name }: Worker): number => audit.answers.get(name)?.length ?? 0;
-  return times(worker) < maximumAnswers && readyWorkers(state).every((other) => times(worker) <= times(other));
+  return (
+    times(worker) < maximumAnswers &&
+    readyWorkers(state).every((other) => times(worker) <= times(other))
+  );
 }
 
 /** The shards that another worker has yet to compute for an audit, audit by audit. */
 export function shardsToAudit(state: State): (readonly number[])[] {
   const { audits } = state.task!;
-  return audits.filter((audit) => !isComputed(state, audit, audit.answers.size === 0 ? 2 : 1)).map(({ shards }) => shards);
+  return audits
+    .filter((audit) => !isComputed(state, audit, audit.answers.size === 0 ? 2 : 1))
+    .map(({ shards }) => shards);
 }
 
-/** Takes back shards that no worker computes any more: they wait again, unless an answer to them is waiting to be confirmed. */
+/**
+ * Takes back shards that no worker computes any more: they wait again, unless an answer to them is
+ * waiting to be confirmed.
+ */
 export function unassign(state: State, shards: readonly number[]): void {
   const task = state.task!;
   const audit = auditOf(task, shards);
@@ -69,10 +95,16 @@ export function endAuditsOfOne(state: State): void {
   for (const [shard, each] of shards.entries()) if (each === 'answered') shards[shard] = 'waiting';
 }
 
-/** The audit that nobody can decide: no two answers agree, and every worker has given as many as it may. */
+/**
+ * The audit that nobody can decide: no two answers agree, and every worker has given as many as it
+ * may.
+ */
 export function undecidedAudit(state: State): Audit | undefined {
   const ready = readyWorkers(state);
   return state.task?.audits.find(
-    (audit) => audit.answers.size > 1 && !isComputed(state, audit, 1) && !ready.some((worker) => mayCompute(state, audit.shards, worker)),
+    (audit) =>
+      audit.answers.size > 1 &&
+      !isComputed(state, audit, 1) &&
+      !ready.some((worker) => mayCompute(state, audit.shards, worker)),
   );
 }

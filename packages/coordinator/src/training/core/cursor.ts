@@ -1,4 +1,7 @@
-/** Where a run stands: which round is next, where its batch starts in the data, and which samples of an evaluation are next. */
+/**
+ * Where a run stands: which round is next, where its batch starts in the data, and which samples of
+ * an evaluation are next.
+ */
 import type { Plan, PlannedPhase } from './plan.ts';
 
 export interface Cursor {
@@ -14,10 +17,17 @@ export interface Cursor {
 
 export const startOfRun: Cursor = { step: 0, phase: 0, repetition: 0, round: 0, samplePosition: 0 };
 
-/** Moves the run's position, the cursor, on by a training round: to the next repetition, phase or step. */
+/**
+ * Moves the run's position, the cursor, on by a training round: to the next repetition, phase or
+ * step.
+ */
 export function advance({ run, phases }: Pick<Plan, 'run' | 'phases'>, cursor: Cursor): Cursor {
   const phase = phases[cursor.phase]!;
-  const next = { ...cursor, round: cursor.round + 1, samplePosition: cursor.samplePosition + (phase.readsData ? run.batchSize : 0) };
+  const next = {
+    ...cursor,
+    round: cursor.round + 1,
+    samplePosition: cursor.samplePosition + (phase.readsData ? run.batchSize : 0),
+  };
   if (cursor.repetition + 1 < phase.repeat) return { ...next, repetition: cursor.repetition + 1 };
   if (cursor.phase + 1 < phases.length) return { ...next, phase: cursor.phase + 1, repetition: 0 };
   return { ...next, step: cursor.step + 1, phase: 0, repetition: 0 };
@@ -27,19 +37,36 @@ export function isStepBoundary(cursor: Cursor): boolean {
   return cursor.phase === 0 && cursor.repetition === 0;
 }
 
-/** Whether something that happens every `everySteps` steps (0: only at the end), and at the end of the run, is due at this point. */
-export function isDue({ totalSteps }: Pick<Plan, 'totalSteps'>, cursor: Cursor, everySteps: number): boolean {
+/**
+ * Whether something that happens every `everySteps` steps (0: only at the end), and at the end of
+ * the run, is due at this point.
+ */
+export function isDue(
+  { totalSteps }: Pick<Plan, 'totalSteps'>,
+  cursor: Cursor,
+  everySteps: number,
+): boolean {
   const { step } = cursor;
-  return isStepBoundary(cursor) && step > 0 && (step === totalSteps || (everySteps > 0 && step % everySteps === 0));
+  return (
+    isStepBoundary(cursor) &&
+    step > 0 &&
+    (step === totalSteps || (everySteps > 0 && step % everySteps === 0))
+  );
 }
 
-export function isGridDue(plan: Pick<Plan, 'totalSteps' | 'gridEverySteps' | 'earlyGrids' | 'gridSamples'>, cursor: Cursor): boolean {
+export function isGridDue(
+  plan: Pick<Plan, 'totalSteps' | 'gridEverySteps' | 'earlyGrids' | 'gridSamples'>,
+  cursor: Cursor,
+): boolean {
   if (plan.gridSamples === 0) return false;
   const isEarly = isStepBoundary(cursor) && plan.earlyGrids?.includes(cursor.step) === true;
   return isEarly || isDue(plan, cursor, plan.gridEverySteps);
 }
 
-/** Samples that one step takes from the data. A recipe that reads none counts one batch, so that a run still has a length. */
+/**
+ * Samples that one step takes from the data. A recipe that reads none counts one batch, so that a
+ * run still has a length.
+ */
 export function imagesPerStep(phases: readonly PlannedPhase[], batchSize: number): number {
   const batches = phases.reduce((sum, phase) => sum + (phase.readsData ? phase.repeat : 0), 0);
   return batchSize * Math.max(1, batches);
@@ -54,24 +81,47 @@ export interface EvaluationBatch {
 
 type Evaluated = Pick<Plan, 'run' | 'evaluate'>;
 
-/** The first batch to evaluate, if evaluations are due at this point of the run; `done` evaluations are complete already. */
-export function firstEvaluation(plan: Evaluated & Pick<Plan, 'totalSteps'>, cursor: Cursor, done = 0): EvaluationBatch | undefined {
-  if (plan.evaluate === undefined || !isDue(plan, cursor, plan.evaluate.everySteps)) return undefined;
+/**
+ * The first batch to evaluate, if evaluations are due at this point of the run; `done` evaluations
+ * are complete already.
+ */
+export function firstEvaluation(
+  plan: Evaluated & Pick<Plan, 'totalSteps'>,
+  cursor: Cursor,
+  done = 0,
+): EvaluationBatch | undefined {
+  if (plan.evaluate === undefined || !isDue(plan, cursor, plan.evaluate.everySteps))
+    return undefined;
   return batchAt(plan, done, 0);
 }
 
-export function nextEvaluation(plan: Evaluated, batch: EvaluationBatch): EvaluationBatch | undefined {
+export function nextEvaluation(
+  plan: Evaluated,
+  batch: EvaluationBatch,
+): EvaluationBatch | undefined {
   return isLastOfEvaluation(plan, batch)
     ? batchAt(plan, batch.evaluation + 1, 0)
     : batchAt(plan, batch.evaluation, batch.start + batch.count);
 }
 
-export function isLastOfEvaluation({ evaluate }: Evaluated, { evaluation, start, count }: EvaluationBatch): boolean {
+export function isLastOfEvaluation(
+  { evaluate }: Evaluated,
+  { evaluation, start, count }: EvaluationBatch,
+): boolean {
   return start + count === evaluate!.evaluations[evaluation]!.samples;
 }
 
-/** The batch of an evaluation that begins at sample `start`: as large as those of training, or the smaller rest of the split. */
-function batchAt({ run, evaluate }: Evaluated, evaluation: number, start: number): EvaluationBatch | undefined {
+/**
+ * The batch of an evaluation that begins at sample `start`: as large as those of training, or the
+ * smaller rest of the split.
+ */
+function batchAt(
+  { run, evaluate }: Evaluated,
+  evaluation: number,
+  start: number,
+): EvaluationBatch | undefined {
   const samples = evaluate!.evaluations[evaluation]?.samples;
-  return samples === undefined ? undefined : { evaluation, start, count: Math.min(run.batchSize, samples - start) };
+  return samples === undefined
+    ? undefined
+    : { evaluation, start, count: Math.min(run.batchSize, samples - start) };
 }

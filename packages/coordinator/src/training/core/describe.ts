@@ -1,4 +1,7 @@
-/** What a run waits for, and what each worker is doing: for /status, metrics, the log and error messages. */
+/**
+ * What a run waits for, and what each worker is doing: for /status, metrics, the log and error
+ * messages.
+ */
 import type { PeerId } from '@lockstep/shared';
 import { readyWorkers, shardsOwed, type State, type Worker } from './state.ts';
 
@@ -11,7 +14,8 @@ export function describe(state: State): string {
       ? `step ${cursor.step + 1} of ${plan.totalSteps}, phase ${plan.phases[cursor.phase]?.name ?? ''}`
       : `evaluation ${plan.evaluate!.evaluations[evaluation.evaluation]!.name} after step ${cursor.step}`;
   const late = awaitedWorkers(state);
-  if (state.task?.kind === 'return' && late.length > 0) return `Waiting for the model from ${late.join(', ')}.`;
+  if (state.task?.kind === 'return' && late.length > 0)
+    return `Waiting for the model from ${late.join(', ')}.`;
   if (late.length > 0) return `Waiting for results of ${what} from ${late.join(', ')}.`;
   return `Between ${evaluation === undefined ? 'rounds at' : 'batches of'} ${what}.`;
 }
@@ -19,14 +23,19 @@ export function describe(state: State): string {
 export function awaitedWorkers({ workers, loan }: State): string[] {
   const isTraining = ({ replica }: Worker): boolean =>
     replica?.isTraining === true && replica.loan === loan?.id && replica.reports.length === 0;
-  return [...workers.values()].filter((worker) => shardsOwed(worker).length > 0 || isTraining(worker)).map(({ name }) => name);
+  return [...workers.values()]
+    .filter((worker) => shardsOwed(worker).length > 0 || isTraining(worker))
+    .map(({ name }) => name);
 }
 
 export function preparingWorkers({ workers }: State): string[] {
   return [...workers.values()].filter(({ isReady }) => !isReady).map(({ name }) => name);
 }
 
-/** Says how many workers a run waits for, and names those that are there: '1 of 2 workers (ready: a)'. */
+/**
+ * Says how many workers a run waits for, and names those that are there: '1 of 2 workers (ready:
+ * a)'.
+ */
 export function missingWorkers(state: State): string {
   const { plan } = state;
   const wanted = state.stage === 'starved' ? plan.minWorkers : plan.workersWanted;

@@ -10,22 +10,31 @@ interface End extends Pick<Do<'finish'>, 'outcome' | 'reason'> {
   readonly isPause?: true | undefined;
 }
 
-/** Has a checkpoint of the model written. Before the first worker is ready there is nothing to write. */
+/**
+ * Has a checkpoint of the model written. Before the first worker is ready there is nothing to
+ * write.
+ */
 export function checkpoint(state: State, isLast = true): void {
   const { cursor, fingerprint, skippedRounds } = state;
   state.checkpointStep = cursor.step;
   const versions = { ...state.versions };
-  if (fingerprint !== undefined) state.effects.push({ do: 'checkpoint', cursor, versions, fingerprint, isLast, skippedRounds });
+  if (fingerprint !== undefined)
+    state.effects.push({ do: 'checkpoint', cursor, versions, fingerprint, isLast, skippedRounds });
 }
 
-/** Ends the run here, and tells the workers whether to end, too, or to wait for the next coordinator. */
+/**
+ * Ends the run here, and tells the workers whether to end, too, or to wait for the next
+ * coordinator.
+ */
 export function finish(state: State, end: End): void {
   const { outcome, reason, code } = end;
   state.stage = 'ended';
   state.isPaused = state.plan.isOneJob !== true && isToGoOn(end);
   state.task = undefined;
   if (outcome === 'completed') checkpoint(state);
-  const farewell = state.isPaused ? `The coordinator ends, and the run is to go on: ${reason}` : `The run is over: ${reason}`;
+  const farewell = state.isPaused
+    ? `The coordinator ends, and the run is to go on: ${reason}`
+    : `The run is over: ${reason}`;
   for (const peer of state.workers.keys()) dismiss(state, peer, farewell, !state.isPaused);
   state.effects.push({ do: 'finish', outcome, reason, ...(code === undefined ? {} : { code }) });
 }
@@ -33,11 +42,22 @@ export function finish(state: State, end: End): void {
 type Hello = Pick<Extract<Event, { type: 'hello' }>, 'name' | 'backend'>;
 
 /** Whether the first worker of a run shows that it was planned for the wrong kind of device. */
-export function hasOtherDevices({ plan: { guessedDevices }, workers, manifestKey }: State, { backend }: Hello): boolean {
-  return guessedDevices !== undefined && workers.size === 0 && manifestKey === undefined && deviceKindOf(backend) !== guessedDevices;
+export function hasOtherDevices(
+  { plan: { guessedDevices }, workers, manifestKey }: State,
+  { backend }: Hello,
+): boolean {
+  return (
+    guessedDevices !== undefined &&
+    workers.size === 0 &&
+    manifestKey === undefined &&
+    deviceKindOf(backend) !== guessedDevices
+  );
 }
 
-/** Ends a run in which nothing has happened yet, without an answer to the worker: it greets the next coordinator at this address. */
+/**
+ * Ends a run in which nothing has happened yet, without an answer to the worker: it greets the next
+ * coordinator at this address.
+ */
 export function finishToReplan(state: State, { name, backend }: Hello): void {
   const replanFor = deviceKindOf(backend);
   const reason = `Worker '${name}' computes with ${backend}, so the run takes the defaults for ${replanFor.toUpperCase()}s.`;

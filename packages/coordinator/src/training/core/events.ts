@@ -1,9 +1,12 @@
 /**
- * The interface of the coordinator's core: events in, effects out. Messages of workers are events, with the fields of the protocol.
+ * The interface of the coordinator's core: events in, effects out. Messages of workers are events,
+ * with the fields of the protocol.
  *
- * Effects are carried out in their order, and tensors are changed before the next effect begins. Files are written later, while training
- * goes on: nothing that is sent depends on them, and a resume repeats the rounds after its checkpoint bit for bit. A checkpoint reads the
- * model itself, so no commit comes before `checkpoint-taken`. An effect that fails is answered by `effect-failed`.
+ * Effects are carried out in their order, and tensors are changed before the next effect begins.
+ * Files are written later, while training goes on: nothing that is sent depends on them, and a
+ * resume repeats the rounds after its checkpoint bit for bit. A checkpoint reads the model itself,
+ * so no commit comes before `checkpoint-taken`. An effect that fails is answered by
+ * `effect-failed`.
  */
 import type {
   Bye,
@@ -38,7 +41,10 @@ export type Payload = unknown;
 
 export type TaskKind = Result['task'];
 
-/** A message of a worker. `from`: the worker at the other end of the connection, whatever the message says. */
+/**
+ * A message of a worker. `from`: the worker at the other end of the connection, whatever the
+ * message says.
+ */
 type From<M> = M & { readonly from: PeerId };
 
 /** What the results of an evaluation mean for the run. */
@@ -57,18 +63,32 @@ export type Event =
   | From<Omit<Ready, 'manifests'> & { readonly manifestKey: string; readonly manifests: Payload }>
   /** RESULT of a worker. `hash`: of its tensors and losses, if the WORK is audited. */
   | From<Omit<Result, 'payload'> & { readonly payload: Payload; readonly hash?: string }>
-  /** NEED of a worker. `damaged`: which tensors arrived damaged, those of the WORK (`sent`) or of its RESULT. */
+  /**
+   * NEED of a worker. `damaged`: which tensors arrived damaged, those of the WORK (`sent`) or of
+   * its RESULT.
+   */
   | From<Omit<Need, 'damaged'> & { readonly damaged?: 'sent' | 'received' }>
   | From<RoundReport>
   | From<Stopped>
   | From<Read>
   | From<Leave>
-  /** The process at the other end of a connection sent something that could not be used; `reason` says what. */
-  | { readonly type: 'malformed'; readonly peer: PeerId; readonly code: RefusalCode; readonly reason: string }
+  /**
+   * The process at the other end of a connection sent something that could not be used; `reason`
+   * says what.
+   */
+  | {
+      readonly type: 'malformed';
+      readonly peer: PeerId;
+      readonly code: RefusalCode;
+      readonly reason: string;
+    }
   | { readonly type: 'down'; readonly peer: PeerId }
   /** Answers `commit`: the optimizers have changed the weights. */
   | { readonly type: 'committed' }
-  /** Answers `commit`: the loss or the gradient was not finite, and nothing was changed. `stats`: losses and norms, for `skip`. */
+  /**
+   * Answers `commit`: the loss or the gradient was not finite, and nothing was changed. `stats`:
+   * losses and norms, for `skip`.
+   */
   | { readonly type: 'diverged'; readonly reason: string; readonly stats: Payload }
   /** Answers `feed`: the round has left. */
   | { readonly type: 'fed' }
@@ -76,23 +96,43 @@ export type Event =
   | { readonly type: 'loan-ended' }
   /** Answers `tally`: the metrics of an evaluation's batch are added up. */
   | ({ readonly type: 'tallied' } & Verdict)
-  /** The checkpoint under way has read the model, or was given up: the next commit may change it. */
+  /**
+   * The checkpoint under way has read the model, or was given up: the next commit may change it.
+   */
   | { readonly type: 'checkpoint-taken' }
   /** The checkpoint under way is written, or has failed. */
   | { readonly type: 'checkpoint-settled' }
   /** An effect has failed, and those after it were not tried. No `code`: a bug of Lockstep. */
-  | { readonly type: 'effect-failed'; readonly code: ErrorCode | undefined; readonly reason: string }
+  | {
+      readonly type: 'effect-failed';
+      readonly code: ErrorCode | undefined;
+      readonly reason: string;
+    }
   | ({ readonly type: 'stop' } & Pick<Stop, 'reason' | 'isPause'>)
-  /** No local worker will be started again; `code` and `reason` are those of the last one's error. */
+  /**
+   * No local worker will be started again; `code` and `reason` are those of the last one's error.
+   */
   | { readonly type: 'spawn-gave-up'; readonly code: ErrorCode; readonly reason: string }
   | { readonly type: 'tick' };
 
 export type Effect =
-  /** Send a worker away, tell it that it takes part no longer, or have it stop training in a loan. */
-  | { readonly do: 'send'; readonly message: (Refuse & { readonly code: RefusalCode }) | Bye | Recall }
+  /**
+   * Send a worker away, tell it that it takes part no longer, or have it stop training in a loan.
+   */
+  | {
+      readonly do: 'send';
+      readonly message: (Refuse & { readonly code: RefusalCode }) | Bye | Recall;
+    }
   /** Let a worker join. `region`: the shared memory that it offers. */
-  | { readonly do: 'welcome'; readonly message: Welcome; readonly region: Hello['region'] | undefined }
-  /** Have a worker compute shards: the fields of WORK that the core decides. `seat`: index of the worker's buffer in shared memory. */
+  | {
+      readonly do: 'welcome';
+      readonly message: Welcome;
+      readonly region: Hello['region'] | undefined;
+    }
+  /**
+   * Have a worker compute shards: the fields of WORK that the core decides. `seat`: index of the
+   * worker's buffer in shared memory.
+   */
   | ({
       readonly do: 'assign';
       readonly to: PeerId;
@@ -101,19 +141,30 @@ export type Effect =
       readonly evaluation?: EvaluationBatch | undefined;
       /** Whether the worker reads its samples itself. */
       readonly hasData?: boolean;
-      /** Networks of `sends` of which the worker has an earlier version, and so the frozen weights. */
+      /**
+       * Networks of `sends` of which the worker has an earlier version, and so the frozen weights.
+       */
       readonly held: readonly string[];
     } & Pick<Draft<Work>, 'workId' | 'task' | 'shards' | 'versions' | 'sends'>)
-  /** Make a worker a member of a loan. `sendsModel`: it has no replica of the model as it is now, with these `versions`. */
+  /**
+   * Make a worker a member of a loan. `sendsModel`: it has no replica of the model as it is now,
+   * with these `versions`.
+   */
   | {
       readonly do: 'lend';
       readonly to: PeerId;
       readonly round: number;
       readonly versions: Readonly<Record<string, number>>;
       readonly sendsModel: boolean;
-      readonly message: Pick<Draft<Loan>, 'loan' | 'members' | 'timeoutMs' | 'isNormInBlocks' | 'sharesMemory' | 'segmentBytes'>;
+      readonly message: Pick<
+        Draft<Loan>,
+        'loan' | 'members' | 'timeoutMs' | 'isNormInBlocks' | 'sharesMemory' | 'segmentBytes'
+      >;
     }
-  /** Send each member of a loan its shards of a round, with their samples. Answered by `fed` before any other event. */
+  /**
+   * Send each member of a loan its shards of a round, with their samples. Answered by `fed` before
+   * any other event.
+   */
   | {
       readonly do: 'feed';
       readonly loan: number;
@@ -127,8 +178,15 @@ export type Effect =
       readonly isMeasured: boolean;
     }
   /** Report a round that replicas have applied. */
-  | { readonly do: 'commit-lent'; readonly cursor: Cursor; readonly reports: readonly RoundReport[] }
-  /** Overwrite the model with a replica's arrays, which have seen so many more `updates`. Answered by `loan-ended` before any other event. */
+  | {
+      readonly do: 'commit-lent';
+      readonly cursor: Cursor;
+      readonly reports: readonly RoundReport[];
+    }
+  /**
+   * Overwrite the model with a replica's arrays, which have seen so many more `updates`. Answered
+   * by `loan-ended` before any other event.
+   */
   | {
       readonly do: 'take-back';
       readonly cursor: Cursor;
@@ -136,15 +194,26 @@ export type Effect =
       readonly updates: Readonly<Record<string, number>>;
       readonly isBeingSent: boolean;
     }
-  /** Go back to this cursor, at which the model was lent. Answered by `loan-ended` before any other event. */
+  /**
+   * Go back to this cursor, at which the model was lent. Answered by `loan-ended` before any other
+   * event.
+   */
   | { readonly do: 'write-off'; readonly cursor: Cursor }
   /** Answer a worker's READ with a piece of a base. */
   | { readonly do: 'send-piece'; readonly to: PeerId; readonly read: Read }
-  /** From now on, exchange tensors with this worker in this way: within messages, or through shared memory. */
+  /**
+   * From now on, exchange tensors with this worker in this way: within messages, or through shared
+   * memory.
+   */
   | { readonly do: 'settle'; readonly peer: PeerId; readonly carrier: CarrierName }
-  /** Draw the initial weights of a new run, for the manifests that its first worker has reported. */
+  /**
+   * Draw the initial weights of a new run, for the manifests that its first worker has reported.
+   */
   | { readonly do: 'initialise'; readonly manifests: Payload }
-  /** Prepare for a training round, a batch of an evaluation, a grid of pictures or a return, which begins. `isLent`: in replicas. */
+  /**
+   * Prepare for a training round, a batch of an evaluation, a grid of pictures or a return, which
+   * begins. `isLent`: in replicas.
+   */
   | {
       readonly do: 'begin';
       readonly task: TaskKind;
@@ -152,7 +221,10 @@ export type Effect =
       readonly evaluation?: EvaluationBatch | undefined;
       readonly isLent?: true;
     }
-  /** Add a worker's gradients, an array for each of these nodes of the summation tree, to the total, and note the losses. */
+  /**
+   * Add a worker's gradients, an array for each of these nodes of the summation tree, to the total,
+   * and note the losses.
+   */
   | {
       readonly do: 'accept';
       /** Nodes of the summation tree, one for each array. */
@@ -160,7 +232,10 @@ export type Effect =
       readonly outcomes: readonly ShardOutcome[];
       readonly payload: Payload;
     }
-  /** Check the sum of gradients, clip it, and update the weights. Answered by `committed` or `diverged` before any other event. */
+  /**
+   * Check the sum of gradients, clip it, and update the weights. Answered by `committed` or
+   * `diverged` before any other event.
+   */
   | {
       readonly do: 'commit';
       readonly cursor: Cursor;
@@ -170,13 +245,27 @@ export type Effect =
       readonly heldMs: number;
       readonly isNormInBlocks: boolean;
     }
-  /** Report a training round that is left out, since its loss or gradient is not finite. `stats`: its losses and norms. */
+  /**
+   * Report a training round that is left out, since its loss or gradient is not finite. `stats`:
+   * its losses and norms.
+   */
   | { readonly do: 'skip'; readonly stats: Payload }
   | { readonly do: 'complete-step'; readonly cursor: Cursor }
-  /** Add up the metrics of an evaluation's batch; `isLast`: of its last one. Answered by `tallied` before any other event. */
-  | { readonly do: 'tally'; readonly batch: EvaluationBatch; readonly step: number; readonly isLast: boolean }
+  /**
+   * Add up the metrics of an evaluation's batch; `isLast`: of its last one. Answered by `tallied`
+   * before any other event.
+   */
+  | {
+      readonly do: 'tally';
+      readonly batch: EvaluationBatch;
+      readonly step: number;
+      readonly isLast: boolean;
+    }
   | { readonly do: 'save-grid'; readonly step: number; readonly generated: Payload }
-  /** Write a checkpoint of the model. `versions`: commits of each network. `isLast`: nothing will be committed after it. */
+  /**
+   * Write a checkpoint of the model. `versions`: commits of each network. `isLast`: nothing will be
+   * committed after it.
+   */
   | {
       readonly do: 'checkpoint';
       readonly cursor: Cursor;
@@ -185,9 +274,15 @@ export type Effect =
       readonly isLast: boolean;
       readonly skippedRounds: number;
     }
-  /** Stop the checkpoint under way: it has not read the model in time, and the model is about to change. */
+  /**
+   * Stop the checkpoint under way: it has not read the model in time, and the model is about to
+   * change.
+   */
   | { readonly do: 'give-up-checkpoint' }
-  /** End the run: after a completed one export the model, after a failed one exit with the error. Always the last effect. */
+  /**
+   * End the run: after a completed one export the model, after a failed one exit with the error.
+   * Always the last effect.
+   */
   | {
       readonly do: 'finish';
       readonly outcome: 'completed' | 'stopped' | 'failed';

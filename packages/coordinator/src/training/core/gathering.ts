@@ -1,18 +1,26 @@
-/** A run that waits for workers: at its start for the first `workersWanted`, later while it has fewer than `minWorkers`. */
+/**
+ * A run that waits for workers: at its start for the first `workersWanted`, later while it has
+ * fewer than `minWorkers`.
+ */
 import type { Failure } from '@lockstep/shared';
 import { describe, missingWorkers } from './describe.ts';
 import { checkpoint, finish } from './end.ts';
 import { readyWorkers, type State } from './state.ts';
 
-/** How long a resumed run waits for more workers once it has `minWorkers`. Those that are alive look for it twice a second. */
+/**
+ * How long a resumed run waits for more workers once it has `minWorkers`. Those that are alive look
+ * for it twice a second.
+ */
 const regatherMs = 10_000;
 
 /** Ends the wait for workers if enough are `ready`. */
 export function startIfComplete(state: State, ready: number): void {
   const { stage, plan } = state;
-  if (stage === 'gathering' && ready >= plan.workersWanted) startTraining(state, describeStart(state, ready));
+  if (stage === 'gathering' && ready >= plan.workersWanted)
+    startTraining(state, describeStart(state, ready));
   else if (stage === 'gathering') regather(state, ready);
-  else if (ready >= plan.minWorkers) startTraining(state, `Continuing with ${plural(ready, 'worker')}.`);
+  else if (ready >= plan.minWorkers)
+    startTraining(state, `Continuing with ${plural(ready, 'worker')}.`);
 }
 
 /** Pauses training, since fewer than `minWorkers` are ready. */
@@ -20,23 +28,37 @@ export function waitForWorkers(state: State): void {
   const { plan, cursor, effects } = state;
   state.stage = 'starved';
   state.joinDeadlineMs = state.nowMs + plan.joinTimeoutMs;
-  effects.push({ do: 'record', entry: { event: 'waiting', reason: describe(state), round: cursor.round } });
+  effects.push({
+    do: 'record',
+    entry: { event: 'waiting', reason: describe(state), round: cursor.round },
+  });
 }
 
-/** Starts a resumed run without the workers that are missing, soon after it has `minWorkers`; the others may join at any time. */
+/**
+ * Starts a resumed run without the workers that are missing, soon after it has `minWorkers`; the
+ * others may join at any time.
+ */
 function regather(state: State, ready: number): void {
-  if (!state.isResumed || ready < state.plan.minWorkers) return void (state.regatherDeadlineMs = undefined);
+  if (!state.isResumed || ready < state.plan.minWorkers)
+    return void (state.regatherDeadlineMs = undefined);
   state.regatherDeadlineMs ??= state.nowMs + regatherMs;
   if (state.regatherDeadlineMs > state.nowMs) return;
   const missing = plural(state.plan.workersWanted - ready, 'worker');
-  startTraining(state, `Continuing with ${plural(ready, 'worker')}: ${missing} may join at any time.`);
+  startTraining(
+    state,
+    `Continuing with ${plural(ready, 'worker')}: ${missing} may join at any time.`,
+  );
 }
 
-/** Trains with the workers that are ready after `--join-timeout`, or ends the run if they are too few. */
+/**
+ * Trains with the workers that are ready after `--join-timeout`, or ends the run if they are too
+ * few.
+ */
 export function endWaiting(state: State): void {
   const { plan } = state;
   const reason = `Waited for ${missingWorkers(state)} for ${Math.round(plan.joinTimeoutMs / 1000)} s (--join-timeout).`;
-  if (readyWorkers(state).length >= plan.minWorkers) return startTraining(state, `${reason} Continuing with the workers that are ready.`);
+  if (readyWorkers(state).length >= plan.minWorkers)
+    return startTraining(state, `${reason} Continuing with the workers that are ready.`);
   failForWorkers(state, { code: 'workers-missing', reason });
 }
 
@@ -48,7 +70,10 @@ export function failForWorkers(state: State, otherwise: Failure): void {
 
 function startTraining(state: State, reason: string): void {
   state.stage = 'training';
-  state.effects.push({ do: 'record', entry: { event: 'training', reason, round: state.cursor.round } });
+  state.effects.push({
+    do: 'record',
+    entry: { event: 'training', reason, round: state.cursor.round },
+  });
 }
 
 function describeStart({ plan }: State, ready: number): string {

@@ -12,36 +12,68 @@ const workerTimeoutMs = 1_000_000;
 const tick: Event = { type: 'tick' };
 
 /** What a worker owes, as it answers it. */
-const answer = (state: State, peer: string): Event => result(state, peer, [...state.workers.get(peer)!.work!.shards]);
+const answer = (state: State, peer: string): Event =>
+  result(state, peer, [...state.workers.get(peer)!.work!.shards]);
 
-/** All but `except` answer, `durationMs` from `nowMs` on; then the round is committed, if it is complete. */
-function round(state: State, nowMs: number, durationMs = 100, except: readonly string[] = []): Effect[] {
+/**
+ * All but `except` answer, `durationMs` from `nowMs` on; then the round is committed, if it is
+ * complete.
+ */
+function round(
+  state: State,
+  nowMs: number,
+  durationMs = 100,
+  except: readonly string[] = [],
+): Effect[] {
   const effects: Effect[] = [];
   for (const worker of state.workers.values())
     if (shardsOwed(worker).length > 0 && !except.includes(worker.peer))
       effects.push(...step(state, answer(state, worker.peer), nowMs + durationMs));
-  if (effects.some((effect) => effect.do === 'commit')) effects.push(...step(state, { type: 'committed' }, nowMs + durationMs));
+  if (effects.some((effect) => effect.do === 'commit'))
+    effects.push(...step(state, { type: 'committed' }, nowMs + durationMs));
   return effects;
 }
 
 /** Workers that have done so many rounds; the next one begins at the time that comes with it. */
-function trained(peers: readonly string[], changes: Partial<Plan> = {}, rounds = 8, roundMs = 100): { state: State; nowMs: number } {
-  const state = create({ workersWanted: peers.length, totalSteps: 10_000, checkpointEverySteps: 0, workerTimeoutMs, ...changes });
+function trained(
+  peers: readonly string[],
+  changes: Partial<Plan> = {},
+  rounds = 8,
+  roundMs = 100,
+): { state: State; nowMs: number } {
+  const state = create({
+    workersWanted: peers.length,
+    totalSteps: 10_000,
+    checkpointEverySteps: 0,
+    workerTimeoutMs,
+    ...changes,
+  });
   join(state, ...peers);
   for (let index = 0; index < rounds; index += 1) round(state, index * roundMs, roundMs);
   assert.equal(state.cursor.round, rounds);
   return { state, nowMs: rounds * roundMs };
 }
 
-/** Rounds of workers that take so long for a shard, from when they get a WORK: how long each round took. */
-function live(state: State, fromMs: number, msPerShard: (peer: string, nowMs: number) => number, rounds = 100): number[] {
+/**
+ * Rounds of workers that take so long for a shard, from when they get a WORK: how long each round
+ * took.
+ */
+function live(
+  state: State,
+  fromMs: number,
+  msPerShard: (peer: string, nowMs: number) => number,
+  rounds = 100,
+): number[] {
   const answers = new Map<string, { readonly atMs: number; readonly event: Event }>();
   const durations: number[] = [];
   let nowMs = fromMs;
   let begunMs = fromMs;
   const begin = (peer: string): void => {
     const { work } = state.workers.get(peer)!;
-    answers.set(peer, { atMs: nowMs + work!.size * msPerShard(peer, nowMs), event: answer(state, peer) });
+    answers.set(peer, {
+      atMs: nowMs + work!.size * msPerShard(peer, nowMs),
+      event: answer(state, peer),
+    });
   };
   const give = (event: Event): void => {
     for (const effect of step(state, event, nowMs)) {
@@ -71,7 +103,11 @@ function live(state: State, fromMs: number, msPerShard: (peer: string, nowMs: nu
 describe('stragglers', () => {
   test('a late WORK is copied whole to an idle worker, at a time the core asks to be told, and the round goes on with the first answer', () => {
     const { state, nowMs } = trained(['a', 'b']);
-    assert.equal(nextDeadlineMs(state), nowMs + workerTimeoutMs, 'nobody is idle: nothing could be done about lateness');
+    assert.equal(
+      nextDeadlineMs(state),
+      nowMs + workerTimeoutMs,
+      'nobody is idle: nothing could be done about lateness',
+    );
     step(state, answer(state, 'a'), nowMs + 100);
     assert.equal(nextDeadlineMs(state), nowMs + 200);
     assert.deepEqual(step(state, tick, nowMs + 199), []);
@@ -93,13 +129,25 @@ describe('stragglers', () => {
     round(state, nowMs, 300, ['b']);
     const [dropped, measured] = step(state, stale, nowMs + 350);
     assert.deepEqual(dropped, { do: 'count-dropped', reason: 'other-round' });
-    const stats = { worker: 'b', task: 'gradient', phase: 0, shards: 2, answerSeconds: 0.35, computeSeconds: 1, counts: false } as const;
+    const stats = {
+      worker: 'b',
+      task: 'gradient',
+      phase: 0,
+      shards: 2,
+      answerSeconds: 0.35,
+      computeSeconds: 1,
+      counts: false,
+    } as const;
     assert.deepEqual(measured, { do: 'measure', ...stats }, 'its times count, its numbers do not');
     assert.ok(isIdle(state.workers.get('b')!));
     const effects = round(state, nowMs, 400);
     assert.deepEqual(assignedIn(effects), { a: [0, 1], b: [2, 3] });
     const toB = effects.find((effect) => effect.do === 'assign' && effect.to === 'b');
-    assert.deepEqual(toB?.do === 'assign' && toB.sends, ['generator', 'discriminator'], 'both were updated meanwhile');
+    assert.deepEqual(
+      toB?.do === 'assign' && toB.sends,
+      ['generator', 'discriminator'],
+      'both were updated meanwhile',
+    );
   });
 
   test('what it answers within the round, after another did, is superseded; if it is first after all, the copy is', () => {
@@ -113,13 +161,20 @@ describe('stragglers', () => {
       const copied = assignedIn(step(state, tick, nowMs + 200));
       assert.deepEqual(copied, { a: [2], b: [3] });
       const late = answer(state, loser);
-      assert.deepEqual(kinds(step(state, answer(state, winner), nowMs + 210)), ['measure', 'accept']);
+      assert.deepEqual(kinds(step(state, answer(state, winner), nowMs + 210)), [
+        'measure',
+        'accept',
+      ]);
       assert.ok(state.workers.get(loser)!.work !== undefined);
       const effects = step(state, late, nowMs + 220);
       assert.deepEqual(effects[0], { do: 'count-dropped', reason: 'superseded' });
       assert.deepEqual(kinds(effects), ['count-dropped', 'measure']);
       assert.ok(isIdle(state.workers.get(loser)!));
-      assert.deepEqual(kinds(step(state, answer(state, 'd'), nowMs + 230)), ['measure', 'accept', 'commit']);
+      assert.deepEqual(kinds(step(state, answer(state, 'd'), nowMs + 230)), [
+        'measure',
+        'accept',
+        'commit',
+      ]);
     }
   });
 
@@ -129,7 +184,12 @@ describe('stragglers', () => {
     assert.deepEqual(assignedIn(step(state, tick, nowMs + 200)), { a: [3] });
     assert.deepEqual(kinds(step(state, { type: 'down', peer: 'd' }, nowMs + 201)), ['worker-left']);
     const effects = step(state, { type: 'down', peer: 'a' }, nowMs + 202);
-    assert.deepEqual(kinds(effects), ['worker-left', 'shards-reassigned', 'count-reassigned', 'assign']);
+    assert.deepEqual(kinds(effects), [
+      'worker-left',
+      'shards-reassigned',
+      'count-reassigned',
+      'assign',
+    ]);
     assert.deepEqual(assignedIn(effects), { b: [3] });
   });
 
@@ -156,9 +216,16 @@ describe('stragglers', () => {
     round(state, nowMs, 100, ['b']);
     step(state, tick, nowMs + 200);
     round(state, nowMs, 300, ['b']);
-    const effects = step(state, { type: 'need', from: 'b', ...stale, workId: id, networks: ['generator'] }, nowMs + 310);
+    const effects = step(
+      state,
+      { type: 'need', from: 'b', ...stale, workId: id, networks: ['generator'] },
+      nowMs + 310,
+    );
     assert.deepEqual(effects, [{ do: 'count-dropped', reason: 'other-round' }]);
-    assert.deepEqual([isIdle(state.workers.get('b')!), state.workers.get('b')!.needRequests], [true, 0]);
+    assert.deepEqual(
+      [isIdle(state.workers.get('b')!), state.workers.get('b')!.needRequests],
+      [true, 0],
+    );
     assert.equal(state.workers.get('b')!.holds['generator'], undefined);
   });
 
@@ -174,21 +241,36 @@ describe('stragglers', () => {
   for (const [what, limit, msPerShard] of [
     ['is five times slower', 1.5, () => 125],
     ['is fifty times slower', 2, () => 1250],
-    ['pauses 3 s of every 3.3', 2, (nowMs: number) => (nowMs % 3300 < 300 ? 25 : (3300 - (nowMs % 3300)) / 4)],
+    [
+      'pauses 3 s of every 3.3',
+      2,
+      (nowMs: number) => (nowMs % 3300 < 300 ? 25 : (3300 - (nowMs % 3300)) / 4),
+    ],
     ['freezes for good', 2, () => Infinity],
   ] as const) {
     test(`a worker of four that ${what} costs at most ${limit} times the usual round, and one deadline at the first`, () => {
-      const { state, nowMs } = trained(['a', 'b', 'c', 'd'], { run: { ...create().plan.run, shardCount: 16 } });
+      const { state, nowMs } = trained(['a', 'b', 'c', 'd'], {
+        run: { ...create().plan.run, shardCount: 16 },
+      });
       const durations = live(state, nowMs, (peer, atMs) => (peer === 'd' ? msPerShard(atMs) : 25));
-      assert.ok(durations.toSorted((a, b) => a - b)[durations.length >> 1]! <= limit * 100, durations.join());
+      assert.ok(
+        durations.toSorted((a, b) => a - b)[durations.length >> 1]! <= limit * 100,
+        durations.join(),
+      );
       assert.ok(durations[0]! <= 200 + 100, durations.join());
       // Rounds of 125 ms, if its share is right.
       if (what === 'is five times slower') assert.equal(durations.at(-1), 125);
-      assert.equal(state.workers.get('d')!.reliability.quarantines > 0, what === 'is fifty times slower');
+      assert.equal(
+        state.workers.get('d')!.reliability.quarantines > 0,
+        what === 'is fifty times slower',
+      );
     });
   }
 
-  /** `b` is late, round after round, until it is quarantined: how often, for how long, and the record of its quarantine. */
+  /**
+   * `b` is late, round after round, until it is quarantined: how often, for how long, and the
+   * record of its quarantine.
+   */
   function lateUntilQuarantined(state: State, fromMs: number, roundMs = 100) {
     let nowMs = fromMs;
     for (let lates = 1; lates < 1000; lates += 1) {
@@ -227,7 +309,8 @@ describe('stragglers', () => {
       round(state, backMs, roundMs);
       const second = lateUntilQuarantined(state, backMs + roundMs, roundMs);
       if (lates !== undefined) assert.deepEqual([first.lates, second.lates], lates);
-      for (const took of [first.nowMs - nowMs, second.nowMs - backMs]) assert.ok(took >= 5000, `${took} ms, rounds of ${roundMs} ms`);
+      for (const took of [first.nowMs - nowMs, second.nowMs - backMs])
+        assert.ok(took >= 5000, `${took} ms, rounds of ${roundMs} ms`);
     }
   });
 
@@ -235,10 +318,18 @@ describe('stragglers', () => {
     ['collects garbage for 100 ms of each second', (nowMs: number) => (nowMs % 1000 < 100 ? 5 : 1)],
     ['shares its core for a second', (nowMs: number) => (nowMs < 1300 ? 5 : 1)],
     ['stands still for three seconds', (nowMs: number) => (nowMs < 3300 ? (3300 - nowMs) / 30 : 1)],
-    ['is slowed down for two seconds of each ten', (nowMs: number) => (nowMs % 10_000 < 2000 ? 20 : 1)],
+    [
+      'is slowed down for two seconds of each ten',
+      (nowMs: number) => (nowMs % 10_000 < 2000 ? 20 : 1),
+    ],
   ] as const)
     test(`with rounds of 30 ms, a healthy worker that ${what} is not quarantined`, () => {
-      const { state, nowMs } = trained(['a', 'b'], { run: { ...create().plan.run, shardCount: 2 } }, 8, 30);
+      const { state, nowMs } = trained(
+        ['a', 'b'],
+        { run: { ...create().plan.run, shardCount: 2 } },
+        8,
+        30,
+      );
       live(state, nowMs, (peer, atMs) => (peer === 'b' ? 30 * slower(atMs) : 30), 1000);
       assert.equal(state.workers.get('b')!.reliability.quarantines, 0);
       assert.ok(state.workers.get('b')!.reliability.quarantinedUntilMs < 0);
@@ -248,7 +339,9 @@ describe('stragglers', () => {
     const { state, nowMs } = trained(['a', 'b']);
     state.workers.get('b')!.reliability.quarantinedUntilMs = Infinity;
     assert.deepEqual(assignedIn(round(state, nowMs)), { a: [0, 1, 2, 3] });
-    assert.deepEqual(assignedIn(step(state, { type: 'down', peer: 'a' }, nowMs + 150)), { b: [0, 1, 2, 3] });
+    assert.deepEqual(assignedIn(step(state, { type: 'down', peer: 'a' }, nowMs + 150)), {
+      b: [0, 1, 2, 3],
+    });
   });
 
   test('seats are the lowest that are free', () => {

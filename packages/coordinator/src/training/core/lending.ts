@@ -1,10 +1,16 @@
-/** Whether rounds run in a star or in replicas, and which workers borrow the model. Either way gives the same bits (docs/guides/clusters.md). */
+/**
+ * Whether rounds run in a star or in replicas, and which workers borrow the model. Either way gives
+ * the same bits (docs/guides/clusters.md).
+ */
 import { deviceKindOf, maximumMembers } from '@lockstep/shared';
 import { isStepBoundary } from './cursor.ts';
 import type { Lending } from './plan.ts';
 import { isIdle, readyWorkers, type State, type Worker } from './state.ts';
 
-/** Computing time of a round from which one worker on a CPU gains too little by a replica: a stop would wait for that round. */
+/**
+ * Computing time of a round from which one worker on a CPU gains too little by a replica: a stop
+ * would wait for that round.
+ */
 const longRoundMs = 1000;
 
 export interface Choice {
@@ -13,28 +19,53 @@ export interface Choice {
   readonly why: string;
 }
 
-/** The workers that would borrow the model now: those that are idle or have it, without spares, and in quarantine only if there is no other. */
+/**
+ * The workers that would borrow the model now: those that are idle or have it, without spares, and
+ * in quarantine only if there is no other.
+ */
 export function wantedMembers(state: State): Worker[] {
   const { loan, nowMs, plan } = state;
-  const free = readyWorkers(state).filter((worker) => isIdle(worker) || loan?.members.includes(worker) === true);
+  const free = readyWorkers(state).filter(
+    (worker) => isIdle(worker) || loan?.members.includes(worker) === true,
+  );
   const trusted = free.filter(({ reliability }) => reliability.quarantinedUntilMs <= nowMs);
   return (trusted.length > 0 ? trusted : free).slice(0, plan.run.shardCount);
 }
 
-/** Whether a loan may begin with the next round. Notes the way that the run takes, whenever that changes. */
+/**
+ * Whether a loan may begin with the next round. Notes the way that the run takes, whenever that
+ * changes.
+ */
 export function mayLend(state: State): boolean {
   const { plan, cursor, nowMs, effects, starUntil } = state;
   if (plan.lending === undefined || state.evaluation !== undefined || state.gridDue) return false;
-  // Steps are computed again from where a loan began, and the best step's checkpoint must have the weights of that step.
+  // Steps are computed again from where a loan began, and the best step's checkpoint must have the
+  // weights of that step.
   if (!isStepBoundary(cursor) || state.bestDue) return false;
   const choice = choose(state, plan.lending);
   if (choice === undefined) return false;
   if (choice.way !== state.choice?.way || choice.why !== state.choice.why) {
-    const how = choice.way === 'star' ? 'The coordinator averages the gradients (a star)' : 'Each worker updates a replica of the model';
-    effects.push({ do: 'record', entry: { event: 'topology', way: choice.way, reason: `${how}: ${choice.why}.`, round: cursor.round } });
+    const how =
+      choice.way === 'star'
+        ? 'The coordinator averages the gradients (a star)'
+        : 'Each worker updates a replica of the model';
+    effects.push({
+      do: 'record',
+      entry: {
+        event: 'topology',
+        way: choice.way,
+        reason: `${how}: ${choice.why}.`,
+        round: cursor.round,
+      },
+    });
   }
   state.choice = choice;
-  return choice.way === 'replicas' && cursor.round >= starUntil.round && nowMs >= starUntil.ms && wantedMembers(state).length > 0;
+  return (
+    choice.way === 'replicas' &&
+    cursor.round >= starUntil.round &&
+    nowMs >= starUntil.ms &&
+    wantedMembers(state).length > 0
+  );
 }
 
 /** Undefined while it takes a round in a star to tell. */
@@ -46,16 +77,24 @@ function choose(state: State, { topology, prefersStar }: Lending): Choice | unde
   if (topology === 'star') return star('--topology star asks for it');
   if (run.privacy !== undefined) return star('it adds the noise of differential privacy');
   if (auditRate > 0) return star('it compares them for --audit');
-  if (workers.length > maximumMembers) return star(`more than ${maximumMembers} workers cannot all connect to one another`);
+  if (workers.length > maximumMembers)
+    return star(`more than ${maximumMembers} workers cannot all connect to one another`);
   const faulty = workers.find(({ replicaFault }) => replicaFault !== undefined);
   if (topology === 'mesh') return replicas('--topology mesh asks for it');
   if (faulty !== undefined) return star(`worker ${faulty.name} cannot update weights on its GPU`);
-  if (workers.length > 1 && prefersStar) return star('the recipe asks for it; with --topology mesh workers do, to the same weights');
-  if (workers.every(({ hasDeviceReplica }) => hasDeviceReplica)) return replicas('weights and optimizer stay on the GPU');
-  if (workers.some(({ backend }) => deviceKindOf(backend) === 'gpu')) return star('these GPUs cannot update this model');
-  if (workers.length > 1) return star('on CPUs, one update for all costs less than one in each worker');
+  if (workers.length > 1 && prefersStar)
+    return star('the recipe asks for it; with --topology mesh workers do, to the same weights');
+  if (workers.every(({ hasDeviceReplica }) => hasDeviceReplica))
+    return replicas('weights and optimizer stay on the GPU');
+  if (workers.some(({ backend }) => deviceKindOf(backend) === 'gpu'))
+    return star('these GPUs cannot update this model');
+  if (workers.length > 1)
+    return star('on CPUs, one update for all costs less than one in each worker');
   if (state.computeMs === undefined) return undefined;
-  // Twice the bound once it is lent, so that a time near it does not change the way again and again.
+  // Twice the bound once it is lent, so that a time near it does not change the way again and
+  // again.
   const isLong = state.computeMs > longRoundMs * (state.choice?.way === 'replicas' ? 2 : 1);
-  return isLong ? star('computing takes nearly all the time') : replicas('with one worker, no weights or gradients need to travel');
+  return isLong
+    ? star('computing takes nearly all the time')
+    : replicas('with one worker, no weights or gradients need to travel');
 }

@@ -7,19 +7,29 @@ import type { State } from './state.ts';
 import { nextDeadlineMs, step } from './step.ts';
 import { assignedIn, create, fence, hello, kinds, plan, ready, result } from './testing.ts';
 
-const lending = { topology: 'mesh', prefersStar: false, sharesMemory: true, segmentBytes: 8 } as const;
+const lending = {
+  topology: 'mesh',
+  prefersStar: false,
+  sharesMemory: true,
+  segmentBytes: 8,
+} as const;
 
 /** Handles an event, and answers the effects that the runtime answers at once. */
 function tell(state: State, event: Event, nowMs = state.nowMs): Effect[] {
   const effects = step(state, event, nowMs);
-  if (effects.some((effect) => effect.do === 'feed')) return [...effects, ...tell(state, { type: 'fed' })];
-  if (effects.some((effect) => effect.do === 'commit')) return [...effects, ...tell(state, { type: 'committed' })];
+  if (effects.some((effect) => effect.do === 'feed'))
+    return [...effects, ...tell(state, { type: 'fed' })];
+  if (effects.some((effect) => effect.do === 'commit'))
+    return [...effects, ...tell(state, { type: 'committed' })];
   const hasEnded = effects.some((effect) => effect.do === 'take-back' || effect.do === 'write-off');
   return hasEnded ? [...effects, ...tell(state, { type: 'loan-ended' })] : effects;
 }
 
 function join(state: State, peers: readonly string[], backend = 'wasm', changes = {}): Effect[] {
-  return peers.flatMap((peer) => [...tell(state, { ...hello(peer), backend } as Event), ...tell(state, ready(state, peer, changes))]);
+  return peers.flatMap((peer) => [
+    ...tell(state, { ...hello(peer), backend } as Event),
+    ...tell(state, ready(state, peer, changes)),
+  ]);
 }
 
 function lent(peers: readonly string[], changes: Partial<Plan> = {}): State {
@@ -36,15 +46,32 @@ function lent(peers: readonly string[], changes: Partial<Plan> = {}): State {
 }
 
 /** Has a member report its next round. */
-function report(state: State, peer: string, { compute = 0.01, weightNorm = 1, nowMs = state.nowMs } = {}): Effect[] {
+function report(
+  state: State,
+  peer: string,
+  { compute = 0.01, weightNorm = 1, nowMs = state.nowMs } = {},
+): Effect[] {
   const { loan, round } = state.workers.get(peer)!.replica!;
   const seconds = { idle: 0, compute, exchange: 0, reduce: 0, apply: 0 };
-  const stats = { loss: 1, metrics: {}, networks: [{ name: 'n', gradientNorm: 1, weightNorm }], shards: 2, seconds, sentBytes: 0 };
-  return tell(state, { type: 'report', from: peer, ...fence(state, peer, { round }), loan, ...stats }, nowMs);
+  const stats = {
+    loss: 1,
+    metrics: {},
+    networks: [{ name: 'n', gradientNorm: 1, weightNorm }],
+    shards: 2,
+    seconds,
+    sentBytes: 0,
+  };
+  return tell(
+    state,
+    { type: 'report', from: peer, ...fence(state, peer, { round }), loan, ...stats },
+    nowMs,
+  );
 }
 
 const train = (state: State, rounds: number, nowMs = state.nowMs): Effect[] =>
-  Array.from({ length: rounds }, () => state.loan!.members.flatMap(({ peer }) => report(state, peer, { nowMs }))).flat();
+  Array.from({ length: rounds }, () =>
+    state.loan!.members.flatMap(({ peer }) => report(state, peer, { nowMs })),
+  ).flat();
 
 function stop(state: State, peer: string, changes = {}): Effect[] {
   const { loan, round } = state.workers.get(peer)!.replica!;
@@ -59,7 +86,8 @@ function stop(state: State, peer: string, changes = {}): Effect[] {
   });
 }
 
-const giveBack = (state: State, peer: string): Effect[] => tell(state, result(state, peer, [0], {}, 'return'));
+const giveBack = (state: State, peer: string): Effect[] =>
+  tell(state, result(state, peer, [0], {}, 'return'));
 const only = <Kind extends Effect['do']>(effects: Effect[], kind: Kind) =>
   effects.filter((effect): effect is Effect & { do: Kind } => effect.do === kind);
 const lentTo = (effects: Effect[]): string[] =>
@@ -70,7 +98,13 @@ describe('a loan', () => {
     const state = lent(['a', 'b']);
     assert.equal(state.loan!.fed.round, 4);
     assert.deepEqual(report(state, 'a'), []);
-    assert.deepEqual(kinds(report(state, 'b')), ['measure', 'measure', 'commit-lent', 'begin', 'feed']);
+    assert.deepEqual(kinds(report(state, 'b')), [
+      'measure',
+      'measure',
+      'commit-lent',
+      'begin',
+      'feed',
+    ]);
     assert.deepEqual([state.cursor.round, state.versions], [1, { discriminator: 1, generator: 0 }]);
   });
 
@@ -87,7 +121,11 @@ describe('a loan', () => {
     assert.equal(only(after, 'checkpoint')[0]!.cursor.step, 3);
     assert.deepEqual(lentTo(after), ['a', 'b']);
     train(state, 6);
-    assert.deepEqual(only(giveBack(state, 'a'), 'take-back'), [], 'the checkpoint still reads the model');
+    assert.deepEqual(
+      only(giveBack(state, 'a'), 'take-back'),
+      [],
+      'the checkpoint still reads the model',
+    );
     assert.equal(only(tell(state, { type: 'checkpoint-taken' }), 'take-back').length, 1);
   });
 
@@ -104,7 +142,11 @@ describe('a loan', () => {
     const state = lent(['a', 'b', 'c']);
     train(state, 3);
     report(state, 'b');
-    assert.deepEqual(kinds(tell(state, { type: 'down', peer: 'c' })), ['worker-left', 'recall', 'recall']);
+    assert.deepEqual(kinds(tell(state, { type: 'down', peer: 'c' })), [
+      'worker-left',
+      'recall',
+      'recall',
+    ]);
     assert.deepEqual(assignedIn(stop(state, 'b')), { b: [0] });
     assert.deepEqual(assignedIn(stop(state, 'a')), {});
     const effects = giveBack(state, 'b');
@@ -119,7 +161,12 @@ describe('a loan', () => {
     const state = lent(['a', 'b'], { checkpointEverySteps: 2 });
     train(state, 4);
     assert.deepEqual(assignedIn(tell(state, { type: 'down', peer: 'a' })), { b: [0] });
-    assert.deepEqual(kinds(tell(state, { type: 'down', peer: 'b' })), ['worker-left', 'loan-lost', 'write-off', 'waiting']);
+    assert.deepEqual(kinds(tell(state, { type: 'down', peer: 'b' })), [
+      'worker-left',
+      'loan-lost',
+      'write-off',
+      'waiting',
+    ]);
     assert.deepEqual([state.cursor.round, state.versions], [0, { generator: 0, discriminator: 0 }]);
   });
 
@@ -138,7 +185,13 @@ describe('a loan', () => {
     const state = lent(['a', 'b']);
     train(state, 2);
     report(state, 'a');
-    assert.deepEqual(kinds(report(state, 'b', { weightNorm: 2 })), ['recall', 'recall', 'loan-lost', 'write-off', 'begin']);
+    assert.deepEqual(kinds(report(state, 'b', { weightNorm: 2 })), [
+      'recall',
+      'recall',
+      'loan-lost',
+      'write-off',
+      'begin',
+    ]);
     assert.equal(state.cursor.round, 0);
   });
 
@@ -147,7 +200,10 @@ describe('a loan', () => {
     train(state, 2);
     stop(state, 'a', { cause: 'not-finite' });
     const effects = giveBack(state, 'a');
-    assert.deepEqual([lentTo(effects), only(effects, 'assign').map(({ task, sends }) => [task, sends])], [[], [['gradient', []]]]);
+    assert.deepEqual(
+      [lentTo(effects), only(effects, 'assign').map(({ task, sends }) => [task, sends])],
+      [[], [['gradient', []]]],
+    );
   });
 
   test('that fails again and again gives way to the star, for longer each time', () => {
@@ -156,14 +212,19 @@ describe('a loan', () => {
     for (let failure = 0; failure < 4; failure += 1) {
       stop(state, 'a', { cause: 'absent' });
       pauses.push(Math.max(0, state.starUntil.ms - state.nowMs));
-      while (state.loan === undefined) tell(state, result(state, 'a', [0, 1, 2, 3]), state.nowMs + 500);
+      while (state.loan === undefined)
+        tell(state, result(state, 'a', [0, 1, 2, 3]), state.nowMs + 500);
     }
     assert.deepEqual(pauses, [0, 1000, 2000, 4000]);
   });
 
   test('gives way to the star among workers that cannot reach each other, although each can train alone', () => {
     const state = lent(['a', 'b']);
-    assert.deepEqual(kinds(stop(state, 'a', { cause: 'absent', absent: ['b'] })).slice(0, 3), ['recall', 'loan-recalled', 'write-off']);
+    assert.deepEqual(kinds(stop(state, 'a', { cause: 'absent', absent: ['b'] })).slice(0, 3), [
+      'recall',
+      'loan-recalled',
+      'write-off',
+    ]);
     // The first is lent the model before the other has stopped.
     train(state, 1);
     tell(state, {
@@ -187,7 +248,10 @@ describe('a loan', () => {
     }
     stop(state, 'a');
     assert.equal(only(giveBack(state, 'a'), 'checkpoint')[0]!.cursor.round, 3);
-    assert.equal(only(tell(frozen, { type: 'tick' }, nextDeadlineMs(frozen)), 'checkpoint')[0]!.cursor.round, 0);
+    assert.equal(
+      only(tell(frozen, { type: 'tick' }, nextDeadlineMs(frozen)), 'checkpoint')[0]!.cursor.round,
+      0,
+    );
     assert.deepEqual([state.stage, frozen.stage, frozen.nowMs], ['ended', 'ended', 5000]);
   });
 
@@ -203,7 +267,13 @@ describe('a loan', () => {
 
 test('the default takes replicas on GPUs and for one quick worker, and says why', () => {
   const onGpu = { isNormInBlocks: true, hasDeviceReplica: true };
-  const choiceOf = (peers: string[], backend: string, ofReady: object, changes: Partial<Plan> = {}, computeSeconds = 0.01): string => {
+  const choiceOf = (
+    peers: string[],
+    backend: string,
+    ofReady: object,
+    changes: Partial<Plan> = {},
+    computeSeconds = 0.01,
+  ): string => {
     const state = create({
       workersWanted: peers.length,
       totalSteps: 9,
@@ -212,7 +282,8 @@ test('the default takes replicas on GPUs and for one quick worker, and says why'
       ...changes,
     });
     join(state, peers, backend, ofReady);
-    while (state.choice === undefined) tell(state, { ...result(state, 'a', [0, 1, 2, 3]), computeSeconds } as Event);
+    while (state.choice === undefined)
+      tell(state, { ...result(state, 'a', [0, 1, 2, 3]), computeSeconds } as Event);
     assert.equal(state.loan !== undefined, state.choice.way === 'replicas');
     return `${state.choice.way}: ${state.choice.why}`;
   };
@@ -226,5 +297,8 @@ test('the default takes replicas on GPUs and for one quick worker, and says why'
   assert.match(choiceOf(['a'], 'wasm', {}), /^replicas: with one worker/);
   assert.match(choiceOf(['a'], 'wasm', {}, {}, 5), /^star: computing takes/);
   assert.match(choiceOf(['a', 'b'], 'cuda', onGpu, { lending, auditRate: 1 }), /^star: .*--audit/);
-  assert.match(choiceOf(['a'], 'cuda', onGpu, { lending, run: { ...plan.run, privacy: {} as never } }), /^star: .*privacy/);
+  assert.match(
+    choiceOf(['a'], 'cuda', onGpu, { lending, run: { ...plan.run, privacy: {} as never } }),
+    /^star: .*privacy/,
+  );
 });

@@ -1,9 +1,17 @@
 /**
- * A loan: workers keep replicas of the model, add up their gradients among themselves, and each applies the same update. The coordinator
- * hands out rounds a few ahead, and commits one when every member has reported it. Its own copy stays as it was lent, until `loan-end.ts`.
+ * A loan: workers keep replicas of the model, add up their gradients among themselves, and each
+ * applies the same update. The coordinator hands out rounds a few ahead, and commits one when every
+ * member has reported it. Its own copy stays as it was lent, until `loan-end.ts`.
  */
 import { assignShards, leastSharedSegmentBytes, type RoundReport } from '@lockstep/shared';
-import { advance, type Cursor, firstEvaluation, isDue, isGridDue, isStepBoundary } from './cursor.ts';
+import {
+  advance,
+  type Cursor,
+  firstEvaluation,
+  isDue,
+  isGridDue,
+  isStepBoundary,
+} from './cursor.ts';
 import type { Event } from './events.ts';
 import { wantedMembers } from './lending.ts';
 import { learn, median } from './pace.ts';
@@ -11,10 +19,16 @@ import { noteInTime, noteLate } from './quarantine.ts';
 import { advanceRound, countUpdate } from './rounds.ts';
 import type { Loan, State, Worker } from './state.ts';
 
-/** How many rounds are handed out and not yet committed, at most: no member should wait for its samples. */
+/**
+ * How many rounds are handed out and not yet committed, at most: no member should wait for its
+ * samples.
+ */
 export const roundsAhead = 4;
 
-/** A loan ends after a minute, which is the most that the death of all members costs; later if returns would take over a 20th of the time. */
+/**
+ * A loan ends after a minute, which is the most that the death of all members costs; later if
+ * returns would take over a 20th of the time.
+ */
 const [longestLoanMs, loanPerReturn] = [60_000, 20];
 /** How often the norms of the weights and of their change are measured. */
 const measureEveryMs = 5000;
@@ -25,7 +39,16 @@ export function beginLoan(state: State): void {
   const id = state.nextWorkId;
   state.nextWorkId += 1;
   const start = { cursor, versions: { ...state.versions } };
-  state.loan = { id, members, start, sinceMs: nowMs, measuredMs: -Infinity, fed: cursor, isFeeding: false, stage: 'open' };
+  state.loan = {
+    id,
+    members,
+    start,
+    sinceMs: nowMs,
+    measuredMs: -Infinity,
+    fed: cursor,
+    isFeeding: false,
+    stage: 'open',
+  };
   const { sharesMemory, segmentBytes } = plan.lending!;
   const isOneHost = members.every(({ host }) => host === members[0]!.host);
   const message = {
@@ -39,19 +62,36 @@ export function beginLoan(state: State): void {
   };
   for (const worker of members) {
     const sendsModel = worker.replica?.round !== cursor.round;
-    worker.replica = { loan: id, firstRound: cursor.round, round: cursor.round, reports: [], isTraining: true };
+    worker.replica = {
+      loan: id,
+      firstRound: cursor.round,
+      round: cursor.round,
+      reports: [],
+      isTraining: true,
+    };
     worker.deadlineMs = nowMs + plan.workerTimeoutMs;
     for (const network of plan.networks) delete worker.holds[network];
-    effects.push({ do: 'lend', to: worker.peer, round: cursor.round, versions: start.versions, sendsModel, message });
+    effects.push({
+      do: 'lend',
+      to: worker.peer,
+      round: cursor.round,
+      versions: start.versions,
+      sendsModel,
+      message,
+    });
   }
   effects.push({ do: 'begin', task: 'gradient', cursor, isLent: true });
 }
 
-/** Hands out the next round, unless enough are under way or the loan's last one is out. Shares follow the members' speed. */
+/**
+ * Hands out the next round, unless enough are under way or the loan's last one is out. Shares
+ * follow the members' speed.
+ */
 export function feed(state: State, loan: Loan): void {
   const { plan, nowMs } = state;
   const { fed: cursor, members } = loan;
-  if (loan.isFeeding || isHandedOut(loan) || cursor.round >= state.cursor.round + roundsAhead) return;
+  if (loan.isFeeding || isHandedOut(loan) || cursor.round >= state.cursor.round + roundsAhead)
+    return;
   if (isStepBoundary(cursor)) {
     if (isLastStep(state, loan)) loan.stage = 'last-step';
     // In the last step too: replicas that differ must not return the model.
@@ -66,7 +106,13 @@ export function feed(state: State, loan: Loan): void {
   });
   loan.isFeeding = true;
   loan.fed = advance(plan, cursor);
-  state.effects.push({ do: 'feed', loan: loan.id, cursor, shares, isMeasured: loan.measuredStep === cursor.step });
+  state.effects.push({
+    do: 'feed',
+    loan: loan.id,
+    cursor,
+    shares,
+    isMeasured: loan.measuredStep === cursor.step,
+  });
 }
 
 /** Whether every round of the loan has been handed out. */
@@ -74,26 +120,44 @@ export function isHandedOut({ stage, fed }: Loan): boolean {
   return stage === 'last-step' && isStepBoundary(fed);
 }
 
-/** Whether the coordinator needs the model after the step that is handed out next, or other workers should have it. */
+/**
+ * Whether the coordinator needs the model after the step that is handed out next, or other workers
+ * should have it.
+ */
 function isLastStep(state: State, { fed, sinceMs, members }: Loan): boolean {
   const { plan, nowMs } = state;
   const after: Cursor = { ...fed, step: fed.step + 1 };
-  if (isDue(plan, after, plan.checkpointEverySteps) || isGridDue(plan, after) || firstEvaluation(plan, after) !== undefined) return true;
-  const isCheckpointDue = state.checkpointDue || nowMs - state.checkpointedMs >= (plan.checkpointEveryMs ?? Infinity);
+  if (
+    isDue(plan, after, plan.checkpointEverySteps) ||
+    isGridDue(plan, after) ||
+    firstEvaluation(plan, after) !== undefined
+  )
+    return true;
+  const isCheckpointDue =
+    state.checkpointDue || nowMs - state.checkpointedMs >= (plan.checkpointEveryMs ?? Infinity);
   if (isCheckpointDue && !state.checkpointUnderway) return true;
   if (nowMs - sinceMs >= Math.max(longestLoanMs, loanPerReturn * state.returnMs)) return true;
   const wanted = wantedMembers(state);
   return wanted.length !== members.length || wanted.some((worker) => !members.includes(worker));
 }
 
-/** A round has left. The wait for a member that had nothing to do begins now: reading the samples may have taken long. */
+/**
+ * A round has left. The wait for a member that had nothing to do begins now: reading the samples
+ * may have taken long.
+ */
 export function takeFed({ loan, nowMs, plan }: State): void {
   loan!.isFeeding = false;
-  for (const worker of loan!.members) if (worker.replica!.round === loan!.fed.round - 1) worker.deadlineMs = nowMs + plan.workerTimeoutMs;
+  for (const worker of loan!.members)
+    if (worker.replica!.round === loan!.fed.round - 1)
+      worker.deadlineMs = nowMs + plan.workerTimeoutMs;
 }
 
 /** Keeps a member's report until the round is committed. */
-export function takeReport(state: State, worker: Worker, report: Extract<Event, { type: 'report' }>): void {
+export function takeReport(
+  state: State,
+  worker: Worker,
+  report: Extract<Event, { type: 'report' }>,
+): void {
   const { loan, nowMs, plan } = state;
   const replica = worker.replica!;
   replica.round += 1;
@@ -111,8 +175,11 @@ export function commitReported(state: State, loan: Loan): boolean {
   while (members.every(({ replica }) => replica!.reports.length > 0)) {
     const reports = members.map(({ replica }) => replica!.reports.shift()!);
     if (
-      new Set(reports.map(({ loss, networks }) => JSON.stringify([loss, networks.map((each) => [each.gradientNorm, each.weightNorm])])))
-        .size > 1
+      new Set(
+        reports.map(({ loss, networks }) =>
+          JSON.stringify([loss, networks.map((each) => [each.gradientNorm, each.weightNorm])]),
+        ),
+      ).size > 1
     )
       return false;
     measure(state, members, reports);
@@ -130,22 +197,42 @@ export function commitLent(state: State, reports: readonly RoundReport[]): void 
   advanceRound(state);
 }
 
-/** A member is late if the others would be done this much sooner without it, and by more than these milliseconds. */
+/**
+ * A member is late if the others would be done this much sooner without it, and by more than these
+ * milliseconds.
+ */
 const [lateFactor, lateFloorMs] = [1.5, 50];
 
-/** Learns how fast each member computes. One that holds the others up again and again goes into quarantine, which ends the loan. */
+/**
+ * Learns how fast each member computes. One that holds the others up again and again goes into
+ * quarantine, which ends the loan.
+ */
 function measure(state: State, members: readonly Worker[], reports: readonly RoundReport[]): void {
   const { cursor, plan, nowMs } = state;
   const msPerShard = reports.map(({ seconds, shards }) => (1000 * seconds.compute) / shards);
   for (const [index, worker] of members.entries()) {
     const { shards, seconds } = reports[index]!;
     // A kind of its own: in a star, the time of an answer includes its tensors' way.
-    learn(state.pace, worker.pace, { kind: -1 - cursor.phase, msPerShard: msPerShard[index]!, counts: true });
+    learn(state.pace, worker.pace, {
+      kind: -1 - cursor.phase,
+      msPerShard: msPerShard[index]!,
+      counts: true,
+    });
     worker.shardsCommitted += shards;
     const times = { answerSeconds: seconds.compute, computeSeconds: seconds.compute };
-    state.effects.push({ do: 'measure', worker: worker.name, task: 'gradient', phase: cursor.phase, shards, ...times, counts: true });
+    state.effects.push({
+      do: 'measure',
+      worker: worker.name,
+      task: 'gradient',
+      phase: cursor.phase,
+      shards,
+      ...times,
+      counts: true,
+    });
     if (members.length === 1) return;
-    const withoutMs = Math.ceil(plan.run.shardCount / (members.length - 1)) * median(msPerShard.toSpliced(index, 1));
+    const withoutMs =
+      Math.ceil(plan.run.shardCount / (members.length - 1)) *
+      median(msPerShard.toSpliced(index, 1));
     const computeMs = 1000 * seconds.compute;
     if (computeMs <= lateFactor * withoutMs + lateFloorMs) noteInTime(worker);
     else noteLate(state, worker, nowMs - computeMs, 'the other replicas waited for it');

@@ -8,13 +8,22 @@ test('refuses different manifests, and different bits unless they are allowed', 
   const state = create();
   join(state, 'a');
   step(state, hello('b'), 0);
-  assert.match(JSON.stringify(step(state, ready(state, 'b', { manifestKey: 'other' }), 0)), /recipe-mismatch/);
+  assert.match(
+    JSON.stringify(step(state, ready(state, 'b', { manifestKey: 'other' }), 0)),
+    /recipe-mismatch/,
+  );
   step(state, hello('c'), 0);
-  assert.match(JSON.stringify(step(state, ready(state, 'c', { fingerprint: 'other' }), 0)), /numerics-mismatch.*--allow-mixed-numerics/);
+  assert.match(
+    JSON.stringify(step(state, ready(state, 'c', { fingerprint: 'other' }), 0)),
+    /numerics-mismatch.*--allow-mixed-numerics/,
+  );
   const lenient = create({ allowMixedNumerics: true });
   join(lenient, 'a');
   step(lenient, hello('c'), 0);
-  assert.equal(kinds(step(lenient, ready(lenient, 'c', { fingerprint: 'other' }), 0))[1], 'worker-joined');
+  assert.equal(
+    kinds(step(lenient, ready(lenient, 'c', { fingerprint: 'other' }), 0))[1],
+    'worker-joined',
+  );
 });
 
 test('a newer worker of the same name replaces the older one', () => {
@@ -43,7 +52,9 @@ test('passes on once what workers remark about the recipe', () => {
   const state = create();
   const remarks = ['a', 'b'].flatMap((peer) => {
     step(state, hello(peer), 0);
-    return kinds(step(state, ready(state, peer, { remark: 'It depends on --shards.' }), 0)).filter((kind) => kind === 'recipe-remark');
+    return kinds(step(state, ready(state, peer, { remark: 'It depends on --shards.' }), 0)).filter(
+      (kind) => kind === 'recipe-remark',
+    );
   });
   assert.deepEqual(remarks, ['recipe-remark']);
 });

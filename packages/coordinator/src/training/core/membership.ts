@@ -1,5 +1,11 @@
 /** Which workers take part. Only this file changes `state.workers`. */
-import { deviceKindOf, type Fence, isErrorCode, maximumSentence, type PeerId } from '@lockstep/shared';
+import {
+  deviceKindOf,
+  type Fence,
+  isErrorCode,
+  maximumSentence,
+  type PeerId,
+} from '@lockstep/shared';
 import { unassign } from './audit.ts';
 import type { Event } from './events.ts';
 import { isOwed } from './pace.ts';
@@ -8,28 +14,44 @@ import type { LeaveReason, RefusalCode } from './reports.ts';
 import { isIdle, shardsOwed, type State, type Worker } from './state.ts';
 import { noteJoin } from './verdicts.ts';
 
-/** How many workers may take part. Bounds the memory that unknown peers can make the coordinator use. */
+/**
+ * How many workers may take part. Bounds the memory that unknown peers can make the coordinator
+ * use.
+ */
 const maximumWorkers = 1024;
-/** How many refusals of workers are recorded. Bounds what a peer that is refused over and over can make the coordinator write. */
+/**
+ * How many refusals of workers are recorded. Bounds what a peer that is refused over and over can
+ * make the coordinator write.
+ */
 const maximumRecordedRefusals = 1000;
 
 type Hello = Extract<Event, { type: 'hello' }>;
 
-/** Lets a worker join that has said HELLO, for the first time or over a new connection: what it was given before is forgotten. */
+/**
+ * Lets a worker join that has said HELLO, for the first time or over a new connection: what it was
+ * given before is forgotten.
+ */
 export function greet(state: State, event: Hello): void {
   const { type: _, region, ...identity } = event;
   const { peer, name } = identity;
   removeWorker(state, peer, 'disconnected', 'it connected again');
-  if (state.workers.size >= maximumWorkers) return refuse(state, peer, 'refused', `The run has ${maximumWorkers} workers already.`);
+  if (state.workers.size >= maximumWorkers)
+    return refuse(state, peer, 'refused', `The run has ${maximumWorkers} workers already.`);
   if (state.wrong.has(name)) {
     const reason = `An audit has found answers of worker '${name}' wrong. Check its machine before you start it under another --name.`;
     return refuse(state, peer, 'numerics-mismatch', reason);
   }
   const namesake = [...state.workers.values()].find((worker) => worker.name === name);
-  // A worker that died and was started again may be back before its death is noticed: the newer process stays.
+  // A worker that died and was started again may be back before its death is noticed: the newer
+  // process stays.
   if (namesake !== undefined) {
     const older = isOlder(identity, namesake) ? peer : namesake.peer;
-    refuse(state, older, 'refused', `A newer worker named '${name}' has joined; names must be unique (--name).`);
+    refuse(
+      state,
+      older,
+      'refused',
+      `A newer worker named '${name}' has joined; names must be unique (--name).`,
+    );
     if (older === peer) return;
   }
   state.workers.set(peer, {
@@ -46,12 +68,24 @@ export function greet(state: State, event: Hello): void {
     holds: {},
     work: undefined,
     pace: { slowness: 1, recent: [] },
-    reliability: { streak: 0, lateSinceMs: undefined, quarantines: 0, quarantinedUntilMs: -Infinity },
+    reliability: {
+      streak: 0,
+      lateSinceMs: undefined,
+      quarantines: 0,
+      quarantinedUntilMs: -Infinity,
+    },
     needRequests: 0,
     shardsCommitted: 0,
   });
-  const mesh = needsMesh(state.plan, deviceKindOf(identity.backend)) ? ({ isMesh: true } as const) : {};
-  const message = { type: 'welcome', ...fenceOf(state, peer), run: state.plan.run, ...mesh } as const;
+  const mesh = needsMesh(state.plan, deviceKindOf(identity.backend))
+    ? ({ isMesh: true } as const)
+    : {};
+  const message = {
+    type: 'welcome',
+    ...fenceOf(state, peer),
+    run: state.plan.run,
+    ...mesh,
+  } as const;
   state.effects.push({ do: 'welcome', message, region });
 }
 
@@ -59,9 +93,17 @@ export function fenceOf({ plan: { runId, term }, cursor: { round } }: State, pee
   return { runId, term, peer, round };
 }
 
-/** Whether a worker was started before its namesake `other`. Clocks of two hosts cannot be compared: then the later HELLO is newer. */
+/**
+ * Whether a worker was started before its namesake `other`. Clocks of two hosts cannot be compared:
+ * then the later HELLO is newer.
+ */
 function isOlder({ host, startedMs }: Pick<Hello, 'host' | 'startedMs'>, other: Worker): boolean {
-  return host === other.host && startedMs !== undefined && other.startedMs !== undefined && startedMs < other.startedMs;
+  return (
+    host === other.host &&
+    startedMs !== undefined &&
+    other.startedMs !== undefined &&
+    startedMs < other.startedMs
+  );
 }
 
 function lowestFreeSeat({ workers }: State): number {
@@ -71,16 +113,31 @@ function lowestFreeSeat({ workers }: State): number {
   return seat;
 }
 
-/** Has a piece of a base sent to a worker that is joining. The wait for it begins anew: a large base may take longer than any time-out. */
-export function takeRead(state: State, worker: Worker, { from, ...read }: Extract<Event, { type: 'read' }>): void {
+/**
+ * Has a piece of a base sent to a worker that is joining. The wait for it begins anew: a large base
+ * may take longer than any time-out.
+ */
+export function takeRead(
+  state: State,
+  worker: Worker,
+  { from, ...read }: Extract<Event, { type: 'read' }>,
+): void {
   if (worker.isReady) return;
   worker.deadlineMs = state.nowMs + state.plan.workerTimeoutMs;
-  if (state.plan.run.bases !== undefined) state.joinDeadlineMs = state.nowMs + state.plan.joinTimeoutMs;
+  if (state.plan.run.bases !== undefined)
+    state.joinDeadlineMs = state.nowMs + state.plan.joinTimeoutMs;
   state.effects.push({ do: 'send-piece', to: from, read });
 }
 
-/** Lets a worker compute if its networks, arithmetic and data are those of the run, which the first worker sets. */
-export function admit(state: State, worker: Worker, event: Extract<Event, { type: 'ready' }>): void {
+/**
+ * Lets a worker compute if its networks, arithmetic and data are those of the run, which the first
+ * worker sets.
+ */
+export function admit(
+  state: State,
+  worker: Worker,
+  event: Extract<Event, { type: 'ready' }>,
+): void {
   const { manifestKey, manifests, fingerprint, dataSha256, remark, carrier, replicaFault } = event;
   const { name, peer, host, pid, backend, device } = worker;
   const { round } = state.cursor;
@@ -89,10 +146,15 @@ export function admit(state: State, worker: Worker, event: Extract<Event, { type
     state.manifestKey = manifestKey;
     state.fingerprint = fingerprint;
     state.effects.push({ do: 'initialise', manifests });
-    if (remark !== undefined) state.effects.push({ do: 'record', entry: { event: 'recipe-remark', reason: remark, round } });
+    if (remark !== undefined)
+      state.effects.push({
+        do: 'record',
+        entry: { event: 'recipe-remark', reason: remark, round },
+      });
   }
   if (manifestKey !== state.manifestKey) {
-    const reason = 'Its networks have different parameters from those of the run. Install the same Lockstep version and recipe everywhere.';
+    const reason =
+      'Its networks have different parameters from those of the run. Install the same Lockstep version and recipe everywhere.';
     return refuse(state, peer, 'recipe-mismatch', reason);
   }
   if (fingerprint !== state.fingerprint && !state.plan.allowMixedNumerics) {
@@ -113,16 +175,35 @@ export function admit(state: State, worker: Worker, event: Extract<Event, { type
   noteJoin(state, name);
   state.effects.push(
     { do: 'settle', peer, carrier },
-    { do: 'record', entry: { event: 'worker-joined', worker: name, host, pid, backend, device, fingerprint, carrier, round } },
+    {
+      do: 'record',
+      entry: {
+        event: 'worker-joined',
+        worker: name,
+        host,
+        pid,
+        backend,
+        device,
+        fingerprint,
+        carrier,
+        round,
+      },
+    },
   );
   if (replicaFault !== undefined)
-    state.effects.push({ do: 'record', entry: { event: 'replica-fault', reason: `Worker ${name}: ${replicaFault}`, round } });
+    state.effects.push({
+      do: 'record',
+      entry: { event: 'replica-fault', reason: `Worker ${name}: ${replicaFault}`, round },
+    });
 }
 
 /** Sends a worker away: its process ends. `why` may quote what the worker sent, at any length. */
 export function refuse(state: State, peer: PeerId, code: RefusalCode, why: string): void {
   const reason = why.slice(0, maximumSentence);
-  state.effects.push({ do: 'send', message: { type: 'refuse', ...fenceOf(state, peer), code, reason } });
+  state.effects.push({
+    do: 'send',
+    message: { type: 'refuse', ...fenceOf(state, peer), code, reason },
+  });
   const worker = state.workers.get(peer)?.name ?? peer;
   state.refusals += 1;
   if (state.refusals <= maximumRecordedRefusals)
@@ -130,20 +211,38 @@ export function refuse(state: State, peer: PeerId, code: RefusalCode, why: strin
   removeWorker(state, peer, 'expelled', reason);
 }
 
-/** Tells a worker that it takes part no longer. It may say HELLO again, unless the run is over (`ended`). */
+/**
+ * Tells a worker that it takes part no longer. It may say HELLO again, unless the run is over
+ * (`ended`).
+ */
 export function dismiss(state: State, peer: PeerId, why: string, ended = false): void {
   const reason = why.slice(0, maximumSentence);
-  state.effects.push({ do: 'send', message: { type: 'bye', ...fenceOf(state, peer), ended, reason } });
+  state.effects.push({
+    do: 'send',
+    message: { type: 'bye', ...fenceOf(state, peer), ended, reason },
+  });
 }
 
-/** Removes a worker that has said LEAVE, and keeps its error, if it had one. A member of the loan stays until that has ended. */
-export function takeLeave(state: State, worker: Worker, { code, reason, hasLoan }: Extract<Event, { type: 'leave' }>): void {
+/**
+ * Removes a worker that has said LEAVE, and keeps its error, if it had one. A member of the loan
+ * stays until that has ended.
+ */
+export function takeLeave(
+  state: State,
+  worker: Worker,
+  { code, reason, hasLoan }: Extract<Event, { type: 'leave' }>,
+): void {
   const { name, peer } = worker;
-  if (hasLoan && state.loan?.members.includes(worker)) return void (worker.leaving = `it left: ${reason}`);
+  if (hasLoan && state.loan?.members.includes(worker))
+    return void (worker.leaving = `it left: ${reason}`);
   if (hasLoan) dismiss(state, peer, '');
-  if (!isErrorCode(code) || code === 'stopped') return removeWorker(state, peer, 'left', `it left: ${reason}`);
+  if (!isErrorCode(code) || code === 'stopped')
+    return removeWorker(state, peer, 'left', `it left: ${reason}`);
   state.failure = { code, reason };
-  state.effects.push({ do: 'record', entry: { event: 'worker-failed', worker: name, code, reason } });
+  state.effects.push({
+    do: 'record',
+    entry: { event: 'worker-failed', worker: name, code, reason },
+  });
   removeWorker(state, peer, 'left', 'it failed');
 }
 
@@ -152,10 +251,17 @@ export function removeLateWorkers(state: State): void {
   for (const worker of state.workers.values()) {
     const { work, deadlineMs, peer } = worker;
     if (isIdle(worker) || deadlineMs > nowMs) continue;
-    const seconds = Math.round((work === undefined ? plan.workerTimeoutMs : deadlineMs - work.sinceMs) / 1000);
+    const seconds = Math.round(
+      (work === undefined ? plan.workerTimeoutMs : deadlineMs - work.sinceMs) / 1000,
+    );
     // A worker that is only slow or suspended says HELLO again after BYE.
     dismiss(state, peer, `No answer within ${seconds} s.`);
-    removeWorker(state, peer, 'timeout', `it did not answer within ${seconds} s (--worker-timeout)`);
+    removeWorker(
+      state,
+      peer,
+      'timeout',
+      `it did not answer within ${seconds} s (--worker-timeout)`,
+    );
   }
 }
 
@@ -167,11 +273,18 @@ export function removeWorker(state: State, peer: PeerId, cause: LeaveReason, rea
   workers.delete(peer);
   const { name, shardsCommitted } = worker;
   const { round } = cursor;
-  if (worker.isReady) effects.push({ do: 'record', entry: { event: 'worker-left', worker: name, cause, reason, round, shardsCommitted } });
+  if (worker.isReady)
+    effects.push({
+      do: 'record',
+      entry: { event: 'worker-left', worker: name, cause, reason, round, shardsCommitted },
+    });
   const shards = shardsOwed(worker);
   if (shards.length === 0 || isOwed(state, shards)) return;
   unassign(state, shards);
   if (task!.kind === 'return') return;
-  effects.push({ do: 'record', entry: { event: 'shards-reassigned', worker: name, shards, round } });
+  effects.push({
+    do: 'record',
+    entry: { event: 'shards-reassigned', worker: name, shards, round },
+  });
   effects.push({ do: 'count-reassigned', shards: shards.length });
 }

@@ -1,4 +1,7 @@
-/** NEED: a worker lacks weights, or tensors arrived damaged. Its shards are assigned again, with what it needs. */
+/**
+ * NEED: a worker lacks weights, or tensors arrived damaged. Its shards are assigned again, with
+ * what it needs.
+ */
 import { lateWorker, senderOf } from './answers.ts';
 import { unassign } from './audit.ts';
 import type { Event } from './events.ts';
@@ -20,14 +23,23 @@ export function takeNeed(state: State, event: Extract<Event, { type: 'need' }>):
   }
   worker.needRequests += 1;
   if (worker.needRequests > maximumNeedRequests) {
-    if (damaged === undefined) return refuse(state, event.from, 'compute-failed', 'It asked for the same weights too many times.');
+    if (damaged === undefined)
+      return refuse(
+        state,
+        event.from,
+        'compute-failed',
+        'It asked for the same weights too many times.',
+      );
     const reason = `Tensors arrived damaged ${worker.needRequests} times in a row. Check the network between it and the coordinator, and the memory of both machines.`;
     return refuse(state, event.from, 'refused', reason);
   }
   takeBack(state, worker, networks);
 }
 
-/** Takes a worker's shards from it: they wait again, unless another worker computes them too. `lacks`: networks to send again. */
+/**
+ * Takes a worker's shards from it: they wait again, unless another worker computes them too.
+ * `lacks`: networks to send again.
+ */
 function takeBack(state: State, worker: Worker, lacks: readonly string[]): void {
   for (const network of lacks) delete worker.holds[network];
   const { shards } = worker.work!;

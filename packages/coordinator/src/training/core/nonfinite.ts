@@ -4,15 +4,28 @@ import type { Event } from './events.ts';
 import { endRound } from './rounds.ts';
 import type { State } from './state.ts';
 
-/** Has the round computed once more, since a worker may be to blame. The second time, `--on-nonfinite` decides. */
-export function repeatOrSkip(state: State, { reason, stats }: Extract<Event, { type: 'diverged' }>): void {
+/**
+ * Has the round computed once more, since a worker may be to blame. The second time,
+ * `--on-nonfinite` decides.
+ */
+export function repeatOrSkip(
+  state: State,
+  { reason, stats }: Extract<Event, { type: 'diverged' }>,
+): void {
   const { cursor, effects } = state;
   const { round } = cursor;
   if (state.repeatedRound !== round) {
     state.repeatedRound = round;
     state.task = undefined;
     effects.push({ do: 'count-nonfinite', cursor });
-    effects.push({ do: 'record', entry: { event: 'round-repeated', reason: `${reason} The round is computed once more.`, round } });
+    effects.push({
+      do: 'record',
+      entry: {
+        event: 'round-repeated',
+        reason: `${reason} The round is computed once more.`,
+        round,
+      },
+    });
     return;
   }
   if (state.plan.run.onNonfinite !== 'skip') {

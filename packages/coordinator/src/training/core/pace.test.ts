@@ -13,14 +13,20 @@ function learnAll(pace: Pace, worker: WorkerPace, times: readonly number[], coun
 describe('pace', () => {
   test('what is usual, and how far times are from it, are medians of the last 64 answers', () => {
     fc.assert(
-      fc.property(fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 4, maxLength: 200 }), (times) => {
-        const pace: Pace = new Map();
-        learnAll(pace, fresh(), times);
-        const last = times.slice(-64);
-        const usual = median(last);
-        const deviation = median(last.map((time) => Math.abs(time - usual)));
-        assert.equal(lateAfterMs(pace, 0, 1000), 1000 * Math.max(2 * usual, usual + 6 * deviation));
-      }),
+      fc.property(
+        fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 4, maxLength: 200 }),
+        (times) => {
+          const pace: Pace = new Map();
+          learnAll(pace, fresh(), times);
+          const last = times.slice(-64);
+          const usual = median(last);
+          const deviation = median(last.map((time) => Math.abs(time - usual)));
+          assert.equal(
+            lateAfterMs(pace, 0, 1000),
+            1000 * Math.max(2 * usual, usual + 6 * deviation),
+          );
+        },
+      ),
     );
   });
 

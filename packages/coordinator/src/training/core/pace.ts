@@ -1,8 +1,10 @@
 /**
- * How long workers take for a shard of each kind of work, and so how many shards each is given, and when its answer is late.
+ * How long workers take for a shard of each kind of work, and so how many shards each is given, and
+ * when its answer is late.
  *
- * A late WORK is given to an idle worker too, and the first answer counts: both have the same bits. Such a copy is always of the whole
- * WORK, so an answer counts whole or not at all. The late worker gets work again when it has answered.
+ * A late WORK is given to an idle worker too, and the first answer counts: both have the same bits.
+ * Such a copy is always of the whole WORK, so an answer counts whole or not at all. The late worker
+ * gets work again when it has answered.
  */
 import type { PeerId } from '@lockstep/shared';
 import { mayCompute } from './audit.ts';
@@ -13,7 +15,10 @@ import { canReturn, isIdle, readyWorkers, shardsOwed, type State, type Worker } 
 export type Pace = Map<number, number[]>;
 
 export interface WorkerPace {
-  /** How many times longer than usual a worker takes for a shard: the more, the fewer shards it is given. */
+  /**
+   * How many times longer than usual a worker takes for a shard: the more, the fewer shards it is
+   * given.
+   */
   slowness: number;
   /** The worker's last times for a shard, as multiples of the usual time. */
   readonly recent: number[];
@@ -21,15 +26,27 @@ export interface WorkerPace {
 
 const timesKept = 64;
 const timesNeeded = 4;
-/** How many of a worker's last times its slowness is found from. Few, so that a slow worker gets fewer shards before it is quarantined. */
+/**
+ * How many of a worker's last times its slowness is found from. Few, so that a slow worker gets
+ * fewer shards before it is quarantined.
+ */
 const slownessKept = 5;
 const slownessNeeded = 3;
-/** By what factor a worker's speed must change before it gets more or fewer shards: with others, inputs that it drew ahead are lost. */
+/**
+ * By what factor a worker's speed must change before it gets more or fewer shards: with others,
+ * inputs that it drew ahead are lost.
+ */
 const tolerance = 1.5;
 
-/** Shortest time after which a worker's answer is late: until then, waiting costs less than computing its shards twice. */
+/**
+ * Shortest time after which a worker's answer is late: until then, waiting costs less than
+ * computing its shards twice.
+ */
 const floorMs = 50;
-/** An answer is late after twice the usual time or, if times vary, after six median deviations more than usual. */
+/**
+ * An answer is late after twice the usual time or, if times vary, after six median deviations more
+ * than usual.
+ */
 const minFactor = 2;
 const deviations = 6;
 
@@ -43,7 +60,10 @@ export function quantile(values: readonly number[], share: number): number {
   return new Float64Array(values).sort()[Math.floor((values.length - 1) * share)]!;
 }
 
-/** After how long the answer to a WORK of so many shards is late; undefined while too few answers are known. */
+/**
+ * After how long the answer to a WORK of so many shards is late; undefined while too few answers
+ * are known.
+ */
 export function lateAfterMs(pace: Pace, kind: number, shards: number): number | undefined {
   const times = pace.get(kind) ?? [];
   if (times.length < timesNeeded) return undefined;
@@ -52,11 +72,18 @@ export function lateAfterMs(pace: Pace, kind: number, shards: number): number | 
   return Math.max(floorMs, shards * Math.max(minFactor * usual, usual + deviations * deviation));
 }
 
-/** Learns from an answer how slow its worker is and, if the answer counts, how long a shard usually takes. */
+/**
+ * Learns from an answer how slow its worker is and, if the answer counts, how long a shard usually
+ * takes.
+ */
 export function learn(
   pace: Pace,
   worker: WorkerPace,
-  { kind, msPerShard, counts }: { readonly kind: number; readonly msPerShard: number; readonly counts: boolean },
+  {
+    kind,
+    msPerShard,
+    counts,
+  }: { readonly kind: number; readonly msPerShard: number; readonly counts: boolean },
 ): void {
   const times = pace.get(kind) ?? [];
   pace.set(kind, times);
@@ -66,7 +93,8 @@ export function learn(
   keep(worker.recent, msPerShard / usual, slownessKept);
   if (worker.recent.length < slownessNeeded) return;
   const measured = median(worker.recent);
-  if (measured > worker.slowness * tolerance || measured * tolerance < worker.slowness) worker.slowness = measured;
+  if (measured > worker.slowness * tolerance || measured * tolerance < worker.slowness)
+    worker.slowness = measured;
 }
 
 function keep(values: number[], value: number, bound: number): void {
@@ -74,24 +102,41 @@ function keep(values: number[], value: number, bound: number): void {
   if (values.length > bound) values.shift();
 }
 
-/** Workers that may compute these shards now. Those in quarantine only if there is no other: so a run never has too few. */
+/**
+ * Workers that may compute these shards now. Those in quarantine only if there is no other: so a
+ * run never has too few.
+ */
 export function idleWorkers(state: State, shards: readonly number[] = []): Worker[] {
-  const idle = readyWorkers(state).filter((worker) => isIdle(worker) && isAble(state, shards, worker));
+  const idle = readyWorkers(state).filter(
+    (worker) => isIdle(worker) && isAble(state, shards, worker),
+  );
   const trusted = idle.filter((worker) => worker.reliability.quarantinedUntilMs <= state.nowMs);
   return trusted.length > 0 ? trusted : idle;
 }
 
 function isAble(state: State, shards: readonly number[], worker: Worker): boolean {
-  return state.task?.kind === 'return' ? canReturn(state, worker) : mayCompute(state, shards, worker);
+  return state.task?.kind === 'return'
+    ? canReturn(state, worker)
+    : mayCompute(state, shards, worker);
 }
 
 /** Whether any worker but `except` computes these shards, which are those of one WORK. */
 export function isOwed(state: State, shards: readonly number[], except?: PeerId): boolean {
-  return [...state.workers.values()].some((worker) => worker.peer !== except && shardsOwed(worker)[0] === shards[0]);
+  return [...state.workers.values()].some(
+    (worker) => worker.peer !== except && shardsOwed(worker)[0] === shards[0],
+  );
 }
 
-/** The shards that workers compute now, in the order in which they will be late. None with mixed numerics: nothing is copied there. */
-function owedShards({ task, stage, plan, workers }: State): { readonly shards: readonly number[]; readonly lateMs: number }[] {
+/**
+ * The shards that workers compute now, in the order in which they will be late. None with mixed
+ * numerics: nothing is copied there.
+ */
+function owedShards({
+  task,
+  stage,
+  plan,
+  workers,
+}: State): { readonly shards: readonly number[]; readonly lateMs: number }[] {
   const lateAfter = task?.lateAfterMs;
   if (stage !== 'training' || plan.allowMixedNumerics || lateAfter === undefined) return [];
   const owed = new Map<number, { shards: readonly number[]; sinceMs: number; copies: number }>();
@@ -101,7 +146,8 @@ function owedShards({ task, stage, plan, workers }: State): { readonly shards: r
     const { sinceMs, copies } = owed.get(shards[0]!) ?? { sinceMs: 0, copies: -1 };
     owed.set(shards[0]!, { shards, sinceMs: Math.max(sinceMs, work.sinceMs), copies: copies + 1 });
   }
-  // If even copies are late, the machines may be overloaded: each further copy is made after twice as long.
+  // If even copies are late, the machines may be overloaded: each further copy is made after twice
+  // as long.
   return [...owed.values()]
     .map(({ shards, sinceMs, copies }) => ({ shards, lateMs: sinceMs + lateAfter * 2 ** copies }))
     .toSorted((a, b) => a.lateMs - b.lateMs);
@@ -115,10 +161,15 @@ export function lateShards(state: State): (readonly number[])[] {
 export function nextLateMs(state: State): number | undefined {
   const idle = readyWorkers(state).filter(isIdle);
   if (idle.length === 0) return undefined;
-  return owedShards(state).find(({ shards }) => idle.some((worker) => isAble(state, shards, worker)))?.lateMs;
+  return owedShards(state).find(({ shards }) =>
+    idle.some((worker) => isAble(state, shards, worker)),
+  )?.lateMs;
 }
 
-/** Cancels the work of others on the shards that `winner` has answered first. Those that were asked earlier are late. */
+/**
+ * Cancels the work of others on the shards that `winner` has answered first. Those that were asked
+ * earlier are late.
+ */
 export function supersede(state: State, winner: Worker): void {
   const won = winner.work!;
   for (const worker of state.workers.values()) {

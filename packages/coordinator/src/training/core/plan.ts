@@ -9,7 +9,10 @@ export interface PlannedPhase {
   readonly readsData: boolean;
 }
 
-/** What decides whether the model is lent to workers (`lending.ts`), and how they exchange their sums then. */
+/**
+ * What decides whether the model is lent to workers (`lending.ts`), and how they exchange their
+ * sums then.
+ */
 export interface Lending {
   readonly topology: 'auto' | 'star' | 'mesh';
   /** Whether the recipe asks for a star among several workers. */
@@ -20,7 +23,10 @@ export interface Lending {
   readonly segmentBytes: number;
 }
 
-export interface Plan extends Pick<Draft<Work>, 'pictureSet' | 'pictureClass' | 'styling' | 'writing'> {
+export interface Plan extends Pick<
+  Draft<Work>,
+  'pictureSet' | 'pictureClass' | 'styling' | 'writing'
+> {
   /** How much a `generate` task changes the image that it is given, if it has one. */
   readonly strength?: number | undefined;
   readonly runId: string;
@@ -45,26 +51,48 @@ export interface Plan extends Pick<Draft<Work>, 'pictureSet' | 'pictureClass' | 
   readonly gridEverySteps: number;
   /** Further steps with a grid of pictures, before the first that `gridEverySteps` gives. */
   readonly earlyGrids?: readonly number[];
-  /** Number of pictures in a grid, or of texts in their place; 0 for a recipe that makes neither. */
+  /**
+   * Number of pictures in a grid, or of texts in their place; 0 for a recipe that makes neither.
+   */
   readonly gridSamples: number;
   readonly interpolates?: boolean;
-  /** The evaluations, in the recipe's order, with the sizes of their splits, and after how many steps they are done (0: only at the end). */
-  readonly evaluate?: { readonly everySteps: number; readonly evaluations: readonly { readonly name: string; readonly samples: number }[] };
+  /**
+   * The evaluations, in the recipe's order, with the sizes of their splits, and after how many
+   * steps they are done (0: only at the end).
+   */
+  readonly evaluate?: {
+    readonly everySteps: number;
+    readonly evaluations: readonly { readonly name: string; readonly samples: number }[];
+  };
   /** Absent where nothing is trained. */
   readonly lending?: Lending | undefined;
-  /** The kind of device whose defaults the run has, if that was a guess: a first worker of the other kind ends this session. */
+  /**
+   * The kind of device whose defaults the run has, if that was a guess: a first worker of the other
+   * kind ends this session.
+   */
   readonly guessedDevices?: DeviceKind | undefined;
   readonly allowMixedNumerics: boolean;
-  /** The share of shards that a second worker computes as well; above 0, `minWorkers` is at least 2. */
+  /**
+   * The share of shards that a second worker computes as well; above 0, `minWorkers` is at least 2.
+   */
   readonly auditRate: number;
   /** The command that starts one more worker. Undefined with --spawn. */
   readonly workerCommand: string | undefined;
-  /** Whether coordinator and workers are one job that starts and ends as a whole: no worker waits for the next coordinator. */
+  /**
+   * Whether coordinator and workers are one job that starts and ends as a whole: no worker waits
+   * for the next coordinator.
+   */
   readonly isOneJob?: boolean;
 }
 
-/** Whether workers listen for one another, since several may borrow the model. `kind`: of the device of the one that asks. */
+/**
+ * Whether workers listen for one another, since several may borrow the model. `kind`: of the device
+ * of the one that asks.
+ */
 export function needsMesh({ lending, run, auditRate }: Plan, kind: DeviceKind): boolean {
   if (lending === undefined || run.privacy !== undefined || auditRate > 0) return false;
-  return lending.topology === 'mesh' || (lending.topology === 'auto' && !lending.prefersStar && kind === 'gpu');
+  return (
+    lending.topology === 'mesh' ||
+    (lending.topology === 'auto' && !lending.prefersStar && kind === 'gpu')
+  );
 }

@@ -4,14 +4,20 @@ import type { State, Worker } from './state.ts';
 export interface Reliability {
   /** How many of the worker's answers in a row were in time or, below zero, late. */
   streak: number;
-  /** When the worker was given the first WORK of those that it was late with in a row; undefined while there is none. */
+  /**
+   * When the worker was given the first WORK of those that it was late with in a row; undefined
+   * while there is none.
+   */
   lateSinceMs: number | undefined;
   quarantines: number;
   quarantinedUntilMs: number;
 }
 
 const latesBeforeQuarantine = 4;
-/** How long a worker must have been late before its quarantine: one pause of the system can make it late in many short rounds. */
+/**
+ * How long a worker must have been late before its quarantine: one pause of the system can make it
+ * late in many short rounds.
+ */
 const lateBeforeQuarantineMs = 5_000;
 const shortestQuarantineMs = 10_000;
 const longestQuarantineMs = 600_000;
@@ -25,11 +31,23 @@ export function noteInTime({ reliability }: Worker): void {
 }
 
 /** `sinceMs`: when the worker began what it was late with. `how`: what came of it, for people. */
-export function noteLate({ nowMs, cursor, effects }: State, { name, reliability }: Worker, sinceMs: number, how: string): void {
+export function noteLate(
+  { nowMs, cursor, effects }: State,
+  { name, reliability }: Worker,
+  sinceMs: number,
+  how: string,
+): void {
   reliability.streak = Math.min(0, reliability.streak) - 1;
   reliability.lateSinceMs ??= sinceMs;
-  if (reliability.streak > -latesBeforeQuarantine || nowMs - reliability.lateSinceMs < lateBeforeQuarantineMs) return;
-  const durationMs = Math.min(longestQuarantineMs, shortestQuarantineMs * 2 ** reliability.quarantines);
+  if (
+    reliability.streak > -latesBeforeQuarantine ||
+    nowMs - reliability.lateSinceMs < lateBeforeQuarantineMs
+  )
+    return;
+  const durationMs = Math.min(
+    longestQuarantineMs,
+    shortestQuarantineMs * 2 ** reliability.quarantines,
+  );
   reliability.quarantinedUntilMs = nowMs + durationMs;
   reliability.quarantines += 1;
   // Afterwards, one late answer is enough for a quarantine of twice the length.
@@ -37,5 +55,8 @@ export function noteLate({ nowMs, cursor, effects }: State, { name, reliability 
   reliability.lateSinceMs = undefined;
   const seconds = durationMs / 1000;
   const reason = `It was late again and again: ${how}. It gets work again after ${seconds} s, or when nobody else can.`;
-  effects.push({ do: 'record', entry: { event: 'worker-quarantined', worker: name, reason, seconds, round: cursor.round } });
+  effects.push({
+    do: 'record',
+    entry: { event: 'worker-quarantined', worker: name, reason, seconds, round: cursor.round },
+  });
 }

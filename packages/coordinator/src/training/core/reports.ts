@@ -1,4 +1,7 @@
-/** Effects of the core that only report, and change nothing in the run: for the log, metrics and the run's files. */
+/**
+ * Effects of the core that only report, and change nothing in the run: for the log, metrics and the
+ * run's files.
+ */
 import type { CarrierName, ErrorCode } from '@lockstep/shared';
 import type { Cursor } from './cursor.ts';
 import type { TaskKind } from './events.ts';
@@ -23,8 +26,18 @@ export type Report =
   /** Count tensors that arrived damaged: they did not match their checksums. */
   | { readonly do: 'count-damaged'; readonly direction: 'sent' | 'received' };
 
-/** Why a worker's message was ignored. `superseded`: another worker answered first for the same shards. */
-export const dropReasons = ['unknown-worker', 'other-run', 'other-term', 'other-round', 'unasked', 'superseded'] as const;
+/**
+ * Why a worker's message was ignored. `superseded`: another worker answered first for the same
+ * shards.
+ */
+export const dropReasons = [
+  'unknown-worker',
+  'other-run',
+  'other-term',
+  'other-round',
+  'unasked',
+  'superseded',
+] as const;
 export type DropReason = (typeof dropReasons)[number];
 
 export const leaveReasons = ['disconnected', 'left', 'timeout', 'expelled'] as const;
@@ -61,11 +74,33 @@ export type RecordEntry =
       readonly round: number;
       readonly shardsCommitted: number;
     }
-  | { readonly event: 'worker-failed' | 'worker-refused'; readonly worker: string; readonly code: ErrorCode; readonly reason: string }
-  | { readonly event: 'shards-reassigned'; readonly worker: string; readonly shards: readonly number[]; readonly round: number }
-  | ({ readonly event: 'worker-quarantined'; readonly worker: string; readonly seconds: number } & Remark)
-  | ({ readonly event: 'audit-differs'; readonly workers: readonly string[]; readonly shards: readonly number[] } & Remark)
-  | ({ readonly event: 'worker-wrong'; readonly worker: string; readonly quarantined: boolean } & Remark)
+  | {
+      readonly event: 'worker-failed' | 'worker-refused';
+      readonly worker: string;
+      readonly code: ErrorCode;
+      readonly reason: string;
+    }
+  | {
+      readonly event: 'shards-reassigned';
+      readonly worker: string;
+      readonly shards: readonly number[];
+      readonly round: number;
+    }
+  | ({
+      readonly event: 'worker-quarantined';
+      readonly worker: string;
+      readonly seconds: number;
+    } & Remark)
+  | ({
+      readonly event: 'audit-differs';
+      readonly workers: readonly string[];
+      readonly shards: readonly number[];
+    } & Remark)
+  | ({
+      readonly event: 'worker-wrong';
+      readonly worker: string;
+      readonly quarantined: boolean;
+    } & Remark)
   | ({
       readonly event:
         | 'recipe-remark'

@@ -9,13 +9,37 @@ import { assignedIn, create, hello, join, kinds, refusals, result } from './test
 test('a step ends with a checkpoint, the run with a grid, a checkpoint and farewells', () => {
   const state = create({ workersWanted: 1 });
   join(state, 'a');
-  const round = (): Effect[] => [...step(state, result(state, 'a', [0, 1, 2, 3]), 0), ...step(state, { type: 'committed' }, 0)];
+  const round = (): Effect[] => [
+    ...step(state, result(state, 'a', [0, 1, 2, 3]), 0),
+    ...step(state, { type: 'committed' }, 0),
+  ];
   round();
-  assert.deepEqual(kinds(round()), ['measure', 'accept', 'commit', 'complete-step', 'checkpoint', 'begin', 'assign']);
+  assert.deepEqual(kinds(round()), [
+    'measure',
+    'accept',
+    'commit',
+    'complete-step',
+    'checkpoint',
+    'begin',
+    'assign',
+  ]);
   step(state, { type: 'checkpoint-taken' }, 0);
   round();
-  assert.deepEqual(kinds(round()), ['measure', 'accept', 'commit', 'complete-step', 'begin', 'assign']);
-  assert.deepEqual(kinds(step(state, result(state, 'a', [0], {}, 'generate'), 0)), ['measure', 'save-grid', 'checkpoint', 'bye', 'finish']);
+  assert.deepEqual(kinds(round()), [
+    'measure',
+    'accept',
+    'commit',
+    'complete-step',
+    'begin',
+    'assign',
+  ]);
+  assert.deepEqual(kinds(step(state, result(state, 'a', [0], {}, 'generate'), 0)), [
+    'measure',
+    'save-grid',
+    'checkpoint',
+    'bye',
+    'finish',
+  ]);
   assert.deepEqual(kinds(step(state, hello('late'), 0)), ['bye']);
 });
 
@@ -27,7 +51,11 @@ test('grids are drawn each so many steps, at the end, and early where the plan s
     while (state.stage === 'training') {
       const isGrid = state.task!.kind === 'generate';
       if (isGrid) steps.push(state.cursor.step);
-      step(state, isGrid ? result(state, 'a', [0], {}, 'generate') : result(state, 'a', [0, 1, 2, 3]), 0);
+      step(
+        state,
+        isGrid ? result(state, 'a', [0], {}, 'generate') : result(state, 'a', [0, 1, 2, 3]),
+        0,
+      );
       if (!isGrid) step(state, { type: 'committed' }, 0);
     }
     return steps;
@@ -56,7 +84,9 @@ test('workers are told to end only where the run is over; where another start ma
   const saysOver = (event: Event, isOneJob = false): boolean => {
     const state = create({ workersWanted: 1, isOneJob });
     join(state, 'a');
-    const [ended] = step(state, event, 0).flatMap((each) => (each.do === 'send' && each.message.type === 'bye' ? each.message.ended : []));
+    const [ended] = step(state, event, 0).flatMap((each) =>
+      each.do === 'send' && each.message.type === 'bye' ? each.message.ended : [],
+    );
     // Nobody answers a worker that waits, until the next coordinator does.
     assert.deepEqual(kinds(step(state, hello('late'), 0)), ended ? ['bye'] : []);
     return ended!;
@@ -92,12 +122,20 @@ test('evaluations come between the step and its grid, batch by batch, the last a
   round();
   const begun = round();
   assert.deepEqual(kinds(begun).slice(-4), ['complete-step', 'begin', 'assign', 'assign']);
-  assert.deepEqual(begun.at(-1), { ...begun.at(-1)!, task: 'evaluate', evaluation: { evaluation: 0, start: 0, count: 8 } });
+  assert.deepEqual(begun.at(-1), {
+    ...begun.at(-1)!,
+    task: 'evaluate',
+    evaluation: { evaluation: 0, start: 0, count: 8 },
+  });
   // A worker that dies in the middle, as in a step.
   step(state, result(state, 'a', [0, 1], {}, 'evaluate'), 0);
   const reassigned = step(state, { type: 'down', peer: 'b' }, 0);
   assert.deepEqual(assignedIn(reassigned), { a: [2, 3] });
-  assert.deepEqual(kinds(step(state, result(state, 'a', [2, 3], {}, 'evaluate'), 0)), ['measure', 'accept', 'tally']);
+  assert.deepEqual(kinds(step(state, result(state, 'a', [2, 3], {}, 'evaluate'), 0)), [
+    'measure',
+    'accept',
+    'tally',
+  ]);
   const batches: unknown[] = [];
   for (;;) {
     const effects = step(state, { type: 'tallied' }, 0);
@@ -117,11 +155,17 @@ test('evaluations come between the step and its grid, batch by batch, the last a
     true,
     'generate',
   ]);
-  assert.deepEqual(kinds(step(state, result(state, 'a', [0], {}, 'generate'), 0)).slice(1), ['save-grid', 'checkpoint', 'bye', 'finish']);
+  assert.deepEqual(kinds(step(state, result(state, 'a', [0], {}, 'generate'), 0)).slice(1), [
+    'save-grid',
+    'checkpoint',
+    'bye',
+    'finish',
+  ]);
 });
 
 test('a commit waits until the checkpoint has read the model, while others come and go; a disk that takes minutes costs the checkpoint', () => {
-  const heldMs = (effects: Effect[]): number[] => effects.flatMap((each) => (each.do === 'commit' ? each.heldMs : []));
+  const heldMs = (effects: Effect[]): number[] =>
+    effects.flatMap((each) => (each.do === 'commit' ? each.heldMs : []));
   const held = (): State => {
     const state = create({ workersWanted: 1, totalSteps: 9 });
     join(state, 'a');
@@ -129,7 +173,10 @@ test('a commit waits until the checkpoint has read the model, while others come 
       assert.deepEqual(heldMs(step(state, result(state, 'a', [0, 1, 2, 3]), 7)), [0]);
       step(state, { type: 'committed' }, 7);
     }
-    assert.deepEqual(kinds(step(state, result(state, 'a', [0, 1, 2, 3]), 7)), ['measure', 'accept']);
+    assert.deepEqual(kinds(step(state, result(state, 'a', [0, 1, 2, 3]), 7)), [
+      'measure',
+      'accept',
+    ]);
     assert.deepEqual(kinds(join(state, 'b')), ['welcome', 'settle', 'worker-joined']);
     assert.equal(nextDeadlineMs(state), 300_007);
     return state;
@@ -137,13 +184,27 @@ test('a commit waits until the checkpoint has read the model, while others come 
   assert.deepEqual(heldMs(step(held(), { type: 'checkpoint-taken' }, 12)), [5]);
   const slow = held();
   assert.deepEqual(kinds(step(slow, { type: 'tick' }, 300_007)), ['give-up-checkpoint', 'commit']);
-  assert.deepEqual(kinds(step(slow, { type: 'committed' }, 300_007)), ['begin', 'assign', 'assign']);
+  assert.deepEqual(kinds(step(slow, { type: 'committed' }, 300_007)), [
+    'begin',
+    'assign',
+    'assign',
+  ]);
   const stopped = held();
-  assert.deepEqual(kinds(step(stopped, { type: 'stop', reason: 'SIGTERM' }, 8)), ['checkpoint', 'bye', 'bye', 'finish']);
+  assert.deepEqual(kinds(step(stopped, { type: 'stop', reason: 'SIGTERM' }, 8)), [
+    'checkpoint',
+    'bye',
+    'bye',
+    'finish',
+  ]);
 });
 
 test('a checkpoint by time is taken when the first step ends after it is due, and not while one is being written', () => {
-  const state = create({ workersWanted: 1, totalSteps: 100, checkpointEverySteps: 0, checkpointEveryMs: 1000 });
+  const state = create({
+    workersWanted: 1,
+    totalSteps: 100,
+    checkpointEverySteps: 0,
+    checkpointEveryMs: 1000,
+  });
   join(state, 'a');
   const stepAt = (nowMs: number): boolean => {
     step(state, { type: 'checkpoint-taken' }, nowMs);
@@ -167,7 +228,10 @@ test('a checkpoint by steps that is due while one is being written is taken when
   join(state, 'a');
   const round = (): Effect[] => {
     step(state, { type: 'checkpoint-taken' }, 0);
-    return [...step(state, result(state, 'a', [0, 1, 2, 3]), 0), ...step(state, { type: 'committed' }, 0)];
+    return [
+      ...step(state, result(state, 'a', [0, 1, 2, 3]), 0),
+      ...step(state, { type: 'committed' }, 0),
+    ];
   };
   const steps = (count: number): number[] =>
     Array.from({ length: count * 2 }, round).flatMap((effects) =>
@@ -185,7 +249,9 @@ test('a checkpoint by steps that is due while one is being written is taken when
   steps(1);
   assert.deepEqual(diverge(), ['checkpoint', 'bye', 'finish']);
   const effects = step(state, { type: 'stop', reason: 'SIGTERM' }, 0);
-  assert.ok(effects.some((each) => each.do === 'checkpoint' && each.isLast && each.cursor.step === 8));
+  assert.ok(
+    effects.some((each) => each.do === 'checkpoint' && each.isLast && each.cursor.step === 8),
+  );
 });
 
 test('a checkpoint carries cursor, versions and fingerprint, and pictures go straight into their grid', () => {
@@ -215,10 +281,24 @@ describe('a round that is not finite', () => {
     const state = create({ workersWanted: 1 });
     join(state, 'a');
     step(state, result(state, 'a', all), 0);
-    assert.deepEqual(kinds(step(state, diverged, 0)), ['count-nonfinite', 'round-repeated', 'begin', 'assign']);
-    assert.deepEqual(kinds(step(state, result(state, 'a', all), 0)), ['measure', 'accept', 'commit']);
+    assert.deepEqual(kinds(step(state, diverged, 0)), [
+      'count-nonfinite',
+      'round-repeated',
+      'begin',
+      'assign',
+    ]);
+    assert.deepEqual(kinds(step(state, result(state, 'a', all), 0)), [
+      'measure',
+      'accept',
+      'commit',
+    ]);
     const effects = step(state, diverged, 0);
-    assert.deepEqual(effects.at(-1), { do: 'finish', outcome: 'failed', reason: 'The loss is NaN.', code: 'diverged' });
+    assert.deepEqual(effects.at(-1), {
+      do: 'finish',
+      outcome: 'failed',
+      reason: 'The loss is NaN.',
+      code: 'diverged',
+    });
   });
 
   test('is committed if it is finite the second time, and the next one that is not has a second time too', () => {
@@ -252,14 +332,18 @@ describe('a round that is not finite', () => {
     const assign = effects.find((effect) => effect.do === 'assign');
     assert.deepEqual(assign?.do === 'assign' && assign.sends, [], 'the weights are the same');
     const saved = skipped().find((effect) => effect.do === 'checkpoint');
-    assert.deepEqual(saved?.do === 'checkpoint' && [saved.cursor.step, saved.skippedRounds], [1, 2]);
+    assert.deepEqual(
+      saved?.do === 'checkpoint' && [saved.cursor.step, saved.skippedRounds],
+      [1, 2],
+    );
   });
 
   test('is computed by two workers the second time, so that one that is to blame is found', () => {
     const { run } = create().plan;
     const state = create({ workersWanted: 3, run: { ...run, shardCount: 1 } });
     join(state, 'a', 'b', 'c');
-    const answer = (peer: string, hash: string): Effect[] => step(state, { ...result(state, peer, [0]), hash } as Event, 0);
+    const answer = (peer: string, hash: string): Effect[] =>
+      step(state, { ...result(state, peer, [0]), hash } as Event, 0);
     step(state, result(state, 'a', [0]), 0);
     assert.deepEqual(assignedIn(step(state, diverged, 0)), { a: [0], b: [0] });
     answer('a', 'not finite');
@@ -277,7 +361,11 @@ describe('a round that is not finite', () => {
     step(state, result(state, 'b', [1]), 0);
     step(state, diverged, 0);
     step(state, { ...result(state, 'a', [0]), hash: 'right' } as Event, 0);
-    assert.deepEqual(assignedIn(step(state, { type: 'down', peer: 'b' }, 0)), {}, 'a computes shard 1 already');
+    assert.deepEqual(
+      assignedIn(step(state, { type: 'down', peer: 'b' }, 0)),
+      {},
+      'a computes shard 1 already',
+    );
     assert.deepEqual(assignedIn(step(state, result(state, 'a', [1]), 0)), { a: [0] });
     assert.ok(kinds(step(state, result(state, 'a', [0]), 0)).includes('commit'));
   });
@@ -303,11 +391,19 @@ function completeStep(state: State): void {
 
 test('the best step is checkpointed before anything is committed, also while another checkpoint is being written', () => {
   const state = evaluated();
-  assert.deepEqual(kinds(step(state, { type: 'tallied', isBest: true }, 0)), ['checkpoint', 'begin', 'assign']);
+  assert.deepEqual(kinds(step(state, { type: 'tallied', isBest: true }, 0)), [
+    'checkpoint',
+    'begin',
+    'assign',
+  ]);
   step(state, { type: 'checkpoint-taken' }, 0);
   completeStep(state);
   assert.deepEqual(kinds(step(state, { type: 'tallied', isBest: true }, 0)), ['begin', 'assign']);
-  assert.deepEqual(kinds(step(state, result(state, 'a', [0, 1, 2, 3]), 0)), ['measure', 'accept'], 'no commit');
+  assert.deepEqual(
+    kinds(step(state, result(state, 'a', [0, 1, 2, 3]), 0)),
+    ['measure', 'accept'],
+    'no commit',
+  );
   const [checkpoint, ...more] = step(state, { type: 'checkpoint-settled' }, 0);
   assert.ok(checkpoint?.do === 'checkpoint' && checkpoint.cursor.step === 2);
   assert.deepEqual(more, []);
@@ -316,7 +412,11 @@ test('the best step is checkpointed before anything is committed, also while ano
 
 test('a run that is good enough ends with its step, as if it had been its last', () => {
   const state = evaluated();
-  assert.deepEqual(kinds(step(state, { type: 'tallied', isEnough: true }, 0)), ['begin', 'assign'], 'the last grid');
+  assert.deepEqual(
+    kinds(step(state, { type: 'tallied', isEnough: true }, 0)),
+    ['begin', 'assign'],
+    'the last grid',
+  );
   const effects = step(state, result(state, 'a', [0], {}, 'generate'), 0);
   assert.deepEqual(kinds(effects), ['measure', 'save-grid', 'checkpoint', 'bye', 'finish']);
   assert.match(JSON.stringify(effects.at(-1)), /completed.*All 1 steps are done/);
@@ -324,7 +424,11 @@ test('a run that is good enough ends with its step, as if it had been its last',
 
 test('a run that cannot be judged as it was asked for ends with an error, and with a checkpoint to go on from', () => {
   const state = evaluated();
-  const effects = step(state, { type: 'tallied', refusal: { code: 'usage', reason: 'no evaluation has it' } }, 0);
+  const effects = step(
+    state,
+    { type: 'tallied', refusal: { code: 'usage', reason: 'no evaluation has it' } },
+    0,
+  );
   assert.deepEqual(kinds(effects), ['checkpoint', 'bye', 'finish']);
   assert.match(JSON.stringify(effects.at(-1)), /failed.*no evaluation has it.*usage/);
 });

@@ -1,5 +1,15 @@
-/** What comes after a round: its commit, the next round, an evaluation, a grid, a checkpoint, the end of the run. */
-import { advance, firstEvaluation, isDue, isGridDue, isStepBoundary, nextEvaluation } from './cursor.ts';
+/**
+ * What comes after a round: its commit, the next round, an evaluation, a grid, a checkpoint, the
+ * end of the run.
+ */
+import {
+  advance,
+  firstEvaluation,
+  isDue,
+  isGridDue,
+  isStepBoundary,
+  nextEvaluation,
+} from './cursor.ts';
 import { checkpoint, finish } from './end.ts';
 import type { Event } from './events.ts';
 import type { State } from './state.ts';
@@ -7,14 +17,25 @@ import type { State } from './state.ts';
 /** How long an update of the weights waits for a checkpoint to read the model: 3 GB at 10 MB/s. */
 const modelHoldMs = 300_000;
 
-/** Has the weights updated, since every shard is done, unless a checkpoint has to read the model first. */
+/**
+ * Has the weights updated, since every shard is done, unless a checkpoint has to read the model
+ * first.
+ */
 export function commitOrWait(state: State): void {
   const { cursor, nowMs, workers } = state;
   const task = state.task!;
   if (state.modelHeldUntilMs === undefined && !state.bestDue) {
-    const isBeingSent = [...workers.values()].some(({ work, replica }) => work !== undefined || replica?.isTraining === true);
+    const isBeingSent = [...workers.values()].some(
+      ({ work, replica }) => work !== undefined || replica?.isTraining === true,
+    );
     const heldMs = nowMs - (task.heldSinceMs ?? nowMs);
-    state.effects.push({ do: 'commit', cursor, isBeingSent, heldMs, isNormInBlocks: state.isNormInBlocks === true });
+    state.effects.push({
+      do: 'commit',
+      cursor,
+      isBeingSent,
+      heldMs,
+      isNormInBlocks: state.isNormInBlocks === true,
+    });
   } else task.heldSinceMs ??= nowMs;
 }
 
@@ -25,7 +46,8 @@ export function commitRound(state: State): void {
 
 /** Raises the versions of the networks that the round under way updates. */
 export function countUpdate({ plan, cursor, versions }: State): void {
-  for (const network of plan.phases[cursor.phase]!.updates) versions[network] = versions[network]! + 1;
+  for (const network of plan.phases[cursor.phase]!.updates)
+    versions[network] = versions[network]! + 1;
 }
 
 export function endRound(state: State): void {
@@ -36,7 +58,8 @@ export function endRound(state: State): void {
 
 export function advanceRound(state: State): void {
   state.cursor = advance(state.plan, state.cursor);
-  if (isStepBoundary(state.cursor)) state.effects.push({ do: 'complete-step', cursor: state.cursor });
+  if (isStepBoundary(state.cursor))
+    state.effects.push({ do: 'complete-step', cursor: state.cursor });
 }
 
 /** Begins what is due after a step. The coordinator has the model. */
@@ -46,8 +69,14 @@ export function reachBoundary(state: State): void {
   completeBoundary(state);
 }
 
-/** Goes on after a batch of an evaluation: with the next batch, with training, or with the end of the run. */
-export function continueEvaluation(state: State, { isBest, isEnough, refusal }: Extract<Event, { type: 'tallied' }>): void {
+/**
+ * Goes on after a batch of an evaluation: with the next batch, with training, or with the end of
+ * the run.
+ */
+export function continueEvaluation(
+  state: State,
+  { isBest, isEnough, refusal }: Extract<Event, { type: 'tallied' }>,
+): void {
   if (refusal !== undefined) {
     checkpoint(state);
     return finish(state, { outcome: 'failed', ...refusal });
@@ -62,13 +91,24 @@ export function continueEvaluation(state: State, { isBest, isEnough, refusal }: 
   completeBoundary(state);
 }
 
-/** Writes a checkpoint if one is due, or ends the run: between two steps, once evaluations and the grid are done. */
+/**
+ * Writes a checkpoint if one is due, or ends the run: between two steps, once evaluations and the
+ * grid are done.
+ */
 export function completeBoundary(state: State): void {
   const { plan, cursor, nowMs } = state;
   if (state.evaluation !== undefined || state.gridDue) return;
-  if (cursor.step >= plan.totalSteps) return finish(state, { outcome: 'completed', reason: `All ${plan.totalSteps} steps are done.` });
+  if (cursor.step >= plan.totalSteps)
+    return finish(state, {
+      outcome: 'completed',
+      reason: `All ${plan.totalSteps} steps are done.`,
+    });
   const { checkpointEverySteps, checkpointEveryMs = Infinity } = plan;
-  if (isDue(plan, cursor, checkpointEverySteps) || nowMs - state.checkpointedMs >= checkpointEveryMs) state.checkpointDue = true;
+  if (
+    isDue(plan, cursor, checkpointEverySteps) ||
+    nowMs - state.checkpointedMs >= checkpointEveryMs
+  )
+    state.checkpointDue = true;
   if (!(state.checkpointDue || state.bestDue) || state.checkpointUnderway) return;
   state.checkpointDue = false;
   state.bestDue = false;

@@ -11,7 +11,9 @@ import type { Reliability } from './quarantine.ts';
 /** Shards that a worker was given to compute (WORK), and has not answered yet. */
 export interface Work {
   readonly id: number;
-  /** Number of the kind of work. WORKs of one kind take about as long for each shard (`pace.ts`). */
+  /**
+   * Number of the kind of work. WORKs of one kind take about as long for each shard (`pace.ts`).
+   */
   readonly kind: number;
   /** How many shards the WORK was for. */
   readonly size: number;
@@ -28,17 +30,26 @@ export interface Replica {
   round: number;
   /** Reports of rounds that are not committed yet. */
   readonly reports: RoundReport[];
-  /** Whether it may still change. The worker gets no other work meanwhile, also if the loan has ended without it. */
+  /**
+   * Whether it may still change. The worker gets no other work meanwhile, also if the loan has
+   * ended without it.
+   */
   isTraining: boolean;
 }
 
-/** The model is with workers (`loan.ts`). The core's cursor and versions follow their reports, and the coordinator's copy is that of `start`. */
+/**
+ * The model is with workers (`loan.ts`). The core's cursor and versions follow their reports, and
+ * the coordinator's copy is that of `start`.
+ */
 export interface Loan {
   readonly id: number;
   readonly members: readonly Worker[];
   readonly start: Pick<Start, 'cursor' | 'versions'>;
   readonly sinceMs: number;
-  /** `last-step`: no further step is handed out. `complete`: all are committed. `recalled`: members stop wherever they are. */
+  /**
+   * `last-step`: no further step is handed out. `complete`: all are committed. `recalled`: members
+   * stop wherever they are.
+   */
   stage: 'open' | 'last-step' | 'complete' | 'recalled';
   /** The next round to hand out. */
   fed: Cursor;
@@ -79,24 +90,36 @@ export interface Worker extends Omit<Hello, 'type' | 'region'> {
   shardsCommitted: number;
 }
 
-/** How far a shard is. `assigned`: one worker or more compute it. `answered`: another worker has yet to confirm its result. */
+/**
+ * How far a shard is. `assigned`: one worker or more compute it. `answered`: another worker has yet
+ * to confirm its result.
+ */
 export type ShardState = 'waiting' | 'assigned' | 'answered' | 'done';
 
-/** Work that is shared out: the shards of a round or of an evaluation's batch, a grid of pictures, or the return of a replica. */
+/**
+ * Work that is shared out: the shards of a round or of an evaluation's batch, a grid of pictures,
+ * or the return of a replica.
+ */
 export interface Task {
   readonly kind: TaskKind;
   readonly shards: ShardState[];
   readonly audits: Audit[];
   /** The most shards of the task that a worker was given at once. */
   largest: number;
-  /** When every shard was done, if a checkpoint was still reading the model. The update of the weights has waited since. */
+  /**
+   * When every shard was done, if a checkpoint was still reading the model. The update of the
+   * weights has waited since.
+   */
   heldSinceMs: number | undefined;
   /** After how long a worker's answer is late; undefined while that is not known. */
   lateAfterMs: number | undefined;
   generated: Payload;
 }
 
-/** Stages of a run. `gathering`: it waits for the first `workersWanted`. `starved`: it has fewer than `minWorkers`, and waits. */
+/**
+ * Stages of a run. `gathering`: it waits for the first `workersWanted`. `starved`: it has fewer
+ * than `minWorkers`, and waits.
+ */
 export const stages = ['gathering', 'training', 'starved', 'ended'] as const;
 export type Stage = (typeof stages)[number];
 
@@ -115,12 +138,17 @@ export class State {
   /** The settings of the run. Its steps become fewer if the run ends early. */
   plan: Plan;
   stage: Stage = 'gathering';
-  /** Whether the run has ended here and goes on with another coordinator, which workers wait for. */
+  /**
+   * Whether the run has ended here and goes on with another coordinator, which workers wait for.
+   */
   isPaused = false;
   /** Until when the run waits for workers, in the stages `gathering` and `starved`. */
   joinDeadlineMs: number;
   readonly isResumed: boolean;
-  /** When a resumed run starts without the workers that are missing; undefined while there are fewer than `minWorkers`. */
+  /**
+   * When a resumed run starts without the workers that are missing; undefined while there are fewer
+   * than `minWorkers`.
+   */
   regatherDeadlineMs: number | undefined;
 
   cursor: Cursor;
@@ -131,9 +159,15 @@ export class State {
   task: Task | undefined;
   nextWorkId = 1;
   readonly pace: Pace = new Map();
-  /** Number of the round that is computed for the second time, since its loss or gradient was not finite. */
+  /**
+   * Number of the round that is computed for the second time, since its loss or gradient was not
+   * finite.
+   */
   repeatedRound: number | undefined;
-  /** How many rounds of the whole run were left out, because their loss or gradient was not finite the second time either. */
+  /**
+   * How many rounds of the whole run were left out, because their loss or gradient was not finite
+   * the second time either.
+   */
   skippedRounds: number;
 
   loan: Loan | undefined;
@@ -143,7 +177,10 @@ export class State {
   starUntil = { round: 0, ms: -Infinity };
   /** How many loans in a row have ended where they began. */
   fruitlessLoans = 0;
-  /** How long a worker computed for the latest round, and how long the latest return of the model took. */
+  /**
+   * How long a worker computed for the latest round, and how long the latest return of the model
+   * took.
+   */
   computeMs: number | undefined;
   returnMs = 0;
   /** A request to stop that waits for the model, and until when a member may still be computing. */
@@ -153,25 +190,42 @@ export class State {
   readonly wrong: Set<string>;
   /** The step of the checkpoint that this coordinator began at. */
   readonly startStep: number;
-  /** The step of the newest checkpoint and, by a worker's name, what it was when that worker first joined. */
+  /**
+   * The step of the newest checkpoint and, by a worker's name, what it was when that worker first
+   * joined.
+   */
   checkpointStep: number;
   readonly joinedAfterStep = new Map<string, number>();
 
-  /** The batch of an evaluation to compute before the next grid of pictures and the next training round. */
+  /**
+   * The batch of an evaluation to compute before the next grid of pictures and the next training
+   * round.
+   */
   evaluation: EvaluationBatch | undefined;
   gridDue: boolean;
   checkpointDue = false;
-  /** Whether evaluations found this step the best so far, and it is still to be saved: no weights change before its checkpoint is taken. */
+  /**
+   * Whether evaluations found this step the best so far, and it is still to be saved: no weights
+   * change before its checkpoint is taken.
+   */
   bestDue = false;
   checkpointUnderway = false;
-  /** Until when updates of the weights wait for a checkpoint that is reading them; undefined while none is. */
+  /**
+   * Until when updates of the weights wait for a checkpoint that is reading them; undefined while
+   * none is.
+   */
   modelHeldUntilMs: number | undefined;
   checkpointedMs: number;
 
-  /** Identifies the run's networks, and `fingerprint` its arithmetic. Every worker has to have the same. */
+  /**
+   * Identifies the run's networks, and `fingerprint` its arithmetic. Every worker has to have the
+   * same.
+   */
   manifestKey: string | undefined;
   fingerprint: string | undefined;
-  /** Whether norms of gradients are summed block by block, as the first worker's device needs it. */
+  /**
+   * Whether norms of gradients are summed block by block, as the first worker's device needs it.
+   */
   isNormInBlocks: boolean | undefined;
   refusals = 0;
   /** The error with which the last worker failed: the run ends with it if no other worker joins. */
@@ -211,10 +265,17 @@ export function isIdle({ isReady, work, replica }: Worker): boolean {
   return isReady && work === undefined && replica?.isTraining !== true;
 }
 
-/** Whether a worker may return the model: its replica has stopped, and no other that has is ahead of it. */
+/**
+ * Whether a worker may return the model: its replica has stopped, and no other that has is ahead of
+ * it.
+ */
 export function canReturn({ loan, workers }: State, worker: Worker): boolean {
-  const roundOf = ({ replica }: Worker): number => (replica?.loan === loan!.id && !replica.isTraining ? replica.round : -1);
-  return roundOf(worker) >= 0 && [...workers.values()].every((other) => roundOf(other) <= roundOf(worker));
+  const roundOf = ({ replica }: Worker): number =>
+    replica?.loan === loan!.id && !replica.isTraining ? replica.round : -1;
+  return (
+    roundOf(worker) >= 0 &&
+    [...workers.values()].every((other) => roundOf(other) <= roundOf(worker))
+  );
 }
 
 /** Shards whose results are wanted from this worker. */

@@ -11,7 +11,10 @@ test('waits for the workers wanted, names those that are ready, and prints the c
   const state = create();
   join(state, 'a');
   assert.equal(state.stage, 'gathering');
-  assert.match(describeState(state), /Waiting for 1 of 2 workers \(ready: a\)\. Start one with: worker --connect/);
+  assert.match(
+    describeState(state),
+    /Waiting for 1 of 2 workers \(ready: a\)\. Start one with: worker --connect/,
+  );
   assert.equal(nextDeadlineMs(state), 1000);
 });
 
@@ -21,7 +24,13 @@ test('a worker that does not answer in time is removed, and its shards wait', ()
   step(state, result(state, 'b', [2, 3]), 50);
   assert.deepEqual(step(state, { type: 'tick' }, 99), []);
   const effects = step(state, { type: 'tick' }, 100);
-  assert.deepEqual(kinds(effects), ['bye', 'worker-left', 'shards-reassigned', 'count-reassigned', 'assign']);
+  assert.deepEqual(kinds(effects), [
+    'bye',
+    'worker-left',
+    'shards-reassigned',
+    'count-reassigned',
+    'assign',
+  ]);
   assert.deepEqual(assignedIn(effects), { b: [0, 1] });
 });
 
@@ -39,20 +48,43 @@ test('below --min-workers it pauses, says so, and gives up after --join-timeout 
 test('ends with a checkpoint when no local worker will be started again, even if the last connection is lost only later', () => {
   const state = create({ workersWanted: 1 });
   join(state, 'a');
-  assert.deepEqual(step(state, { type: 'spawn-gave-up', code: 'backend-unavailable', reason: 'No local worker can run.' }, 0), []);
+  assert.deepEqual(
+    step(
+      state,
+      { type: 'spawn-gave-up', code: 'backend-unavailable', reason: 'No local worker can run.' },
+      0,
+    ),
+    [],
+  );
   const effects = step(state, { type: 'down', peer: 'a' }, 0);
   assert.deepEqual(kinds(effects).slice(-2), ['checkpoint', 'finish']);
-  assert.deepEqual(effects.at(-1), { do: 'finish', outcome: 'failed', reason: 'No local worker can run.', code: 'backend-unavailable' });
+  assert.deepEqual(effects.at(-1), {
+    do: 'finish',
+    outcome: 'failed',
+    reason: 'No local worker can run.',
+    code: 'backend-unavailable',
+  });
   const fresh = create();
-  assert.deepEqual(kinds(step(fresh, { type: 'spawn-gave-up', code: 'backend-unavailable', reason: 'No local worker can run.' }, 0)), [
-    'finish',
-  ]);
+  assert.deepEqual(
+    kinds(
+      step(
+        fresh,
+        { type: 'spawn-gave-up', code: 'backend-unavailable', reason: 'No local worker can run.' },
+        0,
+      ),
+    ),
+    ['finish'],
+  );
 });
 
 test('keeps waiting if another worker joins after the local workers gave up', () => {
   const state = create({ workersWanted: 1 });
   step(state, hello('local'), 0);
-  step(state, { type: 'spawn-gave-up', code: 'backend-unavailable', reason: 'No local worker can run.' }, 0);
+  step(
+    state,
+    { type: 'spawn-gave-up', code: 'backend-unavailable', reason: 'No local worker can run.' },
+    0,
+  );
   join(state, 'a');
   step(state, { type: 'down', peer: 'local' }, 0);
   step(state, { type: 'down', peer: 'a' }, 0);
@@ -60,11 +92,20 @@ test('keeps waiting if another worker joins after the local workers gave up', ()
 });
 
 test('a worker that fails says so in LEAVE, and if no worker follows the run ends with its code and sentence', () => {
-  const leave = (state: State): Event => ({ type: 'leave', from: 'a', ...fence(state, 'a'), code: 'recipe-invalid', reason: 'No.' });
+  const leave = (state: State): Event => ({
+    type: 'leave',
+    from: 'a',
+    ...fence(state, 'a'),
+    code: 'recipe-invalid',
+    reason: 'No.',
+  });
   const state = create({ workersWanted: 1 });
   step(state, hello('a'), 0);
   assert.deepEqual(step(state, leave(state), 0), [
-    { do: 'record', entry: { event: 'worker-failed', worker: 'a', code: 'recipe-invalid', reason: 'No.' } },
+    {
+      do: 'record',
+      entry: { event: 'worker-failed', worker: 'a', code: 'recipe-invalid', reason: 'No.' },
+    },
   ]);
   const end = step(state, { type: 'tick' }, 1000).at(-1);
   assert.deepEqual(end, { do: 'finish', outcome: 'failed', reason: 'No.', code: 'recipe-invalid' });
@@ -92,7 +133,10 @@ test('a resumed run goes on without those that are missing, ten seconds after th
   const resumed = { manifestKey: 'm', fingerprint: 'f' };
   const state = create({ workersWanted: 3, minWorkers: 2, joinTimeoutMs: 600_000 }, resumed);
   join(state, 'a');
-  assert.deepEqual([nextDeadlineMs(state), kinds(step(state, { type: 'tick' }, 60_000))], [600_000, []]);
+  assert.deepEqual(
+    [nextDeadlineMs(state), kinds(step(state, { type: 'tick' }, 60_000))],
+    [600_000, []],
+  );
   step(state, hello('b'), 70_000);
   assert.deepEqual(kinds(step(state, ready(state, 'b'), 70_000)), ['settle', 'worker-joined']);
   assert.equal(nextDeadlineMs(state), 80_000);
@@ -104,7 +148,10 @@ test('a resumed run goes on without those that are missing, ten seconds after th
   assert.deepEqual(kinds(step(state, { type: 'tick' }, 99_999)), []);
   const effects = step(state, { type: 'tick' }, 100_000);
   assert.deepEqual(kinds(effects), ['training', 'begin', 'assign', 'assign']);
-  assert.match(JSON.stringify(effects[0]), /Continuing with 2 workers: 1 worker may join at any time/);
+  assert.match(
+    JSON.stringify(effects[0]),
+    /Continuing with 2 workers: 1 worker may join at any time/,
+  );
   assert.equal(Object.keys(assignedIn(join(state, 'c'))).length, 0);
 
   const complete = create({ workersWanted: 2, minWorkers: 2 }, resumed);

@@ -1,7 +1,8 @@
 /**
- * The coordinator's core: one event in, effects out. What each event does, and then what follows from the new state. Workers join and leave
- * in `membership.ts`, get shards in `assign.ts` and answer in `answers.ts`; a round ends in `rounds.ts`, and the run in `end.ts`. Where
- * `lending.ts` chooses replicas, rounds run in `loan.ts` until `loan-end.ts`.
+ * The coordinator's core: one event in, effects out. What each event does, and then what follows
+ * from the new state. Workers join and leave in `membership.ts`, get shards in `assign.ts` and
+ * answer in `answers.ts`; a round ends in `rounds.ts`, and the run in `end.ts`. Where `lending.ts`
+ * chooses replicas, rounds run in `loan.ts` until `loan-end.ts`.
  */
 import { assign, beginTask } from './assign.ts';
 import { senderOf, takeResult } from './answers.ts';
@@ -13,7 +14,16 @@ import { endWaiting, failForWorkers, startIfComplete, waitForWorkers } from './g
 import { mayLend } from './lending.ts';
 import { closeLoan, proceedWithLoan, takeStopped } from './loan-end.ts';
 import { beginLoan, takeFed, takeReport } from './loan.ts';
-import { admit, dismiss, greet, refuse, removeLateWorkers, removeWorker, takeLeave, takeRead } from './membership.ts';
+import {
+  admit,
+  dismiss,
+  greet,
+  refuse,
+  removeLateWorkers,
+  removeWorker,
+  takeLeave,
+  takeRead,
+} from './membership.ts';
 import { takeNeed } from './needs.ts';
 import { repeatOrSkip } from './nonfinite.ts';
 import { nextLateMs } from './pace.ts';
@@ -21,7 +31,10 @@ import { commitOrWait, commitRound, completeBoundary, continueEvaluation } from 
 import { isIdle, readyWorkers, type State, type Worker } from './state.ts';
 import { describeDisagreement } from './verdicts.ts';
 
-/** How long a stop waits for a member of a loan to finish its round. Schedulers kill 10 seconds after their signal, or later. */
+/**
+ * How long a stop waits for a member of a loan to finish its round. Schedulers kill 10 seconds
+ * after their signal, or later.
+ */
 const stopWaitMs = 5000;
 
 export function step(state: State, event: Event, nowMs: number): Effect[] {
@@ -30,7 +43,8 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
   if (state.stage !== 'ended') {
     handle(state, event);
     proceed(state);
-  } else if (event.type === 'hello' && !state.isPaused) dismiss(state, event.peer, 'The run has ended.', true);
+  } else if (event.type === 'hello' && !state.isPaused)
+    dismiss(state, event.peer, 'The run has ended.', true);
   return state.effects;
 }
 
@@ -87,7 +101,11 @@ function handle(state: State, event: Event): void {
   }
 }
 
-function hear(state: State, worker: Worker, event: Extract<Event, { type: 'ready' | 'report' | 'stopped' | 'read' | 'leave' }>): void {
+function hear(
+  state: State,
+  worker: Worker,
+  event: Extract<Event, { type: 'ready' | 'report' | 'stopped' | 'read' | 'leave' }>,
+): void {
   switch (event.type) {
     case 'ready':
       return admit(state, worker, event);
@@ -111,13 +129,22 @@ function expire(state: State): void {
   if (isWaiting(state) && state.joinDeadlineMs <= state.nowMs) endWaiting(state);
 }
 
-/** When the core's earliest deadline is, and so the next `tick` is due; undefined if there is none. */
+/**
+ * When the core's earliest deadline is, and so the next `tick` is due; undefined if there is none.
+ */
 export function nextDeadlineMs(state: State): number | undefined {
-  const deadlines = [...state.workers.values()].filter((worker) => !isIdle(worker)).map((worker) => worker.deadlineMs);
+  const deadlines = [...state.workers.values()]
+    .filter((worker) => !isIdle(worker))
+    .map((worker) => worker.deadlineMs);
   if (isWaiting(state)) deadlines.push(state.joinDeadlineMs);
-  if (state.stopping !== undefined && state.stopping.deadlineMs > state.nowMs) deadlines.push(state.stopping.deadlineMs);
+  if (state.stopping !== undefined && state.stopping.deadlineMs > state.nowMs)
+    deadlines.push(state.stopping.deadlineMs);
   if (state.stage === 'gathering') deadlines.push(state.regatherDeadlineMs ?? Infinity);
-  const earliest = Math.min(...deadlines, nextLateMs(state) ?? Infinity, state.modelHeldUntilMs ?? Infinity);
+  const earliest = Math.min(
+    ...deadlines,
+    nextLateMs(state) ?? Infinity,
+    state.modelHeldUntilMs ?? Infinity,
+  );
   return earliest === Infinity ? undefined : earliest;
 }
 
@@ -125,7 +152,10 @@ function isWaiting({ stage }: State): boolean {
   return stage === 'gathering' || stage === 'starved';
 }
 
-/** Takes the run on after every event: begins the next task, gives waiting shards to workers, and completes a task whose shards are done. */
+/**
+ * Takes the run on after every event: begins the next task, gives waiting shards to workers, and
+ * completes a task whose shards are done.
+ */
 function proceed(state: State): void {
   if (state.stage === 'ended') return;
   if (state.loan !== undefined) return proceedWithLoan(state, state.loan);
@@ -134,7 +164,8 @@ function proceed(state: State): void {
     return finish(state, { outcome: 'stopped', ...state.stopping });
   }
   // A local process may be known to have ended before its connection is lost.
-  if (state.spawnGaveUp !== undefined && state.workers.size === 0) return failForWorkers(state, state.spawnGaveUp);
+  if (state.spawnGaveUp !== undefined && state.workers.size === 0)
+    return failForWorkers(state, state.spawnGaveUp);
   const ready = readyWorkers(state).length;
   if (isWaiting(state)) startIfComplete(state, ready);
   else if (ready < state.plan.minWorkers) waitForWorkers(state);
@@ -148,19 +179,31 @@ function proceed(state: State): void {
   const undecided = undecidedAudit(state);
   if (undecided !== undefined) {
     checkpoint(state);
-    return finish(state, { outcome: 'failed', reason: describeDisagreement(state, undecided), code: 'audit-failed' });
+    return finish(state, {
+      outcome: 'failed',
+      reason: describeDisagreement(state, undecided),
+      code: 'audit-failed',
+    });
   }
   if (state.task?.shards.every((shard) => shard === 'done')) completeTask(state);
 }
 
-/** Ends a task whose shards are all done: updates the weights, adds up an evaluation's batch, or saves a grid of pictures. */
+/**
+ * Ends a task whose shards are all done: updates the weights, adds up an evaluation's batch, or
+ * saves a grid of pictures.
+ */
 function completeTask(state: State): void {
   const { cursor, evaluation: batch, task } = state;
   switch (task!.kind) {
     case 'gradient':
       return commitOrWait(state);
     case 'evaluate':
-      state.effects.push({ do: 'tally', batch: batch!, step: cursor.step, isLast: isLastOfEvaluation(state.plan, batch!) });
+      state.effects.push({
+        do: 'tally',
+        batch: batch!,
+        step: cursor.step,
+        isLast: isLastOfEvaluation(state.plan, batch!),
+      });
       return;
     case 'return':
       return;

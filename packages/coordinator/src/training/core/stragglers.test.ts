@@ -8,11 +8,26 @@ function createNoise(): () => number {
   return () => ((state = (state * 16_807) % 2_147_483_647) / 2_147_483_647) * 2 - 1;
 }
 
-type Delays = Readonly<Record<string, Partial<Pick<Answered, 'shards'>> & { readonly compute?: number; readonly link?: number }>>;
+type Delays = Readonly<
+  Record<
+    string,
+    Partial<Pick<Answered, 'shards'>> & { readonly compute?: number; readonly link?: number }
+  >
+>;
 
 /** A round that goes on without `away`: of a phase in which a shard takes 50 ms and a link 4 ms. */
-function without(stragglers: Stragglers, rounds: number, others: readonly string[], away: readonly string[]): void {
-  const answers = others.map((worker) => ({ worker, shards: 1, computeSeconds: 0.05, answerSeconds: 0.054 }));
+function without(
+  stragglers: Stragglers,
+  rounds: number,
+  others: readonly string[],
+  away: readonly string[],
+): void {
+  const answers = others.map((worker) => ({
+    worker,
+    shards: 1,
+    computeSeconds: 0.05,
+    answerSeconds: 0.054,
+  }));
   for (let round = 0; round < rounds; round += 1) stragglers.round(0, answers, away);
 }
 
@@ -23,14 +38,27 @@ const late = (worker: string, { compute = 0, link = 0 }): Answered => ({
   answerSeconds: 0.054 + compute + link,
 });
 
-/** Rounds in which a shard takes 50 ms and a link 4 ms, both with a scatter of a tenth, plus what is said of each worker. */
-function feed(stragglers: Stragglers, rounds: number, workers: Delays, noise = createNoise()): void {
+/**
+ * Rounds in which a shard takes 50 ms and a link 4 ms, both with a scatter of a tenth, plus what is
+ * said of each worker.
+ */
+function feed(
+  stragglers: Stragglers,
+  rounds: number,
+  workers: Delays,
+  noise = createNoise(),
+): void {
   for (let round = 0; round < rounds; round += 1) {
     stragglers.round(
       0,
       Object.entries(workers).map(([worker, { shards = 1, compute = 0, link = 0 }]) => {
         const computeSeconds = shards * (0.05 + 0.005 * noise()) + compute;
-        return { worker, shards, computeSeconds, answerSeconds: computeSeconds + 0.004 + 0.0004 * noise() + link };
+        return {
+          worker,
+          shards,
+          computeSeconds,
+          answerSeconds: computeSeconds + 0.004 + 0.0004 * noise() + link,
+        };
       }),
     );
   }
@@ -60,7 +88,11 @@ test('workers whose shards others compute are named as soon as if everybody had 
     assert.deepEqual(causes(stragglers), expected);
   }
   feed(stragglers, 4, { a: {}, b: {}, c: {}, d: {} });
-  assert.deepEqual(causes(stragglers), { a: undefined, b: undefined, c: undefined, d: undefined }, 'and no longer when they keep up again');
+  assert.deepEqual(
+    causes(stragglers),
+    { a: undefined, b: undefined, c: undefined, d: undefined },
+    'and no longer when they keep up again',
+  );
 });
 
 test('of two workers the one that is away is compared with the other', () => {
@@ -88,7 +120,12 @@ test('a late answer is compared with the rounds of its own phase', () => {
   const round = (phase: number, computeSeconds: number): void =>
     stragglers.round(
       phase,
-      ['a', 'c'].map((worker) => ({ worker, shards: 1, computeSeconds, answerSeconds: computeSeconds })),
+      ['a', 'c'].map((worker) => ({
+        worker,
+        shards: 1,
+        computeSeconds,
+        answerSeconds: computeSeconds,
+      })),
       ['b'],
     );
   for (let step = 0; step < 12; step += 1) {
@@ -113,7 +150,9 @@ test('workers that scatter by chance are not late', () => {
   const noise = createNoise();
   for (const workers of [2, 3, 4, 8, 16]) {
     const stragglers = createStragglers();
-    const names = Object.fromEntries(Array.from({ length: workers }, (_, index) => [`w${index}`, {}]));
+    const names = Object.fromEntries(
+      Array.from({ length: workers }, (_, index) => [`w${index}`, {}]),
+    );
     for (let round = 0; round < 300; round += 1) {
       feed(stragglers, 1, names, noise);
       const late = Object.entries(causes(stragglers)).filter(([, cause]) => cause !== undefined);
@@ -135,8 +174,16 @@ test('two workers on a busy machine, each of them far behind now and then, are n
   const noise = createNoise();
   for (let round = 0; round < 300; round += 1) {
     const behind = 0.1 * Math.max(0, noise());
-    feed(stragglers, 1, noise() > 0 ? { a: { link: behind }, b: {} } : { a: {}, b: { link: behind } }, noise);
-    assert.ok(Object.values(causes(stragglers)).filter((cause) => cause !== undefined).length === 0, `round ${round}`);
+    feed(
+      stragglers,
+      1,
+      noise() > 0 ? { a: { link: behind }, b: {} } : { a: {}, b: { link: behind } },
+      noise,
+    );
+    assert.ok(
+      Object.values(causes(stragglers)).filter((cause) => cause !== undefined).length === 0,
+      `round ${round}`,
+    );
   }
 });
 
@@ -162,9 +209,14 @@ test('a verdict near the threshold does not flicker', () => {
   const noise = createNoise();
   let changes = 0;
   let last: string | undefined;
-  // A fifth of a second of work each, of which a quarter is the threshold: this worker is about there.
+  // A fifth of a second of work each, of which a quarter is the threshold: this worker is about
+  // there.
   for (let round = 0; round < 400; round += 1) {
-    const scattered = { a: { compute: 0.15 }, b: { compute: 0.15 }, c: { compute: 0.15 + 0.05 + 0.008 * noise() } };
+    const scattered = {
+      a: { compute: 0.15 },
+      b: { compute: 0.15 },
+      c: { compute: 0.15 + 0.05 + 0.008 * noise() },
+    };
     feed(stragglers, 1, scattered, noise);
     const { cause } = stragglers.standings.get('c') ?? {};
     if (cause !== last) changes += 1;

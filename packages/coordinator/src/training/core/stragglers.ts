@@ -1,11 +1,13 @@
 /**
  * Which workers are late again and again, by how much, and why: for people.
  *
- * An answer is late by what its worker computed longer than the median of the round, and by what its link took longer. A worker is a
- * straggler if one of the two stands out in three of four of its last rounds: the greater is the cause.
+ * An answer is late by what its worker computed longer than the median of the round, and by what
+ * its link took longer. A worker is a straggler if one of the two stands out in three of four of
+ * its last rounds: the greater is the cause.
  *
- * An answer that comes after its round is compared with the last round of its phase, and a round without the worker counts like the smaller
- * of its last two answers. So one long pause makes no straggler.
+ * An answer that comes after its round is compared with the last round of its phase, and a round
+ * without the worker counts like the smaller of its last two answers. So one long pause makes no
+ * straggler.
  */
 import { median, quantile } from './pace.ts';
 
@@ -20,7 +22,10 @@ export interface Answered {
 }
 
 export interface Standing {
-  /** By how much the worker's answers are late: the median over its last rounds; negative for a worker that is early. */
+  /**
+   * By how much the worker's answers are late: the median over its last rounds; negative for a
+   * worker that is early.
+   */
   readonly lateSeconds: number;
   /** Whether its computing or its link makes the worker a straggler. Undefined unless it is one. */
   readonly cause: StragglerCause | undefined;
@@ -31,7 +36,10 @@ type Seconds = Readonly<Record<StragglerCause, number>>;
 interface Usual {
   readonly computeSecondsPerShard: number;
   readonly linkSeconds: number;
-  /** How many seconds longer than usual a worker must take to stand out as slow, for computing and on its link. */
+  /**
+   * How many seconds longer than usual a worker must take to stand out as slow, for computing and
+   * on its link.
+   */
   readonly threshold: Seconds;
 }
 
@@ -48,14 +56,26 @@ interface History {
   cause: StragglerCause | undefined;
 }
 
-/** How many of its last rounds a worker is judged by: few enough to name it within ten steps, enough to pass over one slow answer. */
+/**
+ * How many of its last rounds a worker is judged by: few enough to name it within ten steps, enough
+ * to pass over one slow answer.
+ */
 const windowRounds = 12;
 const minRounds = 8;
-/** How much longer than usual a late worker takes: at least 20 ms, a quarter of a usual answer, and five median deviations. */
+/**
+ * How much longer than usual a late worker takes: at least 20 ms, a quarter of a usual answer, and
+ * five median deviations.
+ */
 const [floorSeconds, floorShare, deviations] = [0.02, 0.25, 5];
-/** A straggler stays one until it is below this share of the threshold, and so well below: no verdict flickers. */
+/**
+ * A straggler stays one until it is below this share of the threshold, and so well below: no
+ * verdict flickers.
+ */
 const releaseShare = 0.6;
-/** The share of its rounds in which a straggler may be in time. Of two or three workers, one is slower by chance in every round. */
+/**
+ * The share of its rounds in which a straggler may be in time. Of two or three workers, one is
+ * slower by chance in every round.
+ */
 const lateShare = 0.25;
 
 export type Stragglers = ReturnType<typeof createStragglers>;
@@ -80,7 +100,10 @@ export function createStragglers() {
   };
 
   return {
-    /** Compares the workers' times in a completed round with the median. `away`: workers that still compute for it or an earlier one. */
+    /**
+     * Compares the workers' times in a completed round with the median. `away`: workers that still
+     * compute for it or an earlier one.
+     */
     round(phase: number, answers: readonly Answered[], away: readonly string[] = []): void {
       // One alone can be compared with nobody.
       if (answers.length + away.length < 2) return;
@@ -90,10 +113,17 @@ export function createStragglers() {
       for (const worker of away) {
         const history = histories.get(worker);
         const [before, last] = history?.answers ?? [];
-        if (last !== undefined) observe(history!, { excess: lesser(before!.excess, last.excess), threshold: last.threshold });
+        if (last !== undefined)
+          observe(history!, {
+            excess: lesser(before!.excess, last.excess),
+            threshold: last.threshold,
+          });
       }
     },
-    /** Takes the times of an answer that came too late to count, and compares them with the usual ones in the last round of its phase. */
+    /**
+     * Takes the times of an answer that came too late to count, and compares them with the usual
+     * ones in the last round of its phase.
+     */
     late(phase: number, answer: Answered): void {
       const usual = usuals.get(phase);
       if (usual !== undefined) take(answer, usual);
@@ -102,7 +132,11 @@ export function createStragglers() {
     /** How late a worker is, and why. Undefined until enough rounds were compared. */
     standing,
     get standings(): ReadonlyMap<string, Standing> {
-      return new Map([...histories.keys()].flatMap((worker) => (standing(worker) === undefined ? [] : [[worker, standing(worker)!]])));
+      return new Map(
+        [...histories.keys()].flatMap((worker) =>
+          standing(worker) === undefined ? [] : [[worker, standing(worker)!]],
+        ),
+      );
     },
     forget: (worker: string): void => void histories.delete(worker),
   };
@@ -114,16 +148,21 @@ function observe(history: History, observation: Observation): void {
   if (rounds.length > windowRounds) rounds.shift();
   // Most workers are in time in most rounds, and nobody becomes a straggler by that.
   const isLate = Object.values(observation.excess).some((seconds) => seconds > floorSeconds);
-  if (rounds.length >= minRounds && (isLate || history.cause !== undefined)) history.cause = causeOf(rounds, history.cause);
+  if (rounds.length >= minRounds && (isLate || history.cause !== undefined))
+    history.cause = causeOf(rounds, history.cause);
 }
 
-function causeOf(rounds: readonly Observation[], before: StragglerCause | undefined): StragglerCause | undefined {
+function causeOf(
+  rounds: readonly Observation[],
+  before: StragglerCause | undefined,
+): StragglerCause | undefined {
   const excess = (cause: StragglerCause): number =>
     quantile(
       rounds.map((round) => round.excess[cause]),
       lateShare,
     );
-  const threshold = (cause: StragglerCause): number => median(rounds.map((round) => round.threshold[cause]));
+  const threshold = (cause: StragglerCause): number =>
+    median(rounds.map((round) => round.threshold[cause]));
   const share = before === undefined ? 1 : releaseShare;
   const standingOut = stragglerCauses.filter((cause) => excess(cause) > threshold(cause) * share);
   return standingOut.toSorted((a, b) => excess(b) - excess(a))[0];
@@ -131,10 +170,15 @@ function causeOf(rounds: readonly Observation[], before: StragglerCause | undefi
 
 function usualOf(answers: readonly Answered[]): Usual {
   const usual = {
-    computeSecondsPerShard: median(answers.map(({ computeSeconds, shards }) => computeSeconds / shards)),
+    computeSecondsPerShard: median(
+      answers.map(({ computeSeconds, shards }) => computeSeconds / shards),
+    ),
     linkSeconds: median(answers.map(linkSecondsOf)),
   };
-  const floor = Math.max(floorSeconds, floorShare * median(answers.map(({ answerSeconds }) => answerSeconds)));
+  const floor = Math.max(
+    floorSeconds,
+    floorShare * median(answers.map(({ answerSeconds }) => answerSeconds)),
+  );
   const excesses = answers.map((answer) => excessOf(answer, usual));
   const thresholdOf = (cause: StragglerCause): number =>
     Math.max(floor, deviations * median(excesses.map((excess) => Math.abs(excess[cause]))));
@@ -143,7 +187,10 @@ function usualOf(answers: readonly Answered[]): Usual {
 
 function excessOf(answer: Answered, usual: Omit<Usual, 'threshold'>): Seconds {
   const { computeSeconds, shards } = answer;
-  return { compute: computeSeconds - usual.computeSecondsPerShard * shards, link: linkSecondsOf(answer) - usual.linkSeconds };
+  return {
+    compute: computeSeconds - usual.computeSecondsPerShard * shards,
+    link: linkSecondsOf(answer) - usual.linkSeconds,
+  };
 }
 
 function linkSecondsOf({ answerSeconds, computeSeconds }: Answered): number {

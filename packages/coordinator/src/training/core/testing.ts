@@ -14,7 +14,13 @@ export const plan: Plan = {
     { name: 'g', updates: ['generator'], repeat: 1, readsData: false },
   ],
   networks: ['generator', 'discriminator'],
-  run: { recipe: { name: 'gan', hash: 'h' }, seed: 1, batchSize: 8, shardCount: 4, execution: 'graph' },
+  run: {
+    recipe: { name: 'gan', hash: 'h' },
+    seed: 1,
+    batchSize: 8,
+    shardCount: 4,
+    execution: 'graph',
+  },
   totalSteps: 2,
   workersWanted: 2,
   minWorkers: 1,
@@ -30,7 +36,11 @@ export const plan: Plan = {
 };
 
 export function create(changes: Partial<Plan> = {}, start: Partial<Start> = {}): State {
-  const beginning = { cursor: startOfRun, versions: { generator: 0, discriminator: 0 }, gridDue: false };
+  const beginning = {
+    cursor: startOfRun,
+    versions: { generator: 0, discriminator: 0 },
+    gridDue: false,
+  };
   return new State({ ...plan, ...changes }, { ...beginning, ...start }, 0);
 }
 
@@ -60,7 +70,13 @@ export const ready = (state: State, peer: string, changes = {}): Event => ({
   manifests: 'the manifests',
   ...changes,
 });
-export const result = (state: State, peer: string, shards: number[], changes = {}, task: TaskKind = 'gradient'): Event => ({
+export const result = (
+  state: State,
+  peer: string,
+  shards: number[],
+  changes = {},
+  task: TaskKind = 'gradient',
+): Event => ({
   type: 'result',
   from: peer,
   ...fence(state, peer, changes),
@@ -73,13 +89,26 @@ export const result = (state: State, peer: string, shards: number[], changes = {
 });
 
 export function join(state: State, ...peers: string[]): Effect[] {
-  return peers.flatMap((peer) => [...step(state, hello(peer), 0), ...step(state, ready(state, peer), 0)]);
+  return peers.flatMap((peer) => [
+    ...step(state, hello(peer), 0),
+    ...step(state, ready(state, peer), 0),
+  ]);
 }
 
 export const assignedIn = (effects: Effect[]): Record<string, readonly number[]> =>
-  Object.fromEntries(effects.flatMap((effect) => (effect.do === 'assign' ? [[effect.to, effect.shards]] : [])));
+  Object.fromEntries(
+    effects.flatMap((effect) => (effect.do === 'assign' ? [[effect.to, effect.shards]] : [])),
+  );
 /** Messages by their type, records by their event, other effects by what they do. */
 export const kinds = (effects: Effect[]): string[] =>
-  effects.map((effect) => (effect.do === 'record' ? effect.entry.event : effect.do === 'send' ? effect.message.type : effect.do));
+  effects.map((effect) =>
+    effect.do === 'record'
+      ? effect.entry.event
+      : effect.do === 'send'
+        ? effect.message.type
+        : effect.do,
+  );
 export const refusals = (effects: Effect[]): Refuse[] =>
-  effects.flatMap((effect) => (effect.do === 'send' && effect.message.type === 'refuse' ? [effect.message] : []));
+  effects.flatMap((effect) =>
+    effect.do === 'send' && effect.message.type === 'refuse' ? [effect.message] : [],
+  );

@@ -1,14 +1,24 @@
-/** What audits find: which answers were wrong, which workers are refused for it, and since when the run is in doubt. */
+/**
+ * What audits find: which answers were wrong, which workers are refused for it, and since when the
+ * run is in doubt.
+ */
 import type { PeerId } from '@lockstep/shared';
 import type { Audit } from './audit.ts';
 import type { State, Worker } from './state.ts';
 
-/** How many names of workers are remembered for audits. Bounds the memory that workers with ever new names can make the coordinator use. */
+/**
+ * How many names of workers are remembered for audits. Bounds the memory that workers with ever new
+ * names can make the coordinator use.
+ */
 const maximumNames = 4096;
 
-/** Remembers the newest checkpoint from before a worker of this name joined: nothing in it can be wrong because of that worker. */
+/**
+ * Remembers the newest checkpoint from before a worker of this name joined: nothing in it can be
+ * wrong because of that worker.
+ */
 export function noteJoin({ joinedAfterStep, checkpointStep }: State, name: string): void {
-  if (!joinedAfterStep.has(name) && joinedAfterStep.size < maximumNames) joinedAfterStep.set(name, checkpointStep);
+  if (!joinedAfterStep.has(name) && joinedAfterStep.size < maximumNames)
+    joinedAfterStep.set(name, checkpointStep);
 }
 
 /** A worker that an audit has found wrong, and that is therefore refused. */
@@ -17,11 +27,21 @@ export interface Wrong {
   readonly reason: string;
 }
 
-/** Compares a result for audited shards with earlier ones, by its hash. Undefined until two workers agree; then, who was wrong. */
-export function confirm(state: State, audit: Audit, { name }: Worker, hash: string): Wrong[] | undefined {
+/**
+ * Compares a result for audited shards with earlier ones, by its hash. Undefined until two workers
+ * agree; then, who was wrong.
+ */
+export function confirm(
+  state: State,
+  audit: Audit,
+  { name }: Worker,
+  hash: string,
+): Wrong[] | undefined {
   const { answers, shards } = audit;
   const before = [...answers.values()].flat();
-  const isConfirmed = [...answers].some(([other, hashes]) => other !== name && hashes.includes(hash));
+  const isConfirmed = [...answers].some(
+    ([other, hashes]) => other !== name && hashes.includes(hash),
+  );
   answers.set(name, [...(answers.get(name) ?? []), hash]);
   if (new Set(before).size === 1 && !before.includes(hash)) noteDifference(state, audit);
   if (!isConfirmed) return undefined;
@@ -33,30 +53,54 @@ export function confirm(state: State, audit: Audit, { name }: Worker, hash: stri
 
 function noteDifference({ cursor: { round }, effects }: State, { answers, shards }: Audit): void {
   const workers = [...answers.keys()];
-  const whose = workers.length === 1 ? `Two answers of worker ${workers[0]}` : `The answers of workers ${workers.join(' and ')}`;
+  const whose =
+    workers.length === 1
+      ? `Two answers of worker ${workers[0]}`
+      : `The answers of workers ${workers.join(' and ')}`;
   const reason = `${whose} to shards ${shards.join(', ')} of round ${round} differ. None counts until two workers agree.`;
   effects.push({ do: 'record', entry: { event: 'audit-differs', workers, shards, round, reason } });
 }
 
-function judge(state: State, name: string, shards: readonly number[], hasCorrected: boolean): Wrong[] {
+function judge(
+  state: State,
+  name: string,
+  shards: readonly number[],
+  hasCorrected: boolean,
+): Wrong[] {
   const { round } = state.cursor;
   const what = `Its answer to shards ${shards.join(', ')} of round ${round} was wrong: two other answers agree against it.`;
-  const stays = 'Asked again, it gave the right one, and nobody else was there to decide: it stays.';
-  const leaves = 'It gets no work again under this name: check its machine (memory, overclocking, heat) before you start it under another.';
+  const stays =
+    'Asked again, it gave the right one, and nobody else was there to decide: it stays.';
+  const leaves =
+    'It gets no work again under this name: check its machine (memory, overclocking, heat) before you start it under another.';
   const reason = `${what} ${hasCorrected ? stays : leaves} ${doubtAbout(state, name)}`;
-  state.effects.push({ do: 'record', entry: { event: 'worker-wrong', worker: name, quarantined: !hasCorrected, reason, round } });
+  state.effects.push({
+    do: 'record',
+    entry: { event: 'worker-wrong', worker: name, quarantined: !hasCorrected, reason, round },
+  });
   if (hasCorrected) return [];
   if (state.wrong.size < maximumNames) state.wrong.add(name);
-  return [...state.workers.values()].filter((worker) => worker.name === name).map(({ peer }) => ({ peer, reason }));
+  return [...state.workers.values()]
+    .filter((worker) => worker.name === name)
+    .map(({ peer }) => ({ peer, reason }));
 }
 
-/** A sentence for people: which checkpoint is certainly right, since answers of these workers may be in the weights that nobody checked. */
+/**
+ * A sentence for people: which checkpoint is certainly right, since answers of these workers may be
+ * in the weights that nobody checked.
+ */
 function doubtAbout(state: State, ...names: readonly string[]): string {
-  if (state.plan.auditRate === 1) return 'Nothing wrong was committed since this coordinator started: every answer is checked.';
+  if (state.plan.auditRate === 1)
+    return 'Nothing wrong was committed since this coordinator started: every answer is checked.';
   const step = Math.min(...names.map((name) => state.joinedAfterStep.get(name) ?? state.startStep));
-  const since = step === 0 ? 'its beginning: start it again' : `the checkpoint of step ${step}: go back there with --resume --step ${step}`;
+  const since =
+    step === 0
+      ? 'its beginning: start it again'
+      : `the checkpoint of step ${step}: go back there with --resume --step ${step}`;
   const earlier =
-    state.startStep === 0 ? '' : ', or to an older one if the worker took part before this coordinator started (events.jsonl)';
+    state.startStep === 0
+      ? ''
+      : ', or to an older one if the worker took part before this coordinator started (events.jsonl)';
   return `Not all of its answers were checked, so the run is in doubt since ${since}${earlier}.`;
 }
 

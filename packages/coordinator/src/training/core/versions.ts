@@ -1,20 +1,31 @@
 /**
- * Which weights a WORK is computed with. Where `--wire` rounds weights, each version of a network has two forms, and a worker holds one of them:
- * WORK names the float32 weights after v commits 2v, and their rounded copy 2v + 1.
+ * Which weights a WORK is computed with. Where `--wire` rounds weights, each version of a network
+ * has two forms, and a worker holds one of them: WORK names the float32 weights after v commits 2v,
+ * and their rounded copy 2v + 1.
  */
 import { formatsOf, type RunSettings, type ShortFormat } from '@lockstep/shared';
 import type { TaskKind } from './events.ts';
 import type { State } from './state.ts';
 
-/** The format of the weights that a task is computed with. Undefined for float32, which evaluations and generated samples always have. */
-export function weightFormat({ wire }: Pick<RunSettings, 'wire'>, task: TaskKind): ShortFormat | undefined {
+/**
+ * The format of the weights that a task is computed with. Undefined for float32, which evaluations
+ * and generated samples always have.
+ */
+export function weightFormat(
+  { wire }: Pick<RunSettings, 'wire'>,
+  task: TaskKind,
+): ShortFormat | undefined {
   return task === 'gradient' ? formatsOf(wire).weight : undefined;
 }
 
-/** The version of each network that the WORKs of the task under way name. A return needs no weights. */
+/**
+ * The version of each network that the WORKs of the task under way name. A return needs no weights.
+ */
 export function versionsOfTask({ plan, versions, task }: State): Record<string, number> {
   if (task!.kind === 'return') return {};
   if (formatsOf(plan.run.wire).weight === undefined) return { ...versions };
   const form = weightFormat(plan.run, task!.kind) === undefined ? 0 : 1;
-  return Object.fromEntries(Object.entries(versions).map(([network, version]) => [network, 2 * version + form]));
+  return Object.fromEntries(
+    Object.entries(versions).map(([network, version]) => [network, 2 * version + form]),
+  );
 }

@@ -1,4 +1,7 @@
-/** The samples of rounds: which they are follows from the cursor, and they are in memory before their round begins. */
+/**
+ * The samples of rounds: which they are follows from the cursor, and they are in memory before
+ * their round begins.
+ */
 import type { DataInput } from '@lockstep/shared';
 import { batchBytes, createIdStream, createSampleReader, type Dataset } from '@lockstep/data';
 import type { Cursor } from '../core/cursor.ts';
@@ -11,7 +14,10 @@ export interface Rows {
 }
 
 export interface Batch {
-  /** Returns what the phase reads of the samples in these ranges: copied to the start of `memory`, or as a view of the batch. */
+  /**
+   * Returns what the phase reads of the samples in these ranges: copied to the start of `memory`,
+   * or as a view of the batch.
+   */
   gather(ranges: readonly Rows[], memory: Uint8Array): Uint8Array;
   /** Which samples the batch of a private run has. Their number changes from round to round. */
   readonly poisson?: PoissonBatch | undefined;
@@ -21,13 +27,22 @@ export interface Batch {
 export interface Batches<Position = Cursor, Found = Batch | undefined> {
   /** The most bytes that a batch takes, in whole float32. */
   readonly bytes: number;
-  /** Resolves once the batch at this position is in memory; undefined if it is now. Rejects (`data-invalid`) if data cannot be read. */
+  /**
+   * Resolves once the batch at this position is in memory; undefined if it is now. Rejects
+   * (`data-invalid`) if data cannot be read.
+   */
   until(position: Position): Promise<void> | undefined;
-  /** The batch at this position, valid until `until` is asked for another one. Undefined if its phase reads no data. */
+  /**
+   * The batch at this position, valid until `until` is asked for another one. Undefined if its
+   * phase reads no data.
+   */
   at(position: Position): Found;
 }
 
-/** Cuts batches from a dataset that is in memory. `inputs`: what each phase reads. With a `sampler`, `batchSize` is the largest. */
+/**
+ * Cuts batches from a dataset that is in memory. `inputs`: what each phase reads. With a `sampler`,
+ * `batchSize` is the largest.
+ */
 export function createResidentBatches(
   inputs: readonly (readonly DataInput[])[],
   dataset: Pick<Dataset, 'count' | 'fields' | 'read'>,
@@ -35,7 +50,9 @@ export function createResidentBatches(
   sampler?: PoissonSampler,
 ): Batches {
   const stream = createIdStream(seed, dataset.count);
-  const readers = inputs.map((ofPhase) => (ofPhase.length === 0 ? undefined : createSampleReader(ofPhase, dataset)));
+  const readers = inputs.map((ofPhase) =>
+    ofPhase.length === 0 ? undefined : createSampleReader(ofPhase, dataset),
+  );
   return {
     bytes: batchBytes(inputs, batchSize),
     until: () => undefined,
@@ -48,7 +65,8 @@ export function createResidentBatches(
       return {
         poisson,
         gather(ranges, memory) {
-          const cut = (all: Uint32Array): Uint32Array[] => ranges.map(({ start, end }) => all.subarray(start, end));
+          const cut = (all: Uint32Array): Uint32Array[] =>
+            ranges.map(({ start, end }) => all.subarray(start, end));
           return reader.read(cut(ids), memory, cut(random));
         },
       };

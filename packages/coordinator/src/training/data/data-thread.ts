@@ -1,4 +1,7 @@
-/** The thread that reads data which is not in memory. Disks, decoders and a person's own dataset may block here. */
+/**
+ * The thread that reads data which is not in memory. Disks, decoders and a person's own dataset may
+ * block here.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { type DataInput, type ErrorCode, LockstepError } from '@lockstep/shared';
 import {
@@ -27,7 +30,10 @@ type Chosen = Readonly<Record<'ids' | 'random', Uint32Array>>;
 
 export type ThreadRequest =
   | { readonly do: 'verify'; readonly recompute: boolean }
-  /** Read a batch of the training data into the memory with index `slot` or, with `rows`, so many samples from sample `position` on. */
+  /**
+   * Read a batch of the training data into the memory with index `slot` or, with `rows`, so many
+   * samples from sample `position` on.
+   */
   | {
       readonly do: 'read';
       readonly phase: number;
@@ -41,7 +47,12 @@ export type ThreadAnswer =
   | { readonly says: string; readonly kind?: 'warning' | 'flaw' }
   | { readonly done: true; readonly sha256?: string }
   /** The request to the data thread has failed. `code` is absent for a bug. */
-  | { readonly done: false; readonly code?: ErrorCode; readonly isUnfit?: boolean; readonly reason: string };
+  | {
+      readonly done: false;
+      readonly code?: ErrorCode;
+      readonly isUnfit?: boolean;
+      readonly reason: string;
+    };
 
 const { request, recipe, inputs, seed, batchSize, memories } = workerData as ThreadData;
 const say = (answer: ThreadAnswer): void => parentPort!.postMessage(answer);
@@ -62,8 +73,15 @@ async function carryOut(asked: ThreadRequest): Promise<string | undefined> {
   }
   if (asked.do === 'read') {
     const { phase, position, slot, rows } = asked;
-    const ids = rows === undefined ? stream.idsAt(position, batchSize) : Uint32Array.from({ length: rows }, (_, index) => position + index);
-    readers[phase]!.read([ids], memories[slot]!, rows === undefined ? [stream.randomAt(position, batchSize)] : undefined);
+    const ids =
+      rows === undefined
+        ? stream.idsAt(position, batchSize)
+        : Uint32Array.from({ length: rows }, (_, index) => position + index);
+    readers[phase]!.read(
+      [ids],
+      memories[slot]!,
+      rows === undefined ? [stream.randomAt(position, batchSize)] : undefined,
+    );
     return undefined;
   }
   const sha256 = cachedSha256(dataset, asked.recompute, (says) => say({ says }));

@@ -5,9 +5,14 @@ import { withFile } from '@lockstep/shared';
 /** The most files that are marked, and the bytes that are read at each end of one. */
 const [mostFiles, endBytes] = [16, 2 ** 16];
 
-/** A hash of the size, the beginning and the end of each of the first files. What is no readable file gets none. */
+/**
+ * A hash of the size, the beginning and the end of each of the first files. What is no readable
+ * file gets none.
+ */
 export async function fileMarksOf(paths: readonly string[] = []): Promise<string[]> {
-  const marks = await Promise.all(paths.slice(0, mostFiles).map((path) => markOf(path).catch(() => undefined)));
+  const marks = await Promise.all(
+    paths.slice(0, mostFiles).map((path) => markOf(path).catch(() => undefined)),
+  );
   return marks.filter((mark) => mark !== undefined);
 }
 
@@ -17,7 +22,8 @@ function markOf(path: string): Promise<string | undefined> {
     if (size === 0) return undefined;
     const hash = createHash('sha256').update(`${size}\n`);
     const bytes = Buffer.alloc(Math.min(size, endBytes));
-    for (const position of [0, size - bytes.length]) hash.update((await file.read(bytes, 0, bytes.length, position)).buffer);
+    for (const position of [0, size - bytes.length])
+      hash.update((await file.read(bytes, 0, bytes.length, position)).buffer);
     return hash.digest('hex').slice(0, 16);
   });
 }

@@ -1,6 +1,22 @@
-/** The splits that a recipe's evaluations go through, in the order of their samples: in memory, or read by a thread for each evaluation. */
-import { type DataInput, dataInputsOf, type EvaluationSpec, sampleBlocks, sampleBytes } from '@lockstep/shared';
-import { batchBytes, checkFields, checkValues, createSampleReader, type Dataset, openDataset } from '@lockstep/data';
+/**
+ * The splits that a recipe's evaluations go through, in the order of their samples: in memory, or
+ * read by a thread for each evaluation.
+ */
+import {
+  type DataInput,
+  dataInputsOf,
+  type EvaluationSpec,
+  sampleBlocks,
+  sampleBytes,
+} from '@lockstep/shared';
+import {
+  batchBytes,
+  checkFields,
+  checkValues,
+  createSampleReader,
+  type Dataset,
+  openDataset,
+} from '@lockstep/data';
 import type { EvaluationBatch } from '../core/cursor.ts';
 import type { Batch, Batches } from './batches.ts';
 import { type Reading, readInThread } from './open-data.ts';
@@ -16,14 +32,22 @@ type Readable = Pick<Dataset, 'count' | 'fields' | 'read'>;
 
 type Source = Omit<HeldOut, 'counts' | 'bytes'> & { readonly count: number };
 
-/** Opens and checks the data that evaluations read. Throws `data-invalid`: nothing stays open then. */
-export async function openHeldOut(evaluations: readonly EvaluationSpec[], reading: Reading): Promise<HeldOut> {
+/**
+ * Opens and checks the data that evaluations read. Throws `data-invalid`: nothing stays open then.
+ */
+export async function openHeldOut(
+  evaluations: readonly EvaluationSpec[],
+  reading: Reading,
+): Promise<HeldOut> {
   const inputs = evaluations.map((evaluation) => dataInputsOf(reading.recipe, evaluation));
   const sources: Source[] = [];
-  const close = async (): Promise<void> => void (await Promise.all(sources.map((source) => source.close())));
+  const close = async (): Promise<void> =>
+    void (await Promise.all(sources.map((source) => source.close())));
   try {
     for (const [index, { split = 'test' }] of evaluations.entries())
-      sources.push(await openSource(inputs[index]!, { ...reading, request: { ...reading.request, split } }));
+      sources.push(
+        await openSource(inputs[index]!, { ...reading, request: { ...reading.request, split } }),
+      );
   } catch (error) {
     await close();
     throw error;
@@ -31,13 +55,19 @@ export async function openHeldOut(evaluations: readonly EvaluationSpec[], readin
   return { ...joined(sources), bytes: batchBytes(inputs, reading.batchSize), close };
 }
 
-/** Cuts batches for evaluations from datasets that are in memory. `inputs`: what each evaluation reads of its dataset. */
+/**
+ * Cuts batches for evaluations from datasets that are in memory. `inputs`: what each evaluation
+ * reads of its dataset.
+ */
 export function createResidentHeldOut(
   inputs: readonly (readonly DataInput[])[],
   datasets: readonly Readable[],
   batchSize: number,
 ): Omit<HeldOut, 'close'> {
-  return { ...joined(datasets.map((dataset, index) => residentSource(dataset, inputs[index]!))), bytes: batchBytes(inputs, batchSize) };
+  return {
+    ...joined(datasets.map((dataset, index) => residentSource(dataset, inputs[index]!))),
+    bytes: batchBytes(inputs, batchSize),
+  };
 }
 
 function joined(sources: readonly Omit<Source, 'close'>[]): Omit<HeldOut, 'bytes' | 'close'> {
@@ -69,15 +99,26 @@ function residentSource(dataset: Readable, inputs: readonly DataInput[]): Omit<S
     at: ({ start }) => ({
       gather: (ranges, memory) =>
         reader.read(
-          ranges.map((rows) => Uint32Array.from({ length: rows.end - rows.start }, (_, index) => start + rows.start + index)),
+          ranges.map((rows) =>
+            Uint32Array.from(
+              { length: rows.end - rows.start },
+              (_, index) => start + rows.start + index,
+            ),
+          ),
           memory,
         ),
     }),
   };
 }
 
-async function openInThread(dataset: Dataset, inputs: readonly DataInput[], reading: Reading): Promise<Source> {
-  const { thread, memories } = await readInThread(reading, [inputs], 1, (sentence, kind) => reading.say(sentence, kind !== undefined));
+async function openInThread(
+  dataset: Dataset,
+  inputs: readonly DataInput[],
+  reading: Reading,
+): Promise<Source> {
+  const { thread, memories } = await readInThread(reading, [inputs], 1, (sentence, kind) =>
+    reading.say(sentence, kind !== undefined),
+  );
   /** Index in the split of the first sample of the batch in memory; -1 while there is none. */
   let held = -1;
   return {
@@ -85,9 +126,12 @@ async function openInThread(dataset: Dataset, inputs: readonly DataInput[], read
     until({ start, count }) {
       if (held === start) return undefined;
       held = -1;
-      return thread.ask({ do: 'read', phase: 0, position: start, slot: 0, rows: count }).then(() => void (held = start));
+      return thread
+        .ask({ do: 'read', phase: 0, position: start, slot: 0, rows: count })
+        .then(() => void (held = start));
     },
-    at: ({ count }) => batchIn(memories[0]!.subarray(0, sampleBytes(sampleBlocks(inputs, count))), inputs, count),
+    at: ({ count }) =>
+      batchIn(memories[0]!.subarray(0, sampleBytes(sampleBlocks(inputs, count))), inputs, count),
     close: thread.close,
   };
 }

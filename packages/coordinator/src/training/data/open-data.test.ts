@@ -1,4 +1,7 @@
-/** Data that is larger than what is kept in memory: read by a thread, hashed once, refused as small data is. */
+/**
+ * Data that is larger than what is kept in memory: read by a thread, hashed once, refused as small
+ * data is.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, open, readdir, rm, utimes, writeFile } from 'node:fs/promises';
@@ -27,10 +30,14 @@ before(async () => {
   images = join(directory, 'data', 'train-images-idx3-ubyte');
   await writeFile(images, header([count, 1024, 1024]));
   const file = await open(images, 'r+');
-  for (let id = 0; id < count; id += 1) await file.write(Uint8Array.of(id & 255, id >> 8), 0, 2, 16 + id * rowBytes);
+  for (let id = 0; id < count; id += 1)
+    await file.write(Uint8Array.of(id & 255, id >> 8), 0, 2, 16 + id * rowBytes);
   await file.truncate(16 + count * rowBytes);
   await file.close();
-  await writeFile(join(directory, 'data', 'train-labels-idx1-ubyte'), Buffer.concat([header([count]), Buffer.alloc(count, 7)]));
+  await writeFile(
+    join(directory, 'data', 'train-labels-idx1-ubyte'),
+    Buffer.concat([header([count]), Buffer.alloc(count, 7)]),
+  );
 });
 after(async () => {
   if (cache === undefined) delete process.env['XDG_CACHE_HOME'];
@@ -51,7 +58,10 @@ function header(shape: readonly number[]): Buffer {
 const recipe = (classes: number): Recipe =>
   ({
     name: 'large',
-    data: { image: { shape: [rowBytes], range: [0, 1] }, label: { shape: [], dtype: 'int32', classes } },
+    data: {
+      image: { shape: [rowBytes], range: [0, 1] },
+      label: { shape: [], dtype: 'int32', classes },
+    },
     phases: [{ inputs: ['image', 'label'] }],
   }) as unknown as Recipe;
 
@@ -82,9 +92,14 @@ test('batches are the samples that the stream names, and the SHA-256 is computed
       .update(Buffer.alloc(count, 7))
       .digest('hex'),
   );
-  assert.deepEqual(said, [`Reading all of the data once, for its SHA-256: IDX files in ${join(directory, 'data')}.`]);
+  assert.deepEqual(said, [
+    `Reading all of the data once, for its SHA-256: IDX files in ${join(directory, 'data')}.`,
+  ]);
 
-  const plan = { run: { seed, batchSize } as unknown as RunSettings, phases: [{ name: 'p', updates: [], repeat: 1, readsData: true }] };
+  const plan = {
+    run: { seed, batchSize } as unknown as RunSettings,
+    phases: [{ name: 'p', updates: [], repeat: 1, readsData: true }],
+  };
   const batches = data.batches(plan);
   const stream = createIdStream(seed, count);
   const memory = new Uint8Array(batches.bytes);
@@ -92,7 +107,9 @@ test('batches are the samples that the stream names, and the SHA-256 is computed
   for (let round = 0; round < 60; round += 1) {
     await batches.until(cursor);
     const samples = batches.at(cursor)!.gather([{ start: 1, end: 4 }], memory);
-    const ids = [0, 1, 2].map((row) => samples[row * rowBytes]! + 256 * samples[row * rowBytes + 1]!);
+    const ids = [0, 1, 2].map(
+      (row) => samples[row * rowBytes]! + 256 * samples[row * rowBytes + 1]!,
+    );
     assert.deepEqual(ids, [...stream.idsAt(cursor.samplePosition + 1, 3)]);
     assert.deepEqual([...new Int32Array(samples.slice(3 * rowBytes).buffer)], [7, 7, 7]);
     cursor = advance(plan, cursor);
@@ -113,7 +130,9 @@ test('batches are the samples that the stream names, and the SHA-256 is computed
 });
 
 test('evaluations go through it in its order, batch by batch', async () => {
-  const evaluations = [{ name: 'seen', split: 'train' as const, inputs: ['image', 'label'], metrics: () => ({}) }];
+  const evaluations = [
+    { name: 'seen', split: 'train' as const, inputs: ['image', 'label'], metrics: () => ({}) },
+  ];
   const heldOut = await openHeldOut(evaluations, reading([]));
   assert.deepEqual(heldOut.counts, [count]);
   const memory = new Uint8Array(heldOut.bytes);
@@ -124,23 +143,35 @@ test('evaluations go through it in its order, batch by batch', async () => {
     await heldOut.until(batch);
     assert.equal(heldOut.until(batch), undefined);
     const samples = heldOut.at(batch).gather([{ start: 1, end: batch.count }], memory);
-    const ids = Array.from({ length: batch.count - 1 }, (_, row) => samples[row * rowBytes]! + 256 * samples[row * rowBytes + 1]!);
+    const ids = Array.from(
+      { length: batch.count - 1 },
+      (_, row) => samples[row * rowBytes]! + 256 * samples[row * rowBytes + 1]!,
+    );
     assert.deepEqual(
       ids,
       ids.map((_, row) => batch.start + 1 + row),
     );
   }
   await heldOut.close();
-  await assert.rejects(openHeldOut(evaluations, reading([], 7)), /field 'label': sample 0 has the value 7/);
+  await assert.rejects(
+    openHeldOut(evaluations, reading([], 7)),
+    /field 'label': sample 0 has the value 7/,
+  );
   const missing = openHeldOut([{ ...evaluations[0]!, split: 'test' }], reading([]));
-  await assert.rejects(missing, (error) => error instanceof LockstepError && error.code === 'data-invalid');
+  await assert.rejects(
+    missing,
+    (error) => error instanceof LockstepError && error.code === 'data-invalid',
+  );
 });
 
 test('labels out of range are refused, and no thread stays', async () => {
   await assert.rejects(
     openData(reading([], 7)),
     (error) =>
-      error instanceof LockstepError && /field 'label': sample 0 has the value 7, and the recipe 'large' has 7 classes/.test(error.message),
+      error instanceof LockstepError &&
+      /field 'label': sample 0 has the value 7, and the recipe 'large' has 7 classes/.test(
+        error.message,
+      ),
   );
 });
 
@@ -149,27 +180,43 @@ test('a file that is cut short while it is read ends the wait with a sentence', 
   const file = await open(images, 'r+');
   await file.truncate(16 + rowBytes);
   await file.close();
-  const plan = { run: { seed, batchSize } as unknown as RunSettings, phases: [{ name: 'p', updates: [], repeat: 1, readsData: true }] };
+  const plan = {
+    run: { seed, batchSize } as unknown as RunSettings,
+    phases: [{ name: 'p', updates: [], repeat: 1, readsData: true }],
+  };
   await assert.rejects(
     data.batches(plan).until(startOfRun)!,
     (error) =>
       error instanceof LockstepError &&
-      /train-images-idx3-ubyte: the file ends after \d+ bytes, before the requested sample/.test(error.message),
+      /train-images-idx3-ubyte: the file ends after \d+ bytes, before the requested sample/.test(
+        error.message,
+      ),
   );
   await data.close();
 });
 
 /** A directory with one array of two samples. */
-async function arrayFile(name: string, type: string, elements: Uint8Array | Float32Array): Promise<string> {
+async function arrayFile(
+  name: string,
+  type: string,
+  elements: Uint8Array | Float32Array,
+): Promise<string> {
   const path = join(directory, name);
   await writeFiles(path, { 'x.npy': npy(type, [2, 2], elements) });
   return path;
 }
 
 test('true as white is other data than before, for runs, and the same files, for workers that read them', async () => {
-  const request = { path: await arrayFile('masks', '|b1', Uint8Array.of(0, 1, 1, 0)), split: 'train' } as const;
+  const request = {
+    path: await arrayFile('masks', '|b1', Uint8Array.of(0, 1, 1, 0)),
+    split: 'train',
+  } as const;
   const openAs = async (spec: object): Promise<OpenData> => {
-    const masks = { name: 'masks', data: { x: { shape: [2], ...spec } }, phases: [{ inputs: ['x'] }] } as unknown as Recipe;
+    const masks = {
+      name: 'masks',
+      data: { x: { shape: [2], ...spec } },
+      phases: [{ inputs: ['x'] }],
+    } as unknown as Recipe;
     return openData({ ...reading([]), request, recipe: masks });
   };
   const [numbers, pixels] = [await openAs({ dtype: 'int32' }), await openAs({ range: [0, 1] })];
@@ -179,24 +226,50 @@ test('true as white is other data than before, for runs, and the same files, for
 });
 
 test('what is not finite is warned of before training, and remembered for the end', async () => {
-  const request = { path: await arrayFile('floats', '<f4', Float32Array.of(0, 1, NaN, NaN)), split: 'train' } as const;
-  const floats = { name: 'floats', data: { x: { shape: [2], dtype: 'float32' } }, phases: [{ inputs: ['x'] }] } as unknown as Recipe;
+  const request = {
+    path: await arrayFile('floats', '<f4', Float32Array.of(0, 1, NaN, NaN)),
+    split: 'train',
+  } as const;
+  const floats = {
+    name: 'floats',
+    data: { x: { shape: [2], dtype: 'float32' } },
+    phases: [{ inputs: ['x'] }],
+  } as unknown as Recipe;
   const said: unknown[] = [];
-  const data = await openData({ ...reading([]), request, recipe: floats, say: (...what) => said.push(what) });
+  const data = await openData({
+    ...reading([]),
+    request,
+    recipe: floats,
+    say: (...what) => said.push(what),
+  });
   const sentence = `${join(request.path, 'x.npy')}, field 'x': sample 1 holds NaN.`;
   assert.deepEqual([said, data.flaw()], [[[sentence, true]], sentence]);
 });
 
 test('large batches of data in memory are read ahead too, and hold the same samples', async (t) => {
-  const mnist = { name: 'mnist', real: { shape: [784], range: [0, 1] }, phases: [{ inputs: ['real'] }] } as unknown as Recipe;
+  const mnist = {
+    name: 'mnist',
+    real: { shape: [784], range: [0, 1] },
+    phases: [{ inputs: ['real'] }],
+  } as unknown as Recipe;
   const firstRows = async (size: number): Promise<{ isReadAhead: boolean; rows: number[] }> => {
-    const data = await openData({ ...reading([]), request: { path: undefined, split: 'train' }, recipe: mnist, batchSizeFor: () => size });
+    const data = await openData({
+      ...reading([]),
+      request: { path: undefined, split: 'train' },
+      recipe: mnist,
+      batchSizeFor: () => size,
+    });
     t.after(() => data.close());
     const run = { seed, batchSize: size } as unknown as RunSettings;
-    const batches = data.batches({ run, phases: [{ name: 'p', updates: [], repeat: 1, readsData: true }] });
+    const batches = data.batches({
+      run,
+      phases: [{ name: 'p', updates: [], repeat: 1, readsData: true }],
+    });
     const waiting = batches.until(startOfRun);
     await waiting;
-    const rows = batches.at(startOfRun)!.gather([{ start: 4, end: 8 }], new Uint8Array(batches.bytes));
+    const rows = batches
+      .at(startOfRun)!
+      .gather([{ start: 4, end: 8 }], new Uint8Array(batches.bytes));
     return { isReadAhead: waiting !== undefined, rows: [...rows] };
   };
   const [small, large] = [await firstRows(128), await firstRows(2048)];

@@ -1,7 +1,16 @@
-/** The data of a run, opened and checked against its recipe: in memory, or read ahead by a thread. */
+/**
+ * The data of a run, opened and checked against its recipe: in memory, or read ahead by a thread.
+ */
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { type DataInput, dataInputsOf, LockstepError, type Recipe, sha256, type Logger } from '@lockstep/shared';
+import {
+  type DataInput,
+  dataInputsOf,
+  LockstepError,
+  type Recipe,
+  sha256,
+  type Logger,
+} from '@lockstep/shared';
 import {
   batchBytes,
   type ChatFacts,
@@ -41,7 +50,9 @@ export interface OpenData extends DatasetInfo {
   readonly decisions?: readonly Decision[] | undefined;
   readonly chats?: ChatFacts | undefined;
   readonly hasTestSplit?: boolean | undefined;
-  /** A sentence that numbers of the data are not finite; undefined until any such have been read. */
+  /**
+   * A sentence that numbers of the data are not finite; undefined until any such have been read.
+   */
   flaw(): string | undefined;
   batches(plan: Pick<Plan, 'run' | 'phases'>, sampler?: PoissonSampler): Batches;
   close(): Promise<void>;
@@ -59,11 +70,33 @@ export interface Reading {
 }
 
 /** Only the open data tells how many samples it has, and so how large a batch it is enough for. */
-export type Opening = Omit<Reading, 'batchSize'> & { readonly batchSizeFor: (samples: number) => number };
+export type Opening = Omit<Reading, 'batchSize'> & {
+  readonly batchSizeFor: (samples: number) => number;
+};
 
-/** What to open for a run with these options. `understood`: what a stored run understood of its data. */
-export function requestOf(options: Options, split: Split, recipe?: Recipe, understood?: Understanding): DataRequest {
-  const { data: path, pictureSize, fields, holdOut, folders, tokenizer, include, exclude, splits, labels, captions } = options;
+/**
+ * What to open for a run with these options. `understood`: what a stored run understood of its
+ * data.
+ */
+export function requestOf(
+  options: Options,
+  split: Split,
+  recipe?: Recipe,
+  understood?: Understanding,
+): DataRequest {
+  const {
+    data: path,
+    pictureSize,
+    fields,
+    holdOut,
+    folders,
+    tokenizer,
+    include,
+    exclude,
+    splits,
+    labels,
+    captions,
+  } = options;
   const reading = recipe && { name: recipe.name, data: recipe.data, real: recipe.real };
   const choices = {
     isPrivate: options.epsilon === undefined ? undefined : true,
@@ -75,45 +108,80 @@ export function requestOf(options: Options, split: Split, recipe?: Recipe, under
     captions,
     understood,
   };
-  return { path, split, pictureSize, fields, holdOut, tokenizer, ...choices, table: tableChoicesOf(options), recipe: reading };
+  return {
+    path,
+    split,
+    pictureSize,
+    fields,
+    holdOut,
+    tokenizer,
+    ...choices,
+    table: tableChoicesOf(options),
+    recipe: reading,
+  };
 }
 
-/** The options on tables. `hasTarget`: whether the recipe predicts a column, which a stored run has in what it understood. */
-export function tableChoicesOf({ target, set = [], columns, sheet, decimal }: Options, hasTarget = false): TableChoices {
-  const predict = set.findLast((each) => each.startsWith('predict='))?.slice('predict='.length) || undefined;
+/**
+ * The options on tables. `hasTarget`: whether the recipe predicts a column, which a stored run has
+ * in what it understood.
+ */
+export function tableChoicesOf(
+  { target, set = [], columns, sheet, decimal }: Options,
+  hasTarget = false,
+): TableChoices {
+  const predict =
+    set.findLast((each) => each.startsWith('predict='))?.slice('predict='.length) || undefined;
   return { hasTarget, isPreferred: hasTarget, target: target ?? predict, columns, sheet, decimal };
 }
 
 /**
- * Batches of this size are read ahead even from data in memory: to gather their samples takes a millisecond for each MB, for which all workers
- * of a star would wait. Smaller ones are not worth a thread's start, and its second copy of the data.
+ * Batches of this size are read ahead even from data in memory: to gather their samples takes a
+ * millisecond for each MB, for which all workers of a star would wait. Smaller ones are not worth a
+ * thread's start, and its second copy of the data.
  */
 const leastReadAheadBytes = 2 ** 20;
 
-/** Opens the data of a run, and checks it against the recipe. Throws `data-invalid`: nothing stays open then. */
+/**
+ * Opens the data of a run, and checks it against the recipe. Throws `data-invalid`: nothing stays
+ * open then.
+ */
 export async function openData({ batchSizeFor, ...opening }: Opening): Promise<OpenData> {
   const { request, recipe, recompute, say } = opening;
   const dataset = await openDataset(request, { recompute, say });
   try {
     const reading = { ...opening, batchSize: batchSizeFor(dataset.count) };
-    for (const decision of dataset.decisions ?? []) if (decision.isObvious !== true) say(sentenceOf(decision), decision.isWarning);
+    for (const decision of dataset.decisions ?? [])
+      if (decision.isObvious !== true) say(sentenceOf(decision), decision.isWarning);
     for (const note of dataset.notes ?? []) say(note);
     checkFields(recipe, dataset);
     const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
     const fileMarks = await fileMarksOf(dataset.paths);
-    const isReadAhead = !dataset.isResident || batchBytes(inputs, reading.batchSize) >= leastReadAheadBytes;
-    return { ...(isReadAhead ? await openInThread(dataset, inputs, reading) : openResident(dataset, inputs, reading)), fileMarks };
+    const isReadAhead =
+      !dataset.isResident || batchBytes(inputs, reading.batchSize) >= leastReadAheadBytes;
+    return {
+      ...(isReadAhead
+        ? await openInThread(dataset, inputs, reading)
+        : openResident(dataset, inputs, reading)),
+      fileMarks,
+    };
   } finally {
     // The thread opens the files again.
     dataset.close();
   }
 }
 
-/** Describes the data of a trained run, if it is still there. `sha256`: as the run has recorded it. */
-export async function openFields(request: DataRequest | undefined, sha256: string): Promise<OpenData> {
+/**
+ * Describes the data of a trained run, if it is still there. `sha256`: as the run has recorded it.
+ */
+export async function openFields(
+  request: DataRequest | undefined,
+  sha256: string,
+): Promise<OpenData> {
   // Chats would all be tokenized, and media decoded, for nothing.
   const opening =
-    request === undefined || readsPackedRows(request.recipe) || mediumOf(request.recipe ?? {}) ? undefined : openDataset(request);
+    request === undefined || readsPackedRows(request.recipe) || mediumOf(request.recipe ?? {})
+      ? undefined
+      : openDataset(request);
   const dataset = await opening?.catch((error: unknown) => {
     if (error instanceof LockstepError && error.code === 'data-invalid') return undefined;
     throw error;
@@ -123,12 +191,28 @@ export async function openFields(request: DataRequest | undefined, sha256: strin
   const batches = (): never => {
     throw new Error('nobody reads the data of a trained run');
   };
-  return { source, count, fields, sha256, filesSha256: sha256, flaw: () => undefined, batches, close: async () => {} };
+  return {
+    source,
+    count,
+    fields,
+    sha256,
+    filesSha256: sha256,
+    flaw: () => undefined,
+    batches,
+    close: async () => {},
+  };
 }
 
-function openResident(dataset: Dataset, inputs: readonly (readonly DataInput[])[], { recipe, seed, batchSize, say }: Reading): OpenData {
+function openResident(
+  dataset: Dataset,
+  inputs: readonly (readonly DataInput[])[],
+  { recipe, seed, batchSize, say }: Reading,
+): OpenData {
   const { flaw, hear } = listener(say);
-  for (const remark of checkValues(recipe.name, inputs.flat(), dataset, (sentence) => hear(sentence, 'flaw'))) say(remark, true);
+  for (const remark of checkValues(recipe.name, inputs.flat(), dataset, (sentence) =>
+    hear(sentence, 'flaw'),
+  ))
+    say(remark, true);
   const warning = darkPictures(inputs.flat(), dataset);
   if (warning !== undefined) say(warning, true);
   return {
@@ -139,11 +223,26 @@ function openResident(dataset: Dataset, inputs: readonly (readonly DataInput[])[
   };
 }
 
-async function openInThread(dataset: Dataset, inputs: readonly (readonly DataInput[])[], reading: Reading): Promise<OpenData> {
+async function openInThread(
+  dataset: Dataset,
+  inputs: readonly (readonly DataInput[])[],
+  reading: Reading,
+): Promise<OpenData> {
   const { flaw, hear } = listener(reading.say);
   const { thread, memories, sha256 } = await readInThread(reading, inputs, slotCount, hear);
-  const read = async (phase: number, position: number, slot: number, poisson?: PoissonBatch): Promise<void> =>
-    void (await thread.ask({ do: 'read', phase, position, slot, chosen: poisson && { ids: poisson.ids, random: poisson.random } }));
+  const read = async (
+    phase: number,
+    position: number,
+    slot: number,
+    poisson?: PoissonBatch,
+  ): Promise<void> =>
+    void (await thread.ask({
+      do: 'read',
+      phase,
+      position,
+      slot,
+      chosen: poisson && { ids: poisson.ids, random: poisson.random },
+    }));
   return {
     ...infoOf(dataset, sha256, inputs.flat()),
     flaw,
@@ -152,16 +251,29 @@ async function openInThread(dataset: Dataset, inputs: readonly (readonly DataInp
   };
 }
 
-/** Starts a thread that reads the data, and has it check the data first. Comes with memory for `slots` batches that it can read there. */
+/**
+ * Starts a thread that reads the data, and has it check the data first. Comes with memory for
+ * `slots` batches that it can read there.
+ */
 export async function readInThread(
   { request, recipe, seed, batchSize, recompute }: Reading,
   inputs: readonly (readonly DataInput[])[],
   slots: number,
   hear: Hear,
-): Promise<{ readonly thread: Thread; readonly memories: readonly Uint8Array[]; readonly sha256: string }> {
+): Promise<{
+  readonly thread: Thread;
+  readonly memories: readonly Uint8Array[];
+  readonly sha256: string;
+}> {
   const bytes = batchBytes(inputs, batchSize);
-  const memories = Array.from({ length: slots }, () => new Uint8Array(new SharedArrayBuffer(bytes)));
-  const thread = startThread({ request, recipe: recipe.name, inputs, seed, batchSize, memories }, hear);
+  const memories = Array.from(
+    { length: slots },
+    () => new Uint8Array(new SharedArrayBuffer(bytes)),
+  );
+  const thread = startThread(
+    { request, recipe: recipe.name, inputs, seed, batchSize, memories },
+    hear,
+  );
   try {
     return { thread, memories, sha256: (await thread.ask({ do: 'verify', recompute }))! };
   } catch (error) {
@@ -170,7 +282,10 @@ export async function readInThread(
   }
 }
 
-/** Passes warnings and other sentences about the data on to people; of flaws, which may be many, only the first. */
+/**
+ * Passes warnings and other sentences about the data on to people; of flaws, which may be many,
+ * only the first.
+ */
 function listener(say: Logger): { readonly flaw: () => string | undefined; readonly hear: Hear } {
   let flaw: string | undefined;
   return {
@@ -209,14 +324,23 @@ function infoOf(
 
 type Thread = ReturnType<typeof startThread>;
 
-/** Called with each sentence for people that the thread has about the data. `kind` is undefined for what takes long. */
+/**
+ * Called with each sentence for people that the thread has about the data. `kind` is undefined for
+ * what takes long.
+ */
 export type Hear = (sentence: string, kind?: 'warning' | 'flaw') => void;
 
 function startThread(workerData: ThreadData, hear: Hear) {
   // data-thread.ts in the sources, data-thread.js in dist.
-  const thread = new Worker(new URL(`data-thread${extname(new URL(import.meta.url).pathname)}`, import.meta.url), { workerData });
+  const thread = new Worker(
+    new URL(`data-thread${extname(new URL(import.meta.url).pathname)}`, import.meta.url),
+    { workerData },
+  );
   // Answers come in the order of the requests.
-  const waiting: { resolve: (sha256: string | undefined) => void; reject: (error: unknown) => void }[] = [];
+  const waiting: {
+    resolve: (sha256: string | undefined) => void;
+    reject: (error: unknown) => void;
+  }[] = [];
   let ended: unknown;
   let isClosing = false;
   const end = (error: unknown): void => {
@@ -230,12 +354,19 @@ function startThread(workerData: ThreadData, hear: Hear) {
     if (waiting.length === 0 && !isClosing) thread.unref();
     if (answer.done) return resolve(answer.sha256);
     if (answer.isUnfit === true) return reject(new UnfitDataError(answer.reason));
-    reject(answer.code === undefined ? new Error(answer.reason) : new LockstepError(answer.code, answer.reason));
+    reject(
+      answer.code === undefined
+        ? new Error(answer.reason)
+        : new LockstepError(answer.code, answer.reason),
+    );
   });
   thread.on('error', end);
   thread.on('exit', () => end(new Error('The thread that reads data has ended')));
   return {
-    /** Has the thread carry out a request. Resolves with the SHA-256 of the data, if the request was to verify them. */
+    /**
+     * Has the thread carry out a request. Resolves with the SHA-256 of the data, if the request was
+     * to verify them.
+     */
     ask: (request: ThreadRequest) =>
       new Promise<string | undefined>((resolve, reject) => {
         if (ended !== undefined) return reject(ended);

@@ -1,4 +1,7 @@
-/** Batches are read before their round, few at a time, and hold what data in memory would have given. */
+/**
+ * Batches are read before their round, few at a time, and hold what data in memory would have
+ * given.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { dataInputsOf, type Recipe, type RunSettings } from '@lockstep/shared';
@@ -32,7 +35,12 @@ const recipe = {
 const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
 const plan = {
   run: { seed: 5, batchSize: 4 } as unknown as RunSettings,
-  phases: inputs.map((ofPhase, index) => ({ name: `p${index}`, updates: [], repeat: 1 + (index % 2), readsData: ofPhase.length > 0 })),
+  phases: inputs.map((ofPhase, index) => ({
+    name: `p${index}`,
+    updates: [],
+    repeat: 1 + (index % 2),
+    readsData: ofPhase.length > 0,
+  })),
 };
 const resident = createResidentBatches(inputs, dataset, plan.run);
 
@@ -43,7 +51,10 @@ function readAhead(settle: 'later' | 'at once') {
   const reads: { position: number; finish: () => void }[] = [];
   const batches = createReadAhead(inputs, plan, memories, (phase, position, slot) => {
     const finish = (): void =>
-      void createSampleReader(inputs[phase]!, dataset).read([stream.idsAt(position, plan.run.batchSize)], memories[slot]!);
+      void createSampleReader(inputs[phase]!, dataset).read(
+        [stream.idsAt(position, plan.run.batchSize)],
+        memories[slot]!,
+      );
     if (settle === 'at once') {
       finish();
       reads.push({ position, finish });
@@ -96,7 +107,8 @@ test('as many batches as there are slots are read ahead; a round waits for its o
   reads[0]!.finish();
   await first;
   assert.ok(batches.at(startOfRun));
-  // Reads no data, so it waits for nothing; nothing more is read, since the batch before may still be asked for.
+  // Reads no data, so it waits for nothing; nothing more is read, since the batch before may still
+  // be asked for.
   const second = advance(plan, startOfRun);
   assert.equal(batches.until(second), undefined);
   assert.equal(reads.length, 4);
@@ -122,10 +134,18 @@ test('a batch that cannot be read rejects the wait for it, and nothing before', 
 
 test('data in memory gets the random number of each row, as the thread and workers give it', () => {
   const given: number[] = [];
-  const watched = { ...dataset, read: (...all: Parameters<typeof dataset.read>) => void given.push(...all[3]!) };
-  const batch = createResidentBatches([inputs[2]!], watched, plan.run).at({ ...startOfRun, samplePosition: 8 })!;
+  const watched = {
+    ...dataset,
+    read: (...all: Parameters<typeof dataset.read>) => void given.push(...all[3]!),
+  };
+  const batch = createResidentBatches([inputs[2]!], watched, plan.run).at({
+    ...startOfRun,
+    samplePosition: 8,
+  })!;
   batch.gather([{ start: 1, end: 3 }], new Uint8Array(resident.bytes));
-  assert.deepEqual(given, [...createIdStream(plan.run.seed, count).randomAt(8, plan.run.batchSize).subarray(1, 3)]);
+  assert.deepEqual(given, [
+    ...createIdStream(plan.run.seed, count).randomAt(8, plan.run.batchSize).subarray(1, 3),
+  ]);
 });
 
 test('adjacent rows of a single field are sent without a copy, if they begin at a multiple of four bytes', () => {

@@ -1,4 +1,7 @@
-/** Batches that a thread reads while the rounds before them are computed: a step waits only if reading is slower than training. */
+/**
+ * Batches that a thread reads while the rounds before them are computed: a step waits only if
+ * reading is slower than training.
+ */
 import { type DataInput, sampleBlocks, sampleBytes } from '@lockstep/shared';
 import { advance, type Cursor } from '../core/cursor.ts';
 import type { Plan } from '../core/plan.ts';
@@ -9,7 +12,9 @@ import type { Batch, Batches, Rows } from './batches.ts';
 export const slotCount = 3;
 
 interface Slot {
-  /** Where the batch in this memory begins in the stream of training samples; -1 if there is none. */
+  /**
+   * Where the batch in this memory begins in the stream of training samples; -1 if there is none.
+   */
   position: number;
   reading: Promise<void> | undefined;
   poisson?: PoissonBatch | undefined;
@@ -25,20 +30,26 @@ export function createReadAhead(
 ): Batches {
   const { batchSize } = plan.run;
   const slots: Slot[] = memories.map(() => ({ position: -1, reading: undefined }));
-  const slotAt = (position: number): number => slots.findIndex((slot) => slot.position === position);
+  const slotAt = (position: number): number =>
+    slots.findIndex((slot) => slot.position === position);
 
   const readFrom = (cursor: Cursor): void => {
     const wanted = dataRounds(plan, cursor, slots.length);
     const positions = wanted.map(({ samplePosition }) => samplePosition);
     for (const { phase, samplePosition: position } of wanted) {
       if (slotAt(position) >= 0) continue;
-      const index = slots.findIndex((slot) => !positions.includes(slot.position) && slot.reading === undefined);
-      // Every slot is in use: after a loan, whose rounds were read further ahead than the run has come.
+      const index = slots.findIndex(
+        (slot) => !positions.includes(slot.position) && slot.reading === undefined,
+      );
+      // Every slot is in use: after a loan, whose rounds were read further ahead than the run has
+      // come.
       if (index < 0) return;
       const slot = slots[index]!;
       slot.position = position;
       slot.poisson = sampler?.(position);
-      slot.reading = read(phase, position, index, slot.poisson).then(() => void (slot.reading = undefined));
+      slot.reading = read(phase, position, index, slot.poisson).then(
+        () => void (slot.reading = undefined),
+      );
       // The error is for whoever waits for this batch.
       slot.reading.catch(() => {});
     }
@@ -58,9 +69,13 @@ export function createReadAhead(
     at(cursor) {
       if (!plan.phases[cursor.phase]!.readsData) return undefined;
       const index = slotAt(cursor.samplePosition);
-      if (index < 0 || slots[index]!.reading !== undefined) throw new Error(`The batch at ${cursor.samplePosition} has not been read`);
+      if (index < 0 || slots[index]!.reading !== undefined)
+        throw new Error(`The batch at ${cursor.samplePosition} has not been read`);
       const { poisson } = slots[index]!;
-      return { ...batchIn(memories[index]!, inputs[cursor.phase]!, poisson?.ids.length ?? batchSize), poisson };
+      return {
+        ...batchIn(memories[index]!, inputs[cursor.phase]!, poisson?.ids.length ?? batchSize),
+        poisson,
+      };
     },
   };
 }
@@ -69,7 +84,8 @@ export function createReadAhead(
 function dataRounds(plan: Pick<Plan, 'run' | 'phases'>, cursor: Cursor, count: number): Cursor[] {
   const found: Cursor[] = [];
   if (!plan.phases.some(({ readsData }) => readsData)) return found;
-  for (let at = cursor; found.length < count; at = advance(plan, at)) if (plan.phases[at.phase]!.readsData) found.push(at);
+  for (let at = cursor; found.length < count; at = advance(plan, at))
+    if (plan.phases[at.phase]!.readsData) found.push(at);
   return found;
 }
 
@@ -86,7 +102,10 @@ export function batchIn(batch: Uint8Array, inputs: readonly DataInput[], batchSi
         const from = sources[index]!.start;
         let to = start;
         for (const range of ranges) {
-          memory.set(batch.subarray(from + range.start * rowBytes, from + range.end * rowBytes), to);
+          memory.set(
+            batch.subarray(from + range.start * rowBytes, from + range.end * rowBytes),
+            to,
+          );
           to += (range.end - range.start) * rowBytes;
         }
       });
@@ -95,8 +114,14 @@ export function batchIn(batch: Uint8Array, inputs: readonly DataInput[], batchSi
   };
 }
 
-/** Where these rows begin in a batch, if they can be sent without a copy: they lie together, and are aligned as float32. */
-function contiguousOffset([input, ...others]: readonly DataInput[], ranges: readonly Rows[]): number | undefined {
+/**
+ * Where these rows begin in a batch, if they can be sent without a copy: they lie together, and are
+ * aligned as float32.
+ */
+function contiguousOffset(
+  [input, ...others]: readonly DataInput[],
+  ranges: readonly Rows[],
+): number | undefined {
   const areAdjacent = ranges.slice(1).every(({ start }, index) => start === ranges[index]!.end);
   if (input === undefined || others.length > 0 || !areAdjacent) return undefined;
   const offset = (ranges[0]?.start ?? 0) * input.rowBytes;

@@ -1,48 +1,69 @@
 /* oxlint-disable no-restricted-properties -- `noiseMultiplierFor` keeps the last bits of Math's functions from the weights. */
-/** The privacy accountant: which epsilon a run spends, and which noise keeps its budget. Neighbouring data sets differ by one more sample. */
+/**
+ * The privacy accountant: which epsilon a run spends, and which noise keeps its budget.
+ * Neighbouring data sets differ by one more sample.
+ */
 import { largestBatch, type Privacy } from '@lockstep/shared';
 import { composeLosses } from './loss-distribution.ts';
 import { composeRenyi, type Composition } from './renyi.ts';
 
 /** What a run releases: noisy sums of gradients, and perhaps noisy statistics before them. */
-export interface Releases extends Pick<Privacy, 'epsilon' | 'delta' | 'noiseMultiplier' | 'samples' | 'statisticsNoise'> {
+export interface Releases extends Pick<
+  Privacy,
+  'epsilon' | 'delta' | 'noiseMultiplier' | 'samples' | 'statisticsNoise'
+> {
   /** The expected number of samples in a batch. */
   readonly batchSize: number;
   /** The rounds of the whole run that read data. */
   readonly rounds: number;
 }
 
-/** The share of delta for the chance that statistics name a category or a range of numbers that one sample alone has. */
+/**
+ * The share of delta for the chance that statistics name a category or a range of numbers that one
+ * sample alone has.
+ */
 export const thresholdShare = 0.1;
-/** Into how many parts a run is cut. The tight epsilon takes milliseconds, so that of a part's end stands for its rounds. */
+/**
+ * Into how many parts a run is cut. The tight epsilon takes milliseconds, so that of a part's end
+ * stands for its rounds.
+ */
 const parts = 100;
 
 /**
- * Returns the function that computes the epsilon that is spent after some of the rounds, by default all: the lower of two bounds. Renyi's
- * wins only where delta is so small that rounding spoils the other.
+ * Returns the function that computes the epsilon that is spent after some of the rounds, by default
+ * all: the lower of two bounds. Renyi's wins only where delta is so small that rounding spoils the
+ * other.
  */
 export function createAccountant(releases: Releases): (done?: number) => number {
   const { noiseMultiplier, batchSize, samples, statisticsNoise, rounds } = releases;
   const statistics = statisticsNoise === undefined ? [] : [{ rate: 1, noise: statisticsNoise }];
   const mechanisms = [{ rate: batchSize / samples, noise: noiseMultiplier }, ...statistics];
-  const after = (compose: Composition, done: number): number => compose([done, 1], remainingDelta(releases, done));
+  const after = (compose: Composition, done: number): number =>
+    compose([done, 1], remainingDelta(releases, done));
   const renyi = composeRenyi(mechanisms);
   const loose = after(renyi, rounds);
-  const tight: Composition = loose > 0 && loose < 200 ? composeLosses(mechanisms, 2 * loose) : () => Infinity;
+  const tight: Composition =
+    loose > 0 && loose < 200 ? composeLosses(mechanisms, 2 * loose) : () => Infinity;
   const ends = new Map<number, number>();
   return (done = rounds) => {
     if (done === 0 && statistics.length === 0) return 0;
-    const end = Math.min(rounds, Math.ceil(done / Math.ceil(rounds / parts)) * Math.ceil(rounds / parts));
+    const end = Math.min(
+      rounds,
+      Math.ceil(done / Math.ceil(rounds / parts)) * Math.ceil(rounds / parts),
+    );
     if (!ends.has(end)) ends.set(end, after(tight, end));
     return Math.min(after(renyi, done), ends.get(end)!);
   };
 }
 
 /**
- * The least noise multiplier that keeps the budget, from 0.3 to 100,000; undefined if none does. It has three digits, so the last bits of
- * `Math.exp` and its like, which differ between systems, do not reach the weights.
+ * The least noise multiplier that keeps the budget, from 0.3 to 100,000; undefined if none does. It
+ * has three digits, so the last bits of `Math.exp` and its like, which differ between systems, do
+ * not reach the weights.
  */
-export function noiseMultiplierFor(releases: Omit<Releases, 'noiseMultiplier'>): number | undefined {
+export function noiseMultiplierFor(
+  releases: Omit<Releases, 'noiseMultiplier'>,
+): number | undefined {
   const key = JSON.stringify(releases);
   if (!searched.has(key)) searched.set(key, searchNoiseMultiplier(releases));
   if (searched.size > mostRemembered) searched.delete(searched.keys().next().value!);
@@ -54,24 +75,34 @@ const [searched, mostRemembered] = [new Map<string, number | undefined>(), 16];
 
 function searchNoiseMultiplier(releases: Omit<Releases, 'noiseMultiplier'>): number | undefined {
   // 900 numbers for each power of ten, from 0.100 on.
-  const numberAt = (index: number): number => Number(`${100 + (index % 900)}e${Math.floor(index / 900) - 3}`);
+  const numberAt = (index: number): number =>
+    Number(`${100 + (index % 900)}e${Math.floor(index / 900) - 3}`);
   const beyond = 6 * 900 + 1;
   let [tooLow, enough] = [199, beyond];
   while (enough - tooLow > 1) {
     const middle = Math.floor((tooLow + enough) / 2);
-    if (createAccountant({ ...releases, noiseMultiplier: numberAt(middle) })() <= releases.epsilon) enough = middle;
+    if (createAccountant({ ...releases, noiseMultiplier: numberAt(middle) })() <= releases.epsilon)
+      enough = middle;
     else tooLow = middle;
   }
   return enough === beyond ? undefined : numberAt(enough);
 }
 
 /**
- * Delta without what rare events take: a batch that is cut off at `largestBatch`, and the threshold of statistics. An event of probability p
- * takes (1 + e^epsilon) p (Chua et al. 2024, arXiv:2411.04205).
+ * Delta without what rare events take: a batch that is cut off at `largestBatch`, and the threshold
+ * of statistics. An event of probability p takes (1 + e^epsilon) p (Chua et al. 2024,
+ * arXiv:2411.04205).
  */
-function remainingDelta({ epsilon, delta, batchSize, statisticsNoise }: Releases, rounds: number): number {
+function remainingDelta(
+  { epsilon, delta, batchSize, statisticsNoise }: Releases,
+  rounds: number,
+): number {
   // Chernoff's bound of the binomial distribution, for the data set with one more sample.
   const [mean, most] = [batchSize + 1, largestBatch(batchSize)];
   const overflow = Math.exp(most - mean - most * Math.log(most / mean));
-  return Math.max(0, delta * (statisticsNoise === undefined ? 1 : 1 - thresholdShare) - (1 + Math.exp(epsilon)) * rounds * overflow);
+  return Math.max(
+    0,
+    delta * (statisticsNoise === undefined ? 1 : 1 - thresholdShare) -
+      (1 + Math.exp(epsilon)) * rounds * overflow,
+  );
 }

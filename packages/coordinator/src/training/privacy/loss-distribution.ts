@@ -1,12 +1,16 @@
 /* oxlint-disable no-restricted-properties -- `noiseMultiplierFor` keeps the last bits of Math's functions from the weights. */
 /**
- * Privacy loss distributions (PLD), which give epsilon tightly. The loss of an output is the logarithm of how much likelier it is with a
- * sample than without. Losses of rounds add up, so their distributions are convolved, by Fourier transforms (Koskela et al. 2020,
- * arXiv:1906.03049). Each approximation here can only raise epsilon.
+ * Privacy loss distributions (PLD), which give epsilon tightly. The loss of an output is the
+ * logarithm of how much likelier it is with a sample than without. Losses of rounds add up, so
+ * their distributions are convolved, by Fourier transforms (Koskela et al. 2020, arXiv:1906.03049).
+ * Each approximation here can only raise epsilon.
  */
 import type { Composition, Gaussian } from './renyi.ts';
 
-/** Points of the grid of losses. Index i is the loss i * step; the upper half are negative losses, as transforms have them. */
+/**
+ * Points of the grid of losses. Index i is the loss i * step; the upper half are negative losses,
+ * as transforms have them.
+ */
 const points = 2 ** 15;
 const signed = (index: number): number => (index < points / 2 ? index : index - points);
 
@@ -16,7 +20,10 @@ interface Distribution {
   readonly infinite: number;
 }
 
-/** `range`: the largest loss on the grid. Well above the epsilon that is expected, or the result is too high. */
+/**
+ * `range`: the largest loss on the grid. Well above the epsilon that is expected, or the result is
+ * too high.
+ */
 export function composeLosses(mechanisms: readonly Gaussian[], range: number): Composition {
   const step = (2 * range) / points;
   const exponents = [2, 4, 8, 16, 32, 64, 128, 256].map((factor) => factor / range);
@@ -26,17 +33,31 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
     pairs.map((pair) => {
       const { masses, infinite } = pair[direction]!;
       const moment = (exponent: number): number =>
-        masses.reduce((sum, mass, index) => (mass > 0 ? sum + mass * Math.exp(exponent * signed(index) * step) : sum), 0);
+        masses.reduce(
+          (sum, mass, index) =>
+            mass > 0 ? sum + mass * Math.exp(exponent * signed(index) * step) : sum,
+          0,
+        );
       const [real, imaginary] = transform(masses.slice(), new Float64Array(points));
-      const logSizes = real.map((x, index) => Math.log(x * x + imaginary[index]! * imaginary[index]!) / 2);
+      const logSizes = real.map(
+        (x, index) => Math.log(x * x + imaginary[index]! * imaginary[index]!) / 2,
+      );
       const angles = real.map((x, index) => Math.atan2(imaginary[index]!, x));
-      return { infinite, logSizes, angles, logMoments: exponents.map((exponent) => Math.log(moment(exponent))) };
+      return {
+        infinite,
+        logSizes,
+        angles,
+        logMoments: exponents.map((exponent) => Math.log(moment(exponent))),
+      };
     }),
   );
   return (times, delta) => {
     const epsilons = directions.map((parts) => {
       const total = (of: (part: (typeof parts)[number]) => number): number =>
-        parts.reduce((sum, part, index) => (times[index] === 0 ? sum : sum + times[index]! * of(part)), 0);
+        parts.reduce(
+          (sum, part, index) => (times[index] === 0 ? sum : sum + times[index]! * of(part)),
+          0,
+        );
       const [real, imaginary] = [new Float64Array(points), new Float64Array(points)];
       for (let index = 0; index < points; index += 1) {
         const size = Math.exp(total(({ logSizes }) => logSizes[index]!)) / points;
@@ -45,8 +66,13 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
         const angle = -total(({ angles }) => angles[index]!);
         [real[index], imaginary[index]] = [size * Math.cos(angle), size * Math.sin(angle)];
       }
-      // Sums beyond the grid come out as small ones. Chernoff's bound of their probability counts as infinite loss, as does rounding.
-      const beyond = Math.min(...exponents.map((exponent, at) => Math.exp(total(({ logMoments }) => logMoments[at]!) - exponent * range)));
+      // Sums beyond the grid come out as small ones. Chernoff's bound of their probability counts
+      // as infinite loss, as does rounding.
+      const beyond = Math.min(
+        ...exponents.map((exponent, at) =>
+          Math.exp(total(({ logMoments }) => logMoments[at]!) - exponent * range),
+        ),
+      );
       const lost = total(({ infinite }) => infinite + 1e-14) + beyond + 1e-12;
       return lost < delta ? epsilonOf(transform(real, imaginary)[0], step, delta - lost) : Infinity;
     });
@@ -67,11 +93,15 @@ function epsilonOf(masses: Float64Array, step: number, delta: number): number {
 }
 
 /**
- * The distributions of the loss when the sample is removed, and when it is added. Outputs are N(0, noise^2) without it, and N(1, noise^2)
- * if it is drawn. Those between two points of the grid are split among both so that their probabilities with and without the sample stay,
- * which tells more than the output did ("connect the dots": Doroshenko et al. 2022, arXiv:2207.04380).
+ * The distributions of the loss when the sample is removed, and when it is added. Outputs are N(0,
+ * noise^2) without it, and N(1, noise^2) if it is drawn. Those between two points of the grid are
+ * split among both so that their probabilities with and without the sample stay, which tells more
+ * than the output did ("connect the dots": Doroshenko et al. 2022, arXiv:2207.04380).
  */
-function distributionsOf({ rate, noise }: Gaussian, step: number): [removed: Distribution, added: Distribution] {
+function distributionsOf(
+  { rate, noise }: Gaussian,
+  step: number,
+): [removed: Distribution, added: Distribution] {
   const last = points / 2 - 1;
   const [removed, added] = [new Float64Array(points), new Float64Array(points)];
   const put = (point: number, withSample: number): void => {
@@ -85,11 +115,17 @@ function distributionsOf({ rate, noise }: Gaussian, step: number): [removed: Dis
   /** The probabilities of outputs from `low` to `high`, with the sample and without. */
   const between = (low: number, high: number): [number, number] => {
     const without = normalBetween(low / noise, high / noise);
-    return [(1 - rate) * without + rate * normalBetween((low - 1) / noise, (high - 1) / noise), without];
+    return [
+      (1 - rate) * without + rate * normalBetween((low - 1) / noise, (high - 1) / noise),
+      without,
+    ];
   };
   for (let point = -last; point < last; point += 1) {
     const [withSample, without] = between(outputAt(point), outputAt(point + 1));
-    const upper = Math.min(withSample, Math.max(0, (withSample - without * Math.exp(point * step)) / -Math.expm1(-step)));
+    const upper = Math.min(
+      withSample,
+      Math.max(0, (withSample - without * Math.exp(point * step)) / -Math.expm1(-step)),
+    );
     put(point, withSample - upper);
     put(point + 1, upper);
   }
@@ -106,7 +142,10 @@ function normalBetween(low: number, high: number): number {
   return low >= 0 ? normalAbove(low) - normalAbove(high) : normalAbove(-high) - normalAbove(-low);
 }
 
-/** The probability that a standard normal is above x: by Taylor's series near 0, and by Laplace's continued fraction in the tails. */
+/**
+ * The probability that a standard normal is above x: by Taylor's series near 0, and by Laplace's
+ * continued fraction in the tails.
+ */
 function normalAbove(x: number): number {
   if (x < 0) return 1 - normalAbove(-x);
   if (x > 38) return 0;
@@ -126,11 +165,16 @@ function transform(real: Float64Array, imaginary: Float64Array): [Float64Array, 
     let bit = points >> 1;
     for (; reversed & bit; bit >>= 1) reversed ^= bit;
     reversed ^= bit;
-    if (index < reversed) for (const part of [real, imaginary]) [part[index], part[reversed]] = [part[reversed]!, part[index]!];
+    if (index < reversed)
+      for (const part of [real, imaginary])
+        [part[index], part[reversed]] = [part[reversed]!, part[index]!];
   }
   for (let half = 1; half < points; half *= 2)
     for (let offset = 0; offset < half; offset += 1) {
-      const [cos, sin] = [Math.cos((Math.PI * offset) / half), -Math.sin((Math.PI * offset) / half)];
+      const [cos, sin] = [
+        Math.cos((Math.PI * offset) / half),
+        -Math.sin((Math.PI * offset) / half),
+      ];
       for (let even = offset; even < points; even += 2 * half) {
         const odd = even + half;
         const x = cos * real[odd]! - sin * imaginary[odd]!;

@@ -7,7 +7,8 @@ const key = new Uint8Array(32).fill(7);
 const privacy = { epsilon: 3, delta: 1e-5, samples: 1000, noiseMultiplier: 1.5, maxGradNorm: 2 };
 const sampler = createPoissonSampler(key, 100, privacy);
 
-const mean = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length;
+const mean = (values: readonly number[]): number =>
+  values.reduce((sum, value) => sum + value, 0) / values.length;
 const moment = (values: readonly number[], power: number, centre = mean(values)): number =>
   mean(values.map((value) => (value - centre) ** power));
 const near = (found: number, wanted: number, tolerance: number): void =>
@@ -29,7 +30,10 @@ test('sizes of batches and the times that a sample is drawn are binomial, as the
     near(moment(counts, 2), 90, 16);
   }
   assert.ok(batches.every((ids) => new Set(ids).size === ids.length));
-  assert.equal(createPoissonSampler(key, 70_000, { ...privacy, samples: 70_000 })(0).ids.at(-1), 69_999);
+  assert.equal(
+    createPoissonSampler(key, 70_000, { ...privacy, samples: 70_000 })(0).ids.at(-1),
+    69_999,
+  );
 });
 
 test('the sum gets normal noise of noiseMultiplier * maxGradNorm, and is divided by the expected batch size', () => {
@@ -43,12 +47,23 @@ test('the sum gets normal noise of noiseMultiplier * maxGradNorm, and is divided
 test('noise repeats for the same round and sum alone', () => {
   const [first, ...others] = [noisy(0), noisy(100), noisy(0, 0.001)];
   assert.deepEqual(noisy(0), first);
-  for (const other of others) near(mean(other.map((value, index) => (value - 3) * (first[index]! - 3))) / 0.03 ** 2, 0, 0.015);
-  assert.notDeepEqual(createPoissonSampler(new Uint8Array(32), 100, privacy)(0).ids, sampler(0).ids);
+  for (const other of others)
+    near(
+      mean(other.map((value, index) => (value - 3) * (first[index]! - 3))) / 0.03 ** 2,
+      0,
+      0.015,
+    );
+  assert.notDeepEqual(
+    createPoissonSampler(new Uint8Array(32), 100, privacy)(0).ids,
+    sampler(0).ids,
+  );
   assert.notEqual(sampler(0).seed, sampler(100).seed);
 });
 
 test('batches and noise have the bits that stored runs began with', () => {
   const { ids, random, seed } = sampler(300);
-  assert.equal(sha256(JSON.stringify([[...ids], [...random], seed, noisy(300, 0, 99)])).slice(0, 16), '8ae3e1d58654f74f');
+  assert.equal(
+    sha256(JSON.stringify([[...ids], [...random], seed, noisy(300, 0, 99)])).slice(0, 16),
+    '8ae3e1d58654f74f',
+  );
 });

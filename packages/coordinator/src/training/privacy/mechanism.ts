@@ -1,4 +1,7 @@
-/** The coordinator's part of DP-SGD (Abadi et al. 2016): Poisson sampling of batches, and Gaussian noise in their sums of clipped gradients. */
+/**
+ * The coordinator's part of DP-SGD (Abadi et al. 2016): Poisson sampling of batches, and Gaussian
+ * noise in their sums of clipped gradients.
+ */
 import { createHash } from 'node:crypto';
 import { inParts, largestBatch, type Chunked, type Privacy } from '@lockstep/shared';
 import { deriveKey, secureRandom } from './secure-random.ts';
@@ -9,8 +12,9 @@ export interface PoissonBatch {
   /** A number for each sample, which chooses among its captions. */
   readonly random: Uint32Array;
   /**
-   * The seed of the round's random inputs, such as dropout's. They belong to positions in the batch, and one more sample moves the others: with
-   * numbers from the run's known seed, it would change all their gradients in a way that can be foreseen.
+   * The seed of the round's random inputs, such as dropout's. They belong to positions in the
+   * batch, and one more sample moves the others: with numbers from the run's known seed, it would
+   * change all their gradients in a way that can be foreseen.
    */
   readonly seed: number;
   /** Turns the batch's sum of clipped gradients into the noisy mean that optimizers get. */
@@ -38,7 +42,8 @@ export function createPoissonSampler(
     const chosen: number[] = [];
     for (let first = 0; first < count; first += portion) {
       const words = random.words(Math.min(portion, count - first));
-      for (let index = 0; index < words.length; index += 1) if (words[index]! < threshold) chosen.push(first + index);
+      for (let index = 0; index < words.length; index += 1)
+        if (words[index]! < threshold) chosen.push(first + index);
     }
     const ids = Uint32Array.from(chosen.slice(0, largestBatch(batchSize)));
     const [low, high] = random.words(2);
@@ -47,8 +52,8 @@ export function createPoissonSampler(
       random: random.words(ids.length),
       seed: (high! >>> 11) * 2 ** 32 + low!,
       *privatize(sum) {
-        // Noise depends on the sum too. If a round is ever repeated with another result, as after a worker's wrong answer, the same noise
-        // would show the exact difference.
+        // Noise depends on the sum too. If a round is ever repeated with another result, as after a
+        // worker's wrong answer, the same noise would show the exact difference.
         const hash = createHash('sha256');
         yield* inParts(sum.length, (start, end) => void hash.update(sum.subarray(start, end)));
         const noise = secureRandom(deriveKey(key, 'noise', position, hash.digest('hex')));

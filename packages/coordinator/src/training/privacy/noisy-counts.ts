@@ -1,6 +1,7 @@
 /**
- * Histograms with Gaussian noise, which share one budget. Each sample is in one cell of each. A histogram may depend on those before it, and
- * so may its share: all together are then as private as one Gaussian mechanism (Smith & Thakurta 2022, arXiv:2210.17520).
+ * Histograms with Gaussian noise, which share one budget. Each sample is in one cell of each. A
+ * histogram may depend on those before it, and so may its share: all together are then as private
+ * as one Gaussian mechanism (Smith & Thakurta 2022, arXiv:2210.17520).
  */
 import { portableLog } from '@lockstep/shared';
 import { thresholdShare } from './accountant.ts';
@@ -18,8 +19,8 @@ export interface StatisticsPrivacy {
 export interface Noise {
   readonly deviation: number;
   /**
-   * What one sample alone hardly ever reaches. A cell that is not known beforehand may only be named above it (Korolova et al. 2009; Wilson et
-   * al. 2020, arXiv:1909.01917).
+   * What one sample alone hardly ever reaches. A cell that is not known beforehand may only be
+   * named above it (Korolova et al. 2009; Wilson et al. 2020, arXiv:1909.01917).
    */
   readonly threshold: number;
   add(count: number): number;
@@ -36,13 +37,23 @@ export class Budget {
   }
 
   /** `thresholds`: the most histograms whose threshold is used. */
-  static of({ key, epsilon, delta, statisticsNoise }: StatisticsPrivacy, thresholds: number): Budget {
+  static of(
+    { key, epsilon, delta, statisticsNoise }: StatisticsPrivacy,
+    thresholds: number,
+  ): Budget {
     const random = secureRandom(key);
-    // Noise exceeds z deviations with a probability below e^(-z^2 / 2) / 2, and 1 + e^epsilon is below 2 e^epsilon.
-    const deviations = Math.sqrt(2 * (epsilon + portableLog(thresholds / (thresholdShare * delta))));
+    // Noise exceeds z deviations with a probability below e^(-z^2 / 2) / 2, and 1 + e^epsilon is
+    // below 2 e^epsilon.
+    const deviations = Math.sqrt(
+      2 * (epsilon + portableLog(thresholds / (thresholdShare * delta))),
+    );
     return new Budget(1, (part) => {
       const deviation = statisticsNoise / Math.sqrt(part);
-      return { deviation, threshold: 1 + deviations * deviation, add: (count) => count + deviation * random.normals(1)[0]! };
+      return {
+        deviation,
+        threshold: 1 + deviations * deviation,
+        add: (count) => count + deviation * random.normals(1)[0]!,
+      };
     });
   }
 
@@ -69,7 +80,8 @@ export class Budget {
   }
 
   #take(share: number): number {
-    if (!(share > 0 && share <= 1 && this.#left > 0)) throw new Error(`a share of ${share} cannot be taken from ${this.#left}`);
+    if (!(share > 0 && share <= 1 && this.#left > 0))
+      throw new Error(`a share of ${share} cannot be taken from ${this.#left}`);
     const part = share * this.#left;
     this.#left -= part;
     return part;
@@ -77,9 +89,14 @@ export class Budget {
 }
 
 /** The noisy counts of the values that are above the threshold, in ascending order. */
-export function commonValues(values: Iterable<number>, { add, threshold }: Noise): Map<number, number> {
+export function commonValues(
+  values: Iterable<number>,
+  { add, threshold }: Noise,
+): Map<number, number> {
   const counts = new Map<number, number>();
   for (const value of values) counts.set(value, (counts.get(value) ?? 0) + 1);
-  const noisy = [...counts].toSorted(([left], [right]) => left - right).map(([value, count]) => [value, add(count)] as const);
+  const noisy = [...counts]
+    .toSorted(([left], [right]) => left - right)
+    .map(([value, count]) => [value, add(count)] as const);
   return new Map(noisy.filter(([, count]) => count > threshold));
 }

@@ -2,16 +2,32 @@ import type { Privacy } from '@lockstep/shared';
 import type { Plan } from '../core/plan.ts';
 import { createAccountant } from './accountant.ts';
 
-/** The rounds of a step that read data. The others, such as those of a GAN's generator, spend nothing. */
+/**
+ * The rounds of a step that read data. The others, such as those of a GAN's generator, spend
+ * nothing.
+ */
 export function privateRounds(phases: Plan['phases']): number {
   return phases.reduce((sum, { readsData, repeat }) => sum + (readsData ? repeat : 0), 0);
 }
 
-type Planned = Pick<Plan, 'phases' | 'totalSteps'> & { readonly run: { readonly batchSize: number; readonly privacy?: Privacy } };
+type Planned = Pick<Plan, 'phases' | 'totalSteps'> & {
+  readonly run: { readonly batchSize: number; readonly privacy?: Privacy };
+};
 
-/** Returns the function that computes the epsilon that a run has spent after a step, rounded up. Undefined for a run without privacy. */
-export function epsilonAfter({ run: { privacy, batchSize }, phases, totalSteps }: Planned): ((step: number) => number) | undefined {
+/**
+ * Returns the function that computes the epsilon that a run has spent after a step, rounded up.
+ * Undefined for a run without privacy.
+ */
+export function epsilonAfter({
+  run: { privacy, batchSize },
+  phases,
+  totalSteps,
+}: Planned): ((step: number) => number) | undefined {
   if (privacy === undefined) return undefined;
-  const accountant = createAccountant({ ...privacy, batchSize, rounds: totalSteps * privateRounds(phases) });
+  const accountant = createAccountant({
+    ...privacy,
+    batchSize,
+    rounds: totalSteps * privateRounds(phases),
+  });
   return (step) => Math.ceil(1e4 * accountant(step * privateRounds(phases))) / 1e4;
 }

@@ -1,13 +1,35 @@
-/** Answers READ: sends pieces of the files of a run's bases to workers that have no other way to them. */
-import { encode, type Frames, type PeerId, type Read, readAt, type RunBases, sha256, withFile } from '@lockstep/shared';
+/**
+ * Answers READ: sends pieces of the files of a run's bases to workers that have no other way to
+ * them.
+ */
+import {
+  encode,
+  type Frames,
+  type PeerId,
+  type Read,
+  readAt,
+  type RunBases,
+  sha256,
+  withFile,
+} from '@lockstep/shared';
 
-/** One piece for each worker is in memory at a time, and hashing it holds the event loop for some milliseconds. */
+/**
+ * One piece for each worker is in memory at a time, and hashing it holds the event loop for some
+ * milliseconds.
+ */
 const pieceBytes = 4 * 2 ** 20;
 
 export type BasePieces = ReturnType<typeof createBasePieces>;
 
-export function createBasePieces(bases: RunBases | undefined, send: (frames: Frames, to: PeerId) => void) {
-  const files = new Map(Object.values(bases ?? {}).flatMap((base) => base.files.map((file) => [file.sha256, file] as const)));
+export function createBasePieces(
+  bases: RunBases | undefined,
+  send: (frames: Frames, to: PeerId) => void,
+) {
+  const files = new Map(
+    Object.values(bases ?? {}).flatMap((base) =>
+      base.files.map((file) => [file.sha256, file] as const),
+    ),
+  );
   /** The newest request of each worker that is being answered: it waits for no other. */
   const wanted = new Map<PeerId, Read>();
   let isClosed = false;
@@ -16,11 +38,18 @@ export function createBasePieces(bases: RunBases | undefined, send: (frames: Fra
     const piece = { ...read, type: 'piece' } as const;
     const { start } = read;
     const file = files.get(read.file);
-    if (file === undefined || start >= file.bytes) return encode({ ...piece, problem: 'it is no part of this run' });
+    if (file === undefined || start >= file.bytes)
+      return encode({ ...piece, problem: 'it is no part of this run' });
     const end = Math.min(start + pieceBytes, file.bytes);
-    const bytes = await withFile(file.path, 'r', (handle) => readAt(handle, start, end)).catch(() => undefined);
-    if (bytes?.length === end - start) return encode({ ...piece, checksum: sha256(bytes) }, [bytes]);
-    return encode({ ...piece, problem: `${file.path.slice(-1000)} is gone or has changed there. Restore it` });
+    const bytes = await withFile(file.path, 'r', (handle) => readAt(handle, start, end)).catch(
+      () => undefined,
+    );
+    if (bytes?.length === end - start)
+      return encode({ ...piece, checksum: sha256(bytes) }, [bytes]);
+    return encode({
+      ...piece,
+      problem: `${file.path.slice(-1000)} is gone or has changed there. Restore it`,
+    });
   }
 
   async function serve(to: PeerId): Promise<void> {

@@ -41,19 +41,29 @@ function begin(length: number, carrier: Carrier = inlineCarrier) {
   const expected: Expected = {
     state,
     carriers: { of: () => carrier } as unknown as Carriers,
-    trainer: { answerLengths: (_, nodes) => Array<number>(nodes).fill(length), allocate: (count) => new Float32Array(count), release },
+    trainer: {
+      answerLengths: (_, nodes) => Array<number>(nodes).fill(length),
+      allocate: (count) => new Float32Array(count),
+      release,
+    },
     fetches: createFetches({ send, release, segmentBytes: 8 }),
     shared: () => {},
   };
-  const hear = (message: Message, frames: Frames = []): Event | undefined => atOnce(eventOf('a', cut(encode(message, frames)), expected));
+  const hear = (message: Message, frames: Frames = []): Event | undefined =>
+    atOnce(eventOf('a', cut(encode(message, frames)), expected));
   return { state, expected, asked, released, hear };
 }
 
 const answerOf = (state: State, more: object): Message =>
   ({ ...result(state, 'a', [0, 1, 2, 3]), ...fence(state, 'a'), ...more }) as unknown as Message;
 
-function pack(flat: Float32Array, rounded = notRounded): { readonly payload: Payload; readonly frames: readonly Uint8Array[] } {
-  return atOnce(inlineCarrier.pack([{ key: '', version: 0, rounded, live: flat, snapshot: () => ready(flat) }]));
+function pack(
+  flat: Float32Array,
+  rounded = notRounded,
+): { readonly payload: Payload; readonly frames: readonly Uint8Array[] } {
+  return atOnce(
+    inlineCarrier.pack([{ key: '', version: 0, rounded, live: flat, snapshot: () => ready(flat) }]),
+  );
 }
 
 /** What a worker that holds `frames` says to a FETCH. */
@@ -69,7 +79,10 @@ test('an answer that does not count is dropped, not refused, although its memory
   const { id } = state.workers.get('a')!.work!;
   const late = hear(answerOf(state, { workId: id + 1, payload: { carrier: 'shm', slots: [] } }))!;
   assert.deepEqual([late.type, 'payload' in late && late.payload], ['result', []]);
-  assert.equal(hear(answerOf(state, { workId: id, payload: { carrier: 'shm', slots: [] } }))!.type, 'malformed');
+  assert.equal(
+    hear(answerOf(state, { workId: id, payload: { carrier: 'shm', slots: [] } }))!.type,
+    'malformed',
+  );
 });
 
 test('a long answer is read in parts, into the memory that is provided', () => {
@@ -89,27 +102,38 @@ test('a long answer is read in parts, into the memory that is provided', () => {
 
 test('what a worker holds is fetched, a bounded part at a time, and arrives with its bits although messages come twice', () => {
   fc.assert(
-    fc.property(fc.uint32Array({ minLength: 1, maxLength: 60 }), fc.nat(), fc.nat({ max: 3 }), (words, part, repeated) => {
-      const rounded = { format: repeated % 2 === 0 ? 'bf16' : 'int8', count: part % (words.length + 1) } as const;
-      const flat = new Float32Array(words.buffer, words.byteOffset, words.length);
-      atOnce(roundFlat(flat, rounded));
-      const { state, asked, released, hear } = begin(flat.length);
-      const { payload, frames } = pack(flat, rounded);
-      const answer = answerOf(state, { payload: { ...payload, isHeld: true } });
-      assert.deepEqual([hear(answer), hear(answer)], [undefined, undefined]);
-      let event: Event | undefined;
-      for (let answered = 0; answered < asked.length; answered += 1) {
-        assert.ok(asked.length - answered <= 8);
-        const send = () => hear(...segmentOf(asked[answered]!, frames));
-        assert.equal(event, undefined);
-        event = send();
-        if (answered % 4 === repeated) assert.equal(send(), undefined);
-      }
-      assert.ok(event?.type === 'result');
-      const [arrived] = event.payload as Float32Array[];
-      assert.deepEqual(new Uint32Array(arrived!.buffer, arrived!.byteOffset, arrived!.length), words);
-      assert.deepEqual(released, []);
-    }),
+    fc.property(
+      fc.uint32Array({ minLength: 1, maxLength: 60 }),
+      fc.nat(),
+      fc.nat({ max: 3 }),
+      (words, part, repeated) => {
+        const rounded = {
+          format: repeated % 2 === 0 ? 'bf16' : 'int8',
+          count: part % (words.length + 1),
+        } as const;
+        const flat = new Float32Array(words.buffer, words.byteOffset, words.length);
+        atOnce(roundFlat(flat, rounded));
+        const { state, asked, released, hear } = begin(flat.length);
+        const { payload, frames } = pack(flat, rounded);
+        const answer = answerOf(state, { payload: { ...payload, isHeld: true } });
+        assert.deepEqual([hear(answer), hear(answer)], [undefined, undefined]);
+        let event: Event | undefined;
+        for (let answered = 0; answered < asked.length; answered += 1) {
+          assert.ok(asked.length - answered <= 8);
+          const send = () => hear(...segmentOf(asked[answered]!, frames));
+          assert.equal(event, undefined);
+          event = send();
+          if (answered % 4 === repeated) assert.equal(send(), undefined);
+        }
+        assert.ok(event?.type === 'result');
+        const [arrived] = event.payload as Float32Array[];
+        assert.deepEqual(
+          new Uint32Array(arrived!.buffer, arrived!.byteOffset, arrived!.length),
+          words,
+        );
+        assert.deepEqual(released, []);
+      },
+    ),
   );
 });
 

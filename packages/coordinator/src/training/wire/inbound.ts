@@ -1,4 +1,7 @@
-/** From the frames of a worker to an event of the core. Everything is checked here; what cannot be used becomes `malformed`. */
+/**
+ * From the frames of a worker to an event of the core. Everything is checked here; what cannot be
+ * used becomes `malformed`.
+ */
 import {
   type Carriers,
   decode,
@@ -41,8 +44,15 @@ export interface Expected {
   readonly onToken?: ((token: number, index: number) => void) | undefined;
 }
 
-/** Turns a worker's message into an event, while the core's state does not change. Undefined while a long answer is being fetched. */
-export function* eventOf(peer: PeerId, pieces: Pieces, expected: Expected): Chunked<Event | undefined> {
+/**
+ * Turns a worker's message into an event, while the core's state does not change. Undefined while a
+ * long answer is being fetched.
+ */
+export function* eventOf(
+  peer: PeerId,
+  pieces: Pieces,
+  expected: Expected,
+): Chunked<Event | undefined> {
   const decoded = decode(toCoordinator, pieces);
   if (decoded.ok) return yield* eventOfMessage(peer, decoded.message, decoded.frames, expected);
   if (decoded.version === undefined) return malformed(peer, `${decoded.reason}.`);
@@ -54,7 +64,12 @@ function malformed(peer: PeerId, what: string, code: RefusalCode = 'refused'): E
   return { type: 'malformed', peer, code, reason: `It sent ${what}` };
 }
 
-function* eventOfMessage(from: PeerId, message: ToCoordinator, frames: readonly Pieces[], expected: Expected): Chunked<Event | undefined> {
+function* eventOfMessage(
+  from: PeerId,
+  message: ToCoordinator,
+  frames: readonly Pieces[],
+  expected: Expected,
+): Chunked<Event | undefined> {
   switch (message.type) {
     case 'hello':
       return { ...message, peer: from };
@@ -86,14 +101,26 @@ function* eventOfMessage(from: PeerId, message: ToCoordinator, frames: readonly 
 function readyEvent(from: PeerId, message: Ready, { plan, workers }: State): Event {
   const fault = manifestFault(message.manifests, plan.networks);
   if (fault !== undefined)
-    return { type: 'malformed', peer: from, code: 'recipe-mismatch', reason: `Its networks are not the recipe's: ${fault}.` };
+    return {
+      type: 'malformed',
+      peer: from,
+      code: 'recipe-mismatch',
+      reason: `Its networks are not the recipe's: ${fault}.`,
+    };
   const backend = workers.get(from)?.backend;
-  if (backend !== undefined && needsMesh(plan, deviceKindOf(backend)) && message.contact === undefined)
+  if (
+    backend !== undefined &&
+    needsMesh(plan, deviceKindOf(backend)) &&
+    message.contact === undefined
+  )
     return malformed(from, 'no address at which other workers reach it.');
   return { ...message, from, manifestKey: manifestKeyOf(message.manifests) };
 }
 
-/** Checks a worker's answer, unpacks its tensors and makes it an event. `fetched`: the tensors of a long answer, once they have arrived. */
+/**
+ * Checks a worker's answer, unpacks its tensors and makes it an event. `fetched`: the tensors of a
+ * long answer, once they have arrived.
+ */
 function* resultEvent(
   from: PeerId,
   result: Result,
@@ -117,10 +144,12 @@ function* resultEvent(
   const isSummed = task === 'gradient' && !isAudited;
   if (fetched === undefined && payload.carrier === 'inline' && payload.isHeld) {
     const take = isSummed ? memory.take : (length: number) => new Float32Array(length);
-    if (fetches.underWay.get(from)?.result.workId !== workId) fetches.begin(from, result, lengthsOf(payload).map(take));
+    if (fetches.underWay.get(from)?.result.workId !== workId)
+      fetches.begin(from, result, lengthsOf(payload).map(take));
     return undefined;
   }
-  // In shared memory, gradients are summed where they lie. Pictures are copied, since their grid is drawn later.
+  // In shared memory, gradients are summed where they lie. Pictures are copied, since their grid is
+  // drawn later.
   const isCopied = task === 'generate' || (payload.carrier === 'inline' && isSummed);
   const flats = yield* fetched === undefined
     ? carriers.of(from).unpack(payload, frames, isCopied ? memory : undefined)
@@ -128,7 +157,17 @@ function* resultEvent(
   if (flats === 'damaged') {
     fetched?.forEach(memory.give);
     const { runId, term, peer, round } = result;
-    return { type: 'need', from, runId, term, peer, round, workId, networks: [], damaged: 'received' };
+    return {
+      type: 'need',
+      from,
+      runId,
+      term,
+      peer,
+      round,
+      workId,
+      networks: [],
+      damaged: 'received',
+    };
   }
   if (flats === undefined) return misfit;
   expected.shared(sharedBytes(payload));
@@ -141,5 +180,8 @@ function* resultEvent(
 
 /** Whether a worker's answer has as many arrays as its task asks for, of the right lengths. */
 function fits({ task, nodes, payload }: Result, trainer: Expected['trainer']): boolean {
-  return isConsistent(payload) && lengthsOf(payload).join() === trainer.answerLengths(task, nodes.length).join();
+  return (
+    isConsistent(payload) &&
+    lengthsOf(payload).join() === trainer.answerLengths(task, nodes.length).join()
+  );
 }

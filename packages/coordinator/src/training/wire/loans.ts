@@ -1,5 +1,17 @@
-/** LOAN and ROUND messages: the core's decisions in a loan, and the tensors that members need for them. */
-import { type Carrier, encode, type Frames, type KeyedFlat, oneThread, type Chunked, sharedBytes, type Threads } from '@lockstep/shared';
+/**
+ * LOAN and ROUND messages: the core's decisions in a loan, and the tensors that members need for
+ * them.
+ */
+import {
+  type Carrier,
+  encode,
+  type Frames,
+  type KeyedFlat,
+  oneThread,
+  type Chunked,
+  sharedBytes,
+  type Threads,
+} from '@lockstep/shared';
 import type { Model } from '../arithmetic/model.ts';
 import { weightsToSend } from '../arithmetic/sent-weights.ts';
 import type { Trainer } from '../arithmetic/trainer.ts';
@@ -28,9 +40,17 @@ export function* loanMessage(
     const { slots, scalars } = optimizer.state();
     const version = effect.versions[name]!;
     flats.push(
-      // Versions of WORKs count in twos where `--wire` rounds weights, and both share this array's place in shared memory.
-      { key: name, version: -1 - version, live: weights, snapshot: () => weightsToSend(network, threads) },
-      ...Object.entries(slots).map(([slot, flat]) => copied(`slot ${slot} of ${name}`, version, flat)),
+      // Versions of WORKs count in twos where `--wire` rounds weights, and both share this array's
+      // place in shared memory.
+      {
+        key: name,
+        version: -1 - version,
+        live: weights,
+        snapshot: () => weightsToSend(network, threads),
+      },
+      ...Object.entries(slots).map(([slot, flat]) =>
+        copied(`slot ${slot} of ${name}`, version, flat),
+      ),
       ...(state === undefined ? [] : [copied(`lent state of ${name}`, version, state)]),
     );
     return { name, optimizer: optimizer.spec, slots: Object.keys(slots), scalars };
@@ -45,15 +65,37 @@ export function* loanMessage(
 export function* roundMessage(
   { loan, cursor, isMeasured }: Do<'feed'>,
   { to: peer, seat, shards, hasData }: Do<'feed'>['shares'][number],
-  { plan, trainer, carrier, timed }: { readonly plan: Plan; readonly trainer: Trainer; readonly carrier: Carrier; readonly timed: boolean },
+  {
+    plan,
+    trainer,
+    carrier,
+    timed,
+  }: {
+    readonly plan: Plan;
+    readonly trainer: Trainer;
+    readonly carrier: Carrier;
+    readonly timed: boolean;
+  },
 ): Chunked<Framed> {
   const { round, step, phase, samplePosition } = cursor;
   const samples = trainer.samplesAt(cursor, hasData ? [] : shards);
-  // A place in shared memory for each round that may be under way. A round that is handed out again may have other shards.
+  // A place in shared memory for each round that may be under way. A round that is handed out again
+  // may have other shards.
   const flat = copied(`samples ${round % roundsAhead} of seat ${seat}`, NaN, asFlat(samples));
   const { payload, frames } = yield* carrier.pack(samples.length === 0 ? [] : [flat]);
   const header = {
-    ...({ type: 'round', runId: plan.runId, term: plan.term, peer, round, loan, step, phase, shards, payload } as const),
+    ...({
+      type: 'round',
+      runId: plan.runId,
+      term: plan.term,
+      peer,
+      round,
+      loan,
+      step,
+      phase,
+      shards,
+      payload,
+    } as const),
     updates: plan.phases[phase]!.updates,
     sampleBytes: samples.length,
     samplePosition: hasData ? samplePosition : undefined,

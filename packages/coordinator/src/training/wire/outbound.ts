@@ -1,4 +1,7 @@
-/** WORK messages: the core's decision that a worker computes shards, and the tensors that it needs for them. */
+/**
+ * WORK messages: the core's decision that a worker computes shards, and the tensors that it needs
+ * for them.
+ */
 import {
   copyInParts,
   type Draft,
@@ -17,13 +20,21 @@ import type { Do } from '../core/events.ts';
 import type { Plan } from '../core/plan.ts';
 import { weightFormat } from '../core/versions.ts';
 
-/** The tensors of a WORK, in its order: weights, states, averages, samples. The other fields are those of the message. */
+/**
+ * The tensors of a WORK, in its order: weights, states, averages, samples. The other fields are
+ * those of the message.
+ */
 interface Load extends Pick<Draft<Work>, 'states' | 'averages' | 'sampleBytes' | 'poisson'> {
   readonly flats: readonly KeyedFlat[];
 }
 
 /** Collects the tensors that a WORK carries. */
-export function* load(effect: Do<'assign'>, trainer: Trainer, run: Pick<Plan['run'], 'wire'>, threads: Threads = oneThread): Chunked<Load> {
+export function* load(
+  effect: Do<'assign'>,
+  trainer: Trainer,
+  run: Pick<Plan['run'], 'wire'>,
+  threads: Threads = oneThread,
+): Chunked<Load> {
   const { task, sends, versions, workId, seat } = effect;
   // The worker may now write over its last answer.
   yield* trainer.detach();
@@ -31,16 +42,32 @@ export function* load(effect: Do<'assign'>, trainer: Trainer, run: Pick<Plan['ru
   const sent = sends.map((name) => model.get(name)!);
   const states = sent.flatMap((network) => stateToSend(network, effect) ?? []);
   const isTraining = task === 'gradient' || task === 'return';
-  const averages = isTraining ? [] : [...model.values()].filter(({ optimizer }) => optimizer.average !== undefined);
+  const averages = isTraining
+    ? []
+    : [...model.values()].filter(({ optimizer }) => optimizer.average !== undefined);
   const samples = trainer.samplesOf(effect);
   const weights: KeyedFlat[] = [];
-  for (const network of sent) weights.push(yield* weightsOf(network, versions[network.name]!, weightFormat(run, task), threads));
+  for (const network of sent)
+    weights.push(
+      yield* weightsOf(network, versions[network.name]!, weightFormat(run, task), threads),
+    );
   return {
     flats: [
       ...weights,
       ...states.map(({ flat }) => flat),
-      ...averages.map(({ name, optimizer }) => copied(`average of ${name}`, versions[name]!, optimizer.average!)),
-      ...(samples.length === 0 ? [] : [copied(`samples of seat ${seat}`, workId, asFlat(samples), trainer.sampleMemory.length / 4)]),
+      ...averages.map(({ name, optimizer }) =>
+        copied(`average of ${name}`, versions[name]!, optimizer.average!),
+      ),
+      ...(samples.length === 0
+        ? []
+        : [
+            copied(
+              `samples of seat ${seat}`,
+              workId,
+              asFlat(samples),
+              trainer.sampleMemory.length / 4,
+            ),
+          ]),
     ],
     states: namesOf(states),
     averages: namesOf(averages),
@@ -49,22 +76,49 @@ export function* load(effect: Do<'assign'>, trainer: Trainer, run: Pick<Plan['ru
   };
 }
 
-function* weightsOf(network: Network, version: number, format: ShortFormat | undefined, threads: Threads): Chunked<KeyedFlat> {
+function* weightsOf(
+  network: Network,
+  version: number,
+  format: ShortFormat | undefined,
+  threads: Threads,
+): Chunked<KeyedFlat> {
   const { name, weights } = network;
-  if (format === undefined) return { key: name, version, live: weights, snapshot: () => weightsToSend(network, threads) };
-  return { key: `rounded ${name}`, version, ...(yield* roundedWeights(network, format)), isConstant: true };
+  if (format === undefined)
+    return { key: name, version, live: weights, snapshot: () => weightsToSend(network, threads) };
+  return {
+    key: `rounded ${name}`,
+    version,
+    ...(yield* roundedWeights(network, format)),
+    isConstant: true,
+  };
 }
 
-/** A network's state for a worker. Frozen weights, at its end, go only to one that has no earlier version; undefined if nothing is left. */
-function stateToSend({ name, manifest, state }: Pick<Network, 'name' | 'manifest' | 'state'>, { held, versions }: Do<'assign'>) {
+/**
+ * A network's state for a worker. Frozen weights, at its end, go only to one that has no earlier
+ * version; undefined if nothing is left.
+ */
+function stateToSend(
+  { name, manifest, state }: Pick<Network, 'name' | 'manifest' | 'state'>,
+  { held, versions }: Do<'assign'>,
+) {
   if (state === undefined) return undefined;
   const moved = movedLength(manifest.state!);
-  if (moved < state.length && !held.includes(name)) return { name, flat: copied(`whole state of ${name}`, versions[name]!, state) };
-  return moved === 0 ? undefined : { name, flat: copied(`state of ${name}`, versions[name]!, state.subarray(0, moved)) };
+  if (moved < state.length && !held.includes(name))
+    return { name, flat: copied(`whole state of ${name}`, versions[name]!, state) };
+  return moved === 0
+    ? undefined
+    : { name, flat: copied(`state of ${name}`, versions[name]!, state.subarray(0, moved)) };
 }
 
-/** An array that is copied for its message. A version of NaN equals none that shared memory holds. */
-export function copied(key: string, version: number, live: Float32Array, room = live.length): KeyedFlat {
+/**
+ * An array that is copied for its message. A version of NaN equals none that shared memory holds.
+ */
+export function copied(
+  key: string,
+  version: number,
+  live: Float32Array,
+  room = live.length,
+): KeyedFlat {
   return { key, version, room, live, snapshot: () => copyInParts(live) };
 }
 
@@ -76,11 +130,27 @@ function namesOf(networks: readonly { readonly name: string }[]): string[] | und
   return networks.length === 0 ? undefined : networks.map(({ name }) => name);
 }
 
-/** Returns a WORK message. `load`: the fields that describe its tensors. `timed`: whether the worker is to say when it did what. */
-export function workMessage(effect: Do<'assign'>, plan: Plan, load: Omit<Load, 'flats'> & Pick<Work, 'payload'>, timed: boolean) {
+/**
+ * Returns a WORK message. `load`: the fields that describe its tensors. `timed`: whether the worker
+ * is to say when it did what.
+ */
+export function workMessage(
+  effect: Do<'assign'>,
+  plan: Plan,
+  load: Omit<Load, 'flats'> & Pick<Work, 'payload'>,
+  timed: boolean,
+) {
   const { do: _, to: peer, seat: __, held: ___, cursor, evaluation, hasData, ...order } = effect;
-  const { runId, term, gridSamples, pictureSet, pictureClass, interpolates, styling, writing } = plan;
-  const request = { pictures: gridSamples, pictureSet, pictureClass, interpolates: interpolates || undefined, styling, writing };
+  const { runId, term, gridSamples, pictureSet, pictureClass, interpolates, styling, writing } =
+    plan;
+  const request = {
+    pictures: gridSamples,
+    pictureSet,
+    pictureClass,
+    interpolates: interpolates || undefined,
+    styling,
+    writing,
+  };
   return {
     type: 'work',
     runId,

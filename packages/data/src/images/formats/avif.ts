@@ -8,7 +8,9 @@ export const avif: PictureFormat = {
   signature: /^.{4}ftyp(.{4})*avi[fs]/s,
   header: heifHeader,
   async load() {
-    const codec = await loadCodec<{ decode(bytes: Uint8Array, bitDepth: 8): ImageData }>('@jsquash/avif/codec/dec/avif_dec');
+    const codec = await loadCodec<{ decode(bytes: Uint8Array, bitDepth: 8): ImageData }>(
+      '@jsquash/avif/codec/dec/avif_dec',
+    );
     return (bytes, { orientation }) => turnUpright(pictureOf(codec.decode(bytes, 8)), orientation);
   },
 };

@@ -5,16 +5,23 @@ export const bmp: PictureFormat = {
   ending: 'bmp',
   signature: /^BM/,
   header(bytes) {
-    if (bytes.readUInt32LE(14) === 12) throw new Error('it is a BMP of OS/2; ImageMagick converts it: mogrify -format png FILE');
+    if (bytes.readUInt32LE(14) === 12)
+      throw new Error('it is a BMP of OS/2; ImageMagick converts it: mogrify -format png FILE');
     // The height is negative if the first row is the top one.
-    return { width: bytes.readUInt32LE(18), height: Math.abs(bytes.readInt32LE(22)), isGrey: hasGreyPalette(bytes), orientation: 1 };
+    return {
+      width: bytes.readUInt32LE(18),
+      height: Math.abs(bytes.readInt32LE(22)),
+      isGrey: hasGreyPalette(bytes),
+      orientation: 1,
+    };
   },
   async load() {
     const { decode } = await import('bmp-ts');
     return (bytes) => {
       const { width, height, data } = decode(bytes, { toRGBA: true });
       // Files without alpha have zeros in its place.
-      if (data.every((level, at) => at % 4 !== 3 || level === 0)) for (let at = 3; at < data.length; at += 4) data[at] = 255;
+      if (data.every((level, at) => at % 4 !== 3 || level === 0))
+        for (let at = 3; at < data.length; at += 4) data[at] = 255;
       return { width, height, rgba: data };
     };
   },

@@ -1,4 +1,7 @@
-/** What each format of images provides. All decoders are WebAssembly or JavaScript: native ones give other bits on other machines. */
+/**
+ * What each format of images provides. All decoders are WebAssembly or JavaScript: native ones give
+ * other bits on other machines.
+ */
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 
@@ -26,7 +29,10 @@ export interface PictureFormat {
   readonly ending: string;
   /** Matches the first 32 bytes of a file, as Latin-1. */
   readonly signature: RegExp;
-  /** Reads the header from the start of a file. Undefined, or a RangeError, if it is longer. Another Error says why the file is refused. */
+  /**
+   * Reads the header from the start of a file. Undefined, or a RangeError, if it is longer. Another
+   * Error says why the file is refused.
+   */
   header(bytes: Buffer): PictureHeader | undefined;
   /** Whether a file has several frames, judged by its start. Absent for formats that have none. */
   isAnimated?(start: Buffer): boolean;
@@ -34,17 +40,28 @@ export interface PictureFormat {
 }
 
 /** What the codecs of @jsquash return. */
-export type ImageData = { readonly width: number; readonly height: number; readonly data: Uint8ClampedArray } | null | undefined;
+export type ImageData =
+  | { readonly width: number; readonly height: number; readonly data: Uint8ClampedArray }
+  | null
+  | undefined;
 
 export function pictureOf(decoded: ImageData): Picture {
   if (decoded === null || decoded === undefined) throw new Error('it cannot be decoded');
   return { width: decoded.width, height: decoded.height, rgba: decoded.data };
 }
 
-/** Starts a codec that Emscripten has compiled. `path`: its files in a package, without their endings. `print` gets what it prints. */
-export async function loadCodec<Codec>(path: string, print: (line: string) => void = () => {}): Promise<Codec> {
+/**
+ * Starts a codec that Emscripten has compiled. `path`: its files in a package, without their
+ * endings. `print` gets what it prints.
+ */
+export async function loadCodec<Codec>(
+  path: string,
+  print: (line: string) => void = () => {},
+): Promise<Codec> {
   const wasmBinary = await readFile(createRequire(import.meta.url).resolve(`${path}.wasm`));
   const file = `${path}.js`;
-  const { default: create } = (await import(file)) as { default: (options: object) => Promise<Codec> };
+  const { default: create } = (await import(file)) as {
+    default: (options: object) => Promise<Codec>;
+  };
   return create({ noInitialRun: true, print, printErr: print, wasmBinary });
 }

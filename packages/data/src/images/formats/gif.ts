@@ -4,7 +4,12 @@ import type { PictureFormat } from './format.ts';
 export const gif: PictureFormat = {
   ending: 'gif',
   signature: /^GIF8[79]a/,
-  header: (bytes) => ({ width: bytes.readUInt16LE(6), height: bytes.readUInt16LE(8), isGrey: false, orientation: 1 }),
+  header: (bytes) => ({
+    width: bytes.readUInt16LE(6),
+    height: bytes.readUInt16LE(8),
+    isGrey: false,
+    orientation: 1,
+  }),
   isAnimated,
   async load() {
     const { GifReader } = await import('omggif');
@@ -12,7 +17,8 @@ export const gif: PictureFormat = {
       const reader = new GifReader(bytes);
       const frame = reader.frameInfo(0);
       // The decoder would leave the missing pixels as they are.
-      if (frame.data_offset + frame.data_length > bytes.length) throw new Error('the file ends before its image does');
+      if (frame.data_offset + frame.data_length > bytes.length)
+        throw new Error('the file ends before its image does');
       if (frame.x + frame.width > width || frame.y + frame.height > height)
         throw new Error('its first frame is larger than its header says');
       const rgba = new Uint8Array(width * height * 4);
@@ -24,7 +30,10 @@ export const gif: PictureFormat = {
 
 const [extension, image, application] = [0x21, 0x2c, 0xff];
 
-/** Looks for a second frame. If the first is longer than `start`, a number of loops before it counts as one. */
+/**
+ * Looks for a second frame. If the first is longer than `start`, a number of loops before it counts
+ * as one.
+ */
 function isAnimated(start: Buffer): boolean {
   const paletteBytes = (flags = 0): number => (flags < 0x80 ? 0 : 6 << (flags & 7));
   let [frames, hasLoops] = [0, false];
@@ -33,7 +42,8 @@ function isAnimated(start: Buffer): boolean {
       if ((frames += 1) > 1) return true;
       at += 11 + paletteBytes(start[at + 9]);
     } else if (start[at] === extension) {
-      hasLoops ||= start[at + 1] === application && start.toString('latin1', at + 3, at + 11) === 'NETSCAPE';
+      hasLoops ||=
+        start[at + 1] === application && start.toString('latin1', at + 3, at + 11) === 'NETSCAPE';
       at += 2;
     } else return false;
     while (at < start.length && start[at] !== 0) at += 1 + start[at]!;

@@ -1,4 +1,7 @@
-/** HEIC, decoded and turned upright by libheif. Its licence is the LGPL, so it is an optional dependency, and loaded as it is published. */
+/**
+ * HEIC, decoded and turned upright by libheif. Its licence is the LGPL, so it is an optional
+ * dependency, and loaded as it is published.
+ */
 import { refuseData } from '../../common/refuse-data.ts';
 import { loadCodec, type Picture, type PictureFormat } from './format.ts';
 import { heifHeader } from './heif-header.ts';
@@ -23,7 +26,11 @@ interface Libheif {
   heif_context_read_from_memory(context: object, bytes: Uint8Array): Failure;
   heif_js_context_get_primary_image_handle(context: object): Failure;
   heif_image_handle_release(handle: object): void;
-  heif_js_decode_image2(handle: object, colorspace: unknown, chroma: unknown): Failure & { image: object; channels: readonly Channel[] };
+  heif_js_decode_image2(
+    handle: object,
+    colorspace: unknown,
+    chroma: unknown,
+  ): Failure & { image: object; channels: readonly Channel[] };
   heif_image_release(image: object): void;
 }
 
@@ -32,11 +39,12 @@ export const heic: PictureFormat = {
   signature: /^.{4}ftyp(hei[cxms]|hev[cxms]|m[is]f1)/s,
   header: heifHeader,
   async load() {
-    const libheif = await loadCodec<Libheif>('libheif-js/libheif-wasm/libheif').catch((cause: unknown) =>
-      refuseData(
-        'HEIC images need the optional package libheif-js, which is not installed. Install it (npm install --include=optional), or convert them with ImageMagick: mogrify -format png FILE',
-        cause,
-      ),
+    const libheif = await loadCodec<Libheif>('libheif-js/libheif-wasm/libheif').catch(
+      (cause: unknown) =>
+        refuseData(
+          'HEIC images need the optional package libheif-js, which is not installed. Install it (npm install --include=optional), or convert them with ImageMagick: mogrify -format png FILE',
+          cause,
+        ),
     );
     return (bytes) => decode(libheif, bytes);
   },
@@ -44,7 +52,8 @@ export const heic: PictureFormat = {
 
 function decode(libheif: Libheif, bytes: Uint8Array): Picture {
   const checked = <Result extends Failure>(result: Result): Result => {
-    if (result.code === undefined || result.code === libheif.heif_error_code.heif_error_Ok) return result;
+    if (result.code === undefined || result.code === libheif.heif_error_code.heif_error_Ok)
+      return result;
     throw new Error(result.message?.trim() ?? 'it cannot be decoded');
   };
   const context = libheif.heif_context_alloc();
@@ -53,10 +62,17 @@ function decode(libheif: Libheif, bytes: Uint8Array): Picture {
     checked(libheif.heif_context_read_from_memory(context, bytes));
     handle = checked(libheif.heif_js_context_get_primary_image_handle(context));
     const { heif_colorspace: colorspaces, heif_chroma: chromas } = libheif;
-    const decoded = checked(libheif.heif_js_decode_image2(handle, colorspaces.heif_colorspace_RGB, chromas.heif_chroma_interleaved_RGBA));
+    const decoded = checked(
+      libheif.heif_js_decode_image2(
+        handle,
+        colorspaces.heif_colorspace_RGB,
+        chromas.heif_chroma_interleaved_RGBA,
+      ),
+    );
     const { width, height, stride, data } = decoded.channels[0]!;
     const rgba = new Uint8Array(width * height * 4);
-    for (let y = 0; y < height; y += 1) rgba.set(data.subarray(y * stride, y * stride + width * 4), y * width * 4);
+    for (let y = 0; y < height; y += 1)
+      rgba.set(data.subarray(y * stride, y * stride + width * 4), y * width * 4);
     libheif.heif_image_release(decoded.image);
     return { width, height, rgba };
   } finally {

@@ -1,10 +1,16 @@
-/** The header of AVIF and HEIC files, which share the container HEIF (ISO/IEC 23008-12): the properties of their primary image. */
+/**
+ * The header of AVIF and HEIC files, which share the container HEIF (ISO/IEC 23008-12): the
+ * properties of their primary image.
+ */
 import type { PictureHeader } from './format.ts';
 import { uprightSize } from './orientation.ts';
 
 type Box = readonly [name: string, content: Buffer];
 
-/** Orientations by the quarter turns of the property irot: without the property imir, and with each of its two axes. */
+/**
+ * Orientations by the quarter turns of the property irot: without the property imir, and with each
+ * of its two axes.
+ */
 const orientations = [
   [1, 8, 3, 6],
   [4, 5, 2, 7],
@@ -16,10 +22,16 @@ export function heifHeader(bytes: Buffer): PictureHeader | undefined {
   const [size, crop] = [properties.get('ispe'), properties.get('clap')];
   if (size === undefined) return undefined;
   const side = (axis: number): number =>
-    crop === undefined ? size.readUInt32BE(4 + 4 * axis) : Math.round(crop.readUInt32BE(8 * axis) / (crop.readUInt32BE(8 * axis + 4) || 1));
+    crop === undefined
+      ? size.readUInt32BE(4 + 4 * axis)
+      : Math.round(crop.readUInt32BE(8 * axis) / (crop.readUInt32BE(8 * axis + 4) || 1));
   const mirror = properties.has('imir') ? 1 + (properties.get('imir')!.readUInt8() & 1) : 0;
   const orientation = orientations[mirror]![(properties.get('irot')?.readUInt8() ?? 0) & 3]!;
-  return { ...uprightSize(side(0), side(1), orientation), isGrey: properties.get('pixi')?.[4] === 1, orientation };
+  return {
+    ...uprightSize(side(0), side(1), orientation),
+    isGrey: properties.get('pixi')?.[4] === 1,
+    orientation,
+  };
 }
 
 /** The properties of the primary image by their names. Empty if the file does not say them. */
@@ -32,20 +44,26 @@ function propertiesOf(bytes: Buffer): Map<string, Buffer> {
   const [idBytes, indexBytes] = [map[0] === 0 ? 2 : 4, 1 + (map.readUInt8(3) & 1)];
   const wanted = primary.readUIntBE(4, primary[0] === 0 ? 2 : 4);
   for (let at = 8; at < map.length;) {
-    const [id, count, first] = [map.readUIntBE(at, idBytes), map.readUInt8(at + idBytes), at + idBytes + 1];
+    const [id, count, first] = [
+      map.readUIntBE(at, idBytes),
+      map.readUInt8(at + idBytes),
+      at + idBytes + 1,
+    ];
     at = first + count * indexBytes;
     if (id !== wanted) continue;
     // The highest bit of an index says whether the property is essential.
     const indices = Array.from(
       { length: count },
-      (_, each) => map.readUIntBE(first + each * indexBytes, indexBytes) % 2 ** (8 * indexBytes - 1),
+      (_, each) =>
+        map.readUIntBE(first + each * indexBytes, indexBytes) % 2 ** (8 * indexBytes - 1),
     );
     return new Map(all.filter((_, index) => indices.includes(index + 1)));
   }
   return new Map();
 }
 
-const boxIn = (bytes: Buffer | undefined, name: string): Buffer | undefined => boxesIn(bytes).find(([each]) => each === name)?.[1];
+const boxIn = (bytes: Buffer | undefined, name: string): Buffer | undefined =>
+  boxesIn(bytes).find(([each]) => each === name)?.[1];
 
 /** The boxes that are whole in `bytes`. */
 function boxesIn(bytes: Buffer = Buffer.alloc(0)): Box[] {
@@ -54,7 +72,10 @@ function boxesIn(bytes: Buffer = Buffer.alloc(0)): Box[] {
     const short = bytes.readUInt32BE(at);
     const size = short === 1 ? Number(bytes.readBigUInt64BE(at + 8)) : short;
     if (size < 8 || at + size > bytes.length) break;
-    boxes.push([bytes.toString('latin1', at + 4, at + 8), bytes.subarray(at + (short === 1 ? 16 : 8), at + size)]);
+    boxes.push([
+      bytes.toString('latin1', at + 4, at + 8),
+      bytes.subarray(at + (short === 1 ? 16 : 8), at + size),
+    ]);
     at += size;
   }
   return boxes;

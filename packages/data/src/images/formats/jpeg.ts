@@ -1,9 +1,19 @@
 /** JPEG, decoded by MozJPEG. */
-import { type ImageData, loadCodec, type PictureFormat, type PictureHeader, pictureOf } from './format.ts';
+import {
+  type ImageData,
+  loadCodec,
+  type PictureFormat,
+  type PictureHeader,
+  pictureOf,
+} from './format.ts';
 import { exifOrientation, uprightSize } from './orientation.ts';
 
-/** Matches warnings of MozJPEG about files whose pixels are complete. It reports only the first warning of a file. */
-const harmless = /extraneous bytes before marker|unknown JFIF revision|Invalid SOS parameters|Unknown Adobe color transform/;
+/**
+ * Matches warnings of MozJPEG about files whose pixels are complete. It reports only the first
+ * warning of a file.
+ */
+const harmless =
+  /extraneous bytes before marker|unknown JFIF revision|Invalid SOS parameters|Unknown Adobe color transform/;
 
 export const jpeg: PictureFormat = {
   ending: 'jpg',
@@ -23,18 +33,27 @@ export const jpeg: PictureFormat = {
       } catch (cause) {
         throw new Error(complaint ?? (cause as Error).message, { cause });
       }
-      if (complaint !== undefined && harmless.test(complaint)) complaint = hasEnd(bytes) ? undefined : 'Premature end of JPEG file';
+      if (complaint !== undefined && harmless.test(complaint))
+        complaint = hasEnd(bytes) ? undefined : 'Premature end of JPEG file';
       if (complaint !== undefined) throw new Error(complaint);
       return pictureOf(decoded);
     };
   },
 };
 
-/** Whether a file has the marker of the image's end. Markers before the frame belong to previews. */
-const hasEnd = (bytes: Buffer): boolean => bytes.includes(Buffer.of(0xff, 0xd9), frameOf(bytes)!.offset);
+/**
+ * Whether a file has the marker of the image's end. Markers before the frame belong to previews.
+ */
+const hasEnd = (bytes: Buffer): boolean =>
+  bytes.includes(Buffer.of(0xff, 0xd9), frameOf(bytes)!.offset);
 
-/** Reads the segments up to the frame header (ITU T.81, B.2.2), whose marker is FF C0 to FF CF, apart from C4, C8 and CC. */
-function frameOf(bytes: Buffer): { readonly header: PictureHeader; readonly offset: number } | undefined {
+/**
+ * Reads the segments up to the frame header (ITU T.81, B.2.2), whose marker is FF C0 to FF CF,
+ * apart from C4, C8 and CC.
+ */
+function frameOf(
+  bytes: Buffer,
+): { readonly header: PictureHeader; readonly offset: number } | undefined {
   let orientation = 1;
   for (let at = 2; at + 10 <= bytes.length;) {
     const marker = bytes[at + 1]!;
@@ -45,9 +64,19 @@ function frameOf(bytes: Buffer): { readonly header: PictureHeader; readonly offs
     }
     const end = at + 2 + bytes.readUInt16BE(at + 2);
     if (marker >= 0xc0 && marker <= 0xcf && ![0xc4, 0xc8, 0xcc].includes(marker)) {
-      const [height, width, colours] = [bytes.readUInt16BE(at + 5), bytes.readUInt16BE(at + 7), bytes[at + 9]];
-      if (colours === 4) throw new Error('it is a CMYK JPEG, for printing; ImageMagick converts it: mogrify -colorspace sRGB FILE');
-      return { header: { ...uprightSize(width, height, orientation), isGrey: colours === 1, orientation }, offset: at };
+      const [height, width, colours] = [
+        bytes.readUInt16BE(at + 5),
+        bytes.readUInt16BE(at + 7),
+        bytes[at + 9],
+      ];
+      if (colours === 4)
+        throw new Error(
+          'it is a CMYK JPEG, for printing; ImageMagick converts it: mogrify -colorspace sRGB FILE',
+        );
+      return {
+        header: { ...uprightSize(width, height, orientation), isGrey: colours === 1, orientation },
+        offset: at,
+      };
     }
     if (marker === 0xe1 && bytes.toString('latin1', at + 4, at + 10) === 'Exif\0\0')
       orientation = exifOrientation(bytes.subarray(at + 10, end)) ?? orientation;

@@ -5,8 +5,10 @@ import { createDecoder, wholeHeader } from '../pictures.ts';
 import { netpbm } from './netpbm.ts';
 
 const decode = await createDecoder([netpbm]);
-const file = (header: string, ...bytes: number[]): Buffer => Buffer.concat([Buffer.from(header), Buffer.from(bytes)]);
-const colours = (bytes: Buffer): number[] => [...decode('a.pgm', bytes).rgba].filter((_, at) => at % 4 !== 3);
+const file = (header: string, ...bytes: number[]): Buffer =>
+  Buffer.concat([Buffer.from(header), Buffer.from(bytes)]);
+const colours = (bytes: Buffer): number[] =>
+  [...decode('a.pgm', bytes).rgba].filter((_, at) => at % 4 !== 3);
 const greys = (...levels: number[]): number[] => levels.flatMap((level) => [level, level, level]);
 
 test('each kind is read, with comments and any maximum', () => {

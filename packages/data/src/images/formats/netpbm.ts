@@ -38,7 +38,15 @@ function layoutOf(bytes: Buffer): Layout {
   };
   const [width, height, maximum] = [next(), next(), isBitmap ? 1 : next()];
   if (maximum < 1 || maximum > 65_535) throw new Error(`its header says that white is ${maximum}`);
-  return { width, height, maximum, isBitmap, channels: kind % 3 === 0 ? 3 : 1, isPlain: kind <= 3, end: field.lastIndex };
+  return {
+    width,
+    height,
+    maximum,
+    isBitmap,
+    channels: kind % 3 === 0 ? 3 : 1,
+    isPlain: kind <= 3,
+    end: field.lastIndex,
+  };
 }
 
 function decode(bytes: Buffer): Picture {
@@ -49,13 +57,17 @@ function decode(bytes: Buffer): Picture {
   for (let pixel = 0; pixel < width * height; pixel += 1)
     for (let channel = 0; channel < 3; channel += 1) {
       const sample = sampleAt(channels * pixel + (channel % channels));
-      if (!(sample <= maximum)) throw new Error(`it has a pixel that is no number from 0 to ${maximum}`);
+      if (!(sample <= maximum))
+        throw new Error(`it has a pixel that is no number from 0 to ${maximum}`);
       rgba[4 * pixel + channel] = Math.round((255 * (isBitmap ? 1 - sample : sample)) / maximum);
     }
   return { width, height, rgba };
 }
 
-function plainSamples(bytes: Buffer, { width, height, channels, isBitmap, end }: Layout): (index: number) => number {
+function plainSamples(
+  bytes: Buffer,
+  { width, height, channels, isBitmap, end }: Layout,
+): (index: number) => number {
   const text = bytes.toString('latin1', end).replaceAll(/#.*/g, '');
   // The digits of a bitmap need no space between them.
   const words = text.match(isBitmap ? /\S/g : /\S+/g) ?? [];
@@ -63,24 +75,36 @@ function plainSamples(bytes: Buffer, { width, height, channels, isBitmap, end }:
   return (index) => (/^\d+$/.test(words[index]!) ? Number(words[index]) : NaN);
 }
 
-function binarySamples(bytes: Buffer, { width, height, channels, isBitmap, maximum, end }: Layout): (index: number) => number {
+function binarySamples(
+  bytes: Buffer,
+  { width, height, channels, isBitmap, maximum, end }: Layout,
+): (index: number) => number {
   const rowBytes = isBitmap ? Math.ceil(width / 8) : width * channels * (maximum > 255 ? 2 : 1);
   const raster = rasterOf(bytes.subarray(end), rowBytes * height);
   if (isBitmap)
-    return (index) => (raster[Math.floor(index / width) * rowBytes + ((index % width) >> 3)]! >> (7 - ((index % width) % 8))) & 1;
+    return (index) =>
+      (raster[Math.floor(index / width) * rowBytes + ((index % width) >> 3)]! >>
+        (7 - ((index % width) % 8))) &
+      1;
   return maximum > 255 ? (index) => raster.readUInt16BE(2 * index) : (index) => raster[index]!;
 }
 
 /**
- * The pixels follow one byte of white space. The header looks like text, so tools that convert line ends take these files for text, and put
- * a 13 before each pixel of level 10, which shifts all later ones. That is undone where the length proves it.
+ * The pixels follow one byte of white space. The header looks like text, so tools that convert line
+ * ends take these files for text, and put a 13 before each pixel of level 10, which shifts all
+ * later ones. That is undone where the length proves it.
  */
 function rasterOf(rest: Buffer, length: number): Buffer {
   if (rest.length <= length) throw new Error('it is truncated');
-  if (rest[0] === '#'.charCodeAt(0)) throw new Error('a comment ends its header; ImageMagick converts it: mogrify -format png FILE');
-  if (rest.length === length + 1 || rest.toString('latin1', 0, 2) !== '\r\n') return rest.subarray(1);
+  if (rest[0] === '#'.charCodeAt(0))
+    throw new Error('a comment ends its header; ImageMagick converts it: mogrify -format png FILE');
+  if (rest.length === length + 1 || rest.toString('latin1', 0, 2) !== '\r\n')
+    return rest.subarray(1);
   if (rest.length === length + 2) return rest.subarray(2);
   const restored = Buffer.from(rest.toString('latin1', 2).replaceAll('\r\n', '\n'), 'latin1');
-  if (restored.length !== length) throw new Error('its line ends were converted as if it were text, which has damaged its pixels');
+  if (restored.length !== length)
+    throw new Error(
+      'its line ends were converted as if it were text, which has damaged its pixels',
+    );
   return restored;
 }

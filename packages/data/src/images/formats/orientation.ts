@@ -1,7 +1,13 @@
-/** The eight orientations of EXIF: phones store pixels as the sensor has them, and say how to turn them. */
+/**
+ * The eight orientations of EXIF: phones store pixels as the sensor has them, and say how to turn
+ * them.
+ */
 import type { Picture } from './format.ts';
 
-/** The orientation in EXIF data: tag 0x0112 of the first directory of its TIFF header (Exif 2.32, 4.6.4). */
+/**
+ * The orientation in EXIF data: tag 0x0112 of the first directory of its TIFF header (Exif 2.32,
+ * 4.6.4).
+ */
 export function exifOrientation(tiff: Uint8Array): number | undefined {
   const view = new DataView(tiff.buffer, tiff.byteOffset, tiff.length);
   const isWithin = (end: number): boolean => end <= view.byteLength;
@@ -10,7 +16,11 @@ export function exifOrientation(tiff: Uint8Array): number | undefined {
   const directory = view.getUint32(4, isLittle);
   if (!isWithin(directory + 2)) return undefined;
   const entries = view.getUint16(directory, isLittle);
-  for (let entry = directory + 2; entry < directory + 2 + 12 * entries && isWithin(entry + 12); entry += 12) {
+  for (
+    let entry = directory + 2;
+    entry < directory + 2 + 12 * entries && isWithin(entry + 12);
+    entry += 12
+  ) {
     if (view.getUint16(entry, isLittle) !== 0x0112) continue;
     const value = view.getUint16(entry + 8, isLittle);
     return value >= 1 && value <= 8 ? value : undefined;
@@ -19,20 +29,30 @@ export function exifOrientation(tiff: Uint8Array): number | undefined {
 }
 
 /** The size of a stored image once it is upright. */
-export const uprightSize = (width: number, height: number, orientation: number): Pick<Picture, 'width' | 'height'> =>
+export const uprightSize = (
+  width: number,
+  height: number,
+  orientation: number,
+): Pick<Picture, 'width' | 'height'> =>
   orientation > 4 ? { width: height, height: width } : { width, height };
 
 export function turnUpright(stored: Picture, orientation: number): Picture {
   if (orientation === 1) return stored;
   const { width, height } = uprightSize(stored.width, stored.height, orientation);
-  const [fromRight, fromBottom] = [[2, 3, 7, 8].includes(orientation), [3, 4, 6, 7].includes(orientation)];
+  const [fromRight, fromBottom] = [
+    [2, 3, 7, 8].includes(orientation),
+    [3, 4, 6, 7].includes(orientation),
+  ];
   const rgba = new Uint8Array(stored.rgba.length);
   for (let y = 0; y < height; y += 1)
     for (let x = 0; x < width; x += 1) {
       const column = orientation > 4 ? y : x;
       const row = orientation > 4 ? x : y;
-      const from = (fromBottom ? stored.height - 1 - row : row) * stored.width + (fromRight ? stored.width - 1 - column : column);
-      for (let channel = 0; channel < 4; channel += 1) rgba[(y * width + x) * 4 + channel] = stored.rgba[from * 4 + channel]!;
+      const from =
+        (fromBottom ? stored.height - 1 - row : row) * stored.width +
+        (fromRight ? stored.width - 1 - column : column);
+      for (let channel = 0; channel < 4; channel += 1)
+        rgba[(y * width + x) * 4 + channel] = stored.rgba[from * 4 + channel]!;
     }
   return { width, height, rgba };
 }

@@ -1,4 +1,7 @@
-/** PNG, decoded by pngjs. Of an animation, the image for programs that play none is read: usually the first frame. */
+/**
+ * PNG, decoded by pngjs. Of an animation, the image for programs that play none is read: usually
+ * the first frame.
+ */
 import type { PictureFormat } from './format.ts';
 
 export const png: PictureFormat = {
@@ -25,17 +28,27 @@ export const png: PictureFormat = {
   },
 };
 
-/** The chunks of a file, or of its start, up to the one that ends it. `end`: where the next begins. */
-export function* pngChunks(bytes: Buffer): Generator<{ readonly type: string; readonly data: Buffer; readonly end: number }> {
+/**
+ * The chunks of a file, or of its start, up to the one that ends it. `end`: where the next begins.
+ */
+export function* pngChunks(
+  bytes: Buffer,
+): Generator<{ readonly type: string; readonly data: Buffer; readonly end: number }> {
   for (let at = 8; at + 12 <= bytes.length;) {
-    const [type, end] = [bytes.toString('latin1', at + 4, at + 8), at + 12 + bytes.readUInt32BE(at)];
+    const [type, end] = [
+      bytes.toString('latin1', at + 4, at + 8),
+      at + 12 + bytes.readUInt32BE(at),
+    ];
     yield { type, data: bytes.subarray(at + 8, end - 4), end };
     if (type === 'IEND') return;
     at = end;
   }
 }
 
-/** Removes the bytes that some programs append to a PNG, since the decoder refuses them. Throws if the file is cut off. */
+/**
+ * Removes the bytes that some programs append to a PNG, since the decoder refuses them. Throws if
+ * the file is cut off.
+ */
 export function upToEnd(bytes: Buffer): Buffer {
   for (const { type, end } of pngChunks(bytes)) if (type === 'IEND') return bytes.subarray(0, end);
   throw new Error('the file ends before its image does');

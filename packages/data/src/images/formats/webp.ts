@@ -1,5 +1,12 @@
 /** WebP (RFC 9649), decoded by libwebp. Of an animation, the first frame is read. */
-import { type ImageData, loadCodec, type Picture, type PictureFormat, type PictureHeader, pictureOf } from './format.ts';
+import {
+  type ImageData,
+  loadCodec,
+  type Picture,
+  type PictureFormat,
+  type PictureHeader,
+  pictureOf,
+} from './format.ts';
 import { exifOrientation, turnUpright, uprightSize } from './orientation.ts';
 
 /** Flags of the chunk VP8X, which begins files with more than pixels. */
@@ -9,13 +16,19 @@ export const webp: PictureFormat = {
   ending: 'webp',
   signature: /^RIFF.{4}WEBP/s,
   header,
-  isAnimated: (start) => start.toString('latin1', 12, 16) === 'VP8X' && ((start[20] ?? 0) & hasFrames) !== 0,
+  isAnimated: (start) =>
+    start.toString('latin1', 12, 16) === 'VP8X' && ((start[20] ?? 0) & hasFrames) !== 0,
   async load() {
-    const codec = await loadCodec<{ decode(bytes: Uint8Array): ImageData }>('@jsquash/webp/codec/dec/webp_dec');
+    const codec = await loadCodec<{ decode(bytes: Uint8Array): ImageData }>(
+      '@jsquash/webp/codec/dec/webp_dec',
+    );
     const decode = (bytes: Buffer): Picture => pictureOf(codec.decode(bytes));
     return (bytes, { orientation }) => {
       const frame = chunkOf(bytes, 'ANMF');
-      return turnUpright(frame === undefined ? decode(bytes) : onCanvas(bytes, frame, decode(asFile(frame))), orientation);
+      return turnUpright(
+        frame === undefined ? decode(bytes) : onCanvas(bytes, frame, decode(asFile(frame))),
+        orientation,
+      );
     };
   },
 };
@@ -23,14 +36,29 @@ export const webp: PictureFormat = {
 function header(bytes: Buffer): PictureHeader | undefined {
   const kind = bytes.toString('latin1', 12, 16);
   const plain = { isGrey: false, orientation: 1 };
-  if (kind === 'VP8 ') return { ...plain, width: bytes.readUInt16LE(26) & 0x3fff, height: bytes.readUInt16LE(28) & 0x3fff };
+  if (kind === 'VP8 ')
+    return {
+      ...plain,
+      width: bytes.readUInt16LE(26) & 0x3fff,
+      height: bytes.readUInt16LE(28) & 0x3fff,
+    };
   if (kind === 'VP8L')
-    return { ...plain, width: (bytes.readUInt32LE(21) & 0x3fff) + 1, height: ((bytes.readUInt32LE(21) >> 14) & 0x3fff) + 1 };
+    return {
+      ...plain,
+      width: (bytes.readUInt32LE(21) & 0x3fff) + 1,
+      height: ((bytes.readUInt32LE(21) >> 14) & 0x3fff) + 1,
+    };
   // EXIF data comes after the pixels.
-  if ((bytes.readUInt8(20) & hasExif) !== 0 && bytes.length < 8 + bytes.readUInt32LE(4)) return undefined;
+  if ((bytes.readUInt8(20) & hasExif) !== 0 && bytes.length < 8 + bytes.readUInt32LE(4))
+    return undefined;
   const exif = chunkOf(bytes, 'EXIF');
-  const orientation = (exif && exifOrientation(exif.subarray(exif.toString('latin1', 0, 4) === 'Exif' ? 6 : 0))) ?? 1;
-  return { ...uprightSize(bytes.readUIntLE(24, 3) + 1, bytes.readUIntLE(27, 3) + 1, orientation), isGrey: false, orientation };
+  const orientation =
+    (exif && exifOrientation(exif.subarray(exif.toString('latin1', 0, 4) === 'Exif' ? 6 : 0))) ?? 1;
+  return {
+    ...uprightSize(bytes.readUIntLE(24, 3) + 1, bytes.readUIntLE(27, 3) + 1, orientation),
+    isGrey: false,
+    orientation,
+  };
 }
 
 /** The contents of the chunks with this name. */
@@ -42,7 +70,8 @@ export function* riffChunks(bytes: Buffer, name: string): Generator<Buffer, unde
   }
 }
 
-const chunkOf = (bytes: Buffer, name: string): Buffer | undefined => riffChunks(bytes, name).next().value;
+const chunkOf = (bytes: Buffer, name: string): Buffer | undefined =>
+  riffChunks(bytes, name).next().value;
 
 /** A frame of an animation as a file of its own, since the decoder reads no animations. */
 export function asFile(frame: Buffer): Buffer {
@@ -58,6 +87,9 @@ function onCanvas(bytes: Buffer, frame: Buffer, part: Picture): Picture {
   const [left, top] = [2 * frame.readUIntLE(0, 3), 2 * frame.readUIntLE(3, 3)];
   const rgba = new Uint8Array(width * height * 4);
   for (let y = 0; y < part.height; y += 1)
-    rgba.set(part.rgba.subarray(y * part.width * 4, (y + 1) * part.width * 4), ((top + y) * width + left) * 4);
+    rgba.set(
+      part.rgba.subarray(y * part.width * 4, (y + 1) * part.width * 4),
+      ((top + y) * width + left) * 4,
+    );
   return { width, height, rgba };
 }

@@ -1,26 +1,51 @@
-/** Chooses the tokens for a collection of pieces: the unit of time, and those attributes of notes that vary. */
+/**
+ * Chooses the tokens for a collection of pieces: the unit of time, and those attributes of notes
+ * that vary.
+ */
 import { LockstepError, type Settings } from '@lockstep/shared';
 import { counted } from '../../common/wording.ts';
-import { type Choices, formatOf, type MusicFormat, performedStepMs, vocabularyOf } from './format.ts';
+import {
+  type Choices,
+  formatOf,
+  type MusicFormat,
+  performedStepMs,
+  vocabularyOf,
+} from './format.ts';
 import { changeAt, drums, type Piece } from './piece.ts';
 import { offGrid, startTolerance, tempoTolerance, velocityTolerance } from './tokens.ts';
 
-/** Steps a beat: for sixteenth notes, for 32nd notes, for sixteenths and triplets, and for all of these. */
+/**
+ * Steps a beat: for sixteenth notes, for 32nd notes, for sixteenths and triplets, and for all of
+ * these.
+ */
 const grids = [4, 8, 12, 24];
-/** A quarter of random times are within an eighth of a step of a grid. Pieces were played freely unless twice that share is, on some grid. */
+/**
+ * A quarter of random times are within an eighth of a step of a grid. Pieces were played freely
+ * unless twice that share is, on some grid.
+ */
 const [nearStep, leastShareNear] = [1 / 8, 0.5];
-/** Otherwise they get the coarsest grid that keeps this share of the notes in place. The finest keeps all. */
+/**
+ * Otherwise they get the coarsest grid that keeps this share of the notes in place. The finest
+ * keeps all.
+ */
 const leastShareKept = 0.98;
 
 /** Reads each piece once, and keeps none. Throws `usage` for settings. */
-export function chooseFormat(pieces: Iterable<Piece>, settings: Settings): { readonly format: MusicFormat; readonly summary: string } {
+export function chooseFormat(
+  pieces: Iterable<Piece>,
+  settings: Settings,
+): { readonly format: MusicFormat; readonly summary: string } {
   const context = wholeSetting(settings, 'context', 16, 4096);
   const transpositions = wholeSetting(settings, 'transpositions', 1, 25);
   const isNamed = settings['grid'] === 'auto' || settings['grid'] === 'none';
-  const asked = isNamed ? undefined : wholeSetting(settings, 'grid', 1, 96, 'auto, none, or the steps of a beat');
+  const asked = isNamed
+    ? undefined
+    : wholeSetting(settings, 'grid', 1, 96, 'auto, none, or the steps of a beat');
   const { count, fits, instruments, velocities, tempos } = survey(pieces);
   const hasGrid = fits.some(({ near }) => near >= leastShareNear * count);
-  const fitting = hasGrid ? fits.find(({ kept }) => kept >= leastShareKept * count)!.grid : undefined;
+  const fitting = hasGrid
+    ? fits.find(({ kept }) => kept >= leastShareKept * count)!.grid
+    : undefined;
   const choices: Choices = {
     context,
     transpositions,
@@ -34,18 +59,31 @@ export function chooseFormat(pieces: Iterable<Piece>, settings: Settings): { rea
   return { format, summary: summaryOf(format) };
 }
 
-function wholeSetting(settings: Settings, name: string, least: number, most: number, meaning = 'a whole number'): number {
+function wholeSetting(
+  settings: Settings,
+  name: string,
+  least: number,
+  most: number,
+  meaning = 'a whole number',
+): number {
   const value = Number(settings[name]);
   if (Number.isInteger(value) && value >= least && value <= most) return value;
-  throw new LockstepError('usage', `--set ${name}=${settings[name]}: this setting takes ${meaning} from ${least} to ${most}.`);
+  throw new LockstepError(
+    'usage',
+    `--set ${name}=${settings[name]}: this setting takes ${meaning} from ${least} to ${most}.`,
+  );
 }
 
 type Counts = Map<number, number>;
 
-/** `fits`: for each grid, the shares of the pieces' notes that are near it and that it keeps, added up over the pieces. */
+/**
+ * `fits`: for each grid, the shares of the pieces' notes that are near it and that it keeps, added
+ * up over the pieces.
+ */
 function survey(pieces: Iterable<Piece>) {
   const [velocities, tempos]: [Counts, Counts] = [new Map(), new Map()];
-  const add = (counts: Counts, value: number): unknown => counts.set(value, (counts.get(value) ?? 0) + 1);
+  const add = (counts: Counts, value: number): unknown =>
+    counts.set(value, (counts.get(value) ?? 0) + 1);
   const instruments = new Set<number>();
   const fits = grids.map((grid) => ({ grid, near: 0, kept: 0 }));
   let count = 0;
@@ -60,15 +98,28 @@ function survey(pieces: Iterable<Piece>) {
     for (const { start, instrument, velocity } of piece.notes) {
       instruments.add(instrument);
       add(velocities, velocity);
-      add(tempos, Math.min(1000, Math.max(4, Math.round(piece.tempos[changeAt(piece.tempos, start)]!.value))));
+      add(
+        tempos,
+        Math.min(1000, Math.max(4, Math.round(piece.tempos[changeAt(piece.tempos, start)]!.value))),
+      );
     }
   }
   return { count, fits, instruments, velocities, tempos };
 }
 
-/** The commonest value, and whether more than a hundredth of the notes are further from it than rounding would move them. */
-function spreadOf(counts: Counts, otherwise: number, toleranceAt: (value: number) => number): Choices['velocity'] {
-  const [usual] = [...counts].reduce((best, entry) => (entry[1] > best[1] ? entry : best), [otherwise, 0]);
+/**
+ * The commonest value, and whether more than a hundredth of the notes are further from it than
+ * rounding would move them.
+ */
+function spreadOf(
+  counts: Counts,
+  otherwise: number,
+  toleranceAt: (value: number) => number,
+): Choices['velocity'] {
+  const [usual] = [...counts].reduce(
+    (best, entry) => (entry[1] > best[1] ? entry : best),
+    [otherwise, 0],
+  );
   let [all, far] = [0, 0];
   for (const [value, count] of counts) {
     all += count;
@@ -79,12 +130,18 @@ function spreadOf(counts: Counts, otherwise: number, toleranceAt: (value: number
 
 function summaryOf(format: MusicFormat): string {
   const { hasGrid, stepsPerBeat, tokens, usual, context, transpositions } = format;
-  const time = hasGrid ? `on a grid of ${counted(stepsPerBeat, 'step')} a beat` : `as they were played, in steps of ${performedStepMs} ms`;
+  const time = hasGrid
+    ? `on a grid of ${counted(stepsPerBeat, 'step')} a beat`
+    : `as they were played, in steps of ${performedStepMs} ms`;
   const parts = [
     counted(tokens.instrument.values.length || 1, 'instrument'),
     tokens.drum.values.length > 0 ? 'drums' : 'no drums',
-    tokens.velocity.values.length > 0 ? `${tokens.velocity.values.length} levels of velocity` : 'one velocity',
-    ...(hasGrid ? [tokens.tempo.values.length > 0 ? 'changing tempos' : `${usual.tempo} beats a minute`] : []),
+    tokens.velocity.values.length > 0
+      ? `${tokens.velocity.values.length} levels of velocity`
+      : 'one velocity',
+    ...(hasGrid
+      ? [tokens.tempo.values.length > 0 ? 'changing tempos' : `${usual.tempo} beats a minute`]
+      : []),
   ];
   const windows = `windows of ${context} tokens, out of ${vocabularyOf(format)}, in ${counted(transpositions, 'key')}`;
   return `Notes are read ${time}, with ${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}. The model learns from ${windows}.`;

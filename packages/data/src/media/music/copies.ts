@@ -1,16 +1,25 @@
-/** Finds passages of generated pieces that the training data has too: the same rhythm and intervals, in any key, tempo and velocity. */
+/**
+ * Finds passages of generated pieces that the training data has too: the same rhythm and intervals,
+ * in any key, tempo and velocity.
+ */
 import { counted } from '../../common/wording.ts';
 import type { Sample } from '../medium.ts';
 import type { MusicFormat } from './format.ts';
 import { isPitched } from './piece.ts';
 import { pieceOfTokens } from './tokens.ts';
 
-/** The fewest notes that count as a copy: about two bars of a chorale. Shorter passages, such as cadences, are common property. */
+/**
+ * The fewest notes that count as a copy: about two bars of a chorale. Shorter passages, such as
+ * cadences, are common property.
+ */
 export const passageNotes = 32;
 /** So are scales, repeated chords and other figures with fewer different moves than this. */
 const fewestMoves = 8;
 
-/** A character for each move from one note to the next: its wait and its interval. Drums are left out, since all songs share their patterns. */
+/**
+ * A character for each move from one note to the next: its wait and its interval. Drums are left
+ * out, since all songs share their patterns.
+ */
 function movesOf(sample: Sample, format: MusicFormat): string {
   const notes = pieceOfTokens(sample, format).notes.filter(isPitched);
   const moves = notes.slice(1).map(({ start, pitch }, index) => {
@@ -21,16 +30,27 @@ function movesOf(sample: Sample, format: MusicFormat): string {
 }
 
 function* passagesOf(moves: string): Generator<readonly [start: number, passage: string]> {
-  for (let start = 0; start + passageNotes - 1 <= moves.length; start += 1) yield [start, moves.slice(start, start + passageNotes - 1)];
+  for (let start = 0; start + passageNotes - 1 <= moves.length; start += 1)
+    yield [start, moves.slice(start, start + passageNotes - 1)];
 }
 
-/** For each sample, the lengths of its copied stretches, in notes. Memory grows with the samples alone. */
-export function copiedNotes(samples: readonly Sample[], training: Iterable<Sample>, format: MusicFormat): number[][] {
+/**
+ * For each sample, the lengths of its copied stretches, in notes. Memory grows with the samples
+ * alone.
+ */
+export function copiedNotes(
+  samples: readonly Sample[],
+  training: Iterable<Sample>,
+  format: MusicFormat,
+): number[][] {
   const generated = samples.map((sample) =>
-    [...passagesOf(movesOf(sample, format))].filter(([, passage]) => new Set(passage).size >= fewestMoves),
+    [...passagesOf(movesOf(sample, format))].filter(
+      ([, passage]) => new Set(passage).size >= fewestMoves,
+    ),
   );
   const unseen = new Set(generated.flat().map(([, passage]) => passage));
-  for (const sample of training) for (const [, passage] of passagesOf(movesOf(sample, format))) unseen.delete(passage);
+  for (const sample of training)
+    for (const [, passage] of passagesOf(movesOf(sample, format))) unseen.delete(passage);
   return generated.map((passages) => {
     const stretches: number[] = [];
     let end = 0;
@@ -43,8 +63,14 @@ export function copiedNotes(samples: readonly Sample[], training: Iterable<Sampl
   });
 }
 
-export function warnOfCopies(samples: readonly Sample[], training: Iterable<Sample>, format: MusicFormat): string | undefined {
-  const longest = copiedNotes(samples, training, format).map((stretches) => Math.max(0, ...stretches));
+export function warnOfCopies(
+  samples: readonly Sample[],
+  training: Iterable<Sample>,
+  format: MusicFormat,
+): string | undefined {
+  const longest = copiedNotes(samples, training, format).map((stretches) =>
+    Math.max(0, ...stretches),
+  );
   const [count, most] = [longest.filter((notes) => notes > 0).length, Math.max(0, ...longest)];
   if (count === 0) return undefined;
   const which = `${count} of ${counted(samples.length, 'piece')} ${count === 1 ? 'has' : 'have'} passages of the training data, perhaps in another key`;

@@ -5,12 +5,25 @@ import { usualBpm } from './piece.ts';
 /** Tokens without a value. `end` also fills a window behind a short piece. */
 export const marks = { end: 0, start: 1, bar: 2 } as const;
 
-/** `pitch` and `drum` play a note, and `wait` moves time on. Each of the others holds for all notes until the next of its kind. */
-export const tokenKinds = ['wait', 'pitch', 'drum', 'length', 'velocity', 'instrument', 'tempo'] as const;
+/**
+ * `pitch` and `drum` play a note, and `wait` moves time on. Each of the others holds for all notes
+ * until the next of its kind.
+ */
+export const tokenKinds = [
+  'wait',
+  'pitch',
+  'drum',
+  'length',
+  'velocity',
+  'instrument',
+  'tempo',
+] as const;
 export type TokenKind = (typeof tokenKinds)[number];
 export type Attribute = Exclude<TokenKind, 'wait' | 'pitch' | 'drum'>;
 
-/** The tokens from `first` on stand for these values, which rise. Waits and lengths are in steps. */
+/**
+ * The tokens from `first` on stand for these values, which rise. Waits and lengths are in steps.
+ */
 export interface TokenRange {
   readonly first: number;
   readonly values: readonly number[];
@@ -22,7 +35,10 @@ export interface MusicFormat extends MediumFormat {
   readonly context: number;
   /** In how many keys each piece is trained. */
   readonly transpositions: number;
-  /** Whether time is counted in the beats and bars of the files. If not, a step is `performedStepMs`, at `usualBpm`. */
+  /**
+   * Whether time is counted in the beats and bars of the files. If not, a step is
+   * `performedStepMs`, at `usualBpm`.
+   */
   readonly hasGrid: boolean;
   readonly stepsPerBeat: number;
   /** A kind has no values if the data does not vary in it. */
@@ -47,21 +63,39 @@ export interface Choices extends Pick<MusicFormat, 'context' | 'transpositions'>
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index);
 
-/** The marks of a metronome, from 30 to 464 beats a minute. No tempo between them is 3 % from the nearest. */
+/**
+ * The marks of a metronome, from 30 to 464 beats a minute. No tempo between them is 3 % from the
+ * nearest.
+ */
 export const tempoMarks = [0.5, 1, 2, 4].flatMap((factor) =>
-  [60, 63, 66, 69, 72, 76, 80, 84, 88, 92, 96, 100, 104, 108, 112, 116].map((mark) => factor * mark),
+  [60, 63, 66, 69, 72, 76, 80, 84, 88, 92, 96, 100, 104, 108, 112, 116].map(
+    (mark) => factor * mark,
+  ),
 );
 
-/** The lengths of notes: every step up to 16, and then ever larger parts of a beat, so that no length is rounded by more than a 16th of it. */
+/**
+ * The lengths of notes: every step up to 16, and then ever larger parts of a beat, so that no
+ * length is rounded by more than a 16th of it.
+ */
 function lengthsFor(stepsPerBeat: number): number[] {
-  const units = upTo(2 * stepsPerBeat + 1).filter((unit) => stepsPerBeat % unit === 0 || unit === 2 * stepsPerBeat);
+  const units = upTo(2 * stepsPerBeat + 1).filter(
+    (unit) => stepsPerBeat % unit === 0 || unit === 2 * stepsPerBeat,
+  );
   const lengths = [1];
   for (let last = 1; last < longestNoteBeats * stepsPerBeat; lengths.push(last))
     last += units.findLast((unit) => 8 * unit <= last && last % unit === 0) ?? 1;
   return lengths;
 }
 
-export function formatOf({ context, transpositions, grid, hasDrums, instruments, velocity, tempo }: Choices): MusicFormat {
+export function formatOf({
+  context,
+  transpositions,
+  grid,
+  hasDrums,
+  instruments,
+  velocity,
+  tempo,
+}: Choices): MusicFormat {
   const hasGrid = grid !== undefined;
   const stepsPerBeat = grid ?? 60_000 / usualBpm / performedStepMs;
   // Players shade their notes more finely than scores do.
@@ -71,12 +105,17 @@ export function formatOf({ context, transpositions, grid, hasDrums, instruments,
     pitch: upTo(128),
     drum: hasDrums ? upTo(128) : [],
     length: lengthsFor(stepsPerBeat),
-    velocity: velocity.varies ? upTo(128 / velocityStep).map((level) => (level + 0.5) * velocityStep) : [],
+    velocity: velocity.varies
+      ? upTo(128 / velocityStep).map((level) => (level + 0.5) * velocityStep)
+      : [],
     instrument: instruments.length > 1 ? instruments : [],
     tempo: hasGrid && tempo.varies ? tempoMarks : [],
   };
   let next = Object.keys(marks).length;
-  const ranges = tokenKinds.map((kind) => [kind, { first: (next += values[kind].length) - values[kind].length, values: values[kind] }]);
+  const ranges = tokenKinds.map((kind) => [
+    kind,
+    { first: (next += values[kind].length) - values[kind].length, values: values[kind] },
+  ]);
   return {
     kind: 'music',
     context,
@@ -84,15 +123,23 @@ export function formatOf({ context, transpositions, grid, hasDrums, instruments,
     hasGrid,
     stepsPerBeat,
     tokens: Object.fromEntries(ranges) as MusicFormat['tokens'],
-    usual: { length: 1, velocity: velocity.usual, instrument: instruments[0] ?? 0, tempo: hasGrid ? tempo.usual : usualBpm },
+    usual: {
+      length: 1,
+      velocity: velocity.usual,
+      instrument: instruments[0] ?? 0,
+      tempo: hasGrid ? tempo.usual : usualBpm,
+    },
   };
 }
 
 export const vocabularyOf = ({ tokens }: MusicFormat): number =>
   tokenKinds.reduce((sum, kind) => sum + tokens[kind].values.length, Object.keys(marks).length);
 
-export const isOf = ({ first, values }: TokenRange, token: number): boolean => token >= first && token < first + values.length;
+export const isOf = ({ first, values }: TokenRange, token: number): boolean =>
+  token >= first && token < first + values.length;
 
 /** The value that is nearest to a number; the lower of two. */
 export const nearest = (values: readonly number[], wanted: number): number =>
-  values.reduce((best, value) => (Math.abs(value - wanted) < Math.abs(best - wanted) ? value : best));
+  values.reduce((best, value) =>
+    Math.abs(value - wanted) < Math.abs(best - wanted) ? value : best,
+  );

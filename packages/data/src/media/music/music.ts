@@ -16,7 +16,12 @@ export const music: Medium<MusicFormat> = {
   usualRecipe: 'music',
   settings: { context: 256, grid: 'auto', transpositions: 12 },
   reads: (name) => /\.(midi?|kar|rmi|smf)$/i.test(name),
-  fieldOf: (format) => ({ name: 'notes', shape: [format.context + 1], dtype: 'int32', vocabulary: vocabularyOf(format) }),
+  fieldOf: (format) => ({
+    name: 'notes',
+    shape: [format.context + 1],
+    dtype: 'int32',
+    vocabulary: vocabularyOf(format),
+  }),
   tokensOf: (format) => ({
     prompt: [marks.start],
     end: marks.end,
@@ -27,11 +32,16 @@ export const music: Medium<MusicFormat> = {
     topK: vocabularyOf(format),
     topP: 0.98,
   }),
-  encode: async (sample, format) => ({ ending: 'mid', bytes: writeMidi(pieceOfTokens(sample, format), format.stepsPerBeat) }),
+  encode: async (sample, format) => ({
+    ending: 'mid',
+    bytes: writeMidi(pieceOfTokens(sample, format), format.stepsPerBeat),
+  }),
   draw: (sample, format) => pianoRoll(pieceOfTokens(sample, format)),
   previewEnding: 'wav',
   async preview(samples, format) {
-    const sounds = samples.map((sample) => synthesize(pieceOfTokens(sample, format), previewSeconds / samples.length));
+    const sounds = samples.map((sample) =>
+      synthesize(pieceOfTokens(sample, format), previewSeconds / samples.length),
+    );
     const pause = pauseSeconds * sampleRate;
     const all = new Float32Array(sounds.reduce((sum, { length }) => sum + length + pause, 0));
     let start = 0;

@@ -1,4 +1,7 @@
-/** Draws a piece as a piano roll: time runs to the right, pitch upwards, each family of instruments has a colour, and drums lie below. */
+/**
+ * Draws a piece as a piano roll: time runs to the right, pitch upwards, each family of instruments
+ * has a colour, and drums lie below.
+ */
 import type { Drawing } from '../medium.ts';
 import { endOf, isPitched, type Piece } from './piece.ts';
 
@@ -24,19 +27,35 @@ const familyColours: readonly Colour[] = [
 
 export function pianoRoll({ notes }: Piece): Drawing {
   const levels = new Uint8Array(height * width * 3);
-  const paint = (top: number, rows: number, left: number, right: number, colour: readonly number[]): void => {
+  const paint = (
+    top: number,
+    rows: number,
+    left: number,
+    right: number,
+    colour: readonly number[],
+  ): void => {
     for (let y = top; y < top + rows; y += 1)
-      for (let x = left; x < Math.min(right, width); x += 1) levels.set(colour, 3 * (y * width + x));
+      for (let x = left; x < Math.min(right, width); x += 1)
+        levels.set(colour, 3 * (y * width + x));
   };
-  const topOf = (pitch: number): number => rowHeight * (highest - Math.min(highest, Math.max(lowest, pitch)));
+  const topOf = (pitch: number): number =>
+    rowHeight * (highest - Math.min(highest, Math.max(lowest, pitch)));
   paint(0, height, 0, width, ground);
-  for (let pitch = 24; pitch <= highest; pitch += 12) paint(topOf(pitch) + 1, 1, 0, width, octaveLine);
+  for (let pitch = 24; pitch <= highest; pitch += 12)
+    paint(topOf(pitch) + 1, 1, 0, width, octaveLine);
   const beatWidth = width / Math.max(fewestBeats, endOf(notes));
   for (const note of notes) {
-    const [left, right] = [Math.floor(note.start * beatWidth), Math.floor((note.start + note.length) * beatWidth)];
+    const [left, right] = [
+      Math.floor(note.start * beatWidth),
+      Math.floor((note.start + note.length) * beatWidth),
+    ];
     // General MIDI's drums begin at 35, with the bass drums.
-    const top = isPitched(note) ? topOf(note.pitch) : height - rowHeight * (1 + ((note.pitch + drumRows - 3) % drumRows));
-    const colour = isPitched(note) ? familyColours[(note.instrument >> 3) % familyColours.length]! : drumColour;
+    const top = isPitched(note)
+      ? topOf(note.pitch)
+      : height - rowHeight * (1 + ((note.pitch + drumRows - 3) % drumRows));
+    const colour = isPitched(note)
+      ? familyColours[(note.instrument >> 3) % familyColours.length]!
+      : drumColour;
     const shaded = colour.map((level) => level * (0.5 + note.velocity / 254));
     // The gap of a pixel shows where a note is struck again.
     paint(top, rowHeight, left, Math.max(left + 1, right - 1), shaded);

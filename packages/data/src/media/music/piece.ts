@@ -1,6 +1,9 @@
 /** A piece of music as notes in time: what is read from a MIDI file, and what is written to one. */
 
-/** The `instrument` of drums, beside General MIDI's programs 0 to 127. The `pitch` of such a note is the kind of drum. */
+/**
+ * The `instrument` of drums, beside General MIDI's programs 0 to 127. The `pitch` of such a note is
+ * the kind of drum.
+ */
 export const drums = 128;
 /** The tempo of a MIDI file that states none, and of music that is timed in seconds. */
 export const usualBpm = 120;
@@ -30,7 +33,8 @@ export interface Piece {
 }
 
 export const isPitched = ({ instrument }: Note): boolean => instrument !== drums;
-export const endOf = (notes: readonly Note[]): number => notes.reduce((end, { start, length }) => Math.max(end, start + length), 0);
+export const endOf = (notes: readonly Note[]): number =>
+  notes.reduce((end, { start, length }) => Math.max(end, start + length), 0);
 
 /** The index of the change that holds at a beat. */
 export function changeAt(changes: readonly Change[], beat: number): number {
@@ -43,14 +47,23 @@ export function changeAt(changes: readonly Change[], beat: number): number {
   return low;
 }
 
-/** Returns a piece that sounds the same at the constant tempo `usualBpm`, so that its beats are half seconds. */
+/**
+ * Returns a piece that sounds the same at the constant tempo `usualBpm`, so that its beats are half
+ * seconds.
+ */
 export function atUsualTempo({ notes, tempos }: Piece): Piece {
   const starts = [0];
-  const since = (index: number, beat: number): number => starts[index]! + ((beat - tempos[index]!.start) * usualBpm) / tempos[index]!.value;
-  for (let index = 1; index < tempos.length; index += 1) starts.push(since(index - 1, tempos[index]!.start));
+  const since = (index: number, beat: number): number =>
+    starts[index]! + ((beat - tempos[index]!.start) * usualBpm) / tempos[index]!.value;
+  for (let index = 1; index < tempos.length; index += 1)
+    starts.push(since(index - 1, tempos[index]!.start));
   const moved = (beat: number): number => since(changeAt(tempos, beat), beat);
   return {
-    notes: notes.map((note) => ({ ...note, start: moved(note.start), length: moved(note.start + note.length) - moved(note.start) })),
+    notes: notes.map((note) => ({
+      ...note,
+      start: moved(note.start),
+      length: moved(note.start + note.length) - moved(note.start),
+    })),
     tempos: [{ start: 0, value: usualBpm }],
     meters: [{ start: 0, value: 4 }],
   };

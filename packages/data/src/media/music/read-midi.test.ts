@@ -1,4 +1,7 @@
-/** `test/fixtures/music/make.py` wrote the fixtures, with mido. The other files are written byte by byte. */
+/**
+ * `test/fixtures/music/make.py` wrote the fixtures, with mido. The other files are written byte by
+ * byte.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -9,7 +12,8 @@ import { readMidi } from './read-midi.ts';
 import { formatWith, note } from './testing.ts';
 import { tokensOfPiece } from './tokens.ts';
 
-const fixture = (name: string): Buffer => readFileSync(new URL(`../../../../../test/fixtures/music/${name}`, import.meta.url));
+const fixture = (name: string): Buffer =>
+  readFileSync(new URL(`../../../../../test/fixtures/music/${name}`, import.meta.url));
 const band = fixture('band.mid');
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
 
@@ -29,7 +33,8 @@ function read(file: Buffer): Piece & { readonly remarks: string[] } {
   return { ...readMidi(file, (predicate) => void remarks.push(predicate)), remarks };
 }
 
-const spans = (file: Buffer): number[][] => read(file).notes.map(({ start, length }) => [start, start + length]);
+const spans = (file: Buffer): number[][] =>
+  read(file).notes.map(({ start, length }) => [start, start + length]);
 
 test('both formats give the notes, instruments, drums, pedal, tempos and meter that mido wrote', () => {
   for (const file of [band, fixture('band-format0.kar')]) {
@@ -60,9 +65,17 @@ test('wrappers, unknown chunks, padding and wrong lengths of tracks change nothi
     return file;
   };
   const files = {
-    riff: Buffer.concat([Buffer.from('RIFF\0\0\0\0RMIDdata\0\0\0\0'), band, Buffer.from('LIST\x04\0\0\0INFO')]),
+    riff: Buffer.concat([
+      Buffer.from('RIFF\0\0\0\0RMIDdata\0\0\0\0'),
+      band,
+      Buffer.from('LIST\x04\0\0\0INFO'),
+    ]),
     macBinary: Buffer.concat([Buffer.alloc(128), band]),
-    unknownChunk: Buffer.concat([band.subarray(0, 14), chunk('XFIH', hex('010203')), band.subarray(14)]),
+    unknownChunk: Buffer.concat([
+      band.subarray(0, 14),
+      chunk('XFIH', hex('010203')),
+      band.subarray(14),
+    ]),
     padded: Buffer.concat([band, Buffer.alloc(50, 0x1a)]),
     shorter: withLength(-3),
     longer: withLength(9),
@@ -80,21 +93,32 @@ test('SMPTE time is seconds, whatever the tempo says', () => {
 test('notes end as on a synthesizer', () => {
   const cases: Record<string, [Buffer, string]> = {
     'struck again before its release': [fileOf(['00903c50 10903c50 00803c00 10803c00']), '0,1 1,2'],
-    'two tracks in unison on one channel': [fileOf(['00903c50 20803c00', '00903c50 10803c00']), '0,2 0,1'],
+    'two tracks in unison on one channel': [
+      fileOf(['00903c50 20803c00', '00903c50 10803c00']),
+      '0,2 0,1',
+    ],
     'released by another track': [fileOf(['00903c50', '10803c00']), '0,1'],
     'all notes off': [fileOf(['00903c50 003e50 10b07b00 10b07b00']), '0,1 0,1'],
     'the pedal of another track': [fileOf(['00b0407f 30b04000', '00903c50 10803c00']), '0,3'],
-    'the pedal of another port': [fileOf(['00ff210101 00b0407f 30b04000', '00903c50 10803c00']), '0,1'],
-    'patterns of format 2': [fileOf(['00903c50 10803c00', '00903e50 10803e00'], { layout: '0002' }), '0,1 1,2'],
+    'the pedal of another port': [
+      fileOf(['00ff210101 00b0407f 30b04000', '00903c50 10803c00']),
+      '0,1',
+    ],
+    'patterns of format 2': [
+      fileOf(['00903c50 10803c00', '00903e50 10803e00'], { layout: '0002' }),
+      '0,1 1,2',
+    ],
   };
-  for (const [name, [file, wanted]] of Object.entries(cases)) assert.equal(spans(file).join(' '), wanted, name);
+  for (const [name, [file, wanted]] of Object.entries(cases))
+    assert.equal(spans(file).join(' '), wanted, name);
   const hanging = fileOf(['00903c50 10903e50 10803e00']);
   assert.equal(spans(hanging).join(' '), '0,2 1,2');
   assert.match(read(hanging).remarks.join(), /never end/);
 });
 
 test('drums on other channels are known by the messages of GS, XG and General MIDI 2', () => {
-  const instrumentAfter = (messages: string): number => read(fileOf([`${messages} 009a2650 108a2600`])).notes[0]!.instrument;
+  const instrumentAfter = (messages: string): number =>
+    read(fileOf([`${messages} 009a2650 108a2600`])).notes[0]!.instrument;
   assert.equal(instrumentAfter('00f00a 41104212 401a15 02 0f f7 00ba0000'), drums);
   assert.equal(instrumentAfter('00f008 43104c00007e00f7 00ba007f'), drums);
   assert.equal(instrumentAfter('00ba0078'), drums);
@@ -113,7 +137,10 @@ test('a file that is cut off anywhere is refused, or read as far as it goes with
       assert.ok(notes.every(({ start, pitch }) => whole.has(`${start} ${pitch}`)));
       usable += 1;
     } catch (error) {
-      assert.ok(error instanceof UnusableSource && usable === 0, `${length} bytes: ${String(error)}`);
+      assert.ok(
+        error instanceof UnusableSource && usable === 0,
+        `${length} bytes: ${String(error)}`,
+      );
     }
   }
   assert.ok(usable > band.length / 2);
@@ -125,15 +152,25 @@ test('what cannot be used is named', () => {
     [Buffer.from('<html>Not found</html>'), /no MIDI file/],
     [fileOf(['00ff5103 0f4240']), /no notes/],
     [fileOf(['00903c50'], { division: '0000' }), /no unit of time/],
-    [Buffer.concat([band, ...Array<Buffer>(2000).fill(chunk('MTrk', hex('00ff2f00')))]), /more than 1024 tracks/],
+    [
+      Buffer.concat([band, ...Array<Buffer>(2000).fill(chunk('MTrk', hex('00ff2f00')))]),
+      /more than 1024 tracks/,
+    ],
     [fileOf(['00903c50', '0090bc50']), /track 2 is damaged/],
   ];
   for (const [file, message] of cases) assert.throws(() => read(file), { message });
 });
 
 test('a file with wrong bytes is refused, or gives a bounded number of whole tokens', () => {
-  const format = formatWith({ hasDrums: true, instruments: [0, 33], tempo: { usual: 120, varies: true } });
-  const changes = fc.array(fc.tuple(fc.nat(band.length - 1), fc.nat(255)), { minLength: 1, maxLength: 3 });
+  const format = formatWith({
+    hasDrums: true,
+    instruments: [0, 33],
+    tempo: { usual: 120, varies: true },
+  });
+  const changes = fc.array(fc.tuple(fc.nat(band.length - 1), fc.nat(255)), {
+    minLength: 1,
+    maxLength: 3,
+  });
   const property = fc.property(changes, (changed) => {
     const file = Buffer.from(band);
     for (const [at, byte] of changed) file[at] = byte;

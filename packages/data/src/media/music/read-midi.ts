@@ -20,13 +20,34 @@ interface Channel {
   sounding: Sounding[];
 }
 
-const controllers = { bank: 0, volume: 7, pan: 10, expression: 11, modulation: 1, pedal: 64, soundOff: 120, reset: 121, notesOff: 123 };
-const audibleControllers = new Set([controllers.volume, controllers.pan, controllers.expression, controllers.modulation]);
+const controllers = {
+  bank: 0,
+  volume: 7,
+  pan: 10,
+  expression: 11,
+  modulation: 1,
+  pedal: 64,
+  soundOff: 120,
+  reset: 121,
+  notesOff: 123,
+};
+const audibleControllers = new Set([
+  controllers.volume,
+  controllers.pan,
+  controllers.expression,
+  controllers.modulation,
+]);
 const drumChannel = 9;
-/** No synthesizer plays more notes at once on a channel: it ends the oldest. This also bounds the time that a file takes. */
+/**
+ * No synthesizer plays more notes at once on a channel: it ends the oldest. This also bounds the
+ * time that a file takes.
+ */
 const mostVoices = 128;
 
-/** The sustain pedal becomes longer notes. `remark` hears, once each, of what is left out. Throws `UnusableSource`. */
+/**
+ * The sustain pedal becomes longer notes. `remark` hears, once each, of what is left out. Throws
+ * `UnusableSource`.
+ */
 export function readMidi(file: Buffer, remark: Remark): Piece {
   const remarks = new Set<string>();
   const noteOnce: Remark = (predicate) => void remarks.add(predicate);
@@ -40,18 +61,28 @@ export function readMidi(file: Buffer, remark: Remark): Piece {
     if (event.type === 'lyrics') noteOnce('have lyrics, which are left out');
   }
   for (const predicate of remarks) remark(predicate);
-  return { notes, tempos: changesOf(events, usualBpm, bpmOf), meters: changesOf(events, 4, beatsPerBarOf) };
+  return {
+    notes,
+    tempos: changesOf(events, usualBpm, bpmOf),
+    meters: changesOf(events, 4, beatsPerBarOf),
+  };
 }
 
 const bpmOf = (event: MidiEvent): number | undefined =>
-  event.type === 'setTempo' && event.microsecondsPerBeat > 0 ? 60e6 / event.microsecondsPerBeat : undefined;
+  event.type === 'setTempo' && event.microsecondsPerBeat > 0
+    ? 60e6 / event.microsecondsPerBeat
+    : undefined;
 
 function beatsPerBarOf(event: MidiEvent): number | undefined {
   const beats = event.type === 'timeSignature' ? (4 * event.numerator) / event.denominator : 0;
   return beats >= 0.25 && beats <= 32 ? beats : undefined;
 }
 
-function changesOf(events: readonly TimedEvent[], first: number, valueOf: (event: MidiEvent) => number | undefined): Change[] {
+function changesOf(
+  events: readonly TimedEvent[],
+  first: number,
+  valueOf: (event: MidiEvent) => number | undefined,
+): Change[] {
   const values = new Map([[0, first]]);
   for (const { beat, event } of events) {
     const value = valueOf(event);
@@ -65,40 +96,69 @@ function play(events: readonly TimedEvent[], remark: Remark): Note[] {
   const channels = new Map<number, Channel>();
   const channelAt = (port: number, number: number): Channel => {
     const key = 16 * port + number;
-    if (!channels.has(key)) channels.set(key, { program: 0, bank: 0, isDrums: number === drumChannel, isPedalDown: false, sounding: [] });
+    if (!channels.has(key))
+      channels.set(key, {
+        program: 0,
+        bank: 0,
+        isDrums: number === drumChannel,
+        isPedalDown: false,
+        sounding: [],
+      });
     return channels.get(key)!;
   };
-  // General MIDI 2 has its drums in bank 120. Yamaha's XG has them in 126 and 127, where others have melodic instruments.
-  const drumBanks = events.some(({ event }) => /^431.4c00007e00/.test(sysExOf(event))) ? [120, 126, 127] : [120];
+  // General MIDI 2 has its drums in bank 120. Yamaha's XG has them in 126 and 127, where others
+  // have melodic instruments.
+  const drumBanks = events.some(({ event }) => /^431.4c00007e00/.test(sysExOf(event)))
+    ? [120, 126, 127]
+    : [120];
   for (const { beat, track, port, event } of events) {
-    // Roland's GS makes a part play drums. Its part 0 is channel 10, and the others follow in order.
+    // Roland's GS makes a part play drums. Its part 0 is channel 10, and the others follow in
+    // order.
     const [, part, map] = /^41..4212401(.)150(.)/.exec(sysExOf(event)) ?? [];
     if (part !== undefined) channelAt(port, '1234567890abcdef'.indexOf(part)).isDrums = map !== '0';
     if (!('channel' in event)) continue;
     const channel = channelAt(port, event.channel);
     if (event.type === 'noteOn') {
       const { noteNumber: pitch, velocity } = event;
-      const instrument = channel.isDrums || drumBanks.includes(channel.bank) ? drums : channel.program;
-      stop(channel, beat, (note, index) => (note.isReleased && note.pitch === pitch) || index === channel.sounding.length - mostVoices);
+      const instrument =
+        channel.isDrums || drumBanks.includes(channel.bank) ? drums : channel.program;
+      stop(
+        channel,
+        beat,
+        (note, index) =>
+          (note.isReleased && note.pitch === pitch) ||
+          index === channel.sounding.length - mostVoices,
+      );
       notes.push({ start: beat, length: 0, pitch, velocity, instrument, track, isReleased: false });
       if (instrument !== drums) channel.sounding.push(notes.at(-1)!);
-    } else if (event.type === 'noteOff') release(channel, beat, keysLifted(channel, event.noteNumber, track, beat));
+    } else if (event.type === 'noteOff')
+      release(channel, beat, keysLifted(channel, event.noteNumber, track, beat));
     else if (event.type === 'programChange') channel.program = event.programNumber;
-    else if (event.type === 'controller' && event.controllerType === controllers.bank) channel.bank = event.value;
+    else if (event.type === 'controller' && event.controllerType === controllers.bank)
+      channel.bank = event.value;
     else if (event.type === 'controller') control(channel, beat, event.controllerType, event.value);
   }
   for (const channel of channels.values()) {
-    if (channel.sounding.some(({ isReleased }) => !isReleased)) remark('have notes that never end, which last to the end of the piece');
+    if (channel.sounding.some(({ isReleased }) => !isReleased))
+      remark('have notes that never end, which last to the end of the piece');
     stop(channel, events.at(-1)!.beat, () => true);
   }
-  return notes.map(({ start, length, pitch, velocity, instrument }) => ({ start, length, pitch, velocity, instrument }));
+  return notes.map(({ start, length, pitch, velocity, instrument }) => ({
+    start,
+    length,
+    pitch,
+    velocity,
+    instrument,
+  }));
 }
 
-const sysExOf = (event: MidiEvent): string => (event.type === 'sysEx' ? Buffer.from(event.data as Uint8Array).toString('hex', 0, 16) : '');
+const sysExOf = (event: MidiEvent): string =>
+  event.type === 'sysEx' ? Buffer.from(event.data as Uint8Array).toString('hex', 0, 16) : '';
 
 /**
- * The notes that a note-off ends. Two tracks may play one pitch on one channel, so it ends those of its own track if there are any. A note that
- * begins at this very moment goes on if an earlier one can end: many files strike a key again before they release it.
+ * The notes that a note-off ends. Two tracks may play one pitch on one channel, so it ends those of
+ * its own track if there are any. A note that begins at this very moment goes on if an earlier one
+ * can end: many files strike a key again before they release it.
  */
 function keysLifted({ sounding }: Channel, pitch: number, track: number, beat: number): Sounding[] {
   const preferring = (notes: Sounding[], isPreferred: (note: Sounding) => boolean): Sounding[] =>
@@ -121,7 +181,11 @@ function release(channel: Channel, beat: number, notes: readonly Sounding[]): vo
   if (!channel.isPedalDown) stop(channel, beat, ({ isReleased }) => isReleased);
 }
 
-function stop(channel: Channel, beat: number, ends: (note: Sounding, index: number) => boolean): void {
+function stop(
+  channel: Channel,
+  beat: number,
+  ends: (note: Sounding, index: number) => boolean,
+): void {
   channel.sounding = channel.sounding.filter((note, index) => {
     if (!ends(note, index)) return true;
     note.length = beat - note.start;

@@ -26,7 +26,8 @@ function pieceAt(path: string, remark: Remark): Piece {
 
 function tokensAt(path: string, format: MusicFormat, remark: Remark): number[] {
   const tokens = tokensOfPiece(pieceAt(path, remark), format, remark);
-  if (tokens.some((token) => isOf(format.tokens.pitch, token) || isOf(format.tokens.drum, token))) return tokens;
+  if (tokens.some((token) => isOf(format.tokens.pitch, token) || isOf(format.tokens.drum, token)))
+    return tokens;
   throw new UnusableSource('it has only drums, which this model has no tokens for');
 }
 
@@ -52,7 +53,11 @@ export const musicReader: MediumReader<MusicFormat> = {
   recordBytes,
   toField,
   async startFrom({ from, mask }, format, remark) {
-    if (mask !== undefined) throw new LockstepError('usage', 'A piece of music is continued at its end: give --from without --mask.');
+    if (mask !== undefined)
+      throw new LockstepError(
+        'usage',
+        'A piece of music is continued at its end: give --from without --mask.',
+      );
     return { sample: tokensAt(from, format, remark).slice(0, -1) };
   },
   measure,

@@ -10,17 +10,29 @@ import { writeMidi } from './write-midi.ts';
 
 const instruments = [0, 24, 33];
 const rich = (grid: number | undefined): MusicFormat =>
-  formatWith({ grid, hasDrums: true, instruments, velocity: { usual: 80, varies: true }, tempo: { usual: 120, varies: true } });
-const throughFile = (piece: Piece, stepsPerBeat: number): Piece => readMidi(Buffer.from(writeMidi(piece, stepsPerBeat)), () => {});
+  formatWith({
+    grid,
+    hasDrums: true,
+    instruments,
+    velocity: { usual: 80, varies: true },
+    tempo: { usual: 120, varies: true },
+  });
+const throughFile = (piece: Piece, stepsPerBeat: number): Piece =>
+  readMidi(Buffer.from(writeMidi(piece, stepsPerBeat)), () => {});
 
 /** What a file with this piece becomes, as tokens, and then as a file again. */
 function learned(piece: Piece, format: MusicFormat): Piece & { readonly remarks: string[] } {
   const remarks: string[] = [];
-  const tokens = tokensOfPiece(throughFile(piece, 480), format, (predicate) => void remarks.push(predicate));
+  const tokens = tokensOfPiece(
+    throughFile(piece, 480),
+    format,
+    (predicate) => void remarks.push(predicate),
+  );
   return { ...throughFile(pieceOfTokens(tokens, format), format.stepsPerBeat), remarks };
 }
 
-const ticks = (least: number, most: number) => fc.integer({ min: least, max: most }).map((tick) => tick / 480);
+const ticks = (least: number, most: number) =>
+  fc.integer({ min: least, max: most }).map((tick) => tick / 480);
 const anyNote = fc.record({
   start: ticks(0, 12 * 480),
   length: ticks(1, 7 * 480),
@@ -46,11 +58,20 @@ test('file, tokens, file: each note stays within half a step, a 16th of its leng
       const halfStep = 0.5 / format.stepsPerBeat + 1e-4;
       assert.equal(found.notes.length, notes.length);
       for (const wanted of (format.hasGrid ? piece : atUsualTempo(piece)).notes) {
-        const { start, length, velocity } = found.notes.find((each) => nameOf(each) === nameOf(wanted))!;
-        assert.ok(Math.abs(start - wanted.start) <= halfStep && Math.abs(velocity - wanted.velocity) <= 8);
-        if (isPitched(wanted)) assert.ok(Math.abs(length - wanted.length) <= 2 * halfStep + (wanted.length + 2 * halfStep) / 16);
+        const { start, length, velocity } = found.notes.find(
+          (each) => nameOf(each) === nameOf(wanted),
+        )!;
+        assert.ok(
+          Math.abs(start - wanted.start) <= halfStep && Math.abs(velocity - wanted.velocity) <= 8,
+        );
+        if (isPitched(wanted))
+          assert.ok(
+            Math.abs(length - wanted.length) <= 2 * halfStep + (wanted.length + 2 * halfStep) / 16,
+          );
         const tempo = found.tempos.findLast((change) => change.start <= start)!.value;
-        assert.ok(Math.abs(tempo / (!format.hasGrid ? 120 : start < 6 ? first : second) - 1) <= 0.03);
+        assert.ok(
+          Math.abs(tempo / (!format.hasGrid ? 120 : start < 6 ? first : second) - 1) <= 0.03,
+        );
       }
     },
   );
@@ -58,9 +79,14 @@ test('file, tokens, file: each note stays within half a step, a 16th of its leng
 });
 
 test('any tokens are written as a file that has their notes, also unisons and more instruments than channels', () => {
-  const format = formatWith({ hasDrums: true, instruments: Array.from({ length: 128 }, (_, program) => program) });
+  const format = formatWith({
+    hasDrums: true,
+    instruments: Array.from({ length: 128 }, (_, program) => program),
+  });
   const listed = ({ notes }: Piece): string[] =>
-    notes.map((each) => `${nameOf(each)} ${each.start} ${isPitched(each) && each.length}`).toSorted();
+    notes
+      .map((each) => `${nameOf(each)} ${each.start} ${isPitched(each) && each.length}`)
+      .toSorted();
   const { pitch, wait } = format.tokens;
   const token = fc.oneof(
     fc.integer({ min: 1, max: vocabularyOf(format) - 1 }),
@@ -74,10 +100,18 @@ test('any tokens are written as a file that has their notes, also unisons and mo
 });
 
 test('triplets, upbeats and changes of meter are kept, and empty bars at the start are not', () => {
-  const notes = [note(11, 1, 67), note(12, 1 / 3, 60), note(12 + 1 / 3, 2 / 3, 62), note(15.5, 4, 64), note(19, 1, 65)];
+  const notes = [
+    note(11, 1, 67),
+    note(12, 1 / 3, 60),
+    note(12 + 1 / 3, 2 / 3, 62),
+    note(15.5, 4, 64),
+    note(19, 1, 65),
+  ];
   const found = learned({ ...pieceOf(notes), meters: [{ start: 0, value: 4 }, { start: 12, value: 3.5 }] }, formatWith({ grid: 12 })); // prettier-ignore
   const inSteps = (all: readonly Note[], from: number): number[] =>
-    all.flatMap(({ start, length }) => [start - from, length]).map((beats) => Math.round(1200 * beats));
+    all
+      .flatMap(({ start, length }) => [start - from, length])
+      .map((beats) => Math.round(1200 * beats));
   assert.deepEqual(inSteps(found.notes, 0), inSteps(notes, 8));
   assert.deepEqual([found.meters, found.remarks], [[{ start: 0, value: 4 }, { start: 4, value: 3.5 }], []]); // prettier-ignore
 });
@@ -93,10 +127,16 @@ test('whatever a format cannot keep gets one remark', () => {
   assert.match(remarksOn(note(1, 1, 62), 90), /^have tempos[^;]*$/);
   assert.match(remarksOn(note(1, 17, 62)), /^have very long notes[^;]*$/);
   assert.match(remarksOn(note(10_001, 1, 62)), /^have long silences[^;]*$/);
-  assert.equal(learned(pieceOf([note(0, 1, 60), note(10_001, 1, 62)]), formatWith()).notes[1]!.start, 17);
+  assert.equal(
+    learned(pieceOf([note(0, 1, 60), note(10_001, 1, 62)]), formatWith()).notes[1]!.start,
+    17,
+  );
 });
 
 test('an unknown instrument becomes one of its family', () => {
   const format = formatWith({ instruments: [24, 32] });
-  assert.equal(learned(pieceOf([note(0, 1, 60, { instrument: 31 })]), format).notes[0]!.instrument, 24);
+  assert.equal(
+    learned(pieceOf([note(0, 1, 60, { instrument: 31 })]), format).notes[0]!.instrument,
+    24,
+  );
 });

@@ -1,29 +1,61 @@
 /**
- * Pieces as tokens, and back. Time moves by waits (Oore et al. 2018), with a mark at each bar line. The notes of a moment follow each other by
- * instrument, and then from the bass up. Length, velocity, instrument and tempo are stated only when they change.
+ * Pieces as tokens, and back. Time moves by waits (Oore et al. 2018), with a mark at each bar line.
+ * The notes of a moment follow each other by instrument, and then from the bass up. Length,
+ * velocity, instrument and tempo are stated only when they change.
  */
 import { type Remark, type Sample, UnusableSource } from '../medium.ts';
-import { type Attribute, isOf, longestNoteBeats, longestRestBeats, marks, type MusicFormat, nearest, tokenKinds } from './format.ts';
-import { atUsualTempo, type Change, changeAt, drums, isPitched, type Note, type Piece } from './piece.ts';
+import {
+  type Attribute,
+  isOf,
+  longestNoteBeats,
+  longestRestBeats,
+  marks,
+  type MusicFormat,
+  nearest,
+  tokenKinds,
+} from './format.ts';
+import {
+  atUsualTempo,
+  type Change,
+  changeAt,
+  drums,
+  isPitched,
+  type Note,
+  type Piece,
+} from './piece.ts';
 
 /** A note whose start and length are whole steps, and whose attributes a format has tokens for. */
 interface Quantized extends Note {
   readonly tempo: number;
 }
 
-/** How far rounding may move a note unheard, and so without a remark: its start in beats, its velocity, and its tempo as a share. */
+/**
+ * How far rounding may move a note unheard, and so without a remark: its start in beats, its
+ * velocity, and its tempo as a share.
+ */
 export const [startTolerance, velocityTolerance, tempoTolerance] = [1 / 32, 8, 0.03];
 
 /** The beats from a note's start to the nearest step. */
-export const offGrid = ({ start }: Note, stepsPerBeat: number): number => Math.abs(start - Math.round(start * stepsPerBeat) / stepsPerBeat);
+export const offGrid = ({ start }: Note, stepsPerBeat: number): number =>
+  Math.abs(start - Math.round(start * stepsPerBeat) / stepsPerBeat);
 
-/** Bounds the memory for a damaged file, whose few notes may lie among very many bars. Real files have a token for every two bytes. */
+/**
+ * Bounds the memory for a damaged file, whose few notes may lie among very many bars. Real files
+ * have a token for every two bytes.
+ */
 const mostTokens = 4e6;
 
-/** The tokens of a piece, from `start` to `end`. `remark` hears, once each, of what they do not keep. Throws `UnusableSource`. */
+/**
+ * The tokens of a piece, from `start` to `end`. `remark` hears, once each, of what they do not
+ * keep. Throws `UnusableSource`.
+ */
 export function tokensOfPiece(piece: Piece, format: MusicFormat, remark: Remark): number[] {
   const remarks = new Set<string>();
-  const notes = quantized(format.hasGrid ? piece : atUsualTempo(piece), format, (predicate) => void remarks.add(predicate));
+  const notes = quantized(
+    format.hasGrid ? piece : atUsualTempo(piece),
+    format,
+    (predicate) => void remarks.add(predicate),
+  );
   const tokens: number[] = [marks.start];
   const stated: Partial<Record<Attribute, number>> = {};
   const state = (kind: Attribute, value: number): void => {
@@ -33,7 +65,8 @@ export function tokensOfPiece(piece: Piece, format: MusicFormat, remark: Remark)
   };
   let now: number | undefined;
   for (const note of notes) {
-    const isLongRest = now !== undefined && note.start - now > longestRestBeats * format.stepsPerBeat;
+    const isLongRest =
+      now !== undefined && note.start - now > longestRestBeats * format.stepsPerBeat;
     if (isLongRest) remarks.add('have long silences, which are shortened');
     if (isLongRest) tokens.push(...waits(longestNoteBeats * format.stepsPerBeat, format));
     tokens.push(...timeTokens(isLongRest ? undefined : now, note.start, piece.meters, format));
@@ -43,7 +76,8 @@ export function tokensOfPiece(piece: Piece, format: MusicFormat, remark: Remark)
     state('velocity', note.velocity);
     if (isPitched(note)) state('length', note.length);
     tokens.push(format.tokens[isPitched(note) ? 'pitch' : 'drum'].first + note.pitch);
-    if (tokens.length > mostTokens) throw new UnusableSource(`it needs more than ${mostTokens / 1e6} million tokens`);
+    if (tokens.length > mostTokens)
+      throw new UnusableSource(`it needs more than ${mostTokens / 1e6} million tokens`);
   }
   for (const predicate of remarks) remark(predicate);
   return [...tokens, marks.end];
@@ -54,7 +88,8 @@ function quantized({ notes, tempos }: Piece, format: MusicFormat, remark: Remark
   const rounded = (kind: Attribute, value: number): number =>
     tokens[kind].values.length === 0 ? usual[kind] : nearest(tokens[kind].values, value);
   const kept = notes.filter((note) => isPitched(note) || tokens.drum.values.length > 0);
-  if (kept.length < notes.length) remark('have drums, which this model has no tokens for, and which are left out');
+  if (kept.length < notes.length)
+    remark('have drums, which this model has no tokens for, and which are left out');
   const all = kept.map((note): Quantized => {
     const start = Math.round(note.start * stepsPerBeat);
     const steps = Math.round((note.start + note.length) * stepsPerBeat) - start;
@@ -62,31 +97,58 @@ function quantized({ notes, tempos }: Piece, format: MusicFormat, remark: Remark
     const [velocity, tempo] = [rounded('velocity', note.velocity), rounded('tempo', bpm)];
     const instrument = isPitched(note) ? nearestInstrument(note.instrument, format) : drums;
     if (offGrid(note, stepsPerBeat) > startTolerance)
-      remark(`have notes between the ${stepsPerBeat} steps of a beat, which are moved to the nearest`);
-    if (isPitched(note) && steps > longestNoteBeats * stepsPerBeat) remark('have very long notes, which are shortened');
-    if (instrument !== note.instrument) remark('have instruments that this model has no tokens for, which become others');
-    if (Math.abs(velocity - note.velocity) > velocityTolerance) remark(`have velocities that become the usual one, ${usual.velocity}`);
-    if (Math.abs(tempo - bpm) > tempoTolerance * bpm) remark('have tempos that this model has no tokens for, which become the nearest');
-    return { start, length: isPitched(note) ? rounded('length', steps) : 1, pitch: note.pitch, velocity, instrument, tempo };
+      remark(
+        `have notes between the ${stepsPerBeat} steps of a beat, which are moved to the nearest`,
+      );
+    if (isPitched(note) && steps > longestNoteBeats * stepsPerBeat)
+      remark('have very long notes, which are shortened');
+    if (instrument !== note.instrument)
+      remark('have instruments that this model has no tokens for, which become others');
+    if (Math.abs(velocity - note.velocity) > velocityTolerance)
+      remark(`have velocities that become the usual one, ${usual.velocity}`);
+    if (Math.abs(tempo - bpm) > tempoTolerance * bpm)
+      remark('have tempos that this model has no tokens for, which become the nearest');
+    return {
+      start,
+      length: isPitched(note) ? rounded('length', steps) : 1,
+      pitch: note.pitch,
+      velocity,
+      instrument,
+      tempo,
+    };
   });
-  return all.toSorted((a, b) => a.start - b.start || a.instrument - b.instrument || a.pitch - b.pitch || a.length - b.length);
+  return all.toSorted(
+    (a, b) =>
+      a.start - b.start || a.instrument - b.instrument || a.pitch - b.pitch || a.length - b.length,
+  );
 }
 
 /** General MIDI has families of eight similar instruments, such as the guitars. */
 function nearestInstrument(program: number, { tokens, usual }: MusicFormat): number {
   const known = tokens.instrument.values;
   const family = known.filter((each) => each >> 3 === program >> 3);
-  return known.length === 0 ? usual.instrument : nearest(family.length > 0 ? family : known, program);
+  return known.length === 0
+    ? usual.instrument
+    : nearest(family.length > 0 ? family : known, program);
 }
 
 function waits(steps: number, { tokens: { wait } }: MusicFormat): number[] {
   const tokens = [];
-  for (let rest = steps; rest > 0; rest -= wait.values.length) tokens.push(wait.first + Math.min(rest, wait.values.length) - 1);
+  for (let rest = steps; rest > 0; rest -= wait.values.length)
+    tokens.push(wait.first + Math.min(rest, wait.values.length) - 1);
   return tokens;
 }
 
-/** The waits and bar lines between two steps. Without `from`, they begin with the bar of `to`, so an upbeat keeps its place. */
-function timeTokens(from: number | undefined, to: number, meters: readonly Change[], format: MusicFormat): number[] {
+/**
+ * The waits and bar lines between two steps. Without `from`, they begin with the bar of `to`, so an
+ * upbeat keeps its place.
+ */
+function timeTokens(
+  from: number | undefined,
+  to: number,
+  meters: readonly Change[],
+  format: MusicFormat,
+): number[] {
   if (!format.hasGrid) return waits(to - (from ?? to), format);
   const barAround = (step: number): readonly [start: number, end: number] => {
     // Half a step later, since bar lines are rounded to steps as notes are.
@@ -95,7 +157,10 @@ function timeTokens(from: number | undefined, to: number, meters: readonly Chang
     const { start, value } = meters[index]!;
     const line = start + Math.floor((beat - start) / value) * value;
     const next = Math.min(line + value, meters[index + 1]?.start ?? Infinity);
-    return [Math.round(line * format.stepsPerBeat), Math.max(step + 1, Math.round(next * format.stepsPerBeat))];
+    return [
+      Math.round(line * format.stepsPerBeat),
+      Math.max(step + 1, Math.round(next * format.stepsPerBeat)),
+    ];
   };
   const tokens: number[] = from === undefined ? [marks.bar] : [];
   let now = from ?? barAround(to)[0];
@@ -104,7 +169,10 @@ function timeTokens(from: number | undefined, to: number, meters: readonly Chang
   return [...tokens, ...waits(to - now, format)];
 }
 
-/** The piece that tokens describe, up to the first `end`. Any order of tokens is a piece, also a window from the middle of one. */
+/**
+ * The piece that tokens describe, up to the first `end`. Any order of tokens is a piece, also a
+ * window from the middle of one.
+ */
 export function pieceOfTokens(sample: Sample, format: MusicFormat): Piece {
   const { stepsPerBeat, tokens } = format;
   const current = { ...format.usual };
@@ -120,15 +188,29 @@ export function pieceOfTokens(sample: Sample, format: MusicFormat): Piece {
     const value = tokens[kind].values[token - tokens[kind].first]!;
     if (kind === 'wait') now += value;
     else if (kind === 'pitch' || kind === 'drum') {
-      const [steps, instrument] = kind === 'pitch' ? [current.length, current.instrument] : [1, drums];
-      notes.push({ start: now / stepsPerBeat, length: steps / stepsPerBeat, pitch: value, velocity: current.velocity, instrument });
+      const [steps, instrument] =
+        kind === 'pitch' ? [current.length, current.instrument] : [1, drums];
+      notes.push({
+        start: now / stepsPerBeat,
+        length: steps / stepsPerBeat,
+        pitch: value,
+        velocity: current.velocity,
+        instrument,
+      });
     } else current[kind] = value;
     if (kind === 'tempo') tempos.set(notes.length === 0 ? 0 : now / stepsPerBeat, value);
   }
-  return { notes, tempos: Array.from(tempos, ([start, value]) => ({ start, value })), meters: metersOf(barLines, stepsPerBeat) };
+  return {
+    notes,
+    tempos: Array.from(tempos, ([start, value]) => ({ start, value })),
+    meters: metersOf(barLines, stepsPerBeat),
+  };
 }
 
-/** The meters whose bars end at these steps. A bar that no time signature can state, in 32nd notes, is joined with the next. */
+/**
+ * The meters whose bars end at these steps. A bar that no time signature can state, in 32nd notes,
+ * is joined with the next.
+ */
 function metersOf(barLines: readonly number[], stepsPerBeat: number): Change[] {
   const meters: Change[] = [];
   let last = 0;

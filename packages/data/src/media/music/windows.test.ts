@@ -19,7 +19,9 @@ const [lengths, contexts] = [fc.integer({ min: 2, max: 200 }), fc.integer({ min:
 
 test('evaluations predict each token once', () => {
   const property = fc.property(lengths, contexts, (length, context) => {
-    const predicted = windowsOf(numbered(length), formatWith({ context })).flatMap((window) => window.slice(1));
+    const predicted = windowsOf(numbered(length), formatWith({ context })).flatMap((window) =>
+      window.slice(1),
+    );
     assert.deepEqual(predicted.filter((token) => token !== marks.end), numbered(length).slice(1)); // prettier-ignore
   });
   fc.assert(property);
@@ -28,8 +30,13 @@ test('evaluations predict each token once', () => {
 test('training reads stretches of the piece, without padding unless it is short, and in time all of it', () => {
   const property = fc.property(lengths, contexts, (length, context) => {
     const format = formatWith({ context });
-    const windows = Array.from({ length: context }, (_, move) => windowsOf(numbered(length), format, move << 16)).flat();
-    for (const window of windows) assert.ok(window.every((token, index) => token === (index < length ? window[0]! + index : marks.end)));
+    const windows = Array.from({ length: context }, (_, move) =>
+      windowsOf(numbered(length), format, move << 16),
+    ).flat();
+    for (const window of windows)
+      assert.ok(
+        window.every((token, index) => token === (index < length ? window[0]! + index : marks.end)),
+      );
     assert.equal(new Set([marks.end, ...windows.flat()]).size, length + 1);
   });
   fc.assert(property, { numRuns: 30 });
@@ -39,7 +46,10 @@ test('training transposes to all keys, but not drums, and not beyond the pitches
   const format = formatWith({ hasDrums: true });
   const { pitch, drum } = format.tokens;
   const inAllKeys = (number: number) =>
-    Array.from({ length: 12 }, (_, random) => windowsOf([pitch.first + number, drum.first + 38], format, random)[0]!);
+    Array.from(
+      { length: 12 },
+      (_, random) => windowsOf([pitch.first + number, drum.first + 38], format, random)[0]!,
+    );
   assert.deepEqual(
     inAllKeys(60).map(([first, second]) => [first! - pitch.first, second! - drum.first]),
     Array.from({ length: 12 }, (_, index) => [55 + index, 38]),

@@ -1,4 +1,7 @@
-/** Writes a piece as a Standard MIDI File of format 1: a track of tempos and time signatures, and one for each channel. */
+/**
+ * Writes a piece as a Standard MIDI File of format 1: a track of tempos and time signatures, and
+ * one for each channel.
+ */
 import { type Change, isPitched, type Note, type Piece } from './piece.ts';
 
 interface Message {
@@ -34,41 +37,71 @@ export function writeMidi({ notes, tempos, meters }: Piece, stepsPerBeat: number
     const [tick, end] = [tickOf(note.start), tickOf(note.start + note.length)];
     const channel = isPitched(note) ? channelFor(note, tick, melodic) : channels[drumChannel]!;
     const { number, messages } = channel;
-    if (isPitched(note) && channel.program !== note.instrument) messages.push({ tick, bytes: [programChange + number, note.instrument] });
-    messages.push({ tick, bytes: [noteOn + number, note.pitch, note.velocity] }, { tick: end, bytes: [noteOff + number, note.pitch, 64] });
+    if (isPitched(note) && channel.program !== note.instrument)
+      messages.push({ tick, bytes: [programChange + number, note.instrument] });
+    messages.push(
+      { tick, bytes: [noteOn + number, note.pitch, note.velocity] },
+      { tick: end, bytes: [noteOff + number, note.pitch, 64] },
+    );
     channel.ends.set(note.pitch, end);
     [channel.program, channel.end] = [note.instrument, Math.max(channel.end, end)];
   }
   const conductor = [
-    ...meters.flatMap((meter) => timeSignatureOf(meter).map((bytes) => ({ tick: tickOf(meter.start), bytes }))),
-    ...tempos.map(({ start, value }) => ({ tick: tickOf(start), bytes: [0xff, 0x51, 3, ...bigEndian(Math.round(60e6 / value), 3)] })),
+    ...meters.flatMap((meter) =>
+      timeSignatureOf(meter).map((bytes) => ({ tick: tickOf(meter.start), bytes })),
+    ),
+    ...tempos.map(({ start, value }) => ({
+      tick: tickOf(start),
+      bytes: [0xff, 0x51, 3, ...bigEndian(Math.round(60e6 / value), 3)],
+    })),
   ];
-  const tracks = [conductor, ...channels.map(({ messages }) => messages).filter((messages) => messages.length > 0)];
+  const tracks = [
+    conductor,
+    ...channels.map(({ messages }) => messages).filter((messages) => messages.length > 0),
+  ];
   const header = chunk('MThd', [1, tracks.length, ticksPerBeat].flatMap((value) => bigEndian(value, 2))); // prettier-ignore
   return Uint8Array.from([header, ...tracks.map(trackOf)].flat());
 }
 
 /**
- * A channel plays one instrument at a time, and each pitch once. So a note takes a channel of its instrument on which its pitch is free, or
- * else the one that has been silent longest. A change of program leaves sounding notes as they are.
+ * A channel plays one instrument at a time, and each pitch once. So a note takes a channel of its
+ * instrument on which its pitch is free, or else the one that has been silent longest. A change of
+ * program leaves sounding notes as they are.
  */
-function channelFor({ pitch, instrument }: Note, tick: number, channels: readonly Channel[]): Channel {
+function channelFor(
+  { pitch, instrument }: Note,
+  tick: number,
+  channels: readonly Channel[],
+): Channel {
   const free = channels.filter(({ ends }) => (ends.get(pitch) ?? 0) <= tick);
   const own = free.find(({ program }) => program === instrument);
-  return own ?? (free.length > 0 ? free : channels).reduce((best, channel) => (channel.end < best.end ? channel : best));
+  return (
+    own ??
+    (free.length > 0 ? free : channels).reduce((best, channel) =>
+      channel.end < best.end ? channel : best,
+    )
+  );
 }
 
-/** The message for a meter, in the longest of quarter to 32nd notes that fit. None if its numerator does not fit a byte. */
+/**
+ * The message for a meter, in the longest of quarter to 32nd notes that fit. None if its numerator
+ * does not fit a byte.
+ */
 function timeSignatureOf({ value: beats }: Change): number[][] {
   const halvings = [0, 1, 2, 3].find((each) => Number.isInteger(beats * (1 << each))) ?? 3;
   const numerator = Math.round(beats * (1 << halvings));
   return numerator > 255 ? [] : [[0xff, 0x58, 4, numerator, 2 + halvings, 24, 8]];
 }
 
-/** The sort is stable, and notes come in order: so at one tick, a note ends before the next begins. */
+/**
+ * The sort is stable, and notes come in order: so at one tick, a note ends before the next begins.
+ */
 function trackOf(messages: readonly Message[]): number[] {
   const sorted = messages.toSorted((a, b) => a.tick - b.tick);
-  const events = sorted.flatMap(({ tick, bytes }, index) => [...variableLength(tick - (sorted[index - 1]?.tick ?? 0)), ...bytes]);
+  const events = sorted.flatMap(({ tick, bytes }, index) => [
+    ...variableLength(tick - (sorted[index - 1]?.tick ?? 0)),
+    ...bytes,
+  ]);
   return chunk('MTrk', [...events, 0, 0xff, 0x2f, 0]);
 }
 

@@ -7,9 +7,15 @@ import { secondsOf, shownSeconds, type SoundFormat, soundFormat } from './format
 import { leadSeconds, soundIn, stretchesOf } from './pieces.ts';
 
 const mostProbed = 200;
-/** Higher rates are halved. What lies above 12 kHz would take bands from what is heard better, and twice the time to synthesize. */
+/**
+ * Higher rates are halved. What lies above 12 kHz would take bands from what is heard better, and
+ * twice the time to synthesize.
+ */
 const highestUsualRate = 24_000;
-/** This share of the recordings fits into a piece, unless that makes it longer than `longestUsualSeconds`, which is slow to learn. */
+/**
+ * This share of the recordings fits into a piece, unless that makes it longer than
+ * `longestUsualSeconds`, which is slow to learn.
+ */
 const fittingShare = 0.95;
 const longestUsualSeconds = 1.5;
 /** The time that a sound is given to fade after it has fallen below the level of an onset. */
@@ -22,17 +28,26 @@ interface Probe {
   readonly seconds: number;
 }
 
-export async function chooseFormat(sources: readonly Source[], settings: Settings): Promise<{ format: SoundFormat; summary: string }> {
+export async function chooseFormat(
+  sources: readonly Source[],
+  settings: Settings,
+): Promise<{ format: SoundFormat; summary: string }> {
   const [givenRate, givenSeconds] = [settingOf(settings, 'rate'), settingOf(settings, 'seconds')];
   const count = Math.min(mostProbed, sources.length);
   const probes: Probe[] = [];
-  for (let index = 0; index < count; index += 1) probes.push(...(await probe(sources[Math.floor((index * sources.length) / count)]!)));
+  for (let index = 0; index < count; index += 1)
+    probes.push(...(await probe(sources[Math.floor((index * sources.length) / count)]!)));
   // If no file can be used, reading them says why.
   const quantile = (name: keyof Probe, share: number): number =>
-    probes.map((each) => each[name]).toSorted((one, other) => one - other)[Math.ceil(share * probes.length) - 1] ?? 0;
+    probes.map((each) => each[name]).toSorted((one, other) => one - other)[
+      Math.ceil(share * probes.length) - 1
+    ] ?? 0;
   let usualRate = Math.max(limits.rate[0], quantile('rate', 0.5));
   while (usualRate > highestUsualRate) usualRate /= 2;
-  const usualSeconds = Math.min(longestUsualSeconds, leadSeconds + quantile('seconds', fittingShare) + fadeSeconds);
+  const usualSeconds = Math.min(
+    longestUsualSeconds,
+    leadSeconds + quantile('seconds', fittingShare) + fadeSeconds,
+  );
   const format = soundFormat(Math.round(givenRate ?? usualRate), givenSeconds ?? usualSeconds);
   const fitting = probes.filter(({ seconds }) => leadSeconds + seconds <= secondsOf(format)).length;
   return {
@@ -49,16 +64,23 @@ function settingOf(settings: Settings, name: keyof typeof limits): number | unde
   const [value = 0, [least, most]] = [settings[name], limits[name]];
   if (value === 0) return undefined;
   if (typeof value === 'number' && value >= least && value <= most) return value;
-  throw new LockstepError('usage', `--set ${name}=${value}: this setting is from ${least} to ${most}, or 0 to choose it from the data.`);
+  throw new LockstepError(
+    'usage',
+    `--set ${name}=${value}: this setting is from ${least} to ${most}, or 0 to choose it from the data.`,
+  );
 }
 
-/** Measures the first seconds of a recording. Nothing if they are silent, or the file is unusable. */
+/**
+ * Measures the first seconds of a recording. Nothing if they are silent, or the file is unusable.
+ */
 async function probe(source: Source): Promise<Probe[]> {
   const ignore = (): void => {};
   try {
     for await (const stretch of stretchesOf(decodeSound(source, ignore), ignore)) {
       const sound = soundIn(stretch);
-      return sound === undefined ? [] : [{ rate: stretch.rate, seconds: (sound.last + 1 - sound.first) / stretch.rate }];
+      return sound === undefined
+        ? []
+        : [{ rate: stretch.rate, seconds: (sound.last + 1 - sound.first) / stretch.rate }];
     }
   } catch (error) {
     if (!(error instanceof UnusableSource)) throw error;

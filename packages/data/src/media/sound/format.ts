@@ -1,21 +1,33 @@
-/** How recordings become numbers: pieces of one length and sample rate, each as a log-mel spectrogram. */
+/**
+ * How recordings become numbers: pieces of one length and sample rate, each as a log-mel
+ * spectrogram.
+ */
 
 export interface SoundFormat {
   readonly kind: 'sound';
   /** Samples per second. */
   readonly rate: number;
-  /** Samples in the window of a Fourier transform: a power of two. A frame of the spectrogram lasts half as long. */
+  /**
+   * Samples in the window of a Fourier transform: a power of two. A frame of the spectrogram lasts
+   * half as long.
+   */
   readonly window: number;
   /** Height and width of the spectrogram: its mel bands, the highest first, and its frames. */
   readonly bands: number;
   readonly frames: number;
 }
 
-/** Level 255 is the loudest point of a spectrogram. Level 0 is this much quieter, and is played as silence. */
+/**
+ * Level 255 is the loudest point of a spectrogram. Level 0 is this much quieter, and is played as
+ * silence.
+ */
 export const rangeDecibels = 70;
 /** The frames of a spectrogram are a multiple of this, so that networks can halve them. */
 const frameMultiple = 8;
-/** The longest window, in seconds. It tells the harmonics of a low voice apart; a longer one would smear attacks. */
+/**
+ * The longest window, in seconds. It tells the harmonics of a low voice apart; a longer one would
+ * smear attacks.
+ */
 const windowSeconds = 0.033;
 
 /** The format for pieces of at least `seconds`. */

@@ -1,16 +1,21 @@
 /** The fast Fourier transform (radix 2), with the same bits on every system. */
 import { portableCosSin } from '@lockstep/shared';
 
-/** Transforms in place. With its arguments exchanged it is the inverse transform, times the length. */
+/**
+ * Transforms in place. With its arguments exchanged it is the inverse transform, times the length.
+ */
 export type Fourier = (real: Float64Array, imaginary: Float64Array) => void;
 
 /** `length`: a power of two. */
 export function createFourier(length: number): Fourier {
-  const turns = Array.from({ length: length / 2 }, (_, index) => portableCosSin((-2 * Math.PI * index) / length));
+  const turns = Array.from({ length: length / 2 }, (_, index) =>
+    portableCosSin((-2 * Math.PI * index) / length),
+  );
   const cosines = Float64Array.from(turns, ([cosine]) => cosine);
   const sines = Float64Array.from(turns, ([, sine]) => sine);
   const reversed = new Uint32Array(length);
-  for (let index = 1; index < length; index += 1) reversed[index] = (reversed[index >> 1]! >> 1) | (index & 1 ? length >> 1 : 0);
+  for (let index = 1; index < length; index += 1)
+    reversed[index] = (reversed[index >> 1]! >> 1) | (index & 1 ? length >> 1 : 0);
   const reorder = (values: Float64Array): void => {
     for (let index = 0; index < length; index += 1) {
       const other = reversed[index]!;

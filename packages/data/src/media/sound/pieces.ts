@@ -1,4 +1,7 @@
-/** Cuts a recording into pieces of one channel, each of which begins where a sound does. It holds a few seconds of it at a time. */
+/**
+ * Cuts a recording into pieces of one channel, each of which begins where a sound does. It holds a
+ * few seconds of it at a time.
+ */
 import type { Remark } from '../medium.ts';
 import type { Audio } from './decoders/audio.ts';
 import { lengthOf, secondsOf, shownSeconds, type SoundFormat } from './format.ts';
@@ -22,7 +25,10 @@ export interface Stretch {
 }
 
 /** Joins what a decoder yields to stretches. Only the last one is shorter than `stretchSeconds`. */
-export async function* stretchesOf(recording: AsyncIterable<Audio>, remark: Remark): AsyncGenerator<Stretch> {
+export async function* stretchesOf(
+  recording: AsyncIterable<Audio>,
+  remark: Remark,
+): AsyncGenerator<Stretch> {
   let [waiting, length, peak] = [[] as Audio[], 0, 0];
   const take = (): Stretch => {
     const { rate, channels } = waiting[0]!;
@@ -67,19 +73,29 @@ function energyOf(samples: Float32Array): number {
   return sum;
 }
 
-/** The sum of the channels, or the loudest one if they cancel: the energies of unrelated channels would add up. */
+/**
+ * The sum of the channels, or the loudest one if they cancel: the energies of unrelated channels
+ * would add up.
+ */
 function mixDown(channels: readonly Float32Array[], remark: Remark): Float32Array {
   if (channels.length === 1) return channels[0]!;
   const sum = new Float32Array(channels[0]!.length);
-  for (const channel of channels) for (let at = 0; at < sum.length; at += 1) sum[at]! += channel[at]!;
+  for (const channel of channels)
+    for (let at = 0; at < sum.length; at += 1) sum[at]! += channel[at]!;
   const energies = channels.map(energyOf);
   if (2 * energyOf(sum) >= energies.reduce((total, energy) => total + energy)) return sum;
   remark('have channels that cancel each other, so the loudest is taken alone');
   return channels[energies.indexOf(Math.max(...energies))]!;
 }
 
-/** The first and the last sample of sound from `start` to before `end`; undefined if there is none. */
-export function soundIn({ samples, threshold }: Stretch, start = 0, end = samples.length): { first: number; last: number } | undefined {
+/**
+ * The first and the last sample of sound from `start` to before `end`; undefined if there is none.
+ */
+export function soundIn(
+  { samples, threshold }: Stretch,
+  start = 0,
+  end = samples.length,
+): { first: number; last: number } | undefined {
   let [first, last] = [start, Math.min(end, samples.length) - 1];
   while (first <= last && Math.abs(samples[first]!) < threshold) first += 1;
   while (first <= last && Math.abs(samples[last]!) < threshold) last -= 1;
@@ -87,12 +103,20 @@ export function soundIn({ samples, threshold }: Stretch, start = 0, end = sample
 }
 
 /**
- * Yields pieces of `lengthOf(format)` samples. Silence between them is skipped. So is the end of a sound that the piece before has cut off,
- * if it fills less than half of a piece: it is no example of a whole sound.
+ * Yields pieces of `lengthOf(format)` samples. Silence between them is skipped. So is the end of a
+ * sound that the piece before has cut off, if it fills less than half of a piece: it is no example
+ * of a whole sound.
  */
-export async function* piecesOf(recording: AsyncIterable<Audio>, format: SoundFormat, remark: Remark): AsyncGenerator<Float32Array> {
+export async function* piecesOf(
+  recording: AsyncIterable<Audio>,
+  format: SoundFormat,
+  remark: Remark,
+): AsyncGenerator<Float32Array> {
   const duration = shownSeconds(secondsOf(format));
-  /** What is not cut yet, and in it the end of the last piece, which is negative if that lies before it. */
+  /**
+   * What is not cut yet, and in it the end of the last piece, which is negative if that lies before
+   * it.
+   */
   let [rest, cutAt] = [undefined as Stretch | undefined, -Infinity];
   let [count, hasLostEnd] = [0, false];
   function* cut(stretch: Stretch, isLast: boolean): Generator<Float32Array> {
@@ -105,15 +129,29 @@ export async function* piecesOf(recording: AsyncIterable<Audio>, format: SoundFo
         kept = start;
         break;
       }
-      const isCutOff = start < cutAt && soundIn(stretch, sound.first, start + length)!.last < start + length / 2;
+      const isCutOff =
+        start < cutAt && soundIn(stretch, sound.first, start + length)!.last < start + length / 2;
       if (!isCutOff) yield resample(samples, start, lengthOf(format), rate, format.rate);
-      [count, hasLostEnd, cutAt] = [count + (isCutOff ? 0 : 1), hasLostEnd || isCutOff, start + length];
+      [count, hasLostEnd, cutAt] = [
+        count + (isCutOff ? 0 : 1),
+        hasLostEnd || isCutOff,
+        start + length,
+      ];
     }
-    [rest, cutAt] = [{ ...stretch, samples: samples.subarray(Math.max(0, kept)) }, cutAt - Math.max(0, kept)];
+    [rest, cutAt] = [
+      { ...stretch, samples: samples.subarray(Math.max(0, kept)) },
+      cutAt - Math.max(0, kept),
+    ];
   }
   for await (const stretch of stretchesOf(recording, remark)) {
-    if (count === 0 && stretch.rate < format.rate) remark(`have a lower sample rate than ${format.rate} Hz, and lack high frequencies`);
-    yield* cut(rest === undefined ? stretch : { ...stretch, samples: joined([rest.samples, stretch.samples]) }, false);
+    if (count === 0 && stretch.rate < format.rate)
+      remark(`have a lower sample rate than ${format.rate} Hz, and lack high frequencies`);
+    yield* cut(
+      rest === undefined
+        ? stretch
+        : { ...stretch, samples: joined([rest.samples, stretch.samples]) },
+      false,
+    );
   }
   if (rest !== undefined) yield* cut(rest, true);
   if (count === 0) remark('are silent, and are left out');

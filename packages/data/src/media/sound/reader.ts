@@ -11,7 +11,8 @@ export const soundReader: MediumReader<SoundFormat> = {
   version: 1,
   chooseFormat,
   async *records(source, format, remark) {
-    for await (const piece of piecesOf(decodeSound(source, remark), format, remark)) yield spectrogramOf(piece, format);
+    for await (const piece of piecesOf(decodeSound(source, remark), format, remark))
+      yield spectrogramOf(piece, format);
   },
   measure,
   baseline,

@@ -49,57 +49,89 @@ test('a sound that is made of a spectrogram has that spectrogram, and the pitch 
       .map((value, at) => (value + 0.05 * hiss[at]!) * (1 - at / hiss.length));
     const levels = spectrogramOf(original, own);
     const waveform = waveformOf(levels, own);
-    const errors = [...spectrogramOf(waveform, own)].map((level, at) => Math.abs(level - levels[at]!)).filter((_, at) => levels[at]! > 64);
-    const decibels = (errors.reduce((sum, error) => sum + error) / errors.length / 255) * rangeDecibels;
+    const errors = [...spectrogramOf(waveform, own)]
+      .map((level, at) => Math.abs(level - levels[at]!))
+      .filter((_, at) => levels[at]! > 64);
+    const decibels =
+      (errors.reduce((sum, error) => sum + error) / errors.length / 255) * rangeDecibels;
     assert.ok(decibels < 1.5, `${decibels} dB at ${rate} Hz`);
     const pitches = Array.from({ length: 100 }, (_, index) => 10 * (index + 1));
     const amplitudes = pitches.map((hertz) => amplitudeOf(waveform, hertz, rate));
-    assert.ok(Math.abs(pitches[amplitudes.indexOf(Math.max(...amplitudes))]! - 440) <= 20, `the pitch at ${rate} Hz`);
+    assert.ok(
+      Math.abs(pitches[amplitudes.indexOf(Math.max(...amplitudes))]! - 440) <= 20,
+      `the pitch at ${rate} Hz`,
+    );
   }
 });
 
 test('high tones are at the top of a spectrogram, and loudness does not change it', () => {
-  const rowOf = (hertz: number): number => Math.floor(spectrogramOf(tone(hertz, 0.25, 8000), format).indexOf(255) / format.frames);
+  const rowOf = (hertz: number): number =>
+    Math.floor(spectrogramOf(tone(hertz, 0.25, 8000), format).indexOf(255) / format.frames);
   assert.deepEqual([rowOf(31.25 * 4), rowOf(3870)], [format.bands - 4, 0]);
-  assert.deepEqual(spectrogramOf(tone(440, 0.25, 8000, 1 / 64), format), spectrogramOf(tone(440, 0.25, 8000, 1), format));
+  assert.deepEqual(
+    spectrogramOf(tone(440, 0.25, 8000, 1 / 64), format),
+    spectrogramOf(tone(440, 0.25, 8000, 1), format),
+  );
 });
 
 test('levels of 0 are silence, and levels beyond the range are played', () => {
-  const filled = (level: number): Float32Array => waveformOf(new Float32Array(format.bands * format.frames).fill(level), format);
-  for (const level of [0, -50, NaN]) assert.deepEqual(filled(level), new Float32Array(lengthOf(format)));
+  const filled = (level: number): Float32Array =>
+    waveformOf(new Float32Array(format.bands * format.frames).fill(level), format);
+  for (const level of [0, -50, NaN])
+    assert.deepEqual(filled(level), new Float32Array(lengthOf(format)));
   assert.ok(Math.abs(Math.max(...filled(1e30).map(Math.abs)) - 0.7) < 1e-6);
 });
 
 test('records and written files have the same bits on every system', async () => {
-  const path = fileURLToPath(new URL('../../../../../test/fixtures/data/sounds/tones.mp3', import.meta.url));
+  const path = fileURLToPath(
+    new URL('../../../../../test/fixtures/data/sounds/tones.mp3', import.meta.url),
+  );
   const [record] = await all(reader.records(listedFile('tones.mp3', path), format, assert.fail));
-  const hashes = [record!, (await sound.encode(record!, format)).bytes].map((bytes) => sha256(bytes).slice(0, 16));
+  const hashes = [record!, (await sound.encode(record!, format)).bytes].map((bytes) =>
+    sha256(bytes).slice(0, 16),
+  );
   assert.deepEqual([reader.version, ...hashes], [1, 'ad58b25d3e615c39', '9acd47220001b063']);
 });
 
 test('rate and length are those of most recordings, unless they are set', async () => {
-  const recording = (seconds: number, rate: number): Source => source(`${seconds}-${rate}.wav`, encodeWav(tone(440, seconds, rate), rate));
+  const recording = (seconds: number, rate: number): Source =>
+    source(`${seconds}-${rate}.wav`, encodeWav(tone(440, seconds, rate), rate));
   const chosen = async (sources: readonly Source[], settings = {}) => {
     const { format: own } = await reader.chooseFormat(sources, { ...sound.settings, ...settings });
     return [own.rate, Number((lengthOf(own) / own.rate).toFixed(1))];
   };
   const [short, long] = [recording(0.2, 8000), recording(4, 8000)];
-  assert.deepEqual(await chosen([...Array.from({ length: 30 }, () => short), long, source('damaged.wav', 'RIFF')]), [8000, 0.4]);
+  assert.deepEqual(
+    await chosen([...Array.from({ length: 30 }, () => short), long, source('damaged.wav', 'RIFF')]),
+    [8000, 0.4],
+  );
   assert.deepEqual(await chosen([short, long]), [8000, 1.5]);
-  assert.deepEqual(await chosen([short, recording(0.1, 44_100), recording(0.1, 96_000)]), [22_050, 0.4]);
+  assert.deepEqual(
+    await chosen([short, recording(0.1, 44_100), recording(0.1, 96_000)]),
+    [22_050, 0.4],
+  );
   assert.deepEqual(await chosen([short], { rate: 44_100, seconds: 3 }), [44_100, 3.1]);
-  await assert.rejects(chosen([short], { rate: 44 }), { code: 'usage', message: /rate=44: this setting is from 8000 to 48000/ });
+  await assert.rejects(chosen([short], { rate: 44 }), {
+    code: 'usage',
+    message: /rate=44: this setting is from 8000 to 48000/,
+  });
   await assert.rejects(chosen([short], { seconds: -1 }), { code: 'usage' });
 });
 
 /** Low and high tones of random pitches, which fade at random speeds. */
 function tones(count: number, seed: number): Samples {
-  const [dice, labels] = [noise(2 * count, seed), Array.from({ length: count }, (_, index) => index % 2)];
+  const [dice, labels] = [
+    noise(2 * count, seed),
+    Array.from({ length: count }, (_, index) => index % 2),
+  ];
   const samples = labels.map((label, index) => {
     const hiss = noise(2000, 1000 * seed + index);
     const waveform = tone((600 + 2000 * label) * (1 + 0.3 * dice[2 * index]!), 0.25, 8000);
     return spectrogramOf(
-      waveform.map((value, at) => (value + 0.1 * hiss[at]!) * Math.exp((-at * (0.7 + dice[2 * index + 1]!)) / 300)),
+      waveform.map(
+        (value, at) =>
+          (value + 0.1 * hiss[at]!) * Math.exp((-at * (0.7 + dice[2 * index + 1]!)) / 300),
+      ),
       format,
     );
   });
@@ -109,16 +141,33 @@ function tones(count: number, seed: number): Samples {
 test('the measures tell new sounds from copies, from one sound, from the wrong class and from the baseline', () => {
   const references = { training: tones(70, 1), heldOut: tones(40, 2) };
   const { training, heldOut } = references;
-  const measured = (set: Samples) => Object.fromEntries(reader.measure(set, references, format).map(({ name, value }) => [name, value]));
+  const measured = (set: Samples) =>
+    Object.fromEntries(
+      reader.measure(set, references, format).map(({ name, value }) => [name, value]),
+    );
   const real = measured(heldOut);
-  assert.ok(real['right class'] === 100 && Math.abs(real['variety']! - 1) < 0.2 && real['distance to training']! > 1, JSON.stringify(real));
+  assert.ok(
+    real['right class'] === 100 &&
+      Math.abs(real['variety']! - 1) < 0.2 &&
+      real['distance to training']! > 1,
+    JSON.stringify(real),
+  );
   assert.equal(measured(training)['distance to training'], 0);
-  assert.ok(measured({ ...heldOut, samples: heldOut.labels.map((label) => heldOut.samples[label]!) })['variety']! < 1e-6);
-  assert.equal(measured({ ...heldOut, labels: heldOut.labels.map((label) => 1 - label) })['right class'], 0);
+  assert.ok(
+    measured({ ...heldOut, samples: heldOut.labels.map((label) => heldOut.samples[label]!) })[
+      'variety'
+    ]! < 1e-6,
+  );
+  assert.equal(
+    measured({ ...heldOut, labels: heldOut.labels.map((label) => 1 - label) })['right class'],
+    0,
+  );
   assert.ok(measured(reader.baseline(references, format))['change']! > 1.5 * real['change']!);
 
   assert.equal(reader.warnOfCopies!(heldOut.samples, training.samples, format), undefined);
-  const copies = training.samples.slice(-6).map((sample) => Float32Array.from(sample, (level, at) => level + (at % 3) - 1));
+  const copies = training.samples
+    .slice(-6)
+    .map((sample) => Float32Array.from(sample, (level, at) => level + (at % 3) - 1));
   const twice = [...training.samples, ...training.samples];
   assert.match(
     reader.warnOfCopies!([...heldOut.samples.slice(0, 4), ...copies], twice, format)!,

@@ -13,15 +13,29 @@ export const sound: Medium<SoundFormat> = {
   usualRecipe: 'sound',
   settings: { seconds: 0, rate: 0 },
   reads: (name) => /\.(wave?|flac|mp3|ogg|oga|opus)$/i.test(name),
-  fieldOf: ({ bands, frames }) => ({ name: 'spectrogram', shape: [bands, frames, 1], dtype: 'uint8' }),
-  encode: (sample, format) => Promise.resolve({ ending: 'wav', bytes: encodeWav(waveformOf(sample, format), format.rate) }),
-  draw: (sample, { bands, frames }) => ({ shape: [bands, frames, 1], levels: new Uint8Array(Uint8ClampedArray.from(sample).buffer) }),
+  fieldOf: ({ bands, frames }) => ({
+    name: 'spectrogram',
+    shape: [bands, frames, 1],
+    dtype: 'uint8',
+  }),
+  encode: (sample, format) =>
+    Promise.resolve({ ending: 'wav', bytes: encodeWav(waveformOf(sample, format), format.rate) }),
+  draw: (sample, { bands, frames }) => ({
+    shape: [bands, frames, 1],
+    levels: new Uint8Array(Uint8ClampedArray.from(sample).buffer),
+  }),
   previewEnding: 'wav',
-  preview: async (samples, format) => ({ ending: 'wav', bytes: encodeWav(await oneAfterTheOther(samples, format), format.rate) }),
+  preview: async (samples, format) => ({
+    ending: 'wav',
+    bytes: encodeWav(await oneAfterTheOther(samples, format), format.rate),
+  }),
   loadReader: async () => (await import('./reader.ts')).soundReader,
 };
 
-async function oneAfterTheOther(samples: readonly Sample[], format: SoundFormat): Promise<Float32Array> {
+async function oneAfterTheOther(
+  samples: readonly Sample[],
+  format: SoundFormat,
+): Promise<Float32Array> {
   const period = lengthOf(format) + Math.round(pauseSeconds * format.rate);
   const all = new Float32Array(samples.length * period);
   for (const [index, sample] of samples.entries()) {

@@ -11,7 +11,9 @@ export function tone(hertz: number, seconds: number, rate: number, amplitude = 0
 /** The root mean square of the difference between two sounds, as far as both go. */
 export function differenceOf(one: Float32Array, other: Float32Array): number {
   const length = Math.min(one.length, other.length);
-  return Math.sqrt(one.subarray(0, length).reduce((sum, value, at) => sum + (value - other[at]!) ** 2, 0) / length);
+  return Math.sqrt(
+    one.subarray(0, length).reduce((sum, value, at) => sum + (value - other[at]!) ** 2, 0) / length,
+  );
 }
 
 /** The amplitude of one frequency in a sound. */

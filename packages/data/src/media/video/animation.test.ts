@@ -34,7 +34,8 @@ for (const name of readdirSync(fixture('')))
     const moments = name === 'held.gif' ? [0, 1, 2, 2, 2, 3, 4, 5] : times(8);
     assert.deepEqual(await read(fixture(name)), { clips: [scene(moments)], remarks: [] });
     const bytes = readFileSync(fixture(name));
-    for (const length of [0, 12, bytes.length - 5]) await assert.rejects(read(saved(bytes.subarray(0, length))), UnusableSource);
+    for (const length of [0, 12, bytes.length - 5])
+      await assert.rejects(read(saved(bytes.subarray(0, length))), UnusableSource);
   });
 
 test('a patch of a GIF is taken back if it says so', async () => {
@@ -50,7 +51,9 @@ test('a patch of a GIF is taken back if it says so', async () => {
   );
   for (const time of times(7)) gif.addFrame(2 * time, 4, 4, 4, times(16, 1, 0), { disposal: 3 });
   // At that time the square has left the frame.
-  assert.deepEqual((await read(saved(bytes.subarray(0, gif.end())))).clips, [scene([12, ...times(7)])]);
+  assert.deepEqual((await read(saved(bytes.subarray(0, gif.end())))).clips, [
+    scene([12, ...times(7)]),
+  ]);
 });
 
 test('a file with changed bytes gives clips or a sentence, and nothing is printed', async (t) => {
@@ -60,7 +63,8 @@ test('a file with changed bytes gives clips or a sentence, and nothing is printe
     for (let trial = 0; trial < 25; trial += 1) {
       const bytes = readFileSync(fixture(name));
       // Behind the size of the canvas, since a large one only takes long.
-      for (let count = 0; count < 2; count += 1) bytes[30 + random(bytes.length - 30)] = random(256);
+      for (let count = 0; count < 2; count += 1)
+        bytes[30 + random(bytes.length - 30)] = random(256);
       await read(saved(bytes)).catch((error: unknown) => {
         assert.ok(error instanceof UnusableSource, String(error));
         refused += 1;
@@ -85,9 +89,18 @@ test('long animations are cut, fast ones thinned out, and short ones repeated', 
     clips: [scene([0, 2, 4, 6])],
     remarks: ['have 20 frames a second, of which one in 2 is read'],
   });
-  assert.deepEqual((await read(saved(gifOf(times(8), 20)))).clips, [scene(times(8))], 'no frame is skipped that the clip needs');
-  assert.deepEqual((await read(saved(gifOf(times(3), 100)))).clips, [scene([0, 1, 2, 0, 1, 2, 0, 1])]);
-  assert.deepEqual(await read(saved(gifOf([0], 100))), { clips: [], remarks: ['have frames that stand alone, which are left out'] });
+  assert.deepEqual(
+    (await read(saved(gifOf(times(8), 20)))).clips,
+    [scene(times(8))],
+    'no frame is skipped that the clip needs',
+  );
+  assert.deepEqual((await read(saved(gifOf(times(3), 100)))).clips, [
+    scene([0, 1, 2, 0, 1, 2, 0, 1]),
+  ]);
+  assert.deepEqual(await read(saved(gifOf([0], 100))), {
+    clips: [],
+    remarks: ['have frames that stand alone, which are left out'],
+  });
 });
 
 test('a half-transparent patch is blended over the canvas, or replaces it', () => {
@@ -102,7 +115,8 @@ test('a half-transparent patch is blended over the canvas, or replaces it', () =
 });
 
 test('the start of a file tells an animation from a still', () => {
-  for (const name of readdirSync(fixture(''))) assert.ok(isAnimated(readFileSync(fixture(name)).subarray(0, 120)), name);
+  for (const name of readdirSync(fixture('')))
+    assert.ok(isAnimated(readFileSync(fixture(name)).subarray(0, 120)), name);
   for (const name of ['rgb.gif', 'alpha.webp', 'ref.png', 'rgb.bmp'])
     assert.ok(!isAnimated(readFileSync(fixture(`../formats/${name}`))), name);
   assert.ok(!isAnimated(gifOf([0], 100)), 'one frame that loops');
@@ -115,7 +129,10 @@ test('omggif reads a written GIF exactly, whatever the length of its codes', () 
     const gif = new GifReader(writeGif([{ shape: [1, pixels, 1], levels }], 70));
     const rgba = new Uint8Array(4 * pixels);
     gif.decodeAndBlitFrameRGBA(0, rgba);
-    assert.deepEqual([gif.frameInfo(0).delay, gif.loopCount(), rgba.filter((_, at) => at % 4 === 1)], [7, 0, levels]);
+    assert.deepEqual(
+      [gif.frameInfo(0).delay, gif.loopCount(), rgba.filter((_, at) => at % 4 === 1)],
+      [7, 0, levels],
+    );
   }
 });
 
@@ -126,12 +143,19 @@ test('a sample with thousands of colours, and levels beyond black and white, is 
 });
 
 test('a preview plays clips side by side, and a drawing has the frames in a row', async () => {
-  const gif = new GifReader((await video.preview([scene(times(8)), scene(times(8, 1)), scene(times(8, 2))], format, 2)).bytes);
+  const gif = new GifReader(
+    (await video.preview([scene(times(8)), scene(times(8, 1)), scene(times(8, 2))], format, 2))
+      .bytes,
+  );
   assert.deepEqual([gif.width, gif.height, gif.numFrames()], [49, 33, 8]);
   const rgba = new Uint8Array(4 * 49 * 33);
   gif.decodeAndBlitFrameRGBA(3, rgba);
-  const firstRed = (left: number, y: number): number => times(24, left).findIndex((x) => rgba[4 * (49 * y + x) + 1] === 0);
+  const firstRed = (left: number, y: number): number =>
+    times(24, left).findIndex((x) => rgba[4 * (49 * y + x) + 1] === 0);
   assert.deepEqual([firstRed(0, 4), firstRed(25, 4), firstRed(0, 21)], [6, 8, 10]);
   const { shape, levels } = video.draw(scene(times(8)), format);
-  assert.deepEqual([shape, levels.indexOf(0, 3 * (4 * 192 + 72))], [[16, 192, 3], 3 * (4 * 192 + 72 + 6) + 1]);
+  assert.deepEqual(
+    [shape, levels.indexOf(0, 3 * (4 * 192 + 72))],
+    [[16, 192, 3], 3 * (4 * 192 + 72 + 6) + 1],
+  );
 });

@@ -19,8 +19,14 @@ interface Seen extends Extent {
   readonly travels: boolean;
 }
 
-/** Throws `usage` for settings, and `UnusableSource` if none of the sources that it tries is a video. */
-export async function chooseFormat(sources: readonly Source[], settings: Settings): Promise<{ format: VideoFormat; summary: string }> {
+/**
+ * Throws `usage` for settings, and `UnusableSource` if none of the sources that it tries is a
+ * video.
+ */
+export async function chooseFormat(
+  sources: readonly Source[],
+  settings: Settings,
+): Promise<{ format: VideoFormat; summary: string }> {
   const { frames, side, fps, cell, follow } = checked(settings);
   const seen: Seen[] = [];
   let problem: string | undefined;
@@ -43,7 +49,9 @@ export async function chooseFormat(sources: readonly Source[], settings: Setting
     );
   const aspect = median(seen.map(({ width, height }) => width / height));
   const longer = Math.min(side, median(seen.map(({ width, height }) => Math.max(width, height))));
-  const [width, height] = [aspect, 1 / aspect].map((share) => Math.max(1, Math.round(longer * Math.min(1, share)))) as [number, number];
+  const [width, height] = [aspect, 1 / aspect].map((share) =>
+    Math.max(1, Math.round(longer * Math.min(1, share))),
+  ) as [number, number];
   const channels = seen.every(({ isGrey }) => isGrey) ? 1 : 3;
   if (frames * width * height * channels > mostLevels)
     throw new LockstepError(
@@ -54,13 +62,26 @@ export async function chooseFormat(sources: readonly Source[], settings: Setting
   const follows = follow ?? 2 * seen.filter(({ travels }) => travels).length > seen.length;
   const subject = follows ? ' The model follows one subject over a plain ground.' : '';
   return {
-    format: { kind: 'video', frames, width, height, channels, fps, frameMs, follows, ...(cell && { cell }) },
+    format: {
+      kind: 'video',
+      frames,
+      width,
+      height,
+      channels,
+      fps,
+      frameMs,
+      follows,
+      ...(cell && { cell }),
+    },
     summary: `Clips have ${frames} frames of ${width} x ${height} pixels, in ${channels === 1 ? 'grey' : 'colour'}, ${frameMs} ms apart.${subject}`,
   };
 }
 
 /** Looks at the first clip of some footage. */
-async function lookAt(footage: Footage, { fps, frames }: Pick<VideoFormat, 'fps' | 'frames'>): Promise<Seen> {
+async function lookAt(
+  footage: Footage,
+  { fps, frames }: Pick<VideoFormat, 'fps' | 'frames'>,
+): Promise<Seen> {
   const step = stepOf(footage, { fps, frames });
   const small: Uint8Array[] = [];
   let isGrey = true;
@@ -71,7 +92,13 @@ async function lookAt(footage: Footage, { fps, frames }: Pick<VideoFormat, 'fps'
     if (small.length === frames) break;
   }
   const { width, height, frameMs = 1000 / fps } = footage;
-  return { width, height, frameMs: frameMs * step, isGrey: footage.isGrey ?? isGrey, travels: hasTravellingSubject(small, smallSide) };
+  return {
+    width,
+    height,
+    frameMs: frameMs * step,
+    isGrey: footage.isGrey ?? isGrey,
+    travels: hasTravellingSubject(small, smallSide),
+  };
 }
 
 function checked(settings: Settings) {
@@ -80,11 +107,14 @@ function checked(settings: Settings) {
   };
   const whole = (name: string, least: number, most: number): number => {
     const value = Number(settings[name]);
-    return Number.isInteger(value) && value >= least && value <= most ? value : refuse(name, `a whole number from ${least} to ${most}`);
+    return Number.isInteger(value) && value >= least && value <= most
+      ? value
+      : refuse(name, `a whole number from ${least} to ${most}`);
   };
   const fps = Number(settings['fps']);
   if (!(fps >= 0.01 && fps <= 240)) refuse('fps', 'a number from 0.01 to 240');
-  const [, width, height = width] = /^([1-9]\d*)(?:x([1-9]\d*))?$/.exec(String(settings['cell'])) ?? [];
+  const [, width, height = width] =
+    /^([1-9]\d*)(?:x([1-9]\d*))?$/.exec(String(settings['cell'])) ?? [];
   if (width === undefined && settings['cell'] !== 'auto')
     refuse('cell', 'the width and height of a frame in a sprite sheet, such as 64x64, or auto');
   const cell = width === undefined ? undefined : { width: Number(width), height: Number(height) };

@@ -8,10 +8,16 @@ import { type Remark, UnusableSource } from '../medium.ts';
 const usualPatienceMs = 60_000;
 const mostComplaintLength = 1000;
 
-/** Containers that hold their own frames. Playlists are not among them: they name other files and addresses, whatever their ending. */
+/**
+ * Containers that hold their own frames. Playlists are not among them: they name other files and
+ * addresses, whatever their ending.
+ */
 const containers = 'mov,matroska,avi,ogg,mpeg,mpegts,mpegvideo,asf,flv,yuv4mpegpipe';
 
-/** The arguments that open a file. With `file:` before it, no name is taken for an address or an option. */
+/**
+ * The arguments that open a file. With `file:` before it, no name is taken for an address or an
+ * option.
+ */
 export const inputOf = (path: string): string[] => [
   ...'-v error -protocol_whitelist file -format_whitelist'.split(' '),
   containers,
@@ -19,7 +25,10 @@ export const inputOf = (path: string): string[] => [
   `file:${resolve(path)}`,
 ];
 
-/** Yields what a program writes, and ends it when its reader stops. Throws `UnusableSource` if it fails, `data-invalid` if it is missing. */
+/**
+ * Yields what a program writes, and ends it when its reader stops. Throws `UnusableSource` if it
+ * fails, `data-invalid` if it is missing.
+ */
 export async function* outputOf(
   program: string,
   args: readonly string[],
@@ -27,9 +36,13 @@ export async function* outputOf(
   patienceMs = usualPatienceMs,
 ): AsyncGenerator<Buffer> {
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], windowsHide: true });
-  const ended = new Promise<Error | number | null>((done) => void child.once('error', done).once('close', done));
+  const ended = new Promise<Error | number | null>(
+    (done) => void child.once('error', done).once('close', done),
+  );
   let [complaints, isLate] = ['', false];
-  child.stderr.setEncoding('utf8').on('data', (text: string) => (complaints = (complaints + text).slice(0, mostComplaintLength)));
+  child.stderr
+    .setEncoding('utf8')
+    .on('data', (text: string) => (complaints = (complaints + text).slice(0, mostComplaintLength)));
   const deadline = setTimeout(() => (isLate = child.kill('SIGKILL')), patienceMs);
   try {
     for await (const chunk of child.stdout) {
@@ -38,8 +51,12 @@ export async function* outputOf(
     }
     const result = await ended;
     if (result instanceof Error) throw missing(program, result);
-    if (isLate) throw new UnusableSource(`${program} gave nothing of it for ${patienceMs / 1000} s`);
-    if (result !== 0) throw new UnusableSource(`it is damaged, or no film (${program}: ${firstOf(complaints) || 'no message'})`);
+    if (isLate)
+      throw new UnusableSource(`${program} gave nothing of it for ${patienceMs / 1000} s`);
+    if (result !== 0)
+      throw new UnusableSource(
+        `it is damaged, or no film (${program}: ${firstOf(complaints) || 'no message'})`,
+      );
     if (complaints !== '') remark('have damaged parts, according to ffmpeg');
   } finally {
     clearTimeout(deadline);
@@ -48,10 +65,14 @@ export async function* outputOf(
 }
 
 /** The first message, without the part of the program that wrote it and its address in memory. */
-const firstOf = (complaints: string): string => complaints.split(/\r?\n/)[0]!.replace(/^(\[[^\]]*\] ?)+/, '');
+const firstOf = (complaints: string): string =>
+  complaints.split(/\r?\n/)[0]!.replace(/^(\[[^\]]*\] ?)+/, '');
 
 function missing(program: string, cause: Error): LockstepError {
-  const problem = (cause as NodeJS.ErrnoException).code === 'ENOENT' ? 'is not on the PATH' : `cannot be started (${cause.message})`;
+  const problem =
+    (cause as NodeJS.ErrnoException).code === 'ENOENT'
+      ? 'is not on the PATH'
+      : `cannot be started (${cause.message})`;
   return new LockstepError(
     'data-invalid',
     `Films are read by ffmpeg, and its program ${program} ${problem}. Install it (apt install ffmpeg, brew install ffmpeg, winget install ffmpeg), or give --data animated GIF, WebP or PNG files, which need none.`,

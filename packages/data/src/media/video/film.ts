@@ -1,6 +1,7 @@
 /**
- * Films. ffmpeg only decodes them and turns them upright, since the standards of codecs fix every bit of that. Its conversion to RGB and
- * its scaling differ between processors, so these are ours (`yuv.ts`).
+ * Films. ffmpeg only decodes them and turns them upright, since the standards of codecs fix every
+ * bit of that. Its conversion to RGB and its scaling differ between processors, so these are ours
+ * (`yuv.ts`).
  */
 import { z } from 'zod';
 import { type Remark, UnusableSource } from '../medium.ts';
@@ -45,18 +46,26 @@ export async function openFilm(path: string, remark: Remark): Promise<Footage> {
   const { streams, format } = await probe(path);
   const stream = streams[0];
   const rate = stream && (fraction(stream.avg_frame_rate) ?? fraction(stream.r_frame_rate));
-  if (stream === undefined || rate === undefined || stream.width * stream.height === 0) throw new UnusableSource('it has no video');
-  if (stream.width * stream.height > mostPixels) throw new UnusableSource(`its ${stream.width} x ${stream.height} pixels are more than 8K`);
-  if (!plainPixels.includes(stream.pix_fmt)) remark('are converted to 8-bit 4:2:0 by ffmpeg, whose versions may differ in the last bits');
-  if (['smpte2084', 'arib-std-b67'].includes(stream.color_transfer)) remark('are HDR, and look pale, since no tone mapping is done');
+  if (stream === undefined || rate === undefined || stream.width * stream.height === 0)
+    throw new UnusableSource('it has no video');
+  if (stream.width * stream.height > mostPixels)
+    throw new UnusableSource(`its ${stream.width} x ${stream.height} pixels are more than 8K`);
+  if (!plainPixels.includes(stream.pix_fmt))
+    remark('are converted to 8-bit 4:2:0 by ffmpeg, whose versions may differ in the last bits');
+  if (['smpte2084', 'arib-std-b67'].includes(stream.color_transfer))
+    remark('are HDR, and look pale, since no tone mapping is done');
   const [wide, high] = fraction(stream.sample_aspect_ratio) ?? [1, 1];
   const sides = [Math.max(1, Math.round((stream.width * wide) / high)), stream.height] as const;
-  const isTurned = stream.side_data_list.some(({ rotation = 0 }) => Math.abs(rotation) % 180 === 90);
+  const isTurned = stream.side_data_list.some(
+    ({ rotation = 0 }) => Math.abs(rotation) % 180 === 90,
+  );
   const size = { width: sides[isTurned ? 1 : 0], height: sides[isTurned ? 0 : 1] };
   const frameMs = (1000 * rate[1]) / rate[0];
   return {
     ...size,
-    length: Math.round((1000 * (Number(stream.duration) || Number(format.duration) || Infinity)) / frameMs),
+    length: Math.round(
+      (1000 * (Number(stream.duration) || Number(format.duration) || Infinity)) / frameMs,
+    ),
     frameMs,
     isGrey: stream.pix_fmt.startsWith('gray'),
     frames(step, least) {
@@ -65,16 +74,30 @@ export async function openFilm(path: string, remark: Remark): Promise<Footage> {
       const args = [
         ...'-nostdin -xerror -flags +bitexact -idct simple'.split(' '),
         ...inputOf(path),
-        ...`-map 0:${firstVideo} -sws_flags bicubic+bitexact+accurate_rnd -vf ${filters} -f yuv4mpegpipe pipe:1`.split(' '),
+        ...`-map 0:${firstVideo} -sws_flags bicubic+bitexact+accurate_rnd -vf ${filters} -f yuv4mpegpipe pipe:1`.split(
+          ' ',
+        ),
       ];
-      return picturesIn(outputOf('ffmpeg', args, remark), { size, least, colourSpace: stream.color_space });
+      return picturesIn(outputOf('ffmpeg', args, remark), {
+        size,
+        least,
+        colourSpace: stream.color_space,
+      });
     },
   };
 }
 
 async function probe(path: string): Promise<z.infer<typeof probeSchema>> {
   const entries = `stream=${Object.keys(probeSchema.shape.streams.element.shape).join()}:stream_side_data=rotation:format=duration`;
-  const args = [...inputOf(path), '-select_streams', firstVideo, '-show_entries', entries, '-of', 'json'];
+  const args = [
+    ...inputOf(path),
+    '-select_streams',
+    firstVideo,
+    '-show_entries',
+    entries,
+    '-of',
+    'json',
+  ];
   const chunks: Buffer[] = [];
   for await (const chunk of outputOf('ffprobe', args, () => {})) chunks.push(chunk);
   return probeSchema.parse(JSON.parse(Buffer.concat(chunks).toString()));

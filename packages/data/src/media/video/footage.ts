@@ -1,4 +1,7 @@
-/** What animations, films, rows of sprite sheets and folders of frames have in common, and how their frames become those of clips. */
+/**
+ * What animations, films, rows of sprite sheets and folders of frames have in common, and how their
+ * frames become those of clips.
+ */
 import type { Picture } from '../../images/formats/format.ts';
 import { scaleInto } from '../../images/resize.ts';
 import { UnusableSource } from '../medium.ts';
@@ -6,23 +9,41 @@ import { type Extent, frameBytes, type VideoFormat } from './format.ts';
 
 /** One sequence of frames. Its size is the one in which it is shown. */
 export interface Footage extends Extent {
-  /** Its number of frames, with a frame that is shown twice as long as usual counted twice. Infinity if a film does not say. */
+  /**
+   * Its number of frames, with a frame that is shown twice as long as usual counted twice. Infinity
+   * if a film does not say.
+   */
   readonly length: number;
   /** How long a frame is usually shown. Undefined for sprite sheets and folders of frames. */
   readonly frameMs?: number;
   /** Set for films, which may begin black. */
   readonly isGrey?: boolean;
-  /** Every `step`-th frame, upright and opaque. They may be scaled down, to no less than `least`. Throws `UnusableSource`. */
+  /**
+   * Every `step`-th frame, upright and opaque. They may be scaled down, to no less than `least`.
+   * Throws `UnusableSource`.
+   */
   frames(step: number, least: Extent): AsyncIterable<Picture> | Iterable<Picture>;
 }
 
-/** Of how many frames one is read: whole numbers keep the motion even, and no frame is skipped that a clip needs. */
-export function stepOf({ length, frameMs }: Footage, { fps, frames }: Pick<VideoFormat, 'fps' | 'frames'>): number {
-  return frameMs === undefined ? 1 : Math.max(1, Math.min(Math.round(1000 / fps / frameMs), Math.floor(length / frames)));
+/**
+ * Of how many frames one is read: whole numbers keep the motion even, and no frame is skipped that
+ * a clip needs.
+ */
+export function stepOf(
+  { length, frameMs }: Footage,
+  { fps, frames }: Pick<VideoFormat, 'fps' | 'frames'>,
+): number {
+  return frameMs === undefined
+    ? 1
+    : Math.max(1, Math.min(Math.round(1000 / fps / frameMs), Math.floor(length / frames)));
 }
 
 /** The frames of footage, cropped in the middle and scaled. */
-export async function* scaledFrames(footage: Footage, format: VideoFormat, step = stepOf(footage, format)): AsyncGenerator<Uint8Array> {
+export async function* scaledFrames(
+  footage: Footage,
+  format: VideoFormat,
+  step = stepOf(footage, format),
+): AsyncGenerator<Uint8Array> {
   for await (const picture of footage.frames(step, format)) yield scaled(picture, format);
 }
 
@@ -34,7 +55,8 @@ export function scaled(picture: Picture, format: VideoFormat): Uint8Array {
 }
 
 export function hasColour({ rgba }: Picture): boolean {
-  for (let at = 0; at < rgba.length; at += 4) if (rgba[at] !== rgba[at + 1] || rgba[at] !== rgba[at + 2]) return true;
+  for (let at = 0; at < rgba.length; at += 4)
+    if (rgba[at] !== rgba[at + 1] || rgba[at] !== rgba[at + 2]) return true;
   return false;
 }
 
@@ -43,14 +65,18 @@ export const everyStep = (length: number, step: number): number[] =>
   Array.from({ length: Math.ceil(length / step) }, (_, index) => Math.floor(index * step));
 
 /** The lower median. */
-export const median = (values: readonly number[]): number => values.toSorted((one, other) => one - other)[(values.length - 1) >> 1]!;
+export const median = (values: readonly number[]): number =>
+  values.toSorted((one, other) => one - other)[(values.length - 1) >> 1]!;
 
 /** Runs a decoder, whose errors say what is wrong with a file. Throws them as `UnusableSource`. */
 export function decoding<Result>(decode: () => Result): Result {
   try {
     return decode();
   } catch (cause) {
-    const { message, problem = cause instanceof RangeError ? 'it is truncated or damaged' : message } = cause as Error & {
+    const {
+      message,
+      problem = cause instanceof RangeError ? 'it is truncated or damaged' : message,
+    } = cause as Error & {
       problem?: string;
     };
     throw new UnusableSource(problem, { cause });

@@ -1,4 +1,6 @@
-/** How video becomes numbers: a clip is a tall image of bytes, with its frames one below the other. */
+/**
+ * How video becomes numbers: a clip is a tall image of bytes, with its frames one below the other.
+ */
 import type { Sample } from '../medium.ts';
 
 export interface Extent {
@@ -21,10 +23,16 @@ export interface VideoFormat extends Extent {
   readonly cell?: Extent;
 }
 
-export const frameBytes = ({ width, height, channels }: VideoFormat): number => width * height * channels;
+export const frameBytes = ({ width, height, channels }: VideoFormat): number =>
+  width * height * channels;
 
 /** The frames of a clip, rounded to bytes. */
 export function framesOf(sample: Sample, format: VideoFormat): Uint8Array[] {
-  const [levels, bytes] = [new Uint8Array(Uint8ClampedArray.from(sample).buffer), frameBytes(format)];
-  return Array.from({ length: format.frames }, (_, index) => levels.subarray(index * bytes, (index + 1) * bytes));
+  const [levels, bytes] = [
+    new Uint8Array(Uint8ClampedArray.from(sample).buffer),
+    frameBytes(format),
+  ];
+  return Array.from({ length: format.frames }, (_, index) =>
+    levels.subarray(index * bytes, (index + 1) * bytes),
+  );
 }

@@ -1,8 +1,14 @@
-/** Checks the LZW codes of a GIF's frame. On damaged ones the decoder only prints a warning, or follows a cycle in its table for ever. */
+/**
+ * Checks the LZW codes of a GIF's frame. On damaged ones the decoder only prints a warning, or
+ * follows a cycle in its table for ever.
+ */
 
 const mostCodes = 4096;
 
-/** Throws unless all codes of the data at `offset` are defined, and stand for `pixels` pixels together. */
+/**
+ * Throws unless all codes of the data at `offset` are defined, and stand for `pixels` pixels
+ * together.
+ */
 export function checkCodes(bytes: Uint8Array, offset: number, pixels: number): void {
   const firstBits = bytes[offset]! + 1;
   const clear = 2 ** (firstBits - 1);

@@ -1,4 +1,7 @@
-/** Opens a source of any kind. The content of an image decides whether it is an animation, not its name. */
+/**
+ * Opens a source of any kind. The content of an image decides whether it is an animation, not its
+ * name.
+ */
 import { readFileSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { Decode, Picture, PictureFormat } from '../../images/formats/format.ts';
@@ -25,7 +28,8 @@ interface ImageFile {
 
 async function openImage(path: string): Promise<ImageFile> {
   const bytes = decoding(() => {
-    if (statSync(path).size > mostBytes) throw new Error(`it is larger than ${mostBytes / 2 ** 20} MiB: convert it to MP4`);
+    if (statSync(path).size > mostBytes)
+      throw new Error(`it is larger than ${mostBytes / 2 ** 20} MiB: convert it to MP4`);
     return readFileSync(path);
   });
   const header = decoding(() => wholeHeader(path, bytes));
@@ -42,8 +46,15 @@ function stillOf({ bytes, header, decode }: ImageFile): Picture {
 /** Reads an image, upright and on white. Throws `UnusableSource`. */
 export const readStill = async (path: string): Promise<Picture> => stillOf(await openImage(path));
 
-/** Opens a film, an animation, or a still image, which `ofStill` makes footage of. Throws `UnusableSource`. */
-export async function openFile(path: string, remark: Remark, ofStill: (picture: Picture) => Footage[]): Promise<Footage[]> {
+/**
+ * Opens a film, an animation, or a still image, which `ofStill` makes footage of. Throws
+ * `UnusableSource`.
+ */
+export async function openFile(
+  path: string,
+  remark: Remark,
+  ofStill: (picture: Picture) => Footage[],
+): Promise<Footage[]> {
   if (isFilm(path)) return [await openFilm(path, remark)];
   const image = await openImage(path);
   if (!isAnimated(image.bytes)) return ofStill(stillOf(image));
@@ -56,8 +67,15 @@ export const oneFrame = (picture: Picture): Footage[] => [
   { width: picture.width, height: picture.height, length: 1, frames: () => [picture] },
 ];
 
-/** The footage of a source. With a `cell`, all still images are sprite sheets, also numbered ones. Throws `UnusableSource`. */
-export async function* footageOf({ path, parts }: Source, cell: Extent | undefined, remark: Remark): AsyncGenerator<Footage> {
+/**
+ * The footage of a source. With a `cell`, all still images are sprite sheets, also numbered ones.
+ * Throws `UnusableSource`.
+ */
+export async function* footageOf(
+  { path, parts }: Source,
+  cell: Extent | undefined,
+  remark: Remark,
+): AsyncGenerator<Footage> {
   if (parts !== undefined && cell === undefined) {
     remark('are numbered images, read as frames (sprite sheets need --set cell)');
     return yield await framesIn(parts.map((part) => part.path));
@@ -74,7 +92,9 @@ export async function* footageOf({ path, parts }: Source, cell: Extent | undefin
 async function framesIn(paths: readonly string[]): Promise<Footage> {
   const read = (path: string): Promise<Picture> =>
     readStill(path).catch((cause: unknown) => {
-      throw cause instanceof UnusableSource ? new UnusableSource(`its frame ${basename(path)}: ${cause.message}`, { cause }) : cause;
+      throw cause instanceof UnusableSource
+        ? new UnusableSource(`its frame ${basename(path)}: ${cause.message}`, { cause })
+        : cause;
     });
   const { width, height } = await read(paths[0]!);
   return {

@@ -1,4 +1,7 @@
-/** Chooses 256 colours for images, by cutting the box of colours with the largest error in two (after Heckbert 1982). Fewer are kept exactly. */
+/**
+ * Chooses 256 colours for images, by cutting the box of colours with the largest error in two
+ * (after Heckbert 1982). Fewer are kept exactly.
+ */
 
 const mostColours = 256;
 const shifts = [16, 8, 0] as const;
@@ -12,7 +15,10 @@ export interface Palette {
 
 interface Box {
   readonly colours: readonly number[];
-  /** For red, green and blue: the mean of the box's pixels, and the sum of their squared distances from it. */
+  /**
+   * For red, green and blue: the mean of the box's pixels, and the sum of their squared distances
+   * from it.
+   */
   readonly means: readonly number[];
   readonly errors: readonly number[];
 }
@@ -22,7 +28,8 @@ const levelOf = (colour: number, channel: number): number => (colour >> shifts[c
 /** `images`: pixels as 0xRRGGBB. */
 export function paletteFor(images: readonly Uint32Array[]): Palette {
   const counts = new Map<number, number>();
-  for (const pixels of images) for (const colour of pixels) counts.set(colour, (counts.get(colour) ?? 0) + 1);
+  for (const pixels of images)
+    for (const colour of pixels) counts.set(colour, (counts.get(colour) ?? 0) + 1);
   const boxes = [boxOf([...counts.keys()], counts)];
   while (boxes.length < mostColours) {
     const errors = boxes.flatMap((box) => box.errors);
@@ -30,17 +37,28 @@ export function paletteFor(images: readonly Uint32Array[]): Palette {
     if (errors[worst] === 0) break;
     const [index, channel] = [Math.floor(worst / 3), worst % 3];
     const { colours, means } = boxes[index]!;
-    const half = (isLow: boolean): number[] => colours.filter((colour) => isLow === levelOf(colour, channel) <= means[channel]!);
+    const half = (isLow: boolean): number[] =>
+      colours.filter((colour) => isLow === levelOf(colour, channel) <= means[channel]!);
     boxes.splice(index, 1, boxOf(half(true), counts), boxOf(half(false), counts));
   }
   const levels = new Uint8Array(3 * mostColours);
   levels.set(boxes.flatMap(({ means }) => means.map(Math.round)));
-  return { levels, indexOf: new Map(boxes.flatMap(({ colours }, index) => colours.map((colour) => [colour, index] as const))) };
+  return {
+    levels,
+    indexOf: new Map(
+      boxes.flatMap(({ colours }, index) => colours.map((colour) => [colour, index] as const)),
+    ),
+  };
 }
 
 function boxOf(colours: readonly number[], counts: ReadonlyMap<number, number>): Box {
-  const sum = (of: (colour: number) => number): number => colours.reduce((total, colour) => total + counts.get(colour)! * of(colour), 0);
+  const sum = (of: (colour: number) => number): number =>
+    colours.reduce((total, colour) => total + counts.get(colour)! * of(colour), 0);
   const pixels = sum(() => 1);
   const means = shifts.map((_, channel) => sum((colour) => levelOf(colour, channel)) / pixels);
-  return { colours, means, errors: means.map((mean, channel) => sum((colour) => (levelOf(colour, channel) - mean) ** 2)) };
+  return {
+    colours,
+    means,
+    errors: means.map((mean, channel) => sum((colour) => (levelOf(colour, channel) - mean) ** 2)),
+  };
 }

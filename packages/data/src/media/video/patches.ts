@@ -1,4 +1,7 @@
-/** The frames of GIF, WebP and APNG files as patches. The decoders of still images decode their pixels. */
+/**
+ * The frames of GIF, WebP and APNG files as patches. The decoders of still images decode their
+ * pixels.
+ */
 import { crc32 } from 'node:zlib';
 import type { GifReader } from 'omggif';
 import type { Decode } from '../../images/formats/format.ts';
@@ -7,7 +10,10 @@ import { asFile, riffChunks } from '../../images/formats/webp.ts';
 import { type Patch, paste } from './animation.ts';
 import { checkCodes } from './gif-codes.ts';
 
-/** Throws an Error that says what is wrong with the file. `decode`: the decoder of the format's still images. */
+/**
+ * Throws an Error that says what is wrong with the file. `decode`: the decoder of the format's
+ * still images.
+ */
 export type ReadPatches = (bytes: Buffer, decode: Decode) => Patch[];
 
 const upright = { isGrey: false, orientation: 1 };
@@ -15,7 +21,11 @@ const truncated = 'the file ends before its last frame does';
 
 /** Loads the reader of a format, by its usual ending. */
 export async function patchReader(ending: string): Promise<ReadPatches> {
-  return ending === 'gif' ? gifPatches((await import('omggif')).GifReader) : ending === 'webp' ? webpPatches : apngPatches;
+  return ending === 'gif'
+    ? gifPatches((await import('omggif')).GifReader)
+    : ending === 'webp'
+      ? webpPatches
+      : apngPatches;
 }
 
 function gifPatches(Reader: typeof GifReader): ReadPatches {
@@ -27,7 +37,15 @@ function gifPatches(Reader: typeof GifReader): ReadPatches {
       throw new Error('it is truncated or damaged', { cause });
     }
     return Array.from({ length: reader.numFrames() }, (_, index): Patch => {
-      const { x: left, y: top, width, height, delay, disposal, data_offset: offset } = reader.frameInfo(index);
+      const {
+        x: left,
+        y: top,
+        width,
+        height,
+        delay,
+        disposal,
+        data_offset: offset,
+      } = reader.frameInfo(index);
       return {
         left,
         top,
@@ -57,23 +75,36 @@ const webpPatches: ReadPatches = (bytes, decode) => {
       ...size,
       delayMs: frame.readUIntLE(12, 3),
       disposal: (flags & 1) === 0 ? 'keep' : 'clear',
-      paint: (canvas) => paste(canvas, decode(asFile(frame), { ...size, ...upright }), left, top, (flags & 2) === 0),
+      paint: (canvas) =>
+        paste(canvas, decode(asFile(frame), { ...size, ...upright }), left, top, (flags & 2) === 0),
     };
   });
 };
 
-/** www.w3.org/TR/png-3, section 11.3.6. Each frame becomes a PNG file of its own. An image before the first frame is no part of the animation. */
+/**
+ * www.w3.org/TR/png-3, section 11.3.6. Each frame becomes a PNG file of its own. An image before
+ * the first frame is no part of the animation.
+ */
 const apngPatches: ReadPatches = (bytes, decode) => {
   const chunks = [...pngChunks(upToEnd(bytes))];
-  const palette = chunks.filter(({ type }) => type === 'PLTE' || type === 'tRNS').map(({ type, data }) => pngChunk(type, data));
+  const palette = chunks
+    .filter(({ type }) => type === 'PLTE' || type === 'tRNS')
+    .map(({ type, data }) => pngChunk(type, data));
   const frames: { readonly control: Buffer; readonly parts: Buffer[] }[] = [];
   for (const { type, data, end } of chunks) {
-    if (crc32(data, crc32(type)) !== bytes.readUInt32BE(end - 4)) throw new Error('it is damaged: a checksum is wrong');
+    if (crc32(data, crc32(type)) !== bytes.readUInt32BE(end - 4))
+      throw new Error('it is damaged: a checksum is wrong');
     if (type === 'fcTL') frames.push({ control: data, parts: [] });
-    if (type === 'IDAT' || type === 'fdAT') frames.at(-1)?.parts.push(data.subarray(type === 'fdAT' ? 4 : 0));
+    if (type === 'IDAT' || type === 'fdAT')
+      frames.at(-1)?.parts.push(data.subarray(type === 'fdAT' ? 4 : 0));
   }
   return frames.map(({ control, parts }): Patch => {
-    const [width, height, left, top] = [4, 8, 12, 16].map((at) => control.readUInt32BE(at)) as [number, number, number, number];
+    const [width, height, left, top] = [4, 8, 12, 16].map((at) => control.readUInt32BE(at)) as [
+      number,
+      number,
+      number,
+      number,
+    ];
     return {
       left,
       top,
@@ -82,16 +113,36 @@ const apngPatches: ReadPatches = (bytes, decode) => {
       delayMs: (1000 * control.readUInt16BE(20)) / (control.readUInt16BE(22) || 100),
       disposal: (['keep', 'clear', 'restore'] as const)[control.readUInt8(24)] ?? 'keep',
       paint(canvas) {
-        const header = pngChunk('IHDR', Buffer.concat([control.subarray(4, 12), chunks[0]!.data.subarray(8)]));
-        const file = [bytes.subarray(0, 8), header, ...palette, pngChunk('IDAT', Buffer.concat(parts)), pngChunk('IEND', Buffer.of())];
-        paste(canvas, decode(Buffer.concat(file), { width, height, ...upright }), left, top, control.readUInt8(25) === 1);
+        const header = pngChunk(
+          'IHDR',
+          Buffer.concat([control.subarray(4, 12), chunks[0]!.data.subarray(8)]),
+        );
+        const file = [
+          bytes.subarray(0, 8),
+          header,
+          ...palette,
+          pngChunk('IDAT', Buffer.concat(parts)),
+          pngChunk('IEND', Buffer.of()),
+        ];
+        paste(
+          canvas,
+          decode(Buffer.concat(file), { width, height, ...upright }),
+          left,
+          top,
+          control.readUInt8(25) === 1,
+        );
       },
     };
   });
 };
 
 function pngChunk(type: string, data: Buffer): Buffer {
-  const chunk = Buffer.concat([Buffer.alloc(4), Buffer.from(type, 'latin1'), data, Buffer.alloc(4)]);
+  const chunk = Buffer.concat([
+    Buffer.alloc(4),
+    Buffer.from(type, 'latin1'),
+    data,
+    Buffer.alloc(4),
+  ]);
   chunk.writeUInt32BE(data.length);
   chunk.writeUInt32BE(crc32(chunk.subarray(4, -4)), chunk.length - 4);
   return chunk;

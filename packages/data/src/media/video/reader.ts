@@ -19,12 +19,24 @@ export const reader: MediumReader<VideoFormat> = {
   warnOfCopies,
 };
 
-async function* records(source: Source, format: VideoFormat, remark: Remark): AsyncGenerator<Uint8Array> {
-  for await (const footage of footageOf(source, format.cell, remark)) yield* clipsOf(footage, format, remark);
+async function* records(
+  source: Source,
+  format: VideoFormat,
+  remark: Remark,
+): AsyncGenerator<Uint8Array> {
+  for await (const footage of footageOf(source, format.cell, remark))
+    yield* clipsOf(footage, format, remark);
 }
 
-/** Clips begin every half of a clip, and the last one ends with the footage. So each movement is whole in some clip. */
-async function* clipsOf(footage: Footage, format: VideoFormat, remark: Remark): AsyncGenerator<Uint8Array> {
+/**
+ * Clips begin every half of a clip, and the last one ends with the footage. So each movement is
+ * whole in some clip.
+ */
+async function* clipsOf(
+  footage: Footage,
+  format: VideoFormat,
+  remark: Remark,
+): AsyncGenerator<Uint8Array> {
   const { frames, width, height } = format;
   const [hop, step] = [Math.floor(frames / 2), stepOf(footage, format)];
   const recent: Uint8Array[] = [];
@@ -37,9 +49,16 @@ async function* clipsOf(footage: Footage, format: VideoFormat, remark: Remark): 
   }
   if (count < 2) return remark('have frames that stand alone, which are left out');
   if (count < frames) remark(`have sequences of fewer than ${frames} frames, which are repeated`);
-  if (count > frames) remark(`are cut into clips that begin every ${hop === 1 ? 'frame' : `${hop} frames`}`);
-  if (step > 1) remark(`have ${Math.round(1000 / footage.frameMs!)} frames a second, of which one in ${step} is read`);
-  if (Math.abs(footage.width * height - footage.height * width) > Math.max(footage.width, footage.height))
+  if (count > frames)
+    remark(`are cut into clips that begin every ${hop === 1 ? 'frame' : `${hop} frames`}`);
+  if (step > 1)
+    remark(
+      `have ${Math.round(1000 / footage.frameMs!)} frames a second, of which one in ${step} is read`,
+    );
+  if (
+    Math.abs(footage.width * height - footage.height * width) >
+    Math.max(footage.width, footage.height)
+  )
     remark('have other proportions, and are cropped in the middle');
   if (count < frames || (count - frames) % hop !== 0)
     yield Buffer.concat(Array.from({ length: frames }, (_, at) => recent[at % recent.length]!));

@@ -1,10 +1,16 @@
-/** Sprite sheets: each row is an animation, without the empty cells at its end. A sheet of one column is one animation. */
+/**
+ * Sprite sheets: each row is an animation, without the empty cells at its end. A sheet of one
+ * column is one animation.
+ */
 import type { Picture } from '../../images/formats/format.ts';
 import { UnusableSource } from '../medium.ts';
 import { everyStep, type Footage } from './footage.ts';
 import type { Extent } from './format.ts';
 
-/** Bounds of a grid that is guessed: the side of a cell in pixels, and the frames of the longest animation. */
+/**
+ * Bounds of a grid that is guessed: the side of a cell in pixels, and the frames of the longest
+ * animation.
+ */
 const [leastSide, leastFrames] = [8, 3];
 
 /** Whether a rectangle has a pixel of another colour than the sheet's first. */
@@ -14,12 +20,16 @@ function inkOf({ rgba, width: stride }: Picture): HasInk {
   return (left, top, width, height) => {
     for (let y = top; y < top + height; y += 1)
       for (let at = 4 * (y * stride + left); at < 4 * (y * stride + left + width); at += 4)
-        if (rgba[at] !== rgba[0] || rgba[at + 1] !== rgba[1] || rgba[at + 2] !== rgba[2]) return true;
+        if (rgba[at] !== rgba[0] || rgba[at + 1] !== rgba[1] || rgba[at + 2] !== rgba[2])
+          return true;
     return false;
   };
 }
 
-/** The cell of the finest grid whose lines cut no sprite. Undefined if that has too few frames to be a sheet. */
+/**
+ * The cell of the finest grid whose lines cut no sprite. Undefined if that has too few frames to be
+ * a sheet.
+ */
 export function cellOf(sheet: Picture): Extent | undefined {
   const hasInk = inkOf(sheet);
   const cell = {
@@ -29,23 +39,34 @@ export function cellOf(sheet: Picture): Extent | undefined {
   return runsOf(sheet, cell).some(({ length }) => length >= leastFrames) ? cell : undefined;
 }
 
-/** The shortest period of some lines at which no two with ink are parted, and no empty cell comes before one with ink. */
+/**
+ * The shortest period of some lines at which no two with ink are parted, and no empty cell comes
+ * before one with ink.
+ */
 function periodOf(inked: readonly boolean[]): number {
   const last = inked.lastIndexOf(true);
   for (let period = leastSide; period < inked.length; period += 1) {
     if (inked.length % period !== 0) continue;
-    const isCell = (start: number): boolean => !(inked[start - 1] && inked[start]) && inked.slice(start, start + period).includes(true);
+    const isCell = (start: number): boolean =>
+      !(inked[start - 1] && inked[start]) && inked.slice(start, start + period).includes(true);
     if (everyStep(last + 1, period).every(isCell)) return period;
   }
   return inked.length;
 }
 
 /** The corners of the frames of each animation. */
-function runsOf(sheet: Picture, { width, height }: Extent): (readonly [left: number, top: number])[][] {
+function runsOf(
+  sheet: Picture,
+  { width, height }: Extent,
+): (readonly [left: number, top: number])[][] {
   const hasInk = inkOf(sheet);
-  const rows = everyStep(sheet.height, height).map((top) => everyStep(sheet.width, width).map((left) => [left, top] as const));
+  const rows = everyStep(sheet.height, height).map((top) =>
+    everyStep(sheet.width, width).map((left) => [left, top] as const),
+  );
   return (width === sheet.width ? [rows.flat()] : rows)
-    .map((run) => run.slice(0, run.findLastIndex(([left, top]) => hasInk(left, top, width, height)) + 1))
+    .map((run) =>
+      run.slice(0, run.findLastIndex(([left, top]) => hasInk(left, top, width, height)) + 1),
+    )
     .filter(({ length }) => length > 0);
 }
 
@@ -58,7 +79,11 @@ export function animationsIn(sheet: Picture, cell: Extent): Footage[] {
     );
   const frameAt = ([left, top]: readonly [number, number]): Picture => {
     const rgba = new Uint8Array(4 * width * height);
-    for (let y = 0, from = 4 * (top * sheet.width + left); y < height; y += 1, from += 4 * sheet.width)
+    for (
+      let y = 0, from = 4 * (top * sheet.width + left);
+      y < height;
+      y += 1, from += 4 * sheet.width
+    )
       rgba.set(sheet.rgba.subarray(from, from + 4 * width), 4 * y * width);
     return { width, height, rgba };
   };

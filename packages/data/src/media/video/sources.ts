@@ -10,24 +10,43 @@ import { isFilm, mayBeAnimated } from './names.ts';
 import { readStill } from './open-footage.ts';
 import { cellOf } from './sheet.ts';
 
-/** The most files whose start is read to tell animations from stills, and the most images that are decoded to tell sheets from frames. */
+/**
+ * The most files whose start is read to tell animations from stills, and the most images that are
+ * decoded to tell sheets from frames.
+ */
 const [mostStarts, mostDecoded] = [32, 4];
 
 /** Up to `count` items at equal distances. */
 export const someOf = <Item>(items: readonly Item[], count: number): readonly Item[] =>
-  items.length <= count ? items : Array.from({ length: count }, (_, index) => items[Math.floor(((index + 0.5) * items.length) / count)]!);
+  items.length <= count
+    ? items
+    : Array.from(
+        { length: count },
+        (_, index) => items[Math.floor(((index + 0.5) * items.length) / count)]!,
+      );
 
 /** Films and animations; if the recipe asks for video, also sprite sheets and frames. */
-export async function sourcesAmong(files: readonly ListedFile[], isAsked: boolean): Promise<readonly Source[]> {
+export async function sourcesAmong(
+  files: readonly ListedFile[],
+  isAsked: boolean,
+): Promise<readonly Source[]> {
   const images = files.filter(({ name }) => isAnyPicture(name) || mayBeAnimated(name));
   const candidates = files.filter(({ name }) => mayBeAnimated(name));
   // Each ending is judged by itself, so that the thumbnails of animations are not taken with them.
-  const byEnding = [...grouped(candidates, ({ name }) => name.slice(name.lastIndexOf('.')).toLowerCase()).values()];
+  const byEnding = [
+    ...grouped(candidates, ({ name }) => name.slice(name.lastIndexOf('.')).toLowerCase()).values(),
+  ];
   const usual = new Set(byEnding.filter(areMostlyAnimated).flat());
-  const animated = isAsked ? new Set(candidates.filter((file) => usual.has(file) || hasFrames(file))) : usual;
-  const [moving, stills] = [files.filter((file) => isFilm(file.name) || animated.has(file)), images.filter((file) => !animated.has(file))];
+  const animated = isAsked
+    ? new Set(candidates.filter((file) => usual.has(file) || hasFrames(file)))
+    : usual;
+  const [moving, stills] = [
+    files.filter((file) => isFilm(file.name) || animated.has(file)),
+    images.filter((file) => !animated.has(file)),
+  ];
   // Phones keep a short film beside each photo, and such a folder is one of photos.
-  if (!isAsked) return moving.length > stills.length || animated.size === moving.length ? moving : [];
+  if (!isAsked)
+    return moving.length > stills.length || animated.size === moving.length ? moving : [];
   // Beside as many videos, stills are their thumbnails. Numbered ones would pass for frames.
   if (moving.length >= stills.length) return moving;
   return [...moving, ...((await areSheets(stills)) ? stills : sequencesOf(stills))];
@@ -60,10 +79,18 @@ async function areSheets(stills: readonly ListedFile[]): Promise<boolean> {
 
 const lastNumber = /\d+(?=\D*\.\w+$)/;
 
-/** Images whose names differ only in their last number are the frames of one video. Others stay single. */
+/**
+ * Images whose names differ only in their last number are the frames of one video. Others stay
+ * single.
+ */
 function sequencesOf(stills: readonly ListedFile[]): Source[] {
   const numberOf = ({ name }: ListedFile): number => Number(lastNumber.exec(baseOf(name))?.[0]);
-  const groups = [...grouped(stills, ({ name }) => folderOf(name) + baseOf(name).replace(lastNumber, '/')).values()];
+  const groups = [
+    ...grouped(
+      stills,
+      ({ name }) => folderOf(name) + baseOf(name).replace(lastNumber, '/'),
+    ).values(),
+  ];
   const sequences = grouped(
     groups.filter(({ length }) => length > 1),
     ([first]) => folderOf(first!.name),
@@ -75,6 +102,11 @@ function sequencesOf(stills: readonly ListedFile[]): Source[] {
     const folder = folderOf(first.name);
     // A folder that holds one video stands for it, and so is no class.
     const isFolder = folder !== '' && sequences.get(folder)!.length === 1;
-    return { ...first, ...(isFolder && { name: folder.slice(0, -1), path: dirname(first.path) }), size: bytesOf(parts), parts };
+    return {
+      ...first,
+      ...(isFolder && { name: folder.slice(0, -1), path: dirname(first.path) }),
+      size: bytesOf(parts),
+      parts,
+    };
   });
 }

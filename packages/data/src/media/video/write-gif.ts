@@ -1,4 +1,7 @@
-/** Writes an animated GIF that loops (www.w3.org/Graphics/GIF/spec-gif89a.txt). It is our own code, since exported pages load no packages. */
+/**
+ * Writes an animated GIF that loops (www.w3.org/Graphics/GIF/spec-gif89a.txt). It is our own code,
+ * since exported pages load no packages.
+ */
 import type { Drawing } from '../medium.ts';
 import { paletteFor } from './palette.ts';
 
@@ -30,7 +33,9 @@ export function writeGif(frames: readonly Drawing[], frameMs: number): Uint8Arra
 /** Each pixel as 0xRRGGBB. */
 function coloursOf({ shape: [height, width, channels], levels }: Drawing): Uint32Array {
   return Uint32Array.from({ length: height * width }, (_, at) =>
-    channels === 1 ? levels[at]! * 0x01_01_01 : (levels[3 * at]! << 16) | (levels[3 * at + 1]! << 8) | levels[3 * at + 2]!,
+    channels === 1
+      ? levels[at]! * 0x01_01_01
+      : (levels[3 * at]! << 16) | (levels[3 * at + 1]! << 8) | levels[3 * at + 2]!,
   );
 }
 
@@ -42,7 +47,12 @@ function compressed(indices: Uint32Array): number[] {
   const put = (code: number): void => {
     pending |= code << pendingBits;
     // A code has as many bits as the highest one of the table needs.
-    for (pendingBits += 32 - Math.clz32(end + codes.size); pendingBits >= 8; pendingBits -= 8, pending >>= 8) bytes.push(pending & 255);
+    for (
+      pendingBits += 32 - Math.clz32(end + codes.size);
+      pendingBits >= 8;
+      pendingBits -= 8, pending >>= 8
+    )
+      bytes.push(pending & 255);
   };
   put(clear);
   let prefix = indices[0]!;

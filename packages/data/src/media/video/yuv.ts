@@ -1,4 +1,7 @@
-/** Reads a YUV4MPEG2 stream of 8-bit 4:2:0 as RGB images. Sums are whole numbers and the rest is plain float64, so bits are equal everywhere. */
+/**
+ * Reads a YUV4MPEG2 stream of 8-bit 4:2:0 as RGB images. Sums are whole numbers and the rest is
+ * plain float64, so bits are equal everywhere.
+ */
 import type { Picture } from '../../images/formats/format.ts';
 import { UnusableSource } from '../medium.ts';
 import type { Extent } from './format.ts';
@@ -12,12 +15,21 @@ export interface Conversion {
   readonly colourSpace: string;
 }
 
-/** Images keep this many pixels for each side of a final one. Averaging the planes first saves converting millions of pixels. */
+/**
+ * Images keep this many pixels for each side of a final one. Averaging the planes first saves
+ * converting millions of pixels.
+ */
 const oversampling = 4;
 const frameMark = 'FRAME\n';
-/** The shares of red and blue in the brightness. Films that name none get those of BT.601, as in ffmpeg. */
+/**
+ * The shares of red and blue in the brightness. Films that name none get those of BT.601, as in
+ * ffmpeg.
+ */
 const bt601 = [0.299, 0.114] as const;
-const shares: Readonly<Record<string, readonly [number, number]>> = { bt709: [0.2126, 0.0722], bt2020nc: [0.2627, 0.0593] };
+const shares: Readonly<Record<string, readonly [number, number]>> = {
+  bt709: [0.2126, 0.0722],
+  bt2020nc: [0.2627, 0.0593],
+};
 
 interface Layout extends Extent {
   readonly isFullRange: boolean;
@@ -26,7 +38,10 @@ interface Layout extends Extent {
 }
 
 /** Holds one frame at a time. Throws `UnusableSource`. */
-export async function* picturesIn(stream: AsyncIterable<Buffer>, conversion: Conversion): AsyncGenerator<Picture> {
+export async function* picturesIn(
+  stream: AsyncIterable<Buffer>,
+  conversion: Conversion,
+): AsyncGenerator<Picture> {
   let [header, filled] = ['', 0];
   let layout: Layout | undefined;
   for await (const chunk of stream) {
@@ -48,13 +63,27 @@ export async function* picturesIn(stream: AsyncIterable<Buffer>, conversion: Con
 }
 
 function layoutOf(header: string): Layout {
-  const [width, height] = [/ W(\d+)/, / H(\d+)/].map((pattern) => Number(pattern.exec(header)?.[1])) as [number, number];
-  const bytes = frameMark.length + width * height + 2 * Math.ceil(width / 2) * Math.ceil(height / 2);
-  return { width, height, isFullRange: header.includes('XCOLORRANGE=FULL'), frame: Buffer.alloc(bytes) };
+  const [width, height] = [/ W(\d+)/, / H(\d+)/].map((pattern) =>
+    Number(pattern.exec(header)?.[1]),
+  ) as [number, number];
+  const bytes =
+    frameMark.length + width * height + 2 * Math.ceil(width / 2) * Math.ceil(height / 2);
+  return {
+    width,
+    height,
+    isFullRange: header.includes('XCOLORRANGE=FULL'),
+    frame: Buffer.alloc(bytes),
+  };
 }
 
-function converted({ width, height, isFullRange, frame }: Layout, { size, least, colourSpace }: Conversion): Picture {
-  const factor = Math.max(1, Math.floor(Math.min(size.width / least.width, size.height / least.height) / oversampling));
+function converted(
+  { width, height, isFullRange, frame }: Layout,
+  { size, least, colourSpace }: Conversion,
+): Picture {
+  const factor = Math.max(
+    1,
+    Math.floor(Math.min(size.width / least.width, size.height / least.height) / oversampling),
+  );
   const to = { width: Math.round(size.width / factor), height: Math.round(size.height / factor) };
   const half = { width: Math.ceil(width / 2), height: Math.ceil(height / 2) };
   const planes = frame.subarray(frameMark.length);

@@ -1,16 +1,21 @@
 /**
- * An adversarial autoencoder (Makhzani et al. 2015, arXiv:1511.05644). An encoder turns each image into a code, and a decoder restores the
- * image. A discriminator learns to tell codes from normal noise, and the encoder to make codes that look like noise. So the decoder turns
- * noise into new images. They are smooth, since no GAN loss judges pixels.
+ * An adversarial autoencoder (Makhzani et al. 2015, arXiv:1511.05644). An encoder turns each image
+ * into a code, and a decoder restores the image. A discriminator learns to tell codes from normal
+ * noise, and the encoder to make codes that look like noise. So the decoder turns noise into new
+ * images. They are smooth, since no GAN loss judges pixels.
  *
- * Unlike in the paper, the encoder's two losses are one update, codes have a standard deviation of 1, not 5, and Adam is the optimizer.
+ * Unlike in the paper, the encoder's two losses are one update, codes have a standard deviation of
+ * 1, not 5, and Adam is the optimizer.
  */
 import { defineRecipe, elementCount, type Scalar, type Tensor, type Tf } from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
 
 const batchSize = 128;
 const codeLength = 8;
-/** Weight of the encoder's GAN loss beside squared errors summed over an image. With 1, some images were blends of two digits. */
+/**
+ * Weight of the encoder's GAN loss beside squared errors summed over an image. With 1, some images
+ * were blends of two digits.
+ */
 const adversarialWeight = 4;
 
 export const aae = defineRecipe(({ real, samples }) => {
@@ -19,7 +24,12 @@ export const aae = defineRecipe(({ real, samples }) => {
   const epochs = 8 * Math.max(1, 60_000 / samples);
   // A step reads two batches, one for each phase.
   const steps = Math.floor((epochs * samples) / (2 * batchSize));
-  const optimizer = { kind: 'adam', learningRate: 2e-3, beta1: 0.5, schedule: { kind: 'cosine', steps, to: 0.01 } } as const;
+  const optimizer = {
+    kind: 'adam',
+    learningRate: 2e-3,
+    beta1: 0.5,
+    schedule: { kind: 'cosine', steps, to: 0.01 },
+  } as const;
   return defineRecipe({
     name: 'aae',
     batchSize,
@@ -28,7 +38,10 @@ export const aae = defineRecipe(({ real, samples }) => {
     inputs: { z: { shape: [codeLength], distribution: 'normal' } },
     networks: {
       encoder: (tf) => denseNetwork(tf, 'encoder', [pixels, 512, 512, codeLength]),
-      decoder: (tf) => denseNetwork(tf, 'decoder', [codeLength, 512, 512, pixels], { output: { activation: 'sigmoid' } }),
+      decoder: (tf) =>
+        denseNetwork(tf, 'decoder', [codeLength, 512, 512, pixels], {
+          output: { activation: 'sigmoid' },
+        }),
       discriminator: (tf) => denseNetwork(tf, 'discriminator', [codeLength, 512, 512, 1]),
     },
     phases: [
@@ -41,8 +54,14 @@ export const aae = defineRecipe(({ real, samples }) => {
           const noiseLogits = networks.discriminator(z);
           const codeLogits = networks.discriminator(networks.encoder(real));
           return {
-            loss: tf.add(tf.mean(tf.softplus(tf.neg(noiseLogits))), tf.mean(tf.softplus(codeLogits))),
-            metrics: { realScore: tf.mean(tf.sigmoid(noiseLogits)), fakeScore: tf.mean(tf.sigmoid(codeLogits)) },
+            loss: tf.add(
+              tf.mean(tf.softplus(tf.neg(noiseLogits))),
+              tf.mean(tf.softplus(codeLogits)),
+            ),
+            metrics: {
+              realScore: tf.mean(tf.sigmoid(noiseLogits)),
+              fakeScore: tf.mean(tf.sigmoid(codeLogits)),
+            },
           };
         },
       },
@@ -65,7 +84,9 @@ export const aae = defineRecipe(({ real, samples }) => {
       {
         name: 'test',
         inputs: ['real'],
-        metrics: ({ tf, networks, real }) => ({ reconstruction: squaredError(tf, networks.decoder(networks.encoder(real)), real) }),
+        metrics: ({ tf, networks, real }) => ({
+          reconstruction: squaredError(tf, networks.decoder(networks.encoder(real)), real),
+        }),
       },
     ],
     optimizers: { encoder: optimizer, decoder: optimizer, discriminator: optimizer },

@@ -1,8 +1,17 @@
 /**
- * A small classifier of images with two blocks of convolution and max pooling, as in LeNet-5 (LeCun et al. 1998), ReLU and dropout. It
- * returns the logits, and the 128 features before them, by which `coordinator evaluate --classifier` scores generated images.
+ * A small classifier of images with two blocks of convolution and max pooling, as in LeNet-5 (LeCun
+ * et al. 1998), ReLU and dropout. It returns the logits, and the 128 features before them, by which
+ * `coordinator evaluate --classifier` scores generated images.
  */
-import { defineRecipe, type Given, type Recipe, type LayersModel, type Scalar, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  defineRecipe,
+  type Given,
+  type Recipe,
+  type LayersModel,
+  type Scalar,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 
 const batchSize = 128;
 const features = 128;
@@ -37,7 +46,8 @@ function recipeFor({ data: { image, label }, samples }: Given): Recipe {
       {
         name: 'test',
         inputs: ['image', 'label'],
-        metrics: ({ tf, networks, image, label }) => lossAndAccuracy(tf, networks.classifier<[Tensor, Tensor]>(image)[0], label),
+        metrics: ({ tf, networks, image, label }) =>
+          lossAndAccuracy(tf, networks.classifier<[Tensor, Tensor]>(image)[0], label),
       },
     ],
     describe: {
@@ -49,7 +59,13 @@ function recipeFor({ data: { image, label }, samples }: Given): Recipe {
         return { features, logits };
       },
     },
-    optimizers: { classifier: { kind: 'adam', learningRate: 1.5e-3, schedule: { kind: 'cosine', steps, to: 0.01 } } },
+    optimizers: {
+      classifier: {
+        kind: 'adam',
+        learningRate: 1.5e-3,
+        schedule: { kind: 'cosine', steps, to: 0.01 },
+      },
+    },
   });
 }
 
@@ -64,7 +80,12 @@ function network(tf: Tf, shape: readonly number[], classes: number): LayersModel
     layers.conv2d({ name: 'shapes', filters: 64, ...convolution }),
     layers.maxPooling2d({ name: 'pool2', poolSize: 2 }),
     layers.flatten({ name: 'flat' }),
-    layers.dense({ name: 'features', units: features, activation: 'relu', kernelInitializer: 'heNormal' }),
+    layers.dense({
+      name: 'features',
+      units: features,
+      activation: 'relu',
+      kernelInitializer: 'heNormal',
+    }),
   ])
     hidden = layer.apply(hidden) as typeof image;
   const dropped = layers.dropout({ name: 'drop', rate: 0.4 }).apply(hidden);
@@ -72,16 +93,28 @@ function network(tf: Tf, shape: readonly number[], classes: number): LayersModel
   return tf.model({ name: 'classifier', inputs: image, outputs: [logits, hidden] });
 }
 
-/** Shifts each image by up to two pixels in both directions, at random: `dice` are uniform numbers [n, 2]. The gap is black. */
+/**
+ * Shifts each image by up to two pixels in both directions, at random: `dice` are uniform numbers
+ * [n, 2]. The gap is black.
+ */
 function shifted(tf: Tf, images: Tensor, dice: Tensor): Tensor {
   const [count, height, width] = images.shape as [number, number, number, number];
   const corner = tf.mul(tf.sub(dice, 0.5), 4 / height);
   const boxes: Tensor = tf.concat([corner, tf.add(corner, 1)], 1);
   type Crop = Parameters<typeof tf.image.cropAndResize>;
-  return tf.image.cropAndResize(images as Crop[0], boxes as Crop[1], tf.range(0, count, 1, 'int32'), [height, width]);
+  return tf.image.cropAndResize(
+    images as Crop[0],
+    boxes as Crop[1],
+    tf.range(0, count, 1, 'int32'),
+    [height, width],
+  );
 }
 
-function lossAndAccuracy(tf: Tf, logits: Tensor, label: Tensor): { loss: Scalar; accuracy: Scalar } {
+function lossAndAccuracy(
+  tf: Tf,
+  logits: Tensor,
+  label: Tensor,
+): { loss: Scalar; accuracy: Scalar } {
   return {
     loss: tf.losses.softmaxCrossEntropy(tf.oneHot(label, logits.shape[1]!), logits),
     accuracy: tf.mean(tf.cast(tf.equal(tf.argMax(logits, 1), label), 'float32')),

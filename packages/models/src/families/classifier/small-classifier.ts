@@ -1,8 +1,15 @@
 /**
- * A classifier of images for training with differential privacy (`--epsilon`). Noise is added to every parameter, so it has few: 22,000 for
- * MNIST. Its activations are tanh, which keeps gradients short (Papernot et al. 2021, arXiv:2007.14191), and its batches are large.
+ * A classifier of images for training with differential privacy (`--epsilon`). Noise is added to
+ * every parameter, so it has few: 22,000 for MNIST. Its activations are tanh, which keeps gradients
+ * short (Papernot et al. 2021, arXiv:2007.14191), and its batches are large.
  */
-import { defineRecipe, type LayersModel, type Scalar, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  defineRecipe,
+  type LayersModel,
+  type Scalar,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 
 export const smallClassifier = defineRecipe(
   ({ data: { image, label }, samples }) =>
@@ -28,12 +35,23 @@ export const smallClassifier = defineRecipe(
         {
           name: 'test',
           inputs: ['image', 'label'],
-          metrics: ({ tf, networks, image, label }) => lossAndAccuracy(tf, networks.classifier(image), label),
+          metrics: ({ tf, networks, image, label }) =>
+            lossAndAccuracy(tf, networks.classifier(image), label),
         },
       ],
-      predict: { target: 'label', inputs: ['image'], output: ({ networks, image }) => networks.classifier(image) },
+      predict: {
+        target: 'label',
+        inputs: ['image'],
+        output: ({ networks, image }) => networks.classifier(image),
+      },
       optimizers: {
-        classifier: { kind: 'sgd', learningRate: 0.2, momentum: 0.9, schedule: { kind: 'linear', to: 0.1 }, average: { decay: 0.98 } },
+        classifier: {
+          kind: 'sgd',
+          learningRate: 0.2,
+          momentum: 0.9,
+          schedule: { kind: 'linear', to: 0.1 },
+          average: { decay: 0.98 },
+        },
       },
     }),
   {},
@@ -45,7 +63,13 @@ function network(tf: Tf, shape: readonly number[], classes: number): LayersModel
   return tf.sequential({
     name: 'classifier',
     layers: [
-      layers.conv2d({ name: 'strokes', inputShape: [...shape], filters: 16, kernelSize: 6, strides: 2 }),
+      layers.conv2d({
+        name: 'strokes',
+        inputShape: [...shape],
+        filters: 16,
+        kernelSize: 6,
+        strides: 2,
+      }),
       layers.maxPooling2d({ name: 'pool', poolSize: 2 }),
       layers.activation({ name: 'tanh', activation: 'tanh' }),
       layers.conv2d({ name: 'shapes', filters: 32, kernelSize: 3, activation: 'tanh' }),
@@ -56,7 +80,11 @@ function network(tf: Tf, shape: readonly number[], classes: number): LayersModel
   });
 }
 
-function lossAndAccuracy(tf: Tf, logits: Tensor, label: Tensor): { loss: Scalar; accuracy: Scalar } {
+function lossAndAccuracy(
+  tf: Tf,
+  logits: Tensor,
+  label: Tensor,
+): { loss: Scalar; accuracy: Scalar } {
   return {
     loss: tf.losses.softmaxCrossEntropy(tf.oneHot(label, logits.shape[1]!), logits),
     accuracy: tf.mean(tf.cast(tf.equal(tf.argMax(logits, 1), label), 'float32')),

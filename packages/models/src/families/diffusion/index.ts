@@ -7,4 +7,6 @@ import { pictures } from './pictures.ts';
 import { points } from './points.ts';
 
 // The settings of `pictures` have fixed types, and `RecipeFunction` takes any.
-export const diffusions: Family = { recipes: { diffusion, flow, pictures: pictures as unknown as RecipeFunction, points } };
+export const diffusions: Family = {
+  recipes: { diffusion, flow, pictures: pictures as unknown as RecipeFunction, points },
+};

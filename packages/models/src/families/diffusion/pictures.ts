@@ -1,12 +1,15 @@
 /**
- * Draws images like those of the data, from 16 x 16 pixels on, grey or in colour: by class, by caption, or without either. It is a
- * diffusion model like `diffusion`, which explains the mixtures of noise and image. Four things differ:
+ * Draws images like those of the data, from 16 x 16 pixels on, grey or in colour: by class, by
+ * caption, or without either. It is a diffusion model like `diffusion`, which explains the mixtures
+ * of noise and image. Four things differ:
  *
- * - The network predicts a combination of image and noise that is scaled to the details of images, and learns several times as fast as with
- *   velocities (Karras et al. 2022, arXiv:2206.00364).
- * - A gate for each pixel removes the mixture's finest details from that prediction. Without it, noise stays in flat areas as grain.
- * - A tenth of the images have no class or caption, so the network learns to predict with and without one. Drawing exaggerates the
- *   difference between the two predictions (Ho & Salimans 2022, arXiv:2207.12598).
+ * - The network predicts a combination of image and noise that is scaled to the details of images,
+ *   and learns several times as fast as with velocities (Karras et al. 2022, arXiv:2206.00364).
+ * - A gate for each pixel removes the mixture's finest details from that prediction. Without it,
+ *   noise stays in flat areas as grain.
+ * - A tenth of the images have no class or caption, so the network learns to predict with and
+ *   without one. Drawing exaggerates the difference between the two predictions (Ho & Salimans
+ *   2022, arXiv:2207.12598).
  * - Drawing clips the predicted image to the range of pixels at every step.
  */
 import {
@@ -24,31 +27,57 @@ import {
 } from '@lockstep/shared';
 import { chain, type Features, frequencies, type Layer, mixer, wavesOf } from './u-net.ts';
 
-/** The values of black and white pixels. They give pixels a standard deviation of about 1, like that of the noise. */
+/**
+ * The values of black and white pixels. They give pixels a standard deviation of about 1, like that
+ * of the noise.
+ */
 const range = [-2, 2] as const;
-/** Standard deviation that a pixel is assumed to have, given those around it. What the network predicts is scaled by it. */
+/**
+ * Standard deviation that a pixel is assumed to have, given those around it. What the network
+ * predicts is scaled by it.
+ */
 const detail = 0.25;
 /** Share of the training images whose class or caption is hidden from the network. */
 const hiddenShare = 0.1;
-/** About how many images a run reads in all epochs together. In colour and 32 x 32, that takes two cores about an hour. */
+/**
+ * About how many images a run reads in all epochs together. In colour and 32 x 32, that takes two
+ * cores about an hour.
+ */
 const imagesRead = 800_000;
 /** The most epochs of a run. With more, the network learns the training images by heart. */
 const mostEpochs = 800;
 /** If there are fewer training images than this, they are also shifted and scaled at random. */
 const manyImages = 5000;
-/** Weight of the gradient in inpainting. Without it the filled part ignores the colours around it, and with much more it has blots. */
+/**
+ * Weight of the gradient in inpainting. Without it the filled part ignores the colours around it,
+ * and with much more it has blots.
+ */
 const inpaintingGuidance = 0.25;
 
 const defaults = {
-  /** Half of the number of channels at the coarsest resolution. Twice the width learns more from an image, in three times the time. */
+  /**
+   * Half of the number of channels at the coarsest resolution. Twice the width learns more from an
+   * image, in three times the time.
+   */
   width: 48,
-  /** Effect of the class or caption on drawn images: 1 makes them as varied as the data, more makes them clearer and more alike. */
+  /**
+   * Effect of the class or caption on drawn images: 1 makes them as varied as the data, more makes
+   * them clearer and more alike.
+   */
   guidance: 2,
-  /** Number of steps from noise to an image. Each calls the network twice, or once without classes. */
+  /**
+   * Number of steps from noise to an image. Each calls the network twice, or once without classes.
+   */
   drawingSteps: 12,
-  /** Whether half of the training images are mirrored. Not for letters, and whatever else has a left and a right. */
+  /**
+   * Whether half of the training images are mirrored. Not for letters, and whatever else has a left
+   * and a right.
+   */
   flip: true,
-  /** Share of the noise that sampling keeps over all its steps. 1 makes images as varied as the model can, less makes them cleaner. */
+  /**
+   * Share of the noise that sampling keeps over all its steps. 1 makes images as varied as the
+   * model can, less makes them cleaner.
+   */
   temperature: 0.7,
   /** Whether the network has the gate against grain. */
   gate: true,
@@ -61,14 +90,20 @@ export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings
   const { label } = data;
   // Stored runs may lack these two settings.
   const { temperature = 1, gate = false } = settings as Partial<typeof defaults>;
-  if (!(temperature > 0 && temperature <= 1)) throw new Error(`temperature is above 0 and at most 1, not ${temperature}`);
+  if (!(temperature > 0 && temperature <= 1))
+    throw new Error(`temperature is above 0 and at most 1, not ${temperature}`);
   const sampling = { ...settings, temperature };
-  const predictor = (tf: Tf, { change }: { readonly change: Apply }): Predict => predictWith(tf, change, gate);
+  const predictor = (tf: Tf, { change }: { readonly change: Apply }): Predict =>
+    predictWith(tf, change, gate);
   // A column of a table may have the same name, but no examples.
   const caption = data.caption?.examples === undefined ? undefined : data.caption;
   const field = caption === undefined ? 'label' : 'caption';
-  const conditionFrom = (tf: Tf, values: Tensor): Tensor => (caption === undefined ? oneHot(tf, values, label.classes) : values);
-  const augment = { flip: settings.flip, ...(samples < manyImages ? { shift: 0.05, zoom: 0.05 } : {}) };
+  const conditionFrom = (tf: Tf, values: Tensor): Tensor =>
+    caption === undefined ? oneHot(tf, values, label.classes) : values;
+  const augment = {
+    flip: settings.flip,
+    ...(samples < manyImages ? { shift: 0.05, zoom: 0.05 } : {}),
+  };
   const epochs = Math.min(mostEpochs, Math.ceil(imagesRead / samples));
   // Small images keep four GPUs busy only in a large batch, which large ones have no memory for.
   const gpuFactor = data.image.shape[0]! * data.image.shape[1]! <= 64 * 64 ? 16 : 4;
@@ -82,10 +117,15 @@ export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings
       noise: { shape: data.image.shape, distribution: 'normal' },
       /** The angle at which image and noise are mixed, as a share of pi / 2. */
       place: { shape: [1], distribution: 'uniform' },
-      /** A random number for each image, which decides whether its class or caption is hidden from the network. */
+      /**
+       * A random number for each image, which decides whether its class or caption is hidden from
+       * the network.
+       */
       dice: { shape: [1], distribution: 'uniform' },
     },
-    networks: { change: (tf) => network(tf, data.image.shape, settings.width, caption ?? label.classes, gate) },
+    networks: {
+      change: (tf) => network(tf, data.image.shape, settings.width, caption ?? label.classes, gate),
+    },
     phases: [
       {
         name: 'matching',
@@ -103,7 +143,14 @@ export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings
         name: 'test',
         inputs: ['image', field, 'noise', 'place'],
         metrics: ({ tf, networks, image, noise, place, ...others }) => ({
-          squaredError: squaredError(tf, predictor(tf, networks), image!, conditionFrom(tf, others[field]!), noise!, place!),
+          squaredError: squaredError(
+            tf,
+            predictor(tf, networks),
+            image!,
+            conditionFrom(tf, others[field]!),
+            noise!,
+            place!,
+          ),
         }),
       },
     ],
@@ -117,16 +164,18 @@ export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings
       },
     },
     conditionedOn: field,
-    generate: ({ tf, networks, noise, ...others }) => draw(tf, predictor(tf, networks), noise, conditionFrom(tf, others[field]), sampling),
+    generate: ({ tf, networks, noise, ...others }) =>
+      draw(tf, predictor(tf, networks), noise, conditionFrom(tf, others[field]), sampling),
     edit: ({ tf, networks, noise, ...others }, source) =>
       draw(tf, predictor(tf, networks), noise, conditionFrom(tf, others[field]), sampling, source),
   });
 }, defaults);
 
 /**
- * In a flat area, the network has to return the noise that it was given, amplified the more the less there is of it. Its layers work at half
- * the resolution and normalize what they get, so they do that badly. The gate does it for them: where it is 1, the mixture's differences from
- * the mean of 3 x 3 pixels vanish from the predicted image.
+ * In a flat area, the network has to return the noise that it was given, amplified the more the
+ * less there is of it. Its layers work at half the resolution and normalize what they get, so they
+ * do that badly. The gate does it for them: where it is 1, the mixture's differences from the mean
+ * of 3 x 3 pixels vanish from the predicted image.
  */
 function predictWith(tf: Tf, network: Apply, hasGate: boolean): Predict {
   return (mixture, angle, condition) => {
@@ -141,23 +190,50 @@ function predictWith(tf: Tf, network: Apply, hasGate: boolean): Predict {
   };
 }
 
-/** The shares of noise and image in mixtures at some angles, and the deviation of their details: each [n, 1, 1, 1]. */
+/**
+ * The shares of noise and image in mixtures at some angles, and the deviation of their details:
+ * each [n, 1, 1, 1].
+ */
 function sharesAt(tf: Tf, angle: Tensor): Record<'cosine' | 'sine' | 'length', Tensor> {
   const column = (values: Tensor): Tensor => tf.reshape(values, [-1, 1, 1, 1]);
   const [cosine, sine] = [column(tf.cos(angle)), column(tf.sin(angle))];
-  return { cosine, sine, length: tf.sqrt(tf.add(tf.square(cosine), tf.square(tf.mul(sine, detail)))) };
+  return {
+    cosine,
+    sine,
+    length: tf.sqrt(tf.add(tf.square(cosine), tf.square(tf.mul(sine, detail)))),
+  };
 }
 
-function squaredError(tf: Tf, predict: Predict, images: Tensor, condition: Tensor, noise: Tensor, place: Tensor): Scalar {
+function squaredError(
+  tf: Tf,
+  predict: Predict,
+  images: Tensor,
+  condition: Tensor,
+  noise: Tensor,
+  place: Tensor,
+): Scalar {
   const angle = tf.mul(place, Math.PI / 2);
   const { cosine, sine, length } = sharesAt(tf, angle);
   const mixture = tf.add(tf.mul(cosine, noise), tf.mul(sine, images));
-  const target = tf.div(tf.sub(tf.mul(cosine, images), tf.mul(tf.mul(sine, detail ** 2), noise)), length);
+  const target = tf.div(
+    tf.sub(tf.mul(cosine, images), tf.mul(tf.mul(sine, detail ** 2), noise)),
+    length,
+  );
   return tf.mean(tf.square(tf.div(tf.sub(predict(mixture, angle, condition), target), length)));
 }
 
-/** Samples images from noise. With a `source`, it begins at a mixture of that image and noise (Meng et al. 2022, "SDEdit"). */
-function draw(tf: Tf, predict: Predict, noise: Tensor, condition: Tensor, settings: typeof defaults, source?: EditSource): Tensor {
+/**
+ * Samples images from noise. With a `source`, it begins at a mixture of that image and noise (Meng
+ * et al. 2022, "SDEdit").
+ */
+function draw(
+  tf: Tf,
+  predict: Predict,
+  noise: Tensor,
+  condition: Tensor,
+  settings: typeof defaults,
+  source?: EditSource,
+): Tensor {
   const { guidance, drawingSteps, temperature } = settings;
   const strength = source?.strength ?? 1;
   // Steps would be too short to compute.
@@ -171,46 +247,89 @@ function draw(tf: Tf, predict: Predict, noise: Tensor, condition: Tensor, settin
     const prediction = tf.add(unconditional, tf.mul(tf.sub(conditional, unconditional), guidance));
     const [cosine, sine] = [Math.cos(angle), Math.sin(angle)];
     const length = Math.hypot(cosine, sine * detail);
-    const image = tf.add(tf.mul(mixture, (sine * detail ** 2) / length ** 2), tf.mul(prediction, cosine / length));
+    const image = tf.add(
+      tf.mul(mixture, (sine * detail ** 2) / length ** 2),
+      tf.mul(prediction, cosine / length),
+    );
     return tf.clipByValue(image, ...range);
   };
-  /** Angle between noise (0) and image (pi / 2) at which a drawing step begins. The first steps are short: they decide the shapes. */
-  const angleAt = (step: number): number => (Math.PI / 2) * (1 - strength + (strength * step) / drawingSteps) ** 1.5;
-  /** Logarithm of the signal-to-noise ratio when a drawing step begins, as in DPM-Solver++ (Lu et al. 2022, arXiv:2211.01095). */
+  /**
+   * Angle between noise (0) and image (pi / 2) at which a drawing step begins. The first steps are
+   * short: they decide the shapes.
+   */
+  const angleAt = (step: number): number =>
+    (Math.PI / 2) * (1 - strength + (strength * step) / drawingSteps) ** 1.5;
+  /**
+   * Logarithm of the signal-to-noise ratio when a drawing step begins, as in DPM-Solver++ (Lu et
+   * al. 2022, arXiv:2211.01095).
+   */
   const logRatioAt = (step: number): number => Math.log(Math.tan(angleAt(step)));
-  // A network's errors add to the noise, so each step leaves a little less of it (Ning et al. 2024, arXiv:2308.15321).
+  // A network's errors add to the noise, so each step leaves a little less of it (Ning et al. 2024,
+  // arXiv:2308.15321).
   const kept = temperature ** (strength / drawingSteps);
-  const first = source === undefined ? noise : tf.add(tf.mul(noise, Math.cos(angleAt(0))), tf.mul(source.image, Math.sin(angleAt(0))));
-  return iterate(tf, drawingSteps, { mixture: first, previous: tf.zerosLike(first) }, ({ mixture, previous }, step) => {
-    const [angle, next] = [angleAt(step), angleAt(step + 1)];
-    const predictAt = (at: Tensor): Tensor => predictedImage(at, angle);
-    const image = source?.mask === undefined ? predictAt(mixture) : inpainted(tf, predictAt, mixture, angle, source.image, source.mask);
-    // Extrapolates the prediction to the middle of the step. The ratio is infinite at both ends of the way.
-    const share = (logRatioAt(step + 1) - logRatioAt(step)) / (logRatioAt(step) - logRatioAt(step - 1)) / 2;
-    const isBetween = step > 1 && step + 1 < drawingSteps;
-    const middle = tf.add(image, tf.mul(tf.sub(image, previous), isBetween ? share : 0));
-    const rest = tf.div(tf.sub(mixture, tf.mul(middle, Math.sin(angle))), Math.cos(angle));
-    return { mixture: tf.add(tf.mul(rest, kept * Math.cos(next)), tf.mul(middle, Math.sin(next))), previous: image };
-  }).mixture;
+  const first =
+    source === undefined
+      ? noise
+      : tf.add(tf.mul(noise, Math.cos(angleAt(0))), tf.mul(source.image, Math.sin(angleAt(0))));
+  return iterate(
+    tf,
+    drawingSteps,
+    { mixture: first, previous: tf.zerosLike(first) },
+    ({ mixture, previous }, step) => {
+      const [angle, next] = [angleAt(step), angleAt(step + 1)];
+      const predictAt = (at: Tensor): Tensor => predictedImage(at, angle);
+      const image =
+        source?.mask === undefined
+          ? predictAt(mixture)
+          : inpainted(tf, predictAt, mixture, angle, source.image, source.mask);
+      // Extrapolates the prediction to the middle of the step. The ratio is infinite at both ends
+      // of the way.
+      const share =
+        (logRatioAt(step + 1) - logRatioAt(step)) / (logRatioAt(step) - logRatioAt(step - 1)) / 2;
+      const isBetween = step > 1 && step + 1 < drawingSteps;
+      const middle = tf.add(image, tf.mul(tf.sub(image, previous), isBetween ? share : 0));
+      const rest = tf.div(tf.sub(mixture, tf.mul(middle, Math.sin(angle))), Math.cos(angle));
+      return {
+        mixture: tf.add(tf.mul(rest, kept * Math.cos(next)), tf.mul(middle, Math.sin(next))),
+        previous: image,
+      };
+    },
+  ).mixture;
 }
 
 /**
- * The predicted image, with the source's pixels where the mask keeps them. The others move along the gradient that makes the prediction of
- * those pixels right, so that they continue them (Ho et al. 2022, arXiv:2204.03458, "reconstruction guidance").
+ * The predicted image, with the source's pixels where the mask keeps them. The others move along
+ * the gradient that makes the prediction of those pixels right, so that they continue them (Ho et
+ * al. 2022, arXiv:2204.03458, "reconstruction guidance").
  */
-function inpainted(tf: Tf, predict: (mixture: Tensor) => Tensor, mixture: Tensor, angle: number, source: Tensor, mask: Tensor): Tensor {
+function inpainted(
+  tf: Tf,
+  predict: (mixture: Tensor) => Tensor,
+  mixture: Tensor,
+  angle: number,
+  source: Tensor,
+  mask: Tensor,
+): Tensor {
   return tf.tidy(() => {
     const kept = tf.sub(1, mask);
     let image!: Tensor;
-    const gradient = tf.grad((at) => tf.sum(tf.square(tf.mul(kept, tf.sub((image = tf.keep(predict(at))), source)))))(mixture);
+    const gradient = tf.grad((at) =>
+      tf.sum(tf.square(tf.mul(kept, tf.sub((image = tf.keep(predict(at))), source)))),
+    )(mixture);
     // The first mixtures hold almost nothing of the image.
-    const guided = tf.sub(image, tf.mul(gradient, inpaintingGuidance / Math.max(0.2, Math.sin(angle))));
+    const guided = tf.sub(
+      image,
+      tf.mul(gradient, inpaintingGuidance / Math.max(0.2, Math.sin(angle))),
+    );
     image.dispose();
     return tf.add(tf.mul(tf.clipByValue(guided, ...range), mask), tf.mul(source, kept));
   });
 }
 
-/** The network's inputs beside the mixture of image and noise: its angle, and the class or caption, with zeros for a hidden one. */
+/**
+ * The network's inputs beside the mixture of image and noise: its angle, and the class or caption,
+ * with zeros for a hidden one.
+ */
 function networkInputs(tf: Tf, angle: Tensor, condition: Tensor): Tensor[] {
   const waves = wavesOf(tf, angle);
   return condition.dtype === 'int32' ? [waves, condition] : [tf.concat([waves, condition], 1)];
@@ -222,25 +341,46 @@ function oneHot(tf: Tf, label: Tensor, classes: number): Tensor {
 }
 
 /**
- * A U-Net (Ronneberger, Fischer & Brox 2015). It halves the resolution until the longer side has 8 positions at most, and doubles the
- * channels each time, so that all resolutions take about the same time. `condition`: the number of classes, or the field of captions.
+ * A U-Net (Ronneberger, Fischer & Brox 2015). It halves the resolution until the longer side has 8
+ * positions at most, and doubles the channels each time, so that all resolutions take about the
+ * same time. `condition`: the number of classes, or the field of captions.
  */
-function network(tf: Tf, shape: readonly number[], width: number, condition: number | CaptionSpec, hasGate: boolean): LayersModel {
+function network(
+  tf: Tf,
+  shape: readonly number[],
+  width: number,
+  condition: number | CaptionSpec,
+  hasGate: boolean,
+): LayersModel {
   const { layers } = tf;
   const [rows, columns, colours] = shape as [number, number, number];
   let halvings = 1;
   while (8 * 2 ** halvings < Math.max(rows, columns)) halvings += 1;
-  const channelsAfter = (halving: number): number => (2 * width) / 2 ** Math.min(2, halvings - halving);
+  const channelsAfter = (halving: number): number =>
+    (2 * width) / 2 ** Math.min(2, halvings - halving);
   const mixture = tf.input({ name: 'point', shape: [...shape] });
-  const angle = tf.input({ name: 'told', shape: [2 * frequencies + (typeof condition === 'number' ? condition : 0)] });
-  const caption = typeof condition === 'number' ? undefined : captionEncoder(tf, condition, 2 * width);
+  const angle = tf.input({
+    name: 'told',
+    shape: [2 * frequencies + (typeof condition === 'number' ? condition : 0)],
+  });
+  const caption =
+    typeof condition === 'number' ? undefined : captionEncoder(tf, condition, 2 * width);
 
   const { add, attend, block } = blocksFor(tf, angle, width, caption);
   const halve = (halving: number, kernelSize: number): Layer =>
-    layers.conv2d({ name: `down${halving}`, filters: channelsAfter(halving), kernelSize, strides: 2, padding: 'same' });
+    layers.conv2d({
+      name: `down${halving}`,
+      filters: channelsAfter(halving),
+      kernelSize,
+      strides: 2,
+      padding: 'same',
+    });
 
   // Adds zeros if the sides cannot be halved as often. They are cut off at the end.
-  const margin = [rows, columns].map((side) => [0, Math.ceil(side / 2 ** halvings) * 2 ** halvings - side]);
+  const margin = [rows, columns].map((side) => [
+    0,
+    Math.ceil(side / 2 ** halvings) * 2 ** halvings - side,
+  ]);
   const padding = margin as [[number, number], [number, number]];
   let features = chain(mixture, layers.zeroPadding2d({ name: 'frame', padding }), halve(1, 4));
   const skipped: Features[] = [];
@@ -248,10 +388,23 @@ function network(tf: Tf, shape: readonly number[], width: number, condition: num
     skipped.push(block(`fine${halving}-down`, features));
     features = chain(skipped.at(-1)!, halve(halving + 1, 2));
   }
-  for (const index of [1, 2, 3]) features = attend(`attend${index}`, mixer(tf, `mix${index}`, block(`coarse${index}`, features)));
+  for (const index of [1, 2, 3])
+    features = attend(
+      `attend${index}`,
+      mixer(tf, `mix${index}`, block(`coarse${index}`, features)),
+    );
   for (let halving = halvings - 1; halving > 0; halving -= 1) {
-    const up = { name: `up${halving + 1}`, filters: channelsAfter(halving), kernelSize: 2, strides: 2, padding: 'same' } as const;
-    features = block(`fine${halving}-up`, add(`skip${halving}`, skipped[halving - 1]!, chain(features, layers.conv2dTranspose(up))));
+    const up = {
+      name: `up${halving + 1}`,
+      filters: channelsAfter(halving),
+      kernelSize: 2,
+      strides: 2,
+      padding: 'same',
+    } as const;
+    features = block(
+      `fine${halving}-up`,
+      add(`skip${halving}`, skipped[halving - 1]!, chain(features, layers.conv2dTranspose(up))),
+    );
   }
   const last = chain(
     features,
@@ -261,19 +414,38 @@ function network(tf: Tf, shape: readonly number[], width: number, condition: num
   const output = (name: string, cut: string): Features =>
     chain(
       last,
-      layers.conv2dTranspose({ name, filters: colours, kernelSize: 4, strides: 2, padding: 'same', kernelInitializer: 'zeros' }),
+      layers.conv2dTranspose({
+        name,
+        filters: colours,
+        kernelSize: 4,
+        strides: 2,
+        padding: 'same',
+        kernelInitializer: 'zeros',
+      }),
       layers.cropping2D({ name: cut, cropping: padding }),
     );
-  const outputs = hasGate ? [output('up1', 'cut'), output('gate', 'gate-cut')] : output('up1', 'cut');
-  return tf.model({ name: 'change', inputs: [mixture, angle, ...(caption === undefined ? [] : [caption.input])], outputs });
+  const outputs = hasGate
+    ? [output('up1', 'cut'), output('gate', 'gate-cut')]
+    : output('up1', 'cut');
+  return tf.model({
+    name: 'change',
+    inputs: [mixture, angle, ...(caption === undefined ? [] : [caption.input])],
+    outputs,
+  });
 }
 
-/** Reads captions by a small transformer. It needs no positions, since each word attends to itself and to those before it. */
+/**
+ * Reads captions by a small transformer. It needs no positions, since each word attends to itself
+ * and to those before it.
+ */
 function captionEncoder(tf: Tf, { shape, classes }: CaptionSpec, width: number) {
   const { layers } = tf;
   const add = (...terms: Features[]): Features => layers.add().apply(terms) as Features;
   const input = tf.input({ name: 'caption', shape: [...shape], dtype: 'int32' });
-  let words = chain(input, layers.embedding({ name: 'words', inputDim: classes, outputDim: width }));
+  let words = chain(
+    input,
+    layers.embedding({ name: 'words', inputDim: classes, outputDim: width }),
+  );
   for (const block of ['read1', 'read2']) {
     const attention = chain(
       words,
@@ -295,24 +467,53 @@ function captionEncoder(tf: Tf, { shape, classes }: CaptionSpec, width: number) 
   return { input, words, whole: chain(words, layers.globalAveragePooling1d({ name: 'whole' })) };
 }
 
-/** The residual blocks of the network. Their last layers begin with zeros, so that each block begins as the identity. */
-function blocksFor(tf: Tf, angle: Features, width: number, caption?: ReturnType<typeof captionEncoder>) {
+/**
+ * The residual blocks of the network. Their last layers begin with zeros, so that each block begins
+ * as the identity.
+ */
+function blocksFor(
+  tf: Tf,
+  angle: Features,
+  width: number,
+  caption?: ReturnType<typeof captionEncoder>,
+) {
   const { layers } = tf;
-  const add = (name: string, ...terms: Features[]): Features => layers.add({ name }).apply(terms) as Features;
-  const dense = (name: string, units: number, kernelInitializer: 'glorotNormal' | 'zeros' = 'glorotNormal') =>
-    layers.dense({ name, units, kernelInitializer });
+  const add = (name: string, ...terms: Features[]): Features =>
+    layers.add({ name }).apply(terms) as Features;
+  const dense = (
+    name: string,
+    units: number,
+    kernelInitializer: 'glorotNormal' | 'zeros' = 'glorotNormal',
+  ) => layers.dense({ name, units, kernelInitializer });
   const norm = (name: string) => layers.layerNormalization({ name });
   const swish = (name: string) => layers.activation({ name, activation: 'swish' });
   const reshape = (name: string, ...targetShape: number[]) => layers.reshape({ name, targetShape });
 
-  const all = caption === undefined ? angle : (layers.concatenate({ name: 'all' }).apply([angle, caption.whole]) as Features);
+  const all =
+    caption === undefined
+      ? angle
+      : (layers.concatenate({ name: 'all' }).apply([angle, caption.whole]) as Features);
   const condition = chain(all, dense('heard', 4 * width), swish('heard-swish'));
-  /** A residual block of two convolutions, before which a vector that depends on angle, class and caption is added. */
+  /**
+   * A residual block of two convolutions, before which a vector that depends on angle, class and
+   * caption is added.
+   */
   const block = (name: string, input: Features): Features => {
     const filters = input.shape[3]!;
     const convolution = (step: string, kernelInitializer: 'heNormal' | 'zeros') =>
-      layers.conv2d({ name: `${name}-${step}`, filters, kernelSize: 3, padding: 'same', useBias: false, kernelInitializer });
-    const shift = chain(condition, dense(`${name}-heard`, filters), reshape(`${name}-shift`, 1, 1, filters));
+      layers.conv2d({
+        name: `${name}-${step}`,
+        filters,
+        kernelSize: 3,
+        padding: 'same',
+        useBias: false,
+        kernelInitializer,
+      });
+    const shift = chain(
+      condition,
+      dense(`${name}-heard`, filters),
+      reshape(`${name}-shift`, 1, 1, filters),
+    );
     const change = chain(
       add(`${name}-told`, chain(input, norm(`${name}-norm`)), shift),
       swish(`${name}-swish1`),
@@ -334,10 +535,24 @@ function blocksFor(tf: Tf, angle: Features, width: number, caption?: ReturnType<
       reshape(`${name}-points`, height * length, filters),
       dense(`${name}-query`, width, 'zeros'),
     );
-    const scores = dot('scores', [2, 2], queries, chain(caption.words, dense(`${name}-key`, width)));
+    const scores = dot(
+      'scores',
+      [2, 2],
+      queries,
+      chain(caption.words, dense(`${name}-key`, width)),
+    );
     const attention = chain(scores, layers.softmax({ name: `${name}-shares`, axis: -1 }));
-    const found = dot('found', [2, 1], attention, chain(caption.words, dense(`${name}-value`, filters, 'zeros')));
-    return add(`${name}-sum`, input, chain(found, reshape(`${name}-grid`, height, length, filters)));
+    const found = dot(
+      'found',
+      [2, 1],
+      attention,
+      chain(caption.words, dense(`${name}-value`, filters, 'zeros')),
+    );
+    return add(
+      `${name}-sum`,
+      input,
+      chain(found, reshape(`${name}-grid`, height, length, filters)),
+    );
   };
   return { add, attend, block };
 }

@@ -7,7 +7,10 @@ export function chain(input: Features, ...layers: Layer[]): Features {
   return layers.reduce((features, layer) => layer.apply(features) as Features, input);
 }
 
-/** The network gets the angle at which image and noise are mixed as the cosines and sines of this many of its multiples. */
+/**
+ * The network gets the angle at which image and noise are mixed as the cosines and sines of this
+ * many of its multiples.
+ */
 export const frequencies = 8;
 
 /** Converts angles [n, 1] to the cosines and sines of their multiples: [n, 2 * frequencies]. */
@@ -16,7 +19,10 @@ export function wavesOf(tf: Tf, angle: Tensor): Tensor {
   return tf.concat([tf.cos(multiples), tf.sin(multiples)], 1);
 }
 
-/** Connects the positions in an image, channel by channel, by dense layers instead of attention (Tolstikhin et al. 2021, "MLP-Mixer"). */
+/**
+ * Connects the positions in an image, channel by channel, by dense layers instead of attention
+ * (Tolstikhin et al. 2021, "MLP-Mixer").
+ */
 export function mixer(tf: Tf, name: string, input: Features): Features {
   const { layers } = tf;
   const [, height, width, channels] = input.shape as [null, number, number, number];

@@ -1,9 +1,15 @@
-/** A GAN like `gan` that draws images of a given class (Mirza & Osindero 2014, arXiv:1411.1784): both networks also get the label. */
+/**
+ * A GAN like `gan` that draws images of a given class (Mirza & Osindero 2014, arXiv:1411.1784):
+ * both networks also get the label.
+ */
 import { defineRecipe, elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
 
 const noiseLength = 100;
-/** The one-hot label is multiplied by this. With 1, the networks would ignore it beside noise and pixels. */
+/**
+ * The one-hot label is multiplied by this. With 1, the networks would ignore it beside noise and
+ * pixels.
+ */
 const labelScale = 10;
 const slope = 0.2;
 const optimizer = { kind: 'adam', learningRate: 1e-3, beta1: 0.5 } as const;
@@ -23,8 +29,12 @@ export const conditionalGan = defineRecipe(({ data: { image, label }, samples })
     inputs: { z: { shape: [noiseLength], distribution: 'normal' } },
     networks: {
       generator: (tf) =>
-        denseNetwork(tf, 'generator', [noiseLength + classes, 128, 256, 512, pixels], { slope, output: { activation: 'tanh' } }),
-      discriminator: (tf) => denseNetwork(tf, 'discriminator', [pixels + classes, 512, 256, 128, 1], { slope }),
+        denseNetwork(tf, 'generator', [noiseLength + classes, 128, 256, 512, pixels], {
+          slope,
+          output: { activation: 'tanh' },
+        }),
+      discriminator: (tf) =>
+        denseNetwork(tf, 'discriminator', [pixels + classes, 512, 256, 128, 1], { slope }),
     },
     phases: [
       {
@@ -33,10 +43,18 @@ export const conditionalGan = defineRecipe(({ data: { image, label }, samples })
         inputs: ['image', 'label', 'z'],
         loss({ tf, networks, image, label, z }) {
           const realLogits = networks.discriminator(withLabel(tf, image, label));
-          const fakeLogits = networks.discriminator(withLabel(tf, networks.generator(withLabel(tf, z, label)), label));
+          const fakeLogits = networks.discriminator(
+            withLabel(tf, networks.generator(withLabel(tf, z, label)), label),
+          );
           return {
-            loss: tf.add(tf.mean(tf.softplus(tf.neg(realLogits))), tf.mean(tf.softplus(fakeLogits))),
-            metrics: { realScore: tf.mean(tf.sigmoid(realLogits)), fakeScore: tf.mean(tf.sigmoid(fakeLogits)) },
+            loss: tf.add(
+              tf.mean(tf.softplus(tf.neg(realLogits))),
+              tf.mean(tf.softplus(fakeLogits)),
+            ),
+            metrics: {
+              realScore: tf.mean(tf.sigmoid(realLogits)),
+              fakeScore: tf.mean(tf.sigmoid(fakeLogits)),
+            },
           };
         },
       },
@@ -45,7 +63,9 @@ export const conditionalGan = defineRecipe(({ data: { image, label }, samples })
         updates: 'generator',
         inputs: ['label', 'z'],
         loss({ tf, networks, label, z }) {
-          const fakeLogits = networks.discriminator(withLabel(tf, networks.generator(withLabel(tf, z, label)), label));
+          const fakeLogits = networks.discriminator(
+            withLabel(tf, networks.generator(withLabel(tf, z, label)), label),
+          );
           return { loss: tf.mean(tf.softplus(tf.neg(fakeLogits))) };
         },
       },

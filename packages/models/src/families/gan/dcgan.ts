@@ -1,25 +1,40 @@
 /**
  * A convolutional GAN for small images (Radford, Metz & Chintala, ICLR 2016).
  *
- * Unlike in the paper, there are two convolutions instead of four, and the noise is normal. Filters are 4 x 4, since sizes that the stride
- * does not divide give checkerboard patterns (Odena, Dumoulin & Olah 2016).
+ * Unlike in the paper, there are two convolutions instead of four, and the noise is normal. Filters
+ * are 4 x 4, since sizes that the stride does not divide give checkerboard patterns (Odena,
+ * Dumoulin & Olah 2016).
  */
-import { defineRecipe, elementCount, type LayersModel, type RecipeFunction, type Tf } from '@lockstep/shared';
+import {
+  defineRecipe,
+  elementCount,
+  type LayersModel,
+  type RecipeFunction,
+  type Tf,
+} from '@lockstep/shared';
 import { ganPhases } from './gan-phases.ts';
 
 type Shape = readonly [height: number, width: number, channels: number];
 
 const noiseLength = 100;
-/** Momentum of batch normalization's moving averages. With 0.99, TensorFlow.js's default, images are pale for some hundred steps. */
+/**
+ * Momentum of batch normalization's moving averages. With 0.99, TensorFlow.js's default, images are
+ * pale for some hundred steps.
+ */
 const momentum = 0.9;
 const optimizer = { kind: 'adam', learningRate: 2e-4, beta1: 0.5 } as const;
 
-/** Makes the recipe `dcgan`. `width`: number of channels at half of the image's resolution; at a quarter, there are twice as many. */
+/**
+ * Makes the recipe `dcgan`. `width`: number of channels at half of the image's resolution; at a
+ * quarter, there are twice as many.
+ */
 export function dcgan(width: number): RecipeFunction {
   return defineRecipe(({ real, samples }) => {
     const shape = real.shape as Shape;
     if (shape[0] % 4 > 0 || shape[1] % 4 > 0)
-      throw new Error(`sides of ${shape[0]} and ${shape[1]} pixels are not multiples of 4: give --picture-size`);
+      throw new Error(
+        `sides of ${shape[0]} and ${shape[1]} pixels are not multiples of 4: give --picture-size`,
+      );
     return defineRecipe({
       name: 'dcgan',
       batchSize: 128,
@@ -28,7 +43,10 @@ export function dcgan(width: number): RecipeFunction {
       epochs: 8 * Math.max(1, 60_000 / samples),
       real: { shape, range: [-1, 1] },
       inputs: { z: { shape: [noiseLength], distribution: 'normal' } },
-      networks: { generator: (tf) => generator(tf, width, shape), discriminator: (tf) => discriminator(tf, width, shape) },
+      networks: {
+        generator: (tf) => generator(tf, width, shape),
+        discriminator: (tf) => discriminator(tf, width, shape),
+      },
       phases: ganPhases,
       optimizers: { generator: optimizer, discriminator: optimizer },
       generate: ({ networks, z }) => networks.generator(z),
@@ -36,7 +54,9 @@ export function dcgan(width: number): RecipeFunction {
   });
 }
 
-/** Turns noise into images. Its sizes for MNIST are 100 -> 7 x 7 x 128 -> 14 x 14 x 64 -> 28 x 28 x 1. */
+/**
+ * Turns noise into images. Its sizes for MNIST are 100 -> 7 x 7 x 128 -> 14 x 14 x 64 -> 28 x 28 x 1.
+ */
 function generator(tf: Tf, width: number, [rows, columns, channels]: Shape): LayersModel {
   const { layers } = tf;
   const grid = [rows / 4, columns / 4, 2 * width];
@@ -45,14 +65,25 @@ function generator(tf: Tf, width: number, [rows, columns, channels]: Shape): Lay
   return tf.sequential({
     name: 'generator',
     layers: [
-      layers.dense({ name: 'seed', units: elementCount(grid), useBias: false, kernelInitializer, inputShape: [noiseLength] }),
+      layers.dense({
+        name: 'seed',
+        units: elementCount(grid),
+        useBias: false,
+        kernelInitializer,
+        inputShape: [noiseLength],
+      }),
       layers.reshape({ name: 'grid', targetShape: grid }),
       layers.batchNormalization({ name: 'norm1', momentum }),
       layers.reLU({ name: 'relu1' }),
       layers.conv2dTranspose({ name: 'up1', filters: width, useBias: false, ...convolution }),
       layers.batchNormalization({ name: 'norm2', momentum }),
       layers.reLU({ name: 'relu2' }),
-      layers.conv2dTranspose({ name: 'up2', filters: channels, activation: 'tanh', ...convolution }),
+      layers.conv2dTranspose({
+        name: 'up2',
+        filters: channels,
+        activation: 'tanh',
+        ...convolution,
+      }),
     ],
   });
 }

@@ -1,9 +1,11 @@
 /**
  * A GAN of dense layers that draws cleaner digits than `gan`:
  *
- * - Its discriminator has a gradient penalty, on real and on generated images (Mescheder, Geiger & Nowozin, ICML 2018). Without it, the
- *   discriminator may reward single bright pixels, which the generator then draws as speckle.
- * - Images are drawn with a moving average of the generator's weights, which evens out the random part of its updates.
+ * - Its discriminator has a gradient penalty, on real and on generated images (Mescheder, Geiger &
+ *   Nowozin, ICML 2018). Without it, the discriminator may reward single bright pixels, which the
+ *   generator then draws as speckle.
+ * - Images are drawn with a moving average of the generator's weights, which evens out the random
+ *   part of its updates.
  */
 import { defineRecipe, elementCount, type Scalar, type Tensor, type Tf } from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
@@ -25,12 +27,17 @@ export const denseGan = defineRecipe(({ real: { shape }, samples }) => {
     inputs: { z: { shape: [noiseLength], distribution: 'normal' } },
     networks: {
       generator: (tf) => {
-        // A bias of -1 makes the first images dark, so that the background becomes black and not grey.
+        // A bias of -1 makes the first images dark, so that the background becomes black and not
+        // grey.
         const biasInitializer = tf.initializers.constant({ value: -1 });
         const output = { activation: 'tanh', biasInitializer } as const;
-        return denseNetwork(tf, 'generator', [noiseLength, 128, 256, 512, pixels], { slope, output });
+        return denseNetwork(tf, 'generator', [noiseLength, 128, 256, 512, pixels], {
+          slope,
+          output,
+        });
       },
-      discriminator: (tf) => denseNetwork(tf, 'discriminator', [pixels, 512, 256, 128, 1], { slope }),
+      discriminator: (tf) =>
+        denseNetwork(tf, 'discriminator', [pixels, 512, 256, 128, 1], { slope }),
     },
     phases: [
       {
@@ -38,14 +45,26 @@ export const denseGan = defineRecipe(({ real: { shape }, samples }) => {
         updates: 'discriminator',
         inputs: ['real', 'z'],
         loss({ tf, networks, real, z }) {
-          const discriminate = tf.valueAndGrad((images: Tensor): Tensor => networks.discriminator(images));
+          const discriminate = tf.valueAndGrad((images: Tensor): Tensor =>
+            networks.discriminator(images),
+          );
           const onReal = discriminate(real);
           const onFake = discriminate(networks.generator(z));
-          const adversarial = tf.add<Scalar>(tf.mean(tf.softplus(tf.neg(onReal.value))), tf.mean(tf.softplus(onFake.value)));
-          const penalty = tf.add<Scalar>(squaredNorm(tf, onReal.grad), squaredNorm(tf, onFake.grad));
+          const adversarial = tf.add<Scalar>(
+            tf.mean(tf.softplus(tf.neg(onReal.value))),
+            tf.mean(tf.softplus(onFake.value)),
+          );
+          const penalty = tf.add<Scalar>(
+            squaredNorm(tf, onReal.grad),
+            squaredNorm(tf, onFake.grad),
+          );
           return {
             loss: tf.add(adversarial, tf.mul(penalty, penaltyWeight)),
-            metrics: { penalty, realScore: tf.mean(tf.sigmoid(onReal.value)), fakeScore: tf.mean(tf.sigmoid(onFake.value)) },
+            metrics: {
+              penalty,
+              realScore: tf.mean(tf.sigmoid(onReal.value)),
+              fakeScore: tf.mean(tf.sigmoid(onFake.value)),
+            },
           };
         },
       },
@@ -53,10 +72,15 @@ export const denseGan = defineRecipe(({ real: { shape }, samples }) => {
         name: 'generator',
         updates: 'generator',
         inputs: ['z'],
-        loss: ({ tf, networks, z }) => ({ loss: tf.mean(tf.softplus(tf.neg(networks.discriminator(networks.generator(z))))) }),
+        loss: ({ tf, networks, z }) => ({
+          loss: tf.mean(tf.softplus(tf.neg(networks.discriminator(networks.generator(z))))),
+        }),
       },
     ],
-    optimizers: { generator: { ...optimizer, average: { decay: 0.999 } }, discriminator: optimizer },
+    optimizers: {
+      generator: { ...optimizer, average: { decay: 0.999 } },
+      discriminator: optimizer,
+    },
     generate: ({ networks, z }) => networks.generator(z),
   });
 });

@@ -1,8 +1,9 @@
 import type { Phase } from '@lockstep/shared';
 
 /**
- * The phases of a GAN with the non-saturating losses of Goodfellow et al. (2014), section 3, computed from logits: -log sigmoid(x) is
- * softplus(-x), and -log(1 - sigmoid(x)) is softplus(x), which does not overflow.
+ * The phases of a GAN with the non-saturating losses of Goodfellow et al. (2014), section 3,
+ * computed from logits: -log sigmoid(x) is softplus(-x), and -log(1 - sigmoid(x)) is softplus(x),
+ * which does not overflow.
  */
 export const ganPhases: readonly Phase<'generator' | 'discriminator', 'z', never>[] = [
   {
@@ -14,7 +15,10 @@ export const ganPhases: readonly Phase<'generator' | 'discriminator', 'z', never
       const fakeLogits = networks.discriminator(networks.generator(z));
       return {
         loss: tf.add(tf.mean(tf.softplus(tf.neg(realLogits))), tf.mean(tf.softplus(fakeLogits))),
-        metrics: { realScore: tf.mean(tf.sigmoid(realLogits)), fakeScore: tf.mean(tf.sigmoid(fakeLogits)) },
+        metrics: {
+          realScore: tf.mean(tf.sigmoid(realLogits)),
+          fakeScore: tf.mean(tf.sigmoid(fakeLogits)),
+        },
       };
     },
   },
@@ -22,6 +26,8 @@ export const ganPhases: readonly Phase<'generator' | 'discriminator', 'z', never
     name: 'generator',
     updates: 'generator',
     inputs: ['z'],
-    loss: ({ tf, networks, z }) => ({ loss: tf.mean(tf.softplus(tf.neg(networks.discriminator(networks.generator(z))))) }),
+    loss: ({ tf, networks, z }) => ({
+      loss: tf.mean(tf.softplus(tf.neg(networks.discriminator(networks.generator(z))))),
+    }),
   },
 ];

@@ -1,5 +1,10 @@
 /** A GAN of dense layers: the built-in recipes `gan` and `gan-seed`. */
-import { defineRecipe, elementCount, type OptimizerSpec, type RecipeFunction } from '@lockstep/shared';
+import {
+  defineRecipe,
+  elementCount,
+  type OptimizerSpec,
+  type RecipeFunction,
+} from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
 import { ganPhases } from './gan-phases.ts';
 
@@ -15,7 +20,14 @@ export interface GanSettings {
 
 const noiseLength = 100;
 
-export function gan({ name, batchSize, epochs: mnistEpochs, gpuFactor, optimizer, slope }: GanSettings): RecipeFunction {
+export function gan({
+  name,
+  batchSize,
+  epochs: mnistEpochs,
+  gpuFactor,
+  optimizer,
+  slope,
+}: GanSettings): RecipeFunction {
   return defineRecipe(({ real: { shape }, samples }) => {
     const pixels = elementCount(shape);
     // At least as many steps as on the 60,000 images of MNIST.
@@ -29,8 +41,13 @@ export function gan({ name, batchSize, epochs: mnistEpochs, gpuFactor, optimizer
       real: { shape: [pixels], range: [-1, 1] },
       inputs: { z: { shape: [noiseLength], distribution: 'normal' } },
       networks: {
-        generator: (tf) => denseNetwork(tf, 'generator', [noiseLength, 128, 256, 512, pixels], { slope, output: { activation: 'tanh' } }),
-        discriminator: (tf) => denseNetwork(tf, 'discriminator', [pixels, 512, 256, 128, 1], { slope }),
+        generator: (tf) =>
+          denseNetwork(tf, 'generator', [noiseLength, 128, 256, 512, pixels], {
+            slope,
+            output: { activation: 'tanh' },
+          }),
+        discriminator: (tf) =>
+          denseNetwork(tf, 'discriminator', [pixels, 512, 256, 128, 1], { slope }),
       },
       phases: ganPhases,
       optimizers: { generator: optimizer, discriminator: optimizer },

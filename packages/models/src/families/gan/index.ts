@@ -9,8 +9,9 @@ import { gan } from './gan.ts';
 import { wganGp } from './wgan-gp.ts';
 
 const settings = {
-  // Chosen by the images after 8 epochs. With beta1 0.9, the generator stopped learning within two epochs, at several rates and batch sizes.
-  // A rate of 1e-3 gave clearer digits after 4 epochs than 5e-4 after 8.
+  // Chosen by the images after 8 epochs. With beta1 0.9, the generator stopped learning within two
+  // epochs, at several rates and batch sizes. A rate of 1e-3 gave clearer digits after 4 epochs
+  // than 5e-4 after 8.
   gan: {
     name: 'gan',
     slope: 0.2,

@@ -1,7 +1,8 @@
 /**
- * A Wasserstein GAN with gradient penalty (Gulrajani et al. 2017, arXiv:1704.00028, algorithm 1 with its settings). The critic estimates
- * the Wasserstein distance between real and generated images. This requires gradients of norm 1 at most, so the penalty draws their norms
- * towards 1, at random points between real and generated images (equation 3).
+ * A Wasserstein GAN with gradient penalty (Gulrajani et al. 2017, arXiv:1704.00028, algorithm 1
+ * with its settings). The critic estimates the Wasserstein distance between real and generated
+ * images. This requires gradients of norm 1 at most, so the penalty draws their norms towards 1, at
+ * random points between real and generated images (equation 3).
  *
  * The critic has no batch normalization, since each image has its own gradient (section 4).
  */
@@ -26,12 +27,18 @@ export function wganGp(width: number): RecipeFunction {
       real: { shape: [pixels], range: [-1, 1] },
       inputs: {
         z: { shape: [noiseLength], distribution: 'normal' },
-        /** Share of the generated image in the mixture with a real one at which the penalty is computed: 1 - epsilon in the paper. */
+        /**
+         * Share of the generated image in the mixture with a real one at which the penalty is
+         * computed: 1 - epsilon in the paper.
+         */
         share: { shape: [1], distribution: 'uniform' },
       },
       networks: {
         generator: (tf) =>
-          denseNetwork(tf, 'generator', [noiseLength, width, width, width, pixels], { ...hidden, output: { activation: 'tanh' } }),
+          denseNetwork(tf, 'generator', [noiseLength, width, width, width, pixels], {
+            ...hidden,
+            output: { activation: 'tanh' },
+          }),
         critic: (tf) => denseNetwork(tf, 'critic', [pixels, width, width, width, 1], hidden),
       },
       phases: [
@@ -47,15 +54,23 @@ export function wganGp(width: number): RecipeFunction {
             // 1e-12, since the square root has no finite gradient at 0.
             const norms = tf.sqrt(tf.add(tf.sum(tf.square(gradients), 1), 1e-12));
             const penalty = tf.mean<Scalar>(tf.square(tf.sub(norms, 1)));
-            const distance = tf.sub<Scalar>(tf.mean(networks.critic(real)), tf.mean(networks.critic(fake)));
-            return { loss: tf.sub(tf.mul(penalty, penaltyWeight), distance), metrics: { distance, penalty } };
+            const distance = tf.sub<Scalar>(
+              tf.mean(networks.critic(real)),
+              tf.mean(networks.critic(fake)),
+            );
+            return {
+              loss: tf.sub(tf.mul(penalty, penaltyWeight), distance),
+              metrics: { distance, penalty },
+            };
           },
         },
         {
           name: 'generator',
           updates: 'generator',
           inputs: ['z'],
-          loss: ({ tf, networks, z }) => ({ loss: tf.neg(tf.mean(networks.critic(networks.generator(z)))) }),
+          loss: ({ tf, networks, z }) => ({
+            loss: tf.neg(tf.mean(networks.critic(networks.generator(z)))),
+          }),
         },
       ],
       optimizers: { generator: optimizer, critic: optimizer },

@@ -1,4 +1,7 @@
-/** A transformer with the architecture of GPT-2 (Radford et al. 2019), whose weights fit it: the recipes `gpt`, `distilgpt2` and `gpt2`. */
+/**
+ * A transformer with the architecture of GPT-2 (Radford et al. 2019), whose weights fit it: the
+ * recipes `gpt`, `distilgpt2` and `gpt2`.
+ */
 import {
   type Apply,
   defineRecipe,
@@ -42,11 +45,17 @@ export function gpt(settings: GptSettings): Recipe {
         name: 'predict',
         updates: 'transformer',
         inputs: ['tokens'],
-        loss: ({ tf, networks, tokens }) => ({ loss: lossAndAccuracy(tf, networks.transformer, tokens).loss }),
+        loss: ({ tf, networks, tokens }) => ({
+          loss: lossAndAccuracy(tf, networks.transformer, tokens).loss,
+        }),
       },
     ],
     evaluations: [
-      { name: 'test', inputs: ['tokens'], metrics: ({ tf, networks, tokens }) => lossAndAccuracy(tf, networks.transformer, tokens) },
+      {
+        name: 'test',
+        inputs: ['tokens'],
+        metrics: ({ tf, networks, tokens }) => lossAndAccuracy(tf, networks.transformer, tokens),
+      },
     ],
     optimizers: { transformer: optimizer },
     generate: {
@@ -57,30 +66,54 @@ export function gpt(settings: GptSettings): Recipe {
   });
 }
 
-/** The network of GPT-2: from tokens and their positions, both [n, length], to features [n, length, width]. */
+/**
+ * The network of GPT-2: from tokens and their positions, both [n, length], to features [n, length,
+ * width].
+ */
 function transformer(tf: Tf, settings: GptSettings): LayersModel {
   const { width, context, vocabulary } = settings;
   const tokens = tf.input({ name: 'token', shape: [null], dtype: 'int32' });
   const positions = tf.input({ name: 'position', shape: [null], dtype: 'int32' });
-  const embeddings = [embedded(tf, tokens, 'tokens', vocabulary, width), embedded(tf, positions, 'positions', context, width)];
-  return tf.model({ name: 'transformer', inputs: [tokens, positions], outputs: transformerBlocks(tf, embeddings, settings) });
+  const embeddings = [
+    embedded(tf, tokens, 'tokens', vocabulary, width),
+    embedded(tf, positions, 'positions', context, width),
+  ];
+  return tf.model({
+    name: 'transformer',
+    inputs: [tokens, positions],
+    outputs: transformerBlocks(tf, embeddings, settings),
+  });
 }
 
-/** Logits of the next token at each position: [n, length, vocabulary]. Embedding and output layer share weights (Press & Wolf 2017). */
+/**
+ * Logits of the next token at each position: [n, length, vocabulary]. Embedding and output layer
+ * share weights (Press & Wolf 2017).
+ */
 function logitsOf(tf: Tf, network: Apply, tokens: Tensor): Tensor {
   const [count, length] = tokens.shape as [number, number];
   const positions = tf.reshape(tf.range(0, length, 1, 'int32'), [1, length]);
   const features: Tensor = network(tokens, positions);
   const embeddings = network.weights['tokens/embeddings']!;
   const [vocabulary, width] = embeddings.shape as [number, number];
-  return tf.reshape(tf.matMul(tf.reshape(features, [-1, width]), embeddings, false, true), [count, length, vocabulary]);
+  return tf.reshape(tf.matMul(tf.reshape(features, [-1, width]), embeddings, false, true), [
+    count,
+    length,
+    vocabulary,
+  ]);
 }
 
-function lossAndAccuracy(tf: Tf, network: Apply, tokens: Tensor): { loss: Scalar; accuracy: Scalar } {
+function lossAndAccuracy(
+  tf: Tf,
+  network: Apply,
+  tokens: Tensor,
+): { loss: Scalar; accuracy: Scalar } {
   const [count, length] = tokens.shape as [number, number];
   const next = tf.slice(tokens, [0, 1], [count, length - 1]);
   const logits = logitsOf(tf, network, tf.slice(tokens, [0, 0], [count, length - 1]));
-  const logLikelihoods = tf.mul(tf.oneHot(next as ReturnType<Tf['tensor2d']>, logits.shape[2]!), tf.logSoftmax(logits));
+  const logLikelihoods = tf.mul(
+    tf.oneHot(next as ReturnType<Tf['tensor2d']>, logits.shape[2]!),
+    tf.logSoftmax(logits),
+  );
   return {
     loss: tf.neg(tf.mean(tf.sum(logLikelihoods, -1))),
     accuracy: tf.mean(tf.cast(tf.equal(tf.argMax(logits, -1), next), 'float32')),

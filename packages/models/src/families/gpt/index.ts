@@ -3,7 +3,10 @@ import { type Family, madeBy } from '../family.ts';
 import { gpt } from './gpt.ts';
 import { published } from './published.ts';
 
-/** Settings of `distilgpt2` and `gpt2`, for fine-tuning published weights, which allow a context of up to 1024 tokens. */
+/**
+ * Settings of `distilgpt2` and `gpt2`, for fine-tuning published weights, which allow a context of
+ * up to 1024 tokens.
+ */
 const pretrained = {
   heads: 12,
   width: 768,
@@ -11,13 +14,15 @@ const pretrained = {
   vocabulary: 50_257,
   batchSize: 8,
   epochs: 3,
-  // A step sends half a gigabyte from GPU to GPU, which only a large batch pays for. Its fewer updates need a higher rate.
+  // A step sends half a gigabyte from GPU to GPU, which only a large batch pays for. Its fewer
+  // updates need a higher rate.
   onGpu: { batchSize: 32, mostShards: 32, learningRate: 1e-4 },
   optimizer: { kind: 'adam', learningRate: 5e-5, clipNorm: 1 },
 } as const;
 
 const sizes = {
-  // For a book of about a megabyte. On ten plays of Shakespeare, the loss after 2,000 steps is 1.74; with batches of 12 and a rate of 1e-3, 1.93.
+  // For a book of about a megabyte. On ten plays of Shakespeare, the loss after 2,000 steps is
+  // 1.74; with batches of 12 and a rate of 1e-3, 1.93.
   gpt: {
     name: 'gpt',
     layers: 4,

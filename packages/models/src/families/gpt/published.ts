@@ -1,15 +1,23 @@
-/** GPT-2 as transformers publishes it: the names of its weights, and the settings of its config.json. */
+/**
+ * GPT-2 as transformers publishes it: the names of its weights, and the settings of its
+ * config.json.
+ */
 import type { PublishedForm, Translation } from '../family.ts';
 
 interface Config {
   readonly n_head?: number;
   readonly activation_function?: string;
   readonly layer_norm_epsilon?: number;
-  /** Whether scores of attention are divided by the square root of a head's size, as the layer does it here. */
+  /**
+   * Whether scores of attention are divided by the square root of a head's size, as the layer does
+   * it here.
+   */
   readonly scale_attn_weights?: boolean;
   /** Whether scores of attention are divided by the number of their block as well. */
   readonly scale_attn_by_inverse_layer_idx?: boolean;
-  /** Whether the logits are products with the embeddings of the tokens, which some files hold twice. */
+  /**
+   * Whether the logits are products with the embeddings of the tokens, which some files hold twice.
+   */
   readonly tie_word_embeddings?: boolean;
 }
 
@@ -23,29 +31,51 @@ const defaults: Required<Config> = {
   tie_word_embeddings: true,
 };
 /** Names of activation functions in transformers, and what TF.js calls the same function. */
-const activations = new Map(Object.entries({ gelu_pytorch_tanh: 'gelu_new', gelu_fast: 'gelu_new', silu: 'swish' }));
+const activations = new Map(
+  Object.entries({ gelu_pytorch_tanh: 'gelu_new', gelu_fast: 'gelu_new', silu: 'swish' }),
+);
 
 export const published: PublishedForm = {
   modelTypes: ['gpt2'],
   translation(given, refuse) {
     for (const [name, usual] of Object.entries(defaults))
-      if (given[name] !== undefined && typeof given[name] !== typeof usual) refuse(`${name}: it must be a ${typeof usual}`);
+      if (given[name] !== undefined && typeof given[name] !== typeof usual)
+        refuse(`${name}: it must be a ${typeof usual}`);
     const config: Config = { ...(given['model_type'] === 'gpt2' ? defaults : {}), ...given };
-    const { n_head: heads, activation_function: activation, layer_norm_epsilon: epsilon, tie_word_embeddings: isTied = true } = config;
-    if (heads !== undefined && !(Number.isInteger(heads) && heads > 0)) refuse('n_head: it must be a whole number above 0');
+    const {
+      n_head: heads,
+      activation_function: activation,
+      layer_norm_epsilon: epsilon,
+      tie_word_embeddings: isTied = true,
+    } = config;
+    if (heads !== undefined && !(Number.isInteger(heads) && heads > 0))
+      refuse('n_head: it must be a whole number above 0');
     return {
       nameOf: (tensor) => (isTied && tensor === 'lm_head.weight' ? undefined : nameHere(tensor)),
       convert: (weight) => scaleQueries(weight, config),
-      architecture: { heads, activation: activation && (activations.get(activation) ?? activation), epsilon },
+      architecture: {
+        heads,
+        activation: activation && (activations.get(activation) ?? activation),
+        epsilon,
+      },
     };
   },
 };
 
-/** Scales the queries of an attention layer, if the model scales the scores of attention in another way than the layer here. */
-function scaleQueries({ name, shape, values }: Parameters<Translation['convert']>[0], { n_head: heads = 1, ...scales }: Config): void {
+/**
+ * Scales the queries of an attention layer, if the model scales the scores of attention in another
+ * way than the layer here.
+ */
+function scaleQueries(
+  { name, shape, values }: Parameters<Translation['convert']>[0],
+  { n_head: heads = 1, ...scales }: Config,
+): void {
   const block = /^block(\d+)-attention\/(kernel|bias)$/.exec(name)?.[1];
   if (block === undefined) return;
-  const { scale_attn_weights: isByRoot = true, scale_attn_by_inverse_layer_idx: isByBlock = false } = scales;
+  const {
+    scale_attn_weights: isByRoot = true,
+    scale_attn_by_inverse_layer_idx: isByBlock = false,
+  } = scales;
   // Queries, keys and values, side by side.
   const columns = shape.at(-1)!;
   const width = columns / 3;
@@ -60,30 +90,36 @@ const norm = { weight: 'gamma', bias: 'beta' };
 const dense = { weight: 'kernel', bias: 'bias' };
 
 /**
- * GPT-2's layers (https://huggingface.co/docs/transformers/model_doc/gpt2) and their names here, where blocks, `#`, begin at 1. Kernels are
- * [in, out] in both.
+ * GPT-2's layers (https://huggingface.co/docs/transformers/model_doc/gpt2) and their names here,
+ * where blocks, `#`, begin at 1. Kernels are [in, out] in both.
  */
-const layers = new Map<string, readonly [layer: string, weights: Readonly<Record<string, string>>]>([
-  ['wte', ['tokens', embedding]],
-  ['wpe', ['positions', embedding]],
-  ['h.#.ln_1', ['block#-norm1', norm]],
-  ['h.#.attn.c_attn', ['block#-attention', dense]],
-  ['h.#.attn.c_proj', ['block#-projection', dense]],
-  ['h.#.ln_2', ['block#-norm2', norm]],
-  ['h.#.mlp.c_fc', ['block#-expand', dense]],
-  ['h.#.mlp.c_proj', ['block#-contract', dense]],
-  ['ln_f', ['norm', norm]],
-]);
+const layers = new Map<string, readonly [layer: string, weights: Readonly<Record<string, string>>]>(
+  [
+    ['wte', ['tokens', embedding]],
+    ['wpe', ['positions', embedding]],
+    ['h.#.ln_1', ['block#-norm1', norm]],
+    ['h.#.attn.c_attn', ['block#-attention', dense]],
+    ['h.#.attn.c_proj', ['block#-projection', dense]],
+    ['h.#.ln_2', ['block#-norm2', norm]],
+    ['h.#.mlp.c_fc', ['block#-expand', dense]],
+    ['h.#.mlp.c_proj', ['block#-contract', dense]],
+    ['ln_f', ['norm', norm]],
+  ],
+);
 
 /** Names of attention masks, which are constants that older files hold as well. */
 const masks = /\.attn\.(masked_)?bias$/;
 
-/** Translates the name of a GPT-2 weight: `transformer.h.0.ln_1.weight` -> `block1-norm1/gamma`; undefined for a mask. */
+/**
+ * Translates the name of a GPT-2 weight: `transformer.h.0.ln_1.weight` -> `block1-norm1/gamma`;
+ * undefined for a mask.
+ */
 export function nameHere(name: string): string | undefined {
   if (masks.test(name)) return undefined;
   const [, there = '', weight = ''] = /^(?:transformer\.)?(.+)\.(weight|bias)$/.exec(name) ?? [];
   const block = /^h\.(\d+)\./.exec(there)?.[1];
-  const [layer, weights] = layers.get(block === undefined ? there : there.replace(block, '#')) ?? [];
+  const [layer, weights] =
+    layers.get(block === undefined ? there : there.replace(block, '#')) ?? [];
   const own = weights?.[weight];
   if (own === undefined) return name.includes('/') ? name : name.replaceAll('.', '/');
   return `${layer!.replace('#', String(Number(block) + 1))}/${own}`;

@@ -1,6 +1,12 @@
 /** What a recipe needs to train an adapter on a model of the Llama family. */
 import type { Apply, Base, BaseSpec, LayersModel, Recipe, TextSpec, Tf } from '@lockstep/shared';
-import { type Adapter, adapterLayer, adapterNetwork, referenceLayer, tokenMatrices } from './adapter.ts';
+import {
+  type Adapter,
+  adapterLayer,
+  adapterNetwork,
+  referenceLayer,
+  tokenMatrices,
+} from './adapter.ts';
 import { llamaTraits, type Traits } from './architectures.ts';
 import { type LlamaConfig, parseLlamaConfig } from './config.ts';
 import { createDecoder, type Decoder } from './decoder.ts';
@@ -14,43 +20,69 @@ export interface LlamaOptions {
   readonly rank?: number;
   /** What LoRA adds is scaled by alpha / rank. Default 16. */
   readonly alpha?: number;
-  /** The linear layers that LoRA adapts, as PEFT's `target_modules`: 'q_proj,v_proj'. Default 'all'. */
+  /**
+   * The linear layers that LoRA adapts, as PEFT's `target_modules`: 'q_proj,v_proj'. Default 'all'.
+   */
   readonly modules?: string;
-  /** The ids of tokens whose rows of the embeddings and the output matrix are trained beside LoRA: '1,2'. Default 'none', which 'auto' is too. */
+  /**
+   * The ids of tokens whose rows of the embeddings and the output matrix are trained beside LoRA:
+   * '1,2'. Default 'none', which 'auto' is too.
+   */
   readonly tokens?: string;
-  /** QLoRA: 8 or 4 quantizes the frozen linear layers to so many bits, and the embeddings and output matrix to 8. Default 16: as published. */
+  /**
+   * QLoRA: 8 or 4 quantizes the frozen linear layers to so many bits, and the embeddings and output
+   * matrix to 8. Default 16: as published.
+   */
   readonly bits?: number;
-  /** Whether the network keeps a frozen copy of the adapter with which the run began, for `reference`. */
+  /**
+   * Whether the network keeps a frozen copy of the adapter with which the run began, for
+   * `reference`.
+   */
   readonly hasReference?: boolean;
-  /** Gradient checkpointing: the backward pass computes each block's activations again. Less memory, more time, the same bits. */
+  /**
+   * Gradient checkpointing: the backward pass computes each block's activations again. Less memory,
+   * more time, the same bits.
+   */
   readonly recompute?: boolean;
 }
 
 export interface AdaptedLlama {
   readonly config: LlamaConfig;
   readonly adapter: Adapter;
-  /** For the recipe's `bases`. Of a model that reads images too, it takes the language model alone. */
+  /**
+   * For the recipe's `bases`. Of a model that reads images too, it takes the language model alone.
+   */
   readonly base: BaseSpec;
-  /** Builds the network of the trained weights. The recipe calls it `adapter`, and the pretrained model `base`. */
+  /**
+   * Builds the network of the trained weights. The recipe calls it `adapter`, and the pretrained
+   * model `base`.
+   */
   readonly network: (tf: Tf) => LayersModel;
   /** The model with the weights that a function of the recipe is given. */
   readonly decoder: (context: { readonly tf: Tf; readonly networks: object }) => Decoder;
-  /** With `hasReference`: the model as it was when the run began. It shares the frozen weights with `decoder`. */
+  /**
+   * With `hasReference`: the model as it was when the run began. It shares the frozen weights with
+   * `decoder`.
+   */
   readonly reference: AdaptedLlama['decoder'];
   /** The recipe's `generate`. `isChat`: whether prompts go through the chat template. */
   readonly generate: (isChat: boolean) => TextSpec<string, 'tokens'>;
-  /** The recipe's `onGpu`, for data of `rows` rows of `length` tokens. Undefined if that is too little for a larger batch. */
+  /**
+   * The recipe's `onGpu`, for data of `rows` rows of `length` tokens. Undefined if that is too
+   * little for a larger batch.
+   */
   readonly onGpu: (rows: number, length: number) => Recipe['onGpu'];
 }
 
 /**
- * Puts LoRA on a Llama, Qwen, Gemma, Phi, Mistral or SmolLM. `config`: its config.json, which a recipe function gets as `base.config`.
+ * Puts LoRA on a Llama, Qwen, Gemma, Phi, Mistral or SmolLM. `config`: its config.json, which a
+ * recipe function gets as `base.config`.
  *
  * @example
  * import { adaptLlama, type Given, type Recipe } from 'lockstep';
  *
- * // A part of a recipe function. `coordinator recipe llama` prints a whole one, whose loss comes from `model.decoder`.
- * function networksOf({ base }: Given): Pick<Recipe, 'bases' | 'networks'> {
+ * // A part of a recipe function. `coordinator recipe llama` prints a whole one, whose loss comes
+ * from `model.decoder`. function networksOf({ base }: Given): Pick<Recipe, 'bases' | 'networks'> {
  *   const model = adaptLlama(base?.config, { rank: 16, modules: 'q_proj,v_proj' });
  *   return { bases: { base: model.base }, networks: { adapter: model.network } };
  * }
@@ -62,19 +94,31 @@ export function adaptLlama(json: unknown, options: LlamaOptions = {}): AdaptedLl
   const decoderOf =
     (layer: string): AdaptedLlama['decoder'] =>
     ({ tf, networks }) => {
-      const { base, adapter: network } = networks as { readonly base?: Base; readonly adapter?: Apply };
+      const { base, adapter: network } = networks as {
+        readonly base?: Base;
+        readonly adapter?: Apply;
+      };
       if (base === undefined || network === undefined)
         throw new Error("adaptLlama needs a base called 'base', and a network called 'adapter'");
       const held = Object.entries(layer === adapterLayer ? network.weights : network.frozenWeights);
-      if (held.length === 0) throw new Error('adaptLlama keeps a reference only with the option hasReference');
+      if (held.length === 0)
+        throw new Error('adaptLlama keeps a reference only with the option hasReference');
       const weights = held.map(([name, tensor]) => [name.slice(layer.length + 1), tensor] as const);
-      return createDecoder(tf, { config, adapter, recompute: options.recompute ?? false }, base, Object.fromEntries(weights));
+      return createDecoder(
+        tf,
+        { config, adapter, recompute: options.recompute ?? false },
+        base,
+        Object.fromEntries(weights),
+      );
     };
   const decoder = decoderOf(adapterLayer);
   return {
     config,
     adapter,
-    base: { rename: languageWeightName, ...(bits && { bits: (name) => (tokenMatrices(config).includes(name) ? 8 : bits) }) },
+    base: {
+      rename: languageWeightName,
+      ...(bits && { bits: (name) => (tokenMatrices(config).includes(name) ? 8 : bits) }),
+    },
     network: (tf) => adapterNetwork(tf, config, adapter, options.hasReference),
     decoder,
     reference: decoderOf(referenceLayer),
@@ -85,18 +129,24 @@ export function adaptLlama(json: unknown, options: LlamaOptions = {}): AdaptedLl
       logits: (context) => decoder(context).logits({ tokens: context.tokens }),
       decode: {
         isChat,
-        cacheShapes: (capacity) => Array.from({ length: 2 * layers }, () => [keyValueHeads, capacity, headSize]),
+        cacheShapes: (capacity) =>
+          Array.from({ length: 2 * layers }, () => [keyValueHeads, capacity, headSize]),
         step: (context) => decoder(context).step(context.tokens, context.positions, context.cache),
       },
     }),
   };
 }
 
-/** The bits to which the base is quantized; undefined if it stays as it is. Throws a plain Error. */
+/**
+ * The bits to which the base is quantized; undefined if it stays as it is. Throws a plain Error.
+ */
 export function bitsFor({ bits = 16, lora = true }: LlamaOptions): 4 | 8 | undefined {
   if (bits === 16) return undefined;
   if (bits !== 4 && bits !== 8) throw new Error(`bits is 16, 8 or 4, not ${bits}`);
-  if (!lora) throw new Error(`bits=${bits} is for a frozen base, and lora=false trains all of it. Leave out one of them`);
+  if (!lora)
+    throw new Error(
+      `bits=${bits} is for a frozen base, and lora=false trains all of it. Leave out one of them`,
+    );
   return bits;
 }
 
@@ -105,12 +155,25 @@ export function adapterFor(options: LlamaOptions, model: Traits = llamaTraits): 
   const { lora = true, rank = 8, alpha = 16, modules = 'all', tokens = 'none' } = options;
   const linearModules = modulesOf(model);
   if (!lora) return { lora };
-  if (!Number.isInteger(rank) || rank < 1 || rank > 1024) throw new Error(`rank is a whole number from 1 to 1024, not ${rank}`);
+  if (!Number.isInteger(rank) || rank < 1 || rank > 1024)
+    throw new Error(`rank is a whole number from 1 to 1024, not ${rank}`);
   if (!(alpha > 0)) throw new Error(`alpha is a number above 0, not ${alpha}`);
-  const named = ['all', 'all-linear'].includes(modules) ? linearModules : modules.split(',').map((name) => name.trim());
+  const named = ['all', 'all-linear'].includes(modules)
+    ? linearModules
+    : modules.split(',').map((name) => name.trim());
   const unknown = named.find((name) => !linearModules.includes(name as LinearModule));
-  if (unknown !== undefined) throw new Error(`modules names '${unknown}', and is 'all' or a list of ${linearModules.join(',')}`);
-  if (!/^(auto|none|\d+(,\d+)*)$/.test(tokens)) throw new Error(`tokens is auto, none or ids of tokens such as 1,2, not '${tokens}'`);
+  if (unknown !== undefined)
+    throw new Error(
+      `modules names '${unknown}', and is 'all' or a list of ${linearModules.join(',')}`,
+    );
+  if (!/^(auto|none|\d+(,\d+)*)$/.test(tokens))
+    throw new Error(`tokens is auto, none or ids of tokens such as 1,2, not '${tokens}'`);
   const ids = [...new Set(tokens.match(/\d+/g)?.map(Number))];
-  return { lora, rank, alpha, modules: linearModules.filter((name) => named.includes(name)), ...(ids.length > 0 && { tokens: ids }) };
+  return {
+    lora,
+    rank,
+    alpha,
+    modules: linearModules.filter((name) => named.includes(name)),
+    ...(ids.length > 0 && { tokens: ids }),
+  };
 }

@@ -1,9 +1,17 @@
 /**
- * What is trained on top of the frozen weights W, and how it is named and merged. LoRA (Hu et al. 2021) trains two thin matrices for a linear
- * layer, in PEFT's layout: W + alpha / rank * B A. Full fine-tuning trains a difference of W's shape: W + delta. With all trained weights
- * at zero, both are the base model. Beside LoRA, differences may be trained for single tokens' rows of the embeddings and the output matrix.
+ * What is trained on top of the frozen weights W, and how it is named and merged. LoRA (Hu et al.
+ * 2021) trains two thin matrices for a linear layer, in PEFT's layout: W + alpha / rank * B A. Full
+ * fine-tuning trains a difference of W's shape: W + delta. With all trained weights at zero, both
+ * are the base model. Beside LoRA, differences may be trained for single tokens' rows of the
+ * embeddings and the output matrix.
  */
-import { elementCount, type LayersModel, type Manifest, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  elementCount,
+  type LayersModel,
+  type Manifest,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import type { LlamaConfig } from './config.ts';
 import { embeddingsName, type LinearModule, llamaWeights, outputName } from './weights.ts';
 
@@ -18,7 +26,10 @@ export type Adapter =
       readonly tokens?: readonly number[];
     };
 
-/** The layer that holds the trained weights: their names in a checkpoint begin with this and a slash. */
+/**
+ * The layer that holds the trained weights: their names in a checkpoint begin with this and a
+ * slash.
+ */
 export const adapterLayer = 'adapter';
 /** The layer that holds a frozen copy of the weights with which the run began. */
 export const referenceLayer = 'reference';
@@ -64,14 +75,23 @@ export function adapterWeights(config: LlamaConfig, adapter: Adapter): AdapterWe
   });
   if (!adapter.lora || adapter.tokens === undefined) return ofLayers;
   const shape = [adapter.tokens.length, config.hiddenSize];
-  return [...ofLayers, ...tokenMatrices(config).map((name) => ({ name: tokenDeltaName(name), shape, limit: 0 }))];
+  return [
+    ...ofLayers,
+    ...tokenMatrices(config).map((name) => ({ name: tokenDeltaName(name), shape, limit: 0 })),
+  ];
 }
 
 /**
- * A network that only holds the trained weights, and the adapter's settings for `adapterOf`. Calling it returns its input. With
- * `hasReference` it holds them a second time, frozen: as zeros, which are the base model, or as `--init-from` gives them.
+ * A network that only holds the trained weights, and the adapter's settings for `adapterOf`.
+ * Calling it returns its input. With `hasReference` it holds them a second time, frozen: as zeros,
+ * which are the base model, or as `--init-from` gives them.
  */
-export function adapterNetwork(tf: Tf, config: LlamaConfig, adapter: Adapter, hasReference = false): LayersModel {
+export function adapterNetwork(
+  tf: Tf,
+  config: LlamaConfig,
+  adapter: Adapter,
+  hasReference = false,
+): LayersModel {
   class Holder extends tf.layers.Layer {
     static readonly className = className;
 
@@ -86,7 +106,11 @@ export function adapterNetwork(tf: Tf, config: LlamaConfig, adapter: Adapter, ha
     }
 
     override getConfig(): ReturnType<LayersModel['getConfig']> {
-      return { ...super.getConfig(), adapter: JSON.stringify(adapter), ...(this.name === referenceLayer && { copies: adapterLayer }) };
+      return {
+        ...super.getConfig(),
+        adapter: JSON.stringify(adapter),
+        ...(this.name === referenceLayer && { copies: adapterLayer }),
+      };
     }
 
     override call(inputs: Tensor | Tensor[]): Tensor {
@@ -95,23 +119,35 @@ export function adapterNetwork(tf: Tf, config: LlamaConfig, adapter: Adapter, ha
   }
   const input = tf.input({ name: 'unused', shape: [1] });
   const trained = new Holder({ name: adapterLayer }).apply(input);
-  const outputs = hasReference ? new Holder({ name: referenceLayer, trainable: false }).apply(trained) : trained;
+  const outputs = hasReference
+    ? new Holder({ name: referenceLayer, trainable: false }).apply(trained)
+    : trained;
   return tf.model({ name: 'llama-adapter', inputs: input, outputs: outputs as typeof input });
 }
 
-/** The settings of the adapter that a network of a checkpoint holds. Undefined for other networks. */
+/**
+ * The settings of the adapter that a network of a checkpoint holds. Undefined for other networks.
+ */
 export function adapterOf({ topology }: Pick<Manifest, 'topology'>): Adapter | undefined {
   type Layer = { readonly class_name?: string; readonly config: { readonly adapter: string } };
-  const { layers } = (topology as { readonly config?: { readonly layers?: readonly Layer[] } }).config ?? {};
+  const { layers } =
+    (topology as { readonly config?: { readonly layers?: readonly Layer[] } }).config ?? {};
   const layer = layers?.find((each) => each.class_name === className);
   return layer && (JSON.parse(layer.config.adapter) as Adapter);
 }
 
 /**
- * Adds what was trained for a published tensor to its values, in place, and returns them. `flat`: the weights of the adapter's network.
- * `firstRow`: where `weight` begins, if it is a part of a matrix with a row for each token.
+ * Adds what was trained for a published tensor to its values, in place, and returns them. `flat`:
+ * the weights of the adapter's network. `firstRow`: where `weight` begins, if it is a part of a
+ * matrix with a row for each token.
  */
-export function mergeAdapter(name: string, weight: Float32Array, manifest: Manifest, flat: Float32Array, firstRow = 0): Float32Array {
+export function mergeAdapter(
+  name: string,
+  weight: Float32Array,
+  manifest: Manifest,
+  flat: Float32Array,
+  firstRow = 0,
+): Float32Array {
   const trained = (wanted: string): Float32Array | undefined => {
     const found = manifest.parameters.find((each) => each.name === `${adapterLayer}/${wanted}`);
     return found && flat.subarray(found.offset, found.offset + elementCount(found.shape));
@@ -137,7 +173,8 @@ export function mergeAdapter(name: string, weight: Float32Array, manifest: Manif
     row.set(values);
     for (let inner = 0; inner < rank; inner += 1) {
       const factor = (alpha / rank) * b[output * rank + inner]!;
-      for (let input = 0; input < inputs; input += 1) row[input]! += factor * a[inner * inputs + input]!;
+      for (let input = 0; input < inputs; input += 1)
+        row[input]! += factor * a[inner * inputs + input]!;
     }
     values.set(row);
   }

@@ -1,4 +1,7 @@
-/** What differs between the architectures of the Llama family, by their `model_type` in config.json. Data alone. */
+/**
+ * What differs between the architectures of the Llama family, by their `model_type` in config.json.
+ * Data alone.
+ */
 
 export type Json = Readonly<Record<string, unknown>>;
 
@@ -14,7 +17,10 @@ export interface Traits {
   readonly scalesEmbeddings: boolean;
   /** The activation of the MLP's gate, by its name in transformers. */
   readonly activation: 'silu' | 'gelu_pytorch_tanh';
-  /** Whether queries, keys and values come from one matrix, and the MLP's gate and its input from another, as in Phi. */
+  /**
+   * Whether queries, keys and values come from one matrix, and the MLP's gate and its input from
+   * another, as in Phi.
+   */
   readonly fusedProjections: boolean;
 }
 
@@ -32,7 +38,10 @@ export interface Architecture {
   readonly className: string;
   /** Its `general.architecture` in GGUF files. */
   readonly gguf: string;
-  /** Whether RoPE in llama.cpp turns neighbouring elements of a head, where transformers pairs its halves. */
+  /**
+   * Whether RoPE in llama.cpp turns neighbouring elements of a head, where transformers pairs its
+   * halves.
+   */
   readonly ggufPairsNeighbours?: true;
   /** What transformers assumes for settings that a config.json leaves out. */
   readonly defaults: Json;
@@ -88,7 +97,11 @@ const table = {
   phi3: {
     className: 'Phi3ForCausalLM',
     gguf: 'phi3',
-    defaults: { max_position_embeddings: 4096, original_max_position_embeddings: 4096, rms_norm_eps: 1e-5 },
+    defaults: {
+      max_position_embeddings: 4096,
+      original_max_position_embeddings: 4096,
+      rms_norm_eps: 1e-5,
+    },
     reads: ['sliding_window', 'partial_rotary_factor', 'original_max_position_embeddings'],
     fixed: { resid_pdrop: 0, embd_pdrop: 0 },
     traits: { fusedProjections: true },
@@ -138,7 +151,13 @@ const table = {
       attn_logit_softcapping: null,
       use_bidirectional_attention: false,
     },
-    traits: { queryKeyNorm: true, outputNorms: true, normOffset: 1, scalesEmbeddings: true, activation: 'gelu_pytorch_tanh' },
+    traits: {
+      queryKeyNorm: true,
+      outputNorms: true,
+      normOffset: 1,
+      scalesEmbeddings: true,
+      activation: 'gelu_pytorch_tanh',
+    },
   },
 } as const satisfies Record<string, Architecture>;
 
@@ -146,5 +165,11 @@ export type ModelType = keyof typeof table;
 
 export const architectures: Readonly<Record<ModelType, Architecture>> = table;
 
-/** Models that read images too, with the `model_type` of their language model if its `text_config` names none. That alone is trained. */
-export const multimodalTypes: Readonly<Record<string, ModelType>> = { gemma3: 'gemma3_text', mistral3: 'mistral' };
+/**
+ * Models that read images too, with the `model_type` of their language model if its `text_config`
+ * names none. That alone is trained.
+ */
+export const multimodalTypes: Readonly<Record<string, ModelType>> = {
+  gemma3: 'gemma3_text',
+  mistral3: 'mistral',
+};

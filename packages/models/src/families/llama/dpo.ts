@@ -1,25 +1,45 @@
 /**
- * Direct Preference Optimization (Rafailov et al. 2023), with LoRA: the chosen answer of each pair becomes likelier than the rejected one,
- * compared with a reference. That is the model of `--init-from`: a base, or a run or an adapter on one.
+ * Direct Preference Optimization (Rafailov et al. 2023), with LoRA: the chosen answer of each pair
+ * becomes likelier than the rejected one, compared with a reference. That is the model of
+ * `--init-from`: a base, or a run or an adapter on one.
  */
 import { defineRecipe, type Recipe, type Tensor, type Tf } from '@lockstep/shared';
 import { adaptLlama } from './adapt-llama.ts';
 import { llama, noModel } from './llama.ts';
 import { llamaNeeds } from './needs.ts';
 
-/** Rows of packed pairs. `answers` says for each target whose it is: 2k for the chosen answer of pair k, and 2k + 1 for the rejected one. */
-type Pairs = Record<'tokens' | 'positions' | 'segments' | 'prompts' | 'indices' | 'targets' | 'mask' | 'answers', Tensor>;
+/**
+ * Rows of packed pairs. `answers` says for each target whose it is: 2k for the chosen answer of
+ * pair k, and 2k + 1 for the rejected one.
+ */
+type Pairs = Record<
+  'tokens' | 'positions' | 'segments' | 'prompts' | 'indices' | 'targets' | 'mask' | 'answers',
+  Tensor
+>;
 
 /**
- * The means over the pairs of a batch, and their number. `gains`: by how much the log-probability of each target exceeds the reference's.
- * An answer's reward is beta times the sum of its gains, and a pair's margin is the chosen answer's reward less the rejected one's.
+ * The means over the pairs of a batch, and their number. `gains`: by how much the log-probability
+ * of each target exceeds the reference's. An answer's reward is beta times the sum of its gains,
+ * and a pair's margin is the chosen answer's reward less the rejected one's.
  */
-export function preferences(tf: Tf, gains: Tensor, { answers, mask }: Pick<Pairs, 'answers' | 'mask'>, beta: number) {
+export function preferences(
+  tf: Tf,
+  gains: Tensor,
+  { answers, mask }: Pick<Pairs, 'answers' | 'mask'>,
+  beta: number,
+) {
   const [rows, predictions] = mask.shape as [number, number];
   const numbers = tf.range(0, 2 * Math.ceil(predictions / 2));
-  const oneHot = tf.cast(tf.equal(tf.expandDims(tf.cast(answers, 'float32'), 2), numbers), 'float32');
+  const oneHot = tf.cast(
+    tf.equal(tf.expandDims(tf.cast(answers, 'float32'), 2), numbers),
+    'float32',
+  );
   /** The sums over each answer's targets, for the chosen answers and for the rejected ones. */
-  const sumsOf = (values: Tensor) => tf.unstack(tf.reshape(tf.matMul(tf.reshape(values, [rows, 1, predictions]), oneHot), [-1, 2]), 1);
+  const sumsOf = (values: Tensor) =>
+    tf.unstack(
+      tf.reshape(tf.matMul(tf.reshape(values, [rows, 1, predictions]), oneHot), [-1, 2]),
+      1,
+    );
   const [chosen, rejected] = sumsOf(gains);
   const margins = tf.mul(tf.sub(chosen!, rejected!), beta);
   const isPair = tf.minimum(sumsOf(tf.cast(mask, 'float32'))[0]!, 1);
@@ -33,9 +53,17 @@ export const dpo = defineRecipe(
   (given) => {
     const { base, settings } = given;
     if (!(settings.beta > 0)) throw new Error(`beta is a number above 0, not ${settings.beta}`);
-    const model = adaptLlama(base?.config ?? noModel, { ...settings, hasReference: true, recompute: settings.recompute === 'true' });
+    const model = adaptLlama(base?.config ?? noModel, {
+      ...settings,
+      hasReference: true,
+      recompute: settings.recompute === 'true',
+    });
     // Rows, their batches and what is generated are those of supervised fine-tuning.
-    const supervised = llama({ ...given, data: { indices: given.data.label, ...given.data }, settings: { ...settings, lora: true } });
+    const supervised = llama({
+      ...given,
+      data: { indices: given.data.label, ...given.data },
+      settings: { ...settings, lora: true },
+    });
     const { segments, indices } = supervised.data!;
     const data = { ...supervised.data, prompts: segments!, answers: indices! };
     const inputs = Object.keys(data);
@@ -43,10 +71,16 @@ export const dpo = defineRecipe(
       const { tf } = context;
       const batch = context as unknown as Pairs;
       // As one operation, so that nothing of the reference's pass is kept for a gradient.
-      const ofReference = tf.customGrad(() => ({ value: model.reference(context).logProbabilities(batch), gradFunc: () => [] }))(
-        batch.mask,
+      const ofReference = tf.customGrad(() => ({
+        value: model.reference(context).logProbabilities(batch),
+        gradFunc: () => [],
+      }))(batch.mask);
+      return preferences(
+        tf,
+        tf.sub(model.decoder(context).logProbabilities(batch), ofReference),
+        batch,
+        settings.beta,
       );
-      return preferences(tf, tf.sub(model.decoder(context).logProbabilities(batch), ofReference), batch, settings.beta);
     };
     const optimizer = supervised.optimizers['adapter']!;
     const recipe: Recipe = {
@@ -84,7 +118,21 @@ export const dpo = defineRecipe(
     };
     return recipe;
   },
-  // `beta`: higher keeps the model closer to its reference. The others are those of the recipe llama.
-  { beta: 0.1, rank: 8, alpha: 16, modules: 'all', tokens: 'auto', bits: 16, context: 0, recompute: 'auto' },
-  { ...llamaNeeds, packedRows: (given) => ({ ...llamaNeeds.packedRows!(given), hasPairs: true }), untrainedTokens: 'tokens' },
+  // `beta`: higher keeps the model closer to its reference. The others are those of the recipe
+  // llama.
+  {
+    beta: 0.1,
+    rank: 8,
+    alpha: 16,
+    modules: 'all',
+    tokens: 'auto',
+    bits: 16,
+    context: 0,
+    recompute: 'auto',
+  },
+  {
+    ...llamaNeeds,
+    packedRows: (given) => ({ ...llamaNeeds.packedRows!(given), hasPairs: true }),
+    untrainedTokens: 'tokens',
+  },
 );

@@ -5,4 +5,6 @@ import { dpo } from './dpo.ts';
 import { llama } from './llama.ts';
 
 // Their settings have fixed types, and `RecipeFunction` takes any.
-export const llamas: Family = { recipes: { llama: llama as unknown as RecipeFunction, dpo: dpo as unknown as RecipeFunction } };
+export const llamas: Family = {
+  recipes: { llama: llama as unknown as RecipeFunction, dpo: dpo as unknown as RecipeFunction },
+};

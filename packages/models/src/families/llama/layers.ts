@@ -1,6 +1,7 @@
 /**
- * The layers of a Llama that have weights, each with its backward pass written out. TensorFlow.js would keep every intermediate result and
- * its gradient until the end of a step, and could not compute activations a second time instead.
+ * The layers of a Llama that have weights, each with its backward pass written out. TensorFlow.js
+ * would keep every intermediate result and its gradient until the end of a step, and could not
+ * compute activations a second time instead.
  */
 import type { Base, Tensor, Tf } from '@lockstep/shared';
 import { loraNames } from './adapter.ts';
@@ -23,7 +24,10 @@ export interface LayerContext {
 
 /** One pass through some layers. A backward pass returns the gradient of its input. */
 export interface Pass extends LayerContext {
-  /** The trained weights: LoRA's matrices, or tensors that replace frozen ones. Forward passes add what their backward passes read. */
+  /**
+   * The trained weights: LoRA's matrices, or tensors that replace frozen ones. Forward passes add
+   * what their backward passes read.
+   */
   readonly saved: Tensors;
   /** The gradients of the trained weights, which backward passes add. */
   readonly gradients: Tensors;
@@ -33,23 +37,37 @@ export function startPass(context: LayerContext, saved: Tensors): Pass {
   return { ...context, saved, gradients: {} };
 }
 
-/** Runs a part of a pass, and frees what it has neither returned, nor saved, nor added to the gradients. Graphs do that by themselves. */
+/**
+ * Runs a part of a pass, and frees what it has neither returned, nor saved, nor added to the
+ * gradients. Graphs do that by themselves.
+ */
 export function inScope({ tf, saved, gradients }: Pass, run: () => Tensor): Tensor {
   return tf.tidy(() => [run(), ...Object.values(saved), ...Object.values(gradients)])[0]!;
 }
 
-const weightOf = ({ saved, frozen }: Pass, name: string): Tensor => saved[name] ?? frozen.weight(name);
-const join = (tf: Tf, parts: Tensor[], axis: number): Tensor => (parts.length === 1 ? parts[0]! : tf.concat(parts, axis));
-const split = (tf: Tf, whole: Tensor, count: number, axis: number): Tensor[] => (count === 1 ? [whole] : tf.split(whole, count, axis));
+const weightOf = ({ saved, frozen }: Pass, name: string): Tensor =>
+  saved[name] ?? frozen.weight(name);
+const join = (tf: Tf, parts: Tensor[], axis: number): Tensor =>
+  parts.length === 1 ? parts[0]! : tf.concat(parts, axis);
+const split = (tf: Tf, whole: Tensor, count: number, axis: number): Tensor[] =>
+  count === 1 ? [whole] : tf.split(whole, count, axis);
 const sum = (tf: Tf, terms: Tensor[]): Tensor => (terms.length === 1 ? terms[0]! : tf.addN(terms));
 
 /** x W^T for the matrix with this name, or x W with `isBack`. */
-export function product({ tf, saved, frozen }: Pass, x: Tensor, name: string, isBack = false): Tensor {
+export function product(
+  { tf, saved, frozen }: Pass,
+  x: Tensor,
+  name: string,
+  isBack = false,
+): Tensor {
   if (name in saved) return tf.matMul(x, saved[name]!, false, !isBack);
   return isBack ? frozen.linearTransposed(x, name) : frozen.linear(x, name);
 }
 
-/** The names of LoRA's tensors for those of these linear layers that are adapted. `thin`: x A^T, scaled. */
+/**
+ * The names of LoRA's tensors for those of these linear layers that are adapted. `thin`: x A^T,
+ * scaled.
+ */
 function lorasOf({ saved }: Pass, modules: readonly string[]) {
   return modules.flatMap((module, index) => {
     const [a, b] = loraNames(module);
@@ -57,7 +75,10 @@ function lorasOf({ saved }: Pass, modules: readonly string[]) {
   });
 }
 
-/** Linear layers that read the same input. Their matrices A are multiplied as one: thin products are slow. */
+/**
+ * Linear layers that read the same input. Their matrices A are multiplied as one: thin products are
+ * slow.
+ */
 export function linear(pass: Pass, modules: readonly string[], x: Tensor): Tensor[] {
   const { tf, saved, names, loraScale } = pass;
   const outputs = modules.map((module) => {
@@ -100,7 +121,9 @@ export function linearBack(pass: Pass, modules: readonly string[], dys: readonly
 }
 
 function gainOf(pass: Pass, weight: string): Tensor {
-  return pass.normOffset === 0 ? weightOf(pass, weight) : pass.tf.add(weightOf(pass, weight), pass.normOffset);
+  return pass.normOffset === 0
+    ? weightOf(pass, weight)
+    : pass.tf.add(weightOf(pass, weight), pass.normOffset);
 }
 
 /** RMSNorm (Zhang & Sennrich 2019) of each row. */
@@ -129,14 +152,24 @@ export interface Differentiable {
 export interface Operands {
   /** The weights that the function uses, and whose gradients it gives. */
   readonly trained: Tensors;
-  /** Other tensors that the backward pass reads, which TensorFlow.js disposes before it unless they are saved. */
+  /**
+   * Other tensors that the backward pass reads, which TensorFlow.js disposes before it unless they
+   * are saved.
+   */
   readonly constants?: Tensors;
-  /** Gradient checkpointing: saves the input alone, and runs `forward` again in the backward pass. */
+  /**
+   * Gradient checkpointing: saves the input alone, and runs `forward` again in the backward pass.
+   */
   readonly recompute?: boolean;
 }
 
 /** Runs a function as one operation of TensorFlow.js's tape. */
-export function applyWithGradient(context: LayerContext, { forward, backward }: Differentiable, input: Tensor, operands: Operands): Tensor {
+export function applyWithGradient(
+  context: LayerContext,
+  { forward, backward }: Differentiable,
+  input: Tensor,
+  operands: Operands,
+): Tensor {
   const { tf } = context;
   const { trained, constants = {}, recompute = false } = operands;
   const operation = tf.customGrad((...given) => {
@@ -147,9 +180,16 @@ export function applyWithGradient(context: LayerContext, { forward, backward }: 
     save(Object.values(kept));
     const gradFunc = (dy: Tensor, tensors: Tensor[]): Tensor[] =>
       tf.tidy(() => {
-        const back = startPass(context, Object.fromEntries(Object.keys(kept).map((name, index) => [name, tensors[index]!])));
-        // The input, made to depend on the gradient: a graph would otherwise merge both forward passes, and keep the activations.
-        if (recompute) inScope(back, () => forward(back, tf.where(tf.greater(dy, 0), back.saved['input']!, back.saved['input']!)));
+        const back = startPass(
+          context,
+          Object.fromEntries(Object.keys(kept).map((name, index) => [name, tensors[index]!])),
+        );
+        // The input, made to depend on the gradient: a graph would otherwise merge both forward
+        // passes, and keep the activations.
+        if (recompute)
+          inScope(back, () =>
+            forward(back, tf.where(tf.greater(dy, 0), back.saved['input']!, back.saved['input']!)),
+          );
         return [backward(back, dy), ...Object.keys(trained).map((name) => back.gradients[name]!)];
       });
     return { value, gradFunc };

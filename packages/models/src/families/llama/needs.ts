@@ -7,13 +7,14 @@ import { trainedParameters, trainingBytes } from './memory.ts';
 /** The most trained parameters: their gradient is one message frame. */
 const maximumTrained = 2 ** 28;
 
-const configOf = ({ base }: Pick<Given, 'base'>): LlamaConfig => parseLlamaConfig(base?.config, 'The model of --init-from');
+const configOf = ({ base }: Pick<Given, 'base'>): LlamaConfig =>
+  parseLlamaConfig(base?.config, 'The model of --init-from');
 const lengthOf = ({ data }: Given): number => data['tokens']?.shape[0] ?? 1;
 const predictionsOf = (given: Given): number => given.data['targets']?.shape[0] ?? lengthOf(given);
 
 /**
- * The needs of a recipe that uses `adaptLlama`: packed rows, and an estimate of its memory. They read the settings `context` and
- * `recompute`, and those of the adapter.
+ * The needs of a recipe that uses `adaptLlama`: packed rows, and an estimate of its memory. They
+ * read the settings `context` and `recompute`, and those of the adapter.
  *
  * @example
  * import { defineRecipe, type Given, llamaNeeds, type Recipe } from 'lockstep';
@@ -45,7 +46,9 @@ export const llamaNeeds: Pick<Needs, 'packedRows' | 'halfPrecision' | 'memory'> 
       const trained = trainedParameters(configOf(given), adapter).toLocaleString('en');
       const bits = bitsFor(given.settings);
       const base =
-        given.base?.quantizedBytes === undefined ? bits && `, on a base in ${bits} bits` : ', on the base as its file has quantized it';
+        given.base?.quantizedBytes === undefined
+          ? bits && `, on a base in ${bits} bits`
+          : ', on the base as its file has quantized it';
       return adapter.lora
         ? `LoRA of rank ${adapter.rank} trains ${trained} parameters${base ?? ''}.`
         : `All ${trained} parameters are trained.`;
@@ -57,35 +60,79 @@ export const llamaNeeds: Pick<Needs, 'packedRows' | 'halfPrecision' | 'memory'> 
 /** LoRA and fewer bits, each also with shorter rows. */
 function savings(given: Given): [flags: string, given: Given][] {
   const { settings, base } = given;
-  const lean = settings['lora'] === false || Number(settings['rank']) > 8 ? { ...('lora' in settings && { lora: true }), rank: 8 } : {};
-  const fewerBits = base?.quantizedBytes === undefined ? [8, 4].filter((bits) => bits < Number(settings['bits'])) : [];
+  const lean =
+    settings['lora'] === false || Number(settings['rank']) > 8
+      ? { ...('lora' in settings && { lora: true }), rank: 8 }
+      : {};
+  const fewerBits =
+    base?.quantizedBytes === undefined
+      ? [8, 4].filter((bits) => bits < Number(settings['bits']))
+      : [];
   const changes: Settings[] = [lean, ...fewerBits.map((bits) => ({ ...lean, bits }))];
-  const lengths = [undefined, ...[1024, 512, 256, 128].filter((length) => length < lengthOf(given))];
+  const lengths = [
+    undefined,
+    ...[1024, 512, 256, 128].filter((length) => length < lengthOf(given)),
+  ];
   return lengths.flatMap((context) =>
     changes.flatMap((change): [string, Given][] => {
-      const flags = Object.entries({ ...change, ...(context && { context }) }).map((each) => each.join('='));
+      const flags = Object.entries({ ...change, ...(context && { context }) }).map((each) =>
+        each.join('='),
+      );
       const changed = { ...given, settings: { ...settings, ...change } };
-      return flags.length === 0 ? [] : [[`--set ${flags.join(' ')}`, context === undefined ? changed : withRowsOf(context, changed)]];
+      return flags.length === 0
+        ? []
+        : [
+            [
+              `--set ${flags.join(' ')}`,
+              context === undefined ? changed : withRowsOf(context, changed),
+            ],
+          ];
     }),
   );
 }
 
 function withRowsOf(length: number, given: Given): Given {
   const row = (size: number) => ({ shape: [size], dtype: 'int32' }) as const;
-  return { ...given, data: { ...given.data, tokens: row(length), targets: row(Math.min(length, predictionsOf(given))) } };
+  return {
+    ...given,
+    data: {
+      ...given.data,
+      tokens: row(length),
+      targets: row(Math.min(length, predictionsOf(given))),
+    },
+  };
 }
 
 /** Throws a plain Error that begins with the name of the setting. */
 function checkSettings(settings: Settings, config: LlamaConfig): void {
-  const { context = 0, lora, rank } = settings as { readonly context?: number; readonly lora?: boolean; readonly rank?: number };
-  if (context !== 0 && !(Number.isInteger(context) && context >= 8 && context <= config.maxPositions))
-    throw new Error(`context is a number of tokens from 8 to the model's ${config.maxPositions}, not ${context}`);
+  const {
+    context = 0,
+    lora,
+    rank,
+  } = settings as { readonly context?: number; readonly lora?: boolean; readonly rank?: number };
+  if (
+    context !== 0 &&
+    !(Number.isInteger(context) && context >= 8 && context <= config.maxPositions)
+  )
+    throw new Error(
+      `context is a number of tokens from 8 to the model's ${config.maxPositions}, not ${context}`,
+    );
   bitsFor(settings);
   const adapter = adapterFor(settings, config);
-  const unknown = adapter.lora ? adapter.tokens?.find((token) => token >= config.vocabSize) : undefined;
-  if (unknown !== undefined) throw new Error(`tokens names ${unknown}, and the model has the tokens 0 to ${config.vocabSize - 1}`);
+  const unknown = adapter.lora
+    ? adapter.tokens?.find((token) => token >= config.vocabSize)
+    : undefined;
+  if (unknown !== undefined)
+    throw new Error(
+      `tokens names ${unknown}, and the model has the tokens 0 to ${config.vocabSize - 1}`,
+    );
   const trained = trainedParameters(config, adapter);
-  const [setting, advice] = lora === false ? ['lora=false', 'Leave it out, and LoRA is trained'] : [`rank=${rank}`, 'Lower it'];
+  const [setting, advice] =
+    lora === false
+      ? ['lora=false', 'Leave it out, and LoRA is trained']
+      : [`rank=${rank}`, 'Lower it'];
   if (trained > maximumTrained)
-    throw new Error(`${setting} would train ${trained} parameters, and at most ${maximumTrained} are possible. ${advice}`);
+    throw new Error(
+      `${setting} would train ${trained} parameters, and at most ${maximumTrained} are possible. ${advice}`,
+    );
 }

@@ -1,9 +1,14 @@
-/** The settings of RoPE in a `config.json`: `rope_scaling`, or `rope_parameters` since transformers 5. */
+/**
+ * The settings of RoPE in a `config.json`: `rope_scaling`, or `rope_parameters` since transformers 5.
+ */
 import { portableLog } from '@lockstep/shared';
 import type { Json } from './architectures.ts';
 import { readerOf, type Refuse } from './settings-reader.ts';
 
-/** How the frequencies of RoPE are stretched for a longer context than that of pretraining (`originalMaxPositions`). */
+/**
+ * How the frequencies of RoPE are stretched for a longer context than that of pretraining
+ * (`originalMaxPositions`).
+ */
 export type RopeScaling =
   | { readonly type: 'linear'; readonly factor: number }
   | {
@@ -26,7 +31,10 @@ export type RopeScaling =
       /** The ratio of the longest context to the original one. */
       readonly factor: number;
       readonly originalMaxPositions: number;
-      /** What each pair's frequency is divided by, in texts up to `originalMaxPositions` and in longer ones. Only exports use the latter. */
+      /**
+       * What each pair's frequency is divided by, in texts up to `originalMaxPositions` and in
+       * longer ones. Only exports use the latter.
+       */
       readonly shortFactors: readonly number[];
       readonly longFactors: readonly number[];
       readonly attentionFactor: number;
@@ -46,13 +54,24 @@ export function ropeScalingOf(rope: Json, sizes: Sizes, refuse: Refuse): RopeSca
   const type = rope['rope_type'] ?? rope['type'] ?? 'default';
   const { whole, positive } = readerOf(rope, refuse);
   const refuseSetting = (name: string): never =>
-    refuse(`scales RoPE with ${name} ${JSON.stringify(rope[name])}, which is not implemented. Give --init-from another model`);
+    refuse(
+      `scales RoPE with ${name} ${JSON.stringify(rope[name])}, which is not implemented. Give --init-from another model`,
+    );
   if (type === 'default') return undefined;
   if (type === 'linear') return { type, factor: positive('factor') };
   const originalMaxPositions = whole('original_max_position_embeddings', sizes.maxPositions);
   if (type === 'llama3') {
-    const [lowFrequencyFactor, highFrequencyFactor] = [positive('low_freq_factor'), positive('high_freq_factor')];
-    return { type, factor: positive('factor'), lowFrequencyFactor, highFrequencyFactor, originalMaxPositions };
+    const [lowFrequencyFactor, highFrequencyFactor] = [
+      positive('low_freq_factor'),
+      positive('high_freq_factor'),
+    ];
+    return {
+      type,
+      factor: positive('factor'),
+      lowFrequencyFactor,
+      highFrequencyFactor,
+      originalMaxPositions,
+    };
   }
   // The first files of Phi-3 call LongRoPE 'su' or 'yarn'.
   if (type === 'longrope' || ((type === 'su' || type === 'yarn') && 'short_factor' in rope))
@@ -62,23 +81,44 @@ export function ropeScalingOf(rope: Json, sizes: Sizes, refuse: Refuse): RopeSca
   const factor = positive('factor', sizes.maxPositions / originalMaxPositions);
   const usual =
     rope['mscale'] && rope['mscale_all_dim']
-      ? yarnAttentionFactor(factor, positive('mscale')) / yarnAttentionFactor(factor, positive('mscale_all_dim'))
+      ? yarnAttentionFactor(factor, positive('mscale')) /
+        yarnAttentionFactor(factor, positive('mscale_all_dim'))
       : yarnAttentionFactor(factor);
   const [betaFast, betaSlow] = [positive('beta_fast', 32), positive('beta_slow', 1)];
-  return { type, factor, originalMaxPositions, betaFast, betaSlow, attentionFactor: positive('attention_factor', usual) };
+  return {
+    type,
+    factor,
+    originalMaxPositions,
+    betaFast,
+    betaSlow,
+    attentionFactor: positive('attention_factor', usual),
+  };
 }
 
 /** LongRoPE (Ding et al. 2024). */
-function longRopeOf(rope: Json, originalMaxPositions: number, { maxPositions, rotarySize }: Sizes, refuse: Refuse): RopeScaling {
+function longRopeOf(
+  rope: Json,
+  originalMaxPositions: number,
+  { maxPositions, rotarySize }: Sizes,
+  refuse: Refuse,
+): RopeScaling {
   const factors = (name: string): readonly number[] => {
     const list: unknown = rope[name];
-    if (Array.isArray(list) && list.length === rotarySize / 2 && list.every((each) => typeof each === 'number' && each > 0)) return list;
-    return refuse(`scales RoPE by LongRoPE, and its ${name} is no list of ${rotarySize / 2} numbers above 0`);
+    if (
+      Array.isArray(list) &&
+      list.length === rotarySize / 2 &&
+      list.every((each) => typeof each === 'number' && each > 0)
+    )
+      return list;
+    return refuse(
+      `scales RoPE by LongRoPE, and its ${name} is no list of ${rotarySize / 2} numbers above 0`,
+    );
   };
   const { positive } = readerOf(rope, refuse);
   const factor = maxPositions / originalMaxPositions;
   const stated = positive('factor', factor);
-  const usual = stated > 1 ? Math.sqrt(1 + portableLog(stated) / portableLog(originalMaxPositions)) : 1;
+  const usual =
+    stated > 1 ? Math.sqrt(1 + portableLog(stated) / portableLog(originalMaxPositions)) : 1;
   const [shortFactors, longFactors] = [factors('short_factor'), factors('long_factor')];
   return {
     type: 'longrope',

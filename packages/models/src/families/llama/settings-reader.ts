@@ -6,15 +6,26 @@ export type Refuse = (problem: string) => never;
 
 type ReadNumber = (name: string, usual?: number) => number;
 
-export const isObject = (value: unknown): value is Json => typeof value === 'object' && value !== null && !Array.isArray(value);
+export const isObject = (value: unknown): value is Json =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
 
-export function readerOf(json: Json, refuse: Refuse): { readonly whole: ReadNumber; readonly positive: ReadNumber } {
+export function readerOf(
+  json: Json,
+  refuse: Refuse,
+): { readonly whole: ReadNumber; readonly positive: ReadNumber } {
   const reader =
     (kind: string, fits: (value: number) => boolean): ReadNumber =>
     (name, usual) => {
       const value = json[name] ?? usual;
       if (typeof value === 'number' && value > 0 && fits(value)) return value;
-      return refuse(value === undefined ? `has no ${name}` : `has ${name} ${JSON.stringify(value)}, which is no ${kind} above 0`);
+      return refuse(
+        value === undefined
+          ? `has no ${name}`
+          : `has ${name} ${JSON.stringify(value)}, which is no ${kind} above 0`,
+      );
     };
-  return { whole: reader('whole number', Number.isSafeInteger), positive: reader('number', Number.isFinite) };
+  return {
+    whole: reader('whole number', Number.isSafeInteger),
+    positive: reader('number', Number.isFinite),
+  };
 }

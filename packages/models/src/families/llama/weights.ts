@@ -1,15 +1,28 @@
-/** The weights of the Llama family as they are published: one table of names and shapes, for training and for every export. */
+/**
+ * The weights of the Llama family as they are published: one table of names and shapes, for
+ * training and for every export.
+ */
 import { elementCount } from '@lockstep/shared';
 import { architectures, type Traits } from './architectures.ts';
 import type { LlamaConfig } from './config.ts';
 
 /** The linear layers of a block, which LoRA can adapt, by their names in transformers and PEFT. */
-export const linearModules = ['q_proj', 'k_proj', 'v_proj', 'o_proj', 'gate_proj', 'up_proj', 'down_proj'] as const;
+export const linearModules = [
+  'q_proj',
+  'k_proj',
+  'v_proj',
+  'o_proj',
+  'gate_proj',
+  'up_proj',
+  'down_proj',
+] as const;
 /** Those of a block with `fusedProjections`. */
 export const fusedModules = ['qkv_proj', 'o_proj', 'gate_up_proj', 'down_proj'] as const;
 export type LinearModule = (typeof linearModules)[number] | (typeof fusedModules)[number];
 
-export function modulesOf({ fusedProjections }: Pick<Traits, 'fusedProjections'>): readonly LinearModule[] {
+export function modulesOf({
+  fusedProjections,
+}: Pick<Traits, 'fusedProjections'>): readonly LinearModule[] {
   return fusedProjections ? fusedModules : linearModules;
 }
 
@@ -22,7 +35,10 @@ export interface LlamaWeight {
   readonly gguf: string;
   /** The linear layer whose matrix this is. */
   readonly module?: LinearModule;
-  /** The number of heads, if GGUF orders each head's rows otherwise: its RoPE for `llama` pairs neighbours, not halves. */
+  /**
+   * The number of heads, if GGUF orders each head's rows otherwise: its RoPE for `llama` pairs
+   * neighbours, not halves.
+   */
   readonly rotaryHeads?: number;
   /** What GGUF files have added to each value: their norms add nothing to their weights. */
   readonly ggufOffset?: number;
@@ -42,18 +58,30 @@ export function blockPrefix(block: number): string {
 }
 
 /**
- * The name of a published tensor in this table. Models that read images too put their language model's under a prefix, which has changed
- * with the versions of transformers. Undefined for the tensors that read images.
+ * The name of a published tensor in this table. Models that read images too put their language
+ * model's under a prefix, which has changed with the versions of transformers. Undefined for the
+ * tensors that read images.
  */
 export function languageWeightName(published: string): string | undefined {
   if (/^(model\.)?(vision_tower|multi_modal_projector)\./.test(published)) return undefined;
-  return published.replace(/^(?:model\.)?language_model\.(?:model\.)?(lm_head\.)?/, (_, output?: string) => output ?? 'model.');
+  return published.replace(
+    /^(?:model\.)?language_model\.(?:model\.)?(lm_head\.)?/,
+    (_, output?: string) => output ?? 'model.',
+  );
 }
 
-/** The names of the norms of a block, without its prefix. Those after attention and the MLP exist with `outputNorms` alone. */
-export function blockNorms({ outputNorms }: Traits): Readonly<Record<'attention' | 'mlp', readonly [before: string, after?: string]>> {
+/**
+ * The names of the norms of a block, without its prefix. Those after attention and the MLP exist
+ * with `outputNorms` alone.
+ */
+export function blockNorms({
+  outputNorms,
+}: Traits): Readonly<Record<'attention' | 'mlp', readonly [before: string, after?: string]>> {
   return outputNorms
-    ? { attention: ['input_layernorm', 'post_attention_layernorm'], mlp: ['pre_feedforward_layernorm', 'post_feedforward_layernorm'] }
+    ? {
+        attention: ['input_layernorm', 'post_attention_layernorm'],
+        mlp: ['pre_feedforward_layernorm', 'post_feedforward_layernorm'],
+      }
     : { attention: ['input_layernorm'], mlp: ['post_attention_layernorm'] };
 }
 
@@ -63,8 +91,15 @@ export function llamaWeights(config: LlamaConfig): LlamaWeight[] {
   return [
     { name: embeddingsName, shape: [vocabSize, hiddenSize], gguf: 'token_embd.weight' },
     ...Array.from({ length: layers }, (_, block) => blockWeights(config, block)).flat(),
-    { name: finalNormName, shape: [hiddenSize], gguf: 'output_norm.weight', ggufOffset: config.normOffset },
-    ...(tiedEmbeddings ? [] : [{ name: outputName(config), shape: [vocabSize, hiddenSize], gguf: 'output.weight' }]),
+    {
+      name: finalNormName,
+      shape: [hiddenSize],
+      gguf: 'output_norm.weight',
+      ggufOffset: config.normOffset,
+    },
+    ...(tiedEmbeddings
+      ? []
+      : [{ name: outputName(config), shape: [vocabSize, hiddenSize], gguf: 'output.weight' }]),
   ];
 }
 
@@ -73,17 +108,45 @@ export function parameterCount(weights: readonly Pick<LlamaWeight, 'shape'>[]): 
 }
 
 function blockWeights(config: LlamaConfig, block: number): LlamaWeight[] {
-  const { modelType, hiddenSize, intermediateSize, heads, keyValueHeads, headSize, qkvBias, outputBias, mlpBias } = config;
+  const {
+    modelType,
+    hiddenSize,
+    intermediateSize,
+    heads,
+    keyValueHeads,
+    headSize,
+    qkvBias,
+    outputBias,
+    mlpBias,
+  } = config;
   const names = (name: string, gguf: string, kind: string) => ({
     name: `${blockPrefix(block)}${name}.${kind}`,
     gguf: `blk.${block}.${gguf}.${kind}`,
   });
   const norm = (name: string | undefined, gguf: string, size = hiddenSize): LlamaWeight[] =>
-    name === undefined ? [] : [{ ...names(name, gguf, 'weight'), shape: [size], ggufOffset: config.normOffset }];
-  const linear = (name: string, gguf: string, shape: [number, number], hasBias: boolean, rotaryHeads?: number): LlamaWeight[] => {
-    const order = rotaryHeads !== undefined && architectures[modelType].ggufPairsNeighbours ? { rotaryHeads } : {};
-    const matrix = { ...names(name, gguf, 'weight'), shape, module: name.split('.')[1] as LinearModule, ...order };
-    return hasBias ? [matrix, { ...names(name, gguf, 'bias'), shape: [shape[0]], ...order }] : [matrix];
+    name === undefined
+      ? []
+      : [{ ...names(name, gguf, 'weight'), shape: [size], ggufOffset: config.normOffset }];
+  const linear = (
+    name: string,
+    gguf: string,
+    shape: [number, number],
+    hasBias: boolean,
+    rotaryHeads?: number,
+  ): LlamaWeight[] => {
+    const order =
+      rotaryHeads !== undefined && architectures[modelType].ggufPairsNeighbours
+        ? { rotaryHeads }
+        : {};
+    const matrix = {
+      ...names(name, gguf, 'weight'),
+      shape,
+      module: name.split('.')[1] as LinearModule,
+      ...order,
+    };
+    return hasBias
+      ? [matrix, { ...names(name, gguf, 'bias'), shape: [shape[0]], ...order }]
+      : [matrix];
   };
   const [queries, keys] = [heads * headSize, keyValueHeads * headSize];
   const { attention, mlp } = blockNorms(config);
@@ -96,7 +159,12 @@ function blockWeights(config: LlamaConfig, block: number): LlamaWeight[] {
           linear('self_attn.k_proj', 'attn_k', [keys, hiddenSize], qkvBias, keyValueHeads),
           linear('self_attn.v_proj', 'attn_v', [keys, hiddenSize], qkvBias),
         ]),
-    ...(config.queryKeyNorm ? [norm('self_attn.q_norm', 'attn_q_norm', headSize), norm('self_attn.k_norm', 'attn_k_norm', headSize)] : []),
+    ...(config.queryKeyNorm
+      ? [
+          norm('self_attn.q_norm', 'attn_q_norm', headSize),
+          norm('self_attn.k_norm', 'attn_k_norm', headSize),
+        ]
+      : []),
     linear('self_attn.o_proj', 'attn_output', [hiddenSize, queries], outputBias),
     norm(attention[1], 'post_attention_norm'),
     norm(mlp[0], 'ffn_norm'),

@@ -1,10 +1,25 @@
 /**
- * Composes music token by token, with a small transformer. Beside each token it is told what a musician knows without thinking: which notes
- * sound, where in the bar it is, and what the last few tokens were. That spares attention from having to learn it.
+ * Composes music token by token, with a small transformer. Beside each token it is told what a
+ * musician knows without thinking: which notes sound, where in the bar it is, and what the last few
+ * tokens were. That spares attention from having to learn it.
  */
-import { type Apply, defineRecipe, type LayersModel, type NumberSpec, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  type Apply,
+  defineRecipe,
+  type LayersModel,
+  type NumberSpec,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import { embedded, type Features, transformerBlocks } from '../../layers/transformer-blocks.ts';
-import { delayed, isOfKind, marks, type NoteTokens, situationOf, situationSizes } from './situation.ts';
+import {
+  delayed,
+  isOfKind,
+  marks,
+  type NoteTokens,
+  situationOf,
+  situationSizes,
+} from './situation.ts';
 
 /** About how many tokens a run reads in all epochs together. */
 const tokensRead = 4e6;
@@ -33,9 +48,11 @@ export const music = defineRecipe<typeof defaults>(
     const field = (data['notes'] as NumberSpec | undefined) ?? plainNotes(settings.context);
     const format = field.medium as NoteTokens;
     const { context } = format;
-    if (!Number.isInteger(settings.width / 32)) throw new Error(`its width must be a multiple of 32, not ${settings.width}`);
+    if (!Number.isInteger(settings.width / 32))
+      throw new Error(`its width must be a multiple of 32, not ${settings.width}`);
     const sizes = { ...settings, heads: settings.width / 32, vocabulary: field.classes! };
-    const epochsFor = (tokens: number): number => Math.min(mostEpochs, Math.ceil(tokens / context / samples));
+    const epochsFor = (tokens: number): number =>
+      Math.min(mostEpochs, Math.ceil(tokens / context / samples));
     return defineRecipe({
       name: 'music',
       batchSize: 8,
@@ -49,7 +66,10 @@ export const music = defineRecipe<typeof defaults>(
           name: 'predict',
           updates: 'composer',
           inputs: ['notes'],
-          loss: ({ tf, networks, notes }) => ({ loss: lossOf(tf, networks.composer, format, notes), weight: tf.sum(counts(tf, notes)) }),
+          loss: ({ tf, networks, notes }) => ({
+            loss: lossOf(tf, networks.composer, format, notes),
+            weight: tf.sum(counts(tf, notes)),
+          }),
         },
       ],
       evaluations: [
@@ -61,8 +81,12 @@ export const music = defineRecipe<typeof defaults>(
             notes: noteShare(tf, format, notes),
           }),
           weight: ({ tf, notes }) => tf.sum(counts(tf, notes)),
-          // Unlike the loss of a token, that of a note can be compared between formats: it has all the tokens that the note needs.
-          summarize: ({ loss, notes }) => ({ loss: loss!, natsPerNote: loss! / Math.max(notes!, 1e-9) }),
+          // Unlike the loss of a token, that of a note can be compared between formats: it has all
+          // the tokens that the note needs.
+          summarize: ({ loss, notes }) => ({
+            loss: loss!,
+            natsPerNote: loss! / Math.max(notes!, 1e-9),
+          }),
         },
       ],
       optimizers: {
@@ -87,52 +111,88 @@ export const music = defineRecipe<typeof defaults>(
   { medium: 'music' },
 );
 
-/** The field that the recipe asks for if the data has none: pitches, with waits and lengths of one to four sixteenths. */
+/**
+ * The field that the recipe asks for if the data has none: pitches, with waits and lengths of one
+ * to four sixteenths.
+ */
 function plainNotes(context: number): NumberSpec {
   const range = (first: number, count: number, least = 1) => ({
     first,
     values: Array.from({ length: count }, (_, index) => least + index),
   });
   const none = range(0, 0);
-  const tokens = { wait: range(3, 4), pitch: range(7, 128, 0), length: range(135, 4), drum: none, velocity: none, instrument: none };
+  const tokens = {
+    wait: range(3, 4),
+    pitch: range(7, 128, 0),
+    length: range(135, 4),
+    drum: none,
+    velocity: none,
+    instrument: none,
+  };
   const medium: NoteTokens = { kind: 'music', context, stepsPerBeat: 4, tokens };
   return { shape: [context + 1], dtype: 'int32', classes: 139, medium };
 }
 
 type Sizes = Readonly<Record<'layers' | 'heads' | 'width' | 'dropout' | 'vocabulary', number>>;
 
-/** From each token, the earlier ones, its position and its situation to features [n, length, width]. */
+/**
+ * From each token, the earlier ones, its position and its situation to features [n, length, width].
+ */
 function composer(tf: Tf, format: NoteTokens, sizes: Sizes): LayersModel {
   const { width, vocabulary } = sizes;
   const tables = ['tokens', ...earlierTokens.map((back) => `earlier${back}`), 'positions'];
-  const indices = tables.map((name) => tf.input({ name: `${name}-index`, shape: [null], dtype: 'int32' }));
+  const indices = tables.map((name) =>
+    tf.input({ name: `${name}-index`, shape: [null], dtype: 'int32' }),
+  );
   const situation = tf.input({
     name: 'situation-input',
     shape: [null, Object.values(situationSizes(format)).reduce((sum, size) => sum + size)],
   });
   const kernelInitializer = tf.initializers.randomNormal({ mean: 0, stddev: 0.02 });
   const embeddings = [
-    ...tables.map((name, index) => embedded(tf, indices[index]!, name, name === 'positions' ? format.context : vocabulary, width)),
-    tf.layers.dense({ name: 'situation', units: width, kernelInitializer }).apply(situation) as Features,
+    ...tables.map((name, index) =>
+      embedded(
+        tf,
+        indices[index]!,
+        name,
+        name === 'positions' ? format.context : vocabulary,
+        width,
+      ),
+    ),
+    tf.layers
+      .dense({ name: 'situation', units: width, kernelInitializer })
+      .apply(situation) as Features,
   ];
-  return tf.model({ name: 'composer', inputs: [...indices, situation], outputs: transformerBlocks(tf, embeddings, sizes) });
+  return tf.model({
+    name: 'composer',
+    inputs: [...indices, situation],
+    outputs: transformerBlocks(tf, embeddings, sizes),
+  });
 }
 
-/** Logits of the next token at each position: [n, length, vocabulary]. Embedding and output layer share weights (Press & Wolf 2017). */
+/**
+ * Logits of the next token at each position: [n, length, vocabulary]. Embedding and output layer
+ * share weights (Press & Wolf 2017).
+ */
 function logitsOf(tf: Tf, network: Apply, format: NoteTokens, tokens: Tensor): Tensor {
   const embeddings = network.weights['tokens/embeddings']!;
   const [vocabulary, width] = embeddings.shape as [number, number];
   const earlier = earlierTokens.map((back) => delayed(tf, tokens, back));
   const positions = tf.reshape(tf.range(0, tokens.shape[1]!, 1, 'int32'), [1, -1]);
   const features: Tensor = network(tokens, ...earlier, positions, situationOf(tf, format, tokens));
-  return tf.reshape(tf.matMul(tf.reshape(features, [-1, width]), embeddings, false, true), [...tokens.shape, vocabulary]);
+  return tf.reshape(tf.matMul(tf.reshape(features, [-1, width]), embeddings, false, true), [
+    ...tokens.shape,
+    vocabulary,
+  ]);
 }
 
-const seenOf = (tf: Tf, window: Tensor): Tensor => tf.slice(window, [0, 0], [-1, window.shape[1]! - 1]);
+const seenOf = (tf: Tf, window: Tensor): Tensor =>
+  tf.slice(window, [0, 0], [-1, window.shape[1]! - 1]);
 const nextOf = (tf: Tf, window: Tensor): Tensor => tf.slice(window, [0, 1]);
 
 /** 1 for each prediction that counts, and 0 for those behind the end of a piece. */
-const counts = (tf: Tf, window: Tensor): Tensor => tf.cast(tf.notEqual(tf.cast(seenOf(tf, window), 'float32'), marks.end), 'float32');
+const counts = (tf: Tf, window: Tensor): Tensor =>
+  tf.cast(tf.notEqual(tf.cast(seenOf(tf, window), 'float32'), marks.end), 'float32');
 
 function meanOf(tf: Tf, values: Tensor, window: Tensor): Tensor {
   const counted = counts(tf, window);
@@ -148,5 +208,9 @@ function lossOf(tf: Tf, network: Apply, format: NoteTokens, window: Tensor): Ten
 /** The share of the predicted tokens that play a note. */
 function noteShare(tf: Tf, { tokens }: NoteTokens, window: Tensor): Tensor {
   const next = tf.cast(nextOf(tf, window), 'float32');
-  return meanOf(tf, tf.add(isOfKind(tf, next, tokens.pitch), isOfKind(tf, next, tokens.drum)), window);
+  return meanOf(
+    tf,
+    tf.add(isOfKind(tf, next, tokens.pitch), isOfKind(tf, next, tokens.drum)),
+    window,
+  );
 }

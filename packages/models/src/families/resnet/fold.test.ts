@@ -10,6 +10,12 @@ test('models with other layers are refused, since their features would be wrong'
   assert.deepEqual(foldResNet(plain)['conv1.kernel']!.shape, [7, 7, 3, 8]);
   assert.throws(() => foldResNet({}), /it has no weight 'conv1.weight', so it is no plain ResNet/);
   assert.throws(() => foldResNet(groupNorm), /it has no weight 'bn1.running_var'/);
-  assert.throws(() => foldResNet({ ...plain, 'layer1.0.se.fc1.bias': variance! }), /it has the weight 'layer1.0.se.fc1.bias'/);
-  assert.throws(() => foldResNet({ ...plain, 'layer1.0.conv2.weight': grouped }), /'layer1.0.conv2' has groups/);
+  assert.throws(
+    () => foldResNet({ ...plain, 'layer1.0.se.fc1.bias': variance! }),
+    /it has the weight 'layer1.0.se.fc1.bias'/,
+  );
+  assert.throws(
+    () => foldResNet({ ...plain, 'layer1.0.conv2.weight': grouped }),
+    /'layer1.0.conv2' has groups/,
+  );
 });

@@ -4,4 +4,6 @@ import type { Family } from '../family.ts';
 import { resnetClassifier } from './resnet-classifier.ts';
 
 // Its settings have fixed types, and `RecipeFunction` takes any.
-export const resnets: Family = { recipes: { 'resnet-classifier': resnetClassifier as unknown as RecipeFunction } };
+export const resnets: Family = {
+  recipes: { 'resnet-classifier': resnetClassifier as unknown as RecipeFunction },
+};

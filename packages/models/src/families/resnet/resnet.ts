@@ -1,4 +1,7 @@
-/** ResNet (He et al. 2016) as a frozen base, from the files of timm and torchvision: ResNet-18 to ResNet-152, and the wide ones. */
+/**
+ * ResNet (He et al. 2016) as a frozen base, from the files of timm and torchvision: ResNet-18 to
+ * ResNet-152, and the wide ones.
+ */
 import type { Base, BaseSpec, Tensor, Tensor4D, Tf } from '@lockstep/shared';
 import { foldResNet } from './fold.ts';
 
@@ -13,21 +16,23 @@ export interface ResNetOptions {
 }
 
 /**
- * Names a pretrained ResNet as a base of a recipe, for `resnetFeatures`. `--init-from` overrides `from`.
+ * Names a pretrained ResNet as a base of a recipe, for `resnetFeatures`. `--init-from` overrides
+ * `from`.
  *
  * @example
  * import { type Recipe, resnetBase } from 'lockstep';
  *
- * const bases: Recipe<string, string, string, string, 'resnet'>['bases'] = { resnet: resnetBase('hf:timm/resnet50.a1_in1k') };
+ * const bases: Recipe<string, string, string, string, 'resnet'>['bases'] = { resnet:
+ * resnetBase('hf:timm/resnet50.a1_in1k') };
  */
 export function resnetBase(from = 'hf:timm/resnet18.a1_in1k'): BaseSpec {
   return { from, convert: foldResNet };
 }
 
 /**
- * Computes the feature maps of images [n, height, width, 1 or 3], one for each stage (`layer1` to `layer4`). The first has a quarter of
- * the height and width, and each further one half of the one before. Channels come last: ResNet-18 has 64, 128, 256 and 512. Gradients
- * reach the pixels.
+ * Computes the feature maps of images [n, height, width, 1 or 3], one for each stage (`layer1` to
+ * `layer4`). The first has a quarter of the height and width, and each further one half of the one
+ * before. Channels come last: ResNet-18 has 64, 128, 256 and 512. Gradients reach the pixels.
  *
  * @example
  * import { type Base, resnetFeatures, type Tensor, type Tf } from 'lockstep';
@@ -37,24 +42,44 @@ export function resnetBase(from = 'hf:timm/resnet18.a1_in1k'): BaseSpec {
  *   return tf.mean(tf.abs(tf.sub(ours!, theirs!)));
  * }
  */
-export function resnetFeatures(tf: Tf, resnet: Base, images: Tensor, { stages = 4, range = [0, 1] }: ResNetOptions = {}): Tensor4D[] {
+export function resnetFeatures(
+  tf: Tf,
+  resnet: Base,
+  images: Tensor,
+  { stages = 4, range = [0, 1] }: ResNetOptions = {},
+): Tensor4D[] {
   const has = (layer: string): boolean => `${layer}.kernel` in resnet.shapes;
-  if (!has('conv1')) throw new Error('resnetFeatures needs a base that the recipe names with resnetBase()');
-  if (![1, 2, 3, 4].includes(stages)) throw new Error(`a ResNet has the stages 1 to 4, not ${stages}`);
+  if (!has('conv1'))
+    throw new Error('resnetFeatures needs a base that the recipe names with resnetBase()');
+  if (![1, 2, 3, 4].includes(stages))
+    throw new Error(`a ResNet has the stages 1 to 4, not ${stages}`);
   if (images.rank !== 4 || ![1, 3].includes(images.shape[3]!))
-    throw new Error(`a ResNet takes images [n, height, width, 1 or 3], not [${images.shape.join(', ')}]`);
+    throw new Error(
+      `a ResNet takes images [n, height, width, 1 or 3], not [${images.shape.join(', ')}]`,
+    );
 
   const convolve = (layer: string, x: Tensor4D, stride = 1): Tensor4D => {
     const kernel = resnet.weight(`${layer}.kernel`) as Tensor4D;
     // With a stride, TensorFlow's 'same' pads one side more than the other, and PyTorch does not.
-    const sums = stride === 1 ? tf.conv2d(x, kernel, 1, 'same') : tf.conv2d(padded(tf, x, kernel.shape[0] >> 1), kernel, stride, 'valid');
+    const sums =
+      stride === 1
+        ? tf.conv2d(x, kernel, 1, 'same')
+        : tf.conv2d(padded(tf, x, kernel.shape[0] >> 1), kernel, stride, 'valid');
     return tf.add(sums, resnet.weight(`${layer}.bias`));
   };
   const block = (name: string, x: Tensor4D, stride: number): Tensor4D => {
     // A bottleneck has three convolutions, and its stride in the second (ResNet v1.5).
     const strides = has(`${name}.conv3`) ? [1, stride, 1] : [stride, 1];
-    const residual = strides.reduce((h, each, index) => convolve(`${name}.conv${index + 1}`, index === 0 ? h : tf.relu(h), each), x);
-    return tf.relu(tf.add<Tensor4D>(residual, has(`${name}.downsample.0`) ? convolve(`${name}.downsample.0`, x, stride) : x));
+    const residual = strides.reduce(
+      (h, each, index) => convolve(`${name}.conv${index + 1}`, index === 0 ? h : tf.relu(h), each),
+      x,
+    );
+    return tf.relu(
+      tf.add<Tensor4D>(
+        residual,
+        has(`${name}.downsample.0`) ? convolve(`${name}.downsample.0`, x, stride) : x,
+      ),
+    );
   };
 
   return tf.tidy(() => {

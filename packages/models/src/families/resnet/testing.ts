@@ -14,19 +14,35 @@ export interface TinyResNet {
   readonly seed?: number;
 }
 
-export function tinyResNet({ width = 8, blocks = [1, 1, 1, 1], bottleneck = false, seed = 1 }: TinyResNet = {}): Record<
-  string,
-  BaseWeight
-> {
+export function tinyResNet({
+  width = 8,
+  blocks = [1, 1, 1, 1],
+  bottleneck = false,
+  seed = 1,
+}: TinyResNet = {}): Record<string, BaseWeight> {
   const weights: Record<string, BaseWeight> = {};
   let state = seed;
   const add = (name: string, shape: number[], mean: number, limit: number): void => {
     const uniform = (): number => (state = (state * 48_271) % 2_147_483_647) / 2 ** 30 - 1;
-    weights[name] = { shape, values: Float32Array.from({ length: elementCount(shape) }, () => mean + limit * uniform()) };
+    weights[name] = {
+      shape,
+      values: Float32Array.from({ length: elementCount(shape) }, () => mean + limit * uniform()),
+    };
   };
-  const convolution = (name: string, norm: string, inputs: number, outputs: number, size: number): void => {
+  const convolution = (
+    name: string,
+    norm: string,
+    inputs: number,
+    outputs: number,
+    size: number,
+  ): void => {
     add(`${name}.weight`, [outputs, inputs, size, size], 0, Math.sqrt(4 / inputs) / size);
-    for (const [part, mean] of Object.entries({ weight: 1, bias: 0, running_mean: 0, running_var: 1 }))
+    for (const [part, mean] of Object.entries({
+      weight: 1,
+      bias: 0,
+      running_mean: 0,
+      running_var: 1,
+    }))
       add(`${norm}.${part}`, [outputs], mean, 0.3);
   };
   convolution('conv1', 'bn1', 3, width, 7);
@@ -37,10 +53,14 @@ export function tinyResNet({ width = 8, blocks = [1, 1, 1, 1], bottleneck = fals
     for (let block = 0; block < count; block += 1) {
       const name = `layer${stage + 1}.${block}`;
       sizes.forEach((size, index) => {
-        const [from, to] = [index === 0 ? channels : inner, index === sizes.length - 1 ? outputs : inner];
+        const [from, to] = [
+          index === 0 ? channels : inner,
+          index === sizes.length - 1 ? outputs : inner,
+        ];
         convolution(`${name}.conv${index + 1}`, `${name}.bn${index + 1}`, from, to, size);
       });
-      if (channels !== outputs) convolution(`${name}.downsample.0`, `${name}.downsample.1`, channels, outputs, 1);
+      if (channels !== outputs)
+        convolution(`${name}.downsample.0`, `${name}.downsample.1`, channels, outputs, 1);
       channels = outputs;
     }
   });
@@ -58,8 +78,14 @@ export async function writeTinyResNet(folder: string, options: TinyResNet = {}):
   ]);
   const counter = { dtype: 'I64', shape: [], bytes: new Uint8Array(8) };
   await mkdir(folder, { recursive: true });
-  writeSafetensors(join(folder, 'model.safetensors'), { 'bn1.num_batches_tracked': counter, ...Object.fromEntries(tensors) });
-  const config = { architecture: options.bottleneck ? 'resnet50' : 'resnet18', num_features: weights['fc.weight']!.shape[1] };
+  writeSafetensors(join(folder, 'model.safetensors'), {
+    'bn1.num_batches_tracked': counter,
+    ...Object.fromEntries(tensors),
+  });
+  const config = {
+    architecture: options.bottleneck ? 'resnet50' : 'resnet18',
+    num_features: weights['fc.weight']!.shape[1],
+  };
   await writeFile(join(folder, 'config.json'), JSON.stringify(config));
   return folder;
 }

@@ -1,12 +1,16 @@
 /**
- * Generates short sounds, by class or without: a diffusion model of their log-mel spectrograms. Three things make it learn in minutes:
+ * Generates short sounds, by class or without: a diffusion model of their log-mel spectrograms.
+ * Three things make it learn in minutes:
  *
- * - It convolves over time alone. All bands of four frames are the channels of one position, since a pattern does not mean the same at
- *   another frequency. Dense layers over the whole sound tie its beginning to its end.
- * - It predicts the clean spectrogram, not the noise, which could not pass through so narrow a network (Li & He 2025, arXiv:2511.13720).
+ * - It convolves over time alone. All bands of four frames are the channels of one position, since
+ *   a pattern does not mean the same at another frequency. Dense layers over the whole sound tie
+ *   its beginning to its end.
+ * - It predicts the clean spectrogram, not the noise, which could not pass through so narrow a
+ *   network (Li & He 2025, arXiv:2511.13720).
  * - It works on cosine coefficients, in which fine patterns are amplified: see `coefficientsOf`.
  *
- * A tenth of the sounds have no class, for classifier-free guidance (Ho & Salimans 2022, arXiv:2207.12598).
+ * A tenth of the sounds have no class, for classifier-free guidance (Ho & Salimans 2022,
+ * arXiv:2207.12598).
  */
 import {
   type Apply,
@@ -23,9 +27,15 @@ import { chain, type Features, frequencies, wavesOf } from '../diffusion/u-net.t
 import { coefficientsOf, coefficientShape, levelsOf } from './coefficients.ts';
 
 const batchSize = 64;
-/** The values of silence and of the loudest level. They give levels a mean near 0 and a standard deviation near 1. */
+/**
+ * The values of silence and of the loudest level. They give levels a mean near 0 and a standard
+ * deviation near 1.
+ */
 const range = [-1, 3] as const;
-/** Natural logarithms of the noise's standard deviation at the time 0, where sampling begins, and at the time 1. */
+/**
+ * Natural logarithms of the noise's standard deviation at the time 0, where sampling begins, and at
+ * the time 1.
+ */
 const [firstLogNoise, lastLogNoise] = [3.7, -0.9];
 /** Share of the training sounds whose class is hidden from the network. */
 const hiddenShare = 0.1;
@@ -37,11 +47,19 @@ const mostEpochs = 300;
 const defaults = {
   /** Channels of the network. */
   width: 192,
-  /** Effect of the class on generated sounds: 1 makes them as varied as the data, more makes them clearer and more alike. */
+  /**
+   * Effect of the class on generated sounds: 1 makes them as varied as the data, more makes them
+   * clearer and more alike.
+   */
   guidance: 2,
-  /** Share of the noise that sampling keeps over all its steps. 1 makes sounds as varied as the model can, less makes them cleaner. */
+  /**
+   * Share of the noise that sampling keeps over all its steps. 1 makes sounds as varied as the
+   * model can, less makes them cleaner.
+   */
   temperature: 0.8,
-  /** Number of steps from noise to a sound. Each calls the network twice, or once without classes. */
+  /**
+   * Number of steps from noise to a sound. Each calls the network twice, or once without classes.
+   */
   samplingSteps: 20,
   /** The length of a sound and its sample rate in Hz. With 0 they are chosen from the data. */
   seconds: 0,
@@ -66,7 +84,10 @@ export const sound = defineRecipe<typeof defaults>(
         noise: { shape, distribution: 'normal' },
         /** How far a spectrogram is on its way from noise, from 0 to 1. */
         time: { shape: [1], distribution: 'uniform' },
-        /** A random number for each sound, which decides whether its class is hidden from the network. */
+        /**
+         * A random number for each sound, which decides whether its class is hidden from the
+         * network.
+         */
         dice: { shape: [1], distribution: 'uniform' },
       },
       networks: { denoiser: (tf) => network(tf, shape, label.classes, settings.width) },
@@ -76,7 +97,10 @@ export const sound = defineRecipe<typeof defaults>(
           updates: 'denoiser',
           inputs: ['spectrogram', 'label', 'noise', 'time', 'dice'],
           loss({ tf, networks, spectrogram, label: labels, noise, time, dice }) {
-            const shown = tf.mul(oneHot(tf, labels, label.classes), tf.cast(tf.greater(dice, hiddenShare), 'float32'));
+            const shown = tf.mul(
+              oneHot(tf, labels, label.classes),
+              tf.cast(tf.greater(dice, hiddenShare), 'float32'),
+            );
             return { loss: squaredError(tf, networks.denoiser, spectrogram, shown, noise, time) };
           },
         },
@@ -86,7 +110,14 @@ export const sound = defineRecipe<typeof defaults>(
           name: 'test',
           inputs: ['spectrogram', 'label', 'noise', 'time'],
           metrics: ({ tf, networks, spectrogram, label: labels, noise, time }) => ({
-            squaredError: squaredError(tf, networks.denoiser, spectrogram, oneHot(tf, labels, label.classes), noise, time),
+            squaredError: squaredError(
+              tf,
+              networks.denoiser,
+              spectrogram,
+              oneHot(tf, labels, label.classes),
+              noise,
+              time,
+            ),
           }),
         },
       ],
@@ -102,7 +133,11 @@ export const sound = defineRecipe<typeof defaults>(
       },
       conditionedOn: 'label',
       generate: ({ tf, networks, noise, label: labels }) =>
-        levelsOf(tf, sample(tf, networks.denoiser, noise, oneHot(tf, labels, label.classes), settings), field.shape),
+        levelsOf(
+          tf,
+          sample(tf, networks.denoiser, noise, oneHot(tf, labels, label.classes), settings),
+          field.shape,
+        ),
     });
   },
   defaults,
@@ -110,8 +145,10 @@ export const sound = defineRecipe<typeof defaults>(
 );
 
 function checkSettings({ width, temperature, samplingSteps }: typeof defaults): void {
-  if (!(Number.isInteger(width) && width >= 4)) throw new Error(`width is a whole number from 4 on, not ${width}`);
-  if (!(temperature > 0 && temperature <= 1)) throw new Error(`temperature is above 0 and at most 1, not ${temperature}`);
+  if (!(Number.isInteger(width) && width >= 4))
+    throw new Error(`width is a whole number from 4 on, not ${width}`);
+  if (!(temperature > 0 && temperature <= 1))
+    throw new Error(`temperature is above 0 and at most 1, not ${temperature}`);
   if (!(Number.isInteger(samplingSteps) && samplingSteps > 0))
     throw new Error(`samplingSteps is a whole number from 1 on, not ${samplingSteps}`);
 }
@@ -123,59 +160,112 @@ function oneHot(tf: Tf, label: Tensor, classes: number): Tensor {
 
 /** The standard deviation of the noise at some times [n, 1], as [n, 1, 1]. */
 function deviationAt(tf: Tf, time: Tensor): Tensor {
-  return tf.reshape(tf.exp(tf.add(tf.mul(time, lastLogNoise - firstLogNoise), firstLogNoise)), [-1, 1, 1]);
+  return tf.reshape(
+    tf.exp(tf.add(tf.mul(time, lastLogNoise - firstLogNoise), firstLogNoise)),
+    [-1, 1, 1],
+  );
 }
 
 /** Predicts clean coefficients from noisy ones. */
 function denoise(tf: Tf, denoiser: Apply, noisy: Tensor, classes: Tensor, time: Tensor): Tensor {
   const scaled = tf.mul(noisy, tf.rsqrt(tf.add(tf.square(deviationAt(tf, time)), 1)));
-  return denoiser(scaled, tf.concat([wavesOf(tf, tf.mul(time, Math.PI / 2)), tf.mul(classes, 3)], 1));
+  return denoiser(
+    scaled,
+    tf.concat([wavesOf(tf, tf.mul(time, Math.PI / 2)), tf.mul(classes, 3)], 1),
+  );
 }
 
-/** Errors grow about as the root of the noise's deviation. They are divided by it, so that all times count alike. */
-function squaredError(tf: Tf, denoiser: Apply, levels: Tensor, classes: Tensor, noise: Tensor, time: Tensor): Scalar {
+/**
+ * Errors grow about as the root of the noise's deviation. They are divided by it, so that all times
+ * count alike.
+ */
+function squaredError(
+  tf: Tf,
+  denoiser: Apply,
+  levels: Tensor,
+  classes: Tensor,
+  noise: Tensor,
+  time: Tensor,
+): Scalar {
   const [clean, deviation] = [coefficientsOf(tf, levels), deviationAt(tf, time)];
   const predicted = denoise(tf, denoiser, tf.add(clean, tf.mul(noise, deviation)), classes, time);
   return tf.mean(tf.mul(tf.square(tf.sub(predicted, clean)), tf.rsqrt(deviation)));
 }
 
-/** DDIM (Song, Meng & Ermon 2021, arXiv:2010.02502): each step keeps a share of what the network takes for noise. */
-function sample(tf: Tf, denoiser: Apply, noise: Tensor, classes: Tensor, settings: typeof defaults): Tensor {
+/**
+ * DDIM (Song, Meng & Ermon 2021, arXiv:2010.02502): each step keeps a share of what the network
+ * takes for noise.
+ */
+function sample(
+  tf: Tf,
+  denoiser: Apply,
+  noise: Tensor,
+  classes: Tensor,
+  settings: typeof defaults,
+): Tensor {
   const { guidance, temperature, samplingSteps } = settings;
   const ones = tf.ones([noise.shape[0], 1]);
-  const kept = tf.exp(tf.scalar((lastLogNoise - firstLogNoise + portableLog(temperature)) / samplingSteps));
-  const first = { noisy: tf.mul(noise, deviationAt(tf, tf.zerosLike(ones))), clean: tf.zerosLike(noise) };
+  const kept = tf.exp(
+    tf.scalar((lastLogNoise - firstLogNoise + portableLog(temperature)) / samplingSteps),
+  );
+  const first = {
+    noisy: tf.mul(noise, deviationAt(tf, tf.zerosLike(ones))),
+    clean: tf.zerosLike(noise),
+  };
   return iterate(tf, samplingSteps, first, ({ noisy }, step) => {
-    const predictFor = (each: Tensor): Tensor => denoise(tf, denoiser, noisy, each, tf.mul(ones, step / samplingSteps));
+    const predictFor = (each: Tensor): Tensor =>
+      denoise(tf, denoiser, noisy, each, tf.mul(ones, step / samplingSteps));
     let clean = predictFor(classes);
-    if (classes.shape[1]! > 1) clean = tf.add(clean, tf.mul(tf.sub(clean, predictFor(tf.zerosLike(classes))), guidance - 1));
+    if (classes.shape[1]! > 1)
+      clean = tf.add(clean, tf.mul(tf.sub(clean, predictFor(tf.zerosLike(classes))), guidance - 1));
     return { noisy: tf.add(clean, tf.mul(tf.sub(noisy, clean), kept)), clean };
   }).clean;
 }
 
-/** The last layers of its residual blocks begin with zeros, so that each block begins as the identity. */
+/**
+ * The last layers of its residual blocks begin with zeros, so that each block begins as the
+ * identity.
+ */
 function network(tf: Tf, shape: readonly number[], classes: number, width: number): LayersModel {
   const { layers } = tf;
   const [positions, channels] = shape as [number, number];
-  const dense = (name: string, units: number, kernelInitializer: 'glorotNormal' | 'zeros' = 'glorotNormal') =>
-    layers.dense({ name, units, kernelInitializer });
+  const dense = (
+    name: string,
+    units: number,
+    kernelInitializer: 'glorotNormal' | 'zeros' = 'glorotNormal',
+  ) => layers.dense({ name, units, kernelInitializer });
   const reshape = (name: string, ...targetShape: number[]) => layers.reshape({ name, targetShape });
   const swish = (name: string) => layers.activation({ name, activation: 'swish' });
-  const add = (name: string, ...terms: Features[]): Features => layers.add({ name }).apply(terms) as Features;
+  const add = (name: string, ...terms: Features[]): Features =>
+    layers.add({ name }).apply(terms) as Features;
   const noisy = tf.input({ name: 'noisy', shape: [...shape] });
   const given = tf.input({ name: 'given', shape: [2 * frequencies + classes] });
   let condition = chain(given, dense('condition', width), swish('condition-swish'));
 
-  /** Multiplies each channel by a factor that depends on the condition (Perez et al. 2018, "FiLM"). */
+  /**
+   * Multiplies each channel by a factor that depends on the condition (Perez et al. 2018, "FiLM").
+   */
   const gate = (name: string, input: Features): Features => {
-    const scale = layers.dense({ name: `${name}-gate`, units: width, kernelInitializer: 'zeros', biasInitializer: 'ones' });
+    const scale = layers.dense({
+      name: `${name}-gate`,
+      units: width,
+      kernelInitializer: 'zeros',
+      biasInitializer: 'ones',
+    });
     return layers
       .multiply({ name: `${name}-gated` })
       .apply([input, chain(condition, scale, reshape(`${name}-factors`, 1, width))]) as Features;
   };
   const local = (name: string, input: Features): Features => {
-    const convolved = chain(input, layers.conv1d({ name: `${name}-conv`, filters: width, kernelSize: 3, padding: 'same' }));
-    return add(`${name}-sum`, input, chain(gate(name, convolved), swish(`${name}-swish`), dense(`${name}-change`, width, 'zeros')));
+    const convolved = chain(
+      input,
+      layers.conv1d({ name: `${name}-conv`, filters: width, kernelSize: 3, padding: 'same' }),
+    );
+    return add(
+      `${name}-sum`,
+      input,
+      chain(gate(name, convolved), swish(`${name}-swish`), dense(`${name}-change`, width, 'zeros')),
+    );
   };
   /** Sums up the whole sound, for each position and for the condition of the blocks that follow. */
   const whole = (name: string, input: Features): Features => {
@@ -186,14 +276,22 @@ function network(tf: Tf, shape: readonly number[], classes: number, width: numbe
       reshape(`${name}-flat`, positions * narrow),
       dense(`${name}-summary`, width),
     );
-    const hidden = chain(add(`${name}-joined`, summary, chain(condition, dense(`${name}-condition`, width))), swish(`${name}-swish`));
+    const hidden = chain(
+      add(`${name}-joined`, summary, chain(condition, dense(`${name}-condition`, width))),
+      swish(`${name}-swish`),
+    );
     condition = add(`${name}-informed`, condition, hidden);
-    const spread = chain(hidden, dense(`${name}-spread`, positions * narrow), reshape(`${name}-positions`, positions, narrow));
+    const spread = chain(
+      hidden,
+      dense(`${name}-spread`, positions * narrow),
+      reshape(`${name}-positions`, positions, narrow),
+    );
     return add(`${name}-sum`, input, chain(spread, dense(`${name}-change`, width, 'zeros')));
   };
 
   let features = gate('embed', chain(noisy, dense('embed', width)));
-  for (const [index, block] of [whole, local, local, whole, local, local].entries()) features = block(`block${index + 1}`, features);
+  for (const [index, block] of [whole, local, local, whole, local, local].entries())
+    features = block(`block${index + 1}`, features);
   const clean = chain(gate('last', features), dense('clean', channels, 'zeros'));
   return tf.model({ name: 'denoiser', inputs: [noisy, given], outputs: clean });
 }

@@ -1,4 +1,7 @@
-/** The encoder, which gives each training image its code. It reads thumbnails: a code only has to tell images apart, and keep similar ones near. */
+/**
+ * The encoder, which gives each training image its code. It reads thumbnails: a code only has to
+ * tell images apart, and keep similar ones near.
+ */
 import type { LayersModel, Tensor, Tensor4D, Tf } from '@lockstep/shared';
 import { chain, codeLength, equalizedDense, leaky } from './generator.ts';
 
@@ -16,7 +19,10 @@ export function thumbnails(tf: Tf, images: Tensor): Tensor {
   return tf.reshape(tf.avgPool(images as Tensor4D, pool, pool, 'valid'), [images.shape[0], -1]);
 }
 
-/** Learns the mean thumbnail, from an input of ones. Unless it is subtracted, what all images share hides what tells them apart. */
+/**
+ * Learns the mean thumbnail, from an input of ones. Unless it is subtracted, what all images share
+ * hides what tells them apart.
+ */
 export function meanNetwork(tf: Tf, shape: readonly number[]): LayersModel {
   const mean = tf.layers.dense({
     name: 'mean',
@@ -31,5 +37,9 @@ export function meanNetwork(tf: Tf, shape: readonly number[]): LayersModel {
 export function encoderNetwork(tf: Tf, shape: readonly number[]): LayersModel {
   const thumbnail = tf.input({ name: 'thumbnail', shape: [thumbnailLength(shape)] });
   const hidden = chain(equalizedDense(tf, 'hidden', thumbnail, 128, 4), leaky(tf, 'hidden'));
-  return tf.model({ name: 'encoder', inputs: thumbnail, outputs: equalizedDense(tf, 'code', hidden, codeLength) });
+  return tf.model({
+    name: 'encoder',
+    inputs: thumbnail,
+    outputs: equalizedDense(tf, 'code', hidden, codeLength),
+  });
 }

@@ -1,25 +1,54 @@
-/** The networks that generate: the prior makes a code of noise, the mapping network a style of the code, and synthesis an image. */
-import { type Apply, iterate, type LayersModel, modulatedConv2d, type Tensor, type Tf } from '@lockstep/shared';
+/**
+ * The networks that generate: the prior makes a code of noise, the mapping network a style of the
+ * code, and synthesis an image.
+ */
+import {
+  type Apply,
+  iterate,
+  type LayersModel,
+  modulatedConv2d,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 
 type Features = ReturnType<Tf['input']>;
 type Layer = { apply: (input: Features) => unknown };
 
 export const codeLength = 32;
 const styleLength = 128;
-/** Steps in which the prior leads from noise to a code. With few, it ends between the codes of similar images. */
+/**
+ * Steps in which the prior leads from noise to a code. With few, it ends between the codes of
+ * similar images.
+ */
 const priorSteps = 4;
-/** Channels after each doubling of the resolution, from the last one backwards, as shares of the setting `width`. */
+/**
+ * Channels after each doubling of the resolution, from the last one backwards, as shares of the
+ * setting `width`.
+ */
 const channelShares = [0.5, 1, 2, 3, 3, 3];
 
 export function chain(input: Features, ...layers: Layer[]): Features {
   return layers.reduce((features, layer) => layer.apply(features) as Features, input);
 }
 
-/** A dense layer with an equalized learning rate (Karras et al. 2018): weights of deviation 1, scaled when they are used. */
-export function equalizedDense(tf: Tf, name: string, input: Features, units: number, gain = 1): Features {
+/**
+ * A dense layer with an equalized learning rate (Karras et al. 2018): weights of deviation 1,
+ * scaled when they are used.
+ */
+export function equalizedDense(
+  tf: Tf,
+  name: string,
+  input: Features,
+  units: number,
+  gain = 1,
+): Features {
   return chain(
     input,
-    tf.layers.dense({ name, units, kernelInitializer: tf.initializers.randomNormal({ stddev: 1 }) }),
+    tf.layers.dense({
+      name,
+      units,
+      kernelInitializer: tf.initializers.randomNormal({ stddev: 1 }),
+    }),
     tf.layers.rescaling({ name: `${name}-scaled`, scale: gain / Math.sqrt(input.shape[1]!) }),
   );
 }
@@ -33,13 +62,20 @@ export function onSphere(tf: Tf, rows: Tensor): Tensor {
   return tf.mul(rows, tf.rsqrt(tf.add(tf.mean(tf.square(rows), 1, true), 1e-8)));
 }
 
-/** The velocity of a point on its straight way from noise to a code, given the time from 0 to 1 and the class (Liu et al. 2022). */
+/**
+ * The velocity of a point on its straight way from noise to a code, given the time from 0 to 1 and
+ * the class (Liu et al. 2022).
+ */
 export function priorNetwork(tf: Tf, classes: number): LayersModel {
-  const inputs = Object.entries({ point: codeLength, time: 1, classes }).map(([name, length]) => tf.input({ name, shape: [length] }));
+  const inputs = Object.entries({ point: codeLength, time: 1, classes }).map(([name, length]) =>
+    tf.input({ name, shape: [length] }),
+  );
   const time = chain(inputs[1]!, tf.layers.rescaling({ name: 'centered', scale: 4, offset: -2 }));
   const outputs = chain(
     tf.layers.concatenate({ name: 'all' }).apply(inputs.with(1, time)) as Features,
-    ...[1, 2, 3].map((layer) => tf.layers.dense({ name: `hidden${layer}`, units: 256, activation: 'swish' })),
+    ...[1, 2, 3].map((layer) =>
+      tf.layers.dense({ name: `hidden${layer}`, units: 256, activation: 'swish' }),
+    ),
     tf.layers.dense({ name: 'velocity', units: codeLength }),
   );
   return tf.model({ name: 'prior', inputs, outputs });
@@ -55,31 +91,54 @@ export function sampleCodes(tf: Tf, prior: Apply, z: Tensor, classes: Tensor): T
 
 export function mappingNetwork(tf: Tf): LayersModel {
   const code = tf.input({ name: 'code', shape: [codeLength] });
-  const hidden = chain(equalizedDense(tf, 'hidden', code, styleLength, Math.SQRT2), leaky(tf, 'hidden'));
-  return tf.model({ name: 'mapping', inputs: code, outputs: equalizedDense(tf, 'style', hidden, styleLength, Math.SQRT2) });
-}
-
-/** How images of this shape are synthesized: from a grid whose longer side has at most 4 positions, which is doubled so many times. */
-export function layoutOf([height, width]: readonly number[]) {
-  let doublings = 2;
-  while (4 << doublings < Math.max(height!, width!)) doublings += 1;
-  const [rows, columns] = [height!, width!].map((side) => Math.ceil(side / (1 << doublings))) as [number, number];
-  return { doublings, rows, columns, noiseShape: [rows << (doublings - 1), columns << (doublings - 1), 1] };
+  const hidden = chain(
+    equalizedDense(tf, 'hidden', code, styleLength, Math.SQRT2),
+    leaky(tf, 'hidden'),
+  );
+  return tf.model({
+    name: 'mapping',
+    inputs: code,
+    outputs: equalizedDense(tf, 'style', hidden, styleLength, Math.SQRT2),
+  });
 }
 
 /**
- * StyleGAN2's synthesis network, with its skip connections. Two things make it cheaper: a convolution comes before each doubling and not
- * after it, and the last resolution has no other. All doublings are bilinear, so no weight belongs to even or odd pixels: with transposed
+ * How images of this shape are synthesized: from a grid whose longer side has at most 4 positions,
+ * which is doubled so many times.
+ */
+export function layoutOf([height, width]: readonly number[]) {
+  let doublings = 2;
+  while (4 << doublings < Math.max(height!, width!)) doublings += 1;
+  const [rows, columns] = [height!, width!].map((side) => Math.ceil(side / (1 << doublings))) as [
+    number,
+    number,
+  ];
+  return {
+    doublings,
+    rows,
+    columns,
+    noiseShape: [rows << (doublings - 1), columns << (doublings - 1), 1],
+  };
+}
+
+/**
+ * StyleGAN2's synthesis network, with its skip connections. Two things make it cheaper: a
+ * convolution comes before each doubling and not after it, and the last resolution has no other.
+ * All doublings are bilinear, so no weight belongs to even or odd pixels: with transposed
  * convolutions or a pixel shuffle, the discriminator brings stripes.
  */
 export function synthesisNetwork(tf: Tf, shape: readonly number[], width: number): LayersModel {
   const { layers } = tf;
   const { doublings, rows, columns, noiseShape } = layoutOf(shape);
-  const [coarse, fine] = ['coarse', 'fine'].map((name) => tf.input({ name, shape: [styleLength] })) as [Features, Features];
+  const [coarse, fine] = ['coarse', 'fine'].map((name) =>
+    tf.input({ name, shape: [styleLength] }),
+  ) as [Features, Features];
   const noise = tf.input({ name: 'noise', shape: noiseShape });
   // Images of less than 64 pixels do without the thinnest layers.
-  const channelsAfter = (doubling: number): number => Math.ceil(width * channelShares[Math.max(4, doublings) - doubling]!);
-  const double = (name: string): Layer => layers.upSampling2d({ name: `${name}-doubled`, size: [2, 2], interpolation: 'bilinear' });
+  const channelsAfter = (doubling: number): number =>
+    Math.ceil(width * channelShares[Math.max(4, doublings) - doubling]!);
+  const double = (name: string): Layer =>
+    layers.upSampling2d({ name: `${name}-doubled`, size: [2, 2], interpolation: 'bilinear' });
   const convolve = (name: string, filters: number, ...inputs: Features[]): Features =>
     modulatedConv2d(tf, { name, filters, kernelSize: 3 }).apply(inputs) as Features;
 
@@ -91,18 +150,44 @@ export function synthesisNetwork(tf: Tf, shape: readonly number[], width: number
   );
   let image: Features | undefined;
   for (let doubling = 1; doubling <= doublings; doubling += 1) {
-    const [name, channels, style] = [`block${doubling}`, channelsAfter(doubling), doubling <= 2 ? coarse : fine];
-    features = chain(convolve(`${name}-conv1`, channels, features, style), double(name), leaky(tf, `${name}-conv1`));
-    if (doubling < doublings) features = chain(convolve(`${name}-conv2`, channels, features, style, noise), leaky(tf, `${name}-conv2`));
-    const toRgb = modulatedConv2d(tf, { name: `${name}-rgb`, filters: shape[2]!, kernelSize: 1, demodulate: false });
+    const [name, channels, style] = [
+      `block${doubling}`,
+      channelsAfter(doubling),
+      doubling <= 2 ? coarse : fine,
+    ];
+    features = chain(
+      convolve(`${name}-conv1`, channels, features, style),
+      double(name),
+      leaky(tf, `${name}-conv1`),
+    );
+    if (doubling < doublings)
+      features = chain(
+        convolve(`${name}-conv2`, channels, features, style, noise),
+        leaky(tf, `${name}-conv2`),
+      );
+    const toRgb = modulatedConv2d(tf, {
+      name: `${name}-rgb`,
+      filters: shape[2]!,
+      kernelSize: 1,
+      demodulate: false,
+    });
     const colours = toRgb.apply([features, fine]) as Features;
     image =
       image === undefined
         ? colours
-        : (layers.add({ name: `${name}-sum` }).apply([chain(image, double(`${name}-rgb`)), colours]) as Features);
+        : (layers
+            .add({ name: `${name}-sum` })
+            .apply([chain(image, double(`${name}-rgb`)), colours]) as Features);
   }
-  const margins = [rows, columns].map((side, axis) => [0, (side << doublings) - shape[axis]!]) as [[number, number], [number, number]];
-  const outputs = chain(image!, layers.cropping2D({ name: 'cut', cropping: margins }), layers.rescaling({ name: 'image', scale: 0.15 }));
+  const margins = [rows, columns].map((side, axis) => [0, (side << doublings) - shape[axis]!]) as [
+    [number, number],
+    [number, number],
+  ];
+  const outputs = chain(
+    image!,
+    layers.cropping2D({ name: 'cut', cropping: margins }),
+    layers.rescaling({ name: 'image', scale: 0.15 }),
+  );
   return tf.model({ name: 'synthesis', inputs: [coarse, fine, noise], outputs });
 }
 

@@ -1,36 +1,67 @@
 /**
- * StyleGAN2's generator (Karras et al. 2020, arXiv:1912.04958) for a few hundred images and a few minutes, by class or without. A GAN alone
- * collapses in so few steps, so training has three parts, which share one pass through the generator and a frozen ResNet:
+ * StyleGAN2's generator (Karras et al. 2020, arXiv:1912.04958) for a few hundred images and a few
+ * minutes, by class or without. A GAN alone collapses in so few steps, so training has three parts,
+ * which share one pass through the generator and a frozen ResNet:
  *
- * - The generator reconstructs each image from a noisy code, judged by pixels and by the ResNet's features. This is the warm start.
- * - A small prior learns which codes there are. New images come from its samples, which lie between the codes of similar images.
- * - After the warm start, the generator also learns to fool a discriminator on those features, with reconstructions and with new images.
+ * - The generator reconstructs each image from a noisy code, judged by pixels and by the ResNet's
+ *   features. This is the warm start.
+ * - A small prior learns which codes there are. New images come from its samples, which lie between
+ *   the codes of similar images.
+ * - After the warm start, the generator also learns to fool a discriminator on those features, with
+ *   reconstructions and with new images.
  */
-import { defineRecipe, type Given, type Recipe, type GenerateContext, type Tensor } from '@lockstep/shared';
+import {
+  defineRecipe,
+  type Given,
+  type Recipe,
+  type GenerateContext,
+  type Tensor,
+} from '@lockstep/shared';
 import { resnetBase } from '../resnet/resnet.ts';
 import { discriminatorNetwork } from './discriminator.ts';
 import { encoderNetwork, meanNetwork } from './encoder.ts';
-import { mappingNetwork, oneHot, priorNetwork, sampleCodes, synthesisNetwork } from './generator.ts';
+import {
+  mappingNetwork,
+  oneHot,
+  priorNetwork,
+  sampleCodes,
+  synthesisNetwork,
+} from './generator.ts';
 import { inputsFor, lossOf, type Networks, range } from './losses.ts';
 
 const batchSize = 16;
 const gpuBatchSize = 64;
-/** Steps of a run, unless there are so many images that each would be read less than `fewestEpochs` times. */
+/**
+ * Steps of a run, unless there are so many images that each would be read less than `fewestEpochs`
+ * times.
+ */
 const usualSteps = 1800;
 const fewestEpochs = 10;
 const defaults = {
-  /** Channels at half of the resolution of the images. Coarser layers have up to three times as many. */
+  /**
+   * Channels at half of the resolution of the images. Coarser layers have up to three times as
+   * many.
+   */
   width: 32,
   /** Steps before the generator begins to learn from the discriminator. */
   warmStart: 1000,
-  /** Weight of the adversarial loss beside that of reconstruction. More gives more detail, and more artifacts. */
+  /**
+   * Weight of the adversarial loss beside that of reconstruction. More gives more detail, and more
+   * artifacts.
+   */
   adversarial: 0.04,
   /** Larger images are scaled down to this side, unless `--picture-size` says otherwise. */
   largestSide: 64,
 };
 
 const adam = (learningRate: number, beta1: number) =>
-  ({ kind: 'adam', learningRate, beta1, beta2: 0.99, schedule: { kind: 'cosine', warmupSteps: 20, to: 0.05 } }) as const;
+  ({
+    kind: 'adam',
+    learningRate,
+    beta1,
+    beta2: 0.99,
+    schedule: { kind: 'cosine', warmupSteps: 20, to: 0.05 },
+  }) as const;
 const average = { decay: 0.98 };
 const optimizers = {
   mean: adam(0.02, 0.9),
@@ -47,15 +78,23 @@ export const stylegan = defineRecipe(recipeFor, defaults, { largestSide: 'larges
 function recipeFor({ data, samples, settings }: Given<typeof defaults>): Recipe {
   const { shape } = data.image;
   const { classes } = data.label;
-  if (Math.max(shape[0]!, shape[1]!) > 256) throw new Error('it generates images of up to 256 x 256: give --picture-size 256');
+  if (Math.max(shape[0]!, shape[1]!) > 256)
+    throw new Error('it generates images of up to 256 x 256: give --picture-size 256');
   if (!(settings.width >= 1 && settings.warmStart >= 0 && settings.adversarial >= 0))
     throw new Error('width must be at least 1, and warmStart and adversarial at least 0');
   const map = ({ tf, networks, z, label }: GenerateContext<Networks, 'z' | 'label'>): Tensor =>
     networks.mapping(sampleCodes(tf, networks.prior, z, oneHot(tf, label, classes)));
-  const synthesize = ({ tf, networks, coarse, fine, noise }: GenerateContext<Networks, 'coarse' | 'fine' | 'noise'>): Tensor =>
+  const synthesize = ({
+    tf,
+    networks,
+    coarse,
+    fine,
+    noise,
+  }: GenerateContext<Networks, 'coarse' | 'fine' | 'noise'>): Tensor =>
     tf.clipByValue(networks.synthesis(coarse, fine, noise), ...range);
   // Half an image more, so that rounding loses no step.
-  const epochsFor = (batch: number): number => Math.max(fewestEpochs, (usualSteps * batch + 0.5) / samples);
+  const epochsFor = (batch: number): number =>
+    Math.max(fewestEpochs, (usualSteps * batch + 0.5) / samples);
   return defineRecipe({
     name: 'stylegan',
     batchSize,
@@ -77,7 +116,19 @@ function recipeFor({ data, samples, settings }: Given<typeof defaults>): Recipe 
       {
         name: 'all',
         updates: ['mean', 'encoder', 'prior', 'mapping', 'synthesis', 'discriminator'],
-        inputs: ['image', 'label', 'step', 'z', 'noise', 'jitter', 'starts', 'times', 'role', 'tint', 'dice'],
+        inputs: [
+          'image',
+          'label',
+          'step',
+          'z',
+          'noise',
+          'jitter',
+          'starts',
+          'times',
+          'role',
+          'tint',
+          'dice',
+        ],
         loss: (context) => lossOf(context, classes, settings),
       },
     ],

@@ -1,6 +1,7 @@
 /**
- * The few numbers by which the network sees a column's value, and changes its probabilities. They have a mean of 0 and a variance of about 1,
- * and the most telling come first: a run with little data and much noise takes only these, and has few weights to learn.
+ * The few numbers by which the network sees a column's value, and changes its probabilities. They
+ * have a mean of 0 and a variance of about 1, and the most telling come first: a run with little
+ * data and much noise takes only these, and has few weights to learn.
  */
 import type { GivenColumn } from '@lockstep/shared';
 
@@ -15,7 +16,11 @@ export interface Feature {
 }
 
 /** `names`: those of the column's categories. */
-export function featuresOf({ counts = [], ranges, hasMissing }: GivenColumn, most: number, names: readonly string[] = []): Feature[] {
+export function featuresOf(
+  { counts = [], ranges, hasMissing }: GivenColumn,
+  most: number,
+  names: readonly string[] = [],
+): Feature[] {
   const total = counts.reduce((sum, count) => sum + count, 0);
   const shares = counts.map((count) => count / total);
   const indicator = (cell: number): Feature => {
@@ -25,19 +30,33 @@ export function featuresOf({ counts = [], ranges, hasMissing }: GivenColumn, mos
     const values = shares.map((_, other) => (Number(other === cell) - share) * scale);
     return { name: `=${(ranges?.lows ?? names)[cell] ?? ''}`, values };
   };
-  const commonestFirst = [...shares.keys()].toSorted((left, right) => shares[right]! - shares[left]!);
-  if (ranges === undefined) return commonestFirst.slice(0, Math.min(most, shares.length > 2 ? Infinity : shares.length - 1)).map(indicator);
-  const [first, ...higher] = polynomialsOf(shares, ranges.lows.length).map((values, index) => ({ name: `^${index + 1}`, values }));
-  const isSingle = (cell: number): boolean => cell < ranges.lows.length && ranges.lows[cell] === ranges.highs[cell];
+  const commonestFirst = [...shares.keys()].toSorted(
+    (left, right) => shares[right]! - shares[left]!,
+  );
+  if (ranges === undefined)
+    return commonestFirst
+      .slice(0, Math.min(most, shares.length > 2 ? Infinity : shares.length - 1))
+      .map(indicator);
+  const [first, ...higher] = polynomialsOf(shares, ranges.lows.length).map((values, index) => ({
+    name: `^${index + 1}`,
+    values,
+  }));
+  const isSingle = (cell: number): boolean =>
+    cell < ranges.lows.length && ranges.lows[cell] === ranges.highs[cell];
   return [
     ...(first === undefined ? [] : [first]),
     ...(hasMissing ? [indicator(shares.length - 1)] : []),
     ...higher,
-    ...(ranges.lows.length > highestDegree + 1 ? commonestFirst.filter(isSingle).map(indicator) : []),
+    ...(ranges.lows.length > highestDegree + 1
+      ? commonestFirst.filter(isSingle).map(indicator)
+      : []),
   ].slice(0, most);
 }
 
-/** Orthonormal polynomials of the rank of the first `length` cells, from degree 1 on. They are 0 for the others. */
+/**
+ * Orthonormal polynomials of the rank of the first `length` cells, from degree 1 on. They are 0 for
+ * the others.
+ */
 function polynomialsOf(shares: readonly number[], length: number): number[][] {
   let below = 0;
   const ranks = shares.map((share) => (below += share) - share / 2);

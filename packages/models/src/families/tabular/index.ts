@@ -6,6 +6,10 @@ import { numbers } from './numbers.ts';
 import { table } from './table.ts';
 
 /** A stored run without the setting `degree` keeps the model that it began with. */
-const anyTable = defineRecipe((given) => ('degree' in given.settings ? table : formerTable)(given), table.settings, table.needs);
+const anyTable = defineRecipe(
+  (given) => ('degree' in given.settings ? table : formerTable)(given),
+  table.settings,
+  table.needs,
+);
 
 export const tabular: Family = { recipes: { numbers, table: anyTable } };

@@ -1,6 +1,7 @@
 /**
- * Predicts one column of a table from the others: a number, or a class. Numbers are standardized, and classes
- * become one-hot vectors. A missing number is replaced by the mean, and a missing class by zeros.
+ * Predicts one column of a table from the others: a number, or a class. Numbers are standardized,
+ * and classes become one-hot vectors. A missing number is replaced by the mean, and a missing class
+ * by zeros.
  */
 import {
   type DataSpec,
@@ -16,7 +17,10 @@ import {
 } from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
 
-/** Name of the array to predict if the user names none. Without such an array, it is the last. Of a table, Lockstep chooses the column. */
+/**
+ * Name of the array to predict if the user names none. Without such an array, it is the last. Of a
+ * table, Lockstep chooses the column.
+ */
 const usualTargets = /^(target|label|class|y|price)$/i;
 /** About how many rows of the table a run reads in all epochs together. It has 5 to 200 epochs. */
 const rowsRead = 30_000;
@@ -45,7 +49,9 @@ function recipeFor({ data, samples, settings, target: ofTable }: Given): Recipe 
   const others = columns.filter(([other]) => other !== name);
   // Without any other column, the data has images.
   const inputs: Input[] =
-    others.length === 0 ? [['image', data.image]] : others.map(([other, spec]) => [other, asInput(spec, ofTable !== undefined)]);
+    others.length === 0
+      ? [['image', data.image]]
+      : others.map(([other, spec]) => [other, asInput(spec, ofTable !== undefined)]);
   const read = [...inputs.map(([input]) => input), name];
   const length = inputs.reduce((sum, [, spec]) => sum + widthOf(spec), 0);
   const width = Number(settings['width']);
@@ -58,11 +64,20 @@ function recipeFor({ data, samples, settings, target: ofTable }: Given): Recipe 
     name: 'numbers',
     batchSize: samples < 5000 ? 32 : 256,
     epochs: Math.min(200, Math.max(5, Math.ceil(rowsRead / samples))),
-    data: { ...Object.fromEntries(inputs), [name]: target.classes === undefined ? standardized(target) : classes },
+    data: {
+      ...Object.fromEntries(inputs),
+      [name]: target.classes === undefined ? standardized(target) : classes,
+    },
     inputs: {},
     networks: {
       predictor: (tf) =>
-        above(tf, floor, denseNetwork(tf, 'predictor', [length, width, width, target.classes ?? 1], { output: { name: 'prediction' } })),
+        above(
+          tf,
+          floor,
+          denseNetwork(tf, 'predictor', [length, width, width, target.classes ?? 1], {
+            output: { name: 'prediction' },
+          }),
+        ),
     },
     phases: [
       {
@@ -80,7 +95,10 @@ function recipeFor({ data, samples, settings, target: ofTable }: Given): Recipe 
         name: 'test',
         inputs: read,
         metrics({ tf, networks, ...values }) {
-          const [predicted, actual] = [networks.predictor(featuresOf(tf, inputs, values)), values[name]!];
+          const [predicted, actual] = [
+            networks.predictor(featuresOf(tf, inputs, values)),
+            values[name]!,
+          ];
           return target.classes === undefined
             ? errorsOf(tf, target, ofTable !== undefined, predicted, actual)
             : hitsOf(tf, counts, predicted, actual);
@@ -93,18 +111,32 @@ function recipeFor({ data, samples, settings, target: ofTable }: Given): Recipe 
       inputs: inputs.map(([input]) => input),
       output: ({ tf, networks, ...values }) => networks.predictor(featuresOf(tf, inputs, values)),
     },
-    optimizers: { predictor: { kind: 'adam', learningRate: 3e-3, schedule: { kind: 'cosine', to: 0.01 } } },
+    optimizers: {
+      predictor: { kind: 'adam', learningRate: 3e-3, schedule: { kind: 'cosine', to: 0.01 } },
+    },
   });
 }
 
-/** The standardized number above which predictions of a target stay that is never negative. Undefined if 0 is too far away to be reached. */
+/**
+ * The standardized number above which predictions of a target stay that is never negative.
+ * Undefined if 0 is too far away to be reached.
+ */
 function floorOf({ mean, deviation }: NumberSpec, least = -1): number | undefined {
-  if (least < 0 || typeof mean !== 'number' || typeof deviation !== 'number' || mean > 100 * deviation) return undefined;
+  if (
+    least < 0 ||
+    typeof mean !== 'number' ||
+    typeof deviation !== 'number' ||
+    mean > 100 * deviation
+  )
+    return undefined;
   // Not 0 itself, which rounding could make negative.
   return (Math.max(least / 2, 1e-6 * (mean + deviation)) - mean) / deviation;
 }
 
-/** Bends the outputs of a network softly where they near the floor, and leaves the others as they are. It is part of the exported model. */
+/**
+ * Bends the outputs of a network softly where they near the floor, and leaves the others as they
+ * are. It is part of the exported model.
+ */
 function above(tf: Tf, floor: number | undefined, network: LayersModel): LayersModel {
   if (floor === undefined) return network;
   const sharpness = 4;
@@ -120,14 +152,21 @@ function above(tf: Tf, floor: number | undefined, network: LayersModel): LayersM
 function featuresOf(tf: Tf, inputs: readonly Input[], values: Values): Tensor {
   const parts = inputs.map(([name, spec]) => {
     const column = values[name]!;
-    return tf.cast(classesOf(spec) === undefined ? tf.reshape(column, [-1, widthOf(spec)]) : oneHot(tf, column, widthOf(spec)), 'float32');
+    return tf.cast(
+      classesOf(spec) === undefined
+        ? tf.reshape(column, [-1, widthOf(spec)])
+        : oneHot(tf, column, widthOf(spec)),
+      'float32',
+    );
   });
   return tf.concat(parts, 1);
 }
 
 /** TensorFlow.js's `oneHot` refuses a single class. */
 function oneHot(tf: Tf, column: Tensor, classes: number): Tensor {
-  return classes === 1 ? tf.reshape(tf.equal(column, tf.scalar(0, 'int32')), [-1, 1]) : tf.oneHot(column, classes);
+  return classes === 1
+    ? tf.reshape(tf.equal(column, tf.scalar(0, 'int32')), [-1, 1])
+    : tf.oneHot(column, classes);
 }
 
 function lossOf(tf: Tf, { classes }: NumberSpec, predicted: Tensor, actual: Tensor): Tensor {
@@ -135,23 +174,46 @@ function lossOf(tf: Tf, { classes }: NumberSpec, predicted: Tensor, actual: Tens
   return tf.losses.softmaxCrossEntropy(tf.oneHot(actual, classes), predicted);
 }
 
-/** The mean absolute error in the units of the column, beside that of always predicting the mean, which standardizing has made 0. */
-function errorsOf(tf: Tf, { deviation }: NumberSpec, hasBaseline: boolean, predicted: Tensor, actual: Tensor): Values {
+/**
+ * The mean absolute error in the units of the column, beside that of always predicting the mean,
+ * which standardizing has made 0.
+ */
+function errorsOf(
+  tf: Tf,
+  { deviation }: NumberSpec,
+  hasBaseline: boolean,
+  predicted: Tensor,
+  actual: Tensor,
+): Values {
   const unit = typeof deviation === 'number' ? deviation : 1;
   const error = tf.mul(tf.losses.absoluteDifference(actual, tf.squeeze(predicted, [1])), unit);
   return hasBaseline ? { error, baseline_error: tf.mul(tf.mean(tf.abs(actual)), unit) } : { error };
 }
 
-/** The classes whose rows are measured together: each alone, or of many classes the commonest, and those rarer than the average. */
+/**
+ * The classes whose rows are measured together: each alone, or of many classes the commonest, and
+ * those rarer than the average.
+ */
 function groupsOf(counts: readonly number[]): number[][] {
   const classes = counts.map((_, index) => index);
   if (counts.length <= mostClassesMeasured) return classes.map((index) => [index]);
   const average = counts.reduce((sum, count) => sum + count) / counts.length;
-  return [[counts.indexOf(Math.max(...counts))], classes.filter((index) => counts[index]! < average)];
+  return [
+    [counts.indexOf(Math.max(...counts))],
+    classes.filter((index) => counts[index]! < average),
+  ];
 }
 
-/** The accuracy; and for each group of classes, the share of all rows that are in it, and that are in it and predicted rightly. */
-function hitsOf(tf: Tf, counts: readonly number[] | undefined, predicted: Tensor, actual: Tensor): Values {
+/**
+ * The accuracy; and for each group of classes, the share of all rows that are in it, and that are
+ * in it and predicted rightly.
+ */
+function hitsOf(
+  tf: Tf,
+  counts: readonly number[] | undefined,
+  predicted: Tensor,
+  actual: Tensor,
+): Values {
   const isRight = tf.cast(tf.equal(tf.argMax(predicted, 1), actual), 'float32');
   const hits: Record<string, Tensor> = { accuracy: tf.mean(isRight) };
   if (counts === undefined) return hits;
@@ -165,15 +227,21 @@ function hitsOf(tf: Tf, counts: readonly number[] | undefined, predicted: Tensor
 }
 
 /**
- * The accuracy, and the balanced accuracy: the mean recall of the classes in the split, in which a rare class weighs as much as a common
- * one. Each has its baseline: what always answering the commonest class of the training split would get.
+ * The accuracy, and the balanced accuracy: the mean recall of the classes in the split, in which a
+ * rare class weighs as much as a common one. Each has its baseline: what always answering the
+ * commonest class of the training split would get.
  */
 function accuraciesOf(counts: readonly number[], means: Means): Means {
-  const groups = groupsOf(counts).map((_, index) => ({ share: means[`share${index}`]!, hits: means[`hits${index}`]! }));
+  const groups = groupsOf(counts).map((_, index) => ({
+    share: means[`share${index}`]!,
+    hits: means[`hits${index}`]!,
+  }));
   const isMeasuredAlone = counts.length <= mostClassesMeasured;
   const commonest = groups[isMeasuredAlone ? counts.indexOf(Math.max(...counts)) : 0]!;
   const accuracies = { accuracy: means['accuracy']!, baseline_accuracy: commonest.share };
-  const recalls = groups.slice(isMeasuredAlone ? 0 : 1).flatMap(({ share, hits }) => (share > 0 ? [hits / share] : []));
+  const recalls = groups
+    .slice(isMeasuredAlone ? 0 : 1)
+    .flatMap(({ share, hits }) => (share > 0 ? [hits / share] : []));
   if (recalls.length === 0) return accuracies;
   if (!isMeasuredAlone) return { ...accuracies, rare_accuracy: recalls[0]! };
   return {
@@ -183,7 +251,10 @@ function accuraciesOf(counts: readonly number[], means: Means): Means {
   };
 }
 
-/** Whether a field is a column of the table. Data without labels has a `label` of one class, which is not a column. */
+/**
+ * Whether a field is a column of the table. Data without labels has a `label` of one class, which
+ * is not a column.
+ */
 function isColumn(field: readonly [string, DataSpec]): field is [string, NumberSpec] {
   const [name, spec] = field;
   if ('range' in spec || (name === 'label' && spec.classes === 1)) return false;
@@ -192,16 +263,23 @@ function isColumn(field: readonly [string, DataSpec]): field is [string, NumberS
 
 function targetAmong(columns: readonly Column[], wanted: string): Column {
   const single = columns.filter(([, { shape }]) => shape.length === 0);
-  const named = (find: (name: string) => boolean): Column | undefined => single.find(([name]) => find(name));
+  const named = (find: (name: string) => boolean): Column | undefined =>
+    single.find(([name]) => find(name));
   const found =
     wanted === ''
       ? (named((name) => usualTargets.test(name)) ?? single.at(-1))
-      : (named((name) => name === wanted) ?? named((name) => name.toLowerCase() === wanted.toLowerCase()));
+      : (named((name) => name === wanted) ??
+        named((name) => name.toLowerCase() === wanted.toLowerCase()));
   if (found !== undefined) return found;
-  throw new Error(wanted === '' ? 'there is no column of single numbers or words to predict' : `there is no column '${wanted}' to predict`);
+  throw new Error(
+    wanted === ''
+      ? 'there is no column of single numbers or words to predict'
+      : `there is no column '${wanted}' to predict`,
+  );
 }
 
-const classesOf = (spec: DataSpec): number | undefined => ('classes' in spec ? spec.classes : undefined);
+const classesOf = (spec: DataSpec): number | undefined =>
+  'classes' in spec ? spec.classes : undefined;
 const widthOf = (spec: DataSpec): number => classesOf(spec) ?? elementCount(spec.shape);
 
 /** In a table, a date is several numbers, which may be missing too. */
@@ -212,7 +290,10 @@ function asInput(spec: NumberSpec, isOfTable: boolean): NumberSpec {
     : standardized(spec);
 }
 
-/** Marks a field to be standardized, unless Lockstep has not computed its mean, since the data is too large for memory. */
+/**
+ * Marks a field to be standardized, unless Lockstep has not computed its mean, since the data is
+ * too large for memory.
+ */
 function standardized(spec: NumberSpec): NumberSpec {
   return spec.mean === undefined ? spec : { ...spec, standardize: true };
 }

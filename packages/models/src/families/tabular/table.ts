@@ -1,6 +1,7 @@
 /**
- * Generates rows like those of a table: a synthetic table. Each column is predicted from those before it, as one of its cells: a category, a
- * bin of numbers, or the missing value (NADE: Larochelle & Murray 2011). How common each cell is, is known before training, so the network only
+ * Generates rows like those of a table: a synthetic table. Each column is predicted from those
+ * before it, as one of its cells: a category, a bin of numbers, or the missing value (NADE:
+ * Larochelle & Murray 2011). How common each cell is, is known before training, so the network only
  * learns how columns depend on each other.
  */
 import {
@@ -23,10 +24,18 @@ const missingNumber = -3e38;
 const trainingSteps = 500;
 /** The most features of all columns with which each has a weight for every other. */
 const mostDirectFeatures = 256;
-/** A private run affords one weight for so many rows at an epsilon of 1: noise grows with the number of weights. */
+/**
+ * A private run affords one weight for so many rows at an epsilon of 1: noise grows with the number
+ * of weights.
+ */
 const rowsPerWeight = 12;
 
-const optimizer = { kind: 'adam', learningRate: 0.015, schedule: { kind: 'cosine', to: 0.05 }, average: { decay: 0.98 } } as const;
+const optimizer = {
+  kind: 'adam',
+  learningRate: 0.015,
+  schedule: { kind: 'cosine', to: 0.05 },
+  average: { decay: 0.98 },
+} as const;
 
 const defaults: Settings = {
   /** About the number of bins of a column of numbers. */
@@ -58,25 +67,41 @@ export const table = defineRecipe(recipeFor, defaults, { columns: 'counts' });
 
 function recipeFor({ data, samples, settings, epsilon, columns: given }: Given): Recipe {
   // Without a table, the labels are one.
-  const columns = given ?? [{ name: 'label', field: 'label', hasMissing: false, counts: Array<number>(data.label.classes).fill(1) }];
+  const columns = given ?? [
+    {
+      name: 'label',
+      field: 'label',
+      hasMissing: false,
+      counts: Array<number>(data.label.classes).fill(1),
+    },
+  ];
   const affordable = epsilon === undefined ? Infinity : (samples * epsilon) / rowsPerWeight;
-  const layout = layoutOf(columns, data, Number(settings['degree']) || degreeFor(columns, affordable));
+  const layout = layoutOf(
+    columns,
+    data,
+    Number(settings['degree']) || degreeFor(columns, affordable),
+  );
   const size = layout.ofFeatures.length;
   const isDirect = size <= mostDirectFeatures;
-  const width = isDirect && affordable < 4 * size * Number(settings['width']) ? 0 : Number(settings['width']);
+  const width =
+    isDirect && affordable < 4 * size * Number(settings['width']) ? 0 : Number(settings['width']);
   const batchSize = Math.min(1024, Math.max(4, Math.ceil(samples / 8)));
   const fields = columns.map(({ field }) => field);
   const specOf = ({ field }: GivenColumn): NumberSpec => data[field] as NumberSpec;
   const natsOf = ({ tf, networks, ...values }: { tf: Tf; networks: Networks }): Tensor =>
     negativeLogLikelihood(tf, networks['predictor']!, layout, encoded(tf, columns, values));
-  // Gradients are then about as long as --max-grad-norm allows. If all were clipped, unusual rows would count less than they should.
+  // Gradients are then about as long as --max-grad-norm allows. If all were clipped, unusual rows
+  // would count less than they should.
   const scale = 1 / Math.sqrt((isDirect ? (size * size) / 2 : 0) + (size * width) / 2 + size);
   const recipe: Recipe = {
     name: 'table',
     batchSize,
     epochs: Math.max(1, Math.min(100, (trainingSteps * batchSize) / samples)),
     data: Object.fromEntries(
-      columns.map((column) => [column.field, column.ranges ? { ...specOf(column), missing: missingNumber } : specOf(column)]),
+      columns.map((column) => [
+        column.field,
+        column.ranges ? { ...specOf(column), missing: missingNumber } : specOf(column),
+      ]),
     ),
     inputs: {
       'cell-dice': { shape: [layout.ofCells.length], distribution: 'uniform' },
@@ -94,9 +119,12 @@ function recipeFor({ data, samples, settings, epsilon, columns: given }: Given):
         },
       },
     ],
-    evaluations: [{ name: 'test', inputs: fields, metrics: (context) => ({ loss: natsOf(context) }) }],
+    evaluations: [
+      { name: 'test', inputs: fields, metrics: (context) => ({ loss: natsOf(context) }) },
+    ],
     optimizers: { predictor: optimizer },
-    generate: ({ tf, networks, ...dice }) => generate(tf, networks, layout, dice['cell-dice']!, dice['value-dice']!),
+    generate: ({ tf, networks, ...dice }) =>
+      generate(tf, networks, layout, dice['cell-dice']!, dice['value-dice']!),
     columns: columns.map((column) => ({
       name: column.name,
       ...(specOf(column).names && { names: specOf(column).names! }),
@@ -107,19 +135,33 @@ function recipeFor({ data, samples, settings, epsilon, columns: given }: Given):
   return epsilon === undefined ? recipe : withCalibration(recipe, layout);
 }
 
-/** Adds a network that is one vector, which shifts the logits of generated rows, and the phase that trains it. */
+/**
+ * Adds a network that is one vector, which shifts the logits of generated rows, and the phase that
+ * trains it.
+ */
 function withCalibration(recipe: Recipe, layout: Layout): Recipe {
-  const shift = { name: 'shift', inputShape: [1], units: layout.ofFeatures.length, useBias: false, kernelInitializer: 'zeros' };
+  const shift = {
+    name: 'shift',
+    inputShape: [1],
+    units: layout.ofFeatures.length,
+    useBias: false,
+    kernelInitializer: 'zeros',
+  };
   return {
     ...recipe,
-    networks: { ...recipe.networks, calibration: (tf) => tf.sequential({ layers: [tf.layers.dense(shift)] }) },
+    networks: {
+      ...recipe.networks,
+      calibration: (tf) => tf.sequential({ layers: [tf.layers.dense(shift)] }),
+    },
     phases: [
       ...recipe.phases,
       {
         name: 'calibrate',
         updates: 'calibration',
         inputs: ['cell-dice'],
-        loss: ({ tf, networks, ...dice }) => ({ loss: calibrationLoss(tf, networks, layout, dice['cell-dice']!) }),
+        loss: ({ tf, networks, ...dice }) => ({
+          loss: calibrationLoss(tf, networks, layout, dice['cell-dice']!),
+        }),
       },
     ],
     optimizers: { ...recipe.optimizers, calibration: optimizer },
@@ -129,7 +171,8 @@ function withCalibration(recipe: Recipe, layout: Layout): Recipe {
 /** The most features of a column with which the pairs of all features are about `affordable`. */
 function degreeFor(columns: readonly GivenColumn[], affordable: number): number {
   const lengths = columns.map((column) => featuresOf(column, mostDirectFeatures).length);
-  const sizeAt = (degree: number): number => lengths.reduce((sum, length) => sum + Math.min(length, degree), 0);
+  const sizeAt = (degree: number): number =>
+    lengths.reduce((sum, length) => sum + Math.min(length, degree), 0);
   let degree = mostDirectFeatures;
   while (degree > 1 && sizeAt(degree) * sizeAt(degree) > 2 * affordable) degree -= 1;
   return degree;
@@ -145,9 +188,13 @@ function layoutOf(columns: readonly GivenColumn[], data: Given['data'], degree: 
   const features = new Float32Array(ofCells.length * ofFeatures.length);
   for (const [feature, { values }] of all.flat().entries()) {
     const first = ofCells.indexOf(ofFeatures[feature]!);
-    values.forEach((value, cell) => (features[(first + cell) * ofFeatures.length + feature] = value));
+    values.forEach(
+      (value, cell) => (features[(first + cell) * ofFeatures.length + feature] = value),
+    );
   }
-  const featureNames = all.flatMap((own, column) => own.map(({ name }) => `${columns[column]!.field}${name}`));
+  const featureNames = all.flatMap((own, column) =>
+    own.map(({ name }) => `${columns[column]!.field}${name}`),
+  );
   return {
     columns,
     ofCells,
@@ -163,19 +210,36 @@ function networkOf(tf: Tf, size: number, isDirect: boolean, width: number): Laye
   const inputs = tf.input({ name: 'features', shape: [null, size] });
   const effectsOf = (name: string, from: typeof inputs): typeof inputs =>
     tf.layers.dense({ name, units: size, kernelInitializer: 'zeros' }).apply(from) as typeof inputs;
-  const hidden = width > 0 && (tf.layers.dense({ name: 'hidden', units: width, activation: 'tanh' }).apply(inputs) as typeof inputs);
-  const parts = [...(isDirect ? [effectsOf('direct', inputs)] : []), ...(hidden ? [effectsOf('effects', hidden)] : [])];
-  const outputs = parts.length > 1 ? (tf.layers.add({ name: 'both' }).apply(parts) as typeof inputs) : parts[0]!;
+  const hidden =
+    width > 0 &&
+    (tf.layers
+      .dense({ name: 'hidden', units: width, activation: 'tanh' })
+      .apply(inputs) as typeof inputs);
+  const parts = [
+    ...(isDirect ? [effectsOf('direct', inputs)] : []),
+    ...(hidden ? [effectsOf('effects', hidden)] : []),
+  ];
+  const outputs =
+    parts.length > 1 ? (tf.layers.add({ name: 'both' }).apply(parts) as typeof inputs) : parts[0]!;
   return tf.model({ name: 'predictor', inputs, outputs });
 }
 
-/** Rows as [n, cells], with a 1 for the cell of each column. A number is in the nearest bin. A missing value may have no cell. */
+/**
+ * Rows as [n, cells], with a 1 for the cell of each column. A number is in the nearest bin. A
+ * missing value may have no cell.
+ */
 function encoded(tf: Tf, columns: readonly GivenColumn[], values: Values): Tensor {
   const parts = columns.map(({ field, ranges, hasMissing, counts }) => {
     const own = tf.cast(values[field]!, 'float32');
     // The first number of a date is its day.
     const value = own.rank > 1 ? tf.slice(own, [0, 0], [-1, 1]) : tf.reshape(own, [-1, 1]);
-    const cell = ranges ? tf.sum(tf.cast(tf.greater(value, tf.tensor1d([-Infinity, ...bordersOf(ranges)])), 'float32'), 1, true) : value;
+    const cell = ranges
+      ? tf.sum(
+          tf.cast(tf.greater(value, tf.tensor1d([-Infinity, ...bordersOf(ranges)])), 'float32'),
+          1,
+          true,
+        )
+      : value;
     const first = ranges ? 1 : 0;
     const ofMissing = tf.fill(value.shape, hasMissing ? first + counts!.length - 1 : -1);
     const known = tf.where(tf.equal(value, ranges ? missingNumber : -1), ofMissing, cell);
@@ -193,7 +257,12 @@ function bordersOf({ lows, highs }: NonNullable<GivenColumn['ranges']>): number[
 }
 
 /** [columns, items], with a 1 where `holds` for the column of an item and that of the row. */
-const maskOf = (tf: Tf, { columns }: Layout, items: readonly number[], holds: (own: number, column: number) => boolean): Tensor =>
+const maskOf = (
+  tf: Tf,
+  { columns }: Layout,
+  items: readonly number[],
+  holds: (own: number, column: number) => boolean,
+): Tensor =>
   tf.tensor2d(columns.map((_, column) => items.map((own) => Number(holds(own, column)))));
 
 const featureMatrix = (tf: Tf, { features, ofCells, ofFeatures }: Layout): Tensor =>
@@ -202,14 +271,20 @@ const featureMatrix = (tf: Tf, { features, ofCells, ofFeatures }: Layout): Tenso
 const logitsOf = (tf: Tf, { prior }: Layout, matrix: Tensor, effects: Tensor): Tensor =>
   tf.add(tf.clipByValue(tf.matMul(effects, matrix, false, true), -50, 50), tf.tensor1d([...prior]));
 
-/** The mean over the rows, in nats. The network sees each row once for each column, with the columns before that one. */
+/**
+ * The mean over the rows, in nats. The network sees each row once for each column, with the columns
+ * before that one.
+ */
 function negativeLogLikelihood(tf: Tf, network: Network, layout: Layout, rows: Tensor): Tensor {
   const matrix = featureMatrix(tf, layout);
   const before = maskOf(tf, layout, layout.ofFeatures, (own, column) => own < column);
   const [ownFeatures, ownCells] = [layout.ofFeatures, layout.ofCells].map((items) =>
     maskOf(tf, layout, items, (own, column) => own === column),
   );
-  const effects = tf.sum(tf.mul(network(tf.mul(tf.expandDims(tf.matMul(rows, matrix), 1), before)), ownFeatures!), 1);
+  const effects = tf.sum(
+    tf.mul(network(tf.mul(tf.expandDims(tf.matMul(rows, matrix), 1), before)), ownFeatures!),
+    1,
+  );
   const logits = logitsOf(tf, layout, matrix, effects);
   const byColumn = (values: Tensor): Tensor => tf.matMul(values, ownCells!, false, true);
   const normalizers = tf.mul(tf.log(byColumn(tf.exp(logits))), byColumn(rows));
@@ -217,10 +292,17 @@ function negativeLogLikelihood(tf: Tf, network: Network, layout: Layout, rows: T
 }
 
 /**
- * Samples the cells of one column after the other, by the Gumbel-max trick. Returns each column's cells, [n], and the logits from which they
- * were sampled. `shift`: [1, features], which is added to the network's effects.
+ * Samples the cells of one column after the other, by the Gumbel-max trick. Returns each column's
+ * cells, [n], and the logits from which they were sampled. `shift`: [1, features], which is added
+ * to the network's effects.
  */
-function sampleCells(tf: Tf, network: Network, layout: Layout, cellDice: Tensor, shift: Tensor | undefined) {
+function sampleCells(
+  tf: Tf,
+  network: Network,
+  layout: Layout,
+  cellDice: Tensor,
+  shift: Tensor | undefined,
+) {
   const gumbel = tf.neg(tf.log(tf.neg(tf.log(tf.maximum(cellDice, 1e-20)))));
   const matrix = featureMatrix(tf, layout);
   let features: Tensor = tf.zeros([cellDice.shape[0], layout.ofFeatures.length]);
@@ -229,28 +311,49 @@ function sampleCells(tf: Tf, network: Network, layout: Layout, cellDice: Tensor,
     const own = (all: Tensor): Tensor => tf.slice(all, [0, first], [-1, counts!.length]);
     const logits = tf.tidy(() => {
       const effects = tf.squeeze(network(tf.expandDims(features, 1)), [1]);
-      return own(logitsOf(tf, layout, matrix, shift === undefined ? effects : tf.add(effects, shift)));
+      return own(
+        logitsOf(tf, layout, matrix, shift === undefined ? effects : tf.add(effects, shift)),
+      );
     });
     const cell = tf.argMax(tf.add(logits, own(gumbel)), 1);
-    features = tf.add(features, tf.gather(tf.slice(matrix, [first, 0], [counts!.length, -1]), cell));
+    features = tf.add(
+      features,
+      tf.gather(tf.slice(matrix, [first, 0], [counts!.length, -1]), cell),
+    );
     return { cell, logits };
   });
 }
 
-function generate(tf: Tf, networks: Networks, layout: Layout, cellDice: Tensor, valueDice: Tensor): Tensor {
-  const sampled = sampleCells(tf, networks['predictor']!, layout, cellDice, networks['calibration']?.(tf.ones([1, 1])));
-  const diceAt = (index: number): Tensor => tf.reshape(tf.slice(valueDice, [0, index], [-1, 1]), [-1]);
+function generate(
+  tf: Tf,
+  networks: Networks,
+  layout: Layout,
+  cellDice: Tensor,
+  valueDice: Tensor,
+): Tensor {
+  const sampled = sampleCells(
+    tf,
+    networks['predictor']!,
+    layout,
+    cellDice,
+    networks['calibration']?.(tf.ones([1, 1])),
+  );
+  const diceAt = (index: number): Tensor =>
+    tf.reshape(tf.slice(valueDice, [0, index], [-1, 1]), [-1]);
   const values = layout.columns.map((column, index) => {
-    const dice = Array.from({ length: dicePerValue }, (_, each) => diceAt(each * layout.columns.length + index));
+    const dice = Array.from({ length: dicePerValue }, (_, each) =>
+      diceAt(each * layout.columns.length + index),
+    );
     return valueIn(tf, column, sampled[index]!.cell, dice);
   });
   return tf.stack(values, 1);
 }
 
 /**
- * Noise in the weights also changes how common each cell is. This loss shifts the logits of generated rows back to the counts that were
- * measured before training, as iterative proportional fitting would. It reads no data, and so costs no privacy. Its value is the mean total
- * variation distance of the columns, and its gradient that of the likelihood of these counts.
+ * Noise in the weights also changes how common each cell is. This loss shifts the logits of
+ * generated rows back to the counts that were measured before training, as iterative proportional
+ * fitting would. It reads no data, and so costs no privacy. Its value is the mean total variation
+ * distance of the columns, and its gradient that of the likelihood of these counts.
  */
 function calibrationLoss(tf: Tf, networks: Networks, layout: Layout, cellDice: Tensor): Tensor {
   const wanted = layout.columns.flatMap(({ counts }) => {

@@ -2,9 +2,15 @@
 import { type EditSource, iterate, type Tensor, type Tf } from '@lockstep/shared';
 import { blend, type Model } from './model.ts';
 
-/** The noise is multiplied by this where a part of the clip is given: a likely continuation is wanted more than a surprising one. */
+/**
+ * The noise is multiplied by this where a part of the clip is given: a likely continuation is
+ * wanted more than a surprising one.
+ */
 const editingNoise = 0.5;
-/** The mean squared change of a pixel's levels, from 0 to 1, at which it gets half of the details of a given frame. */
+/**
+ * The mean squared change of a pixel's levels, from 0 to 1, at which it gets half of the details of
+ * a given frame.
+ */
 const stillWithin = 0.002;
 
 /** What sampling starts from, if not from noise alone. */
@@ -24,24 +30,44 @@ function sampleStates(tf: Tf, model: Model, noise: Tensor, label: Tensor, guide?
   const { given = tf.zeros([noise.shape[0], frames, 1]), strength = 1 } = guide ?? {};
   const timeAt = (step: number): number => (1 - strength + (strength * step) / drawingSteps) ** 2;
   const start = tf.mul(noise, temperature * (1 - timeAt(0)));
-  const withGiven = (states: Tensor): Tensor => (guide === undefined ? states : blend(tf, given, guide.states, states));
-  const first = guide === undefined ? start : withGiven(tf.add(start, tf.mul(guide.states, timeAt(0))));
+  const withGiven = (states: Tensor): Tensor =>
+    guide === undefined ? states : blend(tf, given, guide.states, states);
+  const first =
+    guide === undefined ? start : withGiven(tf.add(start, tf.mul(guide.states, timeAt(0))));
   return iterate(tf, drawingSteps, first, (mixture, step) => {
     const [time, next] = [timeAt(step), timeAt(step + 1)];
-    const predicted = tf.add(mixture, tf.mul(model.velocity(mixture, tf.mul(ones, time), given, oneHot), 1 - time));
+    const predicted = tf.add(
+      mixture,
+      tf.mul(model.velocity(mixture, tf.mul(ones, time), given, oneHot), 1 - time),
+    );
     const states = withGiven(guide?.correct(predicted) ?? predicted);
-    return tf.add(mixture, tf.mul(tf.sub(states, mixture), time < 1 ? (next - time) / (1 - time) : 0));
+    return tf.add(
+      mixture,
+      tf.mul(tf.sub(states, mixture), time < 1 ? (next - time) / (1 - time) : 0),
+    );
   });
 }
 
 export const generated = (tf: Tf, model: Model, noise: Tensor, label: Tensor): Tensor =>
   model.decode(sampleStates(tf, model, noise, label));
 
-export function edited(tf: Tf, model: Model, noise: Tensor, label: Tensor, { image, mask, strength }: EditSource): Tensor {
+export function edited(
+  tf: Tf,
+  model: Model,
+  noise: Tensor,
+  label: Tensor,
+  { image, mask, strength }: EditSource,
+): Tensor {
   const { frames, rows, columns } = model;
-  const forEach = (one: Tensor): Tensor => tf.tile(tf.reshape(one, [1, frames, rows * columns, -1]), [noise.shape[0], 1, 1, 1]);
+  const forEach = (one: Tensor): Tensor =>
+    tf.tile(tf.reshape(one, [1, frames, rows * columns, -1]), [noise.shape[0], 1, 1, 1]);
   const kept = forEach(mask === undefined ? tf.zeros([frames * rows * columns]) : tf.sub(1, mask));
-  return filledIn(tf, model, noise, label, { clips: forEach(image), kept, strength, hasHoles: true });
+  return filledIn(tf, model, noise, label, {
+    clips: forEach(image),
+    kept,
+    strength,
+    hasHoles: true,
+  });
 }
 
 interface Gaps {
@@ -54,30 +80,52 @@ interface Gaps {
 }
 
 /**
- * Generates the pixels that are not kept. Whole frames are given to the flow. For a frame with a hole, each step pastes the kept pixels into
- * the predicted frame, and moves its state by as much as that changes what the encoder gives.
+ * Generates the pixels that are not kept. Whole frames are given to the flow. For a frame with a
+ * hole, each step pastes the kept pixels into the predicted frame, and moves its state by as much
+ * as that changes what the encoder gives.
  */
-export function filledIn(tf: Tf, model: Model, noise: Tensor, label: Tensor, { clips, kept, strength, hasHoles }: Gaps): Tensor {
+export function filledIn(
+  tf: Tf,
+  model: Model,
+  noise: Tensor,
+  label: Tensor,
+  { clips, kept, strength, hasHoles }: Gaps,
+): Tensor {
   const given = tf.min(kept, 2);
   const correct = (states: Tensor): Tensor => {
     if (!hasHoles) return states;
     const predicted = model.decode(states);
-    return tf.add(states, tf.sub(model.encode(blend(tf, kept, clips, predicted)), model.encode(predicted)));
+    return tf.add(
+      states,
+      tf.sub(model.encode(blend(tf, kept, clips, predicted)), model.encode(predicted)),
+    );
   };
-  const states = sampleStates(tf, model, tf.mul(noise, editingNoise), label, { states: model.encode(clips), given, strength, correct });
+  const states = sampleStates(tf, model, tf.mul(noise, editingNoise), label, {
+    states: model.encode(clips),
+    given,
+    strength,
+    correct,
+  });
   const centred = withDetails(tf, model.draw(states), model.centre(clips).centred, given);
   return blend(tf, kept, clips, model.place(centred, states));
 }
 
-/** Adds what the autoencoder has lost of the nearest given frame, wherever the drawn frames show no change. So backgrounds stay sharp. */
+/**
+ * Adds what the autoencoder has lost of the nearest given frame, wherever the drawn frames show no
+ * change. So backgrounds stay sharp.
+ */
 function withDetails(tf: Tf, drawn: Tensor, clips: Tensor, given: Tensor): Tensor {
   const [count, frames] = clips.shape as [number, number];
   const times = tf.range(0, frames);
   // Of two frames at the same distance, the earlier one is nearer.
   const distance = tf.abs(tf.sub(tf.expandDims(tf.sub(times, 0.25), 1), times));
   const nearness = tf.mul(tf.sub(frames, distance), tf.reshape(given, [count, 1, frames]));
-  const choice = tf.cast(tf.greaterEqual(nearness, tf.maximum(tf.max(nearness, 2, true), 0.5)), 'float32');
-  const nearest = (all: Tensor): Tensor => tf.reshape(tf.matMul(choice, tf.reshape(all, [count, frames, -1])), clips.shape);
+  const choice = tf.cast(
+    tf.greaterEqual(nearness, tf.maximum(tf.max(nearness, 2, true), 0.5)),
+    'float32',
+  );
+  const nearest = (all: Tensor): Tensor =>
+    tf.reshape(tf.matMul(choice, tf.reshape(all, [count, frames, -1])), clips.shape);
   const change = tf.mean(tf.square(tf.sub(drawn, nearest(drawn))), 3, true);
   const stillness = tf.div(stillWithin, tf.add(change, stillWithin));
   return tf.clipByValue(tf.add(drawn, tf.mul(stillness, nearest(tf.sub(clips, drawn)))), 0, 1);

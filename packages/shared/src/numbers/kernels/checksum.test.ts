@@ -32,20 +32,34 @@ test('a checksum is that of the bytes, however they are cut and wherever they li
   const bytes = fc.uint8Array({ minLength: 1, maxLength: 200 });
   const inArena = createArena(1, blockLength * 2)(blockLength * 2);
   const where = fc.record({ isLong: fc.boolean(), isInArena: fc.boolean(), offset: fc.nat(20) });
-  const property = fc.property(bytes, where, fc.array(fc.nat(), { maxLength: 4 }), fc.nat(), (content, place, cuts, at) => {
-    // Around the length of a block, where blocks are cut.
-    const original = Buffer.concat(place.isLong ? [Buffer.alloc(blockLength * 4 - 100, 7), content] : [content]);
-    const memory = place.isInArena ? new Uint8Array(inArena.buffer, inArena.byteOffset) : new Uint8Array(blockLength * 8);
-    const whole = memory.subarray(place.offset, place.offset + original.length);
-    whole.set(original);
-    const places = [0, ...cuts.map((cut) => cut % whole.length).toSorted((x, y) => x - y), whole.length];
-    const pieces = places.slice(1).map((end, index) => whole.subarray(places[index], end));
-    const expected = checksumReference(whole);
-    assert.equal(checksum(pieces), expected);
-    const bit = at % (whole.length * 8);
-    whole[bit >> 3]! ^= 1 << (bit & 7);
-    assert.notEqual(checksum(pieces), expected);
-  });
+  const property = fc.property(
+    bytes,
+    where,
+    fc.array(fc.nat(), { maxLength: 4 }),
+    fc.nat(),
+    (content, place, cuts, at) => {
+      // Around the length of a block, where blocks are cut.
+      const original = Buffer.concat(
+        place.isLong ? [Buffer.alloc(blockLength * 4 - 100, 7), content] : [content],
+      );
+      const memory = place.isInArena
+        ? new Uint8Array(inArena.buffer, inArena.byteOffset)
+        : new Uint8Array(blockLength * 8);
+      const whole = memory.subarray(place.offset, place.offset + original.length);
+      whole.set(original);
+      const places = [
+        0,
+        ...cuts.map((cut) => cut % whole.length).toSorted((x, y) => x - y),
+        whole.length,
+      ];
+      const pieces = places.slice(1).map((end, index) => whole.subarray(places[index], end));
+      const expected = checksumReference(whole);
+      assert.equal(checksum(pieces), expected);
+      const bit = at % (whole.length * 8);
+      whole[bit >> 3]! ^= 1 << (bit & 7);
+      assert.notEqual(checksum(pieces), expected);
+    },
+  );
   fc.assert(property, { numRuns: 300 });
 });
 
@@ -56,13 +70,19 @@ test('a checksum notices bytes that change places', () => {
 });
 
 test('a checksum notices two changed bits of one place in their words, wherever these are', () => {
-  const property = fc.property(fc.nat(31), fc.nat(2000), fc.integer({ min: 1, max: 2000 }), fc.integer(), (bit, first, distance, fill) => {
-    const words = new Int32Array(4001).fill(fill);
-    const bytes = [new Uint8Array(words.buffer)];
-    const before = checksum(bytes);
-    for (const index of [first, first + distance]) words[index]! ^= 1 << bit;
-    assert.notEqual(checksum(bytes), before);
-  });
+  const property = fc.property(
+    fc.nat(31),
+    fc.nat(2000),
+    fc.integer({ min: 1, max: 2000 }),
+    fc.integer(),
+    (bit, first, distance, fill) => {
+      const words = new Int32Array(4001).fill(fill);
+      const bytes = [new Uint8Array(words.buffer)];
+      const before = checksum(bytes);
+      for (const index of [first, first + distance]) words[index]! ^= 1 << bit;
+      assert.notEqual(checksum(bytes), before);
+    },
+  );
   fc.assert(property, {
     examples: [
       [31, 0, 8, 0],

@@ -1,8 +1,9 @@
 /**
  * A checksum of 32 bits, for tensors in messages (docs/decisions/protocol.md).
  *
- * Sixteen sums after Fletcher (`assembly/kernels.ts`), folded into one. Bytes are read as little-endian uint32. The last one is padded with zeros,
- * so lengths have to be compared too. One in four billion random changes is missed.
+ * Sixteen sums after Fletcher (`assembly/kernels.ts`), folded into one. Bytes are read as
+ * little-endian uint32. The last one is padded with zeros, so lengths have to be compared too. One
+ * in four billion random changes is missed.
  */
 import { inParts, type Chunked } from '../chunked.ts';
 import { lanes } from './module.ts';
@@ -40,7 +41,10 @@ export function createChecksum() {
       if (restBytes > 0) addTo(all, rest.slice().fill(0, restBytes));
       return all.reduce(fold, 0);
     },
-    /** Copies bytes and adds them, part by part, so that each part is read from the processor's cache. */
+    /**
+     * Copies bytes and adds them, part by part, so that each part is read from the processor's
+     * cache.
+     */
     copy(target: Uint8Array, source: Uint8Array): void {
       for (let start = 0; start < source.length; start += copiedBytes) {
         const part = source.subarray(start, start + copiedBytes);
@@ -53,7 +57,9 @@ export function createChecksum() {
 
 export function* checksum(bytes: Uint8Array): Chunked<number> {
   const sum = createChecksum();
-  yield* inParts(Math.ceil(bytes.length / 4), (start, end) => sum.add(bytes.subarray(start * 4, end * 4)));
+  yield* inParts(Math.ceil(bytes.length / 4), (start, end) =>
+    sum.add(bytes.subarray(start * 4, end * 4)),
+  );
   return sum.value();
 }
 
@@ -70,7 +76,9 @@ export function* checksumOf(flat: Float32Array): Chunked<number> {
 /** Copies an array and computes the checksum that `checksumOf` returns for the copy. */
 export function* copyWithChecksum(target: Float32Array, source: Float32Array): Chunked<void> {
   const sum = createChecksum();
-  yield* inParts(source.length, (start, end) => sum.copy(bytesOf(target.subarray(start, end)), bytesOf(source.subarray(start, end))));
+  yield* inParts(source.length, (start, end) =>
+    sum.copy(bytesOf(target.subarray(start, end)), bytesOf(source.subarray(start, end))),
+  );
   known.set(target, sum.value());
 }
 
@@ -83,7 +91,8 @@ function addTo(sums: Uint32Array, bytes: Uint8Array): void {
   const { kernels, buffer, source } = workspaceOf(bytes);
   const memory = new Uint32Array(buffer, 0, sumCount);
   memory.set(sums);
-  if (bytes.buffer === buffer) kernels.checksum(memory.byteOffset, bytes.byteOffset, bytes.length / 4);
+  if (bytes.buffer === buffer)
+    kernels.checksum(memory.byteOffset, bytes.byteOffset, bytes.length / 4);
   else {
     const block = bytesOf(source);
     for (let start = 0; start < bytes.length; start += block.length) {
@@ -95,7 +104,10 @@ function addTo(sums: Uint32Array, bytes: Uint8Array): void {
   sums.set(memory);
 }
 
-/** Mixes a word into a checksum, so that any other word gives another result. The shift lets high bits change low ones. */
+/**
+ * Mixes a word into a checksum, so that any other word gives another result. The shift lets high
+ * bits change low ones.
+ */
 function fold(folded: number, word: number): number {
   const product = Math.imul(folded ^ word, 0x9e3779b1);
   return (product ^ (product >>> 15)) >>> 0;

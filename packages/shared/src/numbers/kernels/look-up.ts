@@ -1,4 +1,7 @@
-/** Turns bytes into numbers by a table. A loop in JavaScript takes five times as long, once any buffer of the process has been freed. */
+/**
+ * Turns bytes into numbers by a table. A loop in JavaScript takes five times as long, once any
+ * buffer of the process has been freed.
+ */
 import { wholeLanes } from './module.ts';
 import { blockLength, scratch } from './workspace.ts';
 

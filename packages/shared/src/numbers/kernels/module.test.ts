@@ -23,7 +23,10 @@ test('a thousand rounds make no memory and enlarge none: views stay valid', () =
   const resident = createResidentFlats(length, ['velocity']);
   const weights = new Float32Array(length);
   const { velocity } = resident.flats;
-  const { buffer, byteLength } = { buffer: velocity.buffer, byteLength: velocity.buffer.byteLength };
+  const { buffer, byteLength } = {
+    buffer: velocity.buffer,
+    byteLength: velocity.buffer.byteLength,
+  };
   const gradients = [new Float32Array(length).fill(1), new Float32Array(length).fill(2)] as const;
   const rows = new Float32Array(3000);
   sumInto(gradients[0], [gradients[0], gradients[1]]);
@@ -33,7 +36,9 @@ test('a thousand rounds make no memory and enlarge none: views stay valid', () =
       sumInto(gradients[0], [gradients[0], gradients[1]]);
       assert.ok(squaredNorm(gradients[0]) > 0);
       drawRows(rows, 'normal', 1500, { key: [0, 0], counter: [round, 0, 0] });
-      resident.update(weights, gradients[0], (kernels, own, gradient, _, elements) => kernels.descend(own, gradient, elements, 1, -1));
+      resident.update(weights, gradients[0], (kernels, own, gradient, _, elements) =>
+        kernels.descend(own, gradient, elements, 1, -1),
+      );
     }
     return createResidentFlats(1, ['velocity']);
   });
@@ -48,7 +53,9 @@ test('a thousand rounds make no memory and enlarge none: views stay valid', () =
 
 /** How many WebAssembly memories `run` makes. */
 function countingMemories<T>(run: () => T): { made: T; count: number } {
-  const engine = (globalThis as unknown as { WebAssembly: { Memory: new (...args: unknown[]) => object } }).WebAssembly;
+  const engine = (
+    globalThis as unknown as { WebAssembly: { Memory: new (...args: unknown[]) => object } }
+  ).WebAssembly;
   const original = engine.Memory;
   let count = 0;
   engine.Memory = new Proxy(original, {
@@ -65,8 +72,12 @@ function countingMemories<T>(run: () => T): { made: T; count: number } {
 }
 
 test('a memory beyond 4 GiB is refused with what it was for', () => {
-  const pattern = /^The optimizer of a network of 400000000 parameters \(a, m, v\) takes 4\.5 GiB, more than the limit of 4 GiB\. Make/;
-  assert.throws(() => createResidentFlats(400_000_000, ['a', 'm', 'v']), fails('recipe-invalid', pattern));
+  const pattern =
+    /^The optimizer of a network of 400000000 parameters \(a, m, v\) takes 4\.5 GiB, more than the limit of 4 GiB\. Make/;
+  assert.throws(
+    () => createResidentFlats(400_000_000, ['a', 'm', 'v']),
+    fails('recipe-invalid', pattern),
+  );
 });
 
 test('the largest network that a manifest may have fits, with three slots', needsAddresses, () => {
@@ -74,24 +85,31 @@ test('the largest network that a manifest may have fits, with three slots', need
   assert.equal(flats.v.length, 2 ** 28);
 });
 
-test('kernels reach the last bytes of 4 GiB, where addresses have their top bit set', needsAddresses, () => {
-  const { kernels, buffer } = createKernels(2 ** 32, 'A test');
-  const [target, source] = [2 ** 32 - 64, 2 ** 31 - 32];
-  new Float32Array(buffer, target, 16).fill(1);
-  new Float32Array(buffer, source, 16).fill(2);
-  kernels.add(target, source, 16);
-  assert.deepEqual(
-    [...new Float32Array(buffer, target, 16)],
-    Array.from({ length: 16 }, () => 3),
-  );
-});
+test(
+  'kernels reach the last bytes of 4 GiB, where addresses have their top bit set',
+  needsAddresses,
+  () => {
+    const { kernels, buffer } = createKernels(2 ** 32, 'A test');
+    const [target, source] = [2 ** 32 - 64, 2 ** 31 - 32];
+    new Float32Array(buffer, target, 16).fill(1);
+    new Float32Array(buffer, source, 16).fill(2);
+    kernels.add(target, source, 16);
+    assert.deepEqual(
+      [...new Float32Array(buffer, target, 16)],
+      Array.from({ length: 16 }, () => 3),
+    );
+  },
+);
 
 test('a machine without enough memory is named as the reason', () => {
   v8.setFlagsFromString('--wasm-max-mem-pages=100');
   try {
     assert.throws(
       () => createKernels(101 * 65_536, 'A test'),
-      fails('compute-failed', /^A test takes 0\.0 GiB, which this machine does not have \(.+\)\. Free/),
+      fails(
+        'compute-failed',
+        /^A test takes 0\.0 GiB, which this machine does not have \(.+\)\. Free/,
+      ),
     );
   } finally {
     v8.setFlagsFromString('--wasm-max-mem-pages=65536');
@@ -99,5 +117,8 @@ test('a machine without enough memory is named as the reason', () => {
 });
 
 test('an engine that rejects the kernels is reported in one sentence', () => {
-  assert.throws(() => compileKernels(Uint8Array.of(0, 1, 2)), fails('backend-unavailable', /needs WebAssembly with SIMD/));
+  assert.throws(
+    () => compileKernels(Uint8Array.of(0, 1, 2)),
+    fails('backend-unavailable', /needs WebAssembly with SIMD/),
+  );
 });

@@ -1,4 +1,7 @@
-/** Lockstep's kernels (`packages/shared/assembly`) as functions over a memory that never grows, so that views of its buffer stay valid. */
+/**
+ * Lockstep's kernels (`packages/shared/assembly`) as functions over a memory that never grows, so
+ * that views of its buffer stay valid.
+ */
 import { LockstepError } from '../../program/errors.ts';
 import { type Kernels, kernelsBase64 } from './kernels.wasm.ts';
 
@@ -14,21 +17,28 @@ export const maximumBytes = 65_536 * pageBytes;
 /** WebAssembly's interface: TypeScript declares it only among the browser's types. */
 interface Engine {
   readonly Module: new (bytes: Uint8Array) => object;
-  readonly Memory: new (pages: { readonly initial: number; readonly maximum: number }) => { readonly buffer: ArrayBuffer };
+  readonly Memory: new (pages: { readonly initial: number; readonly maximum: number }) => {
+    readonly buffer: ArrayBuffer;
+  };
   readonly Instance: new (module: object, imports: object) => { readonly exports: object };
 }
 
-const engine = (): Engine => (globalThis as unknown as { readonly WebAssembly: Engine }).WebAssembly;
+const engine = (): Engine =>
+  (globalThis as unknown as { readonly WebAssembly: Engine }).WebAssembly;
 let compiled: object | undefined;
 
 /**
- * Creates Lockstep's WebAssembly kernels over a new memory of at least `byteLength` bytes, all zero. `content` names the memory in errors.
- * Throws `recipe-invalid` above 4 GiB, `compute-failed` if the machine lacks the memory, and `backend-unavailable` without SIMD.
+ * Creates Lockstep's WebAssembly kernels over a new memory of at least `byteLength` bytes, all
+ * zero. `content` names the memory in errors. Throws `recipe-invalid` above 4 GiB, `compute-failed`
+ * if the machine lacks the memory, and `backend-unavailable` without SIMD.
  */
 export function createKernels(byteLength: number, content: string) {
   const gibibytes = `${(byteLength / 2 ** 30).toFixed(1)} GiB`;
   if (byteLength > maximumBytes) {
-    throw new LockstepError('recipe-invalid', `${content} takes ${gibibytes}, more than the limit of 4 GiB. Make the network smaller.`);
+    throw new LockstepError(
+      'recipe-invalid',
+      `${content} takes ${gibibytes}, more than the limit of 4 GiB. Make the network smaller.`,
+    );
   }
   const pages = Math.ceil(byteLength / pageBytes);
   try {
@@ -36,19 +46,27 @@ export function createKernels(byteLength: number, content: string) {
     return { kernels: kernelsOver(memory), buffer: memory.buffer };
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
-    const advice = 'Free memory, raise the limit on address space (ulimit -v), or make the network smaller.';
+    const advice =
+      'Free memory, raise the limit on address space (ulimit -v), or make the network smaller.';
     const sentence = `${content} takes ${gibibytes}, which this machine does not have (${cause.message}). ${advice}`;
     throw new LockstepError('compute-failed', sentence, { cause });
   }
 }
 
-/** Creates the kernels over a memory that other code uses too. They write only to the addresses that they are given. */
+/**
+ * Creates the kernels over a memory that other code uses too. They write only to the addresses that
+ * they are given.
+ */
 export function kernelsOver(memory: object): Kernels {
-  compiled ??= compileKernels(Uint8Array.from(atob(kernelsBase64), (character) => character.charCodeAt(0)));
+  compiled ??= compileKernels(
+    Uint8Array.from(atob(kernelsBase64), (character) => character.charCodeAt(0)),
+  );
   return new (engine().Instance)(compiled, { env: { memory } }).exports as Kernels;
 }
 
-/** Compiles the kernels' WebAssembly module. Throws `backend-unavailable` if the engine rejects it. */
+/**
+ * Compiles the kernels' WebAssembly module. Throws `backend-unavailable` if the engine rejects it.
+ */
 export function compileKernels(bytes: Uint8Array): object {
   try {
     return new (engine().Module)(bytes);

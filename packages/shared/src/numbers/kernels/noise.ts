@@ -1,20 +1,32 @@
-/** Random numbers from the kernels, drawn piece by piece in one small WebAssembly memory per process, and copied out. */
+/**
+ * Random numbers from the kernels, drawn piece by piece in one small WebAssembly memory per
+ * process, and copied out.
+ */
 import { createKernels } from './module.ts';
 
 /** How random numbers are distributed. `normal`: mean 0, deviation 1. `uniform`: [0, 1). */
 export type Distribution = 'normal' | 'uniform';
 
-/** Key and counter of the generator Philox, modulo 2^32. The counter's first word, missing here, counts blocks of four random words. */
+/**
+ * Key and counter of the generator Philox, modulo 2^32. The counter's first word, missing here,
+ * counts blocks of four random words.
+ */
 export interface Coordinates {
   readonly key: readonly [number, number];
   readonly counter: readonly [second: number, third: number, fourth: number];
 }
 
-/** Random words drawn at a time: whole groups of 16, which kernels write, and few enough for the processor's first cache. */
+/**
+ * Random words drawn at a time: whole groups of 16, which kernels write, and few enough for the
+ * processor's first cache.
+ */
 const pieceLength = 2048;
 
 function createMemory() {
-  const { kernels, buffer } = createKernels(pieceLength * (8 + 4 + 4) + 16, 'Memory for random numbers');
+  const { kernels, buffer } = createKernels(
+    pieceLength * (8 + 4 + 4) + 16,
+    'Memory for random numbers',
+  );
   return {
     kernels,
     normals: new Float64Array(buffer, 0, pieceLength),
@@ -26,7 +38,10 @@ function createMemory() {
 
 let made: ReturnType<typeof createMemory> | undefined;
 
-/** The memory in which this process draws random numbers. Its users write before they read, and call nothing else in between. */
+/**
+ * The memory in which this process draws random numbers. Its users write before they read, and call
+ * nothing else in between.
+ */
 const memory = () => (made ??= createMemory());
 
 /** Fills `target` with random words, from the block `block` of the generator on. */
@@ -52,8 +67,16 @@ export function normalsOf(source: Uint32Array): Float64Array {
   return target;
 }
 
-/** Fills `target` with rows of `length` random numbers. Row i begins with block 0 and adds i to the counter's third word. */
-export function drawRows(target: Float32Array, distribution: Distribution, length: number, first: Coordinates): void {
+/**
+ * Fills `target` with rows of `length` random numbers. Row i begins with block 0 and adds i to the
+ * counter's third word.
+ */
+export function drawRows(
+  target: Float32Array,
+  distribution: Distribution,
+  length: number,
+  first: Coordinates,
+): void {
   const { kernels, words, normals, rows } = memory();
   let [done, held] = [0, 0];
   const copyOut = (): void => {
@@ -81,5 +104,14 @@ export function drawRows(target: Float32Array, distribution: Distribution, lengt
 
 function fillWords(count: number, { key, counter }: Coordinates, row: number, block: number): void {
   const { kernels, words } = memory();
-  kernels.words(words.byteOffset, count, block, counter[0], counter[1] + row, counter[2], key[0], key[1]);
+  kernels.words(
+    words.byteOffset,
+    count,
+    block,
+    counter[0],
+    counter[1] + row,
+    counter[2],
+    key[0],
+    key[1],
+  );
 }

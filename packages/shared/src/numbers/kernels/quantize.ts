@@ -1,4 +1,6 @@
-/** Quantizes a row of a frozen matrix (`assembly/quantize.ts`), with the same bits on every machine. */
+/**
+ * Quantizes a row of a frozen matrix (`assembly/quantize.ts`), with the same bits on every machine.
+ */
 import { blockLength, scratch } from './workspace.ts';
 
 /** So many neighbours share a scale. */
@@ -11,11 +13,19 @@ export interface QuantizedRow {
   readonly offsets: Float32Array;
 }
 
-/** `values`: whole groups of float32, or the bits of bfloat16. 4 bits have offsets, and 8 have none. */
-export function quantizeRow(bits: 4 | 8, values: Float32Array | Uint16Array, row: QuantizedRow): void {
+/**
+ * `values`: whole groups of float32, or the bits of bfloat16. 4 bits have offsets, and 8 have none.
+ */
+export function quantizeRow(
+  bits: 4 | 8,
+  values: Float32Array | Uint16Array,
+  row: QuantizedRow,
+): void {
   const { kernels, buffer, target, source } = scratch();
   // The results lie one behind the other, in the block that the values have left.
-  const [codes, scales, offsets] = [0, 1, 2].map((part) => source.byteOffset + part * blockLength) as [number, number, number];
+  const [codes, scales, offsets] = [0, 1, 2].map(
+    (part) => source.byteOffset + part * blockLength,
+  ) as [number, number, number];
   for (let start = 0; start < values.length; start += blockLength) {
     const block = values.subarray(start, start + blockLength);
     const [first, groups] = [start / quantizedGroupLength, block.length / quantizedGroupLength];

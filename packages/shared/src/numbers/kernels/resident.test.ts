@@ -42,47 +42,104 @@ const rmsprop: RmspropConstants = { decay: f(0.9), c: f(0.1), e: f(1e-7), moment
 const adamWith = (constants: AdamConstants): Case => ({
   update: (at, scale) => (kernels, weights, gradient, offset, count) => {
     const { b1, b2, c1, c2, r1, r2, e, negativeRate, keep } = constants;
-    kernels.adam(weights, gradient, at.first + offset, at.second + offset, count, scale, b1, b2, c1, c2, r1, r2, e, negativeRate, keep);
+    kernels.adam(
+      weights,
+      gradient,
+      at.first + offset,
+      at.second + offset,
+      count,
+      scale,
+      b1,
+      b2,
+      c1,
+      c2,
+      r1,
+      r2,
+      e,
+      negativeRate,
+      keep,
+    );
   },
-  reference: ({ weights, first, second }, gradient, scale) => adamReference(weights, gradient, first, second, scale, constants),
+  reference: ({ weights, first, second }, gradient, scale) =>
+    adamReference(weights, gradient, first, second, scale, constants),
 });
 
 const cases: Readonly<Record<string, Case>> = {
   descend: {
-    update: (_, scale) => (kernels, weights, gradient, _offset, count) => kernels.descend(weights, gradient, count, scale, rate),
+    update: (_, scale) => (kernels, weights, gradient, _offset, count) =>
+      kernels.descend(weights, gradient, count, scale, rate),
     reference: ({ weights }, gradient, scale) => descendReference(weights, gradient, scale, rate),
   },
   descendWithMomentum: {
     update: (at, scale) => (kernels, weights, gradient, offset, count) =>
-      kernels.descendWithMomentum(weights, gradient, at.first + offset, count, scale, momentum, rate),
-    reference: ({ weights, first }, gradient, scale) => descendReference(weights, gradient, scale, rate, first, momentum),
+      kernels.descendWithMomentum(
+        weights,
+        gradient,
+        at.first + offset,
+        count,
+        scale,
+        momentum,
+        rate,
+      ),
+    reference: ({ weights, first }, gradient, scale) =>
+      descendReference(weights, gradient, scale, rate, first, momentum),
   },
   adam: adamWith(adam),
   'adam whose first bias correction has reached 1': adamWith({ ...adam, r1: 1 }),
   rmsprop: {
     update: (at, scale) => (kernels, weights, gradient, offset, count) =>
-      kernels.rmsprop(weights, gradient, at.second + offset, count, scale, rmsprop.decay, rmsprop.c, rmsprop.e, rmsprop.rate),
-    reference: ({ weights, second }, gradient, scale) => rmspropReference(weights, gradient, second, undefined, scale, rmsprop),
+      kernels.rmsprop(
+        weights,
+        gradient,
+        at.second + offset,
+        count,
+        scale,
+        rmsprop.decay,
+        rmsprop.c,
+        rmsprop.e,
+        rmsprop.rate,
+      ),
+    reference: ({ weights, second }, gradient, scale) =>
+      rmspropReference(weights, gradient, second, undefined, scale, rmsprop),
   },
   rmspropWithMomentum: {
     update: (at, scale) => (kernels, weights, gradient, offset, count) => {
       const { decay, c, e, rate } = rmsprop;
       const [v, velocity] = [at.second + offset, at.first + offset];
-      kernels.rmspropWithMomentum(weights, gradient, v, velocity, count, scale, decay, c, e, momentum, rate);
+      kernels.rmspropWithMomentum(
+        weights,
+        gradient,
+        v,
+        velocity,
+        count,
+        scale,
+        decay,
+        c,
+        e,
+        momentum,
+        rate,
+      );
     },
-    reference: ({ weights, first, second }, gradient, scale) => rmspropReference(weights, gradient, second, first, scale, rmsprop),
+    reference: ({ weights, first, second }, gradient, scale) =>
+      rmspropReference(weights, gradient, second, first, scale, rmsprop),
   },
 };
 
 const scales = fc.oneof(fc.constant(1), fc.float({ min: 0, max: 1, noNaN: true }));
-const someValues = fc.array(fc.oneof({ weight: 9, arbitrary: finiteFloat }, { weight: 1, arbitrary: anyFloat }), {
-  minLength: 1,
-  maxLength: 97,
-});
+const someValues = fc.array(
+  fc.oneof({ weight: 9, arbitrary: finiteFloat }, { weight: 1, arbitrary: anyFloat }),
+  {
+    minLength: 1,
+    maxLength: 97,
+  },
+);
 
 const inArena = fc.subarray(['weights', 'gradient']);
 
-/** Copies arrays into one arena, which has room for an optimizer's state too, if they are among those `lying` there. */
+/**
+ * Copies arrays into one arena, which has room for an optimizer's state too, if they are among
+ * those `lying` there.
+ */
 function copier(length: number, lying: readonly string[]) {
   const allocate = createArenaFor(Array(3 + names.length).fill(length));
   return (what: string, flat: Float32Array) => {
@@ -95,29 +152,37 @@ function copier(length: number, lying: readonly string[]) {
 for (const [name, { update, reference }] of Object.entries(cases)) {
   test(`${name} has the bits of the plain loop, update after update`, () => {
     const offsets = fc.integer({ min: 0, max: 9 });
-    const property = fc.property(someValues, anyLength, scales, offsets, inArena, (values, length, scale, offset, lying) => {
-      const [weights, first, second, ...gradients] = flatsOf(values, length, 5, offset) as [
-        Float32Array,
-        Float32Array,
-        Float32Array,
-        ...Float32Array[],
-      ];
-      // What Adam's v is: never negative.
-      const state = { weights, first, second: second.map(Math.abs) };
-      const copy = copier(length, lying);
-      const own = copy('weights', weights);
-      const resident = createResidentFlats(length, names, own);
-      assert.equal(resident.flats.first.buffer === own.buffer, lying.includes('weights'));
-      for (const each of names) resident.flats[each].set(state[each]);
-      for (const gradient of gradients.map((each) => copy('gradient', each))) {
-        const before = bitsOf(gradient);
-        resident.update(own, gradient, update(resident.addresses, scale));
-        reference(state, gradient, scale);
-        assert.deepEqual(bitsOf(gradient), before);
-        assert.deepEqual(bitsOf(own), bitsOf(weights));
-        for (const each of names) assert.deepEqual(bitsOf(resident.flats[each]), bitsOf(state[each]), each);
-      }
-    });
+    const property = fc.property(
+      someValues,
+      anyLength,
+      scales,
+      offsets,
+      inArena,
+      (values, length, scale, offset, lying) => {
+        const [weights, first, second, ...gradients] = flatsOf(values, length, 5, offset) as [
+          Float32Array,
+          Float32Array,
+          Float32Array,
+          ...Float32Array[],
+        ];
+        // What Adam's v is: never negative.
+        const state = { weights, first, second: second.map(Math.abs) };
+        const copy = copier(length, lying);
+        const own = copy('weights', weights);
+        const resident = createResidentFlats(length, names, own);
+        assert.equal(resident.flats.first.buffer === own.buffer, lying.includes('weights'));
+        for (const each of names) resident.flats[each].set(state[each]);
+        for (const gradient of gradients.map((each) => copy('gradient', each))) {
+          const before = bitsOf(gradient);
+          resident.update(own, gradient, update(resident.addresses, scale));
+          reference(state, gradient, scale);
+          assert.deepEqual(bitsOf(gradient), before);
+          assert.deepEqual(bitsOf(own), bitsOf(weights));
+          for (const each of names)
+            assert.deepEqual(bitsOf(resident.flats[each]), bitsOf(state[each]), each);
+        }
+      },
+    );
     fc.assert(property, { numRuns: 200 });
   });
 }
@@ -125,8 +190,10 @@ for (const [name, { update, reference }] of Object.entries(cases)) {
 for (const [name, { update, reference }] of Object.entries(cases))
   test(`${name} has the bits of the plain loop while moments decay through the denormals, and wake up again`, () => {
     const length = 64;
-    const of = (value: (index: number) => number) => Float32Array.from({ length }, (_, index) => value(index));
-    // Some weights are zero, so that the smallest change shows. Only in the second half is the second moment tiny too.
+    const of = (value: (index: number) => number) =>
+      Float32Array.from({ length }, (_, index) => value(index));
+    // Some weights are zero, so that the smallest change shows. Only in the second half is the
+    // second moment tiny too.
     const state = {
       weights: of((index) => (index % 3) * 0.01),
       first: of((index) => Math.sin(index) * 2 ** -(90 + (index % 40))),
@@ -136,7 +203,9 @@ for (const [name, { update, reference }] of Object.entries(cases))
     for (const each of names) resident.flats[each].set(state[each]);
     const own = state.weights.slice();
     for (let round = 0; round < 500; round += 1) {
-      const gradient = of((index) => (round === 490 || index % 16 === 15 ? Math.cos(index) * 2 ** -index : 0));
+      const gradient = of((index) =>
+        round === 490 || index % 16 === 15 ? Math.cos(index) * 2 ** -index : 0,
+      );
       resident.update(own, gradient, update(resident.addresses, 1));
       reference(state, gradient, 1);
       assert.deepEqual(
@@ -149,20 +218,26 @@ for (const [name, { update, reference }] of Object.entries(cases))
 test('a limit clips each element of the gradient on its way, and leaves the gradient as it is', () => {
   const limits = fc.float({ min: Math.fround(0.01), max: 10, noNaN: true });
   const finite = fc.array(finiteFloat, { minLength: 1, maxLength: 97 });
-  const property = fc.property(finite, anyLength, limits, inArena, (values, length, limit, lying) => {
-    const [weights, given] = flatsOf(values, length, 2, 0) as [Float32Array, Float32Array];
-    const copy = copier(length, lying);
-    const [own, gradient] = [copy('weights', weights), copy('gradient', given)];
-    const resident = createResidentFlats(length, [], own);
-    const before = bitsOf(gradient);
-    const descend: Update = (kernels, w, g, _, count) => kernels.descend(w, g, count, 1, rate);
-    resident.update(own, gradient, descend, limit);
-    assert.deepEqual(bitsOf(gradient), before);
-    const clipped = gradient.slice();
-    clipReference(clipped, limit);
-    descendReference(weights, clipped, 1, rate);
-    assert.deepEqual(bitsOf(own), bitsOf(weights));
-  });
+  const property = fc.property(
+    finite,
+    anyLength,
+    limits,
+    inArena,
+    (values, length, limit, lying) => {
+      const [weights, given] = flatsOf(values, length, 2, 0) as [Float32Array, Float32Array];
+      const copy = copier(length, lying);
+      const [own, gradient] = [copy('weights', weights), copy('gradient', given)];
+      const resident = createResidentFlats(length, [], own);
+      const before = bitsOf(gradient);
+      const descend: Update = (kernels, w, g, _, count) => kernels.descend(w, g, count, 1, rate);
+      resident.update(own, gradient, descend, limit);
+      assert.deepEqual(bitsOf(gradient), before);
+      const clipped = gradient.slice();
+      clipReference(clipped, limit);
+      descendReference(weights, clipped, 1, rate);
+      assert.deepEqual(bitsOf(own), bitsOf(weights));
+    },
+  );
   fc.assert(property, { numRuns: 200 });
 });
 
@@ -173,14 +248,23 @@ test('flats begin as zeros, do not overlap, are where their addresses say, and t
     names.forEach((name, index) => {
       const flat = resident.flats[name];
       assert.ok(
-        flat.buffer === buffer && flat.length === length && flat.byteOffset === resident.addresses[name] && flat.byteOffset % 16 === 0,
+        flat.buffer === buffer &&
+          flat.length === length &&
+          flat.byteOffset === resident.addresses[name] &&
+          flat.byteOffset % 16 === 0,
       );
       assert.ok(flat.every((value) => value === 0));
       flat.fill(index + 1);
     });
-    names.forEach((name, index) => assert.ok(resident.flats[name].every((value) => value === index + 1)));
+    names.forEach((name, index) =>
+      assert.ok(resident.flats[name].every((value) => value === index + 1)),
+    );
     for (let round = 0; round < 3; round += 1)
-      resident.update(new Float32Array(length).fill(1), new Float32Array(length).fill(2), cases['adam']!.update(resident.addresses, 1));
+      resident.update(
+        new Float32Array(length).fill(1),
+        new Float32Array(length).fill(2),
+        cases['adam']!.update(resident.addresses, 1),
+      );
     for (const name of names) {
       const end = resident.flats[name].byteOffset + length * 4;
       const padding = new Float32Array(buffer, end, Math.ceil(length / 8) * 8 - length);
@@ -198,6 +282,9 @@ test('a gradient of another length is a mistake, and updates nothing', () => {
   for (const length of [0, 8, 10]) {
     const [other, own] = [new Float32Array(length), new Float32Array(9)];
     assert.throws(() => resident.update(own, other, never), /cannot update 9 weights/);
-    assert.throws(() => resident.update(other, own, never), new RegExp(`cannot update ${length} weights`));
+    assert.throws(
+      () => resident.update(other, own, never),
+      new RegExp(`cannot update ${length} weights`),
+    );
   }
 });

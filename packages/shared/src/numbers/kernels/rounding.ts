@@ -1,4 +1,7 @@
-/** Flats whose first elements are rounded to a short format. In memory they stay float32; messages carry only the format's bytes. */
+/**
+ * Flats whose first elements are rounded to a short format. In memory they stay float32; messages
+ * carry only the format's bytes.
+ */
 import { inParts, type Chunked } from '../chunked.ts';
 import { bytesIn, type Rounded, scaledBlock, type ShortFormat } from '../wire-format.ts';
 import type { Kernels } from './module.ts';
@@ -13,15 +16,29 @@ const kernelNames = {
 /** The number of elements that the kernels of any format work on, for `count` that are wanted. */
 export const wholeBlocks = (count: number): number => Math.ceil(count / scaledBlock) * scaledBlock;
 
-/** Rounds `count` elements that lie in the kernels' memory, and overwrites the elements after them up to `wholeBlocks(count)`. */
-export function roundInPlace(kernels: Kernels, { buffer, byteOffset }: Float32Array, { format, count }: Rounded): void {
+/**
+ * Rounds `count` elements that lie in the kernels' memory, and overwrites the elements after them
+ * up to `wholeBlocks(count)`.
+ */
+export function roundInPlace(
+  kernels: Kernels,
+  { buffer, byteOffset }: Float32Array,
+  { format, count }: Rounded,
+): void {
   // What is left there would change the last block's scale.
   new Float32Array(buffer, byteOffset, wholeBlocks(count)).fill(0, count);
   kernels[kernelNames[format].round](byteOffset, wholeBlocks(count));
 }
 
-/** Rounds the first elements of an array (`assembly/bfloat16.ts`, `eight-bits.ts`). They are written to `into`, by default the array itself. */
-export function* roundFlat(flat: Float32Array, { format, count }: Rounded, into = flat): Chunked<void> {
+/**
+ * Rounds the first elements of an array (`assembly/bfloat16.ts`, `eight-bits.ts`). They are written
+ * to `into`, by default the array itself.
+ */
+export function* roundFlat(
+  flat: Float32Array,
+  { format, count }: Rounded,
+  into = flat,
+): Chunked<void> {
   yield* inBlocks(count, (start, end) => {
     const { kernels, target } = scratch();
     target.set(flat.subarray(start, end));
@@ -35,7 +52,10 @@ export function packedBytes(length: number, { format, count }: Rounded): number 
   return bytesIn(format, count) + 4 * (length - count);
 }
 
-/** Packs an array for a message: its rounded elements in their format, then the others. `allocate` gives the memory. */
+/**
+ * Packs an array for a message: its rounded elements in their format, then the others. `allocate`
+ * gives the memory.
+ */
 export function* packFlat(
   flat: Float32Array,
   rounded: Rounded,
@@ -49,33 +69,55 @@ export function* packFlat(
     const { kernels, target, source } = scratch();
     source.set(flat.subarray(start, end));
     source.fill(0, end - start, wholeBlocks(end - start));
-    kernels[kernelNames[format].pack](target.byteOffset, source.byteOffset, wholeBlocks(end - start));
+    kernels[kernelNames[format].pack](
+      target.byteOffset,
+      source.byteOffset,
+      wholeBlocks(end - start),
+    );
     packed.set(packedView(target, format, 0, end - start), bytesIn(format, start));
   });
   const others = flat.subarray(count);
-  packed.set(new Uint8Array(others.buffer, others.byteOffset, others.byteLength), bytesIn(format, count));
+  packed.set(
+    new Uint8Array(others.buffer, others.byteOffset, others.byteLength),
+    bytesIn(format, count),
+  );
   return packed;
 }
 
-/** Unpacks an array in place. The packed bytes are its last ones, so that none is overwritten before it is read. */
+/**
+ * Unpacks an array in place. The packed bytes are its last ones, so that none is overwritten before
+ * it is read.
+ */
 export function* unpackFlat(flat: Float32Array, rounded: Rounded): Chunked<void> {
   const { format, count } = rounded;
   const offset = flat.byteLength - packedBytes(flat.length, rounded);
   yield* inBlocks(count, (start, end) => {
     const { kernels, target, source } = scratch();
-    packedView(source, format, 0, end - start).set(packedView(flat, format, offset + bytesIn(format, start), end - start));
-    kernels[kernelNames[format].unpack](target.byteOffset, source.byteOffset, wholeBlocks(end - start));
+    packedView(source, format, 0, end - start).set(
+      packedView(flat, format, offset + bytesIn(format, start), end - start),
+    );
+    kernels[kernelNames[format].unpack](
+      target.byteOffset,
+      source.byteOffset,
+      wholeBlocks(end - start),
+    );
     flat.set(target.subarray(0, end - start), start);
   });
 }
 
 /** The bytes of `count` packed elements, `offset` bytes into an array's memory. */
-function packedView({ buffer, byteOffset }: Float32Array, format: ShortFormat, offset: number, count: number): Uint8Array {
+function packedView(
+  { buffer, byteOffset }: Float32Array,
+  format: ShortFormat,
+  offset: number,
+  count: number,
+): Uint8Array {
   return new Uint8Array(buffer, byteOffset + offset, bytesIn(format, count));
 }
 
 function inBlocks(count: number, work: (start: number, end: number) => void): Chunked<void> {
   return inParts(count, (from, to) => {
-    for (let start = from; start < to; start += blockLength) work(start, Math.min(to, start + blockLength));
+    for (let start = from; start < to; start += blockLength)
+      work(start, Math.min(to, start + blockLength));
   });
 }

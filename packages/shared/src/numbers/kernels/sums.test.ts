@@ -9,7 +9,8 @@ import { squaredDifference, squaredNorm } from './sums.ts';
 import { anyFloat, anyFormat, anyLength, bitsOf, finiteFloat, flatsOf } from './testing/bits.ts';
 import { addIntoReference, roundedReference, squaredNormReference } from './testing/reference.ts';
 
-const someValues = (float: fc.Arbitrary<number>): fc.Arbitrary<number[]> => fc.array(float, { minLength: 1, maxLength: 97 });
+const someValues = (float: fc.Arbitrary<number>): fc.Arbitrary<number[]> =>
+  fc.array(float, { minLength: 1, maxLength: 97 });
 const offsets = fc.integer({ min: 0, max: 9 });
 
 test('a sum has the bits of the plain loop, writes nothing but the target, and leaves what lies around it alone', () => {
@@ -19,8 +20,14 @@ test('a sum has the bits of the plain loop, writes nothing but the target, and l
     fc.integer({ min: 1, max: 5 }),
     offsets,
     (values, length, count, offset) => {
-      const [target, ...sources] = flatsOf(values, length, count, offset) as [Float32Array, ...Float32Array[]];
-      const [expected, ...same] = flatsOf(values, length, count, offset) as [Float32Array, ...Float32Array[]];
+      const [target, ...sources] = flatsOf(values, length, count, offset) as [
+        Float32Array,
+        ...Float32Array[],
+      ];
+      const [expected, ...same] = flatsOf(values, length, count, offset) as [
+        Float32Array,
+        ...Float32Array[],
+      ];
       for (const source of same) addIntoReference(expected, source);
       sumInto(target, [target, ...sources]);
       const whole = (flat: Float32Array): Uint32Array => bitsOf(new Float32Array(flat.buffer));
@@ -31,7 +38,10 @@ test('a sum has the bits of the plain loop, writes nothing but the target, and l
   fc.assert(property, { numRuns: 1000 });
 });
 
-/** Copies of these flats in one arena, each at the beginning of memory that has room for more, with ones behind it. */
+/**
+ * Copies of these flats in one arena, each at the beginning of memory that has room for more, with
+ * ones behind it.
+ */
 function inArena(flats: readonly Float32Array[], room: number): Float32Array[] {
   const allocate = createArena(flats.length, flats[0]!.length + room);
   return flats.map((flat) => {
@@ -51,20 +61,25 @@ test('the same in place, in an arena, whichever sources lie elsewhere, and into 
       const flats = flatsOf(values, length, elsewhere.length, 0);
       const inside = inArena([...flats, new Float32Array(length).fill(77)], room);
       const anew = inside.pop()!;
-      const [first, ...sources] = inside.map((flat, index) => (elsewhere[index] ? flats[index]!.slice() : flat)) as [
-        Float32Array,
-        ...Float32Array[],
-      ];
+      const [first, ...sources] = inside.map((flat, index) =>
+        elsewhere[index] ? flats[index]!.slice() : flat,
+      ) as [Float32Array, ...Float32Array[]];
       const expected = flats[0]!.slice();
       for (const source of flats.slice(1)) addIntoReference(expected, source);
       for (const target of [anew, first]) {
         sumInto(target, [first, ...sources]);
         assert.deepEqual(bitsOf(target), bitsOf(expected));
         if (target === anew) assert.deepEqual(bitsOf(first), bitsOf(flats[0]!));
-        sources.forEach((source, index) => assert.deepEqual(bitsOf(source), bitsOf(flats[index + 1]!)));
+        sources.forEach((source, index) =>
+          assert.deepEqual(bitsOf(source), bitsOf(flats[index + 1]!)),
+        );
       }
       for (const flat of [anew, ...inside])
-        assert.ok(new Float32Array(flat.buffer, flat.byteOffset + length * 4, room).every((each) => each === 1));
+        assert.ok(
+          new Float32Array(flat.buffer, flat.byteOffset + length * 4, room).every(
+            (each) => each === 1,
+          ),
+        );
     },
   );
   fc.assert(property, { numRuns: 300 });
@@ -96,10 +111,15 @@ test('the sums of the first elements are rounded one by one, those of the others
 });
 
 test('a squared norm is the same in place', () => {
-  const property = fc.property(someValues(anyFloat), anyLength, fc.integer({ min: 0, max: 12 }), (values, length, room) => {
-    const [flat] = flatsOf(values, length, 1, 0) as [Float32Array];
-    assert.equal(squaredNorm(inArena([flat], room)[0]!), squaredNormReference(flat));
-  });
+  const property = fc.property(
+    someValues(anyFloat),
+    anyLength,
+    fc.integer({ min: 0, max: 12 }),
+    (values, length, room) => {
+      const [flat] = flatsOf(values, length, 1, 0) as [Float32Array];
+      assert.equal(squaredNorm(inArena([flat], room)[0]!), squaredNormReference(flat));
+    },
+  );
   fc.assert(property, { numRuns: 300 });
 });
 
@@ -112,31 +132,46 @@ test('an arena that is full gives other memory, and flats of both can be added',
 });
 
 test('the squared difference of two flats is the squared norm of their difference in float32', () => {
-  const property = fc.property(someValues(finiteFloat), anyLength, offsets, (values, length, offset) => {
-    const [left, right] = flatsOf(values, length, 2, offset) as [Float32Array, Float32Array];
-    assert.equal(squaredDifference(left, right), squaredNormReference(left.map((value, index) => value - right[index]!)));
-  });
+  const property = fc.property(
+    someValues(finiteFloat),
+    anyLength,
+    offsets,
+    (values, length, offset) => {
+      const [left, right] = flatsOf(values, length, 2, offset) as [Float32Array, Float32Array];
+      assert.equal(
+        squaredDifference(left, right),
+        squaredNormReference(left.map((value, index) => value - right[index]!)),
+      );
+    },
+  );
   fc.assert(property, { numRuns: 200 });
 });
 
 test('a squared norm has the bits of the plain loop in eight lanes', () => {
-  const property = fc.property(someValues(anyFloat), anyLength, offsets, (values, length, offset) => {
-    const [flat] = flatsOf(values, length, 1, offset) as [Float32Array];
-    assert.equal(squaredNorm(flat), squaredNormReference(flat));
-  });
+  const property = fc.property(
+    someValues(anyFloat),
+    anyLength,
+    offsets,
+    (values, length, offset) => {
+      const [flat] = flatsOf(values, length, 1, offset) as [Float32Array];
+      assert.equal(squaredNorm(flat), squaredNormReference(flat));
+    },
+  );
   fc.assert(property, { numRuns: 1000 });
 });
 
 test('flats of more than one part have the same sums and norms, in an arena and outside', () => {
   const length = partLength * 2 + 13;
-  const [first, second] = [1, 2].map((step) => Float32Array.from({ length }, (_, index) => Math.sin(index * step))) as [
-    Float32Array,
-    Float32Array,
-  ];
+  const [first, second] = [1, 2].map((step) =>
+    Float32Array.from({ length }, (_, index) => Math.sin(index * step)),
+  ) as [Float32Array, Float32Array];
   const norm = squaredNormReference(first);
   const expected = first.slice();
   addIntoReference(expected, second);
-  for (const flats of [[first, second], inArena([first, second], 0)] as [Float32Array, Float32Array][]) {
+  for (const flats of [[first, second], inArena([first, second], 0)] as [
+    Float32Array,
+    Float32Array,
+  ][]) {
     assert.equal(squaredNorm(flats[0]), norm);
     sumInto(flats[0], flats);
     assert.deepEqual(bitsOf(flats[0]), bitsOf(expected));
@@ -146,7 +181,8 @@ test('flats of more than one part have the same sums and norms, in an arena and 
 test('the lanes are those of the definition: added in index order or in other lanes, these numbers give another sum', () => {
   const flat = new Float32Array(24);
   flat.set([2 ** 27, 1, 1, 0, 0, 0, 0, 0, 1]);
-  // Lane 0: 2^54 + 1 = 2^54. Then 2^54 + 1 = 2^54; plus lane 2: 2^54. A sum of the ones first would have been 2^54 + 4 by rounding.
+  // Lane 0: 2^54 + 1 = 2^54. Then 2^54 + 1 = 2^54; plus lane 2: 2^54. A sum of the ones first would
+  // have been 2^54 + 4 by rounding.
   assert.equal(squaredNorm(flat), 2 ** 54);
   flat.set([2 ** 27, 0, 1, 1, 1, 1, 1, 1, 0]);
   // (2^54 + 0) + (1 + 1) = 2^54, a tie that goes to even; ((1 + 1) + (1 + 1)) = 4, which counts.

@@ -6,10 +6,17 @@ import { roundInPlace, wholeBlocks } from './rounding.ts';
 import { blockLength, reaches, scratch, workspaceOf } from './workspace.ts';
 
 /**
- * Adds arrays of one length from element `start` to `end`, without the checks of `sumInto`: target[i] = f(...f(f(sources[0][i]) +
- * sources[1][i])...). f rounds to float32, and then as `rounded` says. `start` is where a block of that format begins.
+ * Adds arrays of one length from element `start` to `end`, without the checks of `sumInto`:
+ * target[i] = f(...f(f(sources[0][i]) + sources[1][i])...). f rounds to float32, and then as
+ * `rounded` says. `start` is where a block of that format begins.
  */
-export function sumPart(target: Float32Array, sources: readonly Float32Array[], rounded: Rounded, start: number, end: number): void {
+export function sumPart(
+  target: Float32Array,
+  sources: readonly Float32Array[],
+  rounded: Rounded,
+  start: number,
+  end: number,
+): void {
   const workspace = workspaceOf(target);
   const { kernels, source } = workspace;
   const [first, ...others] = sources.map((flat) => ({ flat, isReached: reaches(workspace, flat) }));
@@ -17,7 +24,8 @@ export function sumPart(target: Float32Array, sources: readonly Float32Array[], 
   for (let from = start, to = start; from < end; from = to) {
     const isRounded = from < rounded.count;
     to = Math.min(end, from + blockLength, isRounded ? rounded.count : end);
-    // The last block may not fill its lanes. What the kernels compute beyond the end of a copy is never read.
+    // The last block may not fill its lanes. What the kernels compute beyond the end of a copy is
+    // never read.
     const isInPlace = reaches(workspace, target) && wholeBlocks(to - from) === to - from;
     const sum = isInPlace ? target.subarray(from, to) : workspace.target.subarray(0, to - from);
     if (!isInPlace || first!.flat !== target) sum.set(first!.flat.subarray(from, to));
@@ -32,10 +40,12 @@ export function sumPart(target: Float32Array, sources: readonly Float32Array[], 
 }
 
 /**
- * The sum of the squares of an array's elements, in float64. Each square is exact; element i is added to the sum of lane i mod 8, in index
- * order; then ((0 + 1) + (2 + 3)) + ((4 + 5) + (6 + 7)). A function of the elements alone: blocks, addresses and machines do not matter.
+ * The sum of the squares of an array's elements, in float64. Each square is exact; element i is
+ * added to the sum of lane i mod 8, in index order; then ((0 + 1) + (2 + 3)) + ((4 + 5) + (6 + 7)).
+ * A function of the elements alone: blocks, addresses and machines do not matter.
  *
- * Finite exactly if every element is: an infinity or NaN stays in its lane, and no array has enough elements to overflow (2^128 squared).
+ * Finite exactly if every element is: an infinity or NaN stays in its lane, and no array has enough
+ * elements to overflow (2^128 squared).
  */
 export function squaredNorm(flat: Float32Array): number {
   return atOnce(squaredNormInParts(flat));
@@ -50,11 +60,15 @@ export function* squaredNormInParts(flat: Float32Array): Chunked<number> {
 /** Elements of a block of `squaredNormInBlocks`. */
 export const normBlockLength = 8192;
 
-/** The sum of `squaredNorm` over an array's blocks, in their order. A GPU computes all blocks at once, where eight long sums would take seconds. */
+/**
+ * The sum of `squaredNorm` over an array's blocks, in their order. A GPU computes all blocks at
+ * once, where eight long sums would take seconds.
+ */
 export function* squaredNormInBlocks(flat: Float32Array): Chunked<number> {
   let sum = 0;
   yield* inParts(flat.length, (from, to) => {
-    for (let start = from; start < to; start += normBlockLength) sum += squaredNorm(flat.subarray(start, start + normBlockLength));
+    for (let start = from; start < to; start += normBlockLength)
+      sum += squaredNorm(flat.subarray(start, start + normBlockLength));
   });
   return sum;
 }
@@ -78,10 +92,18 @@ export function squaredDifference(left: Float32Array, right: Float32Array): numb
 
 /** Adds the eight sums of `squaredNorm`, which begin at index `at`. */
 export function sumOfLanes(sums: Float64Array, at = 0): number {
-  return sums[at]! + sums[at + 1]! + (sums[at + 2]! + sums[at + 3]!) + (sums[at + 4]! + sums[at + 5]! + (sums[at + 6]! + sums[at + 7]!));
+  return (
+    sums[at]! +
+    sums[at + 1]! +
+    (sums[at + 2]! + sums[at + 3]!) +
+    (sums[at + 4]! + sums[at + 5]! + (sums[at + 6]! + sums[at + 7]!))
+  );
 }
 
-/** Adds the squares of an array's elements to the eight sums of `squaredNorm`. The first element belongs to lane 0. */
+/**
+ * Adds the squares of an array's elements to the eight sums of `squaredNorm`. The first element
+ * belongs to lane 0.
+ */
 function addSquares(flat: Float32Array, laneSums: Float64Array): void {
   const workspace = workspaceOf(flat);
   const { kernels, sums, source } = workspace;
@@ -93,7 +115,11 @@ function addSquares(flat: Float32Array, laneSums: Float64Array): void {
     if (!isInPlace) source.set(flat.subarray(start, end));
     // Adding 0 to a sum of squares changes no bit.
     if (!isInPlace) source.fill(0, end - start, count);
-    kernels.addSquares(sums.byteOffset, isInPlace ? flat.byteOffset + start * 4 : source.byteOffset, count);
+    kernels.addSquares(
+      sums.byteOffset,
+      isInPlace ? flat.byteOffset + start * 4 : source.byteOffset,
+      count,
+    );
   }
   laneSums.set(sums);
 }

@@ -1,12 +1,19 @@
-/** Memories in which kernels work: in place on flats that lie there, otherwise on copies, block by block. */
+/**
+ * Memories in which kernels work: in place on flats that lie there, otherwise on copies, block by
+ * block.
+ */
 import { createKernels, maximumBytes } from './module.ts';
 
-/** Elements that a kernel works on at a time: enough to make calls cheap, few enough for the processor's cache. */
+/**
+ * Elements that a kernel works on at a time: enough to make calls cheap, few enough for the
+ * processor's cache.
+ */
 export const blockLength = 8192;
 /**
- * Address of a workspace's first block, and the distance to the next. Arrays begin at the beginning of a page of memory, and blocks
- * elsewhere in a page: if the addresses of a load and an earlier store differ by whole pages, the processor waits ("4K aliasing"), and
- * copying a block takes ten times as long.
+ * Address of a workspace's first block, and the distance to the next. Arrays begin at the beginning
+ * of a page of memory, and blocks elsewhere in a page: if the addresses of a load and an earlier
+ * store differ by whole pages, the processor waits ("4K aliasing"), and copying a block takes ten
+ * times as long.
  */
 const firstBlock = 2048;
 export const blockBytes = blockLength * 4 + 1024;
@@ -16,17 +23,29 @@ export const restStart = firstBlock + 2 * blockBytes;
 
 export type Workspace = ReturnType<typeof createWorkspace>;
 
-/** Creates a memory for copies of two blocks, `target` and `source`, with `restBytes` behind them. Arguments and errors: `createKernels`. */
+/**
+ * Creates a memory for copies of two blocks, `target` and `source`, with `restBytes` behind them.
+ * Arguments and errors: `createKernels`.
+ */
 export function createWorkspace(content: string, restBytes = 0) {
   const { kernels, buffer } = createKernels(restStart + restBytes, content);
   const blockAt = (start: number): Float32Array => new Float32Array(buffer, start, blockLength);
   // `sums`: eight sums that a kernel computes side by side.
-  return { kernels, buffer, sums: new Float64Array(buffer, 0, 8), target: blockAt(firstBlock), source: blockAt(firstBlock + blockBytes) };
+  return {
+    kernels,
+    buffer,
+    sums: new Float64Array(buffer, 0, 8),
+    target: blockAt(firstBlock),
+    source: blockAt(firstBlock + blockBytes),
+  };
 }
 
 let made: Workspace | undefined;
 
-/** The memory that the whole process uses for copies of blocks. Its users write before they read, and call nothing else in between. */
+/**
+ * The memory that the whole process uses for copies of blocks. Its users write before they read,
+ * and call nothing else in between.
+ */
 export function scratch(): Workspace {
   return (made ??= createWorkspace('Scratch memory'));
 }
@@ -44,10 +63,15 @@ interface Arena extends Place {
 
 const arenas = new WeakMap<ArrayBufferLike, Arena>();
 
-/** An array's bytes in an arena. TensorFlow computes from an array in place only if that begins at a multiple of 64 bytes. */
+/**
+ * An array's bytes in an arena. TensorFlow computes from an array in place only if that begins at a
+ * multiple of 64 bytes.
+ */
 const bytesFor = (length: number): number => Math.ceil(length / 16) * 64;
 
-/** Takes memory for `length` elements, which is still zero, from an arena. Undefined if it is full. */
+/**
+ * Takes memory for `length` elements, which is still zero, from an arena. Undefined if it is full.
+ */
 function takeFrom(arena: Arena, length: number): Place | undefined {
   const { workspace, start } = arena;
   if (start + bytesFor(length) > workspace.buffer.byteLength) return undefined;
@@ -56,29 +80,43 @@ function takeFrom(arena: Arena, length: number): Place | undefined {
 }
 
 /**
- * Reserves an arena, a memory in which kernels work on arrays in place, for arrays of these lengths, as far as 4 GiB go. Returns a function
- * that allocates them. An array that does not fit gets ordinary memory. Throws as `createKernels`.
+ * Reserves an arena, a memory in which kernels work on arrays in place, for arrays of these
+ * lengths, as far as 4 GiB go. Returns a function that allocates them. An array that does not fit
+ * gets ordinary memory. Throws as `createKernels`.
  */
 export function createArenaFor(lengths: readonly number[]): (length: number) => Float32Array {
   const bytes = lengths.reduce((sum, length) => sum + bytesFor(length), 0);
-  const workspace = createWorkspace('The memory for weights and gradients', Math.min(bytes, maximumBytes - restStart));
+  const workspace = createWorkspace(
+    'The memory for weights and gradients',
+    Math.min(bytes, maximumBytes - restStart),
+  );
   const arena = { workspace, start: restStart };
   arenas.set(workspace.buffer, arena);
   return (length) => {
     const place = takeFrom(arena, length);
-    return place === undefined ? new Float32Array(length) : new Float32Array(workspace.buffer, place.start, length);
+    return place === undefined
+      ? new Float32Array(length)
+      : new Float32Array(workspace.buffer, place.start, length);
   };
 }
 
-/** Greatest size of an arena whose slots may never be used. Untouched memory takes none of the machine's, but some machines limit it too. */
+/**
+ * Greatest size of an arena whose slots may never be used. Untouched memory takes none of the
+ * machine's, but some machines limit it too.
+ */
 const maximumSlotsBytes = 2 ** 30;
 
 /** Reserves an arena for `slots` arrays of at most `length` elements. */
 export function createArena(slots: number, length: number): (length: number) => Float32Array {
-  return createArenaFor(Array<number>(Math.min(slots, Math.floor(maximumSlotsBytes / bytesFor(length)))).fill(length));
+  return createArenaFor(
+    Array<number>(Math.min(slots, Math.floor(maximumSlotsBytes / bytesFor(length)))).fill(length),
+  );
 }
 
-/** Takes memory for `length` elements, all zero, from the arena that an array lies in. Undefined if there is none, or it is full. */
+/**
+ * Takes memory for `length` elements, all zero, from the arena that an array lies in. Undefined if
+ * there is none, or it is full.
+ */
 export function placeBeside(flat: Float32Array, length: number): Place | undefined {
   const arena = arenas.get(flat.buffer);
   return arena && takeFrom(arena, length);

@@ -11,7 +11,8 @@ describe('freed memory', () => {
     const before = process.memoryUsage().arrayBuffers;
     free(flat);
     assert.equal(flat.length, 0);
-    for (let turn = 0; turn < 100 && process.memoryUsage().arrayBuffers > before - bytes; turn += 1) await setImmediate();
+    for (let turn = 0; turn < 100 && process.memoryUsage().arrayBuffers > before - bytes; turn += 1)
+      await setImmediate();
     assert.ok(process.memoryUsage().arrayBuffers <= before - bytes);
   });
 
@@ -26,7 +27,8 @@ describe('freed memory', () => {
     const before = process.memoryUsage().external;
     free(frame!);
     assert.equal(frame!.length, 0);
-    for (let turn = 0; turn < 100 && process.memoryUsage().external > before - bytes; turn += 1) await setImmediate();
+    for (let turn = 0; turn < 100 && process.memoryUsage().external > before - bytes; turn += 1)
+      await setImmediate();
     assert.ok(process.memoryUsage().external <= before - bytes);
   });
 

@@ -1,6 +1,7 @@
 /**
- * Frees the memory of flats and received frames now, rather than at a later garbage collection. After each 64 MB of such memory, V8 marks its whole
- * heap ("external memory pressure"): with the weights and gradients of every round, that takes up to three quarters of a process's time.
+ * Frees the memory of flats and received frames now, rather than at a later garbage collection.
+ * After each 64 MB of such memory, V8 marks its whole heap ("external memory pressure"): with the
+ * weights and gradients of every round, that takes up to three quarters of a process's time.
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -8,9 +9,13 @@ import { runInNewContext } from 'node:vm';
 /** Arrays that are the only users of a buffer that is longer than they are. */
 const owners = new WeakSet<Float32Array | Uint8Array>();
 
-/** Frees the memory of an array now, which then has length 0. Does nothing if it is a part of a larger buffer that it does not own. */
+/**
+ * Frees the memory of an array now, which then has length 0. Does nothing if it is a part of a
+ * larger buffer that it does not own.
+ */
 export function free(view: Float32Array | Uint8Array): void {
-  if (view.byteLength > 0 && (view.byteLength === view.buffer.byteLength || owners.has(view))) transfer.call(view.buffer as ArrayBuffer, 0);
+  if (view.byteLength > 0 && (view.byteLength === view.buffer.byteLength || owners.has(view)))
+    transfer.call(view.buffer as ArrayBuffer, 0);
 }
 
 /** Lets `free` take the whole buffer with this part of it, since nothing uses the rest. */
@@ -24,7 +29,10 @@ type Transfer = (this: ArrayBuffer, byteLength: number) => ArrayBuffer;
 
 const transfer = (ArrayBuffer.prototype as { transfer?: Transfer }).transfer ?? transferOfNode20();
 
-/** Returns `ArrayBuffer.prototype.transfer` in Node 20: behind a flag, which applies to contexts created while it is set. */
+/**
+ * Returns `ArrayBuffer.prototype.transfer` in Node 20: behind a flag, which applies to contexts
+ * created while it is set.
+ */
 function transferOfNode20(): Transfer {
   setFlagsFromString('--harmony-rab-gsab-transfer');
   try {
@@ -35,12 +43,17 @@ function transferOfNode20(): Transfer {
 }
 
 /**
- * Allocates an array whose content is undefined, for one that is overwritten at once. Clearing it first takes as long as filling it.
+ * Allocates an array whose content is undefined, for one that is overwritten at once. Clearing it
+ * first takes as long as filling it.
  *
  * @example
  * const copy = emptyFlat(flat.length);
  * copy.set(flat);
  */
 export function emptyFlat(length: number): Float32Array {
-  return new Float32Array(Buffer.allocUnsafeSlow(length * Float32Array.BYTES_PER_ELEMENT).buffer, 0, length);
+  return new Float32Array(
+    Buffer.allocUnsafeSlow(length * Float32Array.BYTES_PER_ELEMENT).buffer,
+    0,
+    length,
+  );
 }

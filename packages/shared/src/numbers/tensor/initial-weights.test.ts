@@ -44,7 +44,9 @@ test('uniform stays within its limits and is spread between them', () => {
 });
 
 test('normal has its mean and deviation, an odd count included', () => {
-  const { mean, deviation } = moments(draw([[[20_001], { kind: 'normal', mean: 3, deviation: 0.5 }]]));
+  const { mean, deviation } = moments(
+    draw([[[20_001], { kind: 'normal', mean: 3, deviation: 0.5 }]]),
+  );
   near(mean, 3, 0.02);
   near(deviation, 0.5, 0.015);
 });
@@ -63,7 +65,10 @@ test('identity, and parts in their order', () => {
   const uniform = { kind: 'uniform', min: 2, max: 3 } as const;
   const one = { kind: 'constant', value: 1 } as const;
   const initializers = [uniform, one, uniform];
-  const parts: Initializer = { kind: 'parts', parts: [2, 1, 3].map((length, index) => ({ length, initializer: initializers[index]! })) };
+  const parts: Initializer = {
+    kind: 'parts',
+    parts: [2, 1, 3].map((length, index) => ({ length, initializer: initializers[index]! })),
+  };
   const values = [...draw([[[6], parts]])];
   assert.equal(values[2], 1);
   assert.ok(values.every((value, index) => index === 2 || value >= 2));
@@ -101,7 +106,9 @@ for (const shape of [
 
 test('orthogonal matrices are uniform: no direction and no sign is preferred', () => {
   // Of the sphere in 3 dimensions, each coordinate is uniform in [-1, 1].
-  const drawn = Array.from({ length: 2000 }, (_, seed) => draw([[[3, 3], { kind: 'orthogonal', gain: 1 }]], seed));
+  const drawn = Array.from({ length: 2000 }, (_, seed) =>
+    draw([[[3, 3], { kind: 'orthogonal', gain: 1 }]], seed),
+  );
   for (const at of [0, 4, 8]) {
     const { mean, deviation } = moments(Float32Array.from(drawn, (values) => values[at]!));
     near(mean, 0, 0.05);
@@ -112,7 +119,9 @@ test('orthogonal matrices are uniform: no direction and no sign is preferred', (
 test('a parameter does not depend on the shapes and initializers of others', () => {
   const normal: Initializer = { kind: 'normal', mean: 0, deviation: 1 };
   const uniform: Initializer = { kind: 'uniform', min: 0, max: 1 };
-  const after = (first: Layout[number]): number[] => [...draw([first, [[9], normal]]).subarray(elementCount(first[0]))];
+  const after = (first: Layout[number]): number[] => [
+    ...draw([first, [[9], normal]]).subarray(elementCount(first[0])),
+  ];
   assert.deepEqual(after([[4], normal]), after([[3, 7], uniform]));
 });
 
@@ -123,7 +132,11 @@ test('parameters, streams and seeds differ; the same seed repeats', () => {
     [[6], normal],
   ]);
   assert.notDeepEqual([...twins.subarray(0, 6)], [...twins.subarray(6)]);
-  const drawn = [draw([[[6], normal]], 1, 1), draw([[[6], normal]], 2, 1), draw([[[6], normal]], 1, 2)].map((flat) => flat.join());
+  const drawn = [
+    draw([[[6], normal]], 1, 1),
+    draw([[[6], normal]], 2, 1),
+    draw([[[6], normal]], 1, 2),
+  ].map((flat) => flat.join());
   assert.equal(new Set(drawn).size, 3);
   assert.deepEqual(draw([[[6], normal]], 1, 1).join(), drawn[0]);
 });
@@ -173,7 +186,10 @@ test('a manifest whose parameters do not fill the flat is a mistake', () => {
     [[4], { kind: 'constant', value: 1 }],
     [[2], { kind: 'constant', value: 1 }],
   ]);
-  const gap = { ...whole, parameters: [whole.parameters[0]!, { ...whole.parameters[1]!, offset: 5 }] };
+  const gap = {
+    ...whole,
+    parameters: [whole.parameters[0]!, { ...whole.parameters[1]!, offset: 5 }],
+  };
   assert.throws(() => initialFlat({ ...whole, length: 7 }, 1, 1), /fill 6 of 7/);
   assert.throws(() => initialFlat({ ...whole, length: 5 }, 1, 1), /does not follow/);
   assert.throws(() => initialFlat({ ...gap, length: 7 }, 1, 1), /does not follow/);

@@ -4,7 +4,13 @@ import { answerLength, type Manifest, manifestFault, movedLength } from './manif
 
 const initializer = { kind: 'constant', value: 0 } as const;
 const moved = { name: 'norm/moving_mean', shape: [3], initializer, momentum: 0.9 };
-const frozen = { name: 'base/kernel', shape: [2, 2], initializer, momentum: 1, frozen: true } as const;
+const frozen = {
+  name: 'base/kernel',
+  shape: [2, 2],
+  initializer,
+  momentum: 1,
+  frozen: true,
+} as const;
 const withState = (parameters: NonNullable<Manifest['state']>['parameters']): Manifest => ({
   parameters: [{ name: 'head/kernel', shape: [5], offset: 0, initializer }],
   length: 5,
@@ -27,5 +33,8 @@ test('frozen weights come last: other manifests are refused', () => {
     { ...frozen, offset: 0 },
     { ...moved, offset: 4 },
   ]);
-  assert.match(manifestFault({ net: manifest }, ['net'])!, /norm\/moving_mean of net is moved, behind a frozen parameter/);
+  assert.match(
+    manifestFault({ net: manifest }, ['net'])!,
+    /norm\/moving_mean of net is moved, behind a frozen parameter/,
+  );
 });

@@ -1,6 +1,7 @@
 /**
- * A network's parameters by name, and where each lies in its flat. Workers read the manifest off the built model and report it in READY; the
- * coordinator draws initial weights, writes checkpoints and exports from it, without TensorFlow.
+ * A network's parameters by name, and where each lies in its flat. Workers read the manifest off
+ * the built model and report it in READY; the coordinator draws initial weights, writes checkpoints
+ * and exports from it, without TensorFlow.
  */
 import { z } from 'zod';
 import { elementCount } from '../shape.ts';
@@ -44,7 +45,13 @@ export type Initializer = Immutable<z.infer<typeof initializer>>;
 const constraint = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('non-negative') }),
   // The L2 norms along `axis` are brought into [min, max], or `rate` of the way there.
-  z.object({ kind: z.literal('norm'), min: z.number(), max: z.number(), rate: z.number(), axis: count }),
+  z.object({
+    kind: z.literal('norm'),
+    min: z.number(),
+    max: z.number(),
+    rate: z.number(),
+    axis: count,
+  }),
 ]);
 export type Constraint = Immutable<z.infer<typeof constraint>>;
 
@@ -60,14 +67,26 @@ const parameter = z.object({
 export type Parameter = Immutable<z.infer<typeof parameter>>;
 
 const stateParameter = parameter.extend({
-  /** Share of a moving average's old value that remains after a training round. The rest comes from the shards' batch statistics. */
+  /**
+   * Share of a moving average's old value that remains after a training round. The rest comes from
+   * the shards' batch statistics.
+   */
   momentum: z.number().min(0).max(1),
-  /** The parameter that the network divides by its largest singular value, for spectral normalization. */
+  /**
+   * The parameter that the network divides by its largest singular value, for spectral
+   * normalization.
+   */
   normalizes: name.exactOptional(),
-  /** Whether this is a weight that is not trained: shards send nothing for it, and commits leave it alone. Such parameters come last. */
+  /**
+   * Whether this is a weight that is not trained: shards send nothing for it, and commits leave it
+   * alone. Such parameters come last.
+   */
   frozen: z.literal(true).exactOptional(),
 });
-/** What a network keeps beside its parameters and does not train, such as a moving average of batch normalization. */
+/**
+ * What a network keeps beside its parameters and does not train, such as a moving average of batch
+ * normalization.
+ */
 export type StateParameter = Immutable<z.infer<typeof stateParameter>>;
 
 /** A list of parameters, and the length of the array that holds them all. */
@@ -76,7 +95,10 @@ export interface Layout<P extends Parameter = Parameter> {
   readonly length: number;
 }
 
-/** Most levels of lists and objects in a network's topology, which is written by recursion. Nested models need far fewer. */
+/**
+ * Most levels of lists and objects in a network's topology, which is written by recursion. Nested
+ * models need far fewer.
+ */
 const maximumLevels = 256;
 function isShallow(value: unknown, levels = maximumLevels): boolean {
   if (typeof value !== 'object' || value === null) return true;
@@ -87,8 +109,13 @@ const details = z.record(z.string(), z.unknown()).refine(isShallow, 'is nested t
 const manifest = z.object({
   parameters: z.array(parameter).max(maximumParameters),
   length: count,
-  /** What the network keeps beside its parameters, in an array of its own. Absent for a network without state. */
-  state: z.object({ parameters: z.array(stateParameter).min(1).max(maximumParameters), length: count }).exactOptional(),
+  /**
+   * What the network keeps beside its parameters, in an array of its own. Absent for a network
+   * without state.
+   */
+  state: z
+    .object({ parameters: z.array(stateParameter).min(1).max(maximumParameters), length: count })
+    .exactOptional(),
   /** The network's layers as `tf.LayersModel.toJSON` gives them, for export. */
   topology: details,
   /** The fields that the network was trained on, by name, for export. */
@@ -101,32 +128,55 @@ export const manifestSchema: z.ZodType<Manifest> = manifest;
 /** The manifest of each network, by name, in recipe order. */
 export type Manifests = Readonly<Record<string, Manifest>>;
 
-/** Most elements of a network's weights: a gigabyte of float32, the most that one frame may have. */
+/**
+ * Most elements of a network's weights: a gigabyte of float32, the most that one frame may have.
+ */
 const maximumLength = 2 ** 28;
 
-/** Length of a worker's answer to a phase that trains these networks: all gradients, then batch statistics for their states. */
+/**
+ * Length of a worker's answer to a phase that trains these networks: all gradients, then batch
+ * statistics for their states.
+ */
 export function answerLength(manifests: readonly Manifest[]): number {
-  return manifests.reduce((sum, { length, state }) => sum + length + (state === undefined ? 0 : movedLength(state)), 0);
+  return manifests.reduce(
+    (sum, { length, state }) => sum + length + (state === undefined ? 0 : movedLength(state)),
+    0,
+  );
 }
 
-/** The part of an answer that `--wire` rounds: gradients. Batch statistics are not, since states change by little. */
+/**
+ * The part of an answer that `--wire` rounds: gradients. Batch statistics are not, since states
+ * change by little.
+ */
 export function roundedPart(wire: WireFormat | undefined, manifests: readonly Manifest[]): Rounded {
   const { gradient: format } = formatsOf(wire);
-  return format === undefined ? notRounded : { format, count: manifests.reduce((sum, { length }) => sum + length, 0) };
+  return format === undefined
+    ? notRounded
+    : { format, count: manifests.reduce((sum, { length }) => sum + length, 0) };
 }
 
-/** How many elements of a network's state commits change: those before the first frozen parameter. */
+/**
+ * How many elements of a network's state commits change: those before the first frozen parameter.
+ */
 export function movedLength({ parameters, length }: Layout<StateParameter>): number {
   return parameters.find(({ frozen }) => frozen)?.offset ?? length;
 }
 
-/** Returns what is wrong with the manifests that a worker reports for these networks: parameters must fill each array back to back. */
-export function manifestFault(manifests: Manifests, networks: readonly string[]): string | undefined {
+/**
+ * Returns what is wrong with the manifests that a worker reports for these networks: parameters
+ * must fill each array back to back.
+ */
+export function manifestFault(
+  manifests: Manifests,
+  networks: readonly string[],
+): string | undefined {
   if (Object.keys(manifests).toSorted().join() !== networks.toSorted().join()) {
     return `it has the networks ${Object.keys(manifests).join(', ')} instead of ${networks.join(', ')}`;
   }
   for (const [network, { state, ...weights }] of Object.entries(manifests)) {
-    const fault = layoutFault(network, weights) ?? (state === undefined ? undefined : layoutFault(network, state));
+    const fault =
+      layoutFault(network, weights) ??
+      (state === undefined ? undefined : layoutFault(network, state));
     if (fault !== undefined) return fault;
     const moved = state?.parameters.findLast(({ frozen }) => frozen !== true);
     if (moved !== undefined && moved.offset >= movedLength(state!))
@@ -138,13 +188,16 @@ export function manifestFault(manifests: Manifests, networks: readonly string[])
 function layoutFault(network: string, { parameters, length }: Layout): string | undefined {
   let offset = 0;
   for (const parameter of parameters) {
-    if (parameter.offset !== offset) return `parameter ${parameter.name} of ${network} starts at ${parameter.offset} instead of ${offset}`;
+    if (parameter.offset !== offset)
+      return `parameter ${parameter.name} of ${network} starts at ${parameter.offset} instead of ${offset}`;
     const { constraint, shape } = parameter;
     if (constraint?.kind === 'norm' && constraint.axis >= shape.length)
       return `parameter ${parameter.name} of ${network} has a constraint along axis ${constraint.axis}, and ${shape.length} axes`;
     offset += elementCount(shape);
   }
-  if (offset !== length || length > maximumLength) return `${network} has ${length} elements where its parameters have ${offset}`;
-  if (new Set(parameters.map(({ name }) => name)).size !== parameters.length) return `${network} names a parameter twice`;
+  if (offset !== length || length > maximumLength)
+    return `${network} has ${length} elements where its parameters have ${offset}`;
+  if (new Set(parameters.map(({ name }) => name)).size !== parameters.length)
+    return `${network} names a parameter twice`;
   return undefined;
 }

@@ -1,13 +1,18 @@
 /**
- * Random orthogonal matrices (Saxe, McClelland & Ganguli 2014), without TensorFlow, whose QR has no stated order of operations.
+ * Random orthogonal matrices (Saxe, McClelland & Ganguli 2014), without TensorFlow, whose QR has no
+ * stated order of operations.
  *
- * The columns, or the rows if there are fewer, are normal vectors, made orthogonal by Gram & Schmidt, twice, since once leaves rounding errors
- * (Giraud et al. 2005). That is a QR factorization whose R has a positive diagonal, so Q is uniform over orthogonal matrices (Mezzadri 2007), as in
- * TF.js and Keras. Arithmetic is float64; sums are in index order.
+ * The columns, or the rows if there are fewer, are normal vectors, made orthogonal by Gram &
+ * Schmidt, twice, since once leaves rounding errors (Giraud et al. 2005). That is a QR
+ * factorization whose R has a positive diagonal, so Q is uniform over orthogonal matrices (Mezzadri
+ * 2007), as in TF.js and Keras. Arithmetic is float64; sums are in index order.
  */
 import { elementCount } from '../shape.ts';
 
-/** Most multiplications for drawing one matrix: about ten seconds' worth, enough for a recurrent kernel of 1024 x 4096. */
+/**
+ * Most multiplications for drawing one matrix: about ten seconds' worth, enough for a recurrent
+ * kernel of 1024 x 4096.
+ */
 const maximumProducts = 2 ** 32;
 
 /** A layer's kernel as a matrix, whose columns are the last axis. */
@@ -18,17 +23,28 @@ function sizesOf(shape: readonly number[]): { readonly rows: number; readonly co
 /** Whether an orthogonal kernel of this shape can be drawn in a reasonable time. */
 export function canBeOrthogonal(shape: readonly number[]): boolean {
   const { rows, columns } = sizesOf(shape);
-  return shape.length >= 2 && Math.min(rows, columns) ** 2 * Math.max(rows, columns) <= maximumProducts;
+  return (
+    shape.length >= 2 && Math.min(rows, columns) ** 2 * Math.max(rows, columns) <= maximumProducts
+  );
 }
 
-/** Fills a layer's kernel with a random orthogonal matrix times `gain`, row-major. `normal` returns a random normal at each call. */
-export function fillOrthogonal(values: Float32Array, shape: readonly number[], gain: number, normal: () => number): void {
+/**
+ * Fills a layer's kernel with a random orthogonal matrix times `gain`, row-major. `normal` returns
+ * a random normal at each call.
+ */
+export function fillOrthogonal(
+  values: Float32Array,
+  shape: readonly number[],
+  gain: number,
+  normal: () => number,
+): void {
   const { rows, columns } = sizesOf(shape);
   const [count, length] = [Math.min(rows, columns), Math.max(rows, columns)];
   const vectors: Float64Array[] = [];
   for (let index = 0; index < count; index += 1) {
     const vector = Float64Array.from({ length }, normal);
-    for (let pass = 0; pass < 2; pass += 1) for (const other of vectors) subtractProjection(vector, other);
+    for (let pass = 0; pass < 2; pass += 1)
+      for (const other of vectors) subtractProjection(vector, other);
     const norm = Math.sqrt(product(vector, vector));
     for (let at = 0; at < length; at += 1) vector[at]! /= norm;
     vectors.push(vector);

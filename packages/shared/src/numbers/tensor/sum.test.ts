@@ -12,7 +12,10 @@ function toUnits(value: number): bigint {
   return bits! >>> 31 === 1 ? -magnitude : magnitude;
 }
 
-/** The float32 nearest to a whole number of 2^-149, ties to even: rounding as IEEE 754 defines it, without floating point. */
+/**
+ * The float32 nearest to a whole number of 2^-149, ties to even: rounding as IEEE 754 defines it,
+ * without floating point.
+ */
 function fromUnits(units: bigint): number {
   const magnitude = units < 0n ? -units : units;
   const shift = BigInt(Math.max(0, magnitude.toString(2).length - 24));
@@ -56,6 +59,9 @@ test('every element is added, the source stays as it is, lengths must agree', ()
   sumInto(target, [target, source]);
   assert.deepEqual([...target], [11, 22, 33, 44, 55]);
   assert.deepEqual([...source], [10, 20, 30, 40, 50]);
-  assert.throws(() => sumInto(target, [target, new Float32Array(4)]), /4 elements cannot be added to 5/);
+  assert.throws(
+    () => sumInto(target, [target, new Float32Array(4)]),
+    /4 elements cannot be added to 5/,
+  );
   assert.throws(() => sumInto(target, [source, target]), /would change/);
 });

@@ -1,4 +1,7 @@
-/** The sum's bits depend on the shards alone: not on order, grouping or the number of workers (invariants I2 and I4). */
+/**
+ * The sum's bits depend on the shards alone: not on order, grouping or the number of workers
+ * (invariants I2 and I4).
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -11,9 +14,12 @@ import { createTreeSum, type TreeSum } from './tree-sum.ts';
 
 const length = 5;
 
-const treeSum = (shardCount: number, rounded?: Rounded): TreeSum => createTreeSum(shardCount, createFlatPool(shardCount), rounded);
+const treeSum = (shardCount: number, rounded?: Rounded): TreeSum =>
+  createTreeSum(shardCount, createFlatPool(shardCount), rounded);
 
-/** The definition, written independently: pair neighbours level by level; an odd last one moves up. */
+/**
+ * The definition, written independently: pair neighbours level by level; an odd last one moves up.
+ */
 function pairwise(flats: readonly Float32Array[], rounded: Rounded): Float32Array {
   if (flats.length === 1) return flats[0]!.slice();
   const next: Float32Array[] = [];
@@ -40,7 +46,10 @@ function bitsOf(flat: Float32Array | undefined): string[] {
   );
 }
 
-/** What a worker sends for a node: its shards summed in the same tree. A node is aligned, so its subtree is a tree of its own. */
+/**
+ * What a worker sends for a node: its shards summed in the same tree. A node is aligned, so its
+ * subtree is a tree of its own.
+ */
 function presum(node: TreeNode, flats: readonly Float32Array[], rounded: Rounded): Float32Array {
   const first = node.index * 2 ** node.level;
   return pairwise(flats.slice(first, first + 2 ** node.level), rounded);
@@ -52,9 +61,14 @@ const values = fc.oneof(
   fc.integer({ min: -0xffffff, max: 0xffffff }).map((units) => units * 2 ** -149),
   fc.constantFrom(0, -0, 2 ** -149, 3.4e38, -3.4e38, 1e-8, -1e-8),
 );
-const flat = fc.array(values, { minLength: length, maxLength: length }).map((numbers) => Float32Array.from(numbers));
+const flat = fc
+  .array(values, { minLength: length, maxLength: length })
+  .map((numbers) => Float32Array.from(numbers));
 
-/** Gradients of one round, how many workers there are, who computes which shard, and the order in which subtrees arrive. */
+/**
+ * Gradients of one round, how many workers there are, who computes which shard, and the order in
+ * which subtrees arrive.
+ */
 const rounds = fc.integer({ min: 1, max: 19 }).chain((shardCount) =>
   fc.record({
     flats: fc.array(flat, { minLength: shardCount, maxLength: shardCount }),
@@ -63,7 +77,10 @@ const rounds = fc.integer({ min: 1, max: 19 }).chain((shardCount) =>
     ranks: fc.array(fc.nat(), { minLength: shardCount, maxLength: shardCount }),
     keeps: fc.array(fc.boolean(), { minLength: shardCount, maxLength: shardCount }),
     /** 0: a run without `--wire bf16`. */
-    rounded: fc.record({ format: fc.constantFrom(...shortFormats), count: fc.nat({ max: length }) }),
+    rounded: fc.record({
+      format: fc.constantFrom(...shortFormats),
+      count: fc.nat({ max: length }),
+    }),
   }),
 );
 
@@ -73,9 +90,13 @@ test('the same bits for any assignment, grouping and order of arrival, even if t
     const shardCount = flats.length;
     const nodes = [...new Set(owners)].flatMap((owner) => {
       const shards = owners.flatMap((candidate, shard) => (candidate === owner ? [shard] : []));
-      return whole[owner] ? cover(shards, shardCount) : shards.map((index) => ({ level: 0, index }));
+      return whole[owner]
+        ? cover(shards, shardCount)
+        : shards.map((index) => ({ level: 0, index }));
     });
-    const arrivals = nodes.map((node, index) => ({ node, rank: ranks[index]! })).toSorted((a, b) => a.rank - b.rank);
+    const arrivals = nodes
+      .map((node, index) => ({ node, rank: ranks[index]! }))
+      .toSorted((a, b) => a.rank - b.rank);
     const sum = treeSum(shardCount, rounded);
     const arrived: Float32Array[] = [];
     arrivals.forEach(({ node }, index) => {
@@ -123,7 +144,9 @@ test('at most half as many flats as shards are held, and all but the total go ba
       give: (flat) => void held.delete(flat),
       lends: (flat) => held.has(flat),
     });
-    const evenFirst = Array.from({ length: shardCount }, (_, index) => index).toSorted((a, b) => (a % 2) - (b % 2));
+    const evenFirst = Array.from({ length: shardCount }, (_, index) => index).toSorted(
+      (a, b) => (a % 2) - (b % 2),
+    );
     for (const index of evenFirst) {
       atOnce(sum.add({ level: 0, index }, Float32Array.of(1)));
       atOnce(sum.detach());
@@ -136,7 +159,8 @@ test('at most half as many flats as shards are held, and all but the total go ba
 
 test('a shard counted twice, or outside the tree, is a mistake', () => {
   const sum = treeSum(5);
-  const add = (level: number, index: number): void => atOnce(sum.add({ level, index }, new Float32Array(1)));
+  const add = (level: number, index: number): void =>
+    atOnce(sum.add({ level, index }, new Float32Array(1)));
   add(1, 0);
   assert.throws(() => add(1, 0), /shard 0 is in the sum already/);
   assert.throws(() => add(0, 1), /shard 1 is in the sum already/);
@@ -155,7 +179,10 @@ test('a shard counted twice, or outside the tree, is a mistake', () => {
 test('flats of different lengths are a mistake', () => {
   const sum = treeSum(2);
   atOnce(sum.add({ level: 0, index: 0 }, new Float32Array(2)));
-  assert.throws(() => atOnce(sum.add({ level: 0, index: 1 }, new Float32Array(3))), /3 elements cannot be added to 2/);
+  assert.throws(
+    () => atOnce(sum.add({ level: 0, index: 1 }, new Float32Array(3))),
+    /3 elements cannot be added to 2/,
+  );
 });
 
 test("takes over flats that are the pool's, and gives all but the total back", () => {

@@ -6,13 +6,17 @@ import { childrenOf, cover, isNode, nodesOnLevel, rootOf, shardsUnder } from './
 
 const shardCounts = fc.integer({ min: 1, max: 70 });
 const subsets = shardCounts.chain((shardCount) =>
-  fc.record({ shardCount: fc.constant(shardCount), shards: fc.subarray(Array.from({ length: shardCount }, (_, shard) => shard)) }),
+  fc.record({
+    shardCount: fc.constant(shardCount),
+    shards: fc.subarray(Array.from({ length: shardCount }, (_, shard) => shard)),
+  }),
 );
 
 function allNodes(shardCount: number): TreeNode[] {
   const nodes: TreeNode[] = [];
   for (let level = 0; level <= rootOf(shardCount).level; level += 1) {
-    for (let index = 0; index < nodesOnLevel(shardCount, level); index += 1) nodes.push({ level, index });
+    for (let index = 0; index < nodesOnLevel(shardCount, level); index += 1)
+      nodes.push({ level, index });
   }
   return nodes;
 }
@@ -68,7 +72,9 @@ test('a cover holds exactly the shards asked for, each once, in order', () => {
 test('no set of nodes covers the same shards with fewer', () => {
   for (let shardCount = 1; shardCount <= 5; shardCount += 1) {
     const nodes = allNodes(shardCount);
-    const bits = nodes.map((node) => shardsUnder(node, shardCount).reduce((sum, shard) => sum | (1 << shard), 0));
+    const bits = nodes.map((node) =>
+      shardsUnder(node, shardCount).reduce((sum, shard) => sum | (1 << shard), 0),
+    );
     const fewest = new Map<number, number>();
     for (let chosen = 0; chosen < 2 ** nodes.length; chosen += 1) {
       const picked = bits.filter((_, node) => (chosen >> node) & 1);
@@ -76,8 +82,14 @@ test('no set of nodes covers the same shards with fewer', () => {
       fewest.set(covered, Math.min(fewest.get(covered) ?? Infinity, picked.length));
     }
     for (const [covered, count] of fewest) {
-      const shards = Array.from({ length: shardCount }, (_, shard) => shard).filter((shard) => (covered >> shard) & 1);
-      assert.equal(cover(shards, shardCount).length, count, `shards ${shards.join()} of ${shardCount}`);
+      const shards = Array.from({ length: shardCount }, (_, shard) => shard).filter(
+        (shard) => (covered >> shard) & 1,
+      );
+      assert.equal(
+        cover(shards, shardCount).length,
+        count,
+        `shards ${shards.join()} of ${shardCount}`,
+      );
     }
   }
 });

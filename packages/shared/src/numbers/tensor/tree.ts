@@ -1,11 +1,15 @@
 /**
- * The binary tree in which shard gradients are added. Neighbours are paired level by level; an odd last node moves up unchanged.
+ * The binary tree in which shard gradients are added. Neighbours are paired level by level; an odd
+ * last node moves up unchanged.
  *
- * Its shape depends on the number of shards alone, so the sum's bits do not depend on who computed what, or on the order of arrival. A worker may
- * send the sums of whole subtrees.
+ * Its shape depends on the number of shards alone, so the sum's bits do not depend on who computed
+ * what, or on the order of arrival. A worker may send the sums of whole subtrees.
  */
 
-/** A node of the tree in which gradients are summed, over the shards [index * 2^level, (index + 1) * 2^level) that exist. */
+/**
+ * A node of the tree in which gradients are summed, over the shards [index * 2^level, (index + 1) *
+ * 2^level) that exist.
+ */
 export interface TreeNode {
   readonly level: number;
   readonly index: number;
@@ -55,7 +59,10 @@ export function cover(shards: readonly number[], shardCount: number): TreeNode[]
   return nodes;
 }
 
-/** The two nodes whose sums are added in a node of the summation tree, left first, or the one that moved up unchanged. */
+/**
+ * The two nodes whose sums are added in a node of the summation tree, left first, or the one that
+ * moved up unchanged.
+ */
 export function childrenOf(node: TreeNode, shardCount: number): TreeNode[] {
   const level = node.level - 1;
   const left = { level, index: node.index * 2 };
@@ -63,7 +70,10 @@ export function childrenOf(node: TreeNode, shardCount: number): TreeNode[] {
   return right.index < nodesOnLevel(shardCount, level) ? [left, right] : [left];
 }
 
-/** Adds what `ofShard` gives for the shards under a node, left half first: so at most one sum for each level is alive. */
+/**
+ * Adds what `ofShard` gives for the shards under a node, left half first: so at most one sum for
+ * each level is alive.
+ */
 export async function foldTree<Sum>(
   node: TreeNode,
   shardCount: number,

@@ -16,5 +16,8 @@ test('long flats get the cores that other processes leave free: at least one, at
 });
 
 test('a control group without a quota limits nothing, and a part of a core counts as one', () => {
-  assert.deepEqual(['max 100000\n', '400000 100000\n', '150000 100000', '', 'nonsense'].map(coresIn), [Infinity, 4, 2, Infinity, Infinity]);
+  assert.deepEqual(
+    ['max 100000\n', '400000 100000\n', '150000 100000', '', 'nonsense'].map(coresIn),
+    [Infinity, 4, 2, Infinity, Infinity],
+  );
 });

@@ -4,12 +4,18 @@ import { availableParallelism } from 'node:os';
 /** Most threads for long arrays. More would wait for memory. */
 const maximumThreads = 16;
 
-/** Default number of threads for long arrays. `computing`: processes of this host that compute meanwhile. `cores`: those that this process may use. */
+/**
+ * Default number of threads for long arrays. `computing`: processes of this host that compute
+ * meanwhile. `cores`: those that this process may use.
+ */
 export function threadsBeside(computing: number, cores = usableCores()): number {
   return Math.min(maximumThreads, Math.max(1, cores - computing));
 }
 
-/** Cores that this process may use: fewer than the machine's under Slurm, Docker, Kubernetes or taskset. */
+/**
+ * Cores that this process may use: fewer than the machine's under Slurm, Docker, Kubernetes or
+ * taskset.
+ */
 export function usableCores(): number {
   return Math.min(availableParallelism(), coresOfGroup());
 }
@@ -23,7 +29,10 @@ function coresOfGroup(): number {
   }
 }
 
-/** Cores in the text of a control group's `cpu.max`: microseconds of processor time, and the period that they are for. */
+/**
+ * Cores in the text of a control group's `cpu.max`: microseconds of processor time, and the period
+ * that they are for.
+ */
 export function coresIn(text: string): number {
   const [quota, period] = text.trim().split(' ').map(Number);
   return quota! > 0 && period! > 0 ? Math.ceil(quota! / period!) : Infinity;

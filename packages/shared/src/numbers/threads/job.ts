@@ -1,8 +1,14 @@
-/** What the threads of one process share: who takes which part of a job, and which threads are working. */
+/**
+ * What the threads of one process share: who takes which part of a job, and which threads are
+ * working.
+ */
 import type { Place } from './memory.ts';
 import type { Task } from '../share.ts';
 
-/** Elements that a thread works on at a time: whole blocks of the kernels, and few enough that all threads finish together. */
+/**
+ * Elements that a thread works on at a time: whole blocks of the kernels, and few enough that all
+ * threads finish together.
+ */
 export const shareLength = 2 ** 18;
 
 export interface Job {
@@ -15,8 +21,14 @@ export interface Job {
 
 const [taken, done] = [0, 1];
 
-/** Computes one part of long arrays at each step, until this and other threads have taken all parts. */
-export function* takeParts(counts: Int32Array, length: number, work: (start: number, end: number) => void): Generator<undefined, void> {
+/**
+ * Computes one part of long arrays at each step, until this and other threads have taken all parts.
+ */
+export function* takeParts(
+  counts: Int32Array,
+  length: number,
+  work: (start: number, end: number) => void,
+): Generator<undefined, void> {
   for (;;) {
     const start = Atomics.add(counts, taken, 1) * shareLength;
     if (start >= length) return;
@@ -35,7 +47,10 @@ export function areDone(counts: Int32Array, length: number, timeoutMs: number): 
   return Atomics.load(counts, done) === count;
 }
 
-/** Which threads are working, in shared memory. Element 0 is 1 once all have to stop. Element n is 1 while thread n works. */
+/**
+ * Which threads are working, in shared memory. Element 0 is 1 once all have to stop. Element n is 1
+ * while thread n works.
+ */
 export type Board = Int32Array;
 
 /** Creates the board that says which threads are working. All count as working from the start. */
@@ -61,5 +76,6 @@ export function rest(board: Board, thread: number): void {
 /** Stops all threads after the part that each is working on. Waits at most `timeoutMs` for each. */
 export function calm(board: Board, timeoutMs: number): void {
   Atomics.store(board, 0, 1);
-  for (let thread = 1; thread < board.length; thread += 1) Atomics.wait(board, thread, 1, timeoutMs);
+  for (let thread = 1; thread < board.length; thread += 1)
+    Atomics.wait(board, thread, 1, timeoutMs);
 }

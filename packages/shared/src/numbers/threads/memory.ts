@@ -1,4 +1,7 @@
-/** Flats by their address, since a message between threads copies views. Valid while the thread that owns the flat keeps it. */
+/**
+ * Flats by their address, since a message between threads copies views. Valid while the thread that
+ * owns the flat keeps it.
+ */
 import { loadKoffi } from '../../program/koffi.ts';
 
 let koffi: ReturnType<typeof loadKoffi>;

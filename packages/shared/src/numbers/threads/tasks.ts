@@ -1,6 +1,15 @@
-/** Carries out tasks in a thread that lacks the objects of the main thread, such as the optimizer's memory. */
+/**
+ * Carries out tasks in a thread that lacks the objects of the main thread, such as the optimizer's
+ * memory.
+ */
 import { kernelCall, moveAverage, updateBlock } from '../kernels/resident.ts';
-import { blockBytes, blockLength, createWorkspace, restStart, type Workspace } from '../kernels/workspace.ts';
+import {
+  blockBytes,
+  blockLength,
+  createWorkspace,
+  restStart,
+  type Workspace,
+} from '../kernels/workspace.ts';
 import { sumPart } from '../kernels/sums.ts';
 import type { Task, UpdateTask } from '../share.ts';
 
@@ -22,11 +31,17 @@ export function carryOut(task: Task, start: number, end: number): void {
 const maximumSlots = 2;
 let made: Workspace | undefined;
 
-function update({ flats, kernel, constants, limit, averageShare }: UpdateTask, from: number, to: number): void {
+function update(
+  { flats, kernel, constants, limit, averageShare }: UpdateTask,
+  from: number,
+  to: number,
+): void {
   const [weights, gradient, ...others] = flats;
   const average = averageShare === undefined ? undefined : others.pop();
   const workspace = (made ??= createWorkspace('Memory of a thread', maximumSlots * blockBytes));
-  const slots = others.map((_, index) => new Float32Array(workspace.buffer, restStart + index * blockBytes, blockLength));
+  const slots = others.map(
+    (_, index) => new Float32Array(workspace.buffer, restStart + index * blockBytes, blockLength),
+  );
   const call = kernelCall(
     kernel,
     slots.map(({ byteOffset }) => byteOffset),

@@ -1,4 +1,7 @@
-/** One of the threads that share long work. It reports when it rests: koffi crashes a process that exits while a thread is inside it. */
+/**
+ * One of the threads that share long work. It reports when it rests: koffi crashes a process that
+ * exits while a thread is inside it.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { type Board, type Job, mayWork, rest, takeParts, wake } from './job.ts';
 import { canFindFlats, flatAt } from './memory.ts';

@@ -23,7 +23,10 @@ test('sums and copies that are cut anywhere, each part done by this thread or by
       fc.infiniteStream(fc.boolean()),
       async (values, length, others, share, isOurs) => {
         const rounded = { format: 'bf16', count: Math.floor(length * share) } as const;
-        const [target, ...sources] = flatsOf(values, length, 1 + others, 1) as [Float32Array, ...Float32Array[]];
+        const [target, ...sources] = flatsOf(values, length, 1 + others, 1) as [
+          Float32Array,
+          ...Float32Array[],
+        ];
         const expected = target.slice();
         sumInto(expected, [expected, ...sources], rounded);
         const threads = cutting(() => isOurs.next().value);
@@ -82,6 +85,9 @@ test('a process ends as it would without threads, at any moment of their lives',
     return (await once(spawn(process.execPath, args, { stdio: 'ignore' }), 'exit'))[0];
   };
   for (const jobs of [0, 300]) {
-    assert.deepEqual(await Promise.all(['exit', 'throw', 'end'].map((how) => end(jobs, how))), [7, 1, 0]);
+    assert.deepEqual(
+      await Promise.all(['exit', 'throw', 'end'].map((how) => end(jobs, how))),
+      [7, 1, 0],
+    );
   }
 });

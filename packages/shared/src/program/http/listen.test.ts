@@ -6,7 +6,10 @@ import { test } from 'node:test';
 import { LockstepError } from '../errors.ts';
 import { hostAndPort, listenHttp as listen } from './listen.ts';
 
-/** A server whose listening fails with this code, for causes that a test cannot bring about on every machine. */
+/**
+ * A server whose listening fails with this code, for causes that a test cannot bring about on every
+ * machine.
+ */
 function failing(code: string): Server {
   const server = new EventEmitter() as Server;
   server.listen = () => {

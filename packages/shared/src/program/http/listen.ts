@@ -3,11 +3,15 @@ import { type AddressInfo, isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { LockstepError } from '../errors.ts';
 
-/** Makes an HTTP server listen, and resolves with its address. `::` is every address, also on a machine without IPv6. */
+/**
+ * Makes an HTTP server listen, and resolves with its address. `::` is every address, also on a
+ * machine without IPv6.
+ */
 export function listenHttp(server: Server, host: string, port: number): Promise<AddressInfo> {
   return new Promise((resolve, reject) => {
     const failed = (error: NodeJS.ErrnoException): void => {
-      if (host === '::' && error.code === 'EAFNOSUPPORT') resolve(listenHttp(server, '0.0.0.0', port));
+      if (host === '::' && error.code === 'EAFNOSUPPORT')
+        resolve(listenHttp(server, '0.0.0.0', port));
       else reject(explain(error, host, port));
     };
     server.once('error', failed);
@@ -19,8 +23,17 @@ export function listenHttp(server: Server, host: string, port: number): Promise<
   });
 }
 
-/** The address at which other machines reach a server: this machine's name if it listens on all addresses. */
-export function reachableAddress({ host, port }: { readonly host: string; readonly port: number }): string {
+/**
+ * The address at which other machines reach a server: this machine's name if it listens on all
+ * addresses.
+ */
+export function reachableAddress({
+  host,
+  port,
+}: {
+  readonly host: string;
+  readonly port: number;
+}): string {
   return hostAndPort(['0.0.0.0', '::'].includes(host) ? hostname() : host, port);
 }
 
@@ -37,14 +50,22 @@ export function hostAndPort(host: string, port: number): string {
 function explain(error: NodeJS.ErrnoException, host: string, port: number): LockstepError {
   const unresolved = `the name ${host} cannot be resolved. Give an address or a name that this machine knows with --metrics-host.`;
   const reasons: Readonly<Record<string, string>> = {
-    EADDRINUSE: 'another process uses that port. Stop it, or choose another one with --metrics-port PORT (0 takes any free one).',
-    EACCES: 'this user may not use that port. Choose one of at least 1024 with --metrics-port PORT (0 takes any free one).',
+    EADDRINUSE:
+      'another process uses that port. Stop it, or choose another one with --metrics-port PORT (0 takes any free one).',
+    EACCES:
+      'this user may not use that port. Choose one of at least 1024 with --metrics-port PORT (0 takes any free one).',
     EADDRNOTAVAIL:
       'no network interface of this machine has that address. Give one that it has with --metrics-host (127.0.0.1 is always there).',
     ENOTFOUND: unresolved,
     EAI_AGAIN: unresolved,
   };
-  const reason = reasons[error.code ?? ''] ?? `${error.message}. Choose another address with --metrics-host and --metrics-port.`;
+  const reason =
+    reasons[error.code ?? ''] ??
+    `${error.message}. Choose another address with --metrics-host and --metrics-port.`;
   const code = error.code === 'EADDRINUSE' ? 'address-in-use' : 'address-invalid';
-  return new LockstepError(code, `metrics cannot be served on ${hostAndPort(host, port)}: ${reason}`, { cause: error });
+  return new LockstepError(
+    code,
+    `metrics cannot be served on ${hostAndPort(host, port)}: ${reason}`,
+    { cause: error },
+  );
 }

@@ -14,7 +14,9 @@ const listen = async (server: Server): Promise<string> => {
 const site = await listen(createServer((_, response) => response.end('from the site')));
 let asked: string[];
 const proxyServer = createServer((request, response) => {
-  asked.push(`${request.method} ${request.url} ${request.headers['proxy-authorization'] ?? ''}`.trim());
+  asked.push(
+    `${request.method} ${request.url} ${request.headers['proxy-authorization'] ?? ''}`.trim(),
+  );
   response.end('from the proxy');
 });
 // For https, whose bytes a proxy passes on unread.
@@ -31,7 +33,10 @@ proxyServer.on('connect', (request, socket) => {
 const proxy = await listen(proxyServer);
 beforeEach(() => void (asked = []));
 
-async function answerOf(environment: Record<string, string>, address = `http://${site}`): Promise<string> {
+async function answerOf(
+  environment: Record<string, string>,
+  address = `http://${site}`,
+): Promise<string> {
   const response = await openNetwork(new URL(address), environment).fetch(`${address}/file`, {});
   return response.text();
 }
@@ -44,16 +49,31 @@ test('HTTP_PROXY is asked, in capitals or not, with or without http://, with a p
     { Http_Proxy: proxy, http_proxy: '' },
     { HTTP_PROXY: `http://${proxy}/`, NO_PROXY: 'example.org,10.0.0.0/8,::1' },
   ])
-    assert.equal(await answerOf(environment, 'http://hub.example'), 'from the proxy', JSON.stringify(environment));
+    assert.equal(
+      await answerOf(environment, 'http://hub.example'),
+      'from the proxy',
+      JSON.stringify(environment),
+    );
   assert.deepEqual(asked, Array(4).fill('GET http://hub.example/file'));
   await answerOf({ HTTP_PROXY: `http://ada:secret@${proxy}` }, 'http://hub.example');
   assert.match(asked.at(-1)!, / Basic YWRhOnNlY3JldA==$/);
 });
 
 test('NO_PROXY names what is asked directly: hosts, their ports, networks, or all', async () => {
-  for (const exception of ['127.0.0.1', site, 'example.org, 127.0.0.1', '127.0.0.0/8', '*', 'localhost,*'])
+  for (const exception of [
+    '127.0.0.1',
+    site,
+    'example.org, 127.0.0.1',
+    '127.0.0.0/8',
+    '*',
+    'localhost,*',
+  ])
     for (const name of ['NO_PROXY', 'no_proxy'])
-      assert.equal(await answerOf({ HTTP_PROXY: proxy, [name]: exception }), 'from the site', exception);
+      assert.equal(
+        await answerOf({ HTTP_PROXY: proxy, [name]: exception }),
+        'from the site',
+        exception,
+      );
   assert.deepEqual(asked, []);
 });
 
@@ -64,10 +84,15 @@ test('https goes through a tunnel of HTTPS_PROXY', async () => {
 });
 
 test('a proxy is named without its password, and refused if it is none', () => {
-  assert.equal(openNetwork(new URL('https://hub.example'), { HTTPS_PROXY: 'http://ada:secret@proxy:3128' }).proxy, 'http://proxy:3128');
+  assert.equal(
+    openNetwork(new URL('https://hub.example'), { HTTPS_PROXY: 'http://ada:secret@proxy:3128' })
+      .proxy,
+    'http://proxy:3128',
+  );
   for (const value of ['ftp://ada:secret@proxy', 'http://ada:secret@'])
     assert.throws(() => openNetwork(new URL('https://hub.example'), { HTTPS_PROXY: value }), {
       code: 'usage',
-      message: /^HTTPS_PROXY is no address of a proxy that can be used, such as http:\/\/proxy\.example\.org:3128\. Correct it/,
+      message:
+        /^HTTPS_PROXY is no address of a proxy that can be used, such as http:\/\/proxy\.example\.org:3128\. Correct it/,
     });
 });

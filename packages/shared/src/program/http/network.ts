@@ -11,21 +11,27 @@ export interface Network {
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * Makes a `fetch` for requests that begin at `site`, through the environment's proxy. Node's own uses that from version 24 on.
- * `certificates`: those to trust in place of Node's.
+ * Makes a `fetch` for requests that begin at `site`, through the environment's proxy. Node's own
+ * uses that from version 24 on. `certificates`: those to trust in place of Node's.
  */
 export function openNetwork(site: URL, environment: Environment, certificates?: string[]): Network {
   const httpProxy = proxyOf(environment, 'http_proxy');
   const httpsProxy = proxyOf(environment, 'https_proxy') ?? httpProxy;
   const noProxy = exceptions(valueOf(environment, 'no_proxy') ?? '', site.hostname);
   // If these are undefined, undici reads the variables itself.
-  const routes = { httpProxy: httpProxy ?? '', httpsProxy: httpsProxy ?? '', noProxy, proxyTunnel: false };
+  const routes = {
+    httpProxy: httpProxy ?? '',
+    httpsProxy: httpsProxy ?? '',
+    noProxy,
+    proxyTunnel: false,
+  };
   const trust = certificates && { connect: { ca: certificates }, requestTls: { ca: certificates } };
   let dispatcher: Dispatcher | undefined;
   const proxy = site.protocol === 'https:' ? httpsProxy : httpProxy;
   return {
     async fetch(address, options) {
-      // Loaded only now: it reserves gigabytes of address space, which clusters limit, and most runs fetch nothing.
+      // Loaded only now: it reserves gigabytes of address space, which clusters limit, and most
+      // runs fetch nothing.
       const { EnvHttpProxyAgent, fetch } = await import('undici');
       dispatcher ??= new EnvHttpProxyAgent({ ...routes, ...trust });
       return fetch(address, { ...options, dispatcher });
@@ -42,10 +48,15 @@ export function failureReason(error: Error): string {
   return typeof code === 'string' && !code.startsWith('UND_') ? code : error.message;
 }
 
-/** The value of an environment variable, in small letters (first, as in curl) or capitals. An empty value counts as none. */
+/**
+ * The value of an environment variable, in small letters (first, as in curl) or capitals. An empty
+ * value counts as none.
+ */
 function valueOf(environment: Environment, name: string): string | undefined {
   const names = [name, ...Object.keys(environment).filter((each) => each.toLowerCase() === name)];
-  return names.map((each) => environment[each]?.trim()).find((value) => value !== undefined && value !== '');
+  return names
+    .map((each) => environment[each]?.trim())
+    .find((value) => value !== undefined && value !== '');
 }
 
 /** The address of the proxy that an environment variable names. `proxy:3128` is an HTTP proxy. */
@@ -53,12 +64,16 @@ function proxyOf(environment: Environment, name: string): string | undefined {
   const value = valueOf(environment, name);
   if (value === undefined) return undefined;
   const address = value.includes('://') ? value.replace(/^socks5h:/, 'socks5:') : `http://${value}`;
-  if (URL.canParse(address) && /^(https?|socks5?):$/.test(new URL(address).protocol)) return address;
+  if (URL.canParse(address) && /^(https?|socks5?):$/.test(new URL(address).protocol))
+    return address;
   const problem = `${name.toUpperCase()} is no address of a proxy that can be used, such as http://proxy.example.org:3128`;
   throw new LockstepError('usage', `${problem}. Correct it, or leave it out.`);
 }
 
-/** The hosts to reach without a proxy (NO_PROXY). undici knows no networks: one that holds `host` (10.0.0.0/8) becomes `host`. */
+/**
+ * The hosts to reach without a proxy (NO_PROXY). undici knows no networks: one that holds `host`
+ * (10.0.0.0/8) becomes `host`.
+ */
 function exceptions(list: string, host: string): string {
   const entries = list.split(/[\s,]+/).filter((entry) => entry !== '');
   if (entries.includes('*')) return '*';
@@ -74,7 +89,13 @@ function exceptions(list: string, host: string): string {
 function isInside(address: string, network: string): boolean {
   const [start = '', bits = ''] = network.split('/');
   const version = isIP(start);
-  if (version === 0 || isIP(address) !== version || !/^\d{1,3}$/.test(bits) || Number(bits) > (version === 4 ? 32 : 128)) return false;
+  if (
+    version === 0 ||
+    isIP(address) !== version ||
+    !/^\d{1,3}$/.test(bits) ||
+    Number(bits) > (version === 4 ? 32 : 128)
+  )
+    return false;
   const family = version === 4 ? 'ipv4' : 'ipv6';
   const list = new BlockList();
   list.addSubnet(start, Number(bits), family);

@@ -1,9 +1,17 @@
 const secondMs = 1000;
-/** Most addresses whose requests are counted separately in a second. Further ones share one limit. */
+/**
+ * Most addresses whose requests are counted separately in a second. Further ones share one limit.
+ */
 const maxAddresses = 1024;
 
-/** Creates a function that counts a request from an address, and returns whether it is within the limit for this second. */
-export function createRateLimit(maxPerSecond: number, nowMs: () => number): (address: string) => boolean {
+/**
+ * Creates a function that counts a request from an address, and returns whether it is within the
+ * limit for this second.
+ */
+export function createRateLimit(
+  maxPerSecond: number,
+  nowMs: () => number,
+): (address: string) => boolean {
   const counts = new Map<string, number>();
   let startMs = -Infinity;
   return (address) => {

@@ -6,7 +6,10 @@ export function isSame(one: string, other: string): boolean {
   return timingSafeEqual(digest(one), digest(other));
 }
 
-/** Whether a request has the server's token, `Authorization: Bearer TOKEN` (RFC 6750). Every request passes if there is none. */
+/**
+ * Whether a request has the server's token, `Authorization: Bearer TOKEN` (RFC 6750). Every request
+ * passes if there is none.
+ */
 export function showsToken(authorization: string | undefined, token: string | undefined): boolean {
   return token === undefined || isSame(authorization ?? '', `Bearer ${token}`);
 }

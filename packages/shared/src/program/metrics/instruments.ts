@@ -1,8 +1,14 @@
-/** Builds a program's metrics from its table (`metrics/table.ts` of the coordinator and of the worker). */
+/**
+ * Builds a program's metrics from its table (`metrics/table.ts` of the coordinator and of the
+ * worker).
+ */
 import type { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { loadPromClient } from './load-prom-client.ts';
 
-/** The possible values of a metric's label: these, the names of the recipe's networks or phases, or any (`open`). */
+/**
+ * The possible values of a metric's label: these, the names of the recipe's networks or phases, or
+ * any (`open`).
+ */
 export type LabelValues = readonly string[] | keyof RecipeNames | 'open';
 
 type LabelTable<L extends string> = Readonly<Record<L, LabelValues>>;
@@ -20,32 +26,62 @@ export type MetricTable = Readonly<Record<string, MetricDeclaration>>;
 
 const declare =
   <T extends MetricDeclaration['type']>(type: T) =>
-  <L extends string = never>(name: string, help: string, labels = {} as LabelTable<L>) => ({ type, name, help, labels });
+  <L extends string = never>(name: string, help: string, labels = {} as LabelTable<L>) => ({
+    type,
+    name,
+    help,
+    labels,
+  });
 
 export const counter = declare('counter');
 export const gauge = declare('gauge');
-export const histogram = <L extends string = never>(buckets: readonly number[], name: string, help: string, labels?: LabelTable<L>) => ({
+export const histogram = <L extends string = never>(
+  buckets: readonly number[],
+  name: string,
+  help: string,
+  labels?: LabelTable<L>,
+) => ({
   ...declare('histogram')(name, help, labels),
   buckets,
 });
 
 type Labels<D extends MetricDeclaration> = keyof D['labels'] & string;
 
-type Instrument<L extends string> = { counter: Counter<L>; gauge: Gauge<L>; histogram: Histogram<L> };
-export type Instruments<T extends MetricTable> = { readonly [K in keyof T]: Instrument<Labels<T[K]>>[T[K]['type']] };
+type Instrument<L extends string> = {
+  counter: Counter<L>;
+  gauge: Gauge<L>;
+  histogram: Histogram<L>;
+};
+export type Instruments<T extends MetricTable> = {
+  readonly [K in keyof T]: Instrument<Labels<T[K]>>[T[K]['type']];
+};
 
 export interface RecipeNames {
   readonly networks: readonly string[];
   readonly phases: readonly string[];
 }
 
-/** Creates the metrics of a table. Counters and histograms begin at 0 if their labels' values are known; gauges are absent until they are set. */
-export function createInstruments<T extends MetricTable>(table: T, registry: Registry, recipe: RecipeNames): Instruments<T> {
-  const built = Object.entries(table).map(([key, declaration]) => [key, createInstrument(declaration, registry, recipe)]);
+/**
+ * Creates the metrics of a table. Counters and histograms begin at 0 if their labels' values are
+ * known; gauges are absent until they are set.
+ */
+export function createInstruments<T extends MetricTable>(
+  table: T,
+  registry: Registry,
+  recipe: RecipeNames,
+): Instruments<T> {
+  const built = Object.entries(table).map(([key, declaration]) => [
+    key,
+    createInstrument(declaration, registry, recipe),
+  ]);
   return Object.fromEntries(built) as Instruments<T>;
 }
 
-function createInstrument(declaration: MetricDeclaration, registry: Registry, recipe: RecipeNames): Counter | Gauge | Histogram {
+function createInstrument(
+  declaration: MetricDeclaration,
+  registry: Registry,
+  recipe: RecipeNames,
+): Counter | Gauge | Histogram {
   const { Counter, Gauge, Histogram } = loadPromClient();
   const { type, name, help, labels, buckets } = declaration;
   const configuration = { name, help, labelNames: Object.keys(labels), registers: [registry] };
@@ -73,7 +109,8 @@ function knownSeries({ labels }: MetricDeclaration, recipe: RecipeNames): Record
     return typeof values === 'string' ? recipe[values] : values;
   };
   return Object.entries(labels).reduce<Record<string, string>[]>(
-    (series, [label, values]) => series.flatMap((each) => valuesOf(values).map((value) => ({ ...each, [label]: value }))),
+    (series, [label, values]) =>
+      series.flatMap((each) => valuesOf(values).map((value) => ({ ...each, [label]: value }))),
     [{}],
   );
 }

@@ -4,7 +4,10 @@ import { test } from 'node:test';
 import { Registry } from 'prom-client';
 import { addProcessMetrics } from './scrape.ts';
 
-/** By the clock, since every reading of the delay begins a new one: to ask until it is there would lose it. */
+/**
+ * By the clock, since every reading of the delay begins a new one: to ask until it is there would
+ * lose it.
+ */
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 test('nothing is measured before the first scrape', async (t) => {
@@ -18,19 +21,24 @@ test('nothing is measured before the first scrape', async (t) => {
   assert.equal(observe.mock.callCount(), 1);
 });
 
-test('the delay of the event loop is told once there is one, and is what it was late', { timeout: 30_000 }, async () => {
-  const registry = new Registry();
-  addProcessMetrics(registry);
-  const delay = async (): Promise<number | undefined> => {
-    const [, value] = /^nodejs_eventloop_lag_p99_seconds (\S+)$/m.exec(await registry.metrics()) ?? [];
-    return value === undefined ? undefined : Number(value);
-  };
-  assert.equal(await delay(), undefined, 'nothing was looked at yet');
-  await pause(250);
-  const end = performance.now() + 1000;
-  while (performance.now() < end);
-  await pause(150);
-  const seconds = await delay();
-  assert.ok(seconds !== undefined && seconds > 0.7, `${seconds} s`);
-  assert.equal(await delay(), undefined, 'and each scrape begins anew');
-});
+test(
+  'the delay of the event loop is told once there is one, and is what it was late',
+  { timeout: 30_000 },
+  async () => {
+    const registry = new Registry();
+    addProcessMetrics(registry);
+    const delay = async (): Promise<number | undefined> => {
+      const [, value] =
+        /^nodejs_eventloop_lag_p99_seconds (\S+)$/m.exec(await registry.metrics()) ?? [];
+      return value === undefined ? undefined : Number(value);
+    };
+    assert.equal(await delay(), undefined, 'nothing was looked at yet');
+    await pause(250);
+    const end = performance.now() + 1000;
+    while (performance.now() < end);
+    await pause(150);
+    const seconds = await delay();
+    assert.ok(seconds !== undefined && seconds > 0.7, `${seconds} s`);
+    assert.equal(await delay(), undefined, 'and each scrape begins anew');
+  },
+);

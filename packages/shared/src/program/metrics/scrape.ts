@@ -13,10 +13,15 @@ export function onScrape(registry: Registry, act: () => void): void {
 }
 
 const renderEveryMs = 250;
-/** Most requests for metrics that one address may make in a second. Prometheus makes one in a few seconds. */
+/**
+ * Most requests for metrics that one address may make in a second. Prometheus makes one in a few
+ * seconds.
+ */
 export const scrapesPerSecond = 20;
 
-/** Creates a function that returns the text of all metrics, rendered at most four times a second. */
+/**
+ * Creates a function that returns the text of all metrics, rendered at most four times a second.
+ */
 export function createMetricsText(registry: Registry, nowMs: () => number): () => Promise<string> {
   let text: Promise<string> | undefined;
   let renderedMs = 0;
@@ -30,14 +35,27 @@ export function createMetricsText(registry: Registry, nowMs: () => number): () =
   };
 }
 
-/** `promtool check metrics` rejects these gauges of prom-client, since they end in `_total`. Each is the sum of the gauge without that ending. */
-const misnamed = ['nodejs_active_handles_total', 'nodejs_active_requests_total', 'nodejs_active_resources_total'] as const;
-/** Interval at which the event loop's delay is sampled. prom-client samples it a hundred times a second. */
+/**
+ * `promtool check metrics` rejects these gauges of prom-client, since they end in `_total`. Each is
+ * the sum of the gauge without that ending.
+ */
+const misnamed = [
+  'nodejs_active_handles_total',
+  'nodejs_active_requests_total',
+  'nodejs_active_resources_total',
+] as const;
+/**
+ * Interval at which the event loop's delay is sampled. prom-client samples it a hundred times a
+ * second.
+ */
 const delayEveryMs = 100;
 /** Longest interval of a timer. It keeps prom-client from sampling the event loop. */
 const neverMs = 2 ** 31 - 1;
 
-/** Adds prom-client's metrics of the process (CPU, memory, event loop, garbage collection), measured from the first scrape on. */
+/**
+ * Adds prom-client's metrics of the process (CPU, memory, event loop, garbage collection), measured
+ * from the first scrape on.
+ */
 export function addProcessMetrics(registry: Registry): void {
   let isBegun = false;
   onScrape(registry, () => {
@@ -50,7 +68,8 @@ function begin(registry: Registry): void {
   const { collectDefaultMetrics, Gauge } = loadPromClient();
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: neverMs });
   for (const name of misnamed) registry.removeSingleMetric(name);
-  for (const { name } of registry.getMetricsAsArray()) if (name.startsWith('nodejs_eventloop_lag_')) registry.removeSingleMetric(name);
+  for (const { name } of registry.getMetricsAsArray())
+    if (name.startsWith('nodejs_eventloop_lag_')) registry.removeSingleMetric(name);
   const delay = monitorEventLoopDelay({ resolution: delayEveryMs });
   delay.enable();
   const gauge = new Gauge({

@@ -1,16 +1,30 @@
-/** Which carrier two processes use, and the coordinator's carriers: one region of shared memory for all workers, and a reader for that of each. */
+/**
+ * Which carrier two processes use, and the coordinator's carriers: one region of shared memory for
+ * all workers, and a reader for that of each.
+ */
 import { type Chunked, ready } from '../../numbers/chunked.ts';
 import type { PeerId } from '../transport/transport.ts';
 import type { Carrier } from './carrier.ts';
 import { inlineCarrier } from './inline.ts';
 import type { CarrierChoice, CarrierName } from './payload.ts';
-import { createRegion, openRegion, type RegionOffer, type RegionReader, type RegionWriter, type SharedFlat } from './shared-memory.ts';
+import {
+  createRegion,
+  openRegion,
+  type RegionOffer,
+  type RegionReader,
+  type RegionWriter,
+  type SharedFlat,
+} from './shared-memory.ts';
 
 /**
- * Chooses how tensors travel between two processes: through shared memory if each can open the other's, else in messages. Both sides choose
- * the same. `own`: this process's memory; `peers`: the other's.
+ * Chooses how tensors travel between two processes: through shared memory if each can open the
+ * other's, else in messages. Both sides choose the same. `own`: this process's memory; `peers`: the
+ * other's.
  */
-export function carrierBetween(own: RegionWriter | undefined, peers: RegionReader | undefined): Carrier {
+export function carrierBetween(
+  own: RegionWriter | undefined,
+  peers: RegionReader | undefined,
+): Carrier {
   if (own === undefined || peers === undefined) return inlineCarrier;
   return {
     name: 'shm',
@@ -34,8 +48,8 @@ export function carrierBetween(own: RegionWriter | undefined, peers: RegionReade
 export type Carriers = ReturnType<typeof createCarriers>;
 
 /**
- * Creates the coordinator's means to exchange tensors with each worker, through shared memory where possible. With `inline`, no memory is
- * shared.
+ * Creates the coordinator's means to exchange tensors with each worker, through shared memory where
+ * possible. With `inline`, no memory is shared.
  */
 export function createCarriers(choice: CarrierChoice) {
   const own = choice === 'inline' ? undefined : createRegion();
@@ -47,11 +61,15 @@ export function createCarriers(choice: CarrierChoice) {
     settled.delete(peer);
   };
   return {
-    /** Reserves shared memory for an array that is changed in place and sent again and again. Undefined if memory is not shared. */
-    share: (key: string, length: number): Chunked<SharedFlat | undefined> => own?.reserve(key, length) ?? ready(undefined),
     /**
-     * Opens the shared memory that a worker offers in its HELLO. Returns the coordinator's own offer for WELCOME: undefined unless that
-     * worked.
+     * Reserves shared memory for an array that is changed in place and sent again and again.
+     * Undefined if memory is not shared.
+     */
+    share: (key: string, length: number): Chunked<SharedFlat | undefined> =>
+      own?.reserve(key, length) ?? ready(undefined),
+    /**
+     * Opens the shared memory that a worker offers in its HELLO. Returns the coordinator's own
+     * offer for WELCOME: undefined unless that worked.
      */
     greet(peer: PeerId, offer: RegionOffer | undefined): RegionOffer | undefined {
       forget(peer);
@@ -63,8 +81,8 @@ export function createCarriers(choice: CarrierChoice) {
       return own.offer;
     },
     /**
-     * Decides, at a worker's READY, how tensors travel between it and the coordinator: through shared memory if the worker could open the
-     * coordinator's, too.
+     * Decides, at a worker's READY, how tensors travel between it and the coordinator: through
+     * shared memory if the worker could open the coordinator's, too.
      */
     settle(peer: PeerId, chosen: CarrierName): void {
       const reader = readers.get(peer);

@@ -1,4 +1,7 @@
-/** What another process needs to open a region of shared memory: whose it is, and a token that only that region holds. */
+/**
+ * What another process needs to open a region of shared memory: whose it is, and a token that only
+ * that region holds.
+ */
 export interface RegionOffer {
   readonly pid: number;
   readonly descriptor: number;
@@ -7,7 +10,10 @@ export interface RegionOffer {
 
 /** What a system has for files in memory that processes share. */
 export interface MemoryCalls {
-  /** Returns the descriptor of an empty file that ends with its last user. May throw, as node:fs does. */
+  /**
+   * Returns the descriptor of an empty file that ends with its last user. May throw, as node:fs
+   * does.
+   */
   readonly create: (token: string) => number | undefined;
   /** Where another process opens that file. */
   readonly pathOf: (offer: RegionOffer) => string;

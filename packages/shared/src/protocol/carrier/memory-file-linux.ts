@@ -1,9 +1,15 @@
-/** Linux's files that exist only in memory and have no name (memfd_create), and views of them (mmap). */
+/**
+ * Linux's files that exist only in memory and have no name (memfd_create), and views of them
+ * (mmap).
+ */
 import { closeSync } from 'node:fs';
 import type koffi from 'koffi';
 import type { MemoryCalls } from './memory-calls.ts';
 
-/** Constants of the C headers <sys/mman.h> and <fcntl.h>; the same on all of Linux's architectures that Node runs on. */
+/**
+ * Constants of the C headers <sys/mman.h> and <fcntl.h>; the same on all of Linux's architectures
+ * that Node runs on.
+ */
 const [MFD_CLOEXEC, MFD_ALLOW_SEALING, MFD_NOEXEC_SEAL] = [1, 2, 8];
 const [PROT_READ, PROT_WRITE, MAP_SHARED] = [1, 2, 1];
 const [F_ADD_SEALS, F_GET_SEALS, F_SEAL_SHRINK] = [1033, 1034, 2];
@@ -12,15 +18,26 @@ const [F_ADD_SEALS, F_GET_SEALS, F_SEAL_SHRINK] = [1033, 1034, 2];
 export function linuxCalls(ffi: typeof koffi): MemoryCalls {
   // The C library that Node runs on, whatever it is called on this system.
   const library = ffi.load(null);
-  const memfdCreate = library.func('int memfd_create(const char *, unsigned int)') as (name: string, flags: number) => number;
-  const fcntl = library.func('int fcntl(int, int, int)') as (descriptor: number, command: number, argument: number) => number;
-  const mmap = library.func('void *mmap(void *, size_t, int, int, int, long)') as (address: null, ...numbers: number[]) => bigint;
+  const memfdCreate = library.func('int memfd_create(const char *, unsigned int)') as (
+    name: string,
+    flags: number,
+  ) => number;
+  const fcntl = library.func('int fcntl(int, int, int)') as (
+    descriptor: number,
+    command: number,
+    argument: number,
+  ) => number;
+  const mmap = library.func('void *mmap(void *, size_t, int, int, int, long)') as (
+    address: null,
+    ...numbers: number[]
+  ) => bigint;
   const munmap = library.func('int munmap(void *, size_t)');
   /** What mmap returns on failure: (void *) -1. */
   const mapFailed = 2n ** BigInt(8 * ffi.sizeof('void *')) - 1n;
   return {
     create() {
-      const create = (flags: number): number => memfdCreate('lockstep', MFD_CLOEXEC | MFD_ALLOW_SEALING | flags);
+      const create = (flags: number): number =>
+        memfdCreate('lockstep', MFD_CLOEXEC | MFD_ALLOW_SEALING | flags);
       let descriptor = create(MFD_NOEXEC_SEAL);
       // Linux before 6.3 does not know that flag; a later one may insist on it.
       if (descriptor < 0) descriptor = create(0);
@@ -37,7 +54,14 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
       return seals >= 0 && (seals & F_SEAL_SHRINK) !== 0;
     },
     map(descriptor, bytes, isWritable) {
-      const address = mmap(null, bytes, isWritable ? PROT_READ | PROT_WRITE : PROT_READ, MAP_SHARED, descriptor, 0);
+      const address = mmap(
+        null,
+        bytes,
+        isWritable ? PROT_READ | PROT_WRITE : PROT_READ,
+        MAP_SHARED,
+        descriptor,
+        0,
+      );
       return address === mapFailed ? undefined : address;
     },
     unmap: (address, bytes) => void munmap(address, bytes),

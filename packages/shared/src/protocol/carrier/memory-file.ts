@@ -1,9 +1,10 @@
 /**
- * A file in memory that processes share, and views of it: on Linux and on Windows. macOS has no such file that can grow and is gone after a
- * kill.
+ * A file in memory that processes share, and views of it: on Linux and on Windows. macOS has no
+ * such file that can grow and is gone after a kill.
  *
- * Touching a view beyond its file's end would kill the process (SIGBUS). So pages exist before they are viewed, and a file is viewed only if
- * it cannot shrink: a peer cannot take away what is being read.
+ * Touching a view beyond its file's end would kill the process (SIGBUS). So pages exist before they
+ * are viewed, and a file is viewed only if it cannot shrink: a peer cannot take away what is being
+ * read.
  */
 import { closeSync, fstatSync, writeSync } from 'node:fs';
 import { type Chunked, partLength } from '../../numbers/chunked.ts';
@@ -13,11 +14,16 @@ import type { MemoryCalls, RegionOffer } from './memory-calls.ts';
 import { linuxCalls } from './memory-file-linux.ts';
 import { windowsCalls } from './memory-file-windows.ts';
 
-/** Returns an array of a file in memory, from byte `offset` on. Undefined where the file ends before, or `offset` is no multiple of 4. */
+/**
+ * Returns an array of a file in memory, from byte `offset` on. Undefined where the file ends
+ * before, or `offset` is no multiple of 4.
+ */
 export type Views = (offset: number, length: number) => Float32Array | undefined;
 
 /** Undefined on other systems, and where koffi, which makes the calls, has no binary. */
-function loadCalls(): (MemoryCalls & { readonly view: (address: bigint, bytes: number) => ArrayBuffer }) | undefined {
+function loadCalls():
+  | (MemoryCalls & { readonly view: (address: bigint, bytes: number) => ArrayBuffer })
+  | undefined {
   const callsOf = system.isLinux ? linuxCalls : system.api === 'win32' ? windowsCalls : undefined;
   const koffi = callsOf && loadKoffi();
   try {
@@ -32,7 +38,10 @@ let loaded: { readonly calls: ReturnType<typeof loadCalls> } | undefined;
 /** Loads native code at the first call: a process that shares no memory needs none. */
 const systemCalls = () => (loaded ??= { calls: loadCalls() }).calls;
 
-/** Creates a file in memory that holds this token. Returns its descriptor; undefined where the system has no such files, or no memory. */
+/**
+ * Creates a file in memory that holds this token. Returns its descriptor; undefined where the
+ * system has no such files, or no memory.
+ */
 export function createMemoryFile(token: string): number | undefined {
   let descriptor: number | undefined;
   try {
@@ -46,14 +55,20 @@ export function createMemoryFile(token: string): number | undefined {
   }
 }
 
-/** The path at which another process's file in memory is opened. Undefined where the system has no such files. */
+/**
+ * The path at which another process's file in memory is opened. Undefined where the system has no
+ * such files.
+ */
 export function memoryFilePath(offer: RegionOffer): string | undefined {
   return systemCalls()?.pathOf(offer);
 }
 
 const zeros = new Uint8Array(2 ** 20);
 
-/** Makes a file in memory at least `end` bytes long. Throws, as node:fs does, if there is not enough memory. */
+/**
+ * Makes a file in memory at least `end` bytes long. Throws, as node:fs does, if there is not enough
+ * memory.
+ */
 export function* growMemoryFile(descriptor: number, end: number): Chunked<void> {
   let grownBytes = 0;
   for (let size = fstatSync(descriptor).size; size < end;) {
@@ -73,9 +88,14 @@ const buffers = new WeakSet<ArrayBufferLike>();
 export const isSharedMemory = (view: ArrayBufferView): boolean => buffers.has(view.buffer);
 
 /** Unmaps a file's memory when no view of it is left. */
-const mapped = new FinalizationRegistry<{ address: bigint; bytes: number }>(({ address, bytes }) => systemCalls()!.unmap(address, bytes));
+const mapped = new FinalizationRegistry<{ address: bigint; bytes: number }>(({ address, bytes }) =>
+  systemCalls()!.unmap(address, bytes),
+);
 
-/** Lets a file in memory be read as arrays, as long as `descriptor` is open. Undefined if it could shrink. */
+/**
+ * Lets a file in memory be read as arrays, as long as `descriptor` is open. Undefined if it could
+ * shrink.
+ */
 export function viewMemoryFile(descriptor: number, access: 'read' | 'write'): Views | undefined {
   const calls = systemCalls();
   if (calls?.cannotShrink(descriptor) !== true) return undefined;
@@ -93,6 +113,8 @@ export function viewMemoryFile(descriptor: number, access: 'read' | 'write'): Vi
   return (offset, length) => {
     const end = offset + length * 4;
     if (end > memory.byteLength) mapAll();
-    return end <= memory.byteLength && offset % 4 === 0 ? new Float32Array(memory, offset, length) : undefined;
+    return end <= memory.byteLength && offset % 4 === 0
+      ? new Float32Array(memory, offset, length)
+      : undefined;
   };
 }

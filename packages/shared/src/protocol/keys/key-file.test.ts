@@ -5,7 +5,14 @@ import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { LockstepError } from '../../program/errors.ts';
 import { createKeyPair } from '../transport/curve.ts';
-import { coordinatorKeyText, faultOf, readAuthorizedWorkers, readCoordinatorKey, readWorkerKey, workerKeyText } from './key-file.ts';
+import {
+  coordinatorKeyText,
+  faultOf,
+  readAuthorizedWorkers,
+  readCoordinatorKey,
+  readWorkerKey,
+  workerKeyText,
+} from './key-file.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-keys-'));
 after(() => rm(directory, { recursive: true, force: true }));
@@ -40,20 +47,39 @@ describe('files of keys', () => {
   });
 
   test('anything else is refused with the file and what to do, and no secret in the sentence', async () => {
-    await assert.rejects(readWorkerKey(join(directory, 'none.key')), refused(/none\.key cannot be read: ENOENT.*Copy a worker key/));
+    await assert.rejects(
+      readWorkerKey(join(directory, 'none.key')),
+      refused(/none\.key cannot be read: ENOENT.*Copy a worker key/),
+    );
     await assert.rejects(readWorkerKey(directory), refused(/./));
     await put(coordinatorKeyText(createKeyPair()));
     await assert.rejects(readWorkerKey(path), refused(/has no valid line 'coordinator-key KEY'/));
     const { secretKey } = createKeyPair();
-    for (const text of ['', 'nonsense', `secret-key ${secretKey.slice(1)}`, `a b c\n${secretKey}`, `secret-key ${secretKey}"`]) {
+    for (const text of [
+      '',
+      'nonsense',
+      `secret-key ${secretKey.slice(1)}`,
+      `a b c\n${secretKey}`,
+      `secret-key ${secretKey}"`,
+    ]) {
       await put(text);
-      await assert.rejects(readCoordinatorKey(path), (error: Error) => refused(/a\.key/)(error) && !error.message.includes(secretKey));
+      await assert.rejects(
+        readCoordinatorKey(path),
+        (error: Error) => refused(/a\.key/)(error) && !error.message.includes(secretKey),
+      );
     }
-    for (const text of ['name', `name ${secretKey} more`, `na/me ${secretKey}`, 'name short', secretKey]) {
+    for (const text of [
+      'name',
+      `name ${secretKey} more`,
+      `na/me ${secretKey}`,
+      'name short',
+      secretKey,
+    ]) {
       await put(text);
       await assert.rejects(
         readAuthorizedWorkers(path),
-        (error: Error) => refused(/line that is not 'NAME KEY'/)(error) && !error.message.includes(secretKey),
+        (error: Error) =>
+          refused(/line that is not 'NAME KEY'/)(error) && !error.message.includes(secretKey),
       );
     }
   });
@@ -65,12 +91,18 @@ describe('files of keys', () => {
       const text = workerKeyText({ ...createKeyPair(), serverKey: createKeyPair().publicKey });
       for (const mode of [0o644, 0o640, 0o604, 0o660]) {
         await put(text, mode);
-        await assert.rejects(readWorkerKey(path), refused(new RegExp(`can be read by others \\(mode 0${mode.toString(8)}\\).*chmod 600`)));
+        await assert.rejects(
+          readWorkerKey(path),
+          refused(new RegExp(`can be read by others \\(mode 0${mode.toString(8)}\\).*chmod 600`)),
+        );
       }
       await put(text, 0o400);
       await readWorkerKey(path);
       await put('# nobody', 0o662);
-      await assert.rejects(readAuthorizedWorkers(path), refused(/can be changed by others \(mode 0662\).*chmod go-w/));
+      await assert.rejects(
+        readAuthorizedWorkers(path),
+        refused(/can be changed by others \(mode 0662\).*chmod go-w/),
+      );
       await put('# nobody', 0o644);
       await readAuthorizedWorkers(path);
     },

@@ -3,7 +3,8 @@
  *
  * Responsible for: their text, their bounds, and refusing a secret that others can read.
  *
- * Each line is a word and a value; one that begins with # is for people. A list of authorized workers has a line `NAME KEY` for each.
+ * Each line is a word and a value; one that begins with # is for people. A list of authorized
+ * workers has a line `NAME KEY` for each.
  */
 import type { Stats } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -33,18 +34,30 @@ export async function readCoordinatorKey(path: string): Promise<KeyPair> {
   return { publicKey: keyOf('public-key'), secretKey: keyOf('secret-key') };
 }
 
-/** Reads a worker's key. The path `-` is the standard input, so that whoever starts a worker can give it a key that is in no file. */
+/**
+ * Reads a worker's key. The path `-` is the standard input, so that whoever starts a worker can
+ * give it a key that is in no file.
+ */
 export async function readWorkerKey(path: string): Promise<ClientKeys> {
-  const text = path === standardInput ? await readAll(process.stdin) : await readKeyFile(path, 'secret', copyAdvice);
+  const text =
+    path === standardInput
+      ? await readAll(process.stdin)
+      : await readKeyFile(path, 'secret', copyAdvice);
   const keyOf = keysIn(text, path);
-  return { publicKey: keyOf('public-key'), secretKey: keyOf('secret-key'), serverKey: keyOf('coordinator-key') };
+  return {
+    publicKey: keyOf('public-key'),
+    secretKey: keyOf('secret-key'),
+    serverKey: keyOf('coordinator-key'),
+  };
 }
 
 /** Reads the token for metrics: the one line of its file. */
 export async function readToken(path: string): Promise<string> {
   const [token = '', ...more] = linesOf(await readKeyFile(path, 'secret'));
   if (tokenPattern.test(token) && more.length === 0) return token;
-  throw invalid(`${path} is no token: one line of 16 to 256 letters, digits, '-', '.', '_' or '~', as coordinator keys makes it.`);
+  throw invalid(
+    `${path} is no token: one line of 16 to 256 letters, digits, '-', '.', '_' or '~', as coordinator keys makes it.`,
+  );
 }
 
 /** Reads the workers that may connect. Returns their names by public key. */
@@ -61,9 +74,13 @@ export async function readAuthorizedWorkers(path: string): Promise<ReadonlyMap<s
   );
 }
 
-const copyAdvice = "Copy a worker key from the coordinator's folder of keys (--keys): others do not open the run.";
+const copyAdvice =
+  "Copy a worker key from the coordinator's folder of keys (--keys): others do not open the run.";
 
-/** Reads a file of keys. A secret may be readable by its owner alone; a list may be writable by its owner alone. */
+/**
+ * Reads a file of keys. A secret may be readable by its owner alone; a list may be writable by its
+ * owner alone.
+ */
 async function readKeyFile(
   path: string,
   kind: 'secret' | 'list',
@@ -86,11 +103,17 @@ async function readKeyFile(
 }
 
 /**
- * Says what is wrong with the owner or the permissions of a file of keys. The rules are PostgreSQL's: a file of root's may be readable for
- * a group as well, since that is how Kubernetes gives a Secret to a process that is not root.
+ * Says what is wrong with the owner or the permissions of a file of keys. The rules are
+ * PostgreSQL's: a file of root's may be readable for a group as well, since that is how Kubernetes
+ * gives a Secret to a process that is not root.
  */
-export function faultOf({ mode, uid }: Pick<Stats, 'mode' | 'uid'>, kind: 'secret' | 'list', user: number): string | undefined {
-  if (uid !== user && uid !== 0) return `belongs to another user (${uid}): whoever owns it can change it. Copy it into a file of your own`;
+export function faultOf(
+  { mode, uid }: Pick<Stats, 'mode' | 'uid'>,
+  kind: 'secret' | 'list',
+  user: number,
+): string | undefined {
+  if (uid !== user && uid !== 0)
+    return `belongs to another user (${uid}): whoever owns it can change it. Copy it into a file of your own`;
   const forbidden = kind === 'list' ? 0o022 : uid === 0 && user !== 0 ? 0o037 : 0o077;
   if ((mode & forbidden) === 0) return undefined;
   const found = `mode ${(mode & 0o777).toString(8).padStart(4, '0')}`;
@@ -109,13 +132,16 @@ function linesOf(text: string): string[] {
 /** Reads lines of a word and a key. Returns the function that finds the key of a word. */
 function keysIn(text: string, path: string): (word: string) => string {
   const pairs = linesOf(text).map((line) => line.split(/\s+/));
-  if (pairs.some((pair) => pair.length !== 2)) throw invalid(`${path} is no key that coordinator keys made.`);
+  if (pairs.some((pair) => pair.length !== 2))
+    throw invalid(`${path} is no key that coordinator keys made.`);
   const keys = new Map(pairs as [string, string][]);
   return (word) => {
     const key = keys.get(word);
     if (key !== undefined && keyPattern.test(key)) return key;
     const what = path === standardInput ? 'The key on the standard input' : path;
-    throw invalid(`${what} has no valid line '${word} KEY'. Give a file that coordinator keys made, whole.`);
+    throw invalid(
+      `${what} has no valid line '${word} KEY'. Give a file that coordinator keys made, whole.`,
+    );
   };
 }
 

@@ -1,4 +1,7 @@
-/** What `--encrypt control` does with messages that have tensors, with real sockets. That both channels make one transport is in test/conformance/transport.test.ts. */
+/**
+ * What `--encrypt control` does with messages that have tensors, with real sockets. That both
+ * channels make one transport is in test/conformance/transport.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect as connectRaw } from 'node:net';
@@ -27,12 +30,14 @@ function diary(t: TestContext) {
       wake();
     },
     async until(word: string, times = 1): Promise<void> {
-      while (words.filter((each) => each === word).length < times) await new Promise<void>((resolve) => (wake = resolve));
+      while (words.filter((each) => each === word).length < times)
+        await new Promise<void>((resolve) => (wake = resolve));
     },
   };
 }
 
-const textOf = (pieces: Pieces): string => pieces.map((piece) => Buffer.from(piece).toString('latin1')).join(' ');
+const textOf = (pieces: Pieces): string =>
+  pieces.map((piece) => Buffer.from(piece).toString('latin1')).join(' ');
 
 async function listening(t: TestContext) {
   const { words, note, until } = diary(t);
@@ -68,7 +73,13 @@ async function offered(t: TestContext, endpoint: string) {
   );
   t.after(() => transport.close(0));
   await until('offer');
-  const [, port, password, session, key] = offers[0]!.split(' ') as [string, string, string, string, string];
+  const [, port, password, session, key] = offers[0]!.split(' ') as [
+    string,
+    string,
+    string,
+    string,
+    string,
+  ];
   return {
     address: `tcp://127.0.0.1:${port}`,
     password,
@@ -113,7 +124,10 @@ describe('a channel for tensors', patience, () => {
 
   test('carries what is sealed, both ways; for anything else its worker is offered another one, and nothing is delivered', async (t) => {
     const { transport, words, until } = await listening(t);
-    const { address, password, session, key, passTurn, again } = await offered(t, transport.endpoint);
+    const { address, password, session, key, passTurn, again } = await offered(
+      t,
+      transport.endpoint,
+    );
     const seals = createSeals(key, 'client');
     const { note, until: hears } = diary(t);
     const channel = connect(
@@ -125,7 +139,8 @@ describe('a channel for tensors', patience, () => {
           channel.send([seals.seal([header, tensors]), header, tensors]);
         },
         down: () => {},
-        message: ([seal, ...pieces]) => note(seals.proves(seal, pieces) ? textOf(pieces) : 'not proved'),
+        message: ([seal, ...pieces]) =>
+          note(seals.proves(seal, pieces) ? textOf(pieces) : 'not proved'),
       },
       { password },
     );
@@ -174,7 +189,13 @@ describe('a channel for tensors', patience, () => {
     const socket = connectRaw(Number(new URL(address).port), '127.0.0.1');
     t.after(() => socket.destroy());
     // A whole greeting that asks for no security at all.
-    socket.write(Buffer.concat([Buffer.from([0xff, 0, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3, 0]), Buffer.from('NULL'), Buffer.alloc(48)]));
+    socket.write(
+      Buffer.concat([
+        Buffer.from([0xff, 0, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3, 0]),
+        Buffer.from('NULL'),
+        Buffer.alloc(48),
+      ]),
+    );
     socket.resume();
     await once(socket, 'close');
     assert.deepEqual(words, []);

@@ -1,8 +1,10 @@
 /**
- * Connections with keys. Either everything is encrypted (`curve.ts`), or messages with tensors take a second channel, which can be read on the
- * way but not changed (`seals.ts`): authenticating a byte takes a tenth of the time of encrypting it.
+ * Connections with keys. Either everything is encrypted (`curve.ts`), or messages with tensors take
+ * a second channel, which can be read on the way but not changed (`seals.ts`): authenticating a
+ * byte takes a tenth of the time of encrypting it.
  *
- * These messages of the encrypted channel arrange the second one. The header of any other message never begins with a letter.
+ * These messages of the encrypted channel arrange the second one. The header of any other message
+ * never begins with a letter.
  *
  * | message | from | meaning |
  * |---|---|---|
@@ -10,13 +12,21 @@
  * | `channel PORT PASSWORD NAME KEY` | server | Connect there. The password keeps strangers from filling the memory behind that port. |
  * | `tensors` | both | The next message took the second channel. So no message overtakes another (`turns.ts`). |
  *
- * Until the second channel is connected, tensors are encrypted too. If either channel is lost, so is the connection: messages may be missing.
+ * Until the second channel is connected, tensors are encrypted too. If either channel is lost, so
+ * is the connection: messages may be missing.
  */
 import { randomBytes } from 'node:crypto';
 import type { ClientKeys, ServerKeys } from './curve.ts';
 import { byteLengthOf } from './pieces.ts';
 import { createSeals, sealKeyBytes } from './seals.ts';
-import type { ClientEvents, ClientTransport, Frames, PeerId, Pieces, ServerEvents } from './transport.ts';
+import type {
+  ClientEvents,
+  ClientTransport,
+  Frames,
+  PeerId,
+  Pieces,
+  ServerEvents,
+} from './transport.ts';
 import { createTurns } from './turns.ts';
 import { connect, listen, type ListenOptions, type ZmqServer } from './zmq.ts';
 
@@ -26,13 +36,20 @@ export type Encryption = (typeof encryptionChoices)[number];
 
 const question = 'channel?';
 const turn = 'tensors';
-/** The server's offer of a channel for tensors. `name`: the client's name there. `key`: of authentication codes, in hexadecimal. */
+/**
+ * The server's offer of a channel for tensors. `name`: the client's name there. `key`: of
+ * authentication codes, in hexadecimal.
+ */
 type Offer = Readonly<Record<'port' | 'password' | 'name' | 'key', string>>;
-const offerRule = /^channel (?<port>\d{1,5}) (?<password>[0-9a-f]{32}) (?<name>[0-9a-f]{32}) (?<key>[0-9a-f]{64})$/;
+const offerRule =
+  /^channel (?<port>\d{1,5}) (?<password>[0-9a-f]{32}) (?<name>[0-9a-f]{32}) (?<key>[0-9a-f]{64})$/;
 
 type Session = ReturnType<typeof createSession>;
 
-/** Creates one end of a channel for tensors. `transmit` sends over it. `deliver` gets the messages of both channels, in order. */
+/**
+ * Creates one end of a channel for tensors. `transmit` sends over it. `deliver` gets the messages
+ * of both channels, in order.
+ */
 function createSession(
   side: 'server' | 'client',
   { name, key }: Pick<Offer, 'name' | 'key'>,
@@ -52,14 +69,20 @@ function createSession(
       state = 'open';
       transmit([seals.seal([])]);
     },
-    /** Sends a message that has tensors over their channel, if that is open. Returns what to send over the encrypted one. */
+    /**
+     * Sends a message that has tensors over their channel, if that is open. Returns what to send
+     * over the encrypted one.
+     */
     send(frames: Frames): Frames {
       // Tensors follow the header.
       if (state !== 'open' || frames.length < 2) return frames;
       transmit([seals.seal(frames), ...frames]);
       return [Buffer.from(turn)];
     },
-    /** Takes a message of the channel for tensors. Returns false if it is not the next one that the other end has sent. */
+    /**
+     * Takes a message of the channel for tensors. Returns false if it is not the next one that the
+     * other end has sent.
+     */
     receive([seal, ...pieces]: Pieces): boolean {
       if (!seals.proves(seal, pieces)) return false;
       if (state === 'connecting') state = 'open';
@@ -70,8 +93,14 @@ function createSession(
   };
 }
 
-/** Handles a message of the encrypted channel, after those with tensors that were sent before it. */
-function takeInTurn(pieces: Pieces, session: Session | undefined, deliver: (pieces: Pieces) => void): void {
+/**
+ * Handles a message of the encrypted channel, after those with tensors that were sent before it.
+ */
+function takeInTurn(
+  pieces: Pieces,
+  session: Session | undefined,
+  deliver: (pieces: Pieces) => void,
+): void {
   if (textOf(pieces) === turn) session?.turns.pass();
   else if (session === undefined) deliver(pieces);
   else session.turns.take(() => deliver(pieces), byteLengthOf(pieces));
@@ -79,13 +108,19 @@ function takeInTurn(pieces: Pieces, session: Session | undefined, deliver: (piec
 
 export async function listenWithKeys(
   endpoint: string,
-  { encryption, ...options }: ListenOptions & { readonly keys: ServerKeys; readonly encryption: Encryption },
+  {
+    encryption,
+    ...options
+  }: ListenOptions & { readonly keys: ServerKeys; readonly encryption: Encryption },
 ): Promise<ZmqServer> {
   const encrypted = await listen(endpoint, options);
   let password = newSecret();
   // The port after the encrypted channel's, or any free one if that was left to the system too.
   const at = endpoint.replace(/:([1-9]\d*)$/, (_, port: string) => `:${Number(port) + 1}`);
-  const listening = encryption === 'all' ? undefined : listen(at, { keys: { accepts: (shown) => shown === password } });
+  const listening =
+    encryption === 'all'
+      ? undefined
+      : listen(at, { keys: { accepts: (shown) => shown === password } });
   const second = await listening?.catch(async (error: unknown) => {
     await encrypted.close(0);
     throw error;
@@ -108,12 +143,17 @@ export async function listenWithKeys(
       encrypted.serve({
         backlogBytes: events.backlogBytes,
         message(peer, pieces) {
-          if (textOf(pieces) === question || sessions?.of(peer)?.turns.isStuck(events.backlogBytes?.()) === true) offer(peer);
+          if (
+            textOf(pieces) === question ||
+            sessions?.of(peer)?.turns.isStuck(events.backlogBytes?.()) === true
+          )
+            offer(peer);
           else takeInTurn(pieces, sessions?.of(peer), (taken) => events.message(peer, taken));
         },
         down(peer) {
           const session = sessions?.of(peer);
-          // If nothing has come over the second channel, nobody reports that it is lost, and what was announced would be awaited for ever.
+          // If nothing has come over the second channel, nobody reports that it is lost, and what
+          // was announced would be awaited for ever.
           if (session?.isOpen() === false) session.turns.end();
           if (session === undefined) lose(peer);
           else session.turns.take(() => lose(peer));
@@ -126,7 +166,8 @@ export async function listenWithKeys(
       password = newSecret();
       await Promise.all([encrypted.dropAll(), second?.dropAll()]);
     },
-    close: async (lingerMs) => void (await Promise.all([encrypted.close(lingerMs), second?.close(lingerMs)])),
+    close: async (lingerMs) =>
+      void (await Promise.all([encrypted.close(lingerMs), second?.close(lingerMs)])),
   };
 }
 
@@ -143,7 +184,11 @@ function createSessions(second: ZmqServer) {
     of: (peer: PeerId): Session | undefined => sessions.get(peer),
     forget,
     /** Creates the server's end of a client's channel for tensors, in place of an earlier one. */
-    begin(peer: PeerId, offer: Pick<Offer, 'name' | 'key'>, deliver: (pieces: Pieces) => void): void {
+    begin(
+      peer: PeerId,
+      offer: Pick<Offer, 'name' | 'key'>,
+      deliver: (pieces: Pieces) => void,
+    ): void {
       sessions.get(peer)?.turns.end();
       forget(peer);
       sessions.set(
@@ -152,7 +197,10 @@ function createSessions(second: ZmqServer) {
       );
       clients.set(offer.name, peer);
     },
-    /** Begins to receive messages. A client whose message is not authentic is offered another channel, and begins anew. */
+    /**
+     * Begins to receive messages. A client whose message is not authentic is offered another
+     * channel, and begins anew.
+     */
     serve(offer: (peer: PeerId) => void, backlogBytes: ServerEvents['backlogBytes']): void {
       second.serve({
         backlogBytes,
@@ -162,7 +210,8 @@ function createSessions(second: ZmqServer) {
           if (session === undefined) return;
           if (session.turns.isStuck(backlogBytes?.()) || !session.receive(pieces)) offer(peer!);
         },
-        // The client notices it as well, and asks again. Until then what has arrived keeps its turn.
+        // The client notices it as well, and asks again. Until then what has arrived keeps its
+        // turn.
         down(name) {
           const session = sessions.get(clients.get(name) ?? '');
           clients.delete(name);
@@ -175,11 +224,17 @@ function createSessions(second: ZmqServer) {
 }
 
 export interface KeyedClient extends ClientTransport {
-  /** Which messages are encrypted. The server chooses, and the choice is known before its first message. */
+  /**
+   * Which messages are encrypted. The server chooses, and the choice is known before its first
+   * message.
+   */
   encryption(): Encryption;
 }
 
-/** Connects to a server with a key, and by a channel for tensors if the server offers one. `warn` is called if that cannot be reached. */
+/**
+ * Connects to a server with a key, and by a channel for tensors if the server offers one. `warn` is
+ * called if that cannot be reached.
+ */
 export function connectWithKey(
   endpoint: string,
   identity: PeerId,
@@ -219,7 +274,12 @@ export function connectWithKey(
     // The offer may have been on its way since before this was closed.
     if (!isClosed) second = connectSecond(endpoint, offer, events.message, beginAnew, warn);
   };
-  const encrypted = connect(endpoint, identity, { ...events, up: begin, down: lose, message: take }, keys);
+  const encrypted = connect(
+    endpoint,
+    identity,
+    { ...events, up: begin, down: lose, message: take },
+    keys,
+  );
   return {
     encryption: () => encryption,
     send: (frames) => encrypted.send(second?.session.send(frames) ?? frames),
@@ -233,7 +293,10 @@ export function connectWithKey(
 /** How long the channel for tensors may take to connect before the user is warned. */
 const patienceMs = 10_000;
 
-/** Connects to the channel for tensors that the server has offered. `lost` is called if it was open and is lost. */
+/**
+ * Connects to the channel for tensors that the server has offered. `lost` is called if it was open
+ * and is lost.
+ */
 function connectSecond(
   endpoint: string,
   offer: Offer,
@@ -243,7 +306,10 @@ function connectSecond(
 ) {
   const address = endpoint.replace(/\d+$/, offer.port);
   const hint = `Open that port, or drop --encrypt control. Until then tensors are encrypted, which takes longer.`;
-  const timer = setTimeout(() => warn(`The channel for tensors at ${address} cannot be reached. ${hint}`), patienceMs).unref();
+  const timer = setTimeout(
+    () => warn(`The channel for tensors at ${address} cannot be reached. ${hint}`),
+    patienceMs,
+  ).unref();
   const session = createSession('client', offer, (frames) => transport.send(frames), deliver);
   const down = (): void => void (session.isOpen() && lost());
   const up = (): void => {
@@ -264,7 +330,9 @@ function connectSecond(
 
 /** The text of a message that is one short frame; empty for any other. */
 function textOf([first, ...others]: Pieces): string {
-  return first === undefined || others.length > 0 || first.byteLength > 256 ? '' : Buffer.from(first).toString('latin1');
+  return first === undefined || others.length > 0 || first.byteLength > 256
+    ? ''
+    : Buffer.from(first).toString('latin1');
 }
 
 function newSecret(): string {

@@ -1,9 +1,19 @@
-/** Who gets in, with real sockets. What those who are in can do is in test/conformance/transport.test.ts. */
+/**
+ * Who gets in, with real sockets. What those who are in can do is in
+ * test/conformance/transport.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { connect as connectRaw } from 'node:net';
 import { describe, test, type TestContext } from 'node:test';
 import { Context, Dealer, Router } from 'zeromq';
-import { type ClientKeys, createKeyPair, createServerSecurity, type HandshakeRefusal, type KeyPair, z85 } from './curve.ts';
+import {
+  type ClientKeys,
+  createKeyPair,
+  createServerSecurity,
+  type HandshakeRefusal,
+  type KeyPair,
+  z85,
+} from './curve.ts';
 import { connect, listen, type ZmqServer } from './zmq.ts';
 
 const server = createKeyPair();
@@ -21,7 +31,12 @@ interface Closed {
 }
 
 async function closed(t: TestContext): Promise<Closed> {
-  const [allowed, refusals, heard, down] = [new Set<string>(), [] as HandshakeRefusal[], [] as string[], [] as string[]];
+  const [allowed, refusals, heard, down] = [
+    new Set<string>(),
+    [] as HandshakeRefusal[],
+    [] as string[],
+    [] as string[],
+  ];
   const waiting: (() => void)[] = [];
   const keys = { secretKey: server.secretKey, allows: (key: string) => allowed.has(key) };
   const transport = await listen('tcp://127.0.0.1:0', {
@@ -82,7 +97,10 @@ function client(t: TestContext, endpoint: string, name: string, keys?: ClientKey
   return { words, until };
 }
 
-const keysOf = (pair: KeyPair, serverKey = server.publicKey): ClientKeys => ({ ...pair, serverKey });
+const keysOf = (pair: KeyPair, serverKey = server.publicKey): ClientKeys => ({
+  ...pair,
+  serverKey,
+});
 
 describe('keys', patience, () => {
   test("a key is written as ZeroMQ's RFC 32 writes its example", () => {
@@ -115,7 +133,10 @@ describe('keys', patience, () => {
     const open = await listen('tcp://127.0.0.1:0');
     t.after(() => open.close(0));
     open.serve({ message: () => {}, down: () => {} });
-    assert.match(await client(t, open.endpoint, 'keyed', keysOf(createKeyPair())).until(/^refused/), /Drop --key/);
+    assert.match(
+      await client(t, open.endpoint, 'keyed', keysOf(createKeyPair())).until(/^refused/),
+      /Drop --key/,
+    );
   });
 
   test('one that was told of another server finds that this is not it, although its own key is on the list', async (t) => {
@@ -124,7 +145,10 @@ describe('keys', patience, () => {
     allowed.add(pair.publicKey);
     const misled = client(t, transport.endpoint, 'misled', keysOf(pair, createKeyPair().publicKey));
     await refused(1);
-    assert.deepEqual([refusals[0], heard, misled.words.includes('up')], ['wrong-coordinator-key', [], false]);
+    assert.deepEqual(
+      [refusals[0], heard, misled.words.includes('up')],
+      ['wrong-coordinator-key', [], false],
+    );
     await misled.until(/^cut off/);
   });
 
@@ -132,7 +156,12 @@ describe('keys', patience, () => {
     const { transport, allowed, heard, refused } = await closed(t);
     const friend = createKeyPair();
     allowed.add(friend.publicKey);
-    const thief = client(t, transport.endpoint, 'thief', keysOf({ publicKey: friend.publicKey, secretKey: createKeyPair().secretKey }));
+    const thief = client(
+      t,
+      transport.endpoint,
+      'thief',
+      keysOf({ publicKey: friend.publicKey, secretKey: createKeyPair().secretKey }),
+    );
     await refused(1);
     assert.deepEqual([heard, thief.words.includes('up')], [[], false]);
   });
@@ -143,7 +172,13 @@ describe('keys', patience, () => {
     const socket = connectRaw(Number(port), '127.0.0.1').on('error', () => {});
     t.after(() => socket.destroy());
     // A whole greeting that asks for no mechanism there is, and nothing after it.
-    socket.write(Buffer.concat([Buffer.from([0xff, 0, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3, 0]), Buffer.from('NONE'), Buffer.alloc(48)]));
+    socket.write(
+      Buffer.concat([
+        Buffer.from([0xff, 0, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3, 0]),
+        Buffer.from('NONE'),
+        Buffer.alloc(48),
+      ]),
+    );
     await refused(1);
     assert.deepEqual(refusals, ['other-mechanism']);
     const pair = createKeyPair();
@@ -171,7 +206,9 @@ describe('keys', patience, () => {
     const { transport, allowed } = await closed(t);
     const pair = createKeyPair();
     allowed.add(pair.publicKey);
-    const friends = ['one', 'two', 'three', 'four'].map((name) => client(t, transport.endpoint, name, keysOf(pair)));
+    const friends = ['one', 'two', 'three', 'four'].map((name) =>
+      client(t, transport.endpoint, name, keysOf(pair)),
+    );
     for (let times = 0; times < 10; times += 1) {
       // The others are still on their way.
       await friends[times % friends.length]!.until(/^message/);
@@ -183,7 +220,10 @@ describe('keys', patience, () => {
 
   test('if nobody answers the question whether a key is allowed, nobody gets in', async (t) => {
     const pair = createKeyPair();
-    const security = await createServerSecurity({ secretKey: server.secretKey, allows: () => true });
+    const security = await createServerSecurity({
+      secretKey: server.secretKey,
+      allows: () => true,
+    });
     t.after(() => security.close());
     // In another context nobody answers.
     const router = new Router({ ...security.options, context: new Context(), linger: 0 });

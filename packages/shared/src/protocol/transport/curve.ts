@@ -1,11 +1,14 @@
 /**
- * Who may connect: CURVE (ZeroMQ RFC 26), which encrypts and proves keys, with an allow-list of workers' keys (ZAP, ZeroMQ RFC 27). Without
- * the list CURVE lets in anyone who knows the coordinator's public key. So the list is compulsory: a socket without a handler for ZAP
- * refuses everybody (`zapEnforceDomain`).
+ * Who may connect: CURVE (ZeroMQ RFC 26), which encrypts and proves keys, with an allow-list of
+ * workers' keys (ZAP, ZeroMQ RFC 27). Without the list CURVE lets in anyone who knows the
+ * coordinator's public key. So the list is compulsory: a socket without a handler for ZAP refuses
+ * everybody (`zapEnforceDomain`).
  */
 import { Context, curveKeyPair, type Event, Reply } from 'zeromq';
 
-/** A public key and its secret one, in Z85 (ZeroMQ RFC 32): 40 printable characters for 32 bytes. */
+/**
+ * A public key and its secret one, in Z85 (ZeroMQ RFC 32): 40 printable characters for 32 bytes.
+ */
 export interface KeyPair {
   readonly publicKey: string;
   readonly secretKey: string;
@@ -20,12 +23,18 @@ export interface ServerKeys {
   readonly allows: (publicKey: string) => boolean;
 }
 
-/** Keys of a client, the side that connects: its own, and the public key of the one server that it trusts. */
+/**
+ * Keys of a client, the side that connects: its own, and the public key of the one server that it
+ * trusts.
+ */
 export interface ClientKeys extends KeyPair {
   readonly serverKey: string;
 }
 
-/** Passwords in place of keys (PLAIN, ZeroMQ RFC 24). They can be read on the way, and keep out only who cannot listen in. */
+/**
+ * Passwords in place of keys (PLAIN, ZeroMQ RFC 24). They can be read on the way, and keep out only
+ * who cannot listen in.
+ */
 export interface ServerPassword {
   readonly accepts: (password: string) => boolean;
 }
@@ -34,7 +43,13 @@ export interface ClientPassword {
 }
 
 /** Why a client's handshake failed, as the server sees it. */
-export const handshakeRefusals = ['unknown-key', 'other-mechanism', 'wrong-coordinator-key', 'malformed', 'broken-off'] as const;
+export const handshakeRefusals = [
+  'unknown-key',
+  'other-mechanism',
+  'wrong-coordinator-key',
+  'malformed',
+  'broken-off',
+] as const;
 export type HandshakeRefusal = (typeof handshakeRefusals)[number];
 
 /** Why a handshake failed; undefined for other events of a ZeroMQ socket. */
@@ -52,7 +67,10 @@ export function refusalOf(event: Event): HandshakeRefusal | undefined {
   }
 }
 
-/** Bytes that encryption adds to a frame: a command's name, a nonce, a flag and an authenticator (RFC 26, "CurveZMQ"). */
+/**
+ * Bytes that encryption adds to a frame: a command's name, a nonce, a flag and an authenticator
+ * (RFC 26, "CurveZMQ").
+ */
 export const curveOverheadBytes = 64;
 
 const domain = 'lockstep';
@@ -61,13 +79,17 @@ const zapVersion = '1.0';
 
 export type ServerSecurity = Awaited<ReturnType<typeof createServerSecurity>>;
 
-/** Answers ZeroMQ whether a client may connect, in a context of its own: a context has one handler, a process several addresses. */
+/**
+ * Answers ZeroMQ whether a client may connect, in a context of its own: a context has one handler,
+ * a process several addresses.
+ */
 export async function createServerSecurity(who: ServerKeys | ServerPassword) {
   const context = new Context();
   const handler = new Reply({ context, linger: 0 });
   await handler.bind(handlerAddress);
   void answer(handler, who);
-  const mechanism = 'accepts' in who ? { plainServer: true } : { curveServer: true, curveSecretKey: who.secretKey };
+  const mechanism =
+    'accepts' in who ? { plainServer: true } : { curveServer: true, curveSecretKey: who.secretKey };
   const options = { context, ...mechanism, zapDomain: domain, zapEnforceDomain: true };
   return { options, close: () => handler.close() };
 }
@@ -76,12 +98,23 @@ async function answer(handler: Reply, who: ServerKeys | ServerPassword): Promise
   for await (const [, request, , , , mechanism, ...credentials] of handler) {
     if (handler.closed) return;
     const isAllowed = isKnown(String(mechanism), credentials, who);
-    await handler.send([zapVersion, request!, ...(isAllowed ? ['200', 'OK'] : ['400', 'unknown key']), '', '']);
+    await handler.send([
+      zapVersion,
+      request!,
+      ...(isAllowed ? ['200', 'OK'] : ['400', 'unknown key']),
+      '',
+      '',
+    ]);
   }
 }
 
-function isKnown(mechanism: string, [first, second]: readonly Buffer[], who: ServerKeys | ServerPassword): boolean {
-  if ('accepts' in who) return mechanism === 'PLAIN' && second !== undefined && who.accepts(second.toString());
+function isKnown(
+  mechanism: string,
+  [first, second]: readonly Buffer[],
+  who: ServerKeys | ServerPassword,
+): boolean {
+  if ('accepts' in who)
+    return mechanism === 'PLAIN' && second !== undefined && who.accepts(second.toString());
   return mechanism === 'CURVE' && first?.length === 32 && who.allows(z85(first));
 }
 
@@ -91,7 +124,8 @@ export function clientOptions(own: ClientKeys | ClientPassword): object {
   return { curvePublicKey: publicKey, curveSecretKey: secretKey, curveServerKey: serverKey };
 }
 
-const digits = '0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-:+=^!/*?&<>()[]{}@%$#';
+const digits =
+  '0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-:+=^!/*?&<>()[]{}@%$#';
 
 /** Encodes bytes in Z85: four bytes, big-endian, in five digits of base 85 each. */
 export function z85(bytes: Uint8Array): string {
@@ -99,7 +133,8 @@ export function z85(bytes: Uint8Array): string {
   let text = '';
   for (let offset = 0; offset < bytes.length; offset += 4) {
     const value = view.getUint32(offset);
-    for (let power = 85 ** 4; power >= 1; power /= 85) text += digits[Math.floor(value / power) % 85];
+    for (let power = 85 ** 4; power >= 1; power /= 85)
+      text += digits[Math.floor(value / power) % 85];
   }
   return text;
 }

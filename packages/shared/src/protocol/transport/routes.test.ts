@@ -50,5 +50,6 @@ test('who does not say a name goes by its routing id, and keeps what it was call
 });
 
 test('a name that no server would take for one is not sent', () => {
-  for (const name of ['', 'a'.repeat(65), 'a\0', 'ä']) assert.throws(() => nameFrame(name, 1), /not a name/);
+  for (const name of ['', 'a'.repeat(65), 'a\0', 'ä'])
+    assert.throws(() => nameFrame(name, 1), /not a name/);
 });

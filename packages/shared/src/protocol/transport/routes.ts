@@ -1,18 +1,26 @@
 /**
- * Which connection leads to which client, where ZeroMQ gives every connection a routing id of its own. A client begins every message with
- * its name and the number of its connection. The connection with the highest number leads to it, in whatever order messages are read; what
- * an earlier one still brings is dropped.
+ * Which connection leads to which client, where ZeroMQ gives every connection a routing id of its
+ * own. A client begins every message with its name and the number of its connection. The connection
+ * with the highest number leads to it, in whatever order messages are read; what an earlier one
+ * still brings is dropped.
  */
 import type { PeerId, Pieces } from './transport.ts';
 
-/** How each message of a client begins. A header, which comes first where this is missing, always has bytes beyond ASCII. */
+/**
+ * How each message of a client begins. A header, which comes first where this is missing, always
+ * has bytes beyond ASCII.
+ */
 const nameRule = /^([\x20-\x7e]{1,64}) (\d{1,15})$/;
 const maximumNameBytes = 80;
 
-/** The frame that begins each message of a client. `connection`: how many it has had. Throws for an invalid name. */
+/**
+ * The frame that begins each message of a client. `connection`: how many it has had. Throws for an
+ * invalid name.
+ */
 export function nameFrame(peer: PeerId, connection: number): Uint8Array {
   const text = `${peer} ${connection}`;
-  if (!nameRule.test(text)) throw new Error(`'${peer}' is not a name of 1 to 64 printable characters`);
+  if (!nameRule.test(text))
+    throw new Error(`'${peer}' is not a name of 1 to 64 printable characters`);
   return Buffer.from(text, 'latin1');
 }
 
@@ -23,12 +31,19 @@ export function createRoutes() {
   const peers = new Map<string, PeerId>();
   const newest = new Map<PeerId, { readonly route: string; readonly connection: number }>();
   return {
-    /** Returns the client that sent a message, and the message without its name. Undefined if it comes over an earlier connection. */
-    from(routeBytes: Uint8Array, pieces: Pieces): { readonly peer: PeerId; readonly pieces: Pieces } | undefined {
+    /**
+     * Returns the client that sent a message, and the message without its name. Undefined if it
+     * comes over an earlier connection.
+     */
+    from(
+      routeBytes: Uint8Array,
+      pieces: Pieces,
+    ): { readonly peer: PeerId; readonly pieces: Pieces } | undefined {
       const route = textOf(routeBytes);
       const name = nameIn(pieces);
       const known = peers.get(route);
-      // A stranger, or a Lockstep of before protocol 7, goes by its routing id, so that it can be told why it is refused.
+      // A stranger, or a Lockstep of before protocol 7, goes by its routing id, so that it can be
+      // told why it is refused.
       const peer = known ?? name?.peer ?? route;
       const isNamed = name?.peer === peer;
       const connection = isNamed ? name.connection : 0;
@@ -36,14 +51,18 @@ export function createRoutes() {
       const current = newest.get(peer);
       if (current !== undefined && current.route !== route) {
         // A message that waited for the next connection still has the number of the last one.
-        const isNewer = connection > current.connection || (connection === current.connection && known === undefined);
+        const isNewer =
+          connection > current.connection ||
+          (connection === current.connection && known === undefined);
         if (!isNewer) return undefined;
       }
       newest.set(peer, { route, connection });
       return { peer, pieces: isNamed ? pieces.slice(1) : pieces };
     },
     to: (peer: PeerId): Uint8Array => Buffer.from(newest.get(peer)?.route ?? peer, 'latin1'),
-    /** Forgets a connection that is lost. Returns its client, unless that has a newer connection. */
+    /**
+     * Forgets a connection that is lost. Returns its client, unless that has a newer connection.
+     */
     end(routeBytes: Uint8Array): PeerId | undefined {
       const route = textOf(routeBytes);
       const peer = peers.get(route);
@@ -56,8 +75,11 @@ export function createRoutes() {
   };
 }
 
-function nameIn([first, second]: Pieces): { readonly peer: PeerId; readonly connection: number } | undefined {
-  if (first === undefined || second === undefined || first.length > maximumNameBytes) return undefined;
+function nameIn([first, second]: Pieces):
+  | { readonly peer: PeerId; readonly connection: number }
+  | undefined {
+  if (first === undefined || second === undefined || first.length > maximumNameBytes)
+    return undefined;
   const [, peer, connection] = nameRule.exec(textOf(first)) ?? [];
   return peer === undefined ? undefined : { peer, connection: Number(connection) };
 }

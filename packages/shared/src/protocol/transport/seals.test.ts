@@ -5,7 +5,10 @@ import fc from 'fast-check';
 import { cut } from './pieces.ts';
 import { createSeals, sealKeyBytes } from './seals.ts';
 
-const messages = fc.array(fc.array(fc.uint8Array({ maxLength: 40 }), { minLength: 1, maxLength: 4 }), { minLength: 2, maxLength: 5 });
+const messages = fc.array(
+  fc.array(fc.uint8Array({ maxLength: 40 }), { minLength: 1, maxLength: 4 }),
+  { minLength: 2, maxLength: 5 },
+);
 
 test('a seal proves the next message of the other side, whole: not another one, nor the same again, nor with a bit or a boundary moved', () => {
   fc.assert(

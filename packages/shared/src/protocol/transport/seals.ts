@@ -1,4 +1,7 @@
-/** Authentication codes for messages that are not encrypted: GMAC, which is AES-GCM with nothing to encrypt (NIST SP 800-38D). */
+/**
+ * Authentication codes for messages that are not encrypted: GMAC, which is AES-GCM with nothing to
+ * encrypt (NIST SP 800-38D).
+ */
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { byteLengthOf, framesOf } from './pieces.ts';
 import type { Frames, Pieces } from './transport.ts';
@@ -8,9 +11,9 @@ export const sealKeyBytes = 32;
 const sealBytes = 16;
 
 /**
- * Creates and checks authentication codes (seals) of messages for one end of a connection. They prove that the messages are from the other
- * end, whole and in order. `key` is for one connection alone: the messages of each side are numbered from 0, and no number may come twice
- * under one key.
+ * Creates and checks authentication codes (seals) of messages for one end of a connection. They
+ * prove that the messages are from the other end, whole and in order. `key` is for one connection
+ * alone: the messages of each side are numbered from 0, and no number may come twice under one key.
  */
 export function createSeals(key: Uint8Array, side: 'server' | 'client') {
   let [sent, received] = [0, 0];
@@ -24,7 +27,9 @@ export function createSeals(key: Uint8Array, side: 'server' | 'client') {
       cipher.final();
       return cipher.getAuthTag();
     },
-    /** Whether an authentication code proves that the message is the next one from the other end. */
+    /**
+     * Whether an authentication code proves that the message is the next one from the other end.
+     */
     proves(seal: Uint8Array | undefined, pieces: Pieces): boolean {
       if (seal?.byteLength !== sealBytes) return false;
       const nonce = nonceOf(side === 'server' ? 'client' : 'server', received);
@@ -51,7 +56,10 @@ function nonceOf(side: 'server' | 'client', number: number): Uint8Array {
   return nonce;
 }
 
-/** The lengths of a message's frames as bytes. They are authenticated too: else bytes could move from one frame to the next. */
+/**
+ * The lengths of a message's frames as bytes. They are authenticated too: else bytes could move
+ * from one frame to the next.
+ */
 function lengthsOf(bytes: readonly number[]): Uint8Array {
   return Buffer.from(Float64Array.from(bytes).buffer);
 }

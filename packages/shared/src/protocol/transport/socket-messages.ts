@@ -11,10 +11,11 @@ import type { ClientEvents, Frames, PeerId, Pieces, ServerEvents } from './trans
 export const disconnectMessage = 'down';
 
 /**
- * Number of received bytes after which the event loop handles other events. While messages wait, zeromq.js hands over one after the other
- * without a turn of the event loop. After so many bytes, a few milliseconds' worth, the loop gets one: before the next message is taken,
- * since Node notices only then that the memory of this one is free. With two of 4.6 MB at a time, V8 sometimes collected all garbage in
- * every round.
+ * Number of received bytes after which the event loop handles other events. While messages wait,
+ * zeromq.js hands over one after the other without a turn of the event loop. After so many bytes, a
+ * few milliseconds' worth, the loop gets one: before the next message is taken, since Node notices
+ * only then that the memory of this one is free. With two of 4.6 MB at a time, V8 sometimes
+ * collected all garbage in every round.
  */
 const turnBytes = 4 * 1024 * 1024;
 /** A server that has had messages to read for this long without a break has fallen behind. */
@@ -22,7 +23,10 @@ const behindAfterMs = 100;
 /** How many ignored messages in a row show that they come faster than they can be thrown away. */
 const maximumIgnored = 65_536;
 
-/** Sends and receives a server's messages. Nothing is received before `serve`. `flooded` is to replace the socket (`moveTo`). */
+/**
+ * Sends and receives a server's messages. Nothing is received before `serve`. `flooded` is to
+ * replace the socket (`moveTo`).
+ */
 export function createServerMessages(first: Router, flooded: () => void) {
   let router = first;
   let routes = createRoutes();
@@ -61,7 +65,12 @@ export function createServerMessages(first: Router, flooded: () => void) {
 }
 
 /** Delivers the messages of a server's socket, until it is closed. */
-async function receive(router: Router, routes: Routes, events: () => ServerEvents | undefined, flooded: () => void): Promise<void> {
+async function receive(
+  router: Router,
+  routes: Routes,
+  events: () => ServerEvents | undefined,
+  flooded: () => void,
+): Promise<void> {
   const backlog = createBacklog(() => events()?.backlogBytes?.() ?? Infinity);
   /** Connections that have sent too much, by routing id. */
   const ignored = new Set<string>();
@@ -84,12 +93,17 @@ async function receive(router: Router, routes: Routes, events: () => ServerEvent
     }
   }
 
-  /** Empties ZeroMQ's queue before each message that is delivered, since what waits there can be neither counted nor dropped. */
+  /**
+   * Empties ZeroMQ's queue before each message that is delivered, since what waits there can be
+   * neither counted nor dropped.
+   */
   async function catchUp(): Promise<void> {
     const waiting: { readonly message: Buffer[]; readonly leave: () => void }[] = [];
     do {
       for (let dropped = 0; isReadable();) {
-        const message = await router.receive().catch((error: unknown) => (router.closed ? undefined : Promise.reject(error)));
+        const message = await router
+          .receive()
+          .catch((error: unknown) => (router.closed ? undefined : Promise.reject(error)));
         if (message === undefined) return;
         const [route, ...pieces] = message;
         const id = route!.toString('latin1');
@@ -125,7 +139,10 @@ async function receive(router: Router, routes: Routes, events: () => ServerEvent
   }
 }
 
-/** Returns the function that counts a received message, and says whether the event loop is due for a turn (`turnBytes`). */
+/**
+ * Returns the function that counts a received message, and says whether the event loop is due for a
+ * turn (`turnBytes`).
+ */
 function createTurnCounter(): (message: Pieces) => boolean {
   let bytes = 0;
   return (message) => {
@@ -137,15 +154,23 @@ function createTurnCounter(): (message: Pieces) => boolean {
 }
 
 function isDisconnect(pieces: readonly Buffer[]): boolean {
-  return pieces.length === 1 && pieces[0]!.length === disconnectMessage.length && pieces[0]!.toString('latin1') === disconnectMessage;
+  return (
+    pieces.length === 1 &&
+    pieces[0]!.length === disconnectMessage.length &&
+    pieces[0]!.toString('latin1') === disconnectMessage
+  );
 }
 
-/** Sends and receives a client's messages, each of which begins with its name and the number of its connection. */
+/**
+ * Sends and receives a client's messages, each of which begins with its name and the number of its
+ * connection.
+ */
 export function createClientMessages(dealer: Dealer, identity: PeerId, events: ClientEvents) {
   let connection = 0;
   let name: Uint8Array | undefined;
   const outbox = createOutbox<Frames>(
-    (frames) => dealer.send([(name ??= nameFrame(identity, connection)), ...cut(frames)] as Buffer[]),
+    (frames) =>
+      dealer.send([(name ??= nameFrame(identity, connection)), ...cut(frames)] as Buffer[]),
     // A full or missing pipe: the coordinator is gone.
     () => events.down(),
   );
@@ -164,10 +189,13 @@ export function createClientMessages(dealer: Dealer, identity: PeerId, events: C
 }
 
 /**
- * Creates a queue of messages to send. It has one writer, since ZeroMQ allows one pending send for each socket. The protocol bounds it: no
- * worker has two WORKs.
+ * Creates a queue of messages to send. It has one writer, since ZeroMQ allows one pending send for
+ * each socket. The protocol bounds it: no worker has two WORKs.
  */
-function createOutbox<T>(send: (item: T) => Promise<void>, failed: (item: T) => void): { put(item: T): void; drain(): Promise<void> } {
+function createOutbox<T>(
+  send: (item: T) => Promise<void>,
+  failed: (item: T) => void,
+): { put(item: T): void; drain(): Promise<void> } {
   const queue: T[] = [];
   let writing: Promise<void> | undefined;
   const write = async (): Promise<void> => {

@@ -1,4 +1,7 @@
-/** Moves frames between a coordinator and workers, in order while a connection lasts. `zmq.ts` and `memory.ts` implement it. */
+/**
+ * Moves frames between a coordinator and workers, in order while a connection lasts. `zmq.ts` and
+ * `memory.ts` implement it.
+ */
 export type Frames = readonly Uint8Array[];
 
 /** The frames of a received message, in pieces as they travelled (`pieces.ts`). */
@@ -12,9 +15,15 @@ export type PeerId = string;
 
 export interface ServerEvents {
   message(peer: PeerId, pieces: Pieces): void;
-  /** Called when a client's connection is lost, and messages may be missing. A peer that comes back says HELLO again. */
+  /**
+   * Called when a client's connection is lost, and messages may be missing. A peer that comes back
+   * says HELLO again.
+   */
   down(peer: PeerId): void;
-  /** Most bytes of one connection that may wait to be read. A client that sends more is `down`, and ignored. Default: no bound. */
+  /**
+   * Most bytes of one connection that may wait to be read. A client that sends more is `down`, and
+   * ignored. Default: no bound.
+   */
   readonly backlogBytes?: (() => number) | undefined;
 }
 
@@ -23,9 +32,14 @@ export interface ServerTransport {
   readonly endpoint: string;
   /** Begins to deliver messages, those included that came before. To be called once. */
   serve(events: ServerEvents): void;
-  /** Queues a message, whose frames must not change until the peer has them. Never throws or blocks: a peer that lacks room is `down`. */
+  /**
+   * Queues a message, whose frames must not change until the peer has them. Never throws or blocks:
+   * a peer that lacks room is `down`.
+   */
   send(peer: PeerId, frames: Frames): void;
-  /** Waits for queued frames to leave, at most `lingerMs`, and frees the address. Safe to repeat. */
+  /**
+   * Waits for queued frames to leave, at most `lingerMs`, and frees the address. Safe to repeat.
+   */
   close(lingerMs: number): Promise<void>;
 }
 
@@ -34,7 +48,10 @@ export interface ClientEvents {
   up(): void;
   message(pieces: Pieces): void;
   down(): void;
-  /** Called once if connections keep ending before they begin: another program is there, or a server with another key. */
+  /**
+   * Called once if connections keep ending before they begin: another program is there, or a server
+   * with another key.
+   */
   cutOff?(): void;
   /** Called when the server does not let this client in, and would not the next time either. */
   refused?(reason: string): void;

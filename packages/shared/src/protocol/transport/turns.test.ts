@@ -11,9 +11,15 @@ test('messages of two channels are delivered in the order in which they were sen
     fc.property(sent, fc.infiniteStream(fc.boolean()), (isSecond, race) => {
       const delivered: number[] = [];
       const turns = createTurns(([piece]) => delivered.push(piece![0]!));
-      const first = isSecond.map((second, number) => () => (second ? turns.pass() : turns.take(() => delivered.push(number))));
-      const second = isSecond.flatMap((isIt, number) => (isIt ? [() => turns.arrived([Uint8Array.of(number)])] : []));
-      while (first.length + second.length > 0) ((race.next().value ? first : second).shift() ?? (() => {}))();
+      const first = isSecond.map(
+        (second, number) => () =>
+          second ? turns.pass() : turns.take(() => delivered.push(number)),
+      );
+      const second = isSecond.flatMap((isIt, number) =>
+        isIt ? [() => turns.arrived([Uint8Array.of(number)])] : [],
+      );
+      while (first.length + second.length > 0)
+        ((race.next().value ? first : second).shift() ?? (() => {}))();
       assert.deepEqual(delivered, [...isSecond.keys()]);
     }),
   );

@@ -1,10 +1,15 @@
-/** Puts the messages of two channels into the order in which they were sent: the first says when it is the second one's turn. */
+/**
+ * Puts the messages of two channels into the order in which they were sent: the first says when it
+ * is the second one's turn.
+ */
 import { byteLengthOf } from './pieces.ts';
 import type { Pieces } from './transport.ts';
 
 export type Turns = ReturnType<typeof createTurns>;
 
-/** Most messages that may wait for one of the second channel. Of an honest sender, some hundred do. */
+/**
+ * Most messages that may wait for one of the second channel. Of an honest sender, some hundred do.
+ */
 const maximumWaiting = 4096;
 
 export function createTurns(deliver: (pieces: Pieces) => void) {
@@ -25,7 +30,10 @@ export function createTurns(deliver: (pieces: Pieces) => void) {
     }
   }
   return {
-    /** Calls `act`, which handles a message of the first channel, after all messages that were sent before it. */
+    /**
+     * Calls `act`, which handles a message of the first channel, after all messages that were sent
+     * before it.
+     */
     take(act: () => void, bytes = 0): void {
       waitingBytes += bytes;
       waiting.push(() => {
@@ -34,12 +42,18 @@ export function createTurns(deliver: (pieces: Pieces) => void) {
       });
       goOn();
     },
-    /** Notes that the next message was sent over the second channel, where it may still be on its way. */
+    /**
+     * Notes that the next message was sent over the second channel, where it may still be on its
+     * way.
+     */
     pass(): void {
       waiting.push('second channel');
       goOn();
     },
-    /** Takes a message of the second channel, which may arrive earlier or later than its neighbours on the first. */
+    /**
+     * Takes a message of the second channel, which may arrive earlier or later than its neighbours
+     * on the first.
+     */
     arrived(pieces: Pieces): void {
       waitingBytes += byteLengthOf(pieces);
       messages.push(pieces);

@@ -1,4 +1,7 @@
-/** Addresses that cannot be bound, and floods. What else the transport does with messages is in test/conformance/transport.test.ts. */
+/**
+ * Addresses that cannot be bound, and floods. What else the transport does with messages is in
+ * test/conformance/transport.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,14 +12,18 @@ import type { ClientTransport } from './transport.ts';
 import { connect, listen } from './zmq.ts';
 
 test('the error of an address that cannot be bound says why', async () => {
-  await assert.rejects(listen('tcp://127.0.0.1'), { code: 'address-invalid', message: /'tcp:\/\/127\.0\.0\.1': Invalid argument/ });
+  await assert.rejects(listen('tcp://127.0.0.1'), {
+    code: 'address-invalid',
+    message: /'tcp:\/\/127\.0\.0\.1': Invalid argument/,
+  });
 });
 
 test(
   'a server with keys whose address is lost while it drops its clients does not keep its process running',
   { skip: process.platform === 'win32' && 'needs ipc://' },
   async (t) => {
-    const sourceOf = (file: string): string => JSON.stringify(fileURLToPath(new URL(file, import.meta.url)));
+    const sourceOf = (file: string): string =>
+      JSON.stringify(fileURLToPath(new URL(file, import.meta.url)));
     const program = `
     import { mkdtempSync, rmSync } from 'node:fs';
     import { createKeyPair } from ${sourceOf('./curve.ts')};
@@ -27,8 +34,18 @@ test(
     await server.dropAll().catch(({ code }) => console.log(code));
     await server.close(0);
   `;
-    const flags = ['--conditions=source', '--import', 'tsx', '--input-type=module', '--eval', program];
-    const child = spawn(process.execPath, flags, { stdio: ['ignore', 'pipe', 'inherit'], timeout: 60_000 });
+    const flags = [
+      '--conditions=source',
+      '--import',
+      'tsx',
+      '--input-type=module',
+      '--eval',
+      program,
+    ];
+    const child = spawn(process.execPath, flags, {
+      stdio: ['ignore', 'pipe', 'inherit'],
+      timeout: 60_000,
+    });
     t.after(() => child.kill('SIGKILL'));
     let output = '';
     child.stdout.on('data', (data: Buffer) => (output += data.toString()));
@@ -43,11 +60,16 @@ test('a client that sends faster than the server reads is down and ignored, and 
   let [delivered, isDown] = [0, false];
   const join = (name: string) =>
     new Promise<ClientTransport>((resolve) => {
-      const client = connect(server.endpoint, name, { up: () => resolve(client), down() {}, message() {} });
+      const client = connect(server.endpoint, name, {
+        up: () => resolve(client),
+        down() {},
+        message() {},
+      });
       t.after(() => client.close(0));
     });
   const [flooder, other] = [await join('flooder'), await join('other')];
-  // Well after the clients: libzmq aborts if a socket in the middle of a message is closed and loses its peer at the same moment.
+  // Well after the clients: libzmq aborts if a socket in the middle of a message is closed and
+  // loses its peer at the same moment.
   t.after(() => setTimeout(200).then(() => server.close(0)));
   const heard = new Promise<void>((resolve) =>
     server.serve({
@@ -68,7 +90,8 @@ test('a client that sends faster than the server reads is down and ignored, and 
   const frame = Buffer.alloc(size);
   let sent = 0;
   const flood = (messages: number): void => {
-    for (const last = sent + messages; sent < last && sent - delivered < count; sent += 1) flooder.send([frame]);
+    for (const last = sent + messages; sent < last && sent - delivered < count; sent += 1)
+      flooder.send([frame]);
   };
   flood(count / 2);
   await heard;

@@ -1,8 +1,9 @@
 /**
- * The transport over ZeroMQ, tcp:// and ipc://: a ROUTER socket in the coordinator, a DEALER in each worker.
+ * The transport over ZeroMQ, tcp:// and ipc://: a ROUTER socket in the coordinator, a DEALER in
+ * each worker.
  *
- * A client says its name in every message (`routes.ts`) instead of giving it to ZeroMQ as its routing id, which would be the same on each of its
- * connections: docs/decisions/protocol.md.
+ * A client says its name in every message (`routes.ts`) instead of giving it to ZeroMQ as its
+ * routing id, which would be the same on each of its connections: docs/decisions/protocol.md.
  */
 import { randomInt } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
@@ -24,52 +25,79 @@ import {
   type ServerSecurity,
 } from './curve.ts';
 import { longPieceBytes } from './pieces.ts';
-import { createClientMessages, createServerMessages, disconnectMessage } from './socket-messages.ts';
+import {
+  createClientMessages,
+  createServerMessages,
+  disconnectMessage,
+} from './socket-messages.ts';
 import type { ClientEvents, ClientTransport, PeerId, ServerTransport } from './transport.ts';
 
 /**
- * Number of the socket option ZMQ_DISCONNECT_MSG (libzmq 4.3.5, zmq_setsockopt): the ROUTER receives this frame from a peer whose
- * connection went away, after everything else that peer sent. A draft option, present in every prebuilt zeromq.js; without it a killed
- * worker could only be found by time-out.
+ * Number of the socket option ZMQ_DISCONNECT_MSG (libzmq 4.3.5, zmq_setsockopt): the ROUTER
+ * receives this frame from a peer whose connection went away, after everything else that peer sent.
+ * A draft option, present in every prebuilt zeromq.js; without it a killed worker could only be
+ * found by time-out.
  */
 const disconnectMessageOption = 111;
 
-/** Options of all sockets. By default ZeroMQ queues a thousand messages, waits for ever at exit and never notices a silent peer. */
+/**
+ * Options of all sockets. By default ZeroMQ queues a thousand messages, waits for ever at exit and
+ * never notices a silent peer.
+ */
 const commonOptions = {
-  // For each worker, one WORK and its RESULT are under way, and a handful of small messages; in a mesh also up to a hundred segments.
+  // For each worker, one WORK and its RESULT are under way, and a handful of small messages; in a
+  // mesh also up to a hundred segments.
   sendHighWaterMark: 256,
-  // No bound on messages that wait to be read: a connection that breaks while libzmq has stopped reading it ends the process at its next
-  // heartbeat (https://github.com/zeromq/libzmq/issues/4364), and 16 messages of any length are no bound on memory. `backlog.ts` bounds them.
+  // No bound on messages that wait to be read: a connection that breaks while libzmq has stopped
+  // reading it ends the process at its next heartbeat
+  // (https://github.com/zeromq/libzmq/issues/4364), and 16 messages of any length are no bound on
+  // memory. `backlog.ts` bounds them.
   receiveHighWaterMark: 0,
   // A frame of ZeroMQ's is a piece here.
   maxMessageSize: longPieceBytes + curveOverheadBytes,
   linger: 1000,
-  // Answered by ZeroMQ's own thread, so a worker that computes stays connected, and a frozen or unplugged one does not. Every frame that
-  // arrives counts as an answer: a slow link is not a dead one.
+  // Answered by ZeroMQ's own thread, so a worker that computes stays connected, and a frozen or
+  // unplugged one does not. Every frame that arrives counts as an answer: a slow link is not a dead
+  // one.
   heartbeatInterval: 1000,
   heartbeatTimeout: 5000,
   heartbeatTimeToLive: 6000,
 } as const;
 
 const lookUpEveryMs = 1000;
-/** After how many connections that end before they begin something is wrong. A coordinator that is starting or ending may cut one. */
+/**
+ * After how many connections that end before they begin something is wrong. A coordinator that is
+ * starting or ending may cut one.
+ */
 const suspiciousCuts = 5;
-/** How long to wait for an address that was just closed: if it is still in use then, another program has it. */
+/**
+ * How long to wait for an address that was just closed: if it is still in use then, another program
+ * has it.
+ */
 const releaseTimeoutMs = 10_000;
 
 export interface ListenOptions {
-  /** Which clients may connect: those with a known key, or with the password. Without it, everybody may. */
+  /**
+   * Which clients may connect: those with a known key, or with the password. Without it, everybody
+   * may.
+   */
   readonly keys?: ServerKeys | ServerPassword | undefined;
   /** Called with the reason of every handshake that failed. */
   readonly refused?: (why: HandshakeRefusal) => void;
 }
 
 export interface ZmqServer extends ServerTransport {
-  /** Breaks every connection and reports every peer `down`: each has to show its key again. Rejects if the address is taken meanwhile. */
+  /**
+   * Breaks every connection and reports every peer `down`: each has to show its key again. Rejects
+   * if the address is taken meanwhile.
+   */
   dropAll(): Promise<void>;
 }
 
-export async function listen(endpoint: string, { keys, refused = () => {} }: ListenOptions = {}): Promise<ZmqServer> {
+export async function listen(
+  endpoint: string,
+  { keys, refused = () => {} }: ListenOptions = {},
+): Promise<ZmqServer> {
   requireVersion();
   const security = keys === undefined ? undefined : await createServerSecurity(keys);
   const open = (at: string): Promise<Router> => openRouter(at, security, refused);
@@ -83,8 +111,12 @@ export async function listen(endpoint: string, { keys, refused = () => {} }: Lis
   let dropping = Promise.resolve();
   let isClosing = false;
   const dropAll = (): Promise<void> => (dropping = dropping.then(reopen));
-  // Only closing the socket empties its queue at once. If it cannot be opened again, the server's own time-outs say that nobody connects.
-  const messages = createServerMessages(router, () => void (isClosing || dropAll().catch(() => {})));
+  // Only closing the socket empties its queue at once. If it cannot be opened again, the server's
+  // own time-outs say that nobody connects.
+  const messages = createServerMessages(
+    router,
+    () => void (isClosing || dropAll().catch(() => {})),
+  );
   const shut = (): Promise<void> => {
     router.linger = 0;
     router.close();
@@ -104,8 +136,9 @@ export async function listen(endpoint: string, { keys, refused = () => {} }: Lis
       isClosing = true;
       await dropping.catch(() => {});
       await messages.finish();
-      // Peers leave when they have read the last message. ZeroMQ's own lingering ends the process if peers still send, which nobody reads then,
-      // and their connection breaks: `Assertion failed: !_io_error` at its next heartbeat.
+      // Peers leave when they have read the last message. ZeroMQ's own lingering ends the process
+      // if peers still send, which nobody reads then, and their connection breaks:
+      // `Assertion failed: !_io_error` at its next heartbeat.
       const deadlineMs = performance.now() + lingerMs;
       while (messages.peers().length > 0 && performance.now() < deadlineMs) await sleep(5);
       if (router.closed) return;
@@ -117,8 +150,9 @@ export async function listen(endpoint: string, { keys, refused = () => {} }: Lis
 }
 
 /**
- * Opens a socket at the address of one that was closed: ZeroMQ lets go of an address in a thread of its own, some time after `close`. Not by
- * `unbind`, which is awaited but makes a `receive` that begins meanwhile fail.
+ * Opens a socket at the address of one that was closed: ZeroMQ lets go of an address in a thread of
+ * its own, some time after `close`. Not by `unbind`, which is awaited but makes a `receive` that
+ * begins meanwhile fail.
  */
 async function openOnceFree(open: () => Promise<Router>): Promise<Router> {
   const deadline = performance.now() + releaseTimeoutMs;
@@ -126,7 +160,8 @@ async function openOnceFree(open: () => Promise<Router>): Promise<Router> {
     try {
       return await open();
     } catch (error) {
-      if ((error as LockstepError).code !== 'address-in-use' || performance.now() > deadline) throw error;
+      if ((error as LockstepError).code !== 'address-in-use' || performance.now() > deadline)
+        throw error;
       await sleep(10);
     }
   }
@@ -154,14 +189,23 @@ async function openRouter(
     return router;
   } catch (error) {
     router.close();
-    // The event says why. On a busy machine `bind` itself says EAGAIN: libzmq sends the event before it returns, which may change errno.
+    // The event says why. On a busy machine `bind` itself says EAGAIN: libzmq sends the event
+    // before it returns, which may change errno.
     await watching;
     throw bindError(endpoint, bindFailure ?? error);
   }
 }
 
-/** Connects to a server over ZeroMQ. `keys`: for a server that lets in only those whose keys it knows. */
-export function connect(endpoint: string, identity: PeerId, events: ClientEvents, keys?: ClientKeys | ClientPassword): ClientTransport {
+/**
+ * Connects to a server over ZeroMQ. `keys`: for a server that lets in only those whose keys it
+ * knows.
+ */
+export function connect(
+  endpoint: string,
+  identity: PeerId,
+  events: ClientEvents,
+  keys?: ClientKeys | ClientPassword,
+): ClientTransport {
   requireVersion();
   const dealer = new Dealer({
     ...commonOptions,
@@ -184,7 +228,8 @@ export function connect(endpoint: string, identity: PeerId, events: ClientEvents
       if (event.type === 'disconnect') events.down();
       const refusal = refusalOf(event);
       if (refusal === 'broken-off' && (cutOff += 1) === suspiciousCuts) events.cutOff?.();
-      if (refusal === 'unknown-key' || refusal === 'other-mechanism') events.refused?.(reasonFor(refusal, keys));
+      if (refusal === 'unknown-key' || refusal === 'other-mechanism')
+        events.refused?.(reasonFor(refusal, keys));
     }
   })();
   try {
@@ -210,29 +255,40 @@ export function connect(endpoint: string, identity: PeerId, events: ClientEvents
   };
 }
 
-/** Why the server refuses this client, in words that end the sentence "The coordinator refused this worker: ...". */
-function reasonFor(refusal: 'unknown-key' | 'other-mechanism', keys: ClientKeys | ClientPassword | undefined): string {
-  if (refusal === 'unknown-key') return 'its key is not on the list of authorized workers: it was revoked, or never added.';
-  if (keys !== undefined) return 'it uses no keys. Drop --key, or start the coordinator with --keys.';
+/**
+ * Why the server refuses this client, in words that end the sentence "The coordinator refused this
+ * worker: ...".
+ */
+function reasonFor(
+  refusal: 'unknown-key' | 'other-mechanism',
+  keys: ClientKeys | ClientPassword | undefined,
+): string {
+  if (refusal === 'unknown-key')
+    return 'its key is not on the list of authorized workers: it was revoked, or never added.';
+  if (keys !== undefined)
+    return 'it uses no keys. Drop --key, or start the coordinator with --keys.';
   return 'it accepts only workers that have a key. Give --key FILE, a file that `coordinator keys` made for this run.';
 }
 
-/** A random time, half to one and a half of `intervalMs`, so that workers which lost a coordinator together come back one by one. */
+/**
+ * A random time, half to one and a half of `intervalMs`, so that workers which lost a coordinator
+ * together come back one by one.
+ */
 function spread(intervalMs: number): number {
   return randomInt(intervalMs / 2, intervalMs * 1.5);
 }
 
 /**
- * Whether an address is written as IPv6. Only then does its socket use IPv6: one for both versions would resolve names to IPv6 first, and
- * call 127.0.0.1 by another name.
+ * Whether an address is written as IPv6. Only then does its socket use IPv6: one for both versions
+ * would resolve names to IPv6 first, and call 127.0.0.1 by another name.
  */
 function isIPv6(endpoint: string): boolean {
   return endpoint.startsWith('tcp://[');
 }
 
 /**
- * Connects again, over IPv6, where a name has only addresses of IPv6. A name that cannot be resolved yet, as that of a coordinator that
- * Kubernetes has yet to start, is looked up again.
+ * Connects again, over IPv6, where a name has only addresses of IPv6. A name that cannot be
+ * resolved yet, as that of a coordinator that Kubernetes has yet to start, is looked up again.
  */
 async function takeIPv6WhereAlone(dealer: Dealer, endpoint: string): Promise<void> {
   const host = /^tcp:\/\/([^:[\]]+):\d+$/.exec(endpoint)?.[1];
@@ -249,7 +305,10 @@ async function takeIPv6WhereAlone(dealer: Dealer, endpoint: string): Promise<voi
   }
 }
 
-/** Removes the file of ipc://PATH, which ZeroMQ leaves behind. An abstract address (ipc://@NAME) has none. */
+/**
+ * Removes the file of ipc://PATH, which ZeroMQ leaves behind. An abstract address (ipc://@NAME) has
+ * none.
+ */
 async function removeSocketFile(endpoint: string | null): Promise<void> {
   const path = /^ipc:\/\/([^@].*)$/.exec(endpoint ?? '')?.[1];
   if (path !== undefined) await rm(path, { force: true }).catch(() => {});
@@ -261,14 +320,20 @@ function setDisconnectMessage(router: Router): void {
   try {
     socket.setStringOption(disconnectMessageOption, disconnectMessage);
   } catch (error) {
-    throw new Error(`This build of zeromq lacks ZMQ_DISCONNECT_MSG; install the prebuilt zeromq of package-lock.json.`, { cause: error });
+    throw new Error(
+      `This build of zeromq lacks ZMQ_DISCONNECT_MSG; install the prebuilt zeromq of package-lock.json.`,
+      { cause: error },
+    );
   }
 }
 
 function requireVersion(): void {
   const [major = 0, minor = 0, patch = 0] = version.split('.').map(Number);
   if (major * 10000 + minor * 100 + patch < 40305) {
-    throw new LockstepError('backend-unavailable', `libzmq ${version} is too old: 4.3.5 or later is needed. Reinstall with npm ci.`);
+    throw new LockstepError(
+      'backend-unavailable',
+      `libzmq ${version} is too old: 4.3.5 or later is needed. Reinstall with npm ci.`,
+    );
   }
 }
 

@@ -1,4 +1,7 @@
-/** A device with memory of its own under tfjs-node: a GPU, or in tests the CPU, on which the same code computes numbers. */
+/**
+ * A device with memory of its own under tfjs-node: a GPU, or in tests the CPU, on which the same
+ * code computes numbers.
+ */
 import type { Tf } from '@lockstep/shared';
 import type { Accelerator, CopiedBytes } from '../backend.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
@@ -13,12 +16,22 @@ import { createTransfers, type Staging } from './transfers.ts';
 
 export interface NativeAccelerator extends Accelerator {
   readonly copied: Readonly<CopiedBytes>;
-  /** Makes the graph of a phase ready to run on the device. `isOptimized`: whether Grappler rewrites it first. */
+  /**
+   * Makes the graph of a phase ready to run on the device. `isOptimized`: whether Grappler rewrites
+   * it first.
+   */
   openPhase(graph: Graph, isOptimized: boolean): Session;
 }
 
-/** Returns undefined if the addon cannot run graphs with their tensors on the device (`functions.ts`). Without `means`, it runs no kernels of our own. */
-export function openAccelerator(tf: Tf, staging: Staging, means?: GpuMeans): NativeAccelerator | undefined {
+/**
+ * Returns undefined if the addon cannot run graphs with their tensors on the device
+ * (`functions.ts`). Without `means`, it runs no kernels of our own.
+ */
+export function openAccelerator(
+  tf: Tf,
+  staging: Staging,
+  means?: GpuMeans,
+): NativeAccelerator | undefined {
   const backend = nodeBackendOf(tf);
   const functions = openFunctions(tf);
   if (functions === undefined) return undefined;
@@ -45,7 +58,8 @@ export function openAccelerator(tf: Tf, staging: Staging, means?: GpuMeans): Nat
     ...createSums(functions),
     copied,
     openPhase: open,
-    // Without Grappler, which would take longer than these functions run: the graph of a diffusion's sampler has thousands of nodes.
+    // Without Grappler, which would take longer than these functions run: the graph of a
+    // diffusion's sampler has thousands of nodes.
     compile: (eager) =>
       compileFunction(tf, eager, {
         ...recordableOps(backend),

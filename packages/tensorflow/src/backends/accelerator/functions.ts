@@ -1,4 +1,7 @@
-/** Runs graphs as functions of TensorFlow's eager context (binding/graphs.ts): their inputs and outputs stay on the device. */
+/**
+ * Runs graphs as functions of TensorFlow's eager context (binding/graphs.ts): their inputs and
+ * outputs stay on the device.
+ */
 import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 import { bindingOf } from '../../binding/binding.ts';
 import { encodeGraph } from '../compile/graph-def.ts';
@@ -7,7 +10,10 @@ import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import type { Graph } from '../compile/trace.ts';
 import type { Session } from '../recording/compile.ts';
 
-/** A call of a function, with the tensors that it took and returned. They may have been disposed since. */
+/**
+ * A call of a function, with the tensors that it took and returned. They may have been disposed
+ * since.
+ */
 export interface FunctionCall {
   readonly name: string;
   readonly isOptimized: boolean;
@@ -16,15 +22,26 @@ export interface FunctionCall {
 }
 
 export interface Functions {
-  /** Gives TensorFlow a graph to run. `isOptimized`: whether Grappler rewrites it first, which takes time and may change last bits. */
+  /**
+   * Gives TensorFlow a graph to run. `isOptimized`: whether Grappler rewrites it first, which takes
+   * time and may change last bits.
+   */
   open(graph: Graph, isOptimized?: boolean): Session;
-  /** Runs a small graph that is needed again and again. `key` must name all that `graphOf` depends on. */
+  /**
+   * Runs a small graph that is needed again and again. `key` must name all that `graphOf` depends
+   * on.
+   */
   call(key: string, inputs: readonly Tensor[], graphOf: () => Graph): Tensor[];
   /** Runs `work`, and returns its result with the calls that it made. */
-  trace<Result>(work: () => Promise<Result>): Promise<{ readonly result: Result; readonly calls: readonly FunctionCall[] }>;
+  trace<Result>(
+    work: () => Promise<Result>,
+  ): Promise<{ readonly result: Result; readonly calls: readonly FunctionCall[] }>;
 }
 
-/** Most small graphs that are kept. A run needs a few for each phase, and others when a worker's shards change. */
+/**
+ * Most small graphs that are kept. A run needs a few for each phase, and others when a worker's
+ * shards change.
+ */
 const mostKept = 256;
 
 /** Number of functions made so far: their names must differ within the process. */
@@ -41,17 +58,35 @@ export function openFunctions(tf: Tf): Functions | undefined {
     const used = usedInputs(graph);
     const bytes = encodeGraph(graph.nodes);
     try {
-      binding.addFunction(name, bytes, used.map(({ name }) => name).join(), graph.outputs.join(), isOptimized);
+      binding.addFunction(
+        name,
+        bytes,
+        used.map(({ name }) => name).join(),
+        graph.outputs.join(),
+        isOptimized,
+      );
     } catch (cause) {
       const reason = (cause as Error).message.split('\n')[0]!.slice(0, 200);
-      throw new LockstepError('recipe-invalid', `TensorFlow cannot compile this phase (${reason}); run with --execution eager.`, { cause });
+      throw new LockstepError(
+        'recipe-invalid',
+        `TensorFlow cannot compile this phase (${reason}); run with --execution eager.`,
+        { cause },
+      );
     }
-    // TensorFlow runs Grappler on a function that is called with a configuration, even an empty one.
-    const attributes = isOptimized ? [{ name: 'config_proto', type: binding.TF_ATTR_STRING, value: '' }] : [];
+    // TensorFlow runs Grappler on a function that is called with a configuration, even an empty
+    // one.
+    const attributes = isOptimized
+      ? [{ name: 'config_proto', type: binding.TF_ATTR_STRING, value: '' }]
+      : [];
     return {
       run(given) {
         const inputs = used.map(({ index }) => given[index]!);
-        const outputs = binding.executeOp(name, attributes, backend.getInputTensorIds(inputs), graph.outputs.length);
+        const outputs = binding.executeOp(
+          name,
+          attributes,
+          backend.getInputTensorIds(inputs),
+          graph.outputs.length,
+        );
         const results = outputs.map((output) => backend.createOutputTensor(output));
         traced?.push({ name, isOptimized, inputs, results });
         return results;

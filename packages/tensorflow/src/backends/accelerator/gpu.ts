@@ -1,4 +1,7 @@
-/** Lockstep's own kernels (cuda/kernels.cu) on the memory of TensorFlow's tensors: what a replica needs to stay on its GPU. */
+/**
+ * Lockstep's own kernels (cuda/kernels.cu) on the memory of TensorFlow's tensors: what a replica
+ * needs to stay on its GPU.
+ */
 import {
   type Coordinates,
   type Distribution,
@@ -27,7 +30,10 @@ export function sliceOnDevice({ address }: DeviceFlat, start: number, end: numbe
   return { address: address + 4 * start, length: end - start };
 }
 
-/** An update of one network. `keepsChange`: whether the change of the weights is to replace the gradient. */
+/**
+ * An update of one network. `keepsChange`: whether the change of the weights is to replace the
+ * gradient.
+ */
 export interface DeviceUpdate extends Omit<UpdateTask, 'do' | 'flats'> {
   readonly weights: DeviceFlat;
   readonly gradient: DeviceFlat;
@@ -36,14 +42,22 @@ export interface DeviceUpdate extends Omit<UpdateTask, 'do' | 'flats'> {
   readonly keepsChange: boolean;
 }
 
-/** What tests replace to run the kernels without a GPU. `staging` makes a source of pinned memory. */
+/**
+ * What tests replace to run the kernels without a GPU. `staging` makes a source of pinned memory.
+ */
 export interface GpuMeans {
   readonly driver: Driver;
   readonly staging: () => Staging;
   readonly ptx?: string;
 }
 
-const updateKernels: readonly UpdateTask['kernel'][] = ['adam', 'rmsprop', 'rmspropWithMomentum', 'descend', 'descendWithMomentum'];
+const updateKernels: readonly UpdateTask['kernel'][] = [
+  'adam',
+  'rmsprop',
+  'rmspropWithMomentum',
+  'descend',
+  'descendWithMomentum',
+];
 /** Most elements that a block of threads copies into a tensor. */
 const pieceLength = 8192;
 
@@ -56,14 +70,29 @@ interface Arguments {
 
 export type Gpu = ReturnType<typeof openGpu>;
 
-/** Throws the driver's error if it does not take the kernels. Methods return before their work is done: `wait` before TensorFlow goes on. */
-export function openGpu(tf: Tf, { driver, staging, ptx = kernelsPtx }: GpuMeans, copied: CopiedBytes, warn: (sentence: string) => void) {
+/**
+ * Throws the driver's error if it does not take the kernels. Methods return before their work is
+ * done: `wait` before TensorFlow goes on.
+ */
+export function openGpu(
+  tf: Tf,
+  { driver, staging, ptx = kernelsPtx }: GpuMeans,
+  copied: CopiedBytes,
+  warn: (sentence: string) => void,
+) {
   const { runtime } = bindingOf(tf)!;
   const streams = openStreams(driver, ptx, copied, warn);
   const launch = createLaunch(streams);
-  /** The memory of a float32 tensor, as long as that lives. Waits until TensorFlow has done all that it was asked. */
+  /**
+   * The memory of a float32 tensor, as long as that lives. Waits until TensorFlow has done all that
+   * it was asked.
+   */
   const flatOf = (tensor: Tensor): DeviceFlat => ({
-    address: Number(runtime.checked(runtime.c.TFE_TensorHandleDevicePointer(tensorHandle(tf, tensor), runtime.status)) ?? 0),
+    address: Number(
+      runtime.checked(
+        runtime.c.TFE_TensorHandleDevicePointer(tensorHandle(tf, tensor), runtime.status),
+      ) ?? 0,
+    ),
     length: tensor.size,
   });
   /** Memory from TensorFlow's allocator, which may hold all of the GPU's. */
@@ -83,27 +112,61 @@ export function openGpu(tf: Tf, { driver, staging, ptx = kernelsPtx }: GpuMeans,
     wait: streams.wait,
     unpinUnused: streams.unpinUnused,
     /** As `sumInto`, before it rounds. */
-    add: (sum: DeviceFlat, left: DeviceFlat, right: DeviceFlat): void => launch('add', [sum, left, right], sum.length),
+    add: (sum: DeviceFlat, left: DeviceFlat, right: DeviceFlat): void =>
+      launch('add', [sum, left, right], sum.length),
     /** As `roundFlat`. */
     round(into: DeviceFlat, flat: DeviceFlat, { format, count }: Rounded): void {
       if (format === 'bf16') launch('roundToBfloat16', [into, flat], count);
-      else launch('roundToBytes', [into, flat], Math.ceil(count / scaledBlock), { kind: Number(format === 'fp8'), words: [count] });
+      else
+        launch('roundToBytes', [into, flat], Math.ceil(count / scaledBlock), {
+          kind: Number(format === 'fp8'),
+          words: [count],
+        });
     },
-    multiply: (flat: DeviceFlat, factor: number): void => launch('multiply', [flat], flat.length, { factor }),
+    multiply: (flat: DeviceFlat, factor: number): void =>
+      launch('multiply', [flat], flat.length, { factor }),
     /** `squaredNormInBlocks` of each flat. Waits for them. */
     squaredNorms: createSquaredNorms(means, staging()),
-    update({ weights, gradient, slots, average, kernel, constants, limit = Infinity, averageShare = 0, keepsChange }: DeviceUpdate): void {
-      const all = Object.assign(Array<number>(12).fill(0), constants, { 10: limit, 11: averageShare });
-      const given = { kind: updateKernels.indexOf(kernel), numbers: all, factor: Number(keepsChange) };
+    update({
+      weights,
+      gradient,
+      slots,
+      average,
+      kernel,
+      constants,
+      limit = Infinity,
+      averageShare = 0,
+      keepsChange,
+    }: DeviceUpdate): void {
+      const all = Object.assign(Array<number>(12).fill(0), constants, {
+        10: limit,
+        11: averageShare,
+      });
+      const given = {
+        kind: updateKernels.indexOf(kernel),
+        numbers: all,
+        factor: Number(keepsChange),
+      };
       launch('update', [weights, gradient, slots[0], slots[1], average], weights.length, given);
     },
     moveState: (state: DeviceFlat, moments: DeviceFlat, shares: DeviceFlat): void =>
       launch('moveState', [state, moments, shares], state.length),
-    /** Prepares to overwrite tensors, one after the other, with the elements of a flat, in one launch. */
+    /**
+     * Prepares to overwrite tensors, one after the other, with the elements of a flat, in one
+     * launch.
+     */
     scatterTo: (tensors: readonly Tensor[]): Scatter => prepareScatter(means, tensors),
     /** As `drawRows`. */
-    drawRows(rows: DeviceFlat, distribution: Distribution, length: number, { key, counter }: Coordinates): void {
-      const given = { kind: Number(distribution === 'normal'), words: [...key, ...counter, length] };
+    drawRows(
+      rows: DeviceFlat,
+      distribution: Distribution,
+      length: number,
+      { key, counter }: Coordinates,
+    ): void {
+      const given = {
+        kind: Number(distribution === 'normal'),
+        words: [...key, ...counter, length],
+      };
       launch('noise', [rows], (rows.length / length) * Math.ceil(length / 4), given);
     },
   };
@@ -118,13 +181,25 @@ interface Means {
   readonly allocate: (length: number) => Allocated;
 }
 
-/** Creates the function that launches a kernel for `count` items: with a thread for each, unless `blocks` says otherwise. */
+/**
+ * Creates the function that launches a kernel for `count` items: with a thread for each, unless
+ * `blocks` says otherwise.
+ */
 function createLaunch(streams: Streams) {
   // struct Call. V8 may move a shorter array.
   const call = new Uint8Array(new ArrayBuffer(104));
-  const [pointers, factors] = [new BigUint64Array(call.buffer, 0, 5), new Float64Array(call.buffer, 40, 1)];
+  const [pointers, factors] = [
+    new BigUint64Array(call.buffer, 0, 5),
+    new Float64Array(call.buffer, 40, 1),
+  ];
   const [words, numbers] = [new Uint32Array(call.buffer, 48), new Float32Array(call.buffer, 56)];
-  return (name: string, flats: readonly (DeviceFlat | undefined)[], count: number, given: Arguments = {}, blocks?: number): void => {
+  return (
+    name: string,
+    flats: readonly (DeviceFlat | undefined)[],
+    count: number,
+    given: Arguments = {},
+    blocks?: number,
+  ): void => {
     if (count === 0) return;
     call.fill(0);
     flats.forEach((flat, index) => (pointers[index] = BigInt(flat?.address ?? 0)));
@@ -136,7 +211,10 @@ function createLaunch(streams: Streams) {
 }
 
 /** The GPU sums eight lanes of each block, in float64, and the host sums those. */
-function createSquaredNorms({ streams, launch, allocate }: Means, staging: Staging): (flats: readonly DeviceFlat[]) => number[] {
+function createSquaredNorms(
+  { streams, launch, allocate }: Means,
+  staging: Staging,
+): (flats: readonly DeviceFlat[]) => number[] {
   let lanes: Allocated | undefined;
   return (flats) => {
     const counts = flats.map(({ length }) => 8 * Math.ceil(length / normBlockLength));
@@ -147,7 +225,12 @@ function createSquaredNorms({ streams, launch, allocate }: Means, staging: Stagi
     }
     let end = 0;
     for (const [index, flat] of flats.entries())
-      launch('squares', [sliceOnDevice(lanes, 2 * end, 2 * (end += counts[index]!)), flat], counts[index]!, { words: [flat.length] });
+      launch(
+        'squares',
+        [sliceOnDevice(lanes, 2 * end, 2 * (end += counts[index]!)), flat],
+        counts[index]!,
+        { words: [flat.length] },
+      );
     const memory = staging(2 * total);
     streams.download(memory, lanes.address);
     streams.wait();
@@ -166,17 +249,30 @@ interface Scatter {
   readonly dispose: () => void;
 }
 
-function prepareScatter({ streams, launch, flatOf, allocate }: Means, tensors: readonly Tensor[]): Scatter {
+function prepareScatter(
+  { streams, launch, flatOf, allocate }: Means,
+  tensors: readonly Tensor[],
+): Scatter {
   const pieces: bigint[] = [];
   let offset = 0;
   for (const { address, length } of tensors.map(flatOf)) {
     // struct Piece.
     for (let start = 0; start < length; start += pieceLength)
-      pieces.push(BigInt(address + 4 * start), BigInt(offset + start) + (BigInt(Math.min(pieceLength, length - start)) << 32n));
+      pieces.push(
+        BigInt(address + 4 * start),
+        BigInt(offset + start) + (BigInt(Math.min(pieceLength, length - start)) << 32n),
+      );
     offset += length;
   }
-  const [count, table, rows] = [pieces.length / 2, allocate(2 * pieces.length), BigUint64Array.from(pieces)];
+  const [count, table, rows] = [
+    pieces.length / 2,
+    allocate(2 * pieces.length),
+    BigUint64Array.from(pieces),
+  ];
   streams.upload(table.address, rows);
   streams.wait();
-  return { fill: (flat) => launch('scatter', [table, flat], count, {}, count), dispose: () => table.tensor.dispose() };
+  return {
+    fill: (flat) => launch('scatter', [table, flat], count, {}, count),
+    dispose: () => table.tensor.dispose(),
+  };
 }

@@ -1,21 +1,34 @@
 /**
- * Kernels and copies on streams of our own, beside TensorFlow's. Kernels and uploads run in one, in order. Downloads run in another, each
- * after the kernels before it, so that the bus carries both directions at once.
+ * Kernels and copies on streams of our own, beside TensorFlow's. Kernels and uploads run in one, in
+ * order. Downloads run in another, each after the kernels before it, so that the bus carries both
+ * directions at once.
  */
 import { isSharedMemory, loadKoffi } from '@lockstep/shared';
 import type { CopiedBytes } from '../backend.ts';
 import { checked, type Driver, driverError } from '../cuda-driver.ts';
 
-/** Flags of cuStreamCreate, cuEventCreate and cuMemHostRegister; and cuEventQuery's answer for an event that has not happened (cuda.h). */
+/**
+ * Flags of cuStreamCreate, cuEventCreate and cuMemHostRegister; and cuEventQuery's answer for an
+ * event that has not happened (cuda.h).
+ */
 const [nonBlocking, withoutTiming, portable, notReady] = [1, 2, 1, 600];
 export const threadsOfBlock = 256;
 
 export type Streams = ReturnType<typeof openStreams>;
 
-/** Loads PTX into TensorFlow's context, of the one GPU that this process sees. Its methods, and it, throw the driver's errors. */
-export function openStreams(driver: Driver, ptx: string, copied: CopiedBytes, warn: (sentence: string) => void) {
+/**
+ * Loads PTX into TensorFlow's context, of the one GPU that this process sees. Its methods, and it,
+ * throw the driver's errors.
+ */
+export function openStreams(
+  driver: Driver,
+  ptx: string,
+  copied: CopiedBytes,
+  warn: (sentence: string) => void,
+) {
   const { address } = loadKoffi()!;
-  const { setContext, retainContext, loadModule, newStream, functionOf, newEvent, ...calls } = callsOf(driver);
+  const { setContext, retainContext, loadModule, newStream, functionOf, newEvent, ...calls } =
+    callsOf(driver);
   const { launch, toDevice, toHost, record, waitFor, synchronize, query } = calls;
   setContext(retainContext(0));
   const module = loadModule(ptx);
@@ -30,7 +43,19 @@ export function openStreams(driver: Driver, ptx: string, copied: CopiedBytes, wa
     /** The driver copies `argument` before this returns. */
     launch(name: string, blocks: number, argument: Uint8Array): void {
       if (!kernels.has(name)) kernels.set(name, functionOf(module, name));
-      launch(kernels.get(name), blocks, 1, 1, threadsOfBlock, 1, 1, 0, work, BigUint64Array.of(address(argument)), null);
+      launch(
+        kernels.get(name),
+        blocks,
+        1,
+        1,
+        threadsOfBlock,
+        1,
+        1,
+        0,
+        work,
+        BigUint64Array.of(address(argument)),
+        null,
+      );
       hasLaunched = true;
     },
     /** `from` must stay as it is until `wait`. */
@@ -52,7 +77,10 @@ export function openStreams(driver: Driver, ptx: string, copied: CopiedBytes, wa
       toHost(into, from, into.byteLength, downloads);
       copied.fromDevice += into.byteLength;
     },
-    /** Resolves when the downloads so far are there. It asks again and again, as the driver itself does, so that messages are read meanwhile. */
+    /**
+     * Resolves when the downloads so far are there. It asks again and again, as the driver itself
+     * does, so that messages are read meanwhile.
+     */
     downloaded(): Promise<void> {
       const event = spareEvents.pop() ?? newEvent(withoutTiming);
       record(event, downloads);
@@ -92,7 +120,9 @@ function callsOf(driver: Driver) {
     functionOf: maker('cuModuleGetFunction(_Out_ void **, void *, str)'),
     newStream: maker('cuStreamCreate(_Out_ void **, unsigned int)'),
     newEvent: maker('cuEventCreate(_Out_ void **, unsigned int)'),
-    launch: bind('cuLaunchKernel(void *, int, int, int, int, int, int, int, void *, void *, void *)'),
+    launch: bind(
+      'cuLaunchKernel(void *, int, int, int, int, int, int, int, void *, void *, void *)',
+    ),
     toDevice: bind('cuMemcpyHtoDAsync_v2(uint64_t, void *, size_t, void *)'),
     toHost: bind('cuMemcpyDtoHAsync_v2(void *, uint64_t, size_t, void *)'),
     record: bind('cuEventRecord(void *, void *)'),
@@ -102,18 +132,28 @@ function callsOf(driver: Driver) {
   };
 }
 
-/** Registers shared memory with the driver at its first use. The GPU then copies by itself, and the host need not wait. */
+/**
+ * Registers shared memory with the driver at its first use. The GPU then copies by itself, and the
+ * host need not wait.
+ */
 function createPins(driver: Driver, warn: (sentence: string) => void) {
   const { address } = loadKoffi()!;
-  const [register, unregister] = [driver('cuMemHostRegister_v2(void *, size_t, unsigned int)'), driver('cuMemHostUnregister(void *)')];
+  const [register, unregister] = [
+    driver('cuMemHostRegister_v2(void *, size_t, unsigned int)'),
+    driver('cuMemHostUnregister(void *)'),
+  ];
   /** By address. `view` keeps the memory mapped. */
-  const pins = new Map<bigint, { readonly view: ArrayBufferView; readonly isPinned: boolean; isUsed: boolean }>();
+  const pins = new Map<
+    bigint,
+    { readonly view: ArrayBufferView; readonly isPinned: boolean; isUsed: boolean }
+  >();
   let hasWarned = false;
   return {
     pin(view: ArrayBufferView): void {
       if (!isSharedMemory(view)) return;
       const known = pins.get(address(view));
-      if (known !== undefined && known.view.byteLength >= view.byteLength) return void (known.isUsed = true);
+      if (known !== undefined && known.view.byteLength >= view.byteLength)
+        return void (known.isUsed = true);
       if (known?.isPinned) unregister(view);
       const result = register(view, view.byteLength, portable);
       pins.set(address(view), { view, isPinned: result === 0, isUsed: true });

@@ -1,4 +1,7 @@
-/** Copies between the host and a GPU, many tensors at a time: the host waits for each copy, however small. */
+/**
+ * Copies between the host and a GPU, many tensors at a time: the host waits for each copy, however
+ * small.
+ */
 import { elementCount, owningBuffer, type Tensor, type Tf } from '@lockstep/shared';
 import type { Accelerator, CopiedBytes, PackedImages } from '../backend.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
@@ -10,22 +13,32 @@ import { buildGraph, typeOf } from './graph-builder.ts';
 export type Staging = (length: number) => Float32Array;
 
 /**
- * Tensors begin at multiples of 256 bytes, as those of TensorFlow's allocator do. So they can share the uploaded memory, and cuBLAS, which
- * chooses kernels by alignment, gives the same bits whatever was uploaded with them.
+ * Tensors begin at multiples of 256 bytes, as those of TensorFlow's allocator do. So they can share
+ * the uploaded memory, and cuBLAS, which chooses kernels by alignment, gives the same bits whatever
+ * was uploaded with them.
  */
 const rowLength = 64;
-/** Most elements of one upload, 512 MiB: pinned memory is taken from the system for good. A larger tensor is uploaded by itself. */
+/**
+ * Most elements of one upload, 512 MiB: pinned memory is taken from the system for good. A larger
+ * tensor is uploaded by itself.
+ */
 const longestUpload = 2 ** 27;
 
 const rowsOf = ({ size }: Tensor): number => Math.ceil(size / rowLength);
-const keyOf = (name: string, tensors: readonly Tensor[]): string => `${name} ${tensors.map(({ shape }) => shape.join()).join(';')}`;
+const keyOf = (name: string, tensors: readonly Tensor[]): string =>
+  `${name} ${tensors.map(({ shape }) => shape.join()).join(';')}`;
 
 export interface Transfers extends Pick<Accelerator, 'upload' | 'download' | 'lookUp'> {
   /** Disposes a tensor that a graph has made by `toHost`, and returns the values of its parts. */
   readonly read: (joined: Tensor, parts: readonly { readonly size: number }[]) => Float32Array[];
 }
 
-export function createTransfers(tf: Tf, functions: Functions, staging: Staging, copied: CopiedBytes): Transfers {
+export function createTransfers(
+  tf: Tf,
+  functions: Functions,
+  staging: Staging,
+  copied: CopiedBytes,
+): Transfers {
   const { tensorMap } = nodeBackendOf(tf);
 
   const uploadTogether = (tensors: readonly Tensor[]): void => {
@@ -38,7 +51,9 @@ export function createTransfers(tf: Tf, functions: Functions, staging: Staging, 
     }
     tf.tidy(() => {
       const whole = tf.tensor(memory, [start / rowLength, rowLength]);
-      const parts = functions.call(keyOf('split', tensors), [whole], () => splitting(tensors, whole));
+      const parts = functions.call(keyOf('split', tensors), [whole], () =>
+        splitting(tensors, whole),
+      );
       // Each tensor takes over the device's memory of its part.
       tensors.forEach(({ dataId }, index) => {
         const part = tensorMap.get(parts[index]!.dataId);
@@ -54,28 +69,41 @@ export function createTransfers(tf: Tf, functions: Functions, staging: Staging, 
     copied.fromDevice += all.byteLength;
     let end = 0;
     // The others are copies, so that the first can be freed with all of the memory.
-    return parts.map(({ size }, index) => (index === 0 ? owningBuffer(all.subarray(0, (end = size))) : all.slice(end, (end += size))));
+    return parts.map(({ size }, index) =>
+      index === 0 ? owningBuffer(all.subarray(0, (end = size))) : all.slice(end, (end += size)),
+    );
   };
 
   return {
     upload(tensors) {
       const isWaiting = ({ dataId, dtype, size }: Tensor): boolean =>
-        dtype === 'float32' && size > 0 && size <= longestUpload && tensorMap.get(dataId).values !== null;
-      const waiting = [...new Map(tensors.filter(isWaiting).map((tensor) => [tensor.dataId, tensor])).values()];
+        dtype === 'float32' &&
+        size > 0 &&
+        size <= longestUpload &&
+        tensorMap.get(dataId).values !== null;
+      const waiting = [
+        ...new Map(tensors.filter(isWaiting).map((tensor) => [tensor.dataId, tensor])).values(),
+      ];
       while (waiting.length > 0) {
         let length = 0;
-        const fitting = waiting.filter((tensor) => (length += rowLength * rowsOf(tensor)) <= longestUpload);
+        const fitting = waiting.filter(
+          (tensor) => (length += rowLength * rowsOf(tensor)) <= longestUpload,
+        );
         uploadTogether(waiting.splice(0, fitting.length));
       }
     },
     read,
-    download: (tensors) => read(functions.call(keyOf('join', tensors), tensors, () => joining(tensors))[0]!, tensors),
+    download: (tensors) =>
+      read(functions.call(keyOf('join', tensors), tensors, () => joining(tensors))[0]!, tensors),
     lookUp(images) {
       const keys = images.map(
-        ({ table, shape }) => `${shape.join()} ${Buffer.from(table.buffer, table.byteOffset, table.byteLength).toString('latin1')}`,
+        ({ table, shape }) =>
+          `${shape.join()} ${Buffer.from(table.buffer, table.byteOffset, table.byteLength).toString('latin1')}`,
       );
       const packed = images.map((each) => each.packed);
-      return images.length === 0 ? [] : functions.call(`look up ${keys.join()}`, packed, () => lookingUp(images));
+      return images.length === 0
+        ? []
+        : functions.call(`look up ${keys.join()}`, packed, () => lookingUp(images));
     },
   };
 }
@@ -84,8 +112,13 @@ export function createTransfers(tf: Tf, functions: Functions, staging: Staging, 
 function splitting(tensors: readonly Tensor[], whole: Tensor): Graph {
   return buildGraph([whole.shape], ({ op, list, firstAxis, beginning }, [rows]) => {
     const types = { T: typeOf('float32'), Tlen: typeOf('int32') };
-    const split = op('SplitV', [rows!, list(...tensors.map(rowsOf)), firstAxis()], { ...types, num_split: { i: tensors.length } });
-    return tensors.map((tensor, index) => beginning(`${split}:${index}`, rowLength * rowsOf(tensor), tensor.shape));
+    const split = op('SplitV', [rows!, list(...tensors.map(rowsOf)), firstAxis()], {
+      ...types,
+      num_split: { i: tensors.length },
+    });
+    return tensors.map((tensor, index) =>
+      beginning(`${split}:${index}`, rowLength * rowsOf(tensor), tensor.shape),
+    );
   });
 }
 
@@ -98,10 +131,21 @@ function lookingUp(images: readonly PackedImages[]): Graph {
   const shapes = images.map(({ packed }) => packed.shape);
   return buildGraph(shapes, ({ op, constant, cast, firstAxis, beginning }, inputs) =>
     images.map(({ packed, table, shape }, index) => {
-      const bytes = op('Bitcast', [inputs[index]!], { T: typeOf('float32'), type: typeOf('uint8') });
-      const types = { Tparams: typeOf('float32'), Tindices: typeOf('int64'), Taxis: typeOf('int32') };
+      const bytes = op('Bitcast', [inputs[index]!], {
+        T: typeOf('float32'),
+        type: typeOf('uint8'),
+      });
+      const types = {
+        Tparams: typeOf('float32'),
+        Tindices: typeOf('int64'),
+        Taxis: typeOf('int32'),
+      };
       // Not int32, which TensorFlow keeps on the host.
-      const values = op('GatherV2', [constant(table), cast(bytes, 'uint8', 'int64'), firstAxis()], types);
+      const values = op(
+        'GatherV2',
+        [constant(table), cast(bytes, 'uint8', 'int64'), firstAxis()],
+        types,
+      );
       return beginning(values, 4 * elementCount(packed.shape), shape);
     }),
   );

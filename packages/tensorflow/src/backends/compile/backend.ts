@@ -1,4 +1,7 @@
-/** Backends on tfjs-node. A compiled phase is one graph with its loss and gradients, run by one call instead of some two hundred. */
+/**
+ * Backends on tfjs-node. A compiled phase is one graph with its loss and gradients, run by one call
+ * instead of some two hundred.
+ */
 import { newestArithmetic, type Precision, type Tf, xlaArithmetic } from '@lockstep/shared';
 import { bindingOf, readInto } from '../../binding/binding.ts';
 import type { NativeAccelerator } from '../accelerator/accelerator.ts';
@@ -28,17 +31,23 @@ export function tfjsNodeBackend(
   // With tfjs-node's own addon, nothing is known of where tensors lie.
   const runtime = bindingOf(tf)?.runtime;
   const isOnCpu = runtime !== undefined && runtime.gpu === undefined && accelerator === undefined;
-  const computing = (precision: Precision, xla: boolean, arithmetic = newestArithmetic): Backend => {
+  const computing = (
+    precision: Precision,
+    xla: boolean,
+    arithmetic = newestArithmetic,
+  ): Backend => {
     const mixed = mixedPrecisionOf(precision, computeCapability);
     const mode = [...(xla ? ['xla'] : []), ...(mixed === undefined ? [] : [mixed])].join(' ');
-    const isEmulated = mixed === 'bf16' && computeCapability !== undefined && computeCapability < withBfloat16;
+    const isEmulated =
+      mixed === 'bf16' && computeCapability !== undefined && computeCapability < withBfloat16;
     return {
       name,
       device,
       tf,
       accelerator: accelerator && xla ? { ...accelerator, combine: undefined } : accelerator,
       copied: accelerator?.copied,
-      // XLA might fuse other operations, and round elsewhere, if the gradient were not joined in its graph.
+      // XLA might fuse other operations, and round elsewhere, if the gradient were not joined in
+      // its graph.
       readInto: isOnCpu && !xla ? (flat, tensors) => readInto(tf, flat, tensors) : undefined,
       ...(mode === '' ? {} : { mode }),
       ...(isEmulated && {
@@ -58,13 +67,23 @@ export function tfjsNodeBackend(
   return computing('float32', false);
 }
 
-/** The compute capabilities from which tensor cores take float16 (V100, T4), and bfloat16 too (A100, RTX 3090). */
+/**
+ * The compute capabilities from which tensor cores take float16 (V100, T4), and bfloat16 too (A100,
+ * RTX 3090).
+ */
 const [withFloat16, withBfloat16] = [7, 8];
 
 /** What a device computes in 16 bits, if anything. A CPU does as a recent GPU. */
-export function mixedPrecisionOf(precision: Precision, computeCapability = Infinity): MixedPrecision | undefined {
+export function mixedPrecisionOf(
+  precision: Precision,
+  computeCapability = Infinity,
+): MixedPrecision | undefined {
   if (precision !== 'half') return precision === 'bf16' ? precision : undefined;
-  return computeCapability >= withBfloat16 ? 'bf16 activations' : computeCapability >= withFloat16 ? 'fp16' : undefined;
+  return computeCapability >= withBfloat16
+    ? 'bf16 activations'
+    : computeCapability >= withFloat16
+      ? 'fp16'
+      : undefined;
 }
 
 export interface CompileOptions {
@@ -76,15 +95,24 @@ export interface CompileOptions {
   readonly accelerator?: NativeAccelerator | undefined;
 }
 
-/** Compiles a phase to one TensorFlow graph. Throws as `compileRecorded`, and 'recipe-invalid' for what TensorFlow cannot compile. */
-export function compilePhase(tf: Tf, eager: PhaseFunction, options: CompileOptions = {}): PhaseFunction {
+/**
+ * Compiles a phase to one TensorFlow graph. Throws as `compileRecorded`, and 'recipe-invalid' for
+ * what TensorFlow cannot compile.
+ */
+export function compilePhase(
+  tf: Tf,
+  eager: PhaseFunction,
+  options: CompileOptions = {},
+): PhaseFunction {
   const backend = nodeBackendOf(tf);
   return compileRecorded(tf, eager, {
     ...recordableOps(backend),
     open(recording) {
       const graph = rewritten(graphOf(recording), options);
-      // Grappler's new nodes would lack XLA's attribute, and cut the graph into many pieces, each compiled and launched on its own.
-      const isOptimized = options.xla !== true || (options.arithmetic ?? newestArithmetic) < xlaArithmetic;
+      // Grappler's new nodes would lack XLA's attribute, and cut the graph into many pieces, each
+      // compiled and launched on its own.
+      const isOptimized =
+        options.xla !== true || (options.arithmetic ?? newestArithmetic) < xlaArithmetic;
       return options.accelerator?.openPhase(graph, isOptimized) ?? openSession(backend, graph);
     },
   });

@@ -17,7 +17,9 @@ test('a node is encoded with the field numbers of TensorFlow’s own schema', ()
 
 test('equal nodes give equal bytes, and each kind of attribute gives different ones', () => {
   const encode = (attribute: object): string =>
-    Buffer.from(encodeSavedModel([{ name: 'n', op: 'O', input: [], attr: { a: attribute } }])).toString('hex');
+    Buffer.from(
+      encodeSavedModel([{ name: 'n', op: 'O', input: [], attr: { a: attribute } }]),
+    ).toString('hex');
   const attributes = [
     { s: Buffer.from('SAME') },
     { i: -1 },
@@ -35,10 +37,13 @@ test('equal nodes give equal bytes, and each kind of attribute gives different o
   assert.deepEqual(attributes.map(encode), encoded);
 });
 
-const floatValue = (value: TensorValue): readonly number[] | undefined => ('float_val' in value ? value.float_val : undefined);
+const floatValue = (value: TensorValue): readonly number[] | undefined =>
+  'float_val' in value ? value.float_val : undefined;
 
 test('a constant of one repeated float is kept once, to the bit', () => {
-  assert.deepEqual(floatValue(tensorValue(1, [3], Float32Array.of(0.1, 0.1, 0.1))), [Math.fround(0.1)]);
+  assert.deepEqual(floatValue(tensorValue(1, [3], Float32Array.of(0.1, 0.1, 0.1))), [
+    Math.fround(0.1),
+  ]);
   assert.ok(Object.is(floatValue(tensorValue(1, [2], Float32Array.of(-0, -0)))?.[0], -0));
   for (const mixed of [
     Float32Array.of(0, -0),
@@ -56,5 +61,8 @@ test('a constant is copied out of memory that may be written again, and only its
   const memory = Int32Array.of(1, 2, 3, 4);
   const value = tensorValue(3, [2], memory.subarray(1, 3));
   memory.fill(9);
-  assert.deepEqual('tensor_content' in value && [...new Int32Array(value.tensor_content.buffer)], [2, 3]);
+  assert.deepEqual(
+    'tensor_content' in value && [...new Int32Array(value.tensor_content.buffer)],
+    [2, 3],
+  );
 });

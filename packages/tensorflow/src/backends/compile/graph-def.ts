@@ -1,7 +1,10 @@
 import { createRequire } from 'node:module';
 import type * as Protobuf from 'protobufjs';
 
-/** TensorFlow's format for saved graphs: parts of tensorflow/core/framework/*.proto and core/protobuf/saved_model.proto. */
+/**
+ * TensorFlow's format for saved graphs: parts of tensorflow/core/framework/*.proto and
+ * core/protobuf/saved_model.proto.
+ */
 const schema = `
   syntax = "proto3";
   message SavedModel { int64 saved_model_schema_version = 1; repeated MetaGraphDef meta_graphs = 2; }
@@ -25,10 +28,15 @@ const schema = `
   message TensorProto { int32 dtype = 1; TensorShapeProto tensor_shape = 2; bytes tensor_content = 4; repeated float float_val = 5; }
 `;
 
-/** Parsed for the first graph: protobufjs takes 70 ms to load, and the coordinator and workers on `wasm` encode none. */
+/**
+ * Parsed for the first graph: protobufjs takes 70 ms to load, and the coordinator and workers on
+ * `wasm` encode none.
+ */
 let root: Protobuf.Root | undefined;
 
-/** TensorFlow's numbers for the types that a graph may use (tensorflow/core/framework/types.proto). */
+/**
+ * TensorFlow's numbers for the types that a graph may use (tensorflow/core/framework/types.proto).
+ */
 export const dataTypes = { float32: 1, int32: 3, int64: 9, bool: 10 } as const;
 
 export type DataType = keyof typeof dataTypes;
@@ -50,7 +58,10 @@ export type TensorValue = { readonly dtype: number; readonly tensor_shape: Shape
 
 /** One attribute of a node, which has exactly one of these members. */
 export interface AttributeValue {
-  readonly list?: Omit<{ readonly [Member in keyof AttributeValue]: readonly AttributeValue[Member][] }, 'list' | 'tensor' | 'func'>;
+  readonly list?: Omit<
+    { readonly [Member in keyof AttributeValue]: readonly AttributeValue[Member][] },
+    'list' | 'tensor' | 'func'
+  >;
   readonly s?: Uint8Array;
   readonly i?: number;
   readonly f?: number;
@@ -64,14 +75,20 @@ export interface AttributeValue {
 export interface GraphNode {
   readonly name: string;
   readonly op: string;
-  /** Where the node's inputs come from: `node` or `node:output`; `^node` makes this node run after that one. */
+  /**
+   * Where the node's inputs come from: `node` or `node:output`; `^node` makes this node run after
+   * that one.
+   */
   readonly input: readonly string[];
   /** The device that runs the node. By default TensorFlow chooses, and prefers a GPU. */
   readonly device?: string;
   readonly attr: Readonly<Record<string, AttributeValue>>;
 }
 
-/** The GraphDef version of TensorFlow 2.9, the oldest that tfjs-node 4.22 runs on; newer ones read it. */
+/**
+ * The GraphDef version of TensorFlow 2.9, the oldest that tfjs-node 4.22 runs on; newer ones read
+ * it.
+ */
 const graphVersion = 1087;
 
 /** The tag of a saved graph, by which TensorFlow finds it when it loads the file. */
@@ -81,17 +98,29 @@ export function shapeOf(shape: readonly number[]): Shape {
   return { dim: shape.map((size) => ({ size })) };
 }
 
-/** Encodes a constant's value. A repeated float is stored once: gradients have many constants of zeros, as large as a layer's output. */
-export function tensorValue(dtype: number, shape: readonly number[], elements: ArrayBufferView): TensorValue {
+/**
+ * Encodes a constant's value. A repeated float is stored once: gradients have many constants of
+ * zeros, as large as a layer's output.
+ */
+export function tensorValue(
+  dtype: number,
+  shape: readonly number[],
+  elements: ArrayBufferView,
+): TensorValue {
   const { buffer, byteOffset, byteLength } = elements;
   const tensor = { dtype, tensor_shape: shapeOf(shape) };
   if (elements instanceof Float32Array && elements.length > 1) {
     const [first] = elements;
-    // Object.is distinguishes 0 from -0. A NaN stays in bytes, since a number would lose its payload.
-    if (!Number.isNaN(first) && elements.every((element) => Object.is(element, first))) return { ...tensor, float_val: [first!] };
+    // Object.is distinguishes 0 from -0. A NaN stays in bytes, since a number would lose its
+    // payload.
+    if (!Number.isNaN(first) && elements.every((element) => Object.is(element, first)))
+      return { ...tensor, float_val: [first!] };
   }
   // A copy, since the memory may be written again.
-  return { ...tensor, tensor_content: new Uint8Array(buffer.slice(byteOffset, byteOffset + byteLength)) };
+  return {
+    ...tensor,
+    tensor_content: new Uint8Array(buffer.slice(byteOffset, byteOffset + byteLength)),
+  };
 }
 
 /** Encodes a graph as the bytes of a GraphDef. */
@@ -101,14 +130,22 @@ export function encodeGraph(nodes: readonly GraphNode[]): Uint8Array {
 
 /** Encodes a graph as the bytes of `saved_model.pb`. Equal nodes give equal bytes. */
 export function encodeSavedModel(nodes: readonly GraphNode[]): Uint8Array {
-  const graph = { meta_info_def: { tags: [graphTag], tensorflow_version: '2.9.1' }, graph_def: graphDefOf(nodes) };
+  const graph = {
+    meta_info_def: { tags: [graphTag], tensorflow_version: '2.9.1' },
+    graph_def: graphDefOf(nodes),
+  };
   return encode('SavedModel', { saved_model_schema_version: 1, meta_graphs: [graph] });
 }
 
-const graphDefOf = (nodes: readonly GraphNode[]): object => ({ node: nodes, versions: { producer: graphVersion } });
+const graphDefOf = (nodes: readonly GraphNode[]): object => ({
+  node: nodes,
+  versions: { producer: graphVersion },
+});
 
 function encode(typeName: string, message: object): Uint8Array {
-  root ??= (createRequire(import.meta.url)('protobufjs') as typeof Protobuf).parse(schema, { keepCase: true }).root;
+  root ??= (createRequire(import.meta.url)('protobufjs') as typeof Protobuf).parse(schema, {
+    keepCase: true,
+  }).root;
   const type = root.lookupType(typeName);
   return type.encode(type.fromObject(message)).finish();
 }

@@ -1,6 +1,7 @@
 /**
- * Runs a graph as one call of TensorFlow. tfjs-node's addon loads graphs from folders only: this one is in TensorFlow's in-memory file
- * system (`ram://`), so nothing is left on the disk, however the process ends.
+ * Runs a graph as one call of TensorFlow. tfjs-node's addon loads graphs from folders only: this
+ * one is in TensorFlow's in-memory file system (`ram://`), so nothing is left on the disk, however
+ * the process ends.
  */
 import { LockstepError, sha256, type Tensor } from '@lockstep/shared';
 import type { Session } from '../recording/compile.ts';
@@ -8,32 +9,52 @@ import { encodeSavedModel, type GraphNode, graphTag } from './graph-def.ts';
 import type { NodeBackend } from './tfjs-node.ts';
 import type { Graph } from './trace.ts';
 
-/** Hashes of the graphs written so far: TensorFlow appends to a file that is written again, and keeps it until the process ends. */
+/**
+ * Hashes of the graphs written so far: TensorFlow appends to a file that is written again, and
+ * keeps it until the process ends.
+ */
 const written = new Set<string>();
 
-/** Loads a graph to be run on the CPU. Throws LockstepError 'recipe-invalid' if TensorFlow rejects the graph. */
+/**
+ * Loads a graph to be run on the CPU. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
+ * the graph.
+ */
 export function openSession(backend: NodeBackend, graph: Graph): Session {
   const loaded = loadGraph(backend, graph.nodes);
   const used = usedInputs(graph);
   const names = used.map(({ name }) => name);
   return {
-    run: (inputs) => loaded.call(names, backend.getInputTensorIds(used.map(({ index }) => inputs[index]!)), graph.outputs),
+    run: (inputs) =>
+      loaded.call(
+        names,
+        backend.getInputTensorIds(used.map(({ index }) => inputs[index]!)),
+        graph.outputs,
+      ),
     close: loaded.close,
   };
 }
 
-/** The inputs that the graph uses: the name of each placeholder, and its index in the list of inputs. */
+/**
+ * The inputs that the graph uses: the name of each placeholder, and its index in the list of
+ * inputs.
+ */
 export function usedInputs({ inputs }: Graph): { readonly name: string; readonly index: number }[] {
   return inputs.flatMap((name, index) => (name === undefined ? [] : [{ name, index }]));
 }
 
 export interface LoadedGraph {
-  /** Returns the results of the nodes `outputs`. `ids` are the addon's numbers of the tensors for the nodes `inputs`. */
+  /**
+   * Returns the results of the nodes `outputs`. `ids` are the addon's numbers of the tensors for
+   * the nodes `inputs`.
+   */
   call(inputs: readonly string[], ids: readonly number[], outputs: readonly string[]): Tensor[];
   close(): void;
 }
 
-/** Gives TensorFlow a graph to compile. Throws LockstepError 'recipe-invalid' if TensorFlow rejects it. */
+/**
+ * Gives TensorFlow a graph to compile. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
+ * it.
+ */
 export function loadGraph(backend: NodeBackend, nodes: readonly GraphNode[]): LoadedGraph {
   const { binding } = backend;
   const bytes = encodeSavedModel(nodes);
@@ -45,21 +66,27 @@ export function loadGraph(backend: NodeBackend, nodes: readonly GraphNode[]): Lo
   try {
     model = binding.loadSavedModel(directory, graphTag);
   } catch (cause) {
-    const reason = (cause instanceof Error ? cause.message : String(cause)).replace(/^Failed to load SavedModel: /, '').split('\n')[0]!;
+    const reason = (cause instanceof Error ? cause.message : String(cause))
+      .replace(/^Failed to load SavedModel: /, '')
+      .split('\n')[0]!;
     const sentence = `TensorFlow cannot compile this phase (${reason.slice(0, 200)}); run with --execution eager.`;
     throw new LockstepError('recipe-invalid', sentence, { cause });
   }
   const listed = (names: readonly string[]): string => names.map((name) => `${name}:0`).join(',');
   return {
     call: (inputs, ids, outputs) =>
-      binding.runSavedModel(model, ids, listed(inputs), listed(outputs)).map((description) => backend.createOutputTensor(description)),
+      binding
+        .runSavedModel(model, ids, listed(inputs), listed(outputs))
+        .map((description) => backend.createOutputTensor(description)),
     close: () => binding.deleteSavedModel(model),
   };
 }
 
 /** Writes a file through TensorFlow, whose op WriteFile also makes missing folders. */
 function writeFile({ binding }: NodeBackend, path: string, content: Uint8Array): void {
-  const ids = [new TextEncoder().encode(path), content].map((bytes) => binding.createTensor([], binding.TF_STRING, [bytes]));
+  const ids = [new TextEncoder().encode(path), content].map((bytes) =>
+    binding.createTensor([], binding.TF_STRING, [bytes]),
+  );
   try {
     binding.executeOp('WriteFile', [], ids, 0);
   } finally {

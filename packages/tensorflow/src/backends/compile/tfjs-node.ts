@@ -1,9 +1,14 @@
-/** The internals of tfjs-node that compiled phases use: all its kernels call one of two methods, and its addon can run SavedModels. */
+/**
+ * The internals of tfjs-node that compiled phases use: all its kernels call one of two methods, and
+ * its addon can run SavedModels.
+ */
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { OpAttribute } from '../../binding/operations.ts';
 import type { Values } from '../recording/recording.ts';
 
-/** An input of an op: a tensor, its description, or tfjs-node's Int64Scalar, which has no data id. */
+/**
+ * An input of an op: a tensor, its description, or tfjs-node's Int64Scalar, which has no data id.
+ */
 export interface OpInput {
   readonly dataId?: object;
   readonly shape: readonly number[];
@@ -14,7 +19,10 @@ export interface OpInput {
 
 export type { OpAttribute };
 
-/** Describes a tensor that tfjs-node's addon has computed. `createOutputTensor` makes a tensor of TF.js from it. */
+/**
+ * Describes a tensor that tfjs-node's addon has computed. `createOutputTensor` makes a tensor of
+ * TF.js from it.
+ */
 export type OutputDescription = object;
 
 export interface Addon {
@@ -30,14 +38,27 @@ export interface Addon {
   readonly TF_STRING: number;
   createTensor(shape: readonly number[], type: number, values: unknown): number;
   deleteTensor(id: number): void;
-  executeOp(name: string, attributes: readonly OpAttribute[], inputIds: readonly number[], outputCount: number): OutputDescription[];
+  executeOp(
+    name: string,
+    attributes: readonly OpAttribute[],
+    inputIds: readonly number[],
+    outputCount: number,
+  ): OutputDescription[];
   loadSavedModel(directory: string, tags: string): number;
   deleteSavedModel(id: number): void;
   /** Runs a graph that `loadSavedModel` has loaded. Names are comma-separated `node:output`. */
-  runSavedModel(id: number, inputIds: readonly number[], inputNames: string, outputNames: string): OutputDescription[];
+  runSavedModel(
+    id: number,
+    inputIds: readonly number[],
+    inputNames: string,
+    outputNames: string,
+  ): OutputDescription[];
 }
 
-/** Where a tensor's elements are: `values` in JavaScript until an operation first uses them, then in the addon's tensor `id`. */
+/**
+ * Where a tensor's elements are: `values` in JavaScript until an operation first uses them, then in
+ * the addon's tensor `id`.
+ */
 export interface TensorData {
   values: Values | null;
   id: number;
@@ -48,20 +69,41 @@ export interface NodeBackend {
   readonly tensorMap: { get(dataId: object): TensorData };
   getInputTensorIds(tensors: readonly OpInput[]): number[];
   createOutputTensor(description: OutputDescription): Tensor;
-  executeSingleOutput(name: string, attributes: readonly OpAttribute[], inputs: readonly OpInput[]): Tensor;
-  executeMultipleOutputs(name: string, attributes: readonly OpAttribute[], inputs: readonly OpInput[], outputCount: number): Tensor[];
+  executeSingleOutput(
+    name: string,
+    attributes: readonly OpAttribute[],
+    inputs: readonly OpInput[],
+  ): Tensor;
+  executeMultipleOutputs(
+    name: string,
+    attributes: readonly OpAttribute[],
+    inputs: readonly OpInput[],
+    outputCount: number,
+  ): Tensor[];
   read(dataId: object): Promise<unknown>;
   readSync(dataId: object): Values;
 }
 
-const members = ['getInputTensorIds', 'createOutputTensor', 'executeSingleOutput', 'executeMultipleOutputs', 'read', 'readSync'] as const;
+const members = [
+  'getInputTensorIds',
+  'createOutputTensor',
+  'executeSingleOutput',
+  'executeMultipleOutputs',
+  'read',
+  'readSync',
+] as const;
 
-/** Returns the backend of `tf` with tfjs-node's internals. Throws a plain Error for another backend or version. */
+/**
+ * Returns the backend of `tf` with tfjs-node's internals. Throws a plain Error for another backend
+ * or version.
+ */
 export function nodeBackendOf(tf: Tf): NodeBackend {
   const backend = tf.backend() as unknown as Partial<NodeBackend>;
   const missing = members.find((member) => typeof backend[member] !== 'function');
   if (missing !== undefined || typeof backend.binding?.runSavedModel !== 'function') {
-    throw new Error(`only tfjs-node's backend compiles phases, and '${tf.getBackend()}' has no ${missing ?? 'binding.runSavedModel'}`);
+    throw new Error(
+      `only tfjs-node's backend compiles phases, and '${tf.getBackend()}' has no ${missing ?? 'binding.runSavedModel'}`,
+    );
   }
   return backend as NodeBackend;
 }

@@ -14,7 +14,14 @@ const tensor = (shape: number[] = [2], dtype = 'float32'): Fake => ({ dataId: {}
 
 /** A backend whose ops compute nothing: each gives tensors of its first input's shape. */
 class FakeBackend {
-  readonly binding = { TF_ATTR_STRING: 0, TF_ATTR_INT: 1, TF_ATTR_FLOAT: 2, TF_ATTR_BOOL: 3, TF_ATTR_TYPE: 4, TF_ATTR_SHAPE: 5 } as Addon;
+  readonly binding = {
+    TF_ATTR_STRING: 0,
+    TF_ATTR_INT: 1,
+    TF_ATTR_FLOAT: 2,
+    TF_ATTR_BOOL: 3,
+    TF_ATTR_TYPE: 4,
+    TF_ATTR_SHAPE: 5,
+  } as Addon;
   readonly values = new Map<object, ArrayBufferView>();
   readonly tensorMap = { get: (dataId: object) => ({ values: this.values.get(dataId) ?? null }) };
 
@@ -26,7 +33,12 @@ class FakeBackend {
   executeSingleOutput(_name: string, _attributes: unknown, inputs: readonly OpInput[]): Fake {
     return tensor([...(inputs[0]?.shape ?? [])]);
   }
-  executeMultipleOutputs(_name: string, _attributes: unknown, inputs: readonly OpInput[], count: number): Fake[] {
+  executeMultipleOutputs(
+    _name: string,
+    _attributes: unknown,
+    inputs: readonly OpInput[],
+    count: number,
+  ): Fake[] {
     return Array.from({ length: count }, () => tensor([...inputs[0]!.shape]));
   }
   readSync(dataId: object): ArrayBufferView {
@@ -37,7 +49,11 @@ class FakeBackend {
   }
 }
 
-const run = (fake: FakeBackend, inputs: readonly Fake[], body: (backend: NodeBackend) => readonly OpInput[]): Graph => {
+const run = (
+  fake: FakeBackend,
+  inputs: readonly Fake[],
+  body: (backend: NodeBackend) => readonly OpInput[],
+): Graph => {
   const backend = fake as unknown as NodeBackend;
   return trace(backend, inputs as unknown as Tensor[], () => body(backend) as unknown as Tensor[]);
 };
@@ -55,8 +71,17 @@ test('ops become nodes, inputs placeholders, literals constants, and every outpu
   const fake = new FakeBackend();
   const [used, unused] = [tensor([2]), tensor([5])];
   const graph = run(fake, [unused, used], (backend) => {
-    const [low, high] = backend.executeMultipleOutputs('Split', [{ name: 'N', type: 1, value: 2 }], [used], 2);
-    const sum = backend.executeSingleOutput('Add', [{ name: 'T', type: 4, value: 1 }], [high!, fake.constant(Float32Array.of(1, 2))]);
+    const [low, high] = backend.executeMultipleOutputs(
+      'Split',
+      [{ name: 'N', type: 1, value: 2 }],
+      [used],
+      2,
+    );
+    const sum = backend.executeSingleOutput(
+      'Add',
+      [{ name: 'T', type: 4, value: 1 }],
+      [high!, fake.constant(Float32Array.of(1, 2))],
+    );
     return [sum, low!, used, sum];
   });
   assert.deepEqual(
@@ -88,10 +113,21 @@ test('reading an input or anything computed is refused; reading a literal is not
   const fake = new FakeBackend();
   const input = tensor();
   const refused = refusedWith('recipe-invalid', /reads a tensor's value.*--execution eager/);
-  assert.throws(() => run(fake, [input], (backend) => (backend.readSync(input.dataId), [])), refused);
-  assert.throws(() => run(fake, [input], (backend) => (void backend.read(input.dataId), [])), refused);
   assert.throws(
-    () => run(fake, [input], (backend) => (backend.readSync(backend.executeSingleOutput('Neg', [], [input]).dataId), [])),
+    () => run(fake, [input], (backend) => (backend.readSync(input.dataId), [])),
+    refused,
+  );
+  assert.throws(
+    () => run(fake, [input], (backend) => (void backend.read(input.dataId), [])),
+    refused,
+  );
+  assert.throws(
+    () =>
+      run(
+        fake,
+        [input],
+        (backend) => (backend.readSync(backend.executeSingleOutput('Neg', [], [input]).dataId), []),
+      ),
     refused,
   );
   const literal = fake.constant(Float32Array.of(3, 4));
@@ -104,12 +140,19 @@ test('reading an input or anything computed is refused; reading a literal is not
 test('an int64 scalar is a constant, a complex tensor is refused', () => {
   const fake = new FakeBackend();
   const graph = run(fake, [], (backend) => [
-    backend.executeSingleOutput('Cast', [], [{ shape: [], dtype: 'int64', valueArray: Int32Array.of(5, 0) }]),
+    backend.executeSingleOutput(
+      'Cast',
+      [],
+      [{ shape: [], dtype: 'int64', valueArray: Int32Array.of(5, 0) }],
+    ),
   ]);
   assert.deepEqual(graph.nodes[0]!.attr['dtype'], { type: 9 });
   const complex = refusedWith('recipe-invalid', /complex64 tensors cannot be compiled/);
   assert.throws(
-    () => run(fake, [tensor([2], 'complex64')], (backend) => [backend.executeSingleOutput('Neg', [], [tensor([2], 'complex64')])]),
+    () =>
+      run(fake, [tensor([2], 'complex64')], (backend) => [
+        backend.executeSingleOutput('Neg', [], [tensor([2], 'complex64')]),
+      ]),
     complex,
   );
 });
@@ -125,7 +168,10 @@ test('two recordings must be identical: a different constant is hidden randomnes
     });
   };
   requireEqual(recorded(1, 'Neg', 'Exp'), recorded(1, 'Neg', 'Exp'));
-  assert.throws(() => requireEqual(recorded(1, 'Neg'), recorded(2, 'Neg')), refusedWith('numerics-mismatch', /changes from call to call/));
+  assert.throws(
+    () => requireEqual(recorded(1, 'Neg'), recorded(2, 'Neg')),
+    refusedWith('numerics-mismatch', /changes from call to call/),
+  );
   const differs = refusedWith('recipe-invalid', /\(Exp in one call and Log in the next\)/);
   assert.throws(() => requireEqual(recorded(1, 'Neg', 'Exp'), recorded(1, 'Neg', 'Log')), differs);
   assert.throws(

@@ -1,7 +1,20 @@
 /** Phases on tfjs-node: the TensorFlow ops of one eager run as a graph. */
 import { LockstepError, type Tensor } from '@lockstep/shared';
-import { type Described, record, type Recordable, type Recording, type Use } from '../recording/recording.ts';
-import { type AttributeValue, type DataType, dataTypes, type GraphNode, shapeOf, tensorValue } from './graph-def.ts';
+import {
+  type Described,
+  record,
+  type Recordable,
+  type Recording,
+  type Use,
+} from '../recording/recording.ts';
+import {
+  type AttributeValue,
+  type DataType,
+  dataTypes,
+  type GraphNode,
+  shapeOf,
+  tensorValue,
+} from './graph-def.ts';
 import type { Addon, NodeBackend, OpAttribute, OpInput } from './tfjs-node.ts';
 
 export interface Graph {
@@ -14,7 +27,11 @@ export interface Graph {
 type Attributes = GraphNode['attr'];
 
 /** Runs a function eagerly, in a `tf.tidy` of the caller, and returns its operations as a graph. */
-export function trace(backend: NodeBackend, inputs: readonly Tensor[], run: () => readonly Tensor[]): Graph {
+export function trace(
+  backend: NodeBackend,
+  inputs: readonly Tensor[],
+  run: () => readonly Tensor[],
+): Graph {
   return graphOf(record(recordableOps(backend), inputs, run));
 }
 
@@ -47,13 +64,27 @@ export function recordableOps(backend: NodeBackend): Recordable<Attributes> {
   };
 }
 
-/** Describes an input before its op runs: the values of a new constant are then still in JavaScript, and need not be read from a GPU. */
-function described({ tensorMap }: NodeBackend, { dataId, shape, dtype, valueArray }: OpInput): Described {
+/**
+ * Describes an input before its op runs: the values of a new constant are then still in JavaScript,
+ * and need not be read from a GPU.
+ */
+function described(
+  { tensorMap }: NodeBackend,
+  { dataId, shape, dtype, valueArray }: OpInput,
+): Described {
   const values = valueArray ?? (dataId && tensorMap.get(dataId).values);
-  return { shape, dtype: valueArray ? 'int64' : dtype, ...(dataId && { dataId }), ...(values && { values }) };
+  return {
+    shape,
+    dtype: valueArray ? 'int64' : dtype,
+    ...(dataId && { dataId }),
+    ...(values && { values }),
+  };
 }
 
-/** Turns an op's attributes into those of a graph's node. Those that only eager execution infers are missing. */
+/**
+ * Turns an op's attributes into those of a graph's node. Those that only eager execution infers are
+ * missing.
+ */
 function toAttributes(addon: Addon, attributes: readonly OpAttribute[]): Attributes {
   const members = new Map<number, keyof AttributeValue>([
     [addon.TF_ATTR_STRING, 's'],
@@ -65,26 +96,39 @@ function toAttributes(addon: Addon, attributes: readonly OpAttribute[]): Attribu
   ]);
   const valueOf = ({ name, type, value }: OpAttribute): AttributeValue => {
     const member = members.get(type);
-    if (member === undefined) throw new Error(`attribute '${name}' has the type ${type}, which the addon does not know`);
+    if (member === undefined)
+      throw new Error(`attribute '${name}' has the type ${type}, which the addon does not know`);
     // A shape is itself an array; the addon has no lists of shapes.
     if (member === 'shape') return { shape: shapeOf(value as number[]) };
-    const convert = (each: unknown): unknown => (member === 's' ? Buffer.from(each as string) : each);
-    return Array.isArray(value) ? { list: { [member]: value.map(convert) } } : { [member]: convert(value) };
+    const convert = (each: unknown): unknown =>
+      member === 's' ? Buffer.from(each as string) : each;
+    return Array.isArray(value)
+      ? { list: { [member]: value.map(convert) } }
+      : { [member]: convert(value) };
   };
   return Object.fromEntries(attributes.map((attribute) => [attribute.name, valueOf(attribute)]));
 }
 
-/** Turns recorded operations into a graph. Throws LockstepError 'recipe-invalid' for types that a graph cannot hold. */
+/**
+ * Turns recorded operations into a graph. Throws LockstepError 'recipe-invalid' for types that a
+ * graph cannot hold.
+ */
 export function graphOf({ inputCount, steps, outputs }: Recording<Attributes>): Graph {
   const nodes: GraphNode[] = [];
-  /** The output of a graph's node that each recorded tensor comes from, by the number (slot) of the tensor's data. */
+  /**
+   * The output of a graph's node that each recorded tensor comes from, by the number (slot) of the
+   * tensor's data.
+   */
   const sources: string[] = [];
   const add = (name: string, op: string, input: readonly string[], attr: Attributes): string => {
     nodes.push({ name, op, input, attr });
     return name;
   };
   const sourceOf = ({ slot, dtype, shape }: Use): string =>
-    (sources[slot] ??= add(`input${slot}`, 'Placeholder', [], { dtype: typeOf(dtype), shape: { shape: shapeOf(shape) } }));
+    (sources[slot] ??= add(`input${slot}`, 'Placeholder', [], {
+      dtype: typeOf(dtype),
+      shape: { shape: shapeOf(shape) },
+    }));
 
   for (const step of steps) {
     if ('values' in step) {
@@ -101,12 +145,17 @@ export function graphOf({ inputCount, steps, outputs }: Recording<Attributes>): 
     const node = add(`op${nodes.length}`, name, input, { ...type, ...call });
     results.forEach((slot, output) => (sources[slot] = output === 0 ? node : `${node}:${output}`));
   }
-  // Each output has a node of its own, since it may also be an input, a constant, or another output.
+  // Each output has a node of its own, since it may also be an input, a constant, or another
+  // output.
   const names = outputs.map((use) => {
     const source = sourceOf(use);
     return add(`output${nodes.length}`, 'Identity', [source], { T: typeOf(use.dtype) });
   });
-  return { nodes, inputs: Array.from({ length: inputCount }, (_, slot) => sources[slot]), outputs: names };
+  return {
+    nodes,
+    inputs: Array.from({ length: inputCount }, (_, slot) => sources[slot]),
+    outputs: names,
+  };
 }
 
 function typeOf(dtype: string): { readonly type: number } {

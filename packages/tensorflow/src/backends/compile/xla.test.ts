@@ -13,7 +13,15 @@ test('every node but the inputs is given to XLA, with its other attributes', () 
     outputs: ['op1'],
   };
   assert.deepEqual(withXla(graph), {
-    nodes: [graph.nodes[0], { name: 'op1', op: 'Neg', input: ['input0'], attr: { T: { type: 1 }, _XlaCompile: { b: true } } }],
+    nodes: [
+      graph.nodes[0],
+      {
+        name: 'op1',
+        op: 'Neg',
+        input: ['input0'],
+        attr: { T: { type: 1 }, _XlaCompile: { b: true } },
+      },
+    ],
     outputs: ['op1'],
   });
 });
@@ -31,7 +39,9 @@ test('XLA gets a packed matrix, or a slice of it, as a view that waits for nothi
       node('embeddings', 'Bitcast', 'gathered'),
     ],
   });
-  const outside = nodes.filter(({ attr }) => (attr as GraphNode['attr'])['_XlaCompile']?.b === false);
+  const outside = nodes.filter(
+    ({ attr }) => (attr as GraphNode['attr'])['_XlaCompile']?.b === false,
+  );
   assert.deepEqual(
     outside.map(({ name, input }) => [name, ...input].join()),
     ['whole,packed', 'rows,packed', 'slice,rows'],
@@ -47,7 +57,9 @@ test('versions are compared as numbers', () => {
 
 test("flags are added to the user's own, once", (context) => {
   const before = process.env['XLA_FLAGS'];
-  context.after(() => (before === undefined ? delete process.env['XLA_FLAGS'] : (process.env['XLA_FLAGS'] = before)));
+  context.after(() =>
+    before === undefined ? delete process.env['XLA_FLAGS'] : (process.env['XLA_FLAGS'] = before),
+  );
   process.env['XLA_FLAGS'] = '--mine=1';
   addXlaFlags(['--ours=2']);
   addXlaFlags(['--ours=2']);
@@ -58,8 +70,20 @@ test("flags are added to the user's own, once", (context) => {
 });
 
 test('a choice that only makes a tensor wait is one that XLA cannot see through, but in runs that began with it', () => {
-  const node = (name: string, op: string, ...input: string[]) => ({ name, op, input, attr: { T: { type: 1 } } });
-  const nodes = [node('positive', 'Greater', 'dy', 'zero'), node('waiting', 'Select', 'positive', 'x', 'x')];
-  assert.deepEqual(withXla({ nodes }).nodes.at(-1)!.input, ['waiting-is-number', 'x', 'waiting-other']);
+  const node = (name: string, op: string, ...input: string[]) => ({
+    name,
+    op,
+    input,
+    attr: { T: { type: 1 } },
+  });
+  const nodes = [
+    node('positive', 'Greater', 'dy', 'zero'),
+    node('waiting', 'Select', 'positive', 'x', 'x'),
+  ];
+  assert.deepEqual(withXla({ nodes }).nodes.at(-1)!.input, [
+    'waiting-is-number',
+    'x',
+    'waiting-other',
+  ]);
   assert.deepEqual(withXla({ nodes }, 5).nodes.at(-1)!.input, ['positive', 'x', 'x']);
 });

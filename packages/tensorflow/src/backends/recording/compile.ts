@@ -1,11 +1,17 @@
-/** Functions of tensors that are recorded once and then run as lists of operations, without TF.js's layers and its tape. */
+/**
+ * Functions of tensors that are recorded once and then run as lists of operations, without TF.js's
+ * layers and its tape.
+ */
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { PhaseFunction, PhaseInputs, Replayed, TensorFunction } from '../backend.ts';
 import { isFrozen } from '../frozen.ts';
 import { record, type Recordable, type Recording, requireEqual } from './recording.ts';
 
 export interface Session {
-  /** Runs the operations on inputs like the recorded ones. Returns new tensors, in the order of the recording's outputs. */
+  /**
+   * Runs the operations on inputs like the recorded ones. Returns new tensors, in the order of the
+   * recording's outputs.
+   */
   run(inputs: readonly Tensor[]): Tensor[];
   close(): void;
 }
@@ -13,14 +19,24 @@ export interface Session {
 export interface Recorder<Call> extends Recordable<Call> {
   /** Makes recorded operations ready to run. */
   open(recording: Recording<Call>): Session;
-  /** Whether a function that cannot be recorded runs eagerly, where that gives the same bits. Other backends refuse it. */
+  /**
+   * Whether a function that cannot be recorded runs eagerly, where that gives the same bits. Other
+   * backends refuse it.
+   */
   readonly isOptional?: boolean;
 }
 
-/** Most shapes of inputs for which a recording is kept. A run has at most two shard sizes; tests and tools may try more. */
+/**
+ * Most shapes of inputs for which a recording is kept. A run has at most two shard sizes; tests and
+ * tools may try more.
+ */
 const maximumSessions = 4;
 
-export function compileRecorded<Call>(tf: Tf, eager: PhaseFunction, recorder: Recorder<Call>): PhaseFunction {
+export function compileRecorded<Call>(
+  tf: Tf,
+  eager: PhaseFunction,
+  recorder: Recorder<Call>,
+): PhaseFunction {
   let metricNames: readonly string[] = [];
   const { run, close } = compileFunction(
     tf,
@@ -40,17 +56,27 @@ export function compileRecorded<Call>(tf: Tf, eager: PhaseFunction, recorder: Re
 }
 
 /**
- * Makes a function faster by recording its operations. The first call at each set of shapes runs `eager` twice to record it. It throws
- * LockstepError 'numerics-mismatch' for hidden randomness, and 'recipe-invalid' for control flow on data.
+ * Makes a function faster by recording its operations. The first call at each set of shapes runs
+ * `eager` twice to record it. It throws LockstepError 'numerics-mismatch' for hidden randomness,
+ * and 'recipe-invalid' for control flow on data.
  */
-export function compileFunction<Call>(tf: Tf, eager: TensorFunction, recorder: Recorder<Call>): Replayed {
+export function compileFunction<Call>(
+  tf: Tf,
+  eager: TensorFunction,
+  recorder: Recorder<Call>,
+): Replayed {
   const compiled = new Map<string, Replayed>();
 
   const build = (given: PhaseInputs): Replayed => {
-    /** Runs the function once, on changed inputs that share no memory with one another, and notes the operations that it calls. */
+    /**
+     * Runs the function once, on changed inputs that share no memory with one another, and notes
+     * the operations that it calls.
+     */
     const recordOnce = (scale: number, offset: number): Recording<Call> => {
       const change = (tensor: Tensor): Tensor =>
-        tensor.dtype === 'float32' && !isFrozen(tensor) ? tf.add(tf.mul(tensor, scale), offset) : tensor;
+        tensor.dtype === 'float32' && !isFrozen(tensor)
+          ? tf.add(tf.mul(tensor, scale), offset)
+          : tensor;
       let recording!: Recording<Call>;
       tf.tidy(() => {
         const inputs = {
@@ -100,7 +126,10 @@ export function compileFunction<Call>(tf: Tf, eager: TensorFunction, recorder: R
   };
 }
 
-/** Lists every tensor that a function takes, weights first, networks and inputs by name: the order of the keys does not matter. */
+/**
+ * Lists every tensor that a function takes, weights first, networks and inputs by name: the order
+ * of the keys does not matter.
+ */
 function listInputs({ weights, inputs }: PhaseInputs): Tensor[] {
   const sorted = <T>(record: Readonly<Record<string, T>>): T[] =>
     Object.keys(record)
@@ -109,6 +138,9 @@ function listInputs({ weights, inputs }: PhaseInputs): Tensor[] {
   return [...sorted(weights).flat(), ...sorted(inputs)];
 }
 
-function mapValues<T, R>(record: Readonly<Record<string, T>>, change: (value: T) => R): Record<string, R> {
+function mapValues<T, R>(
+  record: Readonly<Record<string, T>>,
+  change: (value: T) => R,
+): Record<string, R> {
   return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, change(value)]));
 }

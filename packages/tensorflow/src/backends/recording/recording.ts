@@ -1,10 +1,14 @@
 /**
- * The operations of one eager run, to be run again: TensorFlow's (`../compile/trace.ts`), or calls of wasm kernels (`../kernel-calls.ts`).
+ * The operations of one eager run, to be run again: TensorFlow's (`../compile/trace.ts`), or calls
+ * of wasm kernels (`../kernel-calls.ts`).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { LockstepError, type Tensor } from '@lockstep/shared';
 
-/** The operations of one run, to be run again. The data of each tensor has a number (slot): inputs first, then constants and results. */
+/**
+ * The operations of one run, to be run again. The data of each tensor has a number (slot): inputs
+ * first, then constants and results.
+ */
 export interface Recording<Call> {
   readonly inputCount: number;
   readonly slotCount: number;
@@ -25,7 +29,10 @@ export interface Constant extends Use {
 
 export interface Operation<Call> {
   readonly name: string;
-  /** What the backend needs to run the operation again, beside its inputs. Equal calls compute the same. */
+  /**
+   * What the backend needs to run the operation again, beside its inputs. Equal calls compute the
+   * same.
+   */
   readonly call: Call;
   readonly inputs: readonly (Use | undefined)[];
   /** Numbers (slots) of the tensor data that the operation returns. */
@@ -34,7 +41,10 @@ export interface Operation<Call> {
 
 export type Values = Float32Array | Int32Array | Uint8Array;
 
-/** A tensor as backends pass it to an operation. Without a data id it is a constant with these values. */
+/**
+ * A tensor as backends pass it to an operation. Without a data id it is a constant with these
+ * values.
+ */
 export interface Described {
   readonly dataId?: object;
   readonly shape: readonly number[];
@@ -54,12 +64,22 @@ export interface Recordable<Call> {
     read(dataId: object): Promise<unknown>;
     readSync(dataId: object): Values;
   };
-  /** Calls `ran` after each operation, until `stop`. `isRunning`: whether an operation runs, which may read its inputs. */
+  /**
+   * Calls `ran` after each operation, until `stop`. `isRunning`: whether an operation runs, which
+   * may read its inputs.
+   */
   watch(ran: Ran<Call>): { stop(): void; isRunning?(): boolean };
 }
 
-/** Records a function, in a `tf.tidy` of the caller. Throws 'recipe-invalid' if it reads a value, which a list cannot repeat. */
-export function record<Call>(recordable: Recordable<Call>, inputs: readonly Tensor[], run: () => readonly Tensor[]): Recording<Call> {
+/**
+ * Records a function, in a `tf.tidy` of the caller. Throws 'recipe-invalid' if it reads a value,
+ * which a list cannot repeat.
+ */
+export function record<Call>(
+  recordable: Recordable<Call>,
+  inputs: readonly Tensor[],
+  run: () => readonly Tensor[],
+): Recording<Call> {
   const { backend } = recordable;
   const readSync = backend.readSync.bind(backend);
   const steps: (Constant | Operation<Call>)[] = [];
@@ -90,7 +110,8 @@ export function record<Call>(recordable: Recordable<Call>, inputs: readonly Tens
   };
 
   const { stop, isRunning = () => false } = recordable.watch(ran);
-  const isRefused = (dataId: object): boolean => !isRunning() && slots.has(dataId) && !constants.has(dataId);
+  const isRefused = (dataId: object): boolean =>
+    !isRunning() && slots.has(dataId) && !constants.has(dataId);
   let isReadLater = false;
   // Own properties hide the class's methods; deleting them restores the methods.
   const watched: Partial<typeof backend> = backend;
@@ -115,14 +136,19 @@ export function record<Call>(recordable: Recordable<Call>, inputs: readonly Tens
 }
 
 /**
- * Checks that two recordings of one function on different inputs are equal. Throws LockstepError 'recipe-invalid' if their operations
- * differ (control flow on data or state), 'numerics-mismatch' if only constants do (randomness or state of its own).
+ * Checks that two recordings of one function on different inputs are equal. Throws LockstepError
+ * 'recipe-invalid' if their operations differ (control flow on data or state), 'numerics-mismatch'
+ * if only constants do (randomness or state of its own).
  */
 export function requireEqual<Call>(first: Recording<Call>, second: Recording<Call>): void {
-  const [left, right] = [first, second].map(({ steps }) => steps.filter((step): step is Operation<Call> => 'call' in step));
+  const [left, right] = [first, second].map(({ steps }) =>
+    steps.filter((step): step is Operation<Call> => 'call' in step),
+  );
   for (let index = 0; index < Math.max(left!.length, right!.length); index += 1)
-    if (!isDeepStrictEqual(left![index], right![index])) throw changingOperations(left![index]?.name, right![index]?.name);
-  if (!isDeepStrictEqual(first.outputs, second.outputs)) throw changingOperations('one result', 'another');
+    if (!isDeepStrictEqual(left![index], right![index]))
+      throw changingOperations(left![index]?.name, right![index]?.name);
+  if (!isDeepStrictEqual(first.outputs, second.outputs))
+    throw changingOperations('one result', 'another');
   if (isDeepStrictEqual(first.steps, second.steps)) return;
   throw new LockstepError(
     'numerics-mismatch',

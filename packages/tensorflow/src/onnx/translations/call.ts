@@ -8,7 +8,10 @@ export interface Operand extends Value {
   readonly shape: readonly Size[];
 }
 
-/** One call of a kernel. Its inputs and attributes have the names of the types of TF.js, such as `Conv2DInputs` and `Conv2DAttrs`. */
+/**
+ * One call of a kernel. Its inputs and attributes have the names of the types of TF.js, such as
+ * `Conv2DInputs` and `Conv2DAttrs`.
+ */
 export interface Call<Attributes = unknown> {
   readonly tf: Tf;
   readonly graph: Graph;
@@ -17,7 +20,10 @@ export interface Call<Attributes = unknown> {
   readonly all: readonly Operand[];
   /** The input `x`, or else the first. */
   readonly x: Operand;
-  /** A number among them may be a `Size`, which only `graph.scalar` and `graph.integers` take. Any other use refuses the export. */
+  /**
+   * A number among them may be a `Size`, which only `graph.scalar` and `graph.integers` take. Any
+   * other use refuses the export.
+   */
   readonly attributes: Attributes;
   readonly results: readonly TensorType[];
   /** The shape of the first result. */
@@ -26,7 +32,10 @@ export interface Call<Attributes = unknown> {
   readonly unsupported: (what: string) => never;
 }
 
-/** Adds the nodes that compute a kernel's results, in their shapes. They are cast to their types afterwards. */
+/**
+ * Adds the nodes that compute a kernel's results, in their shapes. They are cast to their types
+ * afterwards.
+ */
 export type Translation = (call: Call<never>) => Value | readonly Value[];
 export type Translations = Readonly<Record<string, Translation>>;
 
@@ -34,7 +43,9 @@ export type Translations = Readonly<Record<string, Translation>>;
 export const asFloats = ({ graph }: Call, x: Value): Value => graph.cast(x, 'float32');
 
 /** Few of them take bools. */
-export const asNumbers = ({ graph }: Call, x: Value): Value => (x.type === 'bool' ? graph.cast(x, 'int32') : x);
+export const asNumbers = ({ graph }: Call, x: Value): Value =>
+  x.type === 'bool' ? graph.cast(x, 'int32') : x;
 
 /** An axis, counted from the first. */
-export const axisOf = (axis: number, { shape }: Operand): number => (axis + shape.length) % shape.length;
+export const axisOf = (axis: number, { shape }: Operand): number =>
+  (axis + shape.length) % shape.length;

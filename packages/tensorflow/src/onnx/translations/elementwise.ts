@@ -5,7 +5,9 @@ import { asFloats, asNumbers, type Call, type Translation, type Translations } f
 
 /** The inputs as numbers of one type. */
 function numbersOf(call: Call, inputs: readonly Value[] = call.all): Value[] {
-  return inputs.map((each) => (inputs.some(({ type }) => type === 'float32') ? asFloats(call, each) : asNumbers(call, each)));
+  return inputs.map((each) =>
+    inputs.some(({ type }) => type === 'float32') ? asFloats(call, each) : asNumbers(call, each),
+  );
 }
 
 const floatsOf = (call: Call): Value[] => call.all.map((each) => asFloats(call, each));
@@ -23,7 +25,10 @@ const formula = (compute: (op: Call['graph']['op'], x: Value, y: Value) => Value
 
 const squared = ({ graph }: Call, x: Value): Value => graph.op('Mul', [x, x]);
 
-/** The remainder with the sign of the divisor. For floats, ONNX has only that with the sign of the dividend. */
+/**
+ * The remainder with the sign of the divisor. For floats, ONNX has only that with the sign of the
+ * dividend.
+ */
 function remainder({ graph }: Call, a: Value, b: Value): Value {
   if (a.type !== 'float32') return graph.op('Mod', [a, b]);
   return graph.op('Sub', [a, graph.op('Mul', [graph.op('Floor', [graph.op('Div', [a, b])]), b])]);
@@ -31,7 +36,10 @@ function remainder({ graph }: Call, a: Value, b: Value): Value {
 
 export const elementwise: Translations = {
   ...alike('Elu Selu Sigmoid Softplus Tanh Relu Erf Exp Log Sqrt Reciprocal Pow', onFloats),
-  ...alike('Sin Cos Tan Asin Acos Atan Sinh Cosh Asinh Acosh Atanh Floor Ceil Round IsInf', onFloats),
+  ...alike(
+    'Sin Cos Tan Asin Acos Atan Sinh Cosh Asinh Acosh Atanh Floor Ceil Round IsInf',
+    onFloats,
+  ),
   ...alike('Add Sub Neg Abs Sign Equal Greater Less', onNumbers),
   Multiply: onNumbers('Mul'),
   RealDiv: onFloats('Div'),
@@ -55,12 +63,19 @@ export const elementwise: Translations = {
   Expm1: formula((op, x) => op('Sub', [op('Exp', [x]), 1])),
   Relu6: formula((op, x) => op('Clip', [x, 0, 6])),
   Prelu: formula((op, x, alpha) => op('Where', [op('Less', [x, 0]), op('Mul', [x, alpha]), x])),
-  LeakyRelu: (call: Call<{ alpha: number }>) => call.graph.op('LeakyRelu', floatsOf(call), { alpha: { float: call.attributes.alpha } }),
+  LeakyRelu: (call: Call<{ alpha: number }>) =>
+    call.graph.op('LeakyRelu', floatsOf(call), { alpha: { float: call.attributes.alpha } }),
   Step({ graph, x, attributes: { alpha } }: Call<{ alpha: Size }>) {
-    return graph.op('Where', [graph.op('Greater', [graph.cast(x, 'float32'), 0]), 1, graph.scalar(alpha, 'float32')]);
+    return graph.op('Where', [
+      graph.op('Greater', [graph.cast(x, 'float32'), 0]),
+      1,
+      graph.scalar(alpha, 'float32'),
+    ]);
   },
   ClipByValue({ graph, x, attributes }: Call<{ clipValueMin: Size; clipValueMax: Size }>) {
-    const bounds = [attributes.clipValueMin, attributes.clipValueMax].map((bound) => graph.scalar(bound, 'float32'));
+    const bounds = [attributes.clipValueMin, attributes.clipValueMax].map((bound) =>
+      graph.scalar(bound, 'float32'),
+    );
     return graph.op('Clip', [graph.cast(x, 'float32'), ...bounds]);
   },
   Mod: (call: Call) => remainder(call, ...(numbersOf(call) as [Value, Value])),
@@ -74,9 +89,19 @@ export const elementwise: Translations = {
     const { condition, t, e } = call.inputs;
     return call.graph.op('Where', [condition, ...numbersOf(call, [t!, e!])]);
   },
-  FusedBatchNorm({ graph, x, inputs: { mean, variance, scale, offset }, attributes }: Call<{ varianceEpsilon: Size }>) {
-    const deviation = graph.op('Sqrt', [graph.op('Add', [variance, graph.scalar(attributes.varianceEpsilon, 'float32')])]);
-    const scaled = graph.op('Mul', [graph.op('Sub', [x, mean]), graph.op('Div', [scale ?? 1, deviation])]);
+  FusedBatchNorm({
+    graph,
+    x,
+    inputs: { mean, variance, scale, offset },
+    attributes,
+  }: Call<{ varianceEpsilon: Size }>) {
+    const deviation = graph.op('Sqrt', [
+      graph.op('Add', [variance, graph.scalar(attributes.varianceEpsilon, 'float32')]),
+    ]);
+    const scaled = graph.op('Mul', [
+      graph.op('Sub', [x, mean]),
+      graph.op('Div', [scale ?? 1, deviation]),
+    ]);
     return offset === undefined ? scaled : graph.op('Add', [scaled, offset]);
   },
 };

@@ -1,6 +1,6 @@
 /**
- * Convolutions, pooling and resizing. TF.js has the channels last and ONNX first, so each is put between two transposes: ONNX Runtime
- * removes those that cancel.
+ * Convolutions, pooling and resizing. TF.js has the channels last and ONNX first, so each is put
+ * between two transposes: ONNX Runtime removes those that cancel.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Value } from '../graph.ts';
@@ -27,15 +27,32 @@ function channelsFirst(
 ): Value {
   const { graph } = call;
   const x = graph.op('Transpose', [asFloats(call, call.x)], { perm: [0, 3, 1, 2] });
-  return graph.op('Transpose', [graph.op(operator, [x, ...others], attributes)], { perm: [0, 2, 3, 1] });
+  return graph.op('Transpose', [graph.op(operator, [x, ...others], attributes)], {
+    perm: [0, 2, 3, 1],
+  });
 }
 
-/** The attributes of a window of this size that slides over images of one shape, and gives those of another. */
-function windowOf({ tf, attributes, unsupported }: Sliding, size: readonly Size[], from: readonly Size[], to: readonly Size[]) {
+/**
+ * The attributes of a window of this size that slides over images of one shape, and gives those of
+ * another.
+ */
+function windowOf(
+  { tf, attributes, unsupported }: Sliding,
+  size: readonly Size[],
+  from: readonly Size[],
+  to: readonly Size[],
+) {
   const { strides, pad, dimRoundingMode, dataFormat = 'NHWC' } = attributes;
   if (dataFormat !== 'NHWC') unsupported('channels first');
   const [image, filter] = [[1, from[1], from[2], 1], [size[0], size[1], 1, 1]].map((shape) => shape.map(Number)); // prettier-ignore
-  const info = tf.backend_util.computeConv2DInfo(image as never, filter as never, strides, attributes.dilations ?? 1, pad, dimRoundingMode);
+  const info = tf.backend_util.computeConv2DInfo(
+    image as never,
+    filter as never,
+    strides,
+    attributes.dilations ?? 1,
+    pad,
+    dimRoundingMode,
+  );
   const { top, left } = info.padInfo;
   /** How far the last window reaches beyond the image. Negative if it leaves pixels out. */
   const beyond = [
@@ -53,8 +70,12 @@ function windowOf({ tf, attributes, unsupported }: Sliding, size: readonly Size[
   };
 }
 
-/** TF.js's filters are [height, width, inputs, outputs], and ONNX's [outputs, inputs, height, width]. */
-const filterOf = ({ graph }: Call, filter: Value): Value => graph.op('Transpose', [filter], { perm: [3, 2, 0, 1] });
+/**
+ * TF.js's filters are [height, width, inputs, outputs], and ONNX's [outputs, inputs, height,
+ * width].
+ */
+const filterOf = ({ graph }: Call, filter: Value): Value =>
+  graph.op('Transpose', [filter], { perm: [3, 2, 0, 1] });
 
 function convolve(call: Sliding): Value {
   const filter = call.inputs['filter']!;
@@ -64,7 +85,12 @@ function convolve(call: Sliding): Value {
 
 function convolveDepthwise(call: Sliding): Value {
   const filter = call.inputs['filter']!;
-  const [height, width, group, multiplier] = filter.shape.map(Number) as [number, number, number, number];
+  const [height, width, group, multiplier] = filter.shape.map(Number) as [
+    number,
+    number,
+    number,
+    number,
+  ];
   const { window, dilations } = windowOf(call, filter.shape, call.x.shape, call.shape);
   const grouped = call.graph.reshape(filter, [height, width, 1, group * multiplier]);
   return channelsFirst(call, 'Conv', [filterOf(call, grouped)], { ...window, dilations, group });
@@ -72,16 +98,32 @@ function convolveDepthwise(call: Sliding): Value {
 
 const pool = (operator: string) => (call: Sliding) => {
   const size = [call.attributes.filterSize].flat();
-  return channelsFirst(call, operator, [], windowOf(call, [size[0]!, size.at(-1)!], call.x.shape, call.shape).window);
+  return channelsFirst(
+    call,
+    operator,
+    [],
+    windowOf(call, [size[0]!, size.at(-1)!], call.x.shape, call.shape).window,
+  );
 };
 
-/** Picks rows and columns from lists: ONNX's Resize rounds their positions in other ways than TF.js. */
-function resizeToNearest({ graph, x, shape, attributes: { alignCorners, halfPixelCenters } }: Resizing): Value {
+/**
+ * Picks rows and columns from lists: ONNX's Resize rounds their positions in other ways than TF.js.
+ */
+function resizeToNearest({
+  graph,
+  x,
+  shape,
+  attributes: { alignCorners, halfPixelCenters },
+}: Resizing): Value {
   return [1, 2].reduce<Value>((images, axis) => {
     const [from, to] = [Number(x.shape[axis]), Number(shape[axis])];
     const ratio = Math.fround(alignCorners && to > 1 ? (from - 1) / (to - 1) : from / to);
-    const positions = Array.from({ length: to }, (_, index) => Math.fround(ratio * (index + (halfPixelCenters ? 0.5 : 0))));
-    const nearest = positions.map((position) => Math.min(from - 1, alignCorners ? Math.round(position) : Math.floor(position)));
+    const positions = Array.from({ length: to }, (_, index) =>
+      Math.fround(ratio * (index + (halfPixelCenters ? 0.5 : 0))),
+    );
+    const nearest = positions.map((position) =>
+      Math.min(from - 1, alignCorners ? Math.round(position) : Math.floor(position)),
+    );
     return graph.op('Gather', [images, graph.integers(nearest)], { axis });
   }, x);
 }
@@ -94,21 +136,35 @@ export const images: Translations = {
   /** A transposed convolution. */
   Conv2DBackpropInput(call: Sliding) {
     const filter = call.inputs['filter']!;
-    if (!isDeepStrictEqual(call.shape[0], call.x.shape[0])) call.unsupported('an output shape of another batch size');
+    if (!isDeepStrictEqual(call.shape[0], call.x.shape[0]))
+      call.unsupported('an output shape of another batch size');
     const { window, leftOut } = windowOf(call, filter.shape, call.shape, call.x.shape);
-    return channelsFirst(call, 'ConvTranspose', [filterOf(call, filter)], { ...window, output_padding: leftOut });
+    return channelsFirst(call, 'ConvTranspose', [filterOf(call, filter)], {
+      ...window,
+      output_padding: leftOut,
+    });
   },
   MaxPool: pool('MaxPool'),
   AvgPool: pool('AveragePool'),
   ResizeNearestNeighbor: resizeToNearest,
   ResizeBilinear(call: Resizing) {
     const { graph, shape, attributes: { alignCorners, halfPixelCenters } } = call; // prettier-ignore
-    const coordinates = alignCorners ? 'align_corners' : halfPixelCenters ? 'half_pixel' : 'asymmetric';
+    const coordinates = alignCorners
+      ? 'align_corners'
+      : halfPixelCenters
+        ? 'half_pixel'
+        : 'asymmetric';
     const sizes = graph.integers([0, 3, 1, 2].map((axis) => shape[axis]!));
-    return channelsFirst(call, 'Resize', [undefined, undefined, sizes], { mode: 'linear', coordinate_transformation_mode: coordinates });
+    return channelsFirst(call, 'Resize', [undefined, undefined, sizes], {
+      mode: 'linear',
+      coordinate_transformation_mode: coordinates,
+    });
   },
   DepthToSpace(call: Call<{ blockSize: number; dataFormat: string }>) {
     if (call.attributes.dataFormat !== 'NHWC') call.unsupported('channels first');
-    return channelsFirst(call, 'DepthToSpace', [], { blocksize: call.attributes.blockSize, mode: 'DCR' });
+    return channelsFirst(call, 'DepthToSpace', [], {
+      blocksize: call.attributes.blockSize,
+      mode: 'DCR',
+    });
   },
 };

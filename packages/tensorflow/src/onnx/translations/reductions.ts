@@ -8,8 +8,14 @@ type Reduction = Call<{ axis?: Axes; reductionIndices?: Axes; keepDims?: boolean
 
 function reduce(call: Reduction, operator: string, x: Value = asNumbers(call, call.x)): Value {
   const { graph, attributes } = call;
-  const axes = [attributes.axis ?? attributes.reductionIndices ?? [...call.x.shape.keys()]].flat().map((axis) => axisOf(axis, call.x));
-  return axes.length === 0 ? x : graph.op(operator, [x, graph.integers(axes)], { keepdims: attributes.keepDims === true ? 1 : 0 });
+  const axes = [attributes.axis ?? attributes.reductionIndices ?? [...call.x.shape.keys()]]
+    .flat()
+    .map((axis) => axisOf(axis, call.x));
+  return axes.length === 0
+    ? x
+    : graph.op(operator, [x, graph.integers(axes)], {
+        keepdims: attributes.keepDims === true ? 1 : 0,
+      });
 }
 
 const position = (operator: string) => (call: Call<{ axis: number }>) =>
@@ -25,13 +31,21 @@ export const reductions: Translations = {
   All: (call: Reduction) => reduce(call, 'ReduceMin'),
   ArgMax: position('ArgMax'),
   ArgMin: position('ArgMin'),
-  Softmax: ({ graph, x, attributes }: Call<{ dim: number }>) => graph.op('Softmax', [x], { axis: attributes.dim }),
+  Softmax: ({ graph, x, attributes }: Call<{ dim: number }>) =>
+    graph.op('Softmax', [x], { axis: attributes.dim }),
   Cumsum(call: Call<{ axis: number; exclusive: boolean; reverse: boolean }>) {
     const { axis, exclusive, reverse } = call.attributes;
     const inputs = [asNumbers(call, call.x), call.graph.scalar(axis, 'int64')];
-    return call.graph.op('CumSum', inputs, { exclusive: Number(exclusive), reverse: Number(reverse) });
+    return call.graph.op('CumSum', inputs, {
+      exclusive: Number(exclusive),
+      reverse: Number(reverse),
+    });
   },
   TopK({ graph, x, attributes }: Call<{ k: number }>) {
-    return graph.node({ operator: 'TopK', attributes: {} }, [x, graph.integers([attributes.k])], [x.type, 'int64']);
+    return graph.node(
+      { operator: 'TopK', attributes: {} },
+      [x, graph.integers([attributes.k])],
+      [x.type, 'int64'],
+    );
   },
 };

@@ -10,14 +10,20 @@ const fraction = fc.integer({ min: 0, max: 2 ** 24 - 1 }).map((word) => word * 2
 const temperature = fc.double({ min: 0.01, max: 10, noNaN: true });
 
 test('the token is one of the likeliest, and the likeliest without temperature or choice', () => {
-  const property = fc.property(logits, temperature, fc.integer({ min: 1, max: 60 }), fraction, (values, heat, topK, chance) => {
-    const token = chooseToken(values, { temperature: heat, topK }, chance);
-    const likelier = values.filter((value) => value > values[token]!).length;
-    assert.ok(likelier < topK);
-    const likeliest = Math.max(...values);
-    assert.equal(values[chooseToken(values, { temperature: 0, topK }, chance)], likeliest);
-    assert.equal(values[chooseToken(values, { temperature: heat, topK: 1 }, chance)], likeliest);
-  });
+  const property = fc.property(
+    logits,
+    temperature,
+    fc.integer({ min: 1, max: 60 }),
+    fraction,
+    (values, heat, topK, chance) => {
+      const token = chooseToken(values, { temperature: heat, topK }, chance);
+      const likelier = values.filter((value) => value > values[token]!).length;
+      assert.ok(likelier < topK);
+      const likeliest = Math.max(...values);
+      assert.equal(values[chooseToken(values, { temperature: 0, topK }, chance)], likeliest);
+      assert.equal(values[chooseToken(values, { temperature: heat, topK: 1 }, chance)], likeliest);
+    },
+  );
   fc.assert(property);
 });
 
@@ -29,7 +35,8 @@ test('tokens come as often as softmax says', () => {
     let sum = 0;
     for (const [token, weight] of weights.entries()) {
       const middle = (sum + weight / 2) / total;
-      if (weight / total > 1e-6) assert.equal(chooseToken(values, { temperature: heat }, middle), token);
+      if (weight / total > 1e-6)
+        assert.equal(chooseToken(values, { temperature: heat }, middle), token);
       sum += weight;
     }
   });
@@ -44,7 +51,9 @@ test('logits of a model that has diverged still give a token', () => {
 test('top-p chooses among the fewest tokens that have this share, in their proportions', () => {
   const logits = Float32Array.from([0.15, 0.5, 0.05, 0.3], Math.log);
   const counts = (topP: number, topK = 4): number[] => {
-    const tokens = Array.from({ length: 80 }, (_, index) => chooseToken(logits, { temperature: 1, topK, topP }, (index + 0.5) / 80));
+    const tokens = Array.from({ length: 80 }, (_, index) =>
+      chooseToken(logits, { temperature: 1, topK, topP }, (index + 0.5) / 80),
+    );
     return [...logits.keys()].map((token) => tokens.filter((each) => each === token).length);
   };
   assert.deepEqual(counts(1), [12, 40, 4, 24]);

@@ -1,6 +1,17 @@
-/** Generates texts with a recipe's `generate.decode`: the prompts at once, then a token at a time, with a KV cache of a fixed size. */
+/**
+ * Generates texts with a recipe's `generate.decode`: the prompts at once, then a token at a time,
+ * with a KV cache of a fixed size.
+ */
 import { setImmediate } from 'node:timers/promises';
-import { type DecodeSpec, sequence, streams, type Tensor, textGenerator, uniform, type Writing } from '@lockstep/shared';
+import {
+  type DecodeSpec,
+  sequence,
+  streams,
+  type Tensor,
+  textGenerator,
+  uniform,
+  type Writing,
+} from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
 import { inferencePass } from '../../networks/pass.ts';
 import { chooseToken } from './choose-token.ts';
@@ -8,13 +19,19 @@ import type { Compute, GenerateJob, ComputeContext } from '../compute.ts';
 import { applyAll, type WeightsByNetwork } from '../recipe-functions.ts';
 import { checked, read, vocabularyOf } from './recipe-logits.ts';
 
-/** The most texts, and the most tokens of each prompt, that are computed at once. They bound the memory. */
+/**
+ * The most texts, and the most tokens of each prompt, that are computed at once. They bound the
+ * memory.
+ */
 const [textsAtOnce, promptTokensAtOnce] = [4, 128];
 
 /** Computes the logits, followed by the tensors of the cache. */
 type Step = (given: PhaseInputs) => readonly Tensor[];
 
-/** Creates the function that generates texts, as tokens [texts, length] without the prompts. Texts that end early are filled up with `end`. */
+/**
+ * Creates the function that generates texts, as tokens [texts, length] without the prompts. Texts
+ * that end early are filled up with `end`.
+ */
 export function createDecode(context: ComputeContext): Compute['generate'] {
   const { backend, recipe, held } = context;
   /** The texts of the base model, which never change. */
@@ -24,14 +41,18 @@ export function createDecode(context: ComputeContext): Compute['generate'] {
       const eager = stepOf(context);
       const compiled = (backend.accelerator?.compile ?? backend.replay)?.(eager);
       const generate = (used: WeightsByNetwork, count: number): Promise<Float32Array> =>
-        decodeAll(context, { ...job, count }, used, { prompt: eager, token: compiled?.run ?? eager });
+        decodeAll(context, { ...job, count }, used, {
+          prompt: eager,
+          token: compiled?.run ?? eager,
+        });
       const zeros: Record<string, Tensor[]> = {};
       try {
         if (job.writing!.withBase !== true) return await generate(weights, job.count);
         const trained = await generate(weights, job.count / 2);
         const request = JSON.stringify([job.count, job.pictureSet, job.writing]);
         if (ofBase?.request !== request) {
-          for (const name of Object.keys(recipe.networks)) zeros[name] = weights[name]!.map(({ shape }) => backend.tf.zeros(shape));
+          for (const name of Object.keys(recipe.networks))
+            zeros[name] = weights[name]!.map(({ shape }) => backend.tf.zeros(shape));
           ofBase = { request, tokens: await generate({ ...weights, ...zeros }, job.count / 2) };
         }
         return Float32Array.from([...trained, ...ofBase.tokens]);
@@ -42,15 +63,27 @@ export function createDecode(context: ComputeContext): Compute['generate'] {
     });
 }
 
-const decodeOf = ({ recipe }: Pick<ComputeContext, 'recipe'>): DecodeSpec => textGenerator(recipe)!.decode!;
+const decodeOf = ({ recipe }: Pick<ComputeContext, 'recipe'>): DecodeSpec =>
+  textGenerator(recipe)!.decode!;
 
 function stepOf(context: ComputeContext): Step {
   const { backend, recipe, networks } = context;
   const { tf } = backend;
   return ({ weights, inputs: { tokens, positions, ...cache } }) => {
-    const inputs = { tf, networks: applyAll(networks, weights, inferencePass), tokens: tokens!, positions: positions! };
+    const inputs = {
+      tf,
+      networks: applyAll(networks, weights, inferencePass),
+      tokens: tokens!,
+      positions: positions!,
+    };
     const found = decodeOf(context).step({ ...inputs, cache: Object.values(cache) });
-    return [checked(tf, recipe, 'generate.decode: logits', found.logits, [tokens!.shape[0], vocabularyOf(recipe)]), ...found.cache];
+    return [
+      checked(tf, recipe, 'generate.decode: logits', found.logits, [
+        tokens!.shape[0],
+        vocabularyOf(recipe),
+      ]),
+      ...found.cache,
+    ];
   };
 }
 
@@ -60,7 +93,12 @@ interface Steps {
   readonly token: Step;
 }
 
-async function decodeAll(context: ComputeContext, job: GenerateJob, weights: WeightsByNetwork, steps: Steps): Promise<Float32Array> {
+async function decodeAll(
+  context: ComputeContext,
+  job: GenerateJob,
+  weights: WeightsByNetwork,
+  steps: Steps,
+): Promise<Float32Array> {
   const { count, pictureSet = 0, writing, onToken } = job;
   const { prompt, morePrompts = [], length, end = 0 } = writing!;
   const prompts = [prompt, ...morePrompts];
@@ -88,7 +126,13 @@ interface Text {
 }
 
 /** Yields the next token of each text, until all have ended. */
-async function* decode(context: ComputeContext, writing: Writing, texts: readonly Text[], weights: WeightsByNetwork, steps: Steps) {
+async function* decode(
+  context: ComputeContext,
+  writing: Writing,
+  texts: readonly Text[],
+  weights: WeightsByNetwork,
+  steps: Steps,
+) {
   const { tf } = context.backend;
   const { length, end, stops = [] } = writing;
   const longest = Math.max(...texts.map(({ prompt }) => prompt.length));
@@ -96,7 +140,10 @@ async function* decode(context: ComputeContext, writing: Writing, texts: readonl
   let cache: Tensor[] = shapes.map((shape) => tf.zeros([texts.length, ...shape]));
   const run = (step: Step, tokens: number[][], positions: number[][]): Promise<Float32Array> => {
     const [logits, ...updated] = tf.tidy(() => {
-      const given = { tokens: tf.tensor(tokens, undefined, 'int32'), positions: tf.tensor(positions, undefined, 'int32') };
+      const given = {
+        tokens: tf.tensor(tokens, undefined, 'int32'),
+        positions: tf.tensor(positions, undefined, 'int32'),
+      };
       return [...step({ weights, inputs: { ...Object.fromEntries(cache.entries()), ...given } })];
     });
     tf.dispose(cache);
@@ -109,16 +156,24 @@ async function* decode(context: ComputeContext, writing: Writing, texts: readonl
       // Shorter prompts are padded at their beginning, so that all end together.
       const width = Math.min(promptTokensAtOnce, longest - start);
       const positions = texts.map(({ prompt }) =>
-        Array.from({ length: width }, (_, index) => Math.max(-1, start + index - longest + prompt.length)),
+        Array.from({ length: width }, (_, index) =>
+          Math.max(-1, start + index - longest + prompt.length),
+        ),
       );
-      const tokens = positions.map((row, text) => row.map((position) => texts[text]!.prompt[position] ?? 0));
+      const tokens = positions.map((row, text) =>
+        row.map((position) => texts[text]!.prompt[position] ?? 0),
+      );
       logits = await run(steps.prompt, tokens, positions);
     }
     const vocabulary = logits.length / texts.length;
     let last: number[] = [];
     for (let written = 0; ; written += 1) {
       last = texts.map(({ random }, text) => {
-        const token = chooseToken(logits.subarray(text * vocabulary, (text + 1) * vocabulary), writing, uniform(random));
+        const token = chooseToken(
+          logits.subarray(text * vocabulary, (text + 1) * vocabulary),
+          writing,
+          uniform(random),
+        );
         return end !== undefined && (last[text] === end || stops.includes(token)) ? end : token;
       });
       yield last;

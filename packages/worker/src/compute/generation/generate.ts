@@ -1,4 +1,7 @@
-/** What a worker draws, writes or describes: functions of a recipe outside of training, on plain arrays. */
+/**
+ * What a worker draws, writes or describes: functions of a recipe outside of training, on plain
+ * arrays.
+ */
 import type { DescribeContext, InputSpec, Recipe, Tensor } from '@lockstep/shared';
 import {
   conditionRows,
@@ -20,19 +23,46 @@ import { checked, logitsOf, read, vocabularyOf } from './recipe-logits.ts';
 import { dataRows, drawInputs } from '../rows.ts';
 import { type NextLogits, writeTexts } from './write-texts.ts';
 
-/** Creates the function that generates pictures. The recipe's `generate` gets whole grids, one at a time: no more memory than in training. */
-export function createGenerate({ recipe, evaluator, held, run }: ComputeContext): Compute['generate'] {
+/**
+ * Creates the function that generates pictures. The recipe's `generate` gets whole grids, one at a
+ * time: no more memory than in training.
+ */
+export function createGenerate({
+  recipe,
+  evaluator,
+  held,
+  run,
+}: ComputeContext): Compute['generate'] {
   const names = Object.keys(recipe.inputs);
   const portion = gridPictures(recipe);
-  return ({ count: total, pictureSet = 0, pictureClass, interpolates = false, averages, samples, strength }) =>
+  return ({
+    count: total,
+    pictureSet = 0,
+    pictureClass,
+    interpolates = false,
+    averages,
+    samples,
+    strength,
+  }) =>
     held.run('generate', averages, async (weights) => {
       const length = elementCount(sampleInput(recipe)!.spec.shape);
       const all = new Float32Array(total * length);
       for (let start = 0; start < total; start += portion) {
         const count = Math.min(portion, total - start);
-        const rows = drawInputs(recipe, names, { seed: run.seed, stream: streams.samples, round: pictureSet, start, count });
+        const rows = drawInputs(recipe, names, {
+          seed: run.seed,
+          stream: streams.samples,
+          round: pictureSet,
+          start,
+          count,
+        });
         if (interpolates)
-          for (const name of names) interpolate(rows[name]!, elementCount(recipe.inputs[name]!.shape), recipe.inputs[name]!.distribution);
+          for (const name of names)
+            interpolate(
+              rows[name]!,
+              elementCount(recipe.inputs[name]!.shape),
+              recipe.inputs[name]!.distribution,
+            );
         const inputs = { ...rows, ...conditionRows(recipe, start, count, pictureClass) };
         const drawn = await (strength === undefined
           ? evaluator.generate(count, weights, inputs)
@@ -45,10 +75,15 @@ export function createGenerate({ recipe, evaluator, held, run }: ComputeContext)
 }
 
 /**
- * Makes each row of a grid go from its first picture to its last in equal steps, in place. A straight line between two normal vectors would
- * pass through shorter ones than are ever drawn: weights whose squares add up to 1 keep every vector normal.
+ * Makes each row of a grid go from its first picture to its last in equal steps, in place. A
+ * straight line between two normal vectors would pass through shorter ones than are ever drawn:
+ * weights whose squares add up to 1 keep every vector normal.
  */
-export function interpolate(rows: Float32Array, length: number, distribution: InputSpec['distribution']): void {
+export function interpolate(
+  rows: Float32Array,
+  length: number,
+  distribution: InputSpec['distribution'],
+): void {
   const perLine = gridColumns * length;
   for (let start = 0; start + perLine <= rows.length; start += perLine) {
     const first = rows.slice(start, start + length);
@@ -62,7 +97,10 @@ export function interpolate(rows: Float32Array, length: number, distribution: In
   }
 }
 
-/** Creates the function that writes texts, as tokens [texts, length] without the prompt. Texts that end early are filled up with `end`. */
+/**
+ * Creates the function that writes texts, as tokens [texts, length] without the prompt. Texts that
+ * end early are filled up with `end`.
+ */
 export function createWrite(context: ComputeContext): Compute['generate'] {
   const {
     backend: { tf, accelerator },
@@ -78,11 +116,21 @@ export function createWrite(context: ComputeContext): Compute['generate'] {
       const all = new Float32Array(texts * length).fill(end);
       for (let start = 0; start < texts; start += portion) {
         const count = Math.min(portion, texts - start);
-        const growing = createGrowingTexts(tf, recipe, () => applyAll(networks, weights, inferencePass));
-        const next = accelerator === undefined || recipe.bases !== undefined ? growing.next : logitsInGraph(context, weights);
+        const growing = createGrowingTexts(tf, recipe, () =>
+          applyAll(networks, weights, inferencePass),
+        );
+        const next =
+          accelerator === undefined || recipe.bases !== undefined
+            ? growing.next
+            : logitsInGraph(context, weights);
         let written = 0;
         try {
-          for await (const tokens of writeTexts({ seed: run.seed, set, start, count }, writing!, textGenerator(recipe)!, next)) {
+          for await (const tokens of writeTexts(
+            { seed: run.seed, set, start, count },
+            writing!,
+            textGenerator(recipe)!,
+            next,
+          )) {
             tokens.forEach((token, text) => (all[(start + text) * length + written] = token));
             written += 1;
           }
@@ -94,23 +142,36 @@ export function createWrite(context: ComputeContext): Compute['generate'] {
     });
 }
 
-/** The most logits of a whole text with which a model counts as small, and the texts that it then writes at a time. */
+/**
+ * The most logits of a whole text with which a model counts as small, and the texts that it then
+ * writes at a time.
+ */
 const [smallLogits, smallPortion] = [2 ** 18, 8];
 
 /**
- * As many texts as a shard has samples need no more memory than training. On a CPU, a token of a small model costs the calls of its kernels
- * more than their arithmetic, so further texts are almost free.
+ * As many texts as a shard has samples need no more memory than training. On a CPU, a token of a
+ * small model costs the calls of its kernels more than their arithmetic, so further texts are
+ * almost free.
  */
 function textsAtOnce({ backend, recipe, run }: ComputeContext): number {
-  const isSmall = recipe.bases === undefined && textGenerator(recipe)!.context * vocabularyOf(recipe) <= smallLogits;
-  return Math.max(shardSizes(run.batchSize, run.shardCount)[0]!, isSmall && backend.accelerator === undefined ? smallPortion : 1);
+  const isSmall =
+    recipe.bases === undefined &&
+    textGenerator(recipe)!.context * vocabularyOf(recipe) <= smallLogits;
+  return Math.max(
+    shardSizes(run.batchSize, run.shardCount)[0]!,
+    isSmall && backend.accelerator === undefined ? smallPortion : 1,
+  );
 }
 
 /**
- * On a GPU, a token of a small model costs the launches of its kernels, whatever their size: one graph for whole texts is then faster than
- * a KV cache that grows. A pretrained base may be a hundred times as large, and keeps the cache.
+ * On a GPU, a token of a small model costs the launches of its kernels, whatever their size: one
+ * graph for whole texts is then faster than a KV cache that grows. A pretrained base may be a
+ * hundred times as large, and keeps the cache.
  */
-function logitsInGraph({ backend: { tf }, recipe, evaluator }: ComputeContext, weights: WeightsByNetwork): NextLogits {
+function logitsInGraph(
+  { backend: { tf }, recipe, evaluator }: ComputeContext,
+  weights: WeightsByNetwork,
+): NextLogits {
   return async (tokens, count, position) => {
     const inputs = () => ({
       tokens: tf.tensor2d(tokens, [count, tokens.length / count], 'int32'),
@@ -123,10 +184,21 @@ function logitsInGraph({ backend: { tf }, recipe, evaluator }: ComputeContext, w
   };
 }
 
-/** Computes the logits of the next token at every position: from tokens [count, length] to [count, length, vocabulary]. */
-export type Logits = (weights: WeightsByNetwork, tokens: Int32Array, count: number) => Promise<Float32Array>;
+/**
+ * Computes the logits of the next token at every position: from tokens [count, length] to [count,
+ * length, vocabulary].
+ */
+export type Logits = (
+  weights: WeightsByNetwork,
+  tokens: Int32Array,
+  count: number,
+) => Promise<Float32Array>;
 
-export function createLogits({ backend: { tf }, recipe, networks }: Pick<ComputeContext, 'backend' | 'recipe' | 'networks'>): Logits {
+export function createLogits({
+  backend: { tf },
+  recipe,
+  networks,
+}: Pick<ComputeContext, 'backend' | 'recipe' | 'networks'>): Logits {
   return (weights, tokens, count) => {
     const found = tf.tidy(() => {
       const given = tf.tensor2d(tokens, [count, tokens.length / count], 'int32');
@@ -136,10 +208,18 @@ export function createLogits({ backend: { tf }, recipe, networks }: Pick<Compute
   };
 }
 
-/** Most samples whose features and class probabilities are computed at a time: bounds memory, whatever their number. */
+/**
+ * Most samples whose features and class probabilities are computed at a time: bounds memory,
+ * whatever their number.
+ */
 const describedPortion = 250;
 
-export function createDescribe({ backend: { tf }, recipe, evaluator, held }: ComputeContext): Compute['describe'] {
+export function createDescribe({
+  backend: { tf },
+  recipe,
+  evaluator,
+  held,
+}: ComputeContext): Compute['describe'] {
   return ({ samples, count, averages }) =>
     held.run('describe', averages, async (weights) => {
       const { input: name, features, classes } = recipe.describe!;
@@ -147,18 +227,34 @@ export function createDescribe({ backend: { tf }, recipe, evaluator, held }: Com
       const all = new Float32Array(count * (features + classes));
       for (let start = 0; start < count; start += describedPortion) {
         const rows = Math.min(describedPortion, count - start);
-        const values = dataRows(input, samples.subarray(start * input.rowBytes, (start + rows) * input.rowBytes));
+        const values = dataRows(
+          input,
+          samples.subarray(start * input.rowBytes, (start + rows) * input.rowBytes),
+        );
         const inputs = () => ({ [name]: tf.tensor(values, [rows, ...input.spec.shape]) });
-        const { described } = await evaluator.infer(`describe ${rows}`, weights, inputs, (networks, given) => ({
-          described: describedBy(recipe, { tf, networks, ...given } as unknown as DescribeContext<string, string>, rows),
-        }));
+        const { described } = await evaluator.infer(
+          `describe ${rows}`,
+          weights,
+          inputs,
+          (networks, given) => ({
+            described: describedBy(
+              recipe,
+              { tf, networks, ...given } as unknown as DescribeContext<string, string>,
+              rows,
+            ),
+          }),
+        );
         all.set(described!, start * (features + classes));
       }
       return all;
     });
 }
 
-function describedBy(recipe: Recipe, context: DescribeContext<string, string>, rows: number): Tensor {
+function describedBy(
+  recipe: Recipe,
+  context: DescribeContext<string, string>,
+  rows: number,
+): Tensor {
   const { tf } = context;
   const { outputs, features, classes } = recipe.describe!;
   const found = outputs(context) as Partial<ReturnType<typeof outputs>> | undefined;

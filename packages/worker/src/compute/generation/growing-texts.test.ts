@@ -1,6 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Apply, initialFlat, type LayersModel, type Recipe, type Tensor, type TextSpec, type Tf } from '@lockstep/shared';
+import {
+  type Apply,
+  initialFlat,
+  type LayersModel,
+  type Recipe,
+  type Tensor,
+  type TextSpec,
+  type Tf,
+} from '@lockstep/shared';
 import { gpt } from '@lockstep/models';
 import { loadWasm } from '../../../../tensorflow/src/backends/wasm.ts';
 import { buildNetworks } from '../../networks/networks.ts';
@@ -16,18 +24,25 @@ const sizes = { layers: 2, heads: 2, width: 16, context, vocabulary, batchSize: 
 const small = gpt({ name: 'small', ...sizes, optimizer });
 const spec = small.generate as TextSpec;
 
-/** How many positions the network computes for each token of two texts, which must get the logits of whole texts, to the last bit. */
+/**
+ * How many positions the network computes for each token of two texts, which must get the logits of
+ * whole texts, to the last bit.
+ */
 async function positionsOf(recipe: Recipe): Promise<number[]> {
   const networks = await buildNetworks(tf, recipe);
   const { manifest, split, withWeights } = networks['transformer']!;
-  const weights = split(initialFlat(manifest, 1, 1).map((value, index) => value + 0.1 * Math.sin(index)));
+  const weights = split(
+    initialFlat(manifest, 1, 1).map((value, index) => value + 0.1 * Math.sin(index)),
+  );
   const apply = withWeights(weights, inferencePass);
   let positions = 0;
   const counting = (...inputs: Tensor[]): Tensor | Tensor[] => {
     positions += inputs[0]!.shape[1]!;
     return apply(...inputs);
   };
-  const watched = Object.defineProperty(counting, 'weights', { value: apply.weights }) as unknown as Apply;
+  const watched = Object.defineProperty(counting, 'weights', {
+    value: apply.weights,
+  }) as unknown as Apply;
   const tensors = tf.memory().numTensors;
   const texts = createGrowingTexts(tf, recipe, () => ({ transformer: watched }));
   const counts: number[] = [];
@@ -41,7 +56,12 @@ async function positionsOf(recipe: Recipe): Promise<number[]> {
     const found = await texts.next(tokens, 2, seen - 1);
     counts.push(positions);
     const wanted = tf.tidy(() => {
-      const all = logitsOf(tf, recipe, { transformer: apply }, tf.tensor2d(tokens, [2, context], 'int32'));
+      const all = logitsOf(
+        tf,
+        recipe,
+        { transformer: apply },
+        tf.tensor2d(tokens, [2, context], 'int32'),
+      );
       return tf.slice(all, [0, seen - 1], [-1, 1]).dataSync();
     });
     assert.deepEqual(found, wanted, `${recipe.name}, ${seen} tokens`);
@@ -74,11 +94,19 @@ test('a recipe that looks back elsewhere than in attention gets whole texts', as
   };
   const recipes = [
     withLogits('sums', (given, logits) => given.cumsum(logits, 1)),
-    withLogits('places', (given, logits) => given.add(logits, given.reshape(given.range(0, logits.shape[1]!), [1, -1, 1]))),
+    withLogits('places', (given, logits) =>
+      given.add(logits, given.reshape(given.range(0, logits.shape[1]!), [1, -1, 1])),
+    ),
     withLayer('recurrence', (given, features) =>
-      given.layers.simpleRNN({ name: 'last', units: 16, returnSequences: true }).apply(features as never),
+      given.layers
+        .simpleRNN({ name: 'last', units: 16, returnSequences: true })
+        .apply(features as never),
     ),
   ];
   for (const recipe of recipes)
-    assert.deepEqual((await positionsOf(recipe)).slice(1), Array<number>(context - 1).fill(context), recipe.name);
+    assert.deepEqual(
+      (await positionsOf(recipe)).slice(1),
+      Array<number>(context - 1).fill(context),
+      recipe.name,
+    );
 });

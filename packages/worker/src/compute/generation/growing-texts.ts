@@ -1,10 +1,11 @@
 /**
  * Logits of texts that grow by one token at a time, in the worker and in browsers.
  *
- * A further token costs the work of one position, since `logits` of the recipe is cut where it calls its network. The part before that call
- * runs on the whole text. The network computes the new position and remembers the others (`networks/kv-cache.ts`), and the part after
- * the call runs on the new position alone. A trial shows whether a recipe can be cut. If not, or when a text outgrows the context, so that
- * all its tokens move, whole texts are computed.
+ * A further token costs the work of one position, since `logits` of the recipe is cut where it
+ * calls its network. The part before that call runs on the whole text. The network computes the new
+ * position and remembers the others (`networks/kv-cache.ts`), and the part after the call runs on
+ * the new position alone. A trial shows whether a recipe can be cut. If not, or when a text
+ * outgrows the context, so that all its tokens move, whole texts are computed.
  */
 import type { Apply, Recipe, Tensor, Tf } from '@lockstep/shared';
 import { remembering, type TextMemory } from '../../networks/kv-cache.ts';
@@ -13,19 +14,27 @@ import type { NextLogits } from './write-texts.ts';
 
 type Networks = Readonly<Record<string, Apply>>;
 
-/** Most positions of a text that are used to try whether `logits` can be computed one position at a time. */
+/**
+ * Most positions of a text that are used to try whether `logits` can be computed one position at a
+ * time.
+ */
 const tried = 16;
 
-/** Creates the function that computes the logits of the next token. `networksNow` is called for each pass, inside `tf.tidy`. */
+/**
+ * Creates the function that computes the logits of the next token. `networksNow` is called for each
+ * pass, inside `tf.tidy`.
+ */
 export function createGrowingTexts(tf: Tf, recipe: Recipe, networksNow: () => Networks) {
   const memory: TextMemory = { given: [], isComplete: true };
   /** Number of text positions whose attention inputs are in memory. */
   let seen = 0;
   let canBeCut: boolean | undefined;
-  // TensorFlow sums in another order if a product has fewer than four rows: a text would depend on how many others there are.
+  // TensorFlow sums in another order if a product has fewer than four rows: a text would depend on
+  // how many others there are.
   const group = tf.getBackend() === 'tensorflow' ? 4 : 1;
 
-  const wholeTexts = (tokens: Tensor, position: number): Tensor => part(tf, logitsOf(tf, recipe, networksNow(), tokens), position, 1);
+  const wholeTexts = (tokens: Tensor, position: number): Tensor =>
+    part(tf, logitsOf(tf, recipe, networksNow(), tokens), position, 1);
 
   /** Computes the logits at `position` from the new positions of a text alone, in whole groups. */
   const newPositions = (tokens: Tensor, position: number): Tensor => {
@@ -36,20 +45,33 @@ export function createGrowingTexts(tf: Tf, recipe: Recipe, networksNow: () => Ne
     const end = Math.min(last + group, length);
     const features = untilNetwork(tf, recipe, networksNow(), tokens, (network, inputs) => {
       const given = inputs.map((input) => part(tf, input, start, end - start));
-      return [remembering(memory, start, () => network(...given))].flat().map((output) => part(tf, output, last - start, end - last));
+      return [remembering(memory, start, () => network(...given))]
+        .flat()
+        .map((output) => part(tf, output, last - start, end - last));
     });
     seen = position + 1;
-    return part(tf, fromNetwork(tf, recipe, networksNow(), part(tf, tokens, last, end - last), features), position - last, 1);
+    return part(
+      tf,
+      fromNetwork(tf, recipe, networksNow(), part(tf, tokens, last, end - last), features),
+      position - last,
+      1,
+    );
   };
 
-  /** Tests on the beginning of the texts whether computing new positions alone gives the same logits as computing whole texts. */
+  /**
+   * Tests on the beginning of the texts whether computing new positions alone gives the same logits
+   * as computing whole texts.
+   */
   const tryCut = async (whole: Tensor, end: number): Promise<boolean> => {
     const position = Math.min(end, tried - 1);
     const tokens = part(tf, whole, 0, Math.min(whole.shape[1]!, tried));
     try {
       const wanted = await read(tf.tidy(() => wholeTexts(tokens, position)));
       tf.tidy(() => void newPositions(tokens, position - 1));
-      return memory.isComplete && isClose(await read(tf.tidy(() => newPositions(tokens, position))), wanted);
+      return (
+        memory.isComplete &&
+        isClose(await read(tf.tidy(() => newPositions(tokens, position))), wanted)
+      );
     } catch {
       // The recipe takes whole texts only.
       return false;
@@ -63,13 +85,18 @@ export function createGrowingTexts(tf: Tf, recipe: Recipe, networksNow: () => Ne
     const tokens = tf.tensor2d(values, [count, values.length / count], 'int32');
     try {
       if (position > 0) canBeCut ??= await tryCut(tokens, position);
-      return await read(tf.tidy(() => (canBeCut === true ? newPositions : wholeTexts)(tokens, position)));
+      return await read(
+        tf.tidy(() => (canBeCut === true ? newPositions : wholeTexts)(tokens, position)),
+      );
     } finally {
       tokens.dispose();
     }
   };
   return {
-    /** Computes the logits of the next token. Each call must continue the texts of the last call by one token, or go back to an earlier position. */
+    /**
+     * Computes the logits of the next token. Each call must continue the texts of the last call by
+     * one token, or go back to an earlier position.
+     */
     next,
     dispose(): void {
       for (const tensor of memory.given) tensor.dispose();
@@ -77,7 +104,10 @@ export function createGrowingTexts(tf: Tf, recipe: Recipe, networksNow: () => Ne
   };
 }
 
-/** Runs the recipe's `logits` up to its call of a network, which `use` makes instead. Returns that network's outputs, kept by `tf.keep`. */
+/**
+ * Runs the recipe's `logits` up to its call of a network, which `use` makes instead. Returns that
+ * network's outputs, kept by `tf.keep`.
+ */
 function untilNetwork(
   tf: Tf,
   recipe: Recipe,
@@ -102,8 +132,17 @@ function untilNetwork(
   return found;
 }
 
-/** Runs the part of the recipe's `logits` after its call of a network, with these outputs of the network, and disposes them. */
-function fromNetwork(tf: Tf, recipe: Recipe, networks: Networks, tokens: Tensor, features: Tensor[]): Tensor {
+/**
+ * Runs the part of the recipe's `logits` after its call of a network, with these outputs of the
+ * network, and disposes them.
+ */
+function fromNetwork(
+  tf: Tf,
+  recipe: Recipe,
+  networks: Networks,
+  tokens: Tensor,
+  features: Tensor[],
+): Tensor {
   let calls = 0;
   const standIn = () => (): Tensor | Tensor[] => {
     calls += 1;
@@ -117,8 +156,14 @@ function fromNetwork(tf: Tf, recipe: Recipe, networks: Networks, tokens: Tensor,
   }
 }
 
-/** Returns an object of networks in which each is replaced by another function, but keeps its weights. */
-function replaced(networks: Networks, functionOf: (network: Apply) => (...inputs: Tensor[]) => Tensor | Tensor[]): Networks {
+/**
+ * Returns an object of networks in which each is replaced by another function, but keeps its
+ * weights.
+ */
+function replaced(
+  networks: Networks,
+  functionOf: (network: Apply) => (...inputs: Tensor[]) => Tensor | Tensor[],
+): Networks {
   const get = (_: Networks, name: string): unknown => {
     const network = networks[name]!;
     return Object.defineProperties(functionOf(network), Object.getOwnPropertyDescriptors(network));

@@ -10,10 +10,21 @@ import {
   type Tf,
 } from '@lockstep/shared';
 
-/** Calls the recipe's `logits`: from int32 tokens [count, length] to [count, length, vocabulary]. Throws `recipe-invalid` otherwise. */
-export function logitsOf(tf: Tf, recipe: Recipe, networks: Readonly<Record<string, Apply>>, tokens: Tensor): Tensor {
+/**
+ * Calls the recipe's `logits`: from int32 tokens [count, length] to [count, length, vocabulary].
+ * Throws `recipe-invalid` otherwise.
+ */
+export function logitsOf(
+  tf: Tf,
+  recipe: Recipe,
+  networks: Readonly<Record<string, Apply>>,
+  tokens: Tensor,
+): Tensor {
   const { continues, logits } = textGenerator(recipe)!;
-  const found: unknown = logits({ tf, networks, [continues]: tokens } as unknown as DescribeContext<string, string>);
+  const found: unknown = logits({ tf, networks, [continues]: tokens } as unknown as DescribeContext<
+    string,
+    string
+  >);
   return checked(tf, recipe, 'generate: logits', found, [...tokens.shape, vocabularyOf(recipe)]);
 }
 
@@ -21,9 +32,23 @@ export function vocabularyOf(recipe: Recipe): number {
   return (recipe.data![textGenerator(recipe)!.continues] as NumberSpec).classes!;
 }
 
-/** Returns `found` if it is a float32 tensor of this shape. Throws LockstepError('recipe-invalid') otherwise. */
-export function checked(tf: Tf, recipe: Recipe, what: string, found: unknown, shape: readonly number[]): Tensor {
-  if (found instanceof tf.Tensor && found.dtype === 'float32' && found.shape.join() === shape.join()) return found;
+/**
+ * Returns `found` if it is a float32 tensor of this shape. Throws LockstepError('recipe-invalid')
+ * otherwise.
+ */
+export function checked(
+  tf: Tf,
+  recipe: Recipe,
+  what: string,
+  found: unknown,
+  shape: readonly number[],
+): Tensor {
+  if (
+    found instanceof tf.Tensor &&
+    found.dtype === 'float32' &&
+    found.shape.join() === shape.join()
+  )
+    return found;
   throw new LockstepError(
     'recipe-invalid',
     `Recipe '${recipe.name}', ${what} must be float32 [${shape.join(', ')}], not ${nameOf(tf, found)}.`,

@@ -1,4 +1,7 @@
-/** Generates images from styles that are truncated, mixed or interpolated, for a recipe with `styles`. */
+/**
+ * Generates images from styles that are truncated, mixed or interpolated, for a recipe with
+ * `styles`.
+ */
 import {
   type Blend,
   blendsOf,
@@ -28,7 +31,10 @@ interface Source {
   readonly noise: Readonly<Record<string, Float32Array>>;
 }
 
-/** Returns images [count, ...shape]. Source number i has the random inputs of image i of the set, as without styling. */
+/**
+ * Returns images [count, ...shape]. Source number i has the random inputs of image i of the set, as
+ * without styling.
+ */
 export async function styledPictures(
   context: ComputeContext,
   weights: WeightsByNetwork,
@@ -37,7 +43,10 @@ export async function styledPictures(
 ): Promise<Float32Array> {
   const { recipe } = context;
   const { arrangement } = styling;
-  const blends = arrangement === undefined ? Array.from({ length: job.count }, (_, image) => unblended(image)) : blendsOf(arrangement);
+  const blends =
+    arrangement === undefined
+      ? Array.from({ length: job.count }, (_, image) => unblended(image))
+      : blendsOf(arrangement);
   const sourceOf = createSources(context, weights, job, styling);
   const length = elementCount(sampleInput(recipe)!.spec.shape);
   const all = new Float32Array(blends.length * length);
@@ -45,18 +54,30 @@ export async function styledPictures(
   for (let start = 0; start < blends.length; start += portion) {
     const some = blends.slice(start, start + portion);
     const sources = new Map<number, Source>();
-    for (const image of new Set(some.flatMap(({ from, to }) => [from, to]))) sources.set(image, await sourceOf(image));
+    for (const image of new Set(some.flatMap(({ from, to }) => [from, to])))
+      sources.set(image, await sourceOf(image));
     all.set(await synthesize(context, weights, some, sources), start * length);
   }
   return all;
 }
 
-function createSources(context: ComputeContext, weights: WeightsByNetwork, job: GenerateJob, { truncation, arrangement }: Styling) {
+function createSources(
+  context: ComputeContext,
+  weights: WeightsByNetwork,
+  job: GenerateJob,
+  { truncation, arrangement }: Styling,
+) {
   const { backend, recipe, evaluator, run } = context;
   const { tf } = backend;
   const tensors = createInputTensors(tf, recipe);
   const noiseOf = (round: number, start: number, count: number) =>
-    drawInputs(recipe, Object.keys(recipe.inputs), { seed: run.seed, stream: streams.samples, round, start, count });
+    drawInputs(recipe, Object.keys(recipe.inputs), {
+      seed: run.seed,
+      stream: streams.samples,
+      round,
+      start,
+      count,
+    });
   const map = async (count: number, rows: Rows): Promise<Float32Array[]> => {
     const inputs = () => tensors(rows, count);
     const { styles } = await evaluator.infer(`map ${count}`, weights, inputs, (networks, given) => {
@@ -68,12 +89,18 @@ function createSources(context: ComputeContext, weights: WeightsByNetwork, job: 
   const { classes } = conditionOf(recipe);
   const means = new Map<string, Float32Array>();
   return async (image: number): Promise<Source> => {
-    // Eight images of each class in turn, as in a grid, would keep a whole arrangement within the first class.
-    const wanted = job.pictureClass ?? (arrangement === undefined || classes === undefined ? undefined : image % classes.classes);
+    // Eight images of each class in turn, as in a grid, would keep a whole arrangement within the
+    // first class.
+    const wanted =
+      job.pictureClass ??
+      (arrangement === undefined || classes === undefined ? undefined : image % classes.classes);
     const condition = conditionRows(recipe, image, 1, wanted);
     const words = [...(Object.values(condition)[0] ?? [])];
     if (!means.has(words.join())) {
-      const rows = { ...noiseOf(0, 0, meanStyleSamples), ...conditionRows(recipe, 0, meanStyleSamples, words) };
+      const rows = {
+        ...noiseOf(0, 0, meanStyleSamples),
+        ...conditionRows(recipe, 0, meanStyleSamples, words),
+      };
       means.set(words.join(), meanOf(await map(meanStyleSamples, rows)));
     }
     const noise = noiseOf(job.pictureSet ?? 0, image, 1);
@@ -89,18 +116,38 @@ async function synthesize(
   sources: ReadonlyMap<number, Source>,
 ): Promise<Float32Array> {
   const count = blends.length;
-  const blended = (part: (source: Source) => Float32Array, share: 'coarse' | 'fine'): Float32Array =>
-    joinRows(blends.map((blend) => lerp(part(sources.get(blend.from)!), part(sources.get(blend.to)!), blend[share])));
-  const noise = Object.keys(recipe.inputs).map((name) => [name, blended((source) => source.noise[name]!, 'coarse')] as const);
-  const styles = (share: 'coarse' | 'fine') => tf.tensor(blended(({ style }) => style, share)).reshape([count, -1]);
+  const blended = (
+    part: (source: Source) => Float32Array,
+    share: 'coarse' | 'fine',
+  ): Float32Array =>
+    joinRows(
+      blends.map((blend) =>
+        lerp(part(sources.get(blend.from)!), part(sources.get(blend.to)!), blend[share]),
+      ),
+    );
+  const noise = Object.keys(recipe.inputs).map(
+    (name) => [name, blended((source) => source.noise[name]!, 'coarse')] as const,
+  );
+  const styles = (share: 'coarse' | 'fine') =>
+    tf.tensor(blended(({ style }) => style, share)).reshape([count, -1]);
   const inputs = () => ({
     ...createInputTensors(tf, recipe)(Object.fromEntries(noise), count),
     coarse: styles('coarse'),
     fine: styles('fine'),
   });
-  const { images } = await evaluator.infer(`synthesize ${count}`, weights, inputs, (networks, given) => {
-    const found = recipe.styles!.synthesize({ tf, networks, ...given } as never);
-    return { images: checked(tf, recipe, 'styles: synthesize', found, [count, ...sampleInput(recipe)!.spec.shape]) };
-  });
+  const { images } = await evaluator.infer(
+    `synthesize ${count}`,
+    weights,
+    inputs,
+    (networks, given) => {
+      const found = recipe.styles!.synthesize({ tf, networks, ...given } as never);
+      return {
+        images: checked(tf, recipe, 'styles: synthesize', found, [
+          count,
+          ...sampleInput(recipe)!.spec.shape,
+        ]),
+      };
+    },
+  );
   return images!;
 }

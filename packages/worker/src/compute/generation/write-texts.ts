@@ -2,7 +2,10 @@
 import { sequence, streams, type TextSpec, uniform, type Writing } from '@lockstep/shared';
 import { chooseToken } from './choose-token.ts';
 
-/** Which texts to write: numbers `start` to `start + count - 1` of a set. Each has its own random stream. */
+/**
+ * Which texts to write: numbers `start` to `start + count - 1` of a set. Each has its own random
+ * stream.
+ */
 export interface TextNumbers {
   readonly seed: number;
   readonly set: number;
@@ -10,15 +13,25 @@ export interface TextNumbers {
   readonly count: number;
 }
 
-/** Computes the logits [count, vocabulary] of the token after `position`, for texts [count, length]. */
-export type NextLogits = (tokens: Int32Array, count: number, position: number) => Promise<Float32Array>;
+/**
+ * Computes the logits [count, vocabulary] of the token after `position`, for texts [count, length].
+ */
+export type NextLogits = (
+  tokens: Int32Array,
+  count: number,
+  position: number,
+) => Promise<Float32Array>;
 
-/** Shortest length to which texts are padded. Few different lengths occur, since the first run of a model on a new one takes time. */
+/**
+ * Shortest length to which texts are padded. Few different lengths occur, since the first run of a
+ * model on a new one takes time.
+ */
 const shortest = 16;
 
 /**
- * Yields the next token of each text, until all have ended. A token depends on (seed, set, number of the text, tokens before it) alone. The
- * model sees the last `context` tokens at most, of which `stride` are dropped at once.
+ * Yields the next token of each text, until all have ended. A token depends on (seed, set, number
+ * of the text, tokens before it) alone. The model sees the last `context` tokens at most, of which
+ * `stride` are dropped at once.
  */
 export async function* writeTexts(
   { seed, set, start, count }: TextNumbers,
@@ -50,7 +63,10 @@ export async function* writeTexts(
   }
 }
 
-/** Length to which texts are padded: the next power of two, at least `shortest`, at most the context. */
+/**
+ * Length to which texts are padded: the next power of two, at least `shortest`, at most the
+ * context.
+ */
 function widthFor(seen: number, context: number): number {
   return Math.min(context, Math.max(shortest, 2 ** (32 - Math.clz32(seen - 1))));
 }

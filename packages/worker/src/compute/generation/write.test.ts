@@ -1,24 +1,40 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { initialFlat, LockstepError, type Recipe, type TextSpec, type Writing } from '@lockstep/shared';
+import {
+  initialFlat,
+  LockstepError,
+  type Recipe,
+  type TextSpec,
+  type Writing,
+} from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import { fileURLToPath } from 'node:url';
 import { loadWasm } from '../../../../tensorflow/src/backends/wasm.ts';
 import { createCompute, type GenerateJob } from '../compute.ts';
 
 const backend = await loadWasm();
-const { recipe } = await loadRecipe(fileURLToPath(new URL('../../../../../test/fixtures/tiny-text.mjs', import.meta.url)));
+const { recipe } = await loadRecipe(
+  fileURLToPath(new URL('../../../../../test/fixtures/tiny-text.mjs', import.meta.url)),
+);
 const spec = recipe.generate as TextSpec;
 const writing: Writing = { prompt: [10], length: 40, temperature: 1 };
 
 async function ready(from: Recipe, seed = 7) {
-  const compute = await createCompute({ backend, recipe: from, run: { seed, batchSize: 16, shardCount: 4 } });
+  const compute = await createCompute({
+    backend,
+    recipe: from,
+    run: { seed, batchSize: 16, shardCount: 4 },
+  });
   compute.setWeights('writer', 0, initialFlat(compute.manifests['writer']!, 7, 1));
-  const write = async (job: Partial<GenerateJob> & { readonly count: number }): Promise<string[]> => {
+  const write = async (
+    job: Partial<GenerateJob> & { readonly count: number },
+  ): Promise<string[]> => {
     const tokens = await compute.generate({ writing, ...job });
     const { length } = job.writing ?? writing;
     assert.equal(tokens.length, job.count * length);
-    return Array.from({ length: job.count }, (_, text) => tokens.subarray(text * length, (text + 1) * length).join());
+    return Array.from({ length: job.count }, (_, text) =>
+      tokens.subarray(text * length, (text + 1) * length).join(),
+    );
   };
   return { compute, write };
 }
@@ -56,7 +72,9 @@ test('without temperature each token is the likeliest after all before it, as th
   const written = text!.split(',').map(Number);
   const weights = initialFlat(compute.manifests['writer']!, 7, 1);
   const of = (name: string): Float32Array => {
-    const { offset, shape } = compute.manifests['writer']!.parameters.find((parameter) => parameter.name === name)!;
+    const { offset, shape } = compute.manifests['writer']!.parameters.find(
+      (parameter) => parameter.name === name,
+    )!;
     return weights.subarray(offset, offset + shape.reduce((a, b) => a * b, 1));
   };
   const [bytes, last, next] = [of('bytes/embeddings'), of('hidden/kernel'), of('next/kernel')];
@@ -65,7 +83,8 @@ test('without temperature each token is the likeliest after all before it, as th
   const hidden = Array.from({ length: 48 }, (_, filter) => {
     let sum = 0;
     for (let at = 0; at < 4; at += 1)
-      for (let channel = 0; channel < 16; channel += 1) sum += bytes[all[at]! * 16 + channel]! * last[(at * 16 + channel) * 48 + filter]!;
+      for (let channel = 0; channel < 16; channel += 1)
+        sum += bytes[all[at]! * 16 + channel]! * last[(at * 16 + channel) * 48 + filter]!;
     return Math.max(0, sum);
   });
   const logits = Array.from({ length: 256 }, (_, token) =>
@@ -81,7 +100,10 @@ test('a text ends with its last token, which fills what is left', async () => {
   const end = Number(whole!.split(',')[5]);
   const [ended, other] = await write({ count: 2, writing: { ...writing, end } });
   const first = whole!.split(',').indexOf(String(end));
-  assert.deepEqual(ended!.split(','), [...whole!.split(',').slice(0, first), ...Array<string>(40 - first).fill(String(end))]);
+  assert.deepEqual(ended!.split(','), [
+    ...whole!.split(',').slice(0, first),
+    ...Array<string>(40 - first).fill(String(end)),
+  ]);
   assert.notEqual(other, ended);
   compute.dispose();
 });
@@ -100,7 +122,10 @@ test('logits that look ahead, or are of another shape, are refused when the netw
     }
   };
   assert.equal(await refusal(spec.logits), '');
-  assert.match(await refusal((context) => context.tf.reverse(spec.logits(context), 1)), /logits of a token depend on the tokens after it/);
+  assert.match(
+    await refusal((context) => context.tf.reverse(spec.logits(context), 1)),
+    /logits of a token depend on the tokens after it/,
+  );
   assert.match(
     await refusal((context) => context.tf.mean(spec.logits(context), 1)),
     /^Recipe 'tiny-text', generate: logits must be float32 \[1, 16, 256\], not float32 \[1, 256\]\.$/,

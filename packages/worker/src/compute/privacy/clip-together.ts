@@ -4,10 +4,19 @@ import type { PhaseFunction, PhaseInputs } from '@lockstep/tensorflow';
 import { createPhasePass } from '../phase-pass.ts';
 import { applyAll, callLoss, type Model } from '../recipe-functions.ts';
 import { followSamples } from './sample-flow.ts';
-import { combined, type GradientRule, ruleFor, squaredNorms, weightedSum } from './sample-gradients.ts';
+import {
+  combined,
+  type GradientRule,
+  ruleFor,
+  squaredNorms,
+  weightedSum,
+} from './sample-gradients.ts';
 import { type KernelCall, watchKernels } from './watch-kernels.ts';
 
-/** The input with 1 for each sample and 0 for padding. Its name has a space, which those of a recipe's inputs have not. */
+/**
+ * The input with 1 for each sample and 0 for padding. Its name has a space, which those of a
+ * recipe's inputs have not.
+ */
 export const maskName = 'is sample';
 
 /** A kernel that has computed with a parameter. */
@@ -18,8 +27,16 @@ interface Use {
   readonly output: Tensor;
 }
 
-/** Returns the phase as a function whose `gradient` is the sum, followed by the norm of each sample's gradient. Only without an obstacle. */
-export function clippingPhase(model: Model, phase: Phase, count: number, maxGradNorm: number): PhaseFunction {
+/**
+ * Returns the phase as a function whose `gradient` is the sum, followed by the norm of each
+ * sample's gradient. Only without an obstacle.
+ */
+export function clippingPhase(
+  model: Model,
+  phase: Phase,
+  count: number,
+  maxGradNorm: number,
+): PhaseFunction {
   const { tf } = model;
   return (given) => {
     const { loss, metrics, uses } = backpropagate(model, phase, count, given);
@@ -29,33 +46,65 @@ export function clippingPhase(model: Model, phase: Phase, count: number, maxGrad
         all.map(({ rule, other, dy }) => rule(other, dy)),
       ),
     );
-    const norms = tf.sqrt(gradients.map((each) => squaredNorms(tf, each)).reduce((sum, each) => tf.add(sum, each)));
-    const factors = tf.div(tf.mul(given.inputs[maskName]!, maxGradNorm), tf.maximum(norms, maxGradNorm));
-    return { gradient: tf.concat([...gradients.map((each) => weightedSum(tf, each, factors)), norms]), loss, metrics };
+    const norms = tf.sqrt(
+      gradients.map((each) => squaredNorms(tf, each)).reduce((sum, each) => tf.add(sum, each)),
+    );
+    const factors = tf.div(
+      tf.mul(given.inputs[maskName]!, maxGradNorm),
+      tf.maximum(norms, maxGradNorm),
+    );
+    return {
+      gradient: tf.concat([...gradients.map((each) => weightedSum(tf, each, factors)), norms]),
+      loss,
+      metrics,
+    };
   };
 }
 
 /** Says why `clippingPhase` would not be right for a phase, for people; undefined if it is. */
-export function findObstacle(model: Model, phase: Phase, count: number, given: PhaseInputs): string | undefined {
+export function findObstacle(
+  model: Model,
+  phase: Phase,
+  count: number,
+  given: PhaseInputs,
+): string | undefined {
   const { tf } = model;
   const { [stepName]: step, ...samples } = given.inputs;
-  const flow = followSamples(count, Object.values(samples), [...Object.values(given.weights).flat(), ...(step ? [step] : [])]);
+  const flow = followSamples(count, Object.values(samples), [
+    ...Object.values(given.weights).flat(),
+    ...(step ? [step] : []),
+  ]);
   let found: string | undefined;
   tf.tidy(() => {
-    const { obstacle, uses } = watchKernels(tf, flow, () => backpropagate(model, phase, count, given));
+    const { obstacle, uses } = watchKernels(tf, flow, () =>
+      backpropagate(model, phase, count, given),
+    );
     const tensors = uses.flat().flatMap(({ output, dy }) => [output, dy]);
-    found = obstacle ?? tensors.map((tensor) => flow.obstacleIn(tensor)).find((each) => each !== undefined);
+    found =
+      obstacle ??
+      tensors.map((tensor) => flow.obstacleIn(tensor)).find((each) => each !== undefined);
   });
   return found;
 }
 
-/** Computes the loss and, for each use of each parameter, the gradient `dy` of the samples' own losses by the result of that use. */
-function backpropagate(model: Model, phase: Phase, count: number, { weights, inputs: given }: PhaseInputs) {
+/**
+ * Computes the loss and, for each use of each parameter, the gradient `dy` of the samples' own
+ * losses by the result of that use.
+ */
+function backpropagate(
+  model: Model,
+  phase: Phase,
+  count: number,
+  { weights, inputs: given }: PhaseInputs,
+) {
   const { [maskName]: _, ...inputs } = given;
   const { tf, networks } = model;
   const updated = updatedNetworks(phase);
   const parameters = updated.flatMap((name) =>
-    networks[name]!.manifest.parameters.map((each, index) => ({ name: each.name, tensor: weights[name]![index]! })),
+    networks[name]!.manifest.parameters.map((each, index) => ({
+      name: each.name,
+      tensor: weights[name]![index]!,
+    })),
   );
   /** The parameter that a tensor is, perhaps in another shape. */
   const aliases = new Map(parameters.map(({ tensor }, index) => [tensor.id, index]));
@@ -70,7 +119,8 @@ function backpropagate(model: Model, phase: Phase, count: number, { weights, inp
     const parameter = aliases.get(call.inputs[slot]!.id)!;
     // The tape is off within an operation that has a gradient of its own.
     const isPlain = tf.engine().isTapeOn() && slots.length === 1;
-    if (isPlain && ['Reshape', 'ExpandDims', 'Identity'].includes(call.name)) return void aliases.set(output.id, parameter);
+    if (isPlain && ['Reshape', 'ExpandDims', 'Identity'].includes(call.name))
+      return void aliases.set(output.id, parameter);
     const rule = isPlain ? ruleFor(tf, call, slot, count) : undefined;
     if (rule === undefined)
       return void (obstacle ??= `'${parameters[parameter]!.name}' is used by ${call.name} in a way that has no fast norms`);
@@ -87,7 +137,9 @@ function backpropagate(model: Model, phase: Phase, count: number, { weights, inp
       metrics = {},
       weight,
     } = watchKernels(tf, { ran }, () => {
-      for (const name of updated) if (networks[name]!.penalty(weights[name]!) !== undefined) obstacle = `'${name}' has a regularizer`;
+      for (const name of updated)
+        if (networks[name]!.penalty(weights[name]!) !== undefined)
+          obstacle = `'${name}' has a regularizer`;
       return callLoss(model, phase, applyAll(networks, weights, pass), inputs);
     });
     if (weight !== undefined) obstacle ??= 'its samples have weights';
@@ -98,10 +150,17 @@ function backpropagate(model: Model, phase: Phase, count: number, { weights, inp
   try {
     // The loss is the mean of the samples' own.
     const { value: loss, grads } = tf.engine().gradients(forward, targets, tf.scalar(count), true);
-    const reached = uses.flatMap((use, index) => (grads[index + 1] ? [{ ...use, other: use.other.clone(), dy: grads[index + 1]! }] : []));
-    const byParameter = parameters.map((_each, index) => reached.filter(({ parameter }) => parameter === index));
-    if (byParameter.some(({ length }) => length === 0)) obstacle ??= 'its loss does not use every parameter';
-    const metrics = Object.fromEntries(Object.entries(kept).map(([name, metric]) => [name, metric.clone()]));
+    const reached = uses.flatMap((use, index) =>
+      grads[index + 1] ? [{ ...use, other: use.other.clone(), dy: grads[index + 1]! }] : [],
+    );
+    const byParameter = parameters.map((_each, index) =>
+      reached.filter(({ parameter }) => parameter === index),
+    );
+    if (byParameter.some(({ length }) => length === 0))
+      obstacle ??= 'its loss does not use every parameter';
+    const metrics = Object.fromEntries(
+      Object.entries(kept).map(([name, metric]) => [name, metric.clone()]),
+    );
     return { loss, metrics, uses: byParameter, obstacle };
   } finally {
     tf.dispose([...Object.values(kept), ...uses.map(({ other }) => other)]);

@@ -1,6 +1,7 @@
 /**
- * The worker's part of DP-SGD: the sum of the gradients of a shard's samples, each clipped to `maxGradNorm`. Shards of a private run have any
- * number of samples, and compiled phases one shape: so samples are computed in micro-batches of one size, with padding, or one by one.
+ * The worker's part of DP-SGD: the sum of the gradients of a shard's samples, each clipped to
+ * `maxGradNorm`. Shards of a private run have any number of samples, and compiled phases one shape:
+ * so samples are computed in micro-batches of one size, with padding, or one by one.
  */
 import {
   dataInputsOf,
@@ -18,7 +19,13 @@ import { type Pass, plainPass } from '../../networks/pass.ts';
 import type { ComputeContext } from '../compute.ts';
 import { fixedRows } from '../fixed-rows.ts';
 import { type DrawNoise, findNoise, type LayerNoise, noiseInputs } from '../phase-pass.ts';
-import { applyAll, callLoss, type Model, type WeightsByNetwork, whereIs } from '../recipe-functions.ts';
+import {
+  applyAll,
+  callLoss,
+  type Model,
+  type WeightsByNetwork,
+  whereIs,
+} from '../recipe-functions.ts';
 import { createInputTensors, statsOf, readAll, type Rows } from '../tensors.ts';
 import { clippingPhase, findObstacle, maskName } from './clip-together.ts';
 
@@ -30,8 +37,17 @@ export interface ClippedSum extends Omit<ShardOutcome, 'shard' | 'weight'> {
 export interface Clipping {
   /** Whether a phase is private: it reads data. */
   covers(phase: number): boolean;
-  /** Computes the sum for `count` samples. One whose gradient is not finite adds nothing: ending the run would tell of it. */
-  readonly sum: (phase: number, count: number, weights: WeightsByNetwork, rows: Rows, drawNoise: DrawNoise) => Promise<ClippedSum>;
+  /**
+   * Computes the sum for `count` samples. One whose gradient is not finite adds nothing: ending the
+   * run would tell of it.
+   */
+  readonly sum: (
+    phase: number,
+    count: number,
+    weights: WeightsByNetwork,
+    rows: Rows,
+    drawNoise: DrawNoise,
+  ) => Promise<ClippedSum>;
   /** Sentences on the phases so far that compute one sample at a time, and why. */
   remarks(): string[];
   dispose(): void;
@@ -42,7 +58,10 @@ type Tools = Pick<ComputeContext, 'backend' | 'recipe' | 'networks' | 'evaluator
 /** Takes the rows of some samples of a shard, and their noise. */
 type Take = (samples: readonly number[]) => { readonly rows: Rows; readonly drawNoise: DrawNoise };
 
-/** The sum of some samples' clipped gradients is `factor` times the beginning of `flat`. `norms`: of each gradient before it was clipped. */
+/**
+ * The sum of some samples' clipped gradients is `factor` times the beginning of `flat`. `norms`: of
+ * each gradient before it was clipped.
+ */
 interface Clipped extends ClippedSum {
   readonly factor: number;
   readonly norms: readonly number[];
@@ -60,8 +79,16 @@ export function microBatchSize(batchSize: number, shardCount: number): number {
   return Math.ceil((batchSize + 2 * Math.sqrt(batchSize)) / shardCount);
 }
 
-/** `size`: the samples in a micro-batch; with 1, each is computed by itself. `batchSize`: what `evaluator` divides gradients by. */
-export function createClipping(tools: Tools, maxGradNorm: number, batchSize: number, size: number): Clipping {
+/**
+ * `size`: the samples in a micro-batch; with 1, each is computed by itself. `batchSize`: what
+ * `evaluator` divides gradients by.
+ */
+export function createClipping(
+  tools: Tools,
+  maxGradNorm: number,
+  batchSize: number,
+  size: number,
+): Clipping {
   const { backend, recipe, networks } = tools;
   const { tf } = backend;
   const model = { tf, recipe, networks };
@@ -74,11 +101,24 @@ export function createClipping(tools: Tools, maxGradNorm: number, batchSize: num
     const inputs = createInputTensors(tf, recipe)(fixedRows(recipe, phase.inputs, size), size);
     refuseState(model, phase, { weights, inputs });
     if (size > 1) {
-      const noise = findNoise(tf, size, where, (pass) => callLoss(model, phase, applyAll(networks, weights, pass), inputs));
+      const noise = findNoise(tf, size, where, (pass) =>
+        callLoss(model, phase, applyAll(networks, weights, pass), inputs),
+      );
       const zeros = noise.map(({ shape }) => new Float32Array(elementCount(shape)));
-      const obstacle = findObstacle(model, phase, size, { weights, inputs: { ...inputs, ...noiseInputs(tf, noise, zeros) } });
-      if (obstacle === undefined) return inOnePass(tools, backend.compile(clippingPhase(model, phase, size, maxGradNorm)), noise, size);
-      remarks.push(`${where}: gradients are clipped one sample at a time, which is slower, since ${obstacle} (docs/guides/privacy.md).`);
+      const obstacle = findObstacle(model, phase, size, {
+        weights,
+        inputs: { ...inputs, ...noiseInputs(tf, noise, zeros) },
+      });
+      if (obstacle === undefined)
+        return inOnePass(
+          tools,
+          backend.compile(clippingPhase(model, phase, size, maxGradNorm)),
+          noise,
+          size,
+        );
+      remarks.push(
+        `${where}: gradients are clipped one sample at a time, which is slower, since ${obstacle} (docs/guides/privacy.md).`,
+      );
     }
     return oneByOne(tools, index, maxGradNorm, batchSize);
   }
@@ -86,17 +126,27 @@ export function createClipping(tools: Tools, maxGradNorm: number, batchSize: num
   return {
     covers: (phase) => dataInputsOf(recipe, recipe.phases[phase]!).length > 0,
     async sum(phase, count, weights, rows, drawNoise) {
-      if (!strategies.has(phase)) tf.tidy(() => void strategies.set(phase, chooseStrategy(phase, weights)));
+      if (!strategies.has(phase))
+        tf.tidy(() => void strategies.set(phase, chooseStrategy(phase, weights)));
       const way = strategies.get(phase)!;
       const take = taker(count, rows, drawNoise);
-      const length = updatedNetworks(recipe.phases[phase]!).reduce((sum, name) => sum + networks[name]!.manifest.length, 0);
+      const length = updatedNetworks(recipe.phases[phase]!).reduce(
+        (sum, name) => sum + networks[name]!.manifest.length,
+        0,
+      );
       const total = createTotal(length, count);
       for (let first = 0; first < count; first += way.size) {
-        const samples = Array.from({ length: Math.min(way.size, count - first) }, (_, index) => first + index);
+        const samples = Array.from(
+          { length: Math.min(way.size, count - first) },
+          (_, index) => first + index,
+        );
         const found = await way.clip(samples, weights, take);
         total.note(found, maxGradNorm);
         const finite = samples.filter((_, index) => Number.isFinite(found.norms[index]));
-        if (finite.length > 0) total.add(finite.length === samples.length ? found : await way.clip(finite, weights, take));
+        if (finite.length > 0)
+          total.add(
+            finite.length === samples.length ? found : await way.clip(finite, weights, take),
+          );
       }
       return total.result;
     },
@@ -105,43 +155,87 @@ export function createClipping(tools: Tools, maxGradNorm: number, batchSize: num
   };
 }
 
-/** The plain way, which is private for any loss: the phase as every run computes it, for a single sample. */
-function oneByOne({ evaluator }: Tools, phase: number, maxGradNorm: number, batchSize: number): ClippingStrategy {
+/**
+ * The plain way, which is private for any loss: the phase as every run computes it, for a single
+ * sample.
+ */
+function oneByOne(
+  { evaluator }: Tools,
+  phase: number,
+  maxGradNorm: number,
+  batchSize: number,
+): ClippingStrategy {
   return {
     size: 1,
     async clip(samples, weights, take) {
       const { rows, drawNoise } = take(samples);
-      const { flat, weight = 1, loss, metrics } = await evaluator.phase(phase, 1, weights, rows, drawNoise);
+      const {
+        flat,
+        weight = 1,
+        loss,
+        metrics,
+      } = await evaluator.phase(phase, 1, weights, rows, drawNoise);
       // The phase gives the sample's share of a batch's gradient.
       const scale = weight === 0 ? 0 : batchSize / weight;
       const norm = Math.abs(scale) * Math.sqrt(squaredNorm(flat));
-      return { flat, factor: (scale * maxGradNorm) / Math.max(norm, maxGradNorm), norms: [norm], loss, metrics };
+      return {
+        flat,
+        factor: (scale * maxGradNorm) / Math.max(norm, maxGradNorm),
+        norms: [norm],
+        loss,
+        metrics,
+      };
     },
   };
 }
 
-function inOnePass({ backend, recipe }: Tools, run: PhaseFunction, noise: readonly LayerNoise[], size: number): ClippingStrategy {
+function inOnePass(
+  { backend, recipe }: Tools,
+  run: PhaseFunction,
+  noise: readonly LayerNoise[],
+  size: number,
+): ClippingStrategy {
   const { tf } = backend;
   const tensors = createInputTensors(tf, recipe);
   return {
     size,
     async clip(samples, weights, take) {
       // Padding repeats the samples: made-up ones might have gradients that are not finite.
-      const { rows, drawNoise } = take(Array.from({ length: size }, (_, place) => samples[place % samples.length]!));
+      const { rows, drawNoise } = take(
+        Array.from({ length: size }, (_, place) => samples[place % samples.length]!),
+      );
       const drawn = noise.map(({ spec }, index) => drawNoise(spec, index));
       const { gradient, loss, metrics } = tf.tidy(() => {
         const mask = tf.tensor1d(new Float32Array(size).fill(1, 0, samples.length));
-        return { ...run({ weights, inputs: { ...tensors(rows, size), ...noiseInputs(tf, noise, drawn), [maskName]: mask } }) };
+        return {
+          ...run({
+            weights,
+            inputs: { ...tensors(rows, size), ...noiseInputs(tf, noise, drawn), [maskName]: mask },
+          }),
+        };
       });
-      const [flat, value, ...values] = await readAll(backend, [gradient, loss, ...Object.values(metrics)]);
+      const [flat, value, ...values] = await readAll(backend, [
+        gradient,
+        loss,
+        ...Object.values(metrics),
+      ]);
       const norms = Array.from(flat!.subarray(-size).subarray(0, samples.length));
-      return { flat: flat!, factor: 1, norms, loss: value![0]!, ...statsOf(Object.keys(metrics), values) };
+      return {
+        flat: flat!,
+        factor: 1,
+        norms,
+        loss: value![0]!,
+        ...statsOf(Object.keys(metrics), values),
+      };
     },
     close: () => run.close?.(),
   };
 }
 
-/** Adds up clipped gradients of `length` elements, and the means of losses and metrics over `count` samples. */
+/**
+ * Adds up clipped gradients of `length` elements, and the means of losses and metrics over `count`
+ * samples.
+ */
 function createTotal(length: number, count: number) {
   const result = { flat: new Float32Array(length), loss: 0, metrics: {} as Record<string, number> };
   return {
@@ -167,12 +261,21 @@ function taker(count: number, rows: Rows, drawNoise: DrawNoise): Take {
   return (samples) => {
     const of = <Values extends Float32Array | Int32Array>(values: Values): Values => {
       const length = values.length / count;
-      const taken = new (values instanceof Int32Array ? Int32Array : Float32Array)(samples.length * length);
-      samples.forEach((sample, place) => taken.set(values.subarray(sample * length, (sample + 1) * length), place * length));
+      const taken = new (values instanceof Int32Array ? Int32Array : Float32Array)(
+        samples.length * length,
+      );
+      samples.forEach((sample, place) =>
+        taken.set(values.subarray(sample * length, (sample + 1) * length), place * length),
+      );
       return taken as Values;
     };
     return {
-      rows: Object.fromEntries(Object.entries(rows).map(([name, values]) => [name, name === stepName ? values : of(values)])),
+      rows: Object.fromEntries(
+        Object.entries(rows).map(([name, values]) => [
+          name,
+          name === stepName ? values : of(values),
+        ]),
+      ),
       drawNoise: (spec, index) => of((drawn[index] ??= drawNoise(spec, index))),
     };
   };
@@ -182,10 +285,18 @@ function taker(count: number, rows: Rows, drawNoise: DrawNoise): Take {
 function refuseState(model: Model, phase: Phase, { weights, inputs }: PhaseInputs): void {
   const { tf, recipe, networks } = model;
   const refuse = (problem: string): never => {
-    throw new LockstepError('recipe-invalid', `${whereIs(recipe, 'phase', phase)} cannot be trained with --epsilon: ${problem}.`);
+    throw new LockstepError(
+      'recipe-invalid',
+      `${whereIs(recipe, 'phase', phase)} cannot be trained with --epsilon: ${problem}.`,
+    );
   };
-  const normalized = updatedNetworks(phase).find((name) => recipe.spectralNormalization?.includes(name));
-  if (normalized !== undefined) refuse(`'${normalized}' has spectral normalization, whose state travels without noise. Take it out`);
+  const normalized = updatedNetworks(phase).find((name) =>
+    recipe.spectralNormalization?.includes(name),
+  );
+  if (normalized !== undefined)
+    refuse(
+      `'${normalized}' has spectral normalization, whose state travels without noise. Take it out`,
+    );
   if (Object.values(networks).every(({ state }) => state.length === 0)) return;
   const moment: Pass['moment'] = (key) => {
     for (const [network, { state, manifest }] of Object.entries(networks)) {
@@ -196,5 +307,14 @@ function refuseState(model: Model, phase: Phase, { weights, inputs }: PhaseInput
         );
     }
   };
-  callLoss(model, phase, applyAll(networks, weights, { ...plainPass, moment, noise: (_, shape) => tf.zeros([...shape]) }), inputs);
+  callLoss(
+    model,
+    phase,
+    applyAll(networks, weights, {
+      ...plainPass,
+      moment,
+      noise: (_, shape) => tf.zeros([...shape]),
+    }),
+    inputs,
+  );
 }

@@ -1,6 +1,9 @@
 import type { Tensor, Tf } from '@lockstep/shared';
 
-/** One call of a TF.js kernel. Those that take a list, such as Concat, have its indices as the names of their inputs. */
+/**
+ * One call of a TF.js kernel. Those that take a list, such as Concat, have its indices as the names
+ * of their inputs.
+ */
 export interface KernelCall {
   readonly name: string;
   readonly inputs: Readonly<Record<string, Tensor>>;
@@ -32,18 +35,28 @@ export function watchKernels<T>(tf: Tf, watcher: Watcher, run: () => T): T {
   const engine = tf.engine() as unknown as Engine;
   // oxlint-disable-next-line typescript/unbound-method -- they are called on the engine, and put back.
   const { runKernelFunc, readSync } = engine;
-  const own = Object.fromEntries(Object.entries({ runKernelFunc, readSync }).filter(([name]) => Object.hasOwn(engine, name)));
-  /** While a kernel runs: the copies that the tape makes for its gradient, which are told after it. */
+  const own = Object.fromEntries(
+    Object.entries({ runKernelFunc, readSync }).filter(([name]) => Object.hasOwn(engine, name)),
+  );
+  /**
+   * While a kernel runs: the copies that the tape makes for its gradient, which are told after it.
+   */
   let copies: KernelCall[] | undefined;
   const call = (parameters: KernelParameters) => {
     const result = runKernelFunc.call(engine, parameters);
-    const given = Object.entries(parameters.inputs).filter((entry): entry is [string, Tensor] => entry[1] instanceof tf.Tensor);
+    const given = Object.entries(parameters.inputs).filter(
+      (entry): entry is [string, Tensor] => entry[1] instanceof tf.Tensor,
+    );
     const { kernelName: name = '', attrs: attributes = {} } = parameters;
-    return { result, made: { name, inputs: Object.fromEntries(given), attributes, outputs: [result].flat() } };
+    return {
+      result,
+      made: { name, inputs: Object.fromEntries(given), attributes, outputs: [result].flat() },
+    };
   };
   engine.runKernelFunc = (parameters) => {
     const { kernelName } = parameters;
-    if (kernelName === undefined || (copies !== undefined && kernelName !== 'Identity')) return runKernelFunc.call(engine, parameters);
+    if (kernelName === undefined || (copies !== undefined && kernelName !== 'Identity'))
+      return runKernelFunc.call(engine, parameters);
     if (copies !== undefined) {
       const { result, made } = call(parameters);
       copies.push(made);
@@ -53,7 +66,8 @@ export function watchKernels<T>(tf: Tf, watcher: Watcher, run: () => T): T {
     try {
       const { result, made } = call(parameters);
       const own = [...Object.values(made.inputs), ...made.outputs];
-      for (const each of [made, ...copies.filter(({ inputs }) => own.includes(inputs['x']!))]) watcher.ran(each);
+      for (const each of [made, ...copies.filter(({ inputs }) => own.includes(inputs['x']!))])
+        watcher.ran(each);
       return result;
     } finally {
       copies = undefined;

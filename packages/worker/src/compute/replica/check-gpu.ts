@@ -1,6 +1,7 @@
 /**
- * Tries a GPU's kernels on numbers at which float32 may go wrong, before it is lent a model: a replica has to update with the coordinator's
- * bits. Each kernel's input is read back from the GPU, and the host computes with that.
+ * Tries a GPU's kernels on numbers at which float32 may go wrong, before it is lent a model: a
+ * replica has to update with the coordinator's bits. Each kernel's input is read back from the GPU,
+ * and the host computes with that.
  */
 import {
   applyGradients,
@@ -38,14 +39,27 @@ const initializer = { kind: 'constant', value: 0 } as const;
 const manifest: Manifest = {
   parameters: [{ name: 'weights', shape: [length], offset: 0, initializer }],
   length,
-  state: { parameters: [{ name: 'mean', shape: [stateLength], offset: 0, initializer, momentum: 0.99 }], length: stateLength },
+  state: {
+    parameters: [{ name: 'mean', shape: [stateLength], offset: 0, initializer, momentum: 0.99 }],
+    length: stateLength,
+  },
   topology: {},
 };
 
-/** Hard numbers at the beginning, in an order that follows from `variant`; then random ones of many sizes, down to denormals. */
+/**
+ * Hard numbers at the beginning, in an order that follows from `variant`; then random ones of many
+ * sizes, down to denormals.
+ */
 function numbersOf(variant: number, count = length): Float32Array {
   const hard = hardNumbers.filter((number) => Math.abs(number) < 1e30);
-  const numbers = inputRows({ shape: [count], distribution: 'normal' }, 1, streams.fingerprint, variant, 0, 1);
+  const numbers = inputRows(
+    { shape: [count], distribution: 'normal' },
+    1,
+    streams.fingerprint,
+    variant,
+    0,
+    1,
+  );
   return numbers.map((number, index) =>
     index < hard.length ** 2
       ? hard[(variant % 2 === 0 ? index : Math.floor(index / hard.length)) % hard.length]!
@@ -53,7 +67,10 @@ function numbersOf(variant: number, count = length): Float32Array {
   );
 }
 
-/** Returns the first kernel whose result differs from the host's, in words; undefined if none does. Throws the driver's errors. */
+/**
+ * Returns the first kernel whose result differs from the host's, in words; undefined if none does.
+ * Throws the driver's errors.
+ */
 export function findDisagreement(gpu: Gpu): string | undefined {
   const tensors: Tensor[] = [];
   const allocate = (count: number): DeviceFlat => {
@@ -90,7 +107,11 @@ interface Memory {
   readonly upload: (values: Float32Array) => DeviceFlat;
 }
 
-type Trial = readonly [what: string, found: Float32Array | readonly number[], expected: Float32Array | readonly number[]];
+type Trial = readonly [
+  what: string,
+  found: Float32Array | readonly number[],
+  expected: Float32Array | readonly number[],
+];
 
 function* trials(gpu: Gpu, { allocate, read, upload }: Memory): Generator<Trial> {
   const [left, right, sum] = [upload(numbersOf(0)), upload(numbersOf(1)), allocate(length)];
@@ -111,26 +132,50 @@ function* trials(gpu: Gpu, { allocate, read, upload }: Memory): Generator<Trial>
   for (const each of [scatter, ...tensors.map(({ tensor }) => tensor)]) each.dispose();
   yield ['a copy into tensors', scattered, expected];
   for (const distribution of ['uniform', 'normal'] as const) {
-    const drawn = inputRows({ shape: [length / 5], distribution }, 2 ** 40 + 1, streams.fingerprint, 7, 3, 5);
-    gpu.drawRows(sum, distribution, length / 5, coordinatesOf(2 ** 40 + 1, streams.fingerprint, 7, 3));
+    const drawn = inputRows(
+      { shape: [length / 5], distribution },
+      2 ** 40 + 1,
+      streams.fingerprint,
+      7,
+      3,
+      5,
+    );
+    gpu.drawRows(
+      sum,
+      distribution,
+      length / 5,
+      coordinatesOf(2 ** 40 + 1, streams.fingerprint, 7, 3),
+    );
     yield [`a draw of ${distribution} noise`, read(sum), read(upload(drawn))];
   }
   for (const spec of optimizers) yield* updates(gpu, spec, { allocate, read, upload });
 }
 
-function* updates(gpu: Gpu, spec: OptimizerSpec, { allocate, read, upload }: Memory): Generator<Trial> {
+function* updates(
+  gpu: Gpu,
+  spec: OptimizerSpec,
+  { allocate, read, upload }: Memory,
+): Generator<Trial> {
   const weights = numbersOf(2);
   const optimizer = atOnce(createOptimizer(spec, weights));
   const host = { name: 'tried', manifest, weights, optimizer, state: numbersOf(4, stateLength) };
   const flats = [weights, ...Object.values(optimizer.state().slots), host.state];
-  const device = uploadNetwork(gpu, { ...host, optimizer: spec, slots: optimizer.state().slots }, manifest, allocate);
+  const device = uploadNetwork(
+    gpu,
+    { ...host, optimizer: spec, slots: optimizer.state().slots },
+    manifest,
+    allocate,
+  );
   for (const [index, flat] of changingFlats(device).entries()) flats[index]!.set(read(flat));
   for (const step of [0, 1]) {
     const total = upload(numbersOf(1 + 2 * step, length + stateLength));
     const options = { step, factor: step === 0 ? 1 : 1 / 3, isNormInBlocks: true };
-    const [expected] = atOnce(applyGradients([host], { optimizers: { tried: spec } }, read(total), options))!;
+    const [expected] = atOnce(
+      applyGradients([host], { optimizers: { tried: spec } }, read(total), options),
+    )!;
     const [found] = updateOnDevice(gpu, [device], total, options) ?? [];
     yield ['the norm of a gradient', [found?.gradientNorm ?? NaN], [expected!.gradientNorm]];
   }
-  for (const [index, flat] of changingFlats(device).entries()) yield [`an update by ${spec.kind}`, read(flat), flats[index]!];
+  for (const [index, flat] of changingFlats(device).entries())
+    yield [`an update by ${spec.kind}`, read(flat), flats[index]!];
 }

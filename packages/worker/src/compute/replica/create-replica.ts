@@ -19,7 +19,15 @@ export async function createReplica(
   const lent = networks.map(({ name, optimizer, slots }): LentNetwork => {
     const weights = left.shift()!;
     const named = Object.fromEntries(slots.map((slot) => [slot, left.shift()!]));
-    return { name, optimizer, weights, slots: named, state: compute.manifests[name]!.state && left.shift()! };
+    return {
+      name,
+      optimizer,
+      weights,
+      slots: named,
+      state: compute.manifests[name]!.state && left.shift()!,
+    };
   });
-  return (await compute.createReplica?.(lent, options)) ?? createHostReplica(compute, run, lent, clock);
+  return (
+    (await compute.createReplica?.(lent, options)) ?? createHostReplica(compute, run, lent, clock)
+  );
 }

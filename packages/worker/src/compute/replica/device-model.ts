@@ -1,5 +1,16 @@
-/** Weights, optimizers and moving averages in a GPU's memory, and their update there: `applyGradients` with Lockstep's own kernels. */
-import { atOnce, clipScale, createOptimizer, elementCount, type Manifest, movedLength, type Optimizer } from '@lockstep/shared';
+/**
+ * Weights, optimizers and moving averages in a GPU's memory, and their update there:
+ * `applyGradients` with Lockstep's own kernels.
+ */
+import {
+  atOnce,
+  clipScale,
+  createOptimizer,
+  elementCount,
+  type Manifest,
+  movedLength,
+  type Optimizer,
+} from '@lockstep/shared';
 import { type DeviceFlat, type Gpu, sliceOnDevice } from '@lockstep/tensorflow';
 import type { LentNetwork, Update, Updated } from './replica.ts';
 
@@ -15,7 +26,10 @@ export interface DeviceNetwork {
 
 const none = new Float32Array(0);
 
-/** Copies a network to memory that `allocate` gives. Its arrays must stay as they are until `gpu.wait`. */
+/**
+ * Copies a network to memory that `allocate` gives. Its arrays must stay as they are until
+ * `gpu.wait`.
+ */
 export function uploadNetwork(
   gpu: Gpu,
   lent: LentNetwork,
@@ -29,8 +43,12 @@ export function uploadNetwork(
   };
   const stateOf = (layout: NonNullable<Manifest['state']>): DeviceNetwork['state'] => {
     const shares = new Float32Array(movedLength(layout));
-    for (const { momentum, offset, shape } of layout.parameters) shares.fill(1 - momentum, offset, offset + elementCount(shape));
-    const state = { values: upload(lent.state!.subarray(0, shares.length)), shares: upload(shares) };
+    for (const { momentum, offset, shape } of layout.parameters)
+      shares.fill(1 - momentum, offset, offset + elementCount(shape));
+    const state = {
+      values: upload(lent.state!.subarray(0, shares.length)),
+      shares: upload(shares),
+    };
     // Nothing else keeps `shares`.
     gpu.wait();
     return state;
@@ -39,7 +57,9 @@ export function uploadNetwork(
     name: lent.name,
     optimizer: atOnce(createOptimizer(lent.optimizer, none)),
     weights: upload(lent.weights),
-    slots: Object.fromEntries(Object.entries(lent.slots).map(([slot, values]) => [slot, upload(values)])),
+    slots: Object.fromEntries(
+      Object.entries(lent.slots).map(([slot, values]) => [slot, upload(values)]),
+    ),
     state: manifest.state && stateOf(manifest.state),
   };
 }
@@ -49,7 +69,10 @@ export function changingFlats({ weights, slots, state }: DeviceNetwork): DeviceF
   return [weights, ...Object.values(slots), ...(state === undefined ? [] : [state.values])];
 }
 
-/** Updates networks with the total of a round, and overwrites that. Undefined if it is not finite: no network was changed then. */
+/**
+ * Updates networks with the total of a round, and overwrites that. Undefined if it is not finite:
+ * no network was changed then.
+ */
 export function updateOnDevice(
   gpu: Gpu,
   networks: readonly DeviceNetwork[],
@@ -67,11 +90,20 @@ export function updateOnDevice(
     const scale = clipScale(Math.sqrt(squares[index]!), optimizer.spec.clipNorm);
     const { task, complete } = optimizer.begin(none, none, { scale, step });
     const { average, ...slots } = all;
-    gpu.update({ ...task, weights, gradient: gradients[index]!, slots: Object.values(slots), average, keepsChange: isMeasured });
+    gpu.update({
+      ...task,
+      weights,
+      gradient: gradients[index]!,
+      slots: Object.values(slots),
+      average,
+      keepsChange: isMeasured,
+    });
     complete();
     if (state !== undefined) gpu.moveState(state.values, moments[index]!, state.shares);
   }
-  const measured = isMeasured ? gpu.squaredNorms([...gradients, ...networks.map(({ weights }) => weights)]).map(Math.sqrt) : [];
+  const measured = isMeasured
+    ? gpu.squaredNorms([...gradients, ...networks.map(({ weights }) => weights)]).map(Math.sqrt)
+    : [];
   return networks.map(({ name, optimizer }, index) => ({
     name,
     gradientNorm: Math.sqrt(squares[index]!),

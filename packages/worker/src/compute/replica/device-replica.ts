@@ -1,21 +1,37 @@
 /**
- * A replica in a GPU's memory. With one member, a round moves samples and losses and nothing else. With several, slices go to and from
- * shared memory by the GPU's own copies, and are added there.
+ * A replica in a GPU's memory. With one member, a round moves samples and losses and nothing else.
+ * With several, slices go to and from shared memory by the GPU's own copies, and are added there.
  *
- * TensorFlow and our kernels take turns: `gpu.flatOf` waits for the one, and `gpu.wait` for the other.
+ * TensorFlow and our kernels take turns: `gpu.flatOf` waits for the one, and `gpu.wait` for the
+ * other.
  */
-import { type Bounds, foldSums, formatsOf, type Rounded, roundedInSlice, type Tensor, type TreeNode } from '@lockstep/shared';
+import {
+  type Bounds,
+  foldSums,
+  formatsOf,
+  type Rounded,
+  roundedInSlice,
+  type Tensor,
+  type TreeNode,
+} from '@lockstep/shared';
 import { type DeviceFlat, type Gpu, gpuFailure, sliceOnDevice } from '@lockstep/tensorflow';
 import type { Sums } from '../../mesh/all-reduce.ts';
 import type { ComputeContext } from '../compute.ts';
 import type { GradientJob, KeptAnswer } from '../shard-gradients.ts';
-import { changingFlats, type DeviceNetwork, updateOnDevice, uploadNetwork } from './device-model.ts';
+import {
+  changingFlats,
+  type DeviceNetwork,
+  updateOnDevice,
+  uploadNetwork,
+} from './device-model.ts';
 import type { LentNetwork, Replica } from './replica.ts';
 
 type Allocate = (length: number) => DeviceFlat;
 type ReplicaContext = Pick<ComputeContext, 'backend' | 'networks' | 'held' | 'run'>;
 
-/** `gradient` leaves its sums on the device. Throws `gpu-unavailable` if the GPU's memory is full. */
+/**
+ * `gradient` leaves its sums on the device. Throws `gpu-unavailable` if the GPU's memory is full.
+ */
 export function createDeviceReplica(
   context: ReplicaContext,
   gpu: Gpu,
@@ -30,7 +46,9 @@ export function createDeviceReplica(
       throw gpuFailure(error, backend) ?? error;
     }
   };
-  const { networks, scratch, findTensors, publish, dispose } = guarded(() => uploadModel(context, gpu, lent));
+  const { networks, scratch, findTensors, publish, dispose } = guarded(() =>
+    uploadModel(context, gpu, lent),
+  );
   const returned = gpu.staging();
   return {
     async resume(loan) {
@@ -66,12 +84,17 @@ export function createDeviceReplica(
         },
       };
     },
-    save: async () => guarded(() => downloadAll(gpu, [...networks.values()].flatMap(changingFlats), returned)),
+    save: async () =>
+      guarded(() => downloadAll(gpu, [...networks.values()].flatMap(changingFlats), returned)),
     dispose,
   };
 }
 
-function downloadAll(gpu: Gpu, flats: readonly DeviceFlat[], staging: (length: number) => Float32Array): Float32Array[] {
+function downloadAll(
+  gpu: Gpu,
+  flats: readonly DeviceFlat[],
+  staging: (length: number) => Float32Array,
+): Float32Array[] {
   const memory = staging(flats.reduce((sum, { length }) => sum + length, 0));
   let end = 0;
   const arrays = flats.map(({ length }) => memory.subarray(end, (end += length)));
@@ -80,8 +103,15 @@ function downloadAll(gpu: Gpu, flats: readonly DeviceFlat[], staging: (length: n
   return arrays;
 }
 
-/** Copies the lent networks to the GPU, beside the tensors that the recipe computes with. If that fails, it frees what it has taken. */
-function uploadModel({ backend, held, run, networks: built }: ReplicaContext, gpu: Gpu, lent: readonly LentNetwork[]) {
+/**
+ * Copies the lent networks to the GPU, beside the tensors that the recipe computes with. If that
+ * fails, it frees what it has taken.
+ */
+function uploadModel(
+  { backend, held, run, networks: built }: ReplicaContext,
+  gpu: Gpu,
+  lent: readonly LentNetwork[],
+) {
   const { weight: format } = formatsOf(run.wire);
   const owned: Tensor[] = [];
   const allocate: Allocate = (length) => {
@@ -122,7 +152,10 @@ function uploadModel({ backend, held, run, networks: built }: ReplicaContext, gp
   try {
     for (const network of lent) {
       held.set(network.name, 0, network.weights, network.state);
-      networks.set(network.name, uploadNetwork(gpu, network, built[network.name]!.manifest, allocate));
+      networks.set(
+        network.name,
+        uploadNetwork(gpu, network, built[network.name]!.manifest, allocate),
+      );
     }
     findTensors();
   } catch (error) {
@@ -152,8 +185,13 @@ interface OnDevice {
 }
 
 /** Sums that lie in the GPU's memory. The first becomes the total. */
-function sumsOnDevice(gpu: Gpu, { nodes, flats, rounded, shardCount }: OnDevice, scratch: Scratch): Sums {
-  const slice = (index: number, { start, end }: Bounds): DeviceFlat => sliceOnDevice(flats[index]!, start, end);
+function sumsOnDevice(
+  gpu: Gpu,
+  { nodes, flats, rounded, shardCount }: OnDevice,
+  scratch: Scratch,
+): Sums {
+  const slice = (index: number, { start, end }: Bounds): DeviceFlat =>
+    sliceOnDevice(flats[index]!, start, end);
   return {
     nodes,
     length: flats[0]!.length,

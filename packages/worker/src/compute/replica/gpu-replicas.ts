@@ -8,16 +8,21 @@ import { createDeviceReplica } from './device-replica.ts';
 
 type GpuReplicas = Pick<Compute, 'isNormInBlocks' | 'checkReplica' | 'createReplica'>;
 
-export function gpuReplicas(context: ComputeContext, gradient: (job: GradientJob) => Promise<KeptAnswer>): GpuReplicas {
+export function gpuReplicas(
+  context: ComputeContext,
+  gradient: (job: GradientJob) => Promise<KeptAnswer>,
+): GpuReplicas {
   const { backend, device, networks, run } = context;
-  // Earlier runs add the squares of a norm one after the other, which would take a GPU longer than the whole step.
+  // Earlier runs add the squares of a norm one after the other, which would take a GPU longer than
+  // the whole step.
   if (device === undefined || (run.arithmetic ?? 1) < replicaArithmetic) return {};
   const { openGpu } = device.accelerator;
   // Constraints work on whole columns, in the host's code.
   const isConstrained = Object.values(networks).some(({ manifest }) =>
     manifest.parameters.some(({ constraint }) => constraint !== undefined),
   );
-  if (openGpu === undefined || isConstrained || run.privacy !== undefined) return { isNormInBlocks: true };
+  if (openGpu === undefined || isConstrained || run.privacy !== undefined)
+    return { isNormInBlocks: true };
   let gpu: Gpu | undefined;
   return {
     isNormInBlocks: true,
@@ -28,12 +33,15 @@ export function gpuReplicas(context: ComputeContext, gradient: (job: GradientJob
       try {
         const opened = openGpu(warn);
         const disagreement = findDisagreement(opened);
-        if (disagreement !== undefined) return fault(`Its GPU does not compute as the coordinator does: ${disagreement}`);
+        if (disagreement !== undefined)
+          return fault(`Its GPU does not compute as the coordinator does: ${disagreement}`);
         gpu = opened;
         device.memory.use(gpu);
         return { hasDeviceReplica: true };
       } catch (error) {
-        return fault(`Its GPU does not run Lockstep's kernels (${(error as Error).message.slice(0, 200)})`);
+        return fault(
+          `Its GPU does not run Lockstep's kernels (${(error as Error).message.slice(0, 200)})`,
+        );
       }
     },
     async createReplica(lent, { isNormInBlocks, warn }) {
@@ -42,7 +50,9 @@ export function gpuReplicas(context: ComputeContext, gradient: (job: GradientJob
       } catch (error) {
         const known = error instanceof LockstepError ? error : gpuFailure(error, backend);
         if (known?.code !== 'gpu-unavailable') throw error;
-        warn("The GPU's memory does not hold the optimizer beside the model, so the host updates the weights, which is slower.");
+        warn(
+          "The GPU's memory does not hold the optimizer beside the model, so the host updates the weights, which is slower.",
+        );
         return undefined;
       }
     },

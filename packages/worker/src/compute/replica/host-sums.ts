@@ -21,7 +21,8 @@ export function sumsOnHost(
   shardCount: number,
   scratch: Scratch,
 ): Sums {
-  const slice = (index: number, { start, end }: Bounds): Float32Array => flats[index]!.subarray(start, end);
+  const slice = (index: number, { start, end }: Bounds): Float32Array =>
+    flats[index]!.subarray(start, end);
   return {
     nodes,
     length: flats[0]!.length,

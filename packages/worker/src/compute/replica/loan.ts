@@ -1,4 +1,7 @@
-/** A worker's part in a loan: for each round that it is handed, it computes its shards, adds up with the others, and updates its replica. */
+/**
+ * A worker's part in a loan: for each round that it is handed, it computes its shards, adds up with
+ * the others, and updates its replica.
+ */
 import {
   batchStats,
   type Clock,
@@ -62,7 +65,14 @@ export function createLoan(order: LoanOrder, clock: Clock) {
     for (let idleSinceMs = clock.nowMs(); ; idleSinceMs = clock.nowMs()) {
       const next = await nextRound();
       const startMs = clock.nowMs();
-      const report = await trainRound(next, { ...tools, replica, group, order, patience: patience.after, idleMs: startMs - idleSinceMs });
+      const report = await trainRound(next, {
+        ...tools,
+        replica,
+        group,
+        order,
+        patience: patience.after,
+        idleMs: startMs - idleSinceMs,
+      });
       round += 1;
       patience.note(clock.nowMs() - startMs);
       tools.tell(report as RoundReport);
@@ -79,15 +89,27 @@ export function createLoan(order: LoanOrder, clock: Clock) {
       ended ??= why;
       wake();
     },
-    /** Trains until the loan ends, and says why it has. `replica` has resumed; without one it ends at once. */
+    /**
+     * Trains until the loan ends, and says why it has. `replica` has resumed; without one it ends
+     * at once.
+     */
     async train(replica: Replica | undefined, tools: LoanTools): Promise<Stopped> {
-      const stopped = { type: 'stopped', ...splitFence(order).fence, loan: order.loan, hasReplica: replica !== undefined } as const;
-      if (replica === undefined) return { ...stopped, cause: order.flats === undefined ? 'damaged' : 'no-replica' };
+      const stopped = {
+        type: 'stopped',
+        ...splitFence(order).fence,
+        loan: order.loan,
+        hasReplica: replica !== undefined,
+      } as const;
+      if (replica === undefined)
+        return { ...stopped, cause: order.flats === undefined ? 'damaged' : 'no-replica' };
       return trainUntilEnded(replica, tools).catch((error: unknown): Stopped => {
         if (error instanceof LoanEnded) return { ...stopped, round, cause: error.why };
         if (!(error instanceof MissingSlices)) throw error;
-        if (replica.isLost?.() === true) return { ...stopped, round, cause: 'no-replica', hasReplica: false };
-        return ended === undefined ? { ...stopped, round, cause: 'absent', absent: error.absent } : { ...stopped, round, cause: ended };
+        if (replica.isLost?.() === true)
+          return { ...stopped, round, cause: 'no-replica', hasReplica: false };
+        return ended === undefined
+          ? { ...stopped, round, cause: 'absent', absent: error.absent }
+          : { ...stopped, round, cause: ended };
       });
     },
   };
@@ -103,7 +125,10 @@ interface RoundTools extends LoanTools {
 }
 
 /** Throws `LoanEnded` or `MissingSlices`: the replica is as before then. */
-async function trainRound(next: RoundOrder & { readonly receivedMs: number }, tools: RoundTools): Promise<Draft<RoundReport>> {
+async function trainRound(
+  next: RoundOrder & { readonly receivedMs: number },
+  tools: RoundTools,
+): Promise<Draft<RoundReport>> {
   const { run, replica, order, clock, observer } = tools;
   const { round, phase, shards, samples, samplePosition, step, updates, isMeasured, timed } = next;
   const startMs = clock.nowMs();
@@ -124,17 +149,40 @@ async function trainRound(next: RoundOrder & { readonly receivedMs: number }, to
     const { outcomes, reduceMs, sentBytes } = await addUp(own, round, tools, computedMs - startMs);
     isSending = false;
     const exchangedMs = clock.nowMs();
-    const { factor, loss, metrics } = batchStats(outcomes, shardSizes(run.batchSize, run.shardCount));
-    const update = { networks: updates, step, factor, isMeasured, isNormInBlocks: order.isNormInBlocks };
+    const { factor, loss, metrics } = batchStats(
+      outcomes,
+      shardSizes(run.batchSize, run.shardCount),
+    );
+    const update = {
+      networks: updates,
+      step,
+      factor,
+      isMeasured,
+      isNormInBlocks: order.isNormInBlocks,
+    };
     const networks = Number.isFinite(loss) ? await own.update(update) : undefined;
     if (networks === undefined) throw new LoanEnded('not-finite');
     const endMs = clock.nowMs();
     observer.spent('load', (endMs - exchangedMs) / 1000);
     observer.answered('gradient');
     if (own.copiedBytes !== undefined) observer.copied(own.copiedBytes);
-    const times = { received: next.receivedMs, started: startMs, weights: startMs, shards: shardsMs, computed: computedMs };
+    const times = {
+      received: next.receivedMs,
+      started: startMs,
+      weights: startMs,
+      shards: shardsMs,
+      computed: computedMs,
+    };
     return {
-      ...({ type: 'report', ...splitFence(next).fence, loan: order.loan, loss, metrics, shards: shards.length, sentBytes } as const),
+      ...({
+        type: 'report',
+        ...splitFence(next).fence,
+        loan: order.loan,
+        loss,
+        metrics,
+        shards: shards.length,
+        sentBytes,
+      } as const),
       networks: networks as RoundReport['networks'],
       seconds: {
         idle: tools.idleMs / 1000,
@@ -157,6 +205,7 @@ function addUp(
   computeMs: number,
 ): Promise<Reduced> {
   if (group === undefined) return Promise.resolve({ outcomes, reduceMs: 0, sentBytes: 0 });
-  const exchange = (): Promise<Reduced> => allReduce(group, sums!, { round, shardCount: run.shardCount, outcomes, nowMs: clock.nowMs });
+  const exchange = (): Promise<Reduced> =>
+    allReduce(group, sums!, { round, shardCount: run.shardCount, outcomes, nowMs: clock.nowMs });
   return group.within(round, patience(computeMs), exchange);
 }

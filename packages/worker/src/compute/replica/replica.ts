@@ -1,5 +1,15 @@
-/** A replica: a worker's own copy of the model, with its optimizers, which it updates as the coordinator would. */
-import type { ApplyOptions, Loan, OptimizerSpec, Ready, ShardOutcome, UpdatedNetwork } from '@lockstep/shared';
+/**
+ * A replica: a worker's own copy of the model, with its optimizers, which it updates as the
+ * coordinator would.
+ */
+import type {
+  ApplyOptions,
+  Loan,
+  OptimizerSpec,
+  Ready,
+  ShardOutcome,
+  UpdatedNetwork,
+} from '@lockstep/shared';
 import type { Sums } from '../../mesh/all-reduce.ts';
 import type { GradientAnswer, GradientJob } from '../shard-gradients.ts';
 
@@ -17,7 +27,10 @@ export interface Update extends ApplyOptions {
   readonly networks: readonly string[];
 }
 
-/** `weightNorm`: of the new weights, in an update that is measured. Replicas that differ show it there. */
+/**
+ * `weightNorm`: of the new weights, in an update that is measured. Replicas that differ show it
+ * there.
+ */
 export type Updated = UpdatedNetwork & { readonly weightNorm?: number | undefined };
 
 export interface ReplicaRound {
@@ -25,7 +38,10 @@ export interface ReplicaRound {
   /** Absent only for the one member of a loan, if its processes have added up among themselves. */
   readonly sums?: Sums;
   readonly copiedBytes: GradientAnswer['copied'];
-  /** Applies the total that `sums` holds by now. Undefined if it is not finite: nothing has changed then. */
+  /**
+   * Applies the total that `sums` holds by now. Undefined if it is not finite: nothing has changed
+   * then.
+   */
   update(update: Update): Promise<readonly Updated[] | undefined>;
   /** Frees the sums. `isSending`: messages may still read them. */
   close(isSending: boolean): void;
@@ -42,10 +58,16 @@ export interface ReplicaOptions extends Pick<Loan, 'isNormInBlocks'> {
 export type LoanTerms = Omit<Loan, 'payload'>;
 
 export interface Replica {
-  /** Begins a loan: takes the optimizers' scalars, and has the worker compute with the replica's weights. False if it cannot serve this one. */
+  /**
+   * Begins a loan: takes the optimizers' scalars, and has the worker compute with the replica's
+   * weights. False if it cannot serve this one.
+   */
   resume(loan: LoanTerms): Promise<boolean>;
   gradient(job: GradientJob): Promise<ReplicaRound>;
-  /** The arrays that have changed, network by network: weights, slots, moving averages. They stay as they are until the next update. */
+  /**
+   * The arrays that have changed, network by network: weights, slots, moving averages. They stay as
+   * they are until the next update.
+   */
   save(): Promise<Float32Array[]>;
   /** Whether it is gone: the processes of a team that held it have all ended. */
   isLost?(): boolean;

@@ -2,22 +2,37 @@
 import type { Rows } from './distances.ts';
 
 /**
- * exp of the mean divergence of a sample's class probabilities from those of all samples, up to the number of classes: Salimans et al. 2016,
- * "Improved Techniques for Training GANs", in splits as there. It is the Inception score of papers only with Inception's classes.
+ * exp of the mean divergence of a sample's class probabilities from those of all samples, up to the
+ * number of classes: Salimans et al. 2016, "Improved Techniques for Training GANs", in splits as
+ * there. It is the Inception score of papers only with Inception's classes.
  */
-export function inceptionScore(probabilities: Rows, splits = 10): { readonly mean: number; readonly standardDeviation: number } {
+export function inceptionScore(
+  probabilities: Rows,
+  splits = 10,
+): { readonly mean: number; readonly standardDeviation: number } {
   const size = Math.floor(probabilities.count / splits);
-  const scores = Array.from({ length: splits }, (_, split) => scoreOf(probabilities, split * size, (split + 1) * size));
+  const scores = Array.from({ length: splits }, (_, split) =>
+    scoreOf(probabilities, split * size, (split + 1) * size),
+  );
   const mean = scores.reduce((a, b) => a + b) / splits;
-  return { mean, standardDeviation: Math.sqrt(scores.reduce((sum, score) => sum + (score - mean) ** 2, 0) / splits) };
+  return {
+    mean,
+    standardDeviation: Math.sqrt(
+      scores.reduce((sum, score) => sum + (score - mean) ** 2, 0) / splits,
+    ),
+  };
 }
 
-/** The share of samples for which each class is the likeliest, or the first of several equally likely ones. */
+/**
+ * The share of samples for which each class is the likeliest, or the first of several equally
+ * likely ones.
+ */
 export function classShares({ values, count, width }: Rows): number[] {
   const shares = Array.from({ length: width }, () => 0);
   for (let row = 0; row < count; row += 1) {
     let best = 0;
-    for (let label = 1; label < width; label += 1) if (values[row * width + label]! > values[row * width + best]!) best = label;
+    for (let label = 1; label < width; label += 1)
+      if (values[row * width + label]! > values[row * width + best]!) best = label;
     shares[best]! += 1 / count;
   }
   return shares;

@@ -1,4 +1,7 @@
-/** Distances between rows of numbers, in float64 and in a fixed order: a score has the same value on every machine. */
+/**
+ * Distances between rows of numbers, in float64 and in a fixed order: a score has the same value on
+ * every machine.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { createDistanceBlocks } from '@lockstep/shared';
 
@@ -16,10 +19,20 @@ export function rowsOf(values: Float32Array, width: number): Rows {
 /** Number of rows to compare at a time: blocks of both tables fit into the processor's cache. */
 const blockRows = 32;
 
-/** Calls `visit` for each row of `from`, in order, with its squared Euclidean distances to all rows of `to`, in an array that is reused. */
-export async function eachSquaredDistances(from: Rows, to: Rows, visit: (index: number, distances: Float64Array) => void): Promise<void> {
+/**
+ * Calls `visit` for each row of `from`, in order, with its squared Euclidean distances to all rows
+ * of `to`, in an array that is reused.
+ */
+export async function eachSquaredDistances(
+  from: Rows,
+  to: Rows,
+  visit: (index: number, distances: Float64Array) => void,
+): Promise<void> {
   const blocks = createDistanceBlocks(from.width, blockRows);
-  const distances = Array.from({ length: Math.min(blockRows, from.count) }, () => new Float64Array(to.count));
+  const distances = Array.from(
+    { length: Math.min(blockRows, from.count) },
+    () => new Float64Array(to.count),
+  );
   for (let first = 0; first < from.count; first += blockRows) {
     // Lets the event loop handle signals and messages.
     await setImmediate();
@@ -27,13 +40,17 @@ export async function eachSquaredDistances(from: Rows, to: Rows, visit: (index: 
     for (let column = 0; column < to.count; column += blockRows) {
       const found = blocks.between(rows, blockOf(to, column));
       const columns = Math.min(blockRows, to.count - column);
-      for (const [row, all] of distances.entries()) all.set(found.subarray(row * blockRows, row * blockRows + columns), column);
+      for (const [row, all] of distances.entries())
+        all.set(found.subarray(row * blockRows, row * blockRows + columns), column);
     }
-    for (let row = first; row < Math.min(first + blockRows, from.count); row += 1) visit(row, distances[row - first]!);
+    for (let row = first; row < Math.min(first + blockRows, from.count); row += 1)
+      visit(row, distances[row - first]!);
   }
 }
 
-/** The `wanted` smallest values in order, or all if there are fewer. Much faster than sorting all. */
+/**
+ * The `wanted` smallest values in order, or all if there are fewer. Much faster than sorting all.
+ */
 export function smallest(values: Float64Array, wanted: number): Float64Array {
   const least = values.slice(0, wanted).sort();
   for (const value of values.subarray(wanted)) {

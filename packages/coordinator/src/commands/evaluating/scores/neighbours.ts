@@ -4,21 +4,32 @@ import { eachSquaredDistances, type Rows, smallest } from './distances.ts';
 const neighboursOfManifold = 3;
 
 /**
- * Precision is the share of samples in the manifold of the real rows, recall the share of real rows in the manifold of the samples. A manifold is
- * a ball around each row of features, up to its third nearest neighbour. Kynkaanniemi et al. 2019, "Improved Precision and Recall Metric for
- * Assessing Generative Models".
+ * Precision is the share of samples in the manifold of the real rows, recall the share of real rows
+ * in the manifold of the samples. A manifold is a ball around each row of features, up to its third
+ * nearest neighbour. Kynkaanniemi et al. 2019, "Improved Precision and Recall Metric for Assessing
+ * Generative Models".
  */
-export async function precisionRecall(samples: Rows, real: Rows): Promise<{ readonly precision: number; readonly recall: number }> {
+export async function precisionRecall(
+  samples: Rows,
+  real: Rows,
+): Promise<{ readonly precision: number; readonly recall: number }> {
   return { precision: await shareWithin(samples, real), recall: await shareWithin(real, samples) };
 }
 
-/** Finds the row of `of` that is nearest to each row of `rows`: the first of several equally near ones. */
-export async function nearest(rows: Rows, of: Rows): Promise<{ readonly index: Int32Array; readonly squaredDistance: Float64Array }> {
+/**
+ * Finds the row of `of` that is nearest to each row of `rows`: the first of several equally near
+ * ones.
+ */
+export async function nearest(
+  rows: Rows,
+  of: Rows,
+): Promise<{ readonly index: Int32Array; readonly squaredDistance: Float64Array }> {
   const index = new Int32Array(rows.count);
   const squaredDistance = new Float64Array(rows.count);
   await eachSquaredDistances(rows, of, (row, distances) => {
     let best = 0;
-    for (let candidate = 1; candidate < distances.length; candidate += 1) if (distances[candidate]! < distances[best]!) best = candidate;
+    for (let candidate = 1; candidate < distances.length; candidate += 1)
+      if (distances[candidate]! < distances[best]!) best = candidate;
     index[row] = best;
     squaredDistance[row] = distances[best]!;
   });
@@ -26,13 +37,22 @@ export async function nearest(rows: Rows, of: Rows): Promise<{ readonly index: I
 }
 
 /**
- * Share of samples that are closer to `training` than to `test`; equal distances count half. It is about one half for a model that has not
- * memorised. Both need equally many rows, or the larger one is nearer by chance.
+ * Share of samples that are closer to `training` than to `test`; equal distances count half. It is
+ * about one half for a model that has not memorised. Both need equally many rows, or the larger one
+ * is nearer by chance.
  */
-export async function shareCloserToTraining(samples: Rows, training: Rows, test: Rows): Promise<number> {
+export async function shareCloserToTraining(
+  samples: Rows,
+  training: Rows,
+  test: Rows,
+): Promise<number> {
   const { squaredDistance: toTraining } = await nearest(samples, training);
   const { squaredDistance: toTest } = await nearest(samples, test);
-  const points = toTraining.reduce((sum, distance, row) => sum + (distance < toTest[row]! ? 1 : distance === toTest[row]! ? 0.5 : 0), 0);
+  const points = toTraining.reduce(
+    (sum, distance, row) =>
+      sum + (distance < toTest[row]! ? 1 : distance === toTest[row]! ? 0.5 : 0),
+    0,
+  );
   return points / samples.count;
 }
 
@@ -45,7 +65,10 @@ async function shareWithin(rows: Rows, manifold: Rows): Promise<number> {
   return within / rows.count;
 }
 
-/** Squared distance of each row to its third nearest neighbour: the fourth smallest, since each row is at distance 0 from itself. */
+/**
+ * Squared distance of each row to its third nearest neighbour: the fourth smallest, since each row
+ * is at distance 0 from itself.
+ */
 async function squaredRadii(rows: Rows): Promise<Float64Array> {
   const radii = new Float64Array(rows.count);
   await eachSquaredDistances(rows, rows, (row, distances) => {

@@ -1,18 +1,33 @@
 /**
- * Parzen-window log-likelihood, as in Goodfellow et al. 2014 ("Generative Adversarial Nets", section 5; the method is Breuleux et al. 2011): the
- * density is a Gaussian around every sample of the model, of the width that makes a validation split likeliest.
+ * Parzen-window log-likelihood, as in Goodfellow et al. 2014 ("Generative Adversarial Nets",
+ * section 5; the method is Breuleux et al. 2011): the density is a Gaussian around every sample of
+ * the model, of the width that makes a validation split likeliest.
  *
- * Pixels must be in [0, 1]: log-likelihood is a density, so at 784 dimensions a scale of 2 costs 543 nats.
+ * Pixels must be in [0, 1]: log-likelihood is a density, so at 784 dimensions a scale of 2 costs
+ * 543 nats.
  */
 import { eachSquaredDistances, type Rows, smallest } from './distances.ts';
 
-/** Widths of the Gaussian to try, as in the code published with the paper: ten from 0.1 to 1, evenly spaced in their logarithm. */
-export const parzenSigmas: readonly number[] = Array.from({ length: 10 }, (_, index) => 10 ** (-1 + index / 9));
+/**
+ * Widths of the Gaussian to try, as in the code published with the paper: ten from 0.1 to 1, evenly
+ * spaced in their logarithm.
+ */
+export const parzenSigmas: readonly number[] = Array.from(
+  { length: 10 },
+  (_, index) => 10 ** (-1 + index / 9),
+);
 
-/** Mean log-likelihood of the test split's rows, in nats, with the width `sigma` that was chosen among those of `validation`. */
+/**
+ * Mean log-likelihood of the test split's rows, in nats, with the width `sigma` that was chosen
+ * among those of `validation`.
+ */
 export async function parzenScore(
   samples: Rows,
-  { validation, test, sigmas = parzenSigmas }: { readonly validation: Rows; readonly test: Rows; readonly sigmas?: readonly number[] },
+  {
+    validation,
+    test,
+    sigmas = parzenSigmas,
+  }: { readonly validation: Rows; readonly test: Rows; readonly sigmas?: readonly number[] },
 ) {
   const means = (await logLikelihoods(samples, validation, sigmas)).map(meanOf);
   const tried = sigmas.map((sigma, index) => ({ sigma, mean: means[index]! }));
@@ -20,13 +35,24 @@ export async function parzenScore(
   const [rows] = await logLikelihoods(samples, test, [best.sigma]);
   const mean = meanOf(rows!);
   const variance = meanOf(rows!.map((value) => (value - mean) ** 2));
-  return { mean, standardError: Math.sqrt(variance / rows!.length), sigma: best.sigma, validation: tried };
+  return {
+    mean,
+    standardError: Math.sqrt(variance / rows!.length),
+    sigma: best.sigma,
+    validation: tried,
+  };
 }
 
 /** The log-likelihood of each row of `data`, in nats, for each width of the Gaussian. */
-export async function logLikelihoods(samples: Rows, data: Rows, sigmas: readonly number[]): Promise<Float64Array[]> {
+export async function logLikelihoods(
+  samples: Rows,
+  data: Rows,
+  sigmas: readonly number[],
+): Promise<Float64Array[]> {
   const results = sigmas.map(() => new Float64Array(data.count));
-  const constants = sigmas.map((sigma) => Math.log(samples.count) + (samples.width / 2) * Math.log(2 * Math.PI * sigma ** 2));
+  const constants = sigmas.map(
+    (sigma) => Math.log(samples.count) + (samples.width / 2) * Math.log(2 * Math.PI * sigma ** 2),
+  );
   await eachSquaredDistances(data, samples, (row, distances) => {
     const [least = 0] = smallest(distances, 1);
     for (const [index, sigma] of sigmas.entries()) {

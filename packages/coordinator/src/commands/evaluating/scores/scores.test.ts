@@ -22,7 +22,10 @@ const reference = JSON.parse(readFileSync(url, 'utf8')) as Record<
 
 /** As `numbers` of scores.py: integers below 2^53, so both languages have the same ones. */
 function numbers(seed: number, count: number, width: number): Rows {
-  const values = Float32Array.from({ length: count * width }, (_, i) => ((i * i * 7919 + i * 104729 + seed * 15485863) % 65521) / 65521);
+  const values = Float32Array.from(
+    { length: count * width },
+    (_, i) => ((i * i * 7919 + i * 104729 + seed * 15485863) % 65521) / 65521,
+  );
   return rowsOf(values, width);
 }
 
@@ -37,7 +40,10 @@ function close(actual: number, expected: number, tolerance = 1e-6): void {
 }
 
 test('Parzen-window log-likelihood is that of SciPy', async () => {
-  const score = await parzenScore(numbers(1, 90, 21), { validation: numbers(2, 40, 21), test: numbers(3, 70, 21) });
+  const score = await parzenScore(numbers(1, 90, 21), {
+    validation: numbers(2, 40, 21),
+    test: numbers(3, 70, 21),
+  });
   close(score.mean, reference.parzen.mean);
   close(score.standardError, reference.parzen.standardError);
   close(score.sigma, reference.parzen.sigma);
@@ -84,8 +90,14 @@ test('kernel distance is the unbiased estimate with the kernel of scikit-learn',
 });
 
 test('precision and recall are those of scikit-learn', async () => {
-  const [samples, real] = [map(numbers(5, 130, 6), (value) => value * 0.7 + 0.2), numbers(4, 120, 6)];
-  assert.deepEqual(await precisionRecall(samples, real), { precision: reference.precision, recall: reference.recall });
+  const [samples, real] = [
+    map(numbers(5, 130, 6), (value) => value * 0.7 + 0.2),
+    numbers(4, 120, 6),
+  ];
+  assert.deepEqual(await precisionRecall(samples, real), {
+    precision: reference.precision,
+    recall: reference.recall,
+  });
 });
 
 test('the Inception-style score is that of SciPy; 1 where every row says the same, the number of classes where each says its own', async () => {
@@ -109,10 +121,13 @@ test('the Inception-style score is that of SciPy; 1 where every row says the sam
 });
 
 test('structural similarity is that of scikit-image', async () => {
-  const [p0, p1, p2, , p4, p5] = Array.from({ length: 6 }, (_, index) => numbers(7, 6, 784).values.slice(index * 784, (index + 1) * 784));
+  const [p0, p1, p2, , p4, p5] = Array.from({ length: 6 }, (_, index) =>
+    numbers(7, 6, 784).values.slice(index * 784, (index + 1) * 784),
+  );
   const mixed = p0!.map((value, index) => value * 0.9 + p1![index]! * 0.1);
   const pictures = [p0!, mixed, p2!, p2!.map((value) => value * 0.5), p4!, p5!];
-  for (const pair of [0, 1, 2]) close(ssim(pictures[2 * pair]!, pictures[2 * pair + 1]!, 28, 28), reference.ssim[pair]!);
+  for (const pair of [0, 1, 2])
+    close(ssim(pictures[2 * pair]!, pictures[2 * pair + 1]!, 28, 28), reference.ssim[pair]!);
   const all = rowsOf(Float32Array.from(pictures.flatMap((picture) => [...picture])), 784);
   close(meanPairwiseSsim(all, 28, 28), reference.ssim.reduce((a, b) => a + b) / 3);
   close(ssim(p0!, p0!, 28, 28), 1);
@@ -128,7 +143,10 @@ test('samples that are copies of training rows are all closer to training, and t
 });
 
 test('distances are right for rows of every width, in blocks and beyond', async () => {
-  for (const [width, columns] of [1, 2, 3, 4, 5, 7, 8].flatMap((each) => [[each, 3] as const, [each, 70] as const])) {
+  for (const [width, columns] of [1, 2, 3, 4, 5, 7, 8].flatMap((each) => [
+    [each, 3] as const,
+    [each, 70] as const,
+  ])) {
     const [from, to] = [numbers(1, 130, width), numbers(2, columns, width)];
     let rows = 0;
     await eachSquaredDistances(from, to, (row, distances) => {
@@ -137,7 +155,8 @@ test('distances are right for rows of every width, in blocks and beyond', async 
       assert.equal(distances.length, columns);
       for (const [column, distance] of distances.entries()) {
         let expected = 0;
-        for (let k = 0; k < width; k += 1) expected += (from.values[row * width + k]! - to.values[column * width + k]!) ** 2;
+        for (let k = 0; k < width; k += 1)
+          expected += (from.values[row * width + k]! - to.values[column * width + k]!) ** 2;
         close(distance, expected, 1e-12);
       }
     });

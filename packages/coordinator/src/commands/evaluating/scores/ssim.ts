@@ -1,10 +1,14 @@
 /**
- * Structural similarity of two grey pictures: Wang, Bovik, Sheikh and Simoncelli 2004, "Image quality assessment: from error visibility to
- * structural similarity". One scale: standard multi-scale SSIM needs pictures of at least 161 pixels a side.
+ * Structural similarity of two grey pictures: Wang, Bovik, Sheikh and Simoncelli 2004, "Image
+ * quality assessment: from error visibility to structural similarity". One scale: standard
+ * multi-scale SSIM needs pictures of at least 161 pixels a side.
  */
 import type { Rows } from './distances.ts';
 
-/** Side of the window in which pictures are compared, in pixels. This and the other constants are those of the paper. */
+/**
+ * Side of the window in which pictures are compared, in pixels. This and the other constants are
+ * those of the paper.
+ */
 export const ssimWindow = 11;
 const sigma = 1.5;
 const k1 = 0.01;
@@ -12,13 +16,21 @@ const k2 = 0.03;
 
 const weights = gaussian();
 
-/** Structural similarity of two pictures with values in [0, 1]: the mean over all positions of the window. 1 for equal pictures. */
+/**
+ * Structural similarity of two pictures with values in [0, 1]: the mean over all positions of the
+ * window. 1 for equal pictures.
+ */
 export function ssim(a: Float32Array, b: Float32Array, height: number, width: number): number {
-  const products = (x: Float32Array, y: Float32Array): Float64Array => Float64Array.from(x, (value, index) => value * y[index]!);
+  const products = (x: Float32Array, y: Float32Array): Float64Array =>
+    Float64Array.from(x, (value, index) => value * y[index]!);
   const blurred = (values: Float32Array | Float64Array): Float64Array =>
     blurRows(blurRows(values, height, width), width - ssimWindow + 1, height);
   const [meanA, meanB] = [blurred(a), blurred(b)];
-  const [squareA, squareB, product] = [blurred(products(a, a)), blurred(products(b, b)), blurred(products(a, b))];
+  const [squareA, squareB, product] = [
+    blurred(products(a, a)),
+    blurred(products(b, b)),
+    blurred(products(a, b)),
+  ];
   const [c1, c2] = [k1 ** 2, k2 ** 2];
   let sum = 0;
   for (const [index, ma] of meanA.entries()) {
@@ -26,31 +38,48 @@ export function ssim(a: Float32Array, b: Float32Array, height: number, width: nu
     const varianceA = squareA[index]! - ma * ma;
     const varianceB = squareB[index]! - mb * mb;
     const covariance = product[index]! - ma * mb;
-    sum += ((2 * ma * mb + c1) * (2 * covariance + c2)) / ((ma * ma + mb * mb + c1) * (varianceA + varianceB + c2));
+    sum +=
+      ((2 * ma * mb + c1) * (2 * covariance + c2)) /
+      ((ma * ma + mb * mb + c1) * (varianceA + varianceB + c2));
   }
   return sum / meanA.length;
 }
 
 /**
- * Mean similarity of the first sample with the second, the third with the fourth, and so on: low if a model's samples are varied. Odena et al.
- * 2017, "Conditional Image Synthesis with Auxiliary Classifier GANs", with one scale instead of several.
+ * Mean similarity of the first sample with the second, the third with the fourth, and so on: low if
+ * a model's samples are varied. Odena et al. 2017, "Conditional Image Synthesis with Auxiliary
+ * Classifier GANs", with one scale instead of several.
  */
-export function meanPairwiseSsim({ values, count, width: size }: Rows, height: number, width: number): number {
+export function meanPairwiseSsim(
+  { values, count, width: size }: Rows,
+  height: number,
+  width: number,
+): number {
   const pairs = Math.floor(count / 2);
-  const picture = (index: number): Float32Array => values.subarray(index * size, (index + 1) * size);
+  const picture = (index: number): Float32Array =>
+    values.subarray(index * size, (index + 1) * size);
   let sum = 0;
-  for (let pair = 0; pair < pairs; pair += 1) sum += ssim(picture(2 * pair), picture(2 * pair + 1), height, width);
+  for (let pair = 0; pair < pairs; pair += 1)
+    sum += ssim(picture(2 * pair), picture(2 * pair + 1), height, width);
   return sum / pairs;
 }
 
-/** Weighted means of a picture's pixels in the window's range of each row. The result is transposed, so that a second call blurs columns. */
-function blurRows(values: Float32Array | Float64Array, height: number, width: number): Float64Array {
+/**
+ * Weighted means of a picture's pixels in the window's range of each row. The result is transposed,
+ * so that a second call blurs columns.
+ */
+function blurRows(
+  values: Float32Array | Float64Array,
+  height: number,
+  width: number,
+): Float64Array {
   const positions = width - ssimWindow + 1;
   const means = new Float64Array(positions * height);
   for (let row = 0; row < height; row += 1) {
     for (let column = 0; column < positions; column += 1) {
       let sum = 0;
-      for (let k = 0; k < ssimWindow; k += 1) sum += weights[k]! * values[row * width + column + k]!;
+      for (let k = 0; k < ssimWindow; k += 1)
+        sum += weights[k]! * values[row * width + column + k]!;
       means[column * height + row] = sum;
     }
   }
@@ -59,7 +88,9 @@ function blurRows(values: Float32Array | Float64Array, height: number, width: nu
 
 function gaussian(): readonly number[] {
   const half = (ssimWindow - 1) / 2;
-  const values = Array.from({ length: ssimWindow }, (_, index) => Math.exp(-((index - half) ** 2) / (2 * sigma ** 2)));
+  const values = Array.from({ length: ssimWindow }, (_, index) =>
+    Math.exp(-((index - half) ** 2) / (2 * sigma ** 2)),
+  );
   const sum = values.reduce((a, b) => a + b);
   return values.map((value) => value / sum);
 }

@@ -1,4 +1,7 @@
-/** A column of the real and the synthetic table, in cells that both share: categories, single values, or tenths of the real numbers. */
+/**
+ * A column of the real and the synthetic table, in cells that both share: categories, single
+ * values, or tenths of the real numbers.
+ */
 import type { GeneratedColumn } from '@lockstep/shared';
 import { formatted } from '../../../reporting/numbers.ts';
 
@@ -30,12 +33,15 @@ function rankIn(sorted: ArrayLike<number>, value: number): number {
 }
 
 export function comparedColumn(column: GeneratedColumn, real: Values): ComparedColumn {
-  const { labels, cellOf, placeOf } = column.names === undefined ? ofNumbers(column, real) : ofCategories(column.names, real);
+  const { labels, cellOf, placeOf } =
+    column.names === undefined ? ofNumbers(column, real) : ofCategories(column.names, real);
   return {
     name: column.name,
     labels: [...labels, column.names === undefined ? '(empty)' : '(empty, or not learned)'],
-    cellsOf: (values) => Int32Array.from(values, (value) => (Number.isNaN(value) ? labels.length : cellOf(value))),
-    placesOf: (values) => Float64Array.from(values, (value) => (Number.isNaN(value) ? missingPlace : placeOf(value))),
+    cellsOf: (values) =>
+      Int32Array.from(values, (value) => (Number.isNaN(value) ? labels.length : cellOf(value))),
+    placesOf: (values) =>
+      Float64Array.from(values, (value) => (Number.isNaN(value) ? missingPlace : placeOf(value))),
   };
 }
 
@@ -48,9 +54,14 @@ interface Cells {
 function ofCategories(names: readonly string[], real: Values): Cells {
   const counts = names.map(() => 0);
   for (const value of real) if (!Number.isNaN(value)) counts[value]! += 1;
-  const shown = [...names.keys()].toSorted((left, right) => counts[right]! - counts[left]!).slice(0, mostValues);
+  const shown = [...names.keys()]
+    .toSorted((left, right) => counts[right]! - counts[left]!)
+    .slice(0, mostValues);
   return {
-    labels: [...shown.map((index) => names[index]!), ...(names.length > shown.length ? ['(others)'] : [])],
+    labels: [
+      ...shown.map((index) => names[index]!),
+      ...(names.length > shown.length ? ['(others)'] : []),
+    ],
     cellOf: (value) => (shown.includes(value) ? shown.indexOf(value) : shown.length),
     placeOf: (value) => value,
   };
@@ -62,11 +73,17 @@ function ofNumbers({ format }: GeneratedColumn, real: Values): Cells {
   const placeOf = (value: number): number => rankIn(sorted, value) / Math.max(1, sorted.length);
   const text = (value: number): string => formatted(value, format);
   if (distinct.length <= mostValues) {
-    const cellOf = (value: number): number => (distinct.includes(value) ? distinct.indexOf(value) : distinct.length);
+    const cellOf = (value: number): number =>
+      distinct.includes(value) ? distinct.indexOf(value) : distinct.length;
     return { labels: [...distinct.map(text), '(others)'], cellOf, placeOf };
   }
   const ends = [
-    ...new Set(Array.from({ length: quantiles - 1 }, (_, index) => sorted[Math.floor(((index + 1) * sorted.length) / quantiles)]!)),
+    ...new Set(
+      Array.from(
+        { length: quantiles - 1 },
+        (_, index) => sorted[Math.floor(((index + 1) * sorted.length) / quantiles)]!,
+      ),
+    ),
   ];
   return {
     labels: [...ends.map((end) => `up to ${text(end)}`), `above ${text(ends.at(-1)!)}`],

@@ -13,13 +13,18 @@ export type Classifier = (rows: CellRows, row: number) => Float64Array;
 const [epochs, learningRate] = [8, 0.1];
 
 /** `sizes`: the number of cells of each input. */
-export function trainSoftmax(training: CellRows, sizes: readonly number[], classes: number): Classifier {
+export function trainSoftmax(
+  training: CellRows,
+  sizes: readonly number[],
+  classes: number,
+): Classifier {
   const weights = sizes.map((size) => new Float64Array(size * classes));
   const squares = weights.map(({ length }) => new Float64Array(length).fill(1));
   const logitsOf: Classifier = ({ inputs }, row) => {
     const logits = new Float64Array(classes);
     for (const [input, own] of weights.entries())
-      for (let at = 0; at < classes; at += 1) logits[at]! += own[inputs[input]![row]! * classes + at]!;
+      for (let at = 0; at < classes; at += 1)
+        logits[at]! += own[inputs[input]![row]! * classes + at]!;
     return logits;
   };
   for (let epoch = 0; epoch < epochs; epoch += 1)
@@ -34,7 +39,8 @@ export function trainSoftmax(training: CellRows, sizes: readonly number[], class
             training.inputs[input]![row]! * classes + each,
             odds[each]! / total - Number(each === training.classes[row]),
           ];
-          own[at]! -= (learningRate * gradient) / Math.sqrt((squares[input]![at]! += gradient * gradient));
+          own[at]! -=
+            (learningRate * gradient) / Math.sqrt((squares[input]![at]! += gradient * gradient));
         }
     }
   return logitsOf;

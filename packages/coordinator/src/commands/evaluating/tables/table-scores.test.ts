@@ -4,13 +4,20 @@ import { comparedColumn } from './compared-column.ts';
 import { type Table, tableScores } from './table-scores.ts';
 import { tableSections } from './table-sections.ts';
 
-const column = (valueOf: (row: number) => number): Float32Array => Float32Array.from({ length: 400 }, (_, row) => valueOf(row));
+const column = (valueOf: (row: number) => number): Float32Array =>
+  Float32Array.from({ length: 400 }, (_, row) => valueOf(row));
 /** Sizes above 200 are dogs. */
 const training = [column((row) => row), column((row) => Number(row > 200))];
-const columns = [comparedColumn({ name: 'size' }, training[0]!), comparedColumn({ name: '<kind>', names: ['cat', 'dog'] }, training[1]!)];
-const compared = (synthetic: Table) => tableScores({ columns, training, test: undefined, synthetic, target: 1 });
+const columns = [
+  comparedColumn({ name: 'size' }, training[0]!),
+  comparedColumn({ name: '<kind>', names: ['cat', 'dog'] }, training[1]!),
+];
+const compared = (synthetic: Table) =>
+  tableScores({ columns, training, test: undefined, synthetic, target: 1 });
 const scoresOf = (synthetic: Table): Record<string, number> =>
-  Object.fromEntries(compared(synthetic).scores.map(({ name, value }) => [name, Math.round(value)]));
+  Object.fromEntries(
+    compared(synthetic).scores.map(({ name, value }) => [name, Math.round(value)]),
+  );
 
 test('a copy of the real table has no error, teaches as much, and shows as a copy', () => {
   assert.deepEqual(scoresOf(training), {
@@ -30,9 +37,12 @@ test('a copy of the real table has no error, teaches as much, and shows as a cop
 test('right columns with the wrong relation show in the pairs, the classifier and the distances', () => {
   const scores = scoresOf([training[0]!, column((row) => Number(row <= 200))]);
   assert.deepEqual(
-    ['Error of single columns', 'Error of pairs', 'Accuracy, trained on synthetic rows', 'Copies among synthetic rows'].map(
-      (name) => scores[name],
-    ),
+    [
+      'Error of single columns',
+      'Error of pairs',
+      'Accuracy, trained on synthetic rows',
+      'Copies among synthetic rows',
+    ].map((name) => scores[name]),
     [0, 100, 0, 0],
   );
   // The nearest real row of the same kind is a quarter of the ranks away, in one of two columns.

@@ -1,4 +1,6 @@
-/** The sections of a report on a synthetic table: each column beside the real one, and the pairs. */
+/**
+ * The sections of a report on a synthetic table: each column beside the real one, and the pairs.
+ */
 import { escape } from '../report.ts';
 import type { Distribution, Pair, TableScores } from './table-scores.ts';
 
@@ -6,7 +8,8 @@ const mostPairs = 20;
 const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
 
 export function tableSections({ columns, pairs }: TableScores): string[] {
-  const legend = '<p>The share of rows in each cell: <span class="bar real"></span> real, <span class="bar"></span> synthetic.</p>';
+  const legend =
+    '<p>The share of rows in each cell: <span class="bar real"></span> real, <span class="bar"></span> synthetic.</p>';
   return [
     `<h2>Columns</h2>${legend}<div class="columns">${columns.map(figureOf).join('\n')}</div>`,
     ...(pairs.length > 0 ? [pairsOf(pairs)] : []),
@@ -18,7 +21,8 @@ function figureOf({ name, error, cells }: Distribution): string {
   const bar = (kind: string, share: number): string =>
     `<div><span class="bar ${kind}" style="width:${((70 * share) / highest).toFixed(1)}%"></span> <small>${percent(share)}</small></div>`;
   const rows = cells.map(
-    ({ label, real, synthetic }) => `<tr><th scope="row">${escape(label)}</th><td>${bar('real', real)}${bar('', synthetic)}</td></tr>`,
+    ({ label, real, synthetic }) =>
+      `<tr><th scope="row">${escape(label)}</th><td>${bar('real', real)}${bar('', synthetic)}</td></tr>`,
   );
   return `<table><caption><b>${escape(name)}</b>, error ${percent(error)}</caption>${rows.join('')}</table>`;
 }

@@ -2,7 +2,10 @@
 import type { Graph, Value } from '@lockstep/tensorflow';
 
 const secondsPerDay = 86_400;
-/** The days from the first of March of the year 0, a Wednesday, to 1970. Counted from there, a leap day ends its year. */
+/**
+ * The days from the first of March of the year 0, a Wednesday, to 1970. Counted from there, a leap
+ * day ends its year.
+ */
 const daysTo1970 = 719_468;
 const daysPer400Years = 146_097;
 const daysPer4Years = 1461;
@@ -10,13 +13,20 @@ const daysPer4Years = 1461;
 /** From seconds since 1970, [n], to the features of these dates, [n, 5]. */
 export function dateFeaturesIn(graph: Graph, given: Value): Value {
   const whole = (operator: string) => (x: Value, y: Value | number) => graph.op(operator, [x, y]);
-  const [plus, times, quotient, remainder] = [whole('Add'), whole('Mul'), whole('Div'), whole('Mod')];
+  const [plus, times, quotient, remainder] = [
+    whole('Add'),
+    whole('Mul'),
+    whole('Div'),
+    whole('Mod'),
+  ];
   const float = (x: Value): Value => graph.cast(x, 'float32');
 
   const seconds = plus(graph.cast(given, 'int64'), daysTo1970 * secondsPerDay);
   const [days, ofDay] = [quotient(seconds, secondsPerDay), remainder(seconds, secondsPerDay)];
-  // In quarters of days, centuries and years have one length each (Neri & Schneider 2022, arXiv:2102.06959).
-  const dayWithin = (day: Value, quarters: number): Value => quotient(remainder(plus(times(day, 4), 3), quarters), 4);
+  // In quarters of days, centuries and years have one length each (Neri & Schneider 2022,
+  // arXiv:2102.06959).
+  const dayWithin = (day: Value, quarters: number): Value =>
+    quotient(remainder(plus(times(day, 4), 3), quarters), 4);
   const dayOfYear = dayWithin(dayWithin(days, daysPer400Years), daysPer4Years);
   // From March on, five months have 153 days.
   const fifths = plus(times(dayOfYear, 5), 2);

@@ -1,4 +1,7 @@
-/** example.json: made-up inputs of an exported model, and the outputs that Lockstep computes for them, without ONNX. */
+/**
+ * example.json: made-up inputs of an exported model, and the outputs that Lockstep computes for
+ * them, without ONNX.
+ */
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { AxisSizes, OnnxModel, Port } from '@lockstep/tensorflow';
 import type { ExportedFunction } from './functions.ts';
@@ -6,10 +9,16 @@ import { type Elements, tensorsOf } from './inputs.ts';
 
 /** Not among the sizes that are traced, so the example shows that the axes are free. */
 const sizes: AxisSizes = { batch: 4, length: 4 };
-/** How far a runtime's float32 may be from Lockstep's, as a share of the largest: it adds in another order. */
+/**
+ * How far a runtime's float32 may be from Lockstep's, as a share of the largest: it adds in another
+ * order.
+ */
 const relativeTolerance = 1e-4;
 
-/** A tensor, with the names that ONNX Runtime has for JavaScript. JSON has no NaN and no infinities, so these are strings. */
+/**
+ * A tensor, with the names that ONNX Runtime has for JavaScript. JSON has no NaN and no infinities,
+ * so these are strings.
+ */
 function entryOf({ type }: Port, dims: readonly number[], elements: Elements) {
   const written = (each: number | string): number | string => {
     if (typeof each === 'string' || !Number.isFinite(each)) return String(each);
@@ -21,7 +30,10 @@ function entryOf({ type }: Port, dims: readonly number[], elements: Elements) {
 function toleranceOf({ type }: Port, data: readonly (number | string)[]): number {
   // A pixel may be rounded to the other side.
   if (type !== 'float32') return type === 'uint8' ? 1 : 0;
-  const largest = data.reduce<number>((most, each) => (typeof each === 'number' ? Math.max(most, Math.abs(each)) : most), 0);
+  const largest = data.reduce<number>(
+    (most, each) => (typeof each === 'number' ? Math.max(most, Math.abs(each)) : most),
+    0,
+  );
   return Number((relativeTolerance * largest).toPrecision(1));
 }
 
@@ -37,7 +49,10 @@ export function exampleOf(tf: Tf, exported: ExportedFunction, model: OnnxModel):
       write === undefined
         ? results[port.name]!.dataSync()
         : rowsOf(results['result']!).flatMap((row) => Array.from<number | string>(write(row)));
-    const dims = write === undefined ? results[port.name]!.shape : port.shape.map((size) => sizes[size as keyof AxisSizes] ?? size);
+    const dims =
+      write === undefined
+        ? results[port.name]!.shape
+        : port.shape.map((size) => sizes[size as keyof AxisSizes] ?? size);
     const entry = entryOf(port, dims, elements as Elements);
     return [port.name, { tolerance: toleranceOf(port, entry.data), ...entry }] as const;
   });
@@ -47,5 +62,7 @@ export function exampleOf(tf: Tf, exported: ExportedFunction, model: OnnxModel):
 
 function rowsOf(result: Tensor): Float32Array[] {
   const [values, length] = [Float32Array.from(result.dataSync()), result.size / sizes.batch];
-  return Array.from({ length: sizes.batch }, (_, row) => values.subarray(row * length, (row + 1) * length));
+  return Array.from({ length: sizes.batch }, (_, row) =>
+    values.subarray(row * length, (row + 1) * length),
+  );
 }

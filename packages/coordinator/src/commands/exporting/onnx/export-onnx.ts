@@ -1,4 +1,7 @@
-/** `coordinator export --format onnx`: model.onnx, an example of what it must compute, and programs that run it. */
+/**
+ * `coordinator export --format onnx`: model.onnx, an example of what it must compute, and programs
+ * that run it.
+ */
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sizeText } from '@lockstep/models';
@@ -14,7 +17,13 @@ import {
   tokenizerName,
   writeFileAtomically,
 } from '@lockstep/shared';
-import { type AxisSizes, loadTensorFlow, type OnnxModel, toOnnx, useArithmetic } from '@lockstep/tensorflow';
+import {
+  type AxisSizes,
+  loadTensorFlow,
+  type OnnxModel,
+  toOnnx,
+  useArithmetic,
+} from '@lockstep/tensorflow';
 import { loadNetworks } from '../../trained/load-networks.ts';
 import type { TrainedRun } from '../../trained/trained-run.ts';
 import { fillDirectory } from '../export-directory.ts';
@@ -29,11 +38,17 @@ export async function exportForOnnx(directory: string, run: TrainedRun, log: Log
   const loaded = await loadNetworks(tf, run);
   try {
     const functions = functionsOf(tf, run, loaded);
-    const folderOf = (place: string, { name }: ExportedFunction): string => (functions.length === 1 ? place : join(place, name));
+    const folderOf = (place: string, { name }: ExportedFunction): string =>
+      functions.length === 1 ? place : join(place, name);
     const lines = await fillDirectory(directory, async (staging) => {
       const written: string[] = [];
       for (const each of functions)
-        written.push(...describe(folderOf(directory, each), await write(folderOf(staging, each), tf, run, each)));
+        written.push(
+          ...describe(
+            folderOf(directory, each),
+            await write(folderOf(staging, each), tf, run, each),
+          ),
+        );
       return written;
     });
     if (functions.some(({ outputs }) => outputs === undefined))
@@ -42,38 +57,59 @@ export async function exportForOnnx(directory: string, run: TrainedRun, log: Log
       );
     for (const line of lines) log.info(line);
     const program = shellWord(join(folderOf(directory, functions[0]!), 'run.py'));
-    log.info(`Check it: ${system.python} -m pip install onnxruntime && ${system.python} ${program}`);
+    log.info(
+      `Check it: ${system.python} -m pip install onnxruntime && ${system.python} ${program}`,
+    );
     log.info('run.mjs and index.html beside it do the same in Node and in a browser.');
   } finally {
     loaded.dispose();
   }
 }
 
-async function write(folder: string, tf: Tf, run: TrainedRun, exported: ExportedFunction): Promise<OnnxModel> {
+async function write(
+  folder: string,
+  tf: Tf,
+  run: TrainedRun,
+  exported: ExportedFunction,
+): Promise<OnnxModel> {
   const { model, example } = compute(tf, run, exported);
   await makeDirectory(folder);
-  const files = { 'model.onnx': model.bytes, 'example.json': example, ...programsFor(exported.reads) };
-  for (const [name, content] of Object.entries(files)) await writeFileAtomically(join(folder, name), content);
+  const files = {
+    'model.onnx': model.bytes,
+    'example.json': example,
+    ...programsFor(exported.reads),
+  };
+  for (const [name, content] of Object.entries(files))
+    await writeFileAtomically(join(folder, name), content);
   const [tokenizer, copy] = [join(run.path, tokenizerName), join(folder, tokenizerName)];
   if (await exists(tokenizer)) await onDisk(copy, () => copyFile(tokenizer, copy));
   return model;
 }
 
-function compute(tf: Tf, run: TrainedRun, exported: ExportedFunction): { readonly model: OnnxModel; readonly example: string } {
+function compute(
+  tf: Tf,
+  run: TrainedRun,
+  exported: ExportedFunction,
+): { readonly model: OnnxModel; readonly example: string } {
   try {
     const inputsFor = (sizes: AxisSizes) => tensorsOf(tf, exported.inputs, sizes);
     const model = toOnnx(tf, { ...exported, inputsFor, metadata: metadataOf(run, exported) });
     return { model, example: exampleOf(tf, exported, model) };
   } catch (cause) {
     if (cause instanceof LockstepError) throw cause;
-    const why = (cause instanceof Error ? cause.message : String(cause)).split('\n')[0]!.replace(/\.$/, '');
+    const why = (cause instanceof Error ? cause.message : String(cause))
+      .split('\n')[0]!
+      .replace(/\.$/, '');
     const sentence = `Recipe '${run.prepared.recipe.name}' must work for any number of samples to be exported, and '${exported.name}' failed: ${why}.`;
     throw new LockstepError('recipe-invalid', sentence, { cause });
   }
 }
 
 /** `classes`: for each input or output that has named classes, their names in order. */
-function metadataOf({ prepared, checkpoint }: TrainedRun, { inputs, outputs = [] }: ExportedFunction): Record<string, string> {
+function metadataOf(
+  { prepared, checkpoint }: TrainedRun,
+  { inputs, outputs = [] }: ExportedFunction,
+): Record<string, string> {
   const named = [...Object.values(inputs), ...outputs].flatMap(({ port, names }) =>
     names === undefined ? [] : [[port.name, names] as const],
   );

@@ -1,4 +1,7 @@
-/** What of a run is exported: what its recipe predicts and generates, or else its networks. Each becomes a model of its own. */
+/**
+ * What of a run is exported: what its recipe predicts and generates, or else its networks. Each
+ * becomes a model of its own.
+ */
 import { originOfInput } from '@lockstep/data';
 import {
   conditionOf,
@@ -20,7 +23,14 @@ import type { LoadedNetworks } from '../../trained/load-networks.ts';
 import type { TrainedRun } from '../../trained/trained-run.ts';
 import { layoutOf } from '../../trained/with-trained.ts';
 import { conditionInput, dataInput, type Input, noiseInput, plainInput } from './inputs.ts';
-import { classOutputs, columnOutputs, imageOutput, numberOutput, type Output, plainOutput } from './outputs.ts';
+import {
+  classOutputs,
+  columnOutputs,
+  imageOutput,
+  numberOutput,
+  type Output,
+  plainOutput,
+} from './outputs.ts';
 
 type Tensors = Readonly<Record<string, Tensor>>;
 
@@ -42,16 +52,26 @@ interface Source {
   readonly call: (recipeFunction: (context: never) => Tensor, inputs: Tensors) => Tensor;
 }
 
-export function functionsOf(tf: Tf, run: TrainedRun, { networks, models }: LoadedNetworks): ExportedFunction[] {
+export function functionsOf(
+  tf: Tf,
+  run: TrainedRun,
+  { networks, models }: LoadedNetworks,
+): ExportedFunction[] {
   const { recipe } = run.prepared;
-  const source: Source = { tf, run, call: (recipeFunction, inputs) => recipeFunction({ tf, networks, ...inputs } as never) };
+  const source: Source = {
+    tf,
+    run,
+    call: (recipeFunction, inputs) => recipeFunction({ tf, networks, ...inputs } as never),
+  };
   const text = textGenerator(recipe);
   const declared = [
     ...(recipe.predict === undefined && recipe.describe === undefined ? [] : [predictor(source)]),
     ...(pictureGenerator(recipe) === undefined ? [] : [sampler(source)]),
     ...(text === undefined ? [] : [languageModel(source, text)]),
   ];
-  return declared.length > 0 ? declared.map(withDistinctNames) : [...models].map(([name, model]) => network(name, model));
+  return declared.length > 0
+    ? declared.map(withDistinctNames)
+    : [...models].map(([name, model]) => network(name, model));
 }
 
 const fieldName = (name: string): string => (name === realName ? 'image' : name);
@@ -66,13 +86,23 @@ function predictor({ tf, run, call }: Source): ExportedFunction {
   const isOfImages = origins.length === 1 && origins[0]!.kind === 'image';
   return {
     name: 'predict',
-    inputs: Object.fromEntries(fields.map((field, index) => [field.name, dataInput(fieldName(field.name), field.spec, origins[index]!)])),
+    inputs: Object.fromEntries(
+      fields.map((field, index) => [
+        field.name,
+        dataInput(fieldName(field.name), field.spec, origins[index]!),
+      ]),
+    ),
     run(inputs) {
       const found = tf.reshape(call(output, inputs), [countOf(inputs), target.classes ?? 1]);
       return { result: target.classes === undefined ? found : tf.softmax(found) };
     },
-    outputs: target.classes === undefined ? [numberOutput(column, target)] : classOutputs(column, target),
-    reads: isOfImages ? 'images' : origins.every((origin) => 'column' in origin) ? 'table' : undefined,
+    outputs:
+      target.classes === undefined ? [numberOutput(column, target)] : classOutputs(column, target),
+    reads: isOfImages
+      ? 'images'
+      : origins.every((origin) => 'column' in origin)
+        ? 'table'
+        : undefined,
   };
 }
 
@@ -80,7 +110,10 @@ function sampler({ tf, run, call }: Source): ExportedFunction {
   const { recipe, run: settings } = run.prepared;
   const { conditionedOn: condition } = recipe;
   const inputs: Record<string, Input> = Object.fromEntries(
-    Object.entries(recipe.inputs).map(([name, spec], index) => [name, noiseInput(name, spec, settings.seed, index)]),
+    Object.entries(recipe.inputs).map(([name, spec], index) => [
+      name,
+      noiseInput(name, spec, settings.seed, index),
+    ]),
   );
   // Data without classes counts as one class, which nobody has to name.
   const isOneClass = conditionOf(recipe).classes?.classes === 1 && Object.keys(inputs).length > 0;
@@ -88,27 +121,43 @@ function sampler({ tf, run, call }: Source): ExportedFunction {
   const { name, spec } = sampleInput(recipe)!;
   const outputsOf = (): Output[] => {
     if (recipe.columns !== undefined) return columnOutputs(recipe.columns);
-    return [pictureInput(recipe) === undefined ? plainOutput(name, spec.shape) : imageOutput(fieldName(name), layoutOf(run, 1))];
+    return [
+      pictureInput(recipe) === undefined
+        ? plainOutput(name, spec.shape)
+        : imageOutput(fieldName(name), layoutOf(run, 1)),
+    ];
   };
   return {
     name: 'generate',
     inputs,
     run(given) {
-      const all = isOneClass ? { ...given, [condition!]: tf.zeros([countOf(given)], 'int32') } : given;
-      return { result: tf.reshape(call(pictureGenerator(recipe)!, all), [countOf(given), ...spec.shape]) };
+      const all = isOneClass
+        ? { ...given, [condition!]: tf.zeros([countOf(given)], 'int32') }
+        : given;
+      return {
+        result: tf.reshape(call(pictureGenerator(recipe)!, all), [countOf(given), ...spec.shape]),
+      };
     },
     outputs: outputsOf(),
   };
 }
 
-function languageModel({ run, call }: Source, { continues, context, logits }: TextSpec): ExportedFunction {
+function languageModel(
+  { run, call }: Source,
+  { continues, context, logits }: TextSpec,
+): ExportedFunction {
   const vocabulary = (run.prepared.recipe.data![continues] as NumberSpec).classes!;
   // A context that is too short to trace stays fixed.
   const length = tracedSizes.every((sizes) => sizes.length <= context) ? 'length' : context;
   const description = `the tokens of texts, at most ${context} of each`;
   return {
     name: 'generate',
-    inputs: { [continues]: plainInput({ name: continues, type: 'int32', shape: ['batch', length], description }, vocabulary) },
+    inputs: {
+      [continues]: plainInput(
+        { name: continues, type: 'int32', shape: ['batch', length], description },
+        vocabulary,
+      ),
+    },
     run: (inputs) => ({ result: call(logits, inputs) }),
     outputs: [plainOutput('logits', [length, vocabulary], 'for the token after each')],
   };
@@ -134,7 +183,9 @@ function network(name: string, model: LayersModel): ExportedFunction {
   };
 }
 
-/** A table may have two columns of one name, or one called `probabilities`: the later gets a number. */
+/**
+ * A table may have two columns of one name, or one called `probabilities`: the later gets a number.
+ */
 function withDistinctNames(exported: ExportedFunction): ExportedFunction {
   const taken = new Set(['']);
   const renamed = <Each extends Input | Output>(each: Each): Each => {
@@ -143,6 +194,8 @@ function withDistinctNames(exported: ExportedFunction): ExportedFunction {
     taken.add(name);
     return { ...each, port: { ...each.port, name } };
   };
-  const inputs = Object.fromEntries(Object.entries(exported.inputs).map(([name, input]) => [name, renamed(input)]));
+  const inputs = Object.fromEntries(
+    Object.entries(exported.inputs).map(([name, input]) => [name, renamed(input)]),
+  );
   return { ...exported, inputs, outputs: exported.outputs!.map(renamed) };
 }

@@ -1,6 +1,7 @@
 /**
- * The inputs of an exported model, in the user's own names and units. Each is prepared twice: by `convert` in the graph, and by `read` as
- * Lockstep does it. The example of an export compares the two.
+ * The inputs of an exported model, in the user's own names and units. Each is prepared twice: by
+ * `convert` in the graph, and by `read` as Lockstep does it. The example of an export compares the
+ * two.
  */
 import { featuresOfDate, type InputOrigin } from '@lockstep/data';
 import {
@@ -27,29 +28,61 @@ import { scaledIn } from './scale-images.ts';
 export type Elements = ArrayLike<number> | readonly string[];
 
 export interface Input extends ModelInput {
-  /** The shape of a made-up value, and its elements. They tell no more of the data than the recipe does, since it may be private. */
-  readonly example: (sizes: AxisSizes) => { readonly shape: readonly number[]; readonly elements: Elements };
-  /** What the recipe gets of these elements, and its shape behind the batch axis, if that is not the example's. */
+  /**
+   * The shape of a made-up value, and its elements. They tell no more of the data than the recipe
+   * does, since it may be private.
+   */
+  readonly example: (sizes: AxisSizes) => {
+    readonly shape: readonly number[];
+    readonly elements: Elements;
+  };
+  /**
+   * What the recipe gets of these elements, and its shape behind the batch axis, if that is not the
+   * example's.
+   */
   readonly read: (elements: never) => Float32Array | Int32Array;
   readonly shape?: readonly number[];
   readonly names?: readonly string[] | undefined;
 }
 
 /** The examples of some inputs, as the recipe gets them. */
-export function tensorsOf(tf: Tf, inputs: Readonly<Record<string, Input>>, sizes: AxisSizes): Record<string, Tensor> {
+export function tensorsOf(
+  tf: Tf,
+  inputs: Readonly<Record<string, Input>>,
+  sizes: AxisSizes,
+): Record<string, Tensor> {
   const tensorOf = (input: Input): Tensor => {
     const { shape, elements } = input.example(sizes);
-    return tf.tensor(input.read(elements as never), [sizes.batch, ...(input.shape ?? shape.slice(1))]);
+    return tf.tensor(input.read(elements as never), [
+      sizes.batch,
+      ...(input.shape ?? shape.slice(1)),
+    ]);
   };
   return Object.fromEntries(Object.entries(inputs).map(([name, input]) => [name, tensorOf(input)]));
 }
 
-/** Makes examples of this shape. `elementAt` gets a random number from 0 to below 1, which depends on `name`, and the element's index. */
-function madeUp(name: string, shape: Port['shape'], elementAt: (random: number, index: number) => number | string): Input['example'] {
+/**
+ * Makes examples of this shape. `elementAt` gets a random number from 0 to below 1, which depends
+ * on `name`, and the element's index.
+ */
+function madeUp(
+  name: string,
+  shape: Port['shape'],
+  elementAt: (random: number, index: number) => number | string,
+): Input['example'] {
   const seed = Buffer.from(name).reduce((sum, byte) => (31 * sum + byte) >>> 0, 0);
   return (sizes) => {
-    const own = shape.map((size) => (typeof size === 'number' ? size : sizes[size as keyof AxisSizes]));
-    const random = inputRows({ shape: own.slice(1), distribution: 'uniform' }, seed, 0, 0, 0, sizes.batch);
+    const own = shape.map((size) =>
+      typeof size === 'number' ? size : sizes[size as keyof AxisSizes],
+    );
+    const random = inputRows(
+      { shape: own.slice(1), distribution: 'uniform' },
+      seed,
+      0,
+      0,
+      0,
+      sizes.batch,
+    );
     return { shape: own, elements: Array.from(random, elementAt) as Elements };
   };
 }
@@ -60,17 +93,28 @@ export function plainInput(port: Port, below = 2): Input {
   return {
     port,
     convert: (_, given) => given,
-    example: madeUp(port.name, port.shape, (random) => (isWhole ? Math.floor(random * below) : random)),
+    example: madeUp(port.name, port.shape, (random) =>
+      isWhole ? Math.floor(random * below) : random,
+    ),
     read: (elements: ArrayLike<number>) => (isWhole ? Int32Array : Float32Array).from(elements),
   };
 }
 
-/** The `index`-th random input of a recipe. Its example is what the first samples of the run's grids are made of. */
+/**
+ * The `index`-th random input of a recipe. Its example is what the first samples of the run's grids
+ * are made of.
+ */
 export function noiseInput(name: string, spec: InputSpec, seed: number, index: number): Input {
-  const description = spec.distribution === 'normal' ? 'standard normal random numbers' : 'uniform random numbers from 0 to below 1';
+  const description =
+    spec.distribution === 'normal'
+      ? 'standard normal random numbers'
+      : 'uniform random numbers from 0 to below 1';
   return {
     ...plainInput({ name, type: 'float32', shape: ['batch', ...spec.shape], description }),
-    example: ({ batch }) => ({ shape: [batch, ...spec.shape], elements: inputRows(spec, seed, streams.samples + index, 0, 0, batch) }),
+    example: ({ batch }) => ({
+      shape: [batch, ...spec.shape],
+      elements: inputRows(spec, seed, streams.samples + index, 0, 0, batch),
+    }),
   };
 }
 
@@ -81,14 +125,28 @@ export function conditionInput(recipe: Recipe): Input {
   const isCaption = shape.length > 0;
   // The word 0 of a caption is no word.
   const words = names?.map((each, index) => (isCaption && index === 0 ? '' : each));
-  const input = classInput(name, { shape, dtype: 'int32', classes: classes!, ...(words && { names: words }) });
+  const input = classInput(name, {
+    shape,
+    dtype: 'int32',
+    classes: classes!,
+    ...(words && { names: words }),
+  });
   const rowOf = (row: number): number[] => [...conditionRows(recipe, row * gridColumns, 1)[name]!];
   return {
     ...input,
-    ...(isCaption && words && { port: { ...input.port, description: "the words of a caption in lower case, filled up with ''" } }),
+    ...(isCaption &&
+      words && {
+        port: {
+          ...input.port,
+          description: "the words of a caption in lower case, filled up with ''",
+        },
+      }),
     example({ batch }) {
       const numbers = Array.from({ length: batch }, (_, row) => rowOf(row)).flat();
-      return { shape: [batch, ...shape], elements: words === undefined ? numbers : numbers.map((number) => words[number]!) };
+      return {
+        shape: [batch, ...shape],
+        elements: words === undefined ? numbers : numbers.map((number) => words[number]!),
+      };
     },
   };
 }
@@ -97,40 +155,69 @@ export function conditionInput(recipe: Recipe): Input {
 export function dataInput(field: string, spec: DataSpec, origin: InputOrigin): Input {
   if ('range' in spec) return bytesInput(field, spec, origin.kind === 'image' ? origin : undefined);
   const name = 'column' in origin ? origin.column : field;
-  if (spec.dtype === 'int32') return classInput(name, spec, origin.kind === 'category' ? origin.spellings : undefined);
+  if (spec.dtype === 'int32')
+    return classInput(name, spec, origin.kind === 'category' ? origin.spellings : undefined);
   return origin.kind === 'date' ? dateInput(name, spec) : numberInput(name, spec);
 }
 
-function bytesInput(name: string, spec: RealSpec, image: Extract<InputOrigin, { kind: 'image' }> | undefined): Input {
+function bytesInput(
+  name: string,
+  spec: RealSpec,
+  image: Extract<InputOrigin, { kind: 'image' }> | undefined,
+): Input {
   const [black, white] = spec.range;
   const description =
-    image && `pixels of any size: ${image.isCropped ? 'the middle' : 'all of it'} is scaled to ${image.shape[1]} x ${image.shape[0]}`;
+    image &&
+    `pixels of any size: ${image.isCropped ? 'the middle' : 'all of it'} is scaled to ${image.shape[1]} x ${image.shape[0]}`;
   const shape = image === undefined ? spec.shape : ['height', 'width', image.shape[2]];
   return {
     port: { name, type: 'uint8', shape: ['batch', ...shape], description: description ?? 'bytes' },
     convert(graph, given) {
-      const bytes = image === undefined ? graph.cast(given, 'float32') : graph.reshape(scaledIn(graph, given, image), [-1, ...spec.shape]);
+      const bytes =
+        image === undefined
+          ? graph.cast(given, 'float32')
+          : graph.reshape(scaledIn(graph, given, image), [-1, ...spec.shape]);
       return graph.op('Add', [graph.op('Mul', [bytes, (white - black) / 255]), black]);
     },
-    example: madeUp(name, ['batch', ...(image?.shape ?? spec.shape)], (random) => Math.floor(random * 256)),
+    example: madeUp(name, ['batch', ...(image?.shape ?? spec.shape)], (random) =>
+      Math.floor(random * 256),
+    ),
     read: (elements: ArrayLike<number>) => realRows(spec, Uint8Array.from(elements)),
     shape: spec.shape,
   };
 }
 
-/** Passes `x` on, but has the runtime fail with `problem` in its message if `isWrong` anywhere. ONNX has no assertion, so an index is out of range. */
+/**
+ * Passes `x` on, but has the runtime fail with `problem` in its message if `isWrong` anywhere. ONNX
+ * has no assertion, so an index is out of range.
+ */
 function unless(graph: Graph, isWrong: Value, problem: string, x: Value): Value {
-  return graph.op('Add', [x, graph.op('Gather', [graph.constant(x.type, [1], [0]), graph.cast(isWrong, 'int32')], {}, problem)]);
+  return graph.op('Add', [
+    x,
+    graph.op(
+      'Gather',
+      [graph.constant(x.type, [1], [0]), graph.cast(isWrong, 'int32')],
+      {},
+      problem,
+    ),
+  ]);
 }
 
 function classInput(
   name: string,
   spec: NumberSpec,
-  spellings = new Map(spec.names?.map((each, index) => [each, index])) as ReadonlyMap<string, number>,
+  spellings = new Map(spec.names?.map((each, index) => [each, index])) as ReadonlyMap<
+    string,
+    number
+  >,
 ): Input {
   const { shape, classes, names, missing } = spec;
   const port = { name, type: 'int32', shape: ['batch', ...shape] } as const;
-  if (names === undefined) return plainInput(classes === undefined ? port : { ...port, description: `0 to ${classes - 1}` }, classes);
+  if (names === undefined)
+    return plainInput(
+      classes === undefined ? port : { ...port, description: `0 to ${classes - 1}` },
+      classes,
+    );
   const ofMissing = typeof missing === 'number' ? missing : undefined;
   const description = `one of ${names.length} names, such as '${names[0]!}'${ofMissing === undefined ? '' : '; any other counts as missing'}`;
   return {
@@ -143,22 +230,38 @@ function classInput(
       };
       const index = graph.cast(graph.op('ai.onnx.ml.LabelEncoder', [given], table), 'int32');
       return ofMissing === undefined
-        ? unless(graph, graph.op('Less', [index, 0]), `${name} has a name that the model does not know`, index)
+        ? unless(
+            graph,
+            graph.op('Less', [index, 0]),
+            `${name} has a name that the model does not know`,
+            index,
+          )
         : index;
     },
     example: madeUp(name, port.shape, (random) => names[Math.floor(random * names.length)]!),
-    read: (elements: readonly string[]) => Int32Array.from(elements, (each) => spellings.get(each)!),
+    read: (elements: readonly string[]) =>
+      Int32Array.from(elements, (each) => spellings.get(each)!),
     names,
   };
 }
 
-const listOf = (values: number | readonly number[] | undefined, usual: number): number[] => [values ?? usual].flat();
-const missingOf = ({ missing, mean }: NumberSpec): number[] => listOf(missing === 'mean' ? mean : missing, NaN);
-const missingNote = ({ missing }: NumberSpec): string => (missing === undefined ? '' : '; NaN if missing');
+const listOf = (values: number | readonly number[] | undefined, usual: number): number[] =>
+  [values ?? usual].flat();
+const missingOf = ({ missing, mean }: NumberSpec): number[] =>
+  listOf(missing === 'mean' ? mean : missing, NaN);
+const missingNote = ({ missing }: NumberSpec): string =>
+  missing === undefined ? '' : '; NaN if missing';
 
 /** Replaces missing numbers and standardizes them, in the graph. */
-function preparedIn(graph: Graph, name: string, spec: NumberSpec, x: Value, isMissing: Value): Value {
-  const constant = (values: readonly number[]): Value => graph.constant('float32', values.length === 1 ? [] : spec.shape, values);
+function preparedIn(
+  graph: Graph,
+  name: string,
+  spec: NumberSpec,
+  x: Value,
+  isMissing: Value,
+): Value {
+  const constant = (values: readonly number[]): Value =>
+    graph.constant('float32', values.length === 1 ? [] : spec.shape, values);
   const filled =
     spec.missing === undefined
       ? unless(graph, isMissing, `${name} is NaN, and the model needs a number`, x)
@@ -166,14 +269,19 @@ function preparedIn(graph: Graph, name: string, spec: NumberSpec, x: Value, isMi
   if (spec.standardize !== true) return filled;
   // Lockstep subtracts in float64. A mean in two parts keeps as many digits.
   const means = listOf(spec.mean, 0);
-  const centered = graph.op('Sub', [graph.op('Sub', [filled, constant(means)]), constant(means.map((mean) => mean - Math.fround(mean)))]);
+  const centered = graph.op('Sub', [
+    graph.op('Sub', [filled, constant(means)]),
+    constant(means.map((mean) => mean - Math.fround(mean))),
+  ]);
   return graph.op('Div', [centered, constant(listOf(spec.deviation, 1))]);
 }
 
 /** The same, as Lockstep does it. */
 function prepared(spec: NumberSpec, numbers: ArrayLike<number>): Float32Array {
   const missing = missingOf(spec);
-  const filled = Float32Array.from(numbers, (number, index) => (Number.isNaN(number) ? missing[index % missing.length]! : number));
+  const filled = Float32Array.from(numbers, (number, index) =>
+    Number.isNaN(number) ? missing[index % missing.length]! : number,
+  );
   return spec.standardize === true ? standardized(spec, filled) : filled;
 }
 
@@ -188,14 +296,21 @@ function numberInput(name: string, spec: NumberSpec): Input {
   return {
     port: { name, type: 'float32', shape, description: `as in the data${missingNote(spec)}` },
     convert: (graph, given) => preparedIn(graph, name, spec, given, graph.op('IsNaN', [given])),
-    example: madeUp(name, shape, (random, index) => Math.fround(usualNumber(spec, random, index % elementCount(spec.shape)))),
+    example: madeUp(name, shape, (random, index) =>
+      Math.fround(usualNumber(spec, random, index % elementCount(spec.shape))),
+    ),
     read: (elements: ArrayLike<number>) => prepared(spec, elements),
   };
 }
 
 function dateInput(name: string, spec: NumberSpec): Input {
   return {
-    port: { name, type: 'float64', shape: ['batch'], description: `a date, in seconds since 1970${missingNote(spec)}` },
+    port: {
+      name,
+      type: 'float64',
+      shape: ['batch'],
+      description: `a date, in seconds since 1970${missingNote(spec)}`,
+    },
     convert(graph, given) {
       const isMissing = graph.reshape(graph.op('IsNaN', [graph.cast(given, 'float32')]), [-1, 1]);
       return preparedIn(graph, name, spec, dateFeaturesIn(graph, given), isMissing);

@@ -1,6 +1,6 @@
 /**
- * The outputs of an exported model, in the user's own names and units. Each is made of the function's one result twice: by `convert` in
- * the graph, and by `write` as Lockstep does it.
+ * The outputs of an exported model, in the user's own names and units. Each is made of the
+ * function's one result twice: by `convert` in the graph, and by `write` as Lockstep does it.
  */
 import type { NumberSpec, Recipe } from '@lockstep/shared';
 import type { Graph, ModelOutput, Port, Value } from '@lockstep/tensorflow';
@@ -16,7 +16,11 @@ export interface Output extends ModelOutput {
   readonly names?: readonly string[] | undefined;
 }
 
-const outputOf = (port: Port, convert: (graph: Graph, result: Value) => Value, write: Output['write']): Output => ({
+const outputOf = (
+  port: Port,
+  convert: (graph: Graph, result: Value) => Value,
+  write: Output['write'],
+): Output => ({
   port,
   convert: (graph, { result }) => convert(graph, result!),
   write,
@@ -27,7 +31,12 @@ const nameAt = (graph: Graph, names: readonly string[], index: Value): Value =>
 
 /** The result as it is. */
 export function plainOutput(name: string, shape: Port['shape'], description?: string): Output {
-  const port = { name, type: 'float32', shape: ['batch', ...shape], ...(description && { description }) } as const;
+  const port = {
+    name,
+    type: 'float32',
+    shape: ['batch', ...shape],
+    ...(description && { description }),
+  } as const;
   return outputOf(port, (_, result) => result, (result) => result); // prettier-ignore
 }
 
@@ -37,7 +46,9 @@ export function numberOutput(name: string, target: NumberSpec): Output {
     { name, type: 'float32', shape: ['batch'], description: 'in the units of the data' },
     (graph, result) => {
       const x = graph.reshape(result, [-1]);
-      return target.standardize === true ? graph.op('Add', [graph.op('Mul', [x, Number(target.deviation)]), Number(target.mean)]) : x;
+      return target.standardize === true
+        ? graph.op('Add', [graph.op('Mul', [x, Number(target.deviation)]), Number(target.mean)])
+        : x;
     },
     (result) => [Number(answerOf(target, result).prediction)],
   );
@@ -47,7 +58,12 @@ export function numberOutput(name: string, target: NumberSpec): Output {
 export function classOutputs(name: string, target: NumberSpec): Output[] {
   const { names, classes } = target;
   const likeliest = outputOf(
-    { name, type: names === undefined ? 'int32' : 'string', shape: ['batch'], description: 'the likeliest class' },
+    {
+      name,
+      type: names === undefined ? 'int32' : 'string',
+      shape: ['batch'],
+      description: 'the likeliest class',
+    },
     (graph, result) => {
       const index = graph.op('ArgMax', [result], { axis: 1, keepdims: 0 });
       return names === undefined ? graph.cast(index, 'int32') : nameAt(graph, names, index);
@@ -57,7 +73,8 @@ export function classOutputs(name: string, target: NumberSpec): Output[] {
       return names === undefined ? [Number(prediction)] : [String(prediction)];
     },
   );
-  const description = names === undefined ? 'of each class' : "of each class, in the order of the metadata 'classes'";
+  const description =
+    names === undefined ? 'of each class' : "of each class, in the order of the metadata 'classes'";
   return [likeliest, { ...plainOutput('probabilities', [classes!], description), names }];
 }
 
@@ -77,16 +94,27 @@ export function imageOutput(name: string, { shape, range: [black, white] }: Layo
 /** The columns of generated rows, from [n, columns]. */
 export function columnOutputs(columns: NonNullable<Recipe['columns']>): Output[] {
   return columns.map(({ name, names, format }, index) => {
-    const column = (type: Port['type'], description: string, convert: (graph: Graph, x: Value) => Value, write: (x: number) => Elements) =>
+    const column = (
+      type: Port['type'],
+      description: string,
+      convert: (graph: Graph, x: Value) => Value,
+      write: (x: number) => Elements,
+    ) =>
       outputOf(
         { name, type, shape: ['batch'], description },
-        (graph, result) => convert(graph, graph.op('Gather', [result, graph.scalar(index, 'int64')], { axis: 1 })),
+        (graph, result) =>
+          convert(graph, graph.op('Gather', [result, graph.scalar(index, 'int64')], { axis: 1 })),
         (result) => write(result[index]!),
       );
     if (names !== undefined) {
-      const indexOf = (graph: Graph, x: Value): Value => graph.cast(graph.op('Where', [graph.op('IsNaN', [x]), names.length, x]), 'int64');
-      const named = (graph: Graph, x: Value): Value => nameAt(graph, [...names, ''], indexOf(graph, x));
-      return { ...column('string', "a category; '' if missing", named, (x) => [names[x] ?? '']), names };
+      const indexOf = (graph: Graph, x: Value): Value =>
+        graph.cast(graph.op('Where', [graph.op('IsNaN', [x]), names.length, x]), 'int64');
+      const named = (graph: Graph, x: Value): Value =>
+        nameAt(graph, [...names, ''], indexOf(graph, x));
+      return {
+        ...column('string', "a category; '' if missing", named, (x) => [names[x] ?? '']),
+        names,
+      };
     }
     if (format?.date === undefined) return column('float32', 'NaN if missing', (_, x) => x, (x) => [x]); // prettier-ignore
     // Days are rounded as in samples.csv.
@@ -94,7 +122,9 @@ export function columnOutputs(columns: NonNullable<Recipe['columns']>): Output[]
     const stepsPerDay = 86_400 / stepSeconds;
     const seconds = (graph: Graph, days: Value): Value => {
       const whole = graph.op('Floor', [days]);
-      const steps = graph.op('Floor', [graph.op('Add', [graph.op('Mul', [graph.op('Sub', [days, whole]), stepsPerDay]), 0.5])]);
+      const steps = graph.op('Floor', [
+        graph.op('Add', [graph.op('Mul', [graph.op('Sub', [days, whole]), stepsPerDay]), 0.5]),
+      ]);
       return graph.op('Add', [
         graph.op('Mul', [graph.cast(whole, 'float64'), 86_400]),
         graph.op('Mul', [graph.cast(steps, 'float64'), stepSeconds]),

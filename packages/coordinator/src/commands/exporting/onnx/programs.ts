@@ -1,4 +1,7 @@
-/** The programs beside an exported model. They are short, to be copied from, and the same for every model: example.json has the rest. */
+/**
+ * The programs beside an exported model. They are short, to be copied from, and the same for every
+ * model: example.json has the rest.
+ */
 import type { ExportedFunction } from './functions.ts';
 
 const python = `# Runs model.onnx on the inputs of example.json, and compares its outputs with those of Lockstep.
@@ -21,7 +24,10 @@ for (name, t), found in zip(example["outputs"].items(), outputs):
 `;
 
 /** What Node and a browser share. `show` prints a line. */
-const javascript = (model: string, show: string): string => `const session = await ort.InferenceSession.create(${model});
+const javascript = (
+  model: string,
+  show: string,
+): string => `const session = await ort.InferenceSession.create(${model});
 const inputs = Object.entries(example.inputs).map(([name, { type, data, dims }]) => [name, new ort.Tensor(type, data, dims)]);
 const outputs = await session.run(Object.fromEntries(inputs));
 
@@ -113,5 +119,10 @@ for path in sys.argv[1:]:
 
 /** The programs for a model, by the names of their files. */
 export function programsFor(reads: ExportedFunction['reads']): Record<string, string> {
-  return { 'run.py': python, 'run.mjs': node, 'index.html': browser, ...(reads && { 'predict.py': { table, images }[reads] }) };
+  return {
+    'run.py': python,
+    'run.mjs': node,
+    'index.html': browser,
+    ...(reads && { 'predict.py': { table, images }[reads] }),
+  };
 }

@@ -14,7 +14,12 @@ export interface OpenFile {
 }
 
 /** Decodes a file whose format begins at the byte `start`. Throws `UnusableSource`. */
-export type Decoder = (file: OpenFile, start: number, remark: Remark) => AsyncIterable<Audio> | Iterable<Audio>;
+export type Decoder = (
+  file: OpenFile,
+  start: number,
+  remark: Remark,
+) => AsyncIterable<Audio> | Iterable<Audio>;
 
-export const damaged = 'are cut off or have damaged parts, and are used as far as they can be decoded';
+export const damaged =
+  'are cut off or have damaged parts, and are used as far as they can be decoded';
 export const convertAdvice = "'ffmpeg -i FILE NEW.wav' may convert it";

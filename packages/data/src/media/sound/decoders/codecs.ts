@@ -1,6 +1,7 @@
 /**
- * FLAC, MP3, Vorbis and Opus, by their reference decoders in WebAssembly: native ones give other bits on other machines. mpg123, and
- * codec-parser, which those of FLAC and Vorbis use, are under the LGPL. So all are optional dependencies, loaded as they are published.
+ * FLAC, MP3, Vorbis and Opus, by their reference decoders in WebAssembly: native ones give other
+ * bits on other machines. mpg123, and codec-parser, which those of FLAC and Vorbis use, are under
+ * the LGPL. So all are optional dependencies, loaded as they are published.
  */
 import type * as Flac from '@wasm-audio-decoders/flac';
 import type * as Vorbis from '@wasm-audio-decoders/ogg-vorbis';
@@ -41,10 +42,14 @@ function load<Package>(name: string, format: string): Promise<Package> {
 }
 
 /**
- * Calls a decoder. They return their errors, and also print them, before they return even if they are async. That is kept from the log,
- * and ends a decoder that meets the same error without end.
+ * Calls a decoder. They return their errors, and also print them, before they return even if they
+ * are async. That is kept from the log, and ends a decoder that meets the same error without end.
  */
-async function quietly(format: string, remark: Remark, decode: () => Decoded | Promise<Decoded> | undefined): Promise<Audio[]> {
+async function quietly(
+  format: string,
+  remark: Remark,
+  decode: () => Decoded | Promise<Decoded> | undefined,
+): Promise<Audio[]> {
   const { error, warn } = console;
   let [count, decoding] = [0, undefined as ReturnType<typeof decode>];
   console.error = console.warn = (message: unknown) => {
@@ -58,20 +63,34 @@ async function quietly(format: string, remark: Remark, decode: () => Decoded | P
     }
     const decoded = await decoding;
     if (decoded?.errors[0] !== undefined) remark(damaged);
-    return decoded === undefined || decoded.samplesDecoded <= 0 ? [] : [{ channels: decoded.channelData, rate: decoded.sampleRate }];
+    return decoded === undefined || decoded.samplesDecoded <= 0
+      ? []
+      : [{ channels: decoded.channelData, rate: decoded.sampleRate }];
   } catch (cause) {
     throw new UnusableSource(`its ${format} data is damaged`, { cause });
   }
 }
 
-/** Returns the number of samples in a channel. Each file has a codec of its own, whose memory is freed with it. */
-async function* decodeWith(codec: Codec, format: string, file: OpenFile, start: number, remark: Remark): AsyncGenerator<Audio, number> {
+/**
+ * Returns the number of samples in a channel. Each file has a codec of its own, whose memory is
+ * freed with it.
+ */
+async function* decodeWith(
+  codec: Codec,
+  format: string,
+  file: OpenFile,
+  start: number,
+  remark: Remark,
+): AsyncGenerator<Audio, number> {
   await codec.ready;
   let [count, soundAt] = [0, start];
   for (let position = start; position < file.size + partBytes; position += partBytes) {
-    if (position - soundAt > mostIdleBytes) throw new UnusableSource(`its ${format} data is damaged: megabytes of it hold no sound`);
+    if (position - soundAt > mostIdleBytes)
+      throw new UnusableSource(`its ${format} data is damaged: megabytes of it hold no sound`);
     const bytes = file.read(position, partBytes);
-    for (const audio of await quietly(format, remark, () => (position < file.size ? codec.decode(bytes) : codec.flush?.()))) {
+    for (const audio of await quietly(format, remark, () =>
+      position < file.size ? codec.decode(bytes) : codec.flush?.(),
+    )) {
       [count, soundAt] = [count + audio.channels[0]!.length, position];
       yield audio;
     }
@@ -79,37 +98,66 @@ async function* decodeWith(codec: Codec, format: string, file: OpenFile, start: 
   return count;
 }
 
-export async function* decodeMp3(file: OpenFile, start: number, remark: Remark): AsyncGenerator<Audio> {
+export async function* decodeMp3(
+  file: OpenFile,
+  start: number,
+  remark: Remark,
+): AsyncGenerator<Audio> {
   const { MPEGDecoder } = await load<typeof Mpeg>('mpg123-decoder', 'MP3');
   yield* decodeWith(new MPEGDecoder(), 'MP3', file, start, remark);
 }
 
 /** Decodes bare frames, or FLAC in Ogg. */
-export async function* decodeFlacFrames(file: OpenFile, start: number, remark: Remark): AsyncGenerator<Audio, number> {
+export async function* decodeFlacFrames(
+  file: OpenFile,
+  start: number,
+  remark: Remark,
+): AsyncGenerator<Audio, number> {
   const { FLACDecoder } = await load<typeof Flac>('@wasm-audio-decoders/flac', 'FLAC');
   return yield* decodeWith(new FLACDecoder(), 'FLAC', file, start, remark);
 }
 
-export async function* decodeFlac(file: OpenFile, start: number, remark: Remark): AsyncGenerator<Audio> {
+export async function* decodeFlac(
+  file: OpenFile,
+  start: number,
+  remark: Remark,
+): AsyncGenerator<Audio> {
   // Skips the blocks of metadata, in whose images the decoder would search for frames.
   let position = start + 4;
   for (let [isLast, count] = [false, 0]; !isLast; count += 1) {
     const header = file.read(position, 4);
-    if (header.length < 4 || count > 1000) throw new UnusableSource('it is a FLAC file that is damaged or cut off before its samples');
+    if (header.length < 4 || count > 1000)
+      throw new UnusableSource('it is a FLAC file that is damaged or cut off before its samples');
     [isLast, position] = [header[0]! >= 128, position + 4 + header.readUIntBE(1, 3)];
   }
   const count = yield* decodeFlacFrames(file, position, remark);
-  // The first block states the number of samples, in 36 bits. The decoder drops a frame whose checksum is wrong.
-  if (count > 0 && count < file.read(start + 21, 5).readUIntBE(0, 5) % 0x10_0000_0000) remark(damaged);
+  // The first block states the number of samples, in 36 bits. The decoder drops a frame whose
+  // checksum is wrong.
+  if (count > 0 && count < file.read(start + 21, 5).readUIntBE(0, 5) % 0x10_0000_0000)
+    remark(damaged);
 }
 
-export async function* decodeVorbis(file: OpenFile, start: number, remark: Remark): AsyncGenerator<Audio> {
-  const { OggVorbisDecoder } = await load<typeof Vorbis>('@wasm-audio-decoders/ogg-vorbis', 'Ogg Vorbis');
+export async function* decodeVorbis(
+  file: OpenFile,
+  start: number,
+  remark: Remark,
+): AsyncGenerator<Audio> {
+  const { OggVorbisDecoder } = await load<typeof Vorbis>(
+    '@wasm-audio-decoders/ogg-vorbis',
+    'Ogg Vorbis',
+  );
   yield* decodeWith(new OggVorbisDecoder(), 'Vorbis', file, start, remark);
 }
 
-/** The package ogg-opus-decoder would read the container too. It has 18 MB, and its parser fails on tags with a cover. */
-export async function* decodeOpus(file: OpenFile, start: number, remark: Remark): AsyncGenerator<Audio> {
+/**
+ * The package ogg-opus-decoder would read the container too. It has 18 MB, and its parser fails on
+ * tags with a cover.
+ */
+export async function* decodeOpus(
+  file: OpenFile,
+  start: number,
+  remark: Remark,
+): AsyncGenerator<Audio> {
   const { OpusDecoder } = await load<typeof Opus>('opus-decoder', 'Opus');
   let decoder: Opus.OpusDecoder | undefined;
   for (const packet of oggPackets(file, start, remark)) {
@@ -117,14 +165,23 @@ export async function* decodeOpus(file: OpenFile, start: number, remark: Remark)
     if (name === 'OpusHead' || decoder === undefined) {
       decoder = new OpusDecoder(opusOptions(packet));
       await decoder.ready;
-    } else if (name !== 'OpusTags' && packet.length > 0) yield* await quietly('Opus', remark, () => decoder!.decodeFrame(packet));
+    } else if (name !== 'OpusTags' && packet.length > 0)
+      yield* await quietly('Opus', remark, () => decoder!.decodeFrame(packet));
   }
 }
 
-/** From the identification header (RFC 7845, section 5.1). More than two channels have a table of their streams. */
+/**
+ * From the identification header (RFC 7845, section 5.1). More than two channels have a table of
+ * their streams.
+ */
 function opusOptions(head: Buffer) {
   const [channels = 0, hasTable] = [head[9], head[18] !== 0];
-  if (channels === 0 || (hasTable ? head.length < 21 + channels : channels > 2)) throw new UnusableSource('its Opus header is damaged');
-  const table = { streamCount: head[19]!, coupledStreamCount: head[20]!, channelMappingTable: [...head.subarray(21, 21 + channels)] };
+  if (channels === 0 || (hasTable ? head.length < 21 + channels : channels > 2))
+    throw new UnusableSource('its Opus header is damaged');
+  const table = {
+    streamCount: head[19]!,
+    coupledStreamCount: head[20]!,
+    channelMappingTable: [...head.subarray(21, 21 + channels)],
+  };
   return { channels, preSkip: head.readUInt16LE(10), ...(hasTable && table) };
 }

@@ -13,7 +13,9 @@ import { all, differenceOf, tone } from '../testing.ts';
 import { damaged } from './audio.ts';
 import { decodeSound } from './decode.ts';
 
-const fixtures = fileURLToPath(new URL('../../../../../../test/fixtures/data/sounds', import.meta.url));
+const fixtures = fileURLToPath(
+  new URL('../../../../../../test/fixtures/data/sounds', import.meta.url),
+);
 const fixture = (name: string): Buffer => readFileSync(join(fixtures, name));
 const folder = mkdtempSync(join(tmpdir(), 'lockstep-sounds-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -23,12 +25,17 @@ async function decoded(...parts: (Uint8Array | string)[]) {
   const [path, remarks] = [join(folder, 'sound'), new Set<string>()];
   writeFileSync(path, Buffer.concat(parts.map((part) => Buffer.from(part))));
   const audio = await all(decodeSound(listedFile('sound', path), (remark) => remarks.add(remark)));
-  const channels = audio[0]!.channels.map((_, channel) => joined(audio.map((each) => each.channels[channel]!)));
+  const channels = audio[0]!.channels.map((_, channel) =>
+    joined(audio.map((each) => each.channels[channel]!)),
+  );
   return { channels, rate: audio[0]!.rate, remarks: [...remarks] };
 }
 
 const refused = (decoding: Promise<unknown>, problem: RegExp): Promise<void> =>
-  assert.rejects(decoding, (error) => error instanceof UnusableSource && problem.test(error.message));
+  assert.rejects(
+    decoding,
+    (error) => error instanceof UnusableSource && problem.test(error.message),
+  );
 
 function patched(bytes: Buffer, change: (copy: Buffer) => unknown): Buffer {
   const copy = Buffer.from(bytes);
@@ -36,7 +43,10 @@ function patched(bytes: Buffer, change: (copy: Buffer) => unknown): Buffer {
   return copy;
 }
 
-/** The rate of each file, its samples, and the error that its encoding allows. Opus fills up its last packet. */
+/**
+ * The rate of each file, its samples, and the error that its encoding allows. Opus fills up its
+ * last packet.
+ */
 const files: Readonly<Record<string, readonly [rate: number, length: number, error: number]>> = {
   'u8.wav': [8000, 40, 0.006],
   's16le.wav': [8000, 40, 2e-5],
@@ -59,7 +69,10 @@ const files: Readonly<Record<string, readonly [rate: number, length: number, err
 for (const [name, [rate, length, error]] of Object.entries(files))
   test(`${name}, which ffmpeg wrote, has its two tones`, async () => {
     const found = await decoded(fixture(name));
-    assert.deepEqual([found.rate, found.channels.map((each) => each.length), found.remarks], [rate, [length, length], []]);
+    assert.deepEqual(
+      [found.rate, found.channels.map((each) => each.length), found.remarks],
+      [rate, [length, length], []],
+    );
     for (const [channel, hertz] of [440, 1000].entries()) {
       const difference = differenceOf(found.channels[channel]!, tone(hertz, 0.2, rate));
       assert.ok(difference < error, `${hertz} Hz differs by ${difference}`);
@@ -69,37 +82,76 @@ for (const [name, [rate, length, error]] of Object.entries(files))
 test('lossy formats have the same bits on every system', async () => {
   const hashes: string[] = [];
   for (const name of ['tones.mp3', 'tones.ogg', 'tones.opus'])
-    hashes.push(sha256(new Uint8Array(joined((await decoded(fixture(name))).channels).buffer)).slice(0, 16));
+    hashes.push(
+      sha256(new Uint8Array(joined((await decoded(fixture(name))).channels).buffer)).slice(0, 16),
+    );
   assert.deepEqual(hashes, ['253fe9e95cb0a92b', 'db17a6df2c4836fd', 'e3dfa07b42b0ce46']);
 });
 
 test('tags before and after the sound change nothing', async () => {
-  const id3v2 = Buffer.concat([Buffer.from('ID3\x03\0\0\0\0\x02\0'), Buffer.alloc(256, 0xff), Buffer.alloc(20)]);
-  const apeFooter = patched(Buffer.alloc(32), (bytes) => [bytes.write('APETAGEX'), bytes.writeUInt32LE(2032, 12)]);
+  const id3v2 = Buffer.concat([
+    Buffer.from('ID3\x03\0\0\0\0\x02\0'),
+    Buffer.alloc(256, 0xff),
+    Buffer.alloc(20),
+  ]);
+  const apeFooter = patched(Buffer.alloc(32), (bytes) => [
+    bytes.write('APETAGEX'),
+    bytes.writeUInt32LE(2032, 12),
+  ]);
   for (const name of ['tones.flac', 'tones.mp3'])
-    assert.deepEqual(await decoded(id3v2, fixture(name), 'x'.repeat(2000), apeFooter, 'TAG'.padEnd(128)), await decoded(fixture(name)));
+    assert.deepEqual(
+      await decoded(id3v2, fixture(name), 'x'.repeat(2000), apeFooter, 'TAG'.padEnd(128)),
+      await decoded(fixture(name)),
+    );
   const wav = fixture('s16le.wav');
-  assert.deepEqual(await decoded(wav.subarray(0, 12), 'odd \x03\0\0\0abc\0', wav.subarray(12), 'LIST\x04\0\0\0INFO'), await decoded(wav));
+  assert.deepEqual(
+    await decoded(
+      wav.subarray(0, 12),
+      'odd \x03\0\0\0abc\0',
+      wav.subarray(12),
+      'LIST\x04\0\0\0INFO',
+    ),
+    await decoded(wav),
+  );
 });
 
 test('the tags of an Opus file may fill several pages', async () => {
   const opus = fixture('tones.opus');
   const second = opus.indexOf('OggS', 1);
-  const page = [opus.subarray(second, second + 26), Buffer.alloc(256, 255), 'OpusTags'.padEnd(255 * 255)];
-  assert.deepEqual(await decoded(opus.subarray(0, second), ...page, ...page, opus.subarray(second)), await decoded(opus));
+  const page = [
+    opus.subarray(second, second + 26),
+    Buffer.alloc(256, 255),
+    'OpusTags'.padEnd(255 * 255),
+  ];
+  assert.deepEqual(
+    await decoded(opus.subarray(0, second), ...page, ...page, opus.subarray(second)),
+    await decoded(opus),
+  );
 });
 
 test('a big-endian WAV file is read', async () => {
-  const header = '52494658 00000000 57415645 666d7420 00000010 0001 0001 00001f40 00005dc0 0003 0018 64617461 00000006';
-  const { channels, rate } = await decoded(Buffer.from(`${header} 400000 ffffff`.replaceAll(' ', ''), 'hex'));
+  const header =
+    '52494658 00000000 57415645 666d7420 00000010 0001 0001 00001f40 00005dc0 0003 0018 64617461 00000006';
+  const { channels, rate } = await decoded(
+    Buffer.from(`${header} 400000 ffffff`.replaceAll(' ', ''), 'hex'),
+  );
   assert.deepEqual([rate, channels], [8000, [Float32Array.of(0.5, -(2 ** -23))]]);
 });
 
 test('a file that is cut off is used as far as it goes, with a remark', async () => {
   for (const name of ['s24le.wav', 'tones.flac']) {
-    const [whole, cut] = [await decoded(fixture(name)), await decoded(fixture(name).subarray(0, -100))];
+    const [whole, cut] = [
+      await decoded(fixture(name)),
+      await decoded(fixture(name).subarray(0, -100)),
+    ];
     assert.deepEqual(cut.remarks, [damaged]);
-    assert.deepEqual(cut.channels[1], whole.channels[1]!.subarray(0, Math.min(cut.channels[1]!.length, whole.channels[1]!.length - 1)));
+    assert.deepEqual(
+      cut.channels[1],
+      whole.channels[1]!.subarray(
+        0,
+        Math.min(cut.channels[1]!.length, whole.channels[1]!.length - 1),
+      ),
+    );
   }
 });
 
@@ -113,7 +165,10 @@ test('a file that cannot be used says why', async () => {
   await refused(decoded(wav.subarray(0, 12), Buffer.alloc(100_000)), /cut off before its samples/);
   await refused(decoded(patched(wav, (bytes) => bytes.writeUInt32LE(0, 24))), /2 channels at 0 Hz/);
   await refused(decoded(patched(wav, (bytes) => bytes.writeUInt16LE(0, 22))), /no channels/);
-  await refused(decoded(patched(floats, (bytes) => bytes.writeFloatLE(NaN, bytes.length - 4))), /NaN/);
+  await refused(
+    decoded(patched(floats, (bytes) => bytes.writeFloatLE(NaN, bytes.length - 4))),
+    /NaN/,
+  );
   await refused(decoded(fixture('tones.flac').subarray(0, 100)), /FLAC data is damaged/);
   await refused(decoded(wav.subarray(0, wav.indexOf('data') + 8)), /no samples/);
   const huge = { name: 'huge.wav', path: join(folder, 'never opened'), size: 3e9, mtimeMs: 0 };
@@ -125,10 +180,17 @@ test('a file with random damage is decoded or refused, and nothing is printed', 
   const names = readdirSync(fixtures)
     .toSorted()
     .filter((name) => Object.hasOwn(files, name));
-  const changes = fc.array(fc.tuple(fc.oneof(fc.nat(80), fc.nat()), fc.nat(255)), { minLength: 1, maxLength: 8 });
+  const changes = fc.array(fc.tuple(fc.oneof(fc.nat(80), fc.nat()), fc.nat(255)), {
+    minLength: 1,
+    maxLength: 8,
+  });
   const survives = fc.asyncProperty(fc.constantFrom(...names), changes, async (name, bytes) => {
-    const file = patched(fixture(name), (copy) => bytes.map(([at, value]) => (copy[at % copy.length] = value)));
-    await decoded(file).catch((error: unknown) => assert.ok(error instanceof UnusableSource, error as Error));
+    const file = patched(fixture(name), (copy) =>
+      bytes.map(([at, value]) => (copy[at % copy.length] = value)),
+    );
+    await decoded(file).catch((error: unknown) =>
+      assert.ok(error instanceof UnusableSource, error as Error),
+    );
   });
   await fc.assert(survives, { numRuns: 60 });
   assert.equal(printed.mock.callCount(), 0);

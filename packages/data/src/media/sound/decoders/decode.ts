@@ -8,13 +8,21 @@ import { type Audio, convertAdvice, type Decoder, type OpenFile } from './audio.
 import { decodeFlac, decodeFlacFrames, decodeMp3, decodeOpus, decodeVorbis } from './codecs.ts';
 import { decodeWav } from './wav-decoder.ts';
 
-/** Three hours of a CD. A larger file would keep a run from starting for minutes, without a sign of progress. */
+/**
+ * Three hours of a CD. A larger file would keep a run from starting for minutes, without a sign of
+ * progress.
+ */
 const mostBytes = 2e9;
 const leastRate = 1000;
-/** Samples per second in all channels together, which bounds the memory of some seconds: 64 channels at 48 kHz, or 8 at 384 kHz. */
+/**
+ * Samples per second in all channels together, which bounds the memory of some seconds: 64 channels
+ * at 48 kHz, or 8 at 384 kHz.
+ */
 const mostTotalRate = 3_072_000;
 
-/** By the first 64 bytes, as Latin-1. The first packet of an Ogg file follows 28 bytes of its page. */
+/**
+ * By the first 64 bytes, as Latin-1. The first packet of an Ogg file follows 28 bytes of its page.
+ */
 const decoders: readonly (readonly [signature: RegExp, decode: Decoder])[] = [
   [/^(RIFF|RIFX|RF64|BW64).{4}WAVE/s, decodeWav],
   [/^fLaC/, decodeFlac],
@@ -26,7 +34,10 @@ const decoders: readonly (readonly [signature: RegExp, decode: Decoder])[] = [
 ];
 
 /** Yields at least one part, and all with the same rate and channels. Throws `UnusableSource`. */
-export async function* decodeSound({ path, size }: ListedFile, remark: Remark): AsyncGenerator<Audio> {
+export async function* decodeSound(
+  { path, size }: ListedFile,
+  remark: Remark,
+): AsyncGenerator<Audio> {
   if (size > mostBytes)
     throw new UnusableSource(
       `it has ${sized(size)}, and the limit is ${sized(mostBytes)}; 'ffmpeg -i FILE -f segment -segment_time 600 part%03d.wav' splits it`,
@@ -44,7 +55,8 @@ export async function* decodeSound({ path, size }: ListedFile, remark: Remark): 
       check(audio, (first ??= audio));
       yield audio;
     }
-    if (first === undefined) throw new UnusableSource('it has a header, and no samples that can be read');
+    if (first === undefined)
+      throw new UnusableSource('it has a header, and no samples that can be read');
   } finally {
     closeSync(descriptor);
   }
@@ -55,8 +67,10 @@ function decodeFile(file: OpenFile, remark: Remark): ReturnType<Decoder> {
   const start = afterTags(file);
   const head = file.read(start, 64).toString('latin1');
   const decode = decoders.find(([signature]) => signature.test(head))?.[1];
-  if (decode !== undefined) return decode(decode === decodeWav ? file : withoutLastTags(file), start, remark);
-  if (head.startsWith('version https://git-lfs')) throw new UnusableSource("it is a pointer of Git LFS; 'git lfs pull' gets the file");
+  if (decode !== undefined)
+    return decode(decode === decodeWav ? file : withoutLastTags(file), start, remark);
+  if (head.startsWith('version https://git-lfs'))
+    throw new UnusableSource("it is a pointer of Git LFS; 'git lfs pull' gets the file");
   throw new UnusableSource(`it is not WAV, FLAC, MP3, Ogg Vorbis or Opus; ${convertAdvice}`);
 }
 
@@ -69,28 +83,41 @@ function afterTags(file: OpenFile): number {
     const header = file.read(position, 10);
     if (header.length < 10 || header.toString('latin1', 0, 3) !== 'ID3') break;
     const footerBytes = header[5]! & 0x10 ? 10 : 0;
-    position += 10 + footerBytes + header.subarray(6).reduce((size, byte) => size * 128 + (byte & 127), 0);
+    position +=
+      10 + footerBytes + header.subarray(6).reduce((size, byte) => size * 128 + (byte & 127), 0);
   }
   return position;
 }
 
-/** Leaves out the tags of ID3v1 and APEv2 with which a file may end. Decoders take them for damage, and lose the frame before. */
+/**
+ * Leaves out the tags of ID3v1 and APEv2 with which a file may end. Decoders take them for damage,
+ * and lose the frame before.
+ */
 function withoutLastTags(file: OpenFile): OpenFile {
   let { size } = file;
   if (size > 128 && file.read(size - 128, 3).toString('latin1') === 'TAG') size -= 128;
   const footer = file.read(Math.max(0, size - 32), 32);
   // The size that the footer states lacks the header, which a flag announces.
-  if (size > 32 && footer.toString('latin1', 0, 8) === 'APETAGEX') size -= footer.readUInt32LE(12) + (footer[23]! & 0x80 ? 32 : 0);
-  return { size, read: (position, length) => file.read(position, Math.max(0, Math.min(length, size - position))) };
+  if (size > 32 && footer.toString('latin1', 0, 8) === 'APETAGEX')
+    size -= footer.readUInt32LE(12) + (footer[23]! & 0x80 ? 32 : 0);
+  return {
+    size,
+    read: (position, length) => file.read(position, Math.max(0, Math.min(length, size - position))),
+  };
 }
 
 function check({ channels, rate }: Audio, first: Audio): void {
   if (rate < leastRate || rate * channels.length > mostTotalRate)
-    throw new UnusableSource(`its header states ${channels.length} channels at ${rate} Hz, which is damaged or beyond the limits`);
+    throw new UnusableSource(
+      `its header states ${channels.length} channels at ${rate} Hz, which is damaged or beyond the limits`,
+    );
   if (rate !== first.rate || channels.length !== first.channels.length)
-    throw new UnusableSource(`its sample rate or its number of channels changes midway, which may be damage; ${convertAdvice}`);
+    throw new UnusableSource(
+      `its sample rate or its number of channels changes midway, which may be damage; ${convertAdvice}`,
+    );
   // Floats may be on the scale of integers, but no larger.
   for (const samples of channels)
     for (let at = 0; at < samples.length; at += 1)
-      if (!(Math.abs(samples[at]!) <= 0x1_0000_0000)) throw new UnusableSource('it has samples that are NaN or huge');
+      if (!(Math.abs(samples[at]!) <= 0x1_0000_0000))
+        throw new UnusableSource('it has samples that are NaN or huge');
 }

@@ -1,9 +1,15 @@
-/** The packets of an Ogg file (RFC 3533). A page has up to 255 segments, and one of fewer than 255 bytes ends a packet. */
+/**
+ * The packets of an Ogg file (RFC 3533). A page has up to 255 segments, and one of fewer than 255
+ * bytes ends a packet.
+ */
 import type { Remark } from '../../medium.ts';
 import { damaged, type OpenFile } from './audio.ts';
 
 const headerBytes = 27;
-/** Longer packets are cut to this many segments. No packet of sound is as long, but tags with a cover are. */
+/**
+ * Longer packets are cut to this many segments. No packet of sound is as long, but tags with a
+ * cover are.
+ */
 const mostSegments = 256;
 
 /** Ends at the first page that is damaged. */
@@ -13,8 +19,12 @@ export function* oggPackets(file: OpenFile, start: number, remark: Remark): Gene
     const header = file.read(position, headerBytes + 255);
     const count = header[headerBytes - 1] ?? 0;
     const sizes = header.subarray(headerBytes, headerBytes + count);
-    const [bodyAt, length] = [position + headerBytes + count, sizes.reduce((sum, size) => sum + size, 0)];
-    if (header.toString('latin1', 0, 4) !== 'OggS' || bodyAt + length > file.size) return remark(damaged);
+    const [bodyAt, length] = [
+      position + headerBytes + count,
+      sizes.reduce((sum, size) => sum + size, 0),
+    ];
+    if (header.toString('latin1', 0, 4) !== 'OggS' || bodyAt + length > file.size)
+      return remark(damaged);
     let body = file.read(bodyAt, length);
     for (const size of sizes) {
       if (segments.length < mostSegments) segments.push(body.subarray(0, size));

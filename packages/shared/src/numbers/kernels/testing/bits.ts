@@ -26,9 +26,14 @@ const special = [
   Number.NaN,
 ];
 
-/** Draws any float32 by its bits (most are large, tiny, or neither), some of a gradient's size, denormals, and the odd ones. */
+/**
+ * Draws any float32 by its bits (most are large, tiny, or neither), some of a gradient's size,
+ * denormals, and the odd ones.
+ */
 export const anyFloat: fc.Arbitrary<number> = fc.oneof(
-  fc.integer({ min: 0, max: 0xffffffff }).map((bits) => new Float32Array(Uint32Array.of(bits).buffer)[0]!),
+  fc
+    .integer({ min: 0, max: 0xffffffff })
+    .map((bits) => new Float32Array(Uint32Array.of(bits).buffer)[0]!),
   fc.float({ min: -1, max: 1, noNaN: true }),
   fc.integer({ min: -0xffffff, max: 0xffffff }).map((units) => units * 2 ** -149),
   fc.constantFrom(...special),
@@ -49,8 +54,16 @@ export const anyLength: fc.Arbitrary<number> = fc.oneof(
   },
 );
 
-/** Makes `count` arrays that begin at an offset inside larger ones. Each repeats the given values with another stride. */
-export function flatsOf(values: readonly number[], length: number, count: number, offset: number): Float32Array[] {
+/**
+ * Makes `count` arrays that begin at an offset inside larger ones. Each repeats the given values
+ * with another stride.
+ */
+export function flatsOf(
+  values: readonly number[],
+  length: number,
+  count: number,
+  offset: number,
+): Float32Array[] {
   return Array.from({ length: count }, (_, which) => {
     const array = Float32Array.from(
       { length: offset + length + 3 },

@@ -1,16 +1,21 @@
 /**
- * What the kernels compute, as plain JavaScript: the definition that tests hold them to, bit for bit, and that the benchmark compares with.
- * Not used by Lockstep itself. Every operation is rounded to float32 by `f` or by the store.
+ * What the kernels compute, as plain JavaScript: the definition that tests hold them to, bit for
+ * bit, and that the benchmark compares with. Not used by Lockstep itself. Every operation is
+ * rounded to float32 by `f` or by the store.
  */
 import type { Rounded } from '../../wire-format.ts';
 
 const f = Math.fround;
 
 export function addIntoReference(target: Float32Array, source: Float32Array): void {
-  for (let index = 0; index < target.length; index += 1) target[index] = target[index]! + source[index]!;
+  for (let index = 0; index < target.length; index += 1)
+    target[index] = target[index]! + source[index]!;
 }
 
-/** The nearest bfloat16, ties to even: in float64, adding a number whose last place is the bfloat16's rounds to it. */
+/**
+ * The nearest bfloat16, ties to even: in float64, adding a number whose last place is the
+ * bfloat16's rounds to it.
+ */
 export function nearestBfloat16(value: number): number {
   const exponent = (new Uint32Array(Float32Array.of(value).buffer)[0]! >>> 23) & 0xff;
   if (exponent === 0xff) return value;
@@ -19,20 +24,31 @@ export function nearestBfloat16(value: number): number {
   return value < 0 || Object.is(value, -0) ? -magnitude : magnitude;
 }
 
-/** The nearest multiples of a block's scale: the power of two of which its largest magnitude is 64 to 128 times. Ties go to even. */
+/**
+ * The nearest multiples of a block's scale: the power of two of which its largest magnitude is 64
+ * to 128 times. Ties go to even.
+ */
 function nearestInt8(block: Float32Array): Float32Array {
   const largest = Math.max(2 ** -97, ...block.map(Math.abs));
   if (!Number.isFinite(largest)) return block.map(() => NaN);
   let scale = 2 ** 122;
   while (largest / scale < 64) scale /= 2;
   const rounder = 1.5 * 2 ** 52;
-  return block.map((value) => Math.max(-127, Math.min(127, value / scale + rounder - rounder)) * scale);
+  return block.map(
+    (value) => Math.max(-127, Math.min(127, value / scale + rounder - rounder)) * scale,
+  );
 }
 
 /** Every fp8 that is not negative, in the order of its byte. */
-const fp8s = Array.from({ length: 128 }, (_, code) => (code < 8 ? code : (8 + (code % 8)) * 2 ** ((code >> 3) - 1)) * 2 ** -11);
+const fp8s = Array.from(
+  { length: 128 },
+  (_, code) => (code < 8 ? code : (8 + (code % 8)) * 2 ** ((code >> 3) - 1)) * 2 ** -11,
+);
 
-/** The nearest of all fp8 times a block's scale, which is chosen as for int8. Ties go to the even byte. */
+/**
+ * The nearest of all fp8 times a block's scale, which is chosen as for int8. Ties go to the even
+ * byte.
+ */
 function nearestFp8(block: Float32Array): Float32Array {
   const largest = Math.max(2 ** -86, ...block.map(Math.abs));
   if (!Number.isFinite(largest)) return block.map(() => NaN);
@@ -52,20 +68,40 @@ export function roundedReference(flat: Float32Array, { format, count }: Rounded)
   const result = flat.slice();
   for (let start = 0; start < count; start += 32) {
     const block = flat.subarray(start, Math.min(count, start + 32));
-    result.set(format === 'bf16' ? block.map(nearestBfloat16) : { fp8: nearestFp8, int8: nearestInt8 }[format](block), start);
+    result.set(
+      format === 'bf16'
+        ? block.map(nearestBfloat16)
+        : { fp8: nearestFp8, int8: nearestInt8 }[format](block),
+      start,
+    );
   }
   return result;
 }
 
 export function squaredNormReference(flat: Float32Array): number {
   const sums = new Float64Array(8);
-  for (let index = 0; index < flat.length; index += 1) sums[index % 8]! += flat[index]! * flat[index]!;
-  const [s0, s1, s2, s3, s4, s5, s6, s7] = sums as unknown as [number, number, number, number, number, number, number, number];
+  for (let index = 0; index < flat.length; index += 1)
+    sums[index % 8]! += flat[index]! * flat[index]!;
+  const [s0, s1, s2, s3, s4, s5, s6, s7] = sums as unknown as [
+    number,
+    number,
+    number,
+    number,
+    number,
+    number,
+    number,
+    number,
+  ];
   return s0 + s1 + (s2 + s3) + (s4 + s5 + (s6 + s7));
 }
 
-/** Constants of the optimizer Adam, rounded to float32: see packages/shared/src/optimizer/update-rules.ts. */
-export type AdamConstants = Readonly<Record<'b1' | 'b2' | 'c1' | 'c2' | 'r1' | 'r2' | 'e' | 'negativeRate' | 'keep', number>>;
+/**
+ * Constants of the optimizer Adam, rounded to float32: see
+ * packages/shared/src/optimizer/update-rules.ts.
+ */
+export type AdamConstants = Readonly<
+  Record<'b1' | 'b2' | 'c1' | 'c2' | 'r1' | 'r2' | 'e' | 'negativeRate' | 'keep', number>
+>;
 
 export function adamReference(
   weights: Float32Array,
@@ -102,13 +138,15 @@ export function rmspropReference(
     const g = f(gradient[index]! * scale);
     v[index] = f(v[index]! * decay) + f(f(g * g) * c);
     let change = f(f(g * rate) / f(Math.sqrt(f(v[index]! + e))));
-    if (velocity !== undefined) change = velocity[index] = f(f(velocity[index]! * momentum) + change);
+    if (velocity !== undefined)
+      change = velocity[index] = f(f(velocity[index]! * momentum) + change);
     weights[index] = weights[index]! - change;
   }
 }
 
 export function clipReference(target: Float32Array, limit: number): void {
-  for (let index = 0; index < target.length; index += 1) target[index] = Math.max(Math.min(target[index]!, limit), -limit);
+  for (let index = 0; index < target.length; index += 1)
+    target[index] = Math.max(Math.min(target[index]!, limit), -limit);
 }
 
 /** Updates weights by gradient descent, with momentum if there is a velocity. */
@@ -122,19 +160,36 @@ export function descendReference(
 ): void {
   for (let index = 0; index < weights.length; index += 1) {
     let direction = f(gradient[index]! * scale);
-    if (velocity !== undefined) direction = velocity[index] = f(f(momentum * velocity[index]!) + direction);
+    if (velocity !== undefined)
+      direction = velocity[index] = f(f(momentum * velocity[index]!) + direction);
     weights[index] = f(negativeRate * direction) + weights[index]!;
   }
 }
 
-/** The four random words that the generator Philox4x32-10 gives for one counter, as its authors define it. */
-export function philoxReference(counter: readonly [number, number, number, number], key: readonly [number, number]): number[] {
-  let [x0, x1, x2, x3] = counter.map((word) => BigInt.asUintN(32, BigInt(word))) as [bigint, bigint, bigint, bigint];
+/**
+ * The four random words that the generator Philox4x32-10 gives for one counter, as its authors
+ * define it.
+ */
+export function philoxReference(
+  counter: readonly [number, number, number, number],
+  key: readonly [number, number],
+): number[] {
+  let [x0, x1, x2, x3] = counter.map((word) => BigInt.asUintN(32, BigInt(word))) as [
+    bigint,
+    bigint,
+    bigint,
+    bigint,
+  ];
   let [key0, key1] = key.map(BigInt) as [bigint, bigint];
   for (let round = 0; round < 10; round += 1) {
     const product0 = 0xd2511f53n * x0;
     const product1 = 0xcd9e8d57n * x2;
-    [x0, x1, x2, x3] = [(product1 >> 32n) ^ x1 ^ key0, product1 & 0xffffffffn, (product0 >> 32n) ^ x3 ^ key1, product0 & 0xffffffffn];
+    [x0, x1, x2, x3] = [
+      (product1 >> 32n) ^ x1 ^ key0,
+      product1 & 0xffffffffn,
+      (product0 >> 32n) ^ x3 ^ key1,
+      product0 & 0xffffffffn,
+    ];
     [key0, key1] = [BigInt.asUintN(32, key0 + 0x9e3779b9n), BigInt.asUintN(32, key1 + 0xbb67ae85n)];
   }
   return [x0, x1, x2, x3].map(Number);
