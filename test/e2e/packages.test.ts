@@ -307,7 +307,7 @@ async function examplesInTypeScript(): Promise<string[]> {
     const typed = text
       .replace(/^export default (\{[^]*?^\});$/m, 'export default defineRecipe($1);')
       // TF.js does not say that a layer gives a symbol for a symbol.
-      .replace('.apply(features))', '.apply(features) as SymbolicTensor)');
+      .replace(/\.apply\(features\)/, '$& as SymbolicTensor');
     const file = name.replace('.mjs', '.ts');
     const imports =
       "import { defineRecipe } from '@lockstep/coordinator';\nimport type { SymbolicTensor } from '@tensorflow/tfjs';\n";

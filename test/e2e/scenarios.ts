@@ -161,7 +161,10 @@ export async function recipeFile(
   change: (tiny: string) => string,
 ): Promise<string> {
   const path = join(await temporaryDirectory(t), 'recipe.mjs');
-  await writeFile(path, change(await readFile(tinyRecipe, 'utf8')));
+  const original = await readFile(tinyRecipe, 'utf8');
+  const changed = change(original);
+  assert.notEqual(changed, original, 'the change must find its place in the recipe');
+  await writeFile(path, changed);
   return path;
 }
 

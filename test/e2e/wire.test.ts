@@ -26,12 +26,9 @@ const eightBits = ['--wire', 'fp8-int8'];
  * travel behind the gradient, and are not rounded.
  */
 const recipeOf = async (t: TestContext): Promise<string[]> => {
-  const hidden = "activation: 'relu' }),\n          tf.layers.dense({ name: 'generator_pixels'";
-  const normalized = hidden.replace(
-    'tf.layers.dense',
-    "tf.layers.batchNormalization({ name: 'normal' }),\n          tf.layers.dense",
-  );
-  return ['--recipe', await recipeFile(t, (tiny) => tiny.replace(hidden, normalized))];
+  const output = "tf.layers.dense({ name: 'generator_pixels'";
+  const normalized = `tf.layers.batchNormalization({ name: 'normal' }), ${output}`;
+  return ['--recipe', await recipeFile(t, (tiny) => tiny.replace(output, normalized))];
 };
 
 async function outcomeOf(run: Finished): Promise<Outcome> {

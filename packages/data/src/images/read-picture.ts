@@ -36,8 +36,13 @@ const decoders = new Map<PictureFormat, Promise<DecodePicture>>();
  * @example
  * import { loadTensorFlow, readPicture } from 'lockstep';
  *
- * const tf = await loadTensorFlow(); const pixels = await readPicture('photo.jpg', { shape: [48,
- * 48, 3], range: [0, 1], isCropped: true }); const batch = tf.tensor(pixels, [1, 48, 48, 3]);
+ * const tf = await loadTensorFlow();
+ * const pixels = await readPicture('photo.jpg', {
+ *   shape: [48, 48, 3],
+ *   range: [0, 1],
+ *   isCropped: true,
+ * });
+ * const batch = tf.tensor(pixels, [1, 48, 48, 3]);
  */
 export async function readPicture(
   path: string,

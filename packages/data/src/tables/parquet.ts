@@ -43,8 +43,9 @@ const maximumGroupBytes = 2 ** 30;
  * Opens a Parquet file by reading its footer. Nothing has to be closed. Throws `data-invalid`, also
  * while rows are read.
  *
- * @example for await (const { text } of (await openParquet('train.parquet')).rows(['text']))
- * console.log(text);
+ * @example
+ * for await (const { text } of (await openParquet('train.parquet')).rows(['text']))
+ *   console.log(text);
  */
 export async function openParquet(
   path: string,

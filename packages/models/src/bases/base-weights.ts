@@ -12,8 +12,9 @@ import { readValues } from './base-tensors.ts';
  * Reads all weights of a base as float32, and converts them as the recipe says. Throws
  * `init-invalid` if it cannot use them.
  *
- * @example const weights = await readBaseWeights('resnet', await
- * describeBase('hf:timm/resnet18.a1_in1k', say), resnetBase());
+ * @example
+ * const base = await describeBase('hf:timm/resnet18.a1_in1k', say);
+ * const weights = await readBaseWeights('resnet', base, resnetBase());
  */
 export async function readBaseWeights(
   name: string,

@@ -32,8 +32,8 @@ export const augmentationDice = 7;
  * import { augment, type PhaseContext } from 'lockstep';
  *
  * // The recipe has the input dice: { shape: [augmentationDice], distribution: 'uniform' }.
- * const realScores = ({ tf, networks, real, dice }: PhaseContext<'discriminator', 'real' | 'dice'>)
- * =>
+ * type Context = PhaseContext<'discriminator', 'real' | 'dice'>;
+ * const realScores = ({ tf, networks, real, dice }: Context) =>
  *   networks.discriminator(augment(tf, real, dice, { flip: true, shift: 0.1, colour: 0.5 }));
  */
 export function augment(

@@ -45,8 +45,9 @@ export type BaseWeights = Readonly<Record<string, BaseWeight>>;
  * The frozen weights of a base, by the names that they have in its files. Recipes find it among
  * their `networks`.
  *
- * @example const features = base.linear(base.embedding(tokens, 'model.embed_tokens.weight'),
- * 'model.layers.0.mlp.up_proj.weight');
+ * @example
+ * const embedded = base.embedding(tokens, 'model.embed_tokens.weight');
+ * const features = base.linear(embedded, 'model.layers.0.mlp.up_proj.weight');
  */
 export interface Base {
   /**

@@ -621,9 +621,11 @@ export function defineRecipe<
  * @example
  * import { defineRecipe, type Recipe } from 'lockstep';
  *
- * declare function autoencoder(shape: readonly number[], width: number): Recipe; export default
- * defineRecipe(({ data, settings }) => autoencoder(data['image']!.shape, settings.width), { width:
- * 64 });
+ * declare function autoencoder(shape: readonly number[], width: number): Recipe;
+ * export default defineRecipe(
+ *   ({ data, settings }) => autoencoder(data['image']!.shape, settings.width),
+ *   { width: 64 },
+ * );
  */
 export function defineRecipe<S extends Settings>(
   make: (given: Given<S>) => Recipe,

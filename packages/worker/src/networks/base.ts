@@ -42,8 +42,9 @@ const maximumOnWasm = 2 ** 29;
  * `backend-unavailable`. `largestWhole`: packed matrices with more numbers are multiplied in
  * slices.
  *
- * @example const networks = { ...(await buildNetworks(tf, recipe)), ...(await openBases(tf,
- * run.bases, recipe.bases)) };
+ * @example
+ * const bases = await openBases(tf, run.bases, recipe.bases);
+ * const networks = { ...(await buildNetworks(tf, recipe)), ...bases };
  */
 export async function openBases(
   tf: Tf,

@@ -16,8 +16,9 @@ import {
  * Copies each base that is not from the hub to `bases/NAME` of an export, as a folder that
  * `--init-from` takes. Returns the entry of export.json that says where the bases are.
  *
- * @example await exportBases('export', run); // { bases: { backbone: { sha256: '9f2c...', from:
- * 'bases/backbone' } } }
+ * @example
+ * await exportBases('export', run);
+ * // { bases: { backbone: { sha256: '9f2c...', from: 'bases/backbone' } } }
  */
 export async function exportBases(
   directory: string,

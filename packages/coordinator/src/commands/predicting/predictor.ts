@@ -50,9 +50,9 @@ export interface Predictor {
  * @example
  * import { loadPredictor, loadTensorFlow } from 'lockstep';
  *
- * const predictor = await loadPredictor(await loadTensorFlow(), 'runs/trees'); for (const {
- * prediction, probability } of await predictor.predict([{ length: 4.9, width: 3.1 }]))
- * console.log(prediction, probability);
+ * const predictor = await loadPredictor(await loadTensorFlow(), 'runs/trees');
+ * for (const { prediction, probability } of await predictor.predict([{ length: 4.9, width: 3.1 }]))
+ *   console.log(prediction, probability);
  */
 export async function loadPredictor(
   tf: Tf,

@@ -45,8 +45,9 @@ const specsOf = ({ recipe }: BaseSources): [string, BaseSpec][] =>
  * The config.json of the model that `--init-from` names, or of the base of the run or adapter that
  * it names. No weights are downloaded for it.
  *
- * @example (await givenBase({ initFrom: 'hf:HuggingFaceTB/SmolLM2-135M' },
- * say))?.config['model_type']; // 'llama'
+ * @example
+ * const base = await givenBase({ initFrom: 'hf:HuggingFaceTB/SmolLM2-135M' }, say);
+ * base?.config['model_type']; // 'llama'
  */
 export async function givenBase(
   { initFrom }: Pick<BaseSources, 'initFrom'>,

@@ -82,7 +82,8 @@ export interface AdaptedLlama {
  * import { adaptLlama, type Given, type Recipe } from 'lockstep';
  *
  * // A part of a recipe function. `coordinator recipe llama` prints a whole one, whose loss comes
- * from `model.decoder`. function networksOf({ base }: Given): Pick<Recipe, 'bases' | 'networks'> {
+ * // from `model.decoder`.
+ * function networksOf({ base }: Given): Pick<Recipe, 'bases' | 'networks'> {
  *   const model = adaptLlama(base?.config, { rank: 16, modules: 'q_proj,v_proj' });
  *   return { bases: { base: model.base }, networks: { adapter: model.network } };
  * }

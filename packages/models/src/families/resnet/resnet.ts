@@ -22,8 +22,9 @@ export interface ResNetOptions {
  * @example
  * import { type Recipe, resnetBase } from 'lockstep';
  *
- * const bases: Recipe<string, string, string, string, 'resnet'>['bases'] = { resnet:
- * resnetBase('hf:timm/resnet50.a1_in1k') };
+ * const bases: Recipe<string, string, string, string, 'resnet'>['bases'] = {
+ *   resnet: resnetBase('hf:timm/resnet50.a1_in1k'),
+ * };
  */
 export function resnetBase(from = 'hf:timm/resnet18.a1_in1k'): BaseSpec {
   return { from, convert: foldResNet };
