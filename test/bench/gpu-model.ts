@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { builtInRecipe } from '@lockstep/models';
-import type { Precision, RecipeGiven, RunSettings } from '@lockstep/shared';
+import type { Precision, RecipeArguments, RunSettings } from '@lockstep/shared';
 import {
   dataInputsOf,
   initialFlat,
@@ -27,7 +27,7 @@ const config = JSON.parse(readFileSync(process.argv[2]!, 'utf8')) as {
   batchSize: number;
   shards: number;
   precision: Precision;
-  about: { given?: RecipeGiven; bases?: RunSettings['bases'] };
+  about: { given?: RecipeArguments; bases?: RunSettings['bases'] };
 };
 const recipe = builtInRecipe(config.recipe, config.about.given);
 const { backend } = await loadBackend('cuda', undefined);

@@ -9,7 +9,7 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import type { Execution, Given } from '@lockstep/shared';
+import type { Execution, RecipeArguments } from '@lockstep/shared';
 import { shapes, writeEmptyLlama, writeLongChats } from '../gpu/stand-in/language-models.ts';
 import {
   type Counts,
@@ -419,7 +419,9 @@ async function secondsOfXla(dump: string): Promise<number> {
 }
 
 async function recomputes(config: string): Promise<boolean> {
-  const { about } = JSON.parse(await readFile(config, 'utf8')) as { about: { given: Given } };
+  const { about } = JSON.parse(await readFile(config, 'utf8')) as {
+    about: { given: RecipeArguments };
+  };
   return about.given.settings['recompute'] === 'true';
 }
 

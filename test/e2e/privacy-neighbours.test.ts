@@ -8,7 +8,7 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { createSampleReader, openDataset, systemPromptOf } from '@lockstep/data';
-import { dataInputs, type Given } from '@lockstep/shared';
+import { dataInputs, type RecipeArguments } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { prepare, type Prepared, release } from '../../packages/coordinator/src/setup/prepare.ts';
@@ -62,7 +62,7 @@ async function seen(args: readonly string[]): Promise<Seen> {
   const { run, recipe, request, understood, totalSteps } = await prepared(args);
   const given = JSON.parse(
     JSON.stringify(run.recipe.given, (key, value: unknown) => (noisy.has(key) ? 'noisy' : value)),
-  ) as Given;
+  ) as RecipeArguments;
   const samplesOf = async (split: 'train' | 'test'): Promise<string[]> => {
     const dataset = await openDataset({ ...request, understood, split });
     // Missing numbers become the mean, which has noise.

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { augment, type Augmentation, augmentationDice } from '@lockstep/shared';
+import { augment, type Augmentation, augmentationNoiseSize } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import { randomPixels, readyCompute, relativeDistance, wasm } from './setup.ts';
 
@@ -37,7 +37,7 @@ async function changed(
   const tf = (await wasm()).tf;
   const [pictures, all] = [
     tf.tensor([...picture], [1, ...shape]),
-    tf.tensor([...dice], [1, augmentationDice]),
+    tf.tensor([...dice], [1, augmentationNoiseSize]),
   ];
   return Array.from(await augment(tf, pictures, all, how).data());
 }

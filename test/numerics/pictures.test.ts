@@ -5,13 +5,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe, loadBuiltInRecipe } from '@lockstep/models';
-import { givenMnist, type Recipe, type RecipeGiven, type Tensor } from '@lockstep/shared';
+import { givenMnist, type Recipe, type RecipeArguments, type Tensor } from '@lockstep/shared';
 import { randomPixels, readyCompute, wasm } from './setup.ts';
 
 const { tf } = await wasm();
 const settings = { width: 8, guidance: 2, drawingSteps: 4, flip: true };
 
-function givenFor(shape: readonly number[], classes: number): RecipeGiven {
+function givenFor(shape: readonly number[], classes: number): RecipeArguments {
   const image = { shape, range: [0, 1] } as const;
   return {
     data: { image, label: { shape: [], dtype: 'int32', classes } },

@@ -110,11 +110,11 @@ async function run(options: CoordinatorOptions): Promise<End> {
       store,
       transport,
     };
-    const tell = (fact: Fact): void => {
+    const emit = (fact: Fact): void => {
       if (fact.do === 'time-round') options.committed(served.runtime);
       if (fact.do === 'write-off') options.wentBack(fact.cursor.round);
     };
-    const told = { metrics, progress: noProgress, sinks: [{ tell }], log: silentLog };
+    const told = { metrics, progress: noProgress, sinks: [{ emit }], log: silentLog };
     const served = serve({
       ...parts,
       ...told,

@@ -16,7 +16,7 @@ import {
 } from '../../packages/coordinator/src/storage/checkpoint/name.ts';
 import type {
   CheckpointStore,
-  Taking,
+  CheckpointWriteOptions,
 } from '../../packages/coordinator/src/storage/checkpoint/store.ts';
 import { filesOf } from '../../packages/coordinator/src/storage/checkpoint/testing.ts';
 import type { RunDirectory } from '../../packages/coordinator/src/storage/run/run-directory.ts';
@@ -167,7 +167,7 @@ export function openStore({ disk, access }: MountedDisk): CheckpointStore {
   let previous: Promise<unknown> = Promise.resolve();
   const write = async (
     checkpoint: Checkpoint,
-    taking?: Taking,
+    taking?: CheckpointWriteOptions,
   ): Promise<{ path: string; bytes: number }> => {
     const { step } = checkpoint.cursor;
     const name = checkpointName({ step, roundsIntoStep: checkpoint.roundsIntoStep });

@@ -28,7 +28,7 @@ export { cachedSha256 } from './common/cache.ts';
 export { readTokenizer, type StoredTokenizer, tokenizerOf } from './text/stored-tokenizer.ts';
 export { createIdStream } from './common/stream.ts';
 export { formerRulesOf, fromStored, newestReading, toStored } from './common/former-rules.ts';
-export { type Decision, sentenceOf, type Understanding } from './common/understanding.ts';
+export { type Decision, sentenceOf, type DataDecisions } from './common/understanding.ts';
 export {
   type NewSample,
   type NewSamples,

@@ -245,7 +245,7 @@ export type {
   DescribeSpec,
   EvaluationContext,
   EvaluationSpec,
-  Given as RecipeGiven,
+  RecipeArguments,
   GeneratedColumn,
   GivenColumn,
   NumberFormat,
@@ -300,6 +300,7 @@ export { withAugmentation } from './recipe/augment.ts';
 export {
   augment,
   augmentationDice,
+  augmentationNoiseSize,
   causalAttention,
   defineRecipe,
   gridColumns,
@@ -343,7 +344,8 @@ export type {
   Schedule,
 } from './recipe/optimizers.ts';
 export { checkRecipe, givenSchema, maximumFields, maximumNetworks } from './recipe/recipe-rules.ts';
-export type { Given } from './recipe/recipe.ts';
+/** The released name of `RecipeArguments`. */
+export type { RecipeArguments as Given } from './recipe/recipe.ts';
 export type { Give } from './recipe/given.ts';
 export type { MemoryNeed, Needs, RowLengths, ShardShape } from './recipe/needs.ts';
 export { checkNeeds } from './recipe/check-needs.ts';
@@ -455,8 +457,8 @@ export {
 export type { ListenOptions, ZmqServer } from './protocol/transport/zmq.ts';
 export { connect, listen } from './protocol/transport/zmq.ts';
 export { version } from './program/version.ts';
-export type { TextFormat, TextRequest, Writing } from './text/texts.ts';
-export { textFormat, usualTexts } from './text/texts.ts';
+export type { TextFormat, TextRequest, TextGenerationRequest } from './text/texts.ts';
+export { textFormat, defaultSamplingOptions } from './text/texts.ts';
 export type { Tokenizer } from './text/tokenizer.ts';
 export { byteTokenizer } from './text/tokenizer.ts';
 export {

@@ -10,7 +10,7 @@ import {
   type TextFormat,
   textGenerator,
   type TextRequest,
-  type Writing,
+  type TextGenerationRequest,
 } from '@lockstep/shared';
 
 /**
@@ -26,7 +26,7 @@ export async function chatFormatOfRun(directory: string): Promise<ChatFormat> {
 function endingsOf(
   { end, textEnd, stops }: ChatFormat,
   isChat: boolean,
-): Pick<Writing, 'end' | 'stops'> {
+): Pick<TextGenerationRequest, 'end' | 'stops'> {
   const token = (isChat ? end : textEnd) ?? stops[0];
   return token === undefined ? {} : { end: token, stops };
 }

@@ -46,7 +46,7 @@ test('warns once, at the first grid with enough copies', async (t) => {
     [0, 20, 40, 40],
   ];
   for (const [step, levels] of grids.entries())
-    sink.tell({
+    sink.emit({
       do: 'save-grid',
       step,
       generated: joinRows(levels.map((level) => realRows(pictureInput(recipe)!.spec, grey(level)))),

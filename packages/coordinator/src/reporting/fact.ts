@@ -47,7 +47,7 @@ export type Fact =
  * never waits for it.
  */
 export interface RunSink {
-  tell(fact: Fact): void;
+  emit(fact: Fact): void;
   close?(): Promise<void>;
 }
 
@@ -57,5 +57,5 @@ type Handlers = { readonly [Kind in Fact['do']]?: (fact: Fact & { readonly do: K
  * Makes a reporter from one function for each kind of fact that it reports. It ignores the others.
  */
 export function sinkOf(handlers: Handlers): RunSink {
-  return { tell: (fact) => (handlers[fact.do] as ((fact: Fact) => void) | undefined)?.(fact) };
+  return { emit: (fact) => (handlers[fact.do] as ((fact: Fact) => void) | undefined)?.(fact) };
 }

@@ -12,7 +12,7 @@ function adviceFor(backend: string, workerCount: number, compute: number) {
   const workers = new Map(
     Array.from({ length: workerCount }, (_, index) => [String(index), { isReady: true, backend }]),
   );
-  sink.tell({ do: 'change-state', state: { workers } } as unknown as Fact);
+  sink.emit({ do: 'change-state', state: { workers } } as unknown as Fact);
   const seconds = {
     compute,
     wait: 1,
@@ -24,7 +24,7 @@ function adviceFor(backend: string, workerCount: number, compute: number) {
     data: 0,
     checkpoint: 100,
   };
-  for (let round = 0; round < 500; round += 1) sink.tell({ do: 'time-round', seconds } as Fact);
+  for (let round = 0; round < 500; round += 1) sink.emit({ do: 'time-round', seconds } as Fact);
   return lines;
 }
 

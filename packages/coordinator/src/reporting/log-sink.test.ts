@@ -9,7 +9,7 @@ test('warns of a phase that learns nothing, in the first step alone', () => {
     warn: (sentence: string) => warnings.push(sentence),
   } as unknown as Log);
   const report = (step: number, gradientNorm: Record<string, number>): void =>
-    sink.tell({
+    sink.emit({
       do: 'report-step',
       line: { step, images: 1, loss: {}, gradientNorm, metrics: {} },
       images: 1,

@@ -3,7 +3,12 @@
  * of several samples.
  */
 import { generatedMedium, type MediaFile, type RecipeMedium, type Sample } from '@lockstep/data';
-import { gridColumns, type Recipe, textGenerator, type Writing } from '@lockstep/shared';
+import {
+  gridColumns,
+  type Recipe,
+  textGenerator,
+  type TextGenerationRequest,
+} from '@lockstep/shared';
 import { encodeGrid } from './grid.ts';
 
 /** Number of token sequences that the model writes at a time during training. */
@@ -15,7 +20,7 @@ const shownSequences = 4;
  */
 export function shownTokens(
   recipe: Recipe,
-): { readonly count: number; readonly writing: Writing } | undefined {
+): { readonly count: number; readonly writing: TextGenerationRequest } | undefined {
   const [generated, text] = [generatedMedium(recipe), textGenerator(recipe)];
   if (generated === undefined || text === undefined) return undefined;
   const writing = generated.medium.tokensOf!(generated.format);

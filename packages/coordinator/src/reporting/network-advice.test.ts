@@ -63,12 +63,12 @@ test('the log says it once, and not of workers on the same host', () => {
     const sink = createNetworkAdvice(star, 'own', {
       info: (line: string) => void lines.push(line),
     } as Log);
-    sink.tell({ do: 'record', entry: { event: 'worker-joined', worker: 'w', host } } as Fact);
+    sink.emit({ do: 'record', entry: { event: 'worker-joined', worker: 'w', host } } as Fact);
     for (let step = 0; step < 100; step += 1) {
       for (const direction of ['sent', 'received'] as const)
-        sink.tell({ do: 'move-bytes', carrier: 'inline', direction, bytes: 1e6 });
-      sink.tell({ do: 'time-round', seconds: { idle: 5, compute: 0.5, wait: 0.5 } } as Fact);
-      sink.tell({ do: 'report-step' } as Fact);
+        sink.emit({ do: 'move-bytes', carrier: 'inline', direction, bytes: 1e6 });
+      sink.emit({ do: 'time-round', seconds: { idle: 5, compute: 0.5, wait: 0.5 } } as Fact);
+      sink.emit({ do: 'report-step' } as Fact);
     }
     return lines;
   };

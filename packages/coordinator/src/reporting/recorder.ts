@@ -53,10 +53,10 @@ export function createRecorder(options: RecorderOptions) {
   const spent = epsilonAfter(plan);
   const times = createWorkerTimes(metrics, log, clock.nowMs);
   const roster = createRoster(options);
-  const tell = (fact: Fact): void => {
-    for (const sink of sinks) sink.tell(fact);
+  const emit = (fact: Fact): void => {
+    for (const sink of sinks) sink.emit(fact);
   };
-  const samples = createSampleWriter(options, tell);
+  const samples = createSampleWriter(options, emit);
   let reportedStep = 0;
   const own = sinkOf({
     begin({ task, cursor }) {
@@ -68,7 +68,7 @@ export function createRecorder(options: RecorderOptions) {
       if (counts) stats.workerComputed(computeSeconds);
     },
     'spend-time': ({ part, seconds }) => stats.spent(part, seconds),
-    'apply-round': ({ round }) => tell({ do: 'time-round', round, seconds: stats.commit(round) }),
+    'apply-round': ({ round }) => emit({ do: 'time-round', round, seconds: stats.commit(round) }),
     'write-off': stats.abandonStep,
     skip: (fact) => stats.skip(fact.stats as NotFinite),
     'complete-step'({ cursor: { step } }) {
@@ -83,7 +83,7 @@ export function createRecorder(options: RecorderOptions) {
         ...record,
         ...(spent && { privacy: { epsilon: spent(step) } }),
       };
-      tell({
+      emit({
         do: 'report-step',
         line,
         images,
@@ -102,7 +102,7 @@ export function createRecorder(options: RecorderOptions) {
   const sinks: readonly RunSink[] = [own, ...reporters, roster, ...options.sinks];
 
   return {
-    tell,
+    emit,
     standing: times.standing,
     means: times.means,
     /**

@@ -8,7 +8,7 @@ import {
   pictureInput,
   type Recipe,
   type TextFormat,
-  type Writing,
+  type TextGenerationRequest,
 } from '@lockstep/shared';
 import { type DatasetInfo, fieldOf, generatedMedium } from '@lockstep/data';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
@@ -19,7 +19,10 @@ import { columnsOf, encodeCsv, encodePlot } from './numbers.ts';
 import { joinTexts } from './texts.ts';
 
 export interface SampleWriterOptions {
-  readonly plan: { readonly gridSamples: number; readonly writing?: Writing | undefined };
+  readonly plan: {
+    readonly gridSamples: number;
+    readonly writing?: TextGenerationRequest | undefined;
+  };
   readonly recipe: Recipe;
   readonly dataset: DatasetInfo;
   /** Turns tokens into texts, for a recipe of text. */
@@ -37,13 +40,13 @@ export function createSampleWriter(
     directory,
     log,
   }: SampleWriterOptions,
-  tell: (fact: Fact) => void,
+  emit: (fact: Fact) => void,
 ) {
   const [input, media] = [pictureInput(recipe), generatedMedium(recipe)];
   async function writePictures(step: number, samples: Float32Array): Promise<string> {
     if (input === undefined) {
       const png = await encodePlot(samples, count);
-      tell({ do: 'show-grid', step, png });
+      emit({ do: 'show-grid', step, png });
       const path = await directory.writeGrid(step, png, {
         ending: 'csv',
         bytes: encodeCsv(samples, columnsOf(recipe), recipe.columns),
@@ -58,12 +61,12 @@ export function createSampleWriter(
       range,
       columns: gridColumns,
     });
-    tell({ do: 'show-grid', step, png });
+    emit({ do: 'show-grid', step, png });
     return `Images of step ${step}: ${await directory.writeGrid(step, png)}`;
   }
   async function writeTexts(step: number, tokens: Float32Array): Promise<string> {
     const texts = joinTexts(textFormat!.texts(tokens));
-    tell({ do: 'show-texts', step, texts });
+    emit({ do: 'show-texts', step, texts });
     return `Texts of step ${step}: ${await directory.writeTexts(step, texts)}`;
   }
   async function writeMedia(step: number, generated: Float32Array): Promise<string> {
@@ -72,7 +75,7 @@ export function createSampleWriter(
       await encodeDrawings(media!, samples),
       await previewOf(media!, samples),
     ];
-    tell({ do: 'show-grid', step, png });
+    emit({ do: 'show-grid', step, png });
     return `Samples of step ${step}: ${await directory.writeGrid(step, png, preview)}, and beside it to play, as .${preview.ending}`;
   }
   const [what, write] =

@@ -70,7 +70,7 @@ const recorderOf = (parts: Partial<RecorderOptions>) =>
     metrics: {
       registry: new Registry(),
       workerAnswered: () => {},
-      tell: () => {},
+      emit: () => {},
     },
     sinks: [],
     log: { info: () => {} },
@@ -91,8 +91,8 @@ test('the line of a run that stands still says for whom it waits, and counts the
   const state = stateOf('training', { 'local-0': 'idle', 'local-1': 'working' });
   const recorder = recorderOf({ progress, clock: time.clock });
   const last = (): string => written.at(-1)!;
-  recorder.tell({ do: 'begin', task: 'gradient', cursor: state.cursor });
-  recorder.tell({ do: 'change-state', state });
+  recorder.emit({ do: 'begin', task: 'gradient', cursor: state.cursor });
+  recorder.emit({ do: 'change-state', state });
   time.advance(1999);
   assert.equal(written.length, 1);
   time.advance(1);
@@ -100,7 +100,7 @@ test('the line of a run that stands still says for whom it waits, and counts the
   time.advance(10_000);
   assert.match(last(), /waiting for local-1 \(12 s\)/);
   assert.equal(written.length, 12);
-  recorder.tell({
+  recorder.emit({
     do: 'measure',
     worker: 'local-1',
     task: 'gradient',
@@ -111,9 +111,9 @@ test('the line of a run that stands still says for whom it waits, and counts the
     counts: true,
   });
   time.advance(100);
-  recorder.tell({ do: 'change-state', state });
+  recorder.emit({ do: 'change-state', state });
   assert.doesNotMatch(last(), /waiting/);
-  recorder.tell({ do: 'change-state', state: Object.assign(state, { stage: 'ended' }) });
+  recorder.emit({ do: 'change-state', state: Object.assign(state, { stage: 'ended' }) });
   assert.equal(time.pending(), 0);
 });
 
@@ -135,9 +135,9 @@ test('answers that come after the end start no timer', () => {
     computeSeconds: 1,
   } as const;
   for (const stage of ['gathering', 'training', 'ended', 'ended'] as const) {
-    recorder.tell({ ...answer, counts: false });
+    recorder.emit({ ...answer, counts: false });
     state.stage = stage;
-    recorder.tell({ do: 'change-state', state });
+    recorder.emit({ do: 'change-state', state });
   }
   assert.equal(time.pending(), 0);
 });
@@ -152,7 +152,7 @@ test('who prepares for long is named, once', () => {
     progress: { update: () => {} } as unknown as Progress,
   });
   const gathering = stateOf('gathering', {});
-  recorder.tell({ do: 'change-state', state: gathering });
+  recorder.emit({ do: 'change-state', state: gathering });
   time.advance(60_000);
   assert.equal(lines.length, 1);
   for (const name of ['a', 'b'])
@@ -160,7 +160,7 @@ test('who prepares for long is named, once', () => {
   time.advance(60_000);
   assert.match(lines[1]!, /^Preparing: a, b\. /);
   assert.equal(lines.length, 2);
-  recorder.tell({ do: 'change-state', state: Object.assign(gathering, { stage: 'ended' }) });
+  recorder.emit({ do: 'change-state', state: Object.assign(gathering, { stage: 'ended' }) });
   assert.equal(time.pending(), 0);
 });
 

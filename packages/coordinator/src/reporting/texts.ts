@@ -14,7 +14,7 @@ import {
   type TextRequest,
   type Tokenizer,
   tokenizerName,
-  usualTexts,
+  defaultSamplingOptions,
 } from '@lockstep/shared';
 import { chatFormatOfRun, comparedAnswers } from './answers.ts';
 
@@ -26,7 +26,7 @@ const shownTexts = 3;
  * token may have several bytes.
  */
 export function shownRequest(tokenizer: Tokenizer): TextRequest {
-  return { ...usualTexts, length: tokenizer === byteTokenizer ? 100 : 40 };
+  return { ...defaultSamplingOptions, length: tokenizer === byteTokenizer ? 100 : 40 };
 }
 
 /**

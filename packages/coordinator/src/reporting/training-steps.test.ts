@@ -24,19 +24,19 @@ test('each step comes once, with its evaluations, the epoch that it ended, and a
   const sink = createTrainingSteps({
     plan: { totalSteps: 5, evaluate },
     samples: 100,
-    tell: (step) => told.push(step),
+    emit: (step) => told.push(step),
   });
   // Of the step that a resumed run goes on from.
-  sink.tell(evaluated(0, 'train'));
-  sink.tell(stepped(1));
-  sink.tell(stepped(2));
+  sink.emit(evaluated(0, 'train'));
+  sink.emit(stepped(1));
+  sink.emit(stepped(2));
   assert.equal(told.length, 1, 'it is being evaluated');
-  sink.tell(evaluated(2, 'test'));
-  sink.tell(evaluated(2, 'train'));
-  sink.tell({ do: 'written-checkpoint', path: 'step-000002', bytes: 1, seconds: 1 });
-  sink.tell(stepped(3));
-  sink.tell(stepped(4));
-  sink.tell(evaluated(4, 'test'));
+  sink.emit(evaluated(2, 'test'));
+  sink.emit(evaluated(2, 'train'));
+  sink.emit({ do: 'written-checkpoint', path: 'step-000002', bytes: 1, seconds: 1 });
+  sink.emit(stepped(3));
+  sink.emit(stepped(4));
+  sink.emit(evaluated(4, 'test'));
   await sink.close!();
   assert.deepEqual(
     told.map(({ step, steps, loss, epoch, endedEpoch, evaluations = [], checkpoint }) => [

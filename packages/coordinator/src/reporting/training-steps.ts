@@ -26,14 +26,14 @@ export interface TrainingStepsOptions {
   readonly plan: Pick<Plan, 'totalSteps' | 'evaluate'>;
   /** Number of samples in the training data, which make one epoch. */
   readonly samples: number;
-  readonly tell: (step: TrainingStep) => void;
+  readonly emit: (step: TrainingStep) => void;
 }
 
 /**
  * Reports each completed step to a program that calls `train`. A step with evaluations waits until
  * they are complete, or the run ends.
  */
-export function createTrainingSteps({ plan, samples, tell }: TrainingStepsOptions): RunSink {
+export function createTrainingSteps({ plan, samples, emit }: TrainingStepsOptions): RunSink {
   let held: TrainingStep | undefined;
   let evaluations: EvaluationLine[] = [];
   let checkpoint: string | undefined;
@@ -41,7 +41,7 @@ export function createTrainingSteps({ plan, samples, tell }: TrainingStepsOption
 
   function release(): void {
     if (held === undefined) return;
-    tell({ ...held, ...(evaluations.length === 0 ? {} : { evaluations }) });
+    emit({ ...held, ...(evaluations.length === 0 ? {} : { evaluations }) });
     held = undefined;
     evaluations = [];
   }

@@ -16,16 +16,16 @@ test('what is measured is counted once a second, and at once where somebody asks
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
   let ms = 0;
   const times = createWorkerTimes(metrics, log, () => ms);
-  const tell = (fact: object): void => times.tell(fact as Fact);
+  const emit = (fact: object): void => times.emit(fact as Fact);
   const round = (): void => {
-    tell({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
+    emit({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
     for (const [worker, answerSeconds] of [
       ['a', 0.1],
       ['b', 0.2],
     ]) {
       ms += 100;
       const shards = 1;
-      tell({
+      emit({
         do: 'measure',
         peer: worker,
         worker,
@@ -37,7 +37,7 @@ test('what is measured is counted once a second, and at once where somebody asks
         counts: true,
       });
     }
-    tell({ do: 'time-round' });
+    emit({ do: 'time-round' });
   };
   const counted = ['a answered', 'b answered', 'a waited 0.1 s', 'b waited 0.0 s'];
   round();
@@ -66,16 +66,16 @@ test('the log tells of a worker that stays late, not of one that is so for secon
     { debug: write, info: write, warn: write, error: write },
     () => ms,
   );
-  const tell = (fact: object): void => times.tell(fact as Fact);
+  const emit = (fact: object): void => times.emit(fact as Fact);
   const rounds = (count: number, lateMs: number): void => {
     for (let round = 0; round < count; round += 1) {
-      tell({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
+      emit({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
       for (const worker of ['a', 'b', 'c']) {
         const extraMs = worker === 'c' ? lateMs : 0;
         ms += extraMs;
         const seconds = (100 + extraMs) / 1000;
         const times = { answerSeconds: seconds, computeSeconds: seconds };
-        tell({
+        emit({
           do: 'measure',
           peer: worker,
           worker,
@@ -87,7 +87,7 @@ test('the log tells of a worker that stays late, not of one that is so for secon
         });
       }
       ms += 100;
-      tell({ do: 'time-round' });
+      emit({ do: 'time-round' });
     }
   };
   rounds(15, 400);
@@ -109,9 +109,9 @@ test('whoever works on while rounds are committed is compared with them, and nob
   } as unknown as Metrics;
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
   const times = createWorkerTimes(metrics, log, () => 0);
-  const tell = (fact: object): void => times.tell(fact as Fact);
+  const emit = (fact: object): void => times.emit(fact as Fact);
   const measured = (worker: string, seconds: number, counts: boolean): void =>
-    tell({
+    emit({
       do: 'measure',
       worker,
       task: 'gradient',
@@ -122,16 +122,16 @@ test('whoever works on while rounds are committed is compared with them, and nob
       counts,
     });
   const round = (): void => {
-    tell({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
+    emit({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
     for (const worker of ['a', 'b']) measured(worker, 0.1, true);
-    tell({ do: 'time-round' });
+    emit({ do: 'time-round' });
   };
   round();
   for (const worker of ['idle', 'working']) for (const _ of [1, 2]) measured(worker, 0.5, false);
   const workers = ['idle', 'working'].map(
     (name) => [name, { name, work: name === 'idle' ? undefined : {} }] as const,
   );
-  tell({ do: 'change-state', state: { workers: new Map(workers) } });
+  emit({ do: 'change-state', state: { workers: new Map(workers) } });
   for (let rounds = 0; rounds < 8; rounds += 1) round();
   assert.deepEqual(
     [times.standing('working')?.cause, times.standing('idle')],
@@ -148,11 +148,11 @@ test('the live page has means of the last rounds: the time that each worker comp
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
   let ms = 0;
   const times = createWorkerTimes(metrics, log, () => ms);
-  const tell = (fact: object): void => times.tell(fact as Fact);
+  const emit = (fact: object): void => times.emit(fact as Fact);
   for (let rounds = 0; rounds < 2; rounds += 1) {
-    tell({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
+    emit({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
     for (const [worker, seconds] of Object.entries({ early: 0.1, last: 0.3 }))
-      tell({
+      emit({
         do: 'measure',
         worker,
         task: 'gradient',
@@ -163,11 +163,11 @@ test('the live page has means of the last rounds: the time that each worker comp
         counts: true,
       });
     ms += 1000;
-    tell({ do: 'time-round' });
+    emit({ do: 'time-round' });
   }
   assert.equal(times.means('last')?.computeSeconds, 0.3);
   assert.equal(times.means('early')?.lastShare, 0);
   assert.ok(times.means('last')!.lastShare! > 0);
-  tell({ do: 'record', entry: { event: 'worker-left', worker: 'last' } });
+  emit({ do: 'record', entry: { event: 'worker-left', worker: 'last' } });
   assert.equal(times.means('last'), undefined);
 });

@@ -111,7 +111,7 @@ function createCheckpoints(
     written: ({ path, bytes }, seconds) => {
       directory.appendEvent({ event: 'checkpoint', path });
       for (const sink of [metrics, ...sinks])
-        sink.tell({ do: 'written-checkpoint', path, bytes, seconds });
+        sink.emit({ do: 'written-checkpoint', path, bytes, seconds });
       log.debug(`Checkpoint: ${path}`);
     },
     failed: (error, isLast) => {
@@ -121,8 +121,8 @@ function createCheckpoints(
         `A checkpoint could not be written; training continues: ${error instanceof Error ? error.message : String(error)}`,
       );
     },
-    taken: () => runtime().tell({ type: 'checkpoint-taken' }),
-    settled: () => runtime().tell({ type: 'checkpoint-settled' }),
+    taken: () => runtime().emit({ type: 'checkpoint-taken' }),
+    settled: () => runtime().emit({ type: 'checkpoint-settled' }),
     nowMs: clock.nowMs,
   });
 }

@@ -279,7 +279,7 @@ async function startReporting(
     ...(options.tensorboard ? [createTensorBoardWriter(tensorboard)] : []),
     ...(onStep === undefined
       ? []
-      : [createTrainingSteps({ plan, samples: dataset.count, tell: onStep })]),
+      : [createTrainingSteps({ plan, samples: dataset.count, emit: onStep })]),
   ];
   return { metrics, progress, http, sinks };
 }

@@ -4,7 +4,7 @@
  */
 import {
   type DeviceKind,
-  type Given,
+  type RecipeArguments,
   type GivenBase,
   LockstepError,
   type Logger,
@@ -249,7 +249,7 @@ function checkOptionsApply(
  */
 function makeOnBase(
   definition: RecipeDefinition,
-  given: Given,
+  given: RecipeArguments,
   base: GivenBase,
   place: string,
 ): LoadedRecipe {

@@ -7,13 +7,13 @@ import {
   givenSchema,
   type Privacy,
   privacySchema,
-  type RecipeGiven,
+  type RecipeArguments,
   rowNames,
   type RunBases,
   runBasesSchema,
   version,
 } from '@lockstep/shared';
-import { fromStored, toStored, type Understanding } from '@lockstep/data';
+import { fromStored, toStored, type DataDecisions } from '@lockstep/data';
 import { z } from 'zod';
 import { fixedOptions, type Options } from '../options/option-table.ts';
 import { type Base, type ConfigFile, fileOptions } from '../options/resolve-options.ts';
@@ -101,9 +101,9 @@ export interface About extends Partial<Readonly<Record<(typeof facts)[number], s
   /**
    * What a recipe that is a function of the data was called with: the data's fields, and settings.
    */
-  readonly given?: RecipeGiven;
+  readonly given?: RecipeArguments;
   /** What the run understood of its data. */
-  readonly data?: Understanding;
+  readonly data?: DataDecisions;
   /** The files of the run's frozen bases, and where they last were. */
   readonly bases?: RunBases;
   /** The `fileMarksOf` the run's data. */

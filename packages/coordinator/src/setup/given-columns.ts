@@ -7,7 +7,7 @@ import {
   LockstepError,
   maximumStandardized,
   type Needs,
-  type RecipeGiven,
+  type RecipeArguments,
   type Logger,
   type Settings,
 } from '@lockstep/shared';
@@ -21,7 +21,7 @@ import { damageOf, sentenceOn } from './columns/noise-damage.ts';
 import { deltaOf } from './privacy.ts';
 import type { Secret } from '../storage/run/privacy-secret.ts';
 
-type Described = Omit<RecipeGiven, 'settings'>;
+type Described = Omit<RecipeArguments, 'settings'>;
 
 interface Describing extends Pick<Options, 'epsilon' | 'delta'> {
   readonly needs: Needs;

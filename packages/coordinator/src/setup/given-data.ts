@@ -1,7 +1,7 @@
 /** Describes the data to a recipe function, as its needs ask. */
 import {
   elementCount,
-  type Given,
+  type RecipeArguments,
   type GivenBase,
   LockstepError,
   type Needs,
@@ -34,7 +34,7 @@ export interface Describing {
 }
 
 export interface Described {
-  readonly given: Given;
+  readonly given: RecipeArguments;
   /** The noise multiplier of the statistics that a private run has computed of its table. */
   readonly statisticsNoise?: number | undefined;
 }

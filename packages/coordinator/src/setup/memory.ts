@@ -4,7 +4,7 @@
  */
 import {
   commandFor,
-  type Given,
+  type RecipeArguments,
   installedGpus,
   LockstepError,
   type MemoryNeed,
@@ -25,7 +25,7 @@ const usualActivationBytes = 4e9;
 
 /** How a run fits: what its recipe is given, and the most samples in a shard. */
 export interface Fit {
-  readonly given: Given;
+  readonly given: RecipeArguments;
   readonly rows: number;
 }
 
@@ -35,7 +35,7 @@ export interface Fit {
  */
 export async function fitToMemory(
   need: MemoryNeed,
-  asked: Given,
+  asked: RecipeArguments,
   rows: number,
   options: Options,
   say: Logger,
@@ -83,7 +83,7 @@ interface Freedom {
  */
 export function chooseFit(
   need: MemoryNeed,
-  asked: Given,
+  asked: RecipeArguments,
   shard: ShardShape,
   freedom: Freedom,
 ): Fit & { readonly recomputes: boolean } {
@@ -113,7 +113,11 @@ export function chooseFit(
 }
 
 /** A shard of so many rows. WebAssembly has no bfloat16. */
-export function shardOf({ base }: Given, rows: number, budget?: MemoryBudget): ShardShape {
+export function shardOf(
+  { base }: RecipeArguments,
+  rows: number,
+  budget?: MemoryBudget,
+): ShardShape {
   const isWidened = budget === wasmBudget;
   const isFloat32 = (base?.config['dtype'] ?? base?.config['torch_dtype']) === 'float32';
   return {
@@ -124,7 +128,11 @@ export function shardOf({ base }: Given, rows: number, budget?: MemoryBudget): S
   };
 }
 
-function recomputing({ recompute }: MemoryNeed, given: Given, recomputes: boolean): Given {
+function recomputing(
+  { recompute }: MemoryNeed,
+  given: RecipeArguments,
+  recomputes: boolean,
+): RecipeArguments {
   return recompute === undefined
     ? given
     : { ...given, settings: { ...given.settings, [recompute]: String(recomputes) } };
@@ -193,7 +201,7 @@ async function budgetFor({
  */
 export function checkFits(
   need: MemoryNeed,
-  given: Given,
+  given: RecipeArguments,
   shard: ShardShape,
   { name, bytes, sharers, advice }: MemoryBudget,
 ): void {

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { join, resolve } from 'node:path';
 import {
   flagOf,
-  type Given,
+  type RecipeArguments,
   LockstepError,
   type Log,
   makeDirectory,
@@ -340,7 +340,7 @@ async function axesOf(
   // Runs of earlier versions lack some fields. A missing epsilon means that the run was not
   // private.
   const { epsilon: _, ...fallback } = given;
-  const asBefore: Given = {
+  const asBefore: RecipeArguments = {
     ...fallback,
     ...before,
     settings: { ...given.settings, ...before.settings },

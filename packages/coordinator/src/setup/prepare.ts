@@ -30,7 +30,7 @@ import {
   newestReading,
   readTokenizerConfig,
   sentenceOf,
-  type Understanding,
+  type DataDecisions,
   UnfitDataError,
 } from '@lockstep/data';
 import { type Options, usualGrids } from '../options/option-table.ts';
@@ -271,9 +271,9 @@ export async function trainingRequest(
 
 /** A stored run keeps its reading, and the decisions that were not made again. */
 export function understandingOf(
-  stored: Understanding | undefined,
+  stored: DataDecisions | undefined,
   decisions: readonly Decision[],
-): Understanding {
+): DataDecisions {
   const byTopic = new Map(
     [...(stored?.decisions ?? []), ...decisions].map((each) => [each.topic, each]),
   );

@@ -11,7 +11,7 @@ import {
   type RunSettings,
   sha256,
 } from '@lockstep/shared';
-import { readsIndependently, type Understanding } from '@lockstep/data';
+import { readsIndependently, type DataDecisions } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
 import type { ConfigFile } from '../options/resolve-options.ts';
 import type { PlannedPhase } from '../training/core/plan.ts';
@@ -241,7 +241,7 @@ export function keyOf(
 
 /** What the log says at the start of a private run: its guarantee, and what that does not cover. */
 export function describePrivacy(
-  planned: Planned & { readonly understood: Understanding },
+  planned: Planned & { readonly understood: DataDecisions },
   { initFrom }: Options,
 ): { readonly guarantee: string; readonly gaps: string } {
   const { run, totalSteps } = planned;

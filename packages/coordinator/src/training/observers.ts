@@ -46,7 +46,7 @@ export type TrainingFact =
 
 /** Is told what happens in training, and reports it. Never throws, and never makes the run wait. */
 export interface TrainingObserver {
-  tell(fact: TrainingFact): void;
+  emit(fact: TrainingFact): void;
 }
 
 /** The timeline of a run, for `--trace`. */

@@ -101,13 +101,13 @@ async function played(
     ]);
     answered((reason) => runtime.stop({ reason }));
   };
-  const tell = (fact: Fact): void => {
+  const emit = (fact: Fact): void => {
     recorder(fact);
     // Written before anything else happens.
     if (fact.do !== 'write-checkpoint') return;
     queueMicrotask(() => {
-      runtime.tell({ type: 'checkpoint-taken' });
-      runtime.tell({ type: 'checkpoint-settled' });
+      runtime.emit({ type: 'checkpoint-taken' });
+      runtime.emit({ type: 'checkpoint-settled' });
     });
   };
   const runtime = new Runtime({
@@ -129,7 +129,7 @@ async function played(
     carriers: createCarriers('inline'),
     restored: undefined,
     createModel: (found) => createModel(recipe, found, 1, undefined),
-    recorder: { tell },
+    recorder: { emit },
     clock: systemClock,
   });
   send({ type: 'hello', name: 'w', host: 'h', pid: 1, backend: 'b', device: 'd' });

@@ -107,7 +107,7 @@ export class Runtime {
     );
     transport.serve({
       message: (peer, pieces) => this.receive(peer, pieces),
-      down: (peer) => this.tell({ type: 'down', peer }),
+      down: (peer) => this.emit({ type: 'down', peer }),
       backlogBytes: () => this.backlogBytes(),
     });
     // The log says at once which workers are missing.
@@ -116,12 +116,12 @@ export class Runtime {
 
   readonly model = (): Model | undefined => this.trainer.model();
   readonly stop = ({ reason, isPause }: Omit<Stop, 'code'>): void =>
-    this.tell({ type: 'stop', reason, ...(isPause === undefined ? {} : { isPause }) });
+    this.emit({ type: 'stop', reason, ...(isPause === undefined ? {} : { isPause }) });
   readonly spawnGaveUp = (failure: Failure): void =>
-    this.tell({ type: 'spawn-gave-up', ...failure });
+    this.emit({ type: 'spawn-gave-up', ...failure });
 
   /** Hands an event to the core. */
-  tell(event: Event): void {
+  emit(event: Event): void {
     this.take(ready(event));
   }
 
@@ -236,12 +236,12 @@ export class Runtime {
     const deadlineMs = nextDeadlineMs(state);
     if (deadlineMs !== undefined && state.stage !== 'ended')
       this.timer = clock.after(Math.max(1, deadlineMs - clock.nowMs()), () =>
-        this.tell({ type: 'tick' }),
+        this.emit({ type: 'tick' }),
       );
     carriers.retain(state.workers);
     if (fetches.underWay.size > 0) fetches.retain(state.workers);
     participants?.(state.workers);
-    recorder.tell({ do: 'change-state', state });
+    recorder.emit({ do: 'change-state', state });
   }
 
   /** Waits until the samples are in memory that the core will need after this event. */
@@ -286,7 +286,7 @@ export class Runtime {
         break;
       case 'send':
         if (effect.message.type === 'refuse')
-          recorder.tell({ do: 'refuse', code: effect.message.code });
+          recorder.emit({ do: 'refuse', code: effect.message.code });
         this.send(encode(effect.message), effect.message.peer);
         break;
       case 'lend':
@@ -306,13 +306,13 @@ export class Runtime {
         break;
       case 'begin':
         trainer.begin(effect);
-        recorder.tell(effect);
+        recorder.emit(effect);
         break;
       case 'accept':
         yield* trainer.accept(effect);
         break;
       case 'checkpoint':
-        recorder.tell({
+        recorder.emit({
           do: 'write-checkpoint',
           checkpoint: effect,
           networks: savedModel(trainer.model()!),
@@ -325,7 +325,7 @@ export class Runtime {
         this.end(effect);
         break;
       default:
-        recorder.tell(effect);
+        recorder.emit(effect);
     }
     return undefined;
   }
@@ -334,7 +334,7 @@ export class Runtime {
     this.spent('checkpoint', effect.heldMs);
     const round = yield* this.trainer.commit(effect);
     if ('reason' in round) return { type: 'diverged', reason: round.reason, stats: round };
-    this.options.recorder.tell({ do: 'apply-round', round });
+    this.options.recorder.emit({ do: 'apply-round', round });
     return { type: 'committed' };
   }
 
@@ -342,10 +342,10 @@ export class Runtime {
     const { recorder, recipe, plan, best } = this.options;
     const line = this.trainer.tally(effect);
     if (line === undefined) return { type: 'tallied' };
-    recorder.tell({ do: 'complete-evaluation', line });
+    recorder.emit({ do: 'complete-evaluation', line });
     const { sentences, refusal } = lowerRates(this.trainer.model()!, recipe, plan.run, line);
     for (const reason of sentences)
-      recorder.tell({ do: 'record', entry: { event: 'rate-lowered', reason, step: line.step } });
+      recorder.emit({ do: 'record', entry: { event: 'rate-lowered', reason, step: line.step } });
     return { type: 'tallied', ...best?.take(line), ...(refusal === undefined ? {} : { refusal }) };
   }
 
@@ -410,7 +410,7 @@ export class Runtime {
         yield* trainer.takeBack(effect);
         return { type: 'loan-ended' };
       case 'write-off':
-        recorder.tell(effect);
+        recorder.emit(effect);
         return { type: 'loan-ended' };
     }
     return undefined;
@@ -420,11 +420,11 @@ export class Runtime {
     const { plan, recorder } = this.options;
     // Members that all had nothing to do waited for their samples.
     this.spent('data', 1000 * Math.min(...reports.map(({ seconds }) => seconds.idle)));
-    recorder.tell({
+    recorder.emit({
       do: 'exchange-bytes',
       bytes: Math.max(...reports.map(({ sentBytes }) => sentBytes)),
     });
-    recorder.tell({
+    recorder.emit({
       do: 'apply-round',
       round: committedOf(plan.phases[cursor.phase]!.name, reports),
     });
@@ -441,11 +441,11 @@ export class Runtime {
   }
 
   private spent(part: TimedPart, ms: number): void {
-    this.options.recorder.tell({ do: 'spend-time', part, seconds: ms / 1000 });
+    this.options.recorder.emit({ do: 'spend-time', part, seconds: ms / 1000 });
   }
 
   private moved(carrier: CarrierName, direction: 'sent' | 'received', bytes: number): void {
-    this.options.recorder.tell({ do: 'move-bytes', carrier, direction, bytes });
+    this.options.recorder.emit({ do: 'move-bytes', carrier, direction, bytes });
   }
 }
 

@@ -11,7 +11,7 @@ import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../co
 import { type Dataset, distinguished, type Split, type UnusableField } from '../common/dataset.ts';
 import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
 import type { Folder } from '../common/folder.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { keeps } from '../common/former-rules.ts';
 import { NoSamples, readNpyHeader } from './npy.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
@@ -27,7 +27,7 @@ interface NamedArray {
 const hasSplitEndings = (names: readonly string[]): boolean =>
   names.some((name) => /_(train|test)$/.test(name));
 
-export function openNpy(path: string, understood?: Understanding): Promise<Dataset> {
+export function openNpy(path: string, understood?: DataDecisions): Promise<Dataset> {
   const name = nameOf(path);
   return withFiles([path], (files) =>
     datasetOf(`NumPy file ${path}`, [[{ name, storedName: name }, files[0]!]], files, understood),
@@ -39,7 +39,7 @@ export async function openNpyFolder(
   { path, files: names }: Pick<Folder, 'path' | 'files'>,
   split: Split,
   isOfSplit: boolean,
-  understood?: Understanding,
+  understood?: DataDecisions,
 ): Promise<Dataset> {
   const arrays = new Map(
     names.filter((name) => /\.npy$/i.test(name)).map((name) => [nameOf(name), name]),
@@ -67,7 +67,7 @@ export async function openNpyFolder(
   });
 }
 
-export function openNpz(path: string, split: Split, understood?: Understanding): Promise<Dataset> {
+export function openNpz(path: string, split: Split, understood?: DataDecisions): Promise<Dataset> {
   return withFiles([path], async (files) => {
     const arrays = await openArchive(files[0]!);
     const names = [...arrays.keys()];
@@ -168,7 +168,7 @@ function datasetOf(
   source: string,
   arrays: readonly (readonly [NamedArray, DataFile])[],
   files: readonly DataFile[],
-  understood: Understanding | undefined,
+  understood: DataDecisions | undefined,
 ): Dataset {
   const unusable: UnusableField[] = [];
   const read = arrays.flatMap(([{ name, storedName }, file]) => {

@@ -3,7 +3,7 @@
  * how many, where first, and what to do.
  */
 import { nameFirst } from '@lockstep/shared';
-import type { Decision, Understanding } from '../common/understanding.ts';
+import type { Decision, DataDecisions } from '../common/understanding.ts';
 
 const otherTemplate = 'put a chat_template.jinja that writes it beside the tokenizer';
 
@@ -167,7 +167,7 @@ export function remarkOn(remarks: Remarks, place: string): Remark {
 const topicOf = (kind: RemarkKind): string => `chats: ${kind}`;
 
 /** Whether a remark applied to the chats of a run. */
-export const wasRemarked = ({ decisions }: Understanding, kind: RemarkKind): boolean =>
+export const wasRemarked = ({ decisions }: DataDecisions, kind: RemarkKind): boolean =>
   decisions.some(({ topic }) => topic === topicOf(kind));
 
 export function decisionsOf(remarks: Remarks): Decision[] {

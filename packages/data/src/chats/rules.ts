@@ -3,7 +3,7 @@
  * change no run that has begun.
  */
 import { z } from 'zod';
-import { storedValue, type Understanding } from '../common/understanding.ts';
+import { storedValue, type DataDecisions } from '../common/understanding.ts';
 
 const names = z.array(z.string()).default([]);
 const rule = z.boolean().default(false);
@@ -114,13 +114,13 @@ const storedSchema = z.object({
 export type StoredChats = z.infer<typeof storedSchema>;
 
 /** `understood`: what a stored run understood of its data; undefined for a new run. */
-export function rulesOf(understood: Understanding | undefined): ChatRules {
+export function rulesOf(understood: DataDecisions | undefined): ChatRules {
   return understood === undefined
     ? newRules
     : (storedValue(understood, 'chats', storedSchema)?.rules ?? rulesSchema.parse({}));
 }
 
 /** The system prompt that all chats of a run have, if there is one: the model expects it. */
-export function systemPromptOf(understood: Understanding): string | undefined {
+export function systemPromptOf(understood: DataDecisions): string | undefined {
   return storedValue(understood, 'chats', storedSchema)?.system;
 }

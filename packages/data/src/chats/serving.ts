@@ -1,5 +1,5 @@
 /** What other programs need to write prompts as training did. */
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import type { ChatFormat, TokenizerConfig } from './chat-format.ts';
 import type { Conversation } from './conversation.ts';
 import { withReasoningPlaced } from './reasoning.ts';
@@ -27,7 +27,7 @@ export interface ServedChat {
 export function servedChatOf(
   format: ChatFormat,
   { chat_template: given }: TokenizerConfig,
-  understood: Understanding | undefined,
+  understood: DataDecisions | undefined,
 ): ServedChat | undefined {
   const named = (wanted: string): string | undefined =>
     Array.isArray(given) ? given.find(({ name }) => name === wanted)?.template : undefined;

@@ -6,7 +6,7 @@ import type { DataSpecs } from '@lockstep/shared';
 import { z } from 'zod';
 import type { Dataset, Field } from './dataset.ts';
 import { numbersIn } from './reading.ts';
-import { storedValue, type Understanding } from './understanding.ts';
+import { storedValue, type DataDecisions } from './understanding.ts';
 
 /** The names of classes in the order of their numbers, by field. */
 export type ClassOrder = Readonly<Record<string, readonly string[]>>;
@@ -14,7 +14,7 @@ export type ClassOrder = Readonly<Record<string, readonly string[]>>;
 /** The topic of the decision whose value is a run's `ClassOrder`. */
 export const classOrderTopic = 'class order';
 
-export function storedClassOrder(understood: Understanding | undefined): ClassOrder | undefined {
+export function storedClassOrder(understood: DataDecisions | undefined): ClassOrder | undefined {
   return storedValue(understood, classOrderTopic, z.record(z.string(), z.array(z.string())));
 }
 

@@ -9,7 +9,7 @@ import type {
 } from '@lockstep/shared';
 import type { ClassOrder } from './class-order.ts';
 import type { Split } from './dataset.ts';
-import type { Understanding } from './understanding.ts';
+import type { DataDecisions } from './understanding.ts';
 
 /** `none`: neither splits nor classes, but albums, whose images are read together. */
 export type FolderMeaning = 'auto' | 'splits' | 'classes' | 'none';
@@ -61,7 +61,7 @@ export interface DataChoices {
   /** `--hold-out`: the share of the training samples that becomes the test split. */
   readonly holdOut?: number | undefined;
   /** What a stored run understood of its data. Readers follow it instead of guessing again. */
-  readonly understood?: Understanding | undefined;
+  readonly understood?: DataDecisions | undefined;
 }
 
 /** What a recipe function that has yet to be called needs of music, sound or video. */

@@ -4,7 +4,7 @@
  * since a better guess is now stored as a `Decision`.
  */
 import { z } from 'zod';
-import { parsed, type Understanding } from './understanding.ts';
+import { parsed, type DataDecisions } from './understanding.ts';
 
 /** The last release of each former edition of the rules, by its number. */
 const lastReleases = ['0.1.0', '0.4.2', '0.6.0', '0.6.1', '0.6.2', '0.7.0'] as const;
@@ -70,12 +70,12 @@ const rules = {
 export type FormerRule = keyof typeof rules;
 
 /** Whether a run reads by a former rule. `understood` is undefined for a new run. */
-export function keeps(understood: Understanding | undefined, rule: FormerRule): boolean {
+export function keeps(understood: DataDecisions | undefined, rule: FormerRule): boolean {
   return understood !== undefined && understood.reading <= lastReleases.indexOf(rules[rule][0]);
 }
 
 /** What the former rules of a run do, for people. */
-export function formerRulesOf(understood: Understanding | undefined): string[] {
+export function formerRulesOf(understood: DataDecisions | undefined): string[] {
   return (Object.keys(rules) as FormerRule[])
     .filter((rule) => keeps(understood, rule))
     .map((rule) => rules[rule][1]);
@@ -89,7 +89,7 @@ const storedSchema = z.object({
 });
 
 /** What a run's config.json keeps of the value. */
-export const toStored = (understood: Understanding): Understanding =>
+export const toStored = (understood: DataDecisions): DataDecisions =>
   storedSchema.parse(understood);
 
 /**
@@ -102,7 +102,7 @@ export function fromStored({
 }: {
   readonly data?: unknown;
   readonly lockstepVersion?: unknown;
-}): Understanding {
+}): DataDecisions {
   if (data !== undefined) return parsed(storedSchema, data);
   const index = lastReleases.findIndex(
     (release) => String(lockstepVersion).localeCompare(release, 'en', { numeric: true }) <= 0,

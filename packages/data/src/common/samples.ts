@@ -121,7 +121,7 @@ export function named(name: string, fields: readonly Field[]): Field | undefined
   return exact ?? (alike.length === 1 ? alike[0] : undefined);
 }
 
-type Described = Pick<Dataset, 'source' | 'fields' | 'unusable'>;
+type DatasetFields = Pick<Dataset, 'source' | 'fields' | 'unusable'>;
 
 /**
  * Checks that the data has the fields that a recipe reads, with the same shapes and types. Throws
@@ -129,7 +129,7 @@ type Described = Pick<Dataset, 'source' | 'fields' | 'unusable'>;
  */
 export function checkFields(
   recipe: Recipe,
-  dataset: Described,
+  dataset: DatasetFields,
   inputs: readonly DataInput[] = dataInputs(recipe),
 ): void {
   for (const input of inputs) {
@@ -153,7 +153,7 @@ export function checkFields(
  */
 function misfitOf(
   input: DataInput,
-  { source, fields, unusable = [] }: Described,
+  { source, fields, unusable = [] }: DatasetFields,
 ): string | undefined {
   const { name, spec, dtype } = input;
   const isReal = name === realName;

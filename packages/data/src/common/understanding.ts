@@ -22,9 +22,10 @@ export interface Decision {
   readonly value?: unknown;
 }
 
-export interface Understanding {
+export interface DataDecisions {
   /**
-   * The edition of the rules with which the run began. Only `former-rules.ts` knows what it means.
+   * The version of the rules for reading data with which the run began. `former-rules.ts`
+   * interprets it. config.json stores it under this name.
    */
   readonly reading: number;
   readonly decisions: readonly Decision[];
@@ -35,7 +36,7 @@ export interface Understanding {
  * `config-invalid`.
  */
 export function storedValue<T>(
-  understood: Understanding | undefined,
+  understood: DataDecisions | undefined,
   topic: string,
   schema: z.ZodType<T>,
 ): T | undefined {

@@ -4,7 +4,7 @@
  */
 import { type Dataset, distinguished } from '../common/dataset.ts';
 import { keeps } from '../common/former-rules.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 
 interface Layout {
   readonly areNumbered: boolean;
@@ -16,7 +16,7 @@ interface Layout {
  * The former rules by which the names, rows and pixels of a table are found. A new run has none of
  * them.
  */
-export function formerMistakes(understood: Understanding | undefined) {
+export function formerMistakes(understood: DataDecisions | undefined) {
   return {
     missesTablesInText: keeps(understood, 'missesTablesInText'),
     takesWordsForNames: keeps(understood, 'takesWordsForNames'),
@@ -70,7 +70,7 @@ function wereWords(profile: Profile): boolean {
 export function formerColumns<Column>(
   columns: readonly Column[],
   profiles: readonly Profile[],
-  understood: Understanding | undefined,
+  understood: DataDecisions | undefined,
 ): Column[] {
   const isFormer = keeps(understood, 'takesUnitsForWords');
   return columns.map((column, index) =>
@@ -88,7 +88,7 @@ export function withFormerSha256(
   dataset: Dataset,
   layout: Layout,
   profiles: readonly Profile[],
-  understood: Understanding | undefined,
+  understood: DataDecisions | undefined,
 ): Dataset {
   const withUnits =
     profiles.some(wereWords) && !keeps(understood, 'takesUnitsForWords')

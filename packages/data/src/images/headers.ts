@@ -3,7 +3,7 @@ import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
 import { grouped } from '../common/file-list.ts';
 import { keeps } from '../common/former-rules.ts';
 import { readingFrom } from '../common/refuse-data.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
 import {
   type FileHeader,
@@ -33,7 +33,7 @@ export interface HeaderSummary {
 /** Throws `data-invalid`, naming all images that cannot be used. */
 export function summarizeHeaders(
   set: SampleSet,
-  understood: Understanding | undefined,
+  understood: DataDecisions | undefined,
 ): HeaderSummary {
   const unusable = new UnusableFiles();
   let animated = 0;

@@ -7,7 +7,7 @@ import { maximumResidentBytes } from '../common/data-file.ts';
 import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import { shortList } from '../common/refuse-data.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { counted } from '../common/wording.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
 import { withCaptions } from './caption-field.ts';
@@ -33,7 +33,7 @@ interface PictureOptions {
   /** The headers of the training split, if they have been read. */
   readonly trainingHeaders?: HeaderSummary | undefined;
   readonly readsCaptions: boolean;
-  readonly understood?: Understanding | undefined;
+  readonly understood?: DataDecisions | undefined;
 }
 
 /**

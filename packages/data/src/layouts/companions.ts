@@ -3,7 +3,7 @@
  * converted files, and copies of folders.
  */
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { keeps } from '../common/former-rules.ts';
 
 const kinds =
@@ -30,7 +30,7 @@ const mainFolder = /im(?:a?ge?s?)|photos|frames|target/i;
 /** The files that are no samples, by the reason for it. */
 export function findCompanions(
   files: readonly ListedFile[],
-  understood?: Understanding,
+  understood?: DataDecisions,
 ): Map<string, ListedFile[]> {
   const byStem = grouped(files, ({ name }) => withoutEnding(name));
   const [inFolders, pngMasks] = [inCompanionFolders(files), pngsBesideJpegs(byStem, files.length)];

@@ -9,7 +9,7 @@ import { listedFile } from '../common/file-list.ts';
 import { type Folder, foldersBelow, foldersIn, readFolder } from '../common/folder.ts';
 import { partFor, partOfFolder } from '../common/split-names.ts';
 import { keeps } from '../common/former-rules.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { recordsOf } from '../tables/records.ts';
 import { wholeText } from './annotation-rows.ts';
 import { areCaptions, wordsOfName } from './file-names.ts';
@@ -20,7 +20,7 @@ const withoutEnding = (name: string): string => name.slice(0, name.length - extn
 
 interface Reading {
   readonly readsCaptions: boolean;
-  readonly understood?: Understanding | undefined;
+  readonly understood?: DataDecisions | undefined;
 }
 
 /**
@@ -123,7 +123,7 @@ async function captionsOf(
   pictures: readonly string[],
   names: readonly string[],
   hasClasses: boolean,
-  understood: Understanding | undefined,
+  understood: DataDecisions | undefined,
 ): Promise<string[] | undefined> {
   const above =
     partOfFolder(basename(directory)) === undefined
@@ -154,7 +154,7 @@ async function captionsOf(
 async function rowsOf(
   directory: string,
   table: string,
-  understood: Understanding | undefined,
+  understood: DataDecisions | undefined,
 ): Promise<[string, string][]> {
   const rows: [string, string][] = [];
   const [folder, own] = [dirname(table), `../${basename(directory)}/`];

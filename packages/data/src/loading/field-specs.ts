@@ -9,7 +9,7 @@ import {
   maximumStandardized,
   type NumberSpec,
   type RealSpec,
-  type RecipeGiven,
+  type RecipeArguments,
 } from '@lockstep/shared';
 import { captionField, exampleCaptions, isCaption } from '../images/caption-field.ts';
 import { type Dataset, type Field, fieldBytes, idsInPortions } from '../common/dataset.ts';
@@ -26,8 +26,8 @@ const maximumNames = 24_000;
 /** Number of a field's values that are read at once, to compute their mean or to count classes. */
 const portion = 65_536;
 
-type Described = Pick<Dataset, 'count' | 'read' | 'isResident'>;
-type DescribedData = Described & Pick<Dataset, 'source' | 'fields' | 'expectedCount'>;
+type ReadableDataset = Pick<Dataset, 'count' | 'read' | 'isResident'>;
+type DescribedData = ReadableDataset & Pick<Dataset, 'source' | 'fields' | 'expectedCount'>;
 
 /**
  * Describes a data set for a recipe function. Grids are drawn for captions of `heldOut`, the test
@@ -36,7 +36,7 @@ type DescribedData = Described & Pick<Dataset, 'source' | 'fields' | 'expectedCo
 export function givenData(
   dataset: DescribedData,
   heldOut: DescribedData = dataset,
-): Omit<RecipeGiven, 'settings'> {
+): Omit<RecipeArguments, 'settings'> {
   const fields = Object.fromEntries(
     dataset.fields.map((field) => [
       field.name,
@@ -81,7 +81,7 @@ export function classesOfRows(dataset: DescribedData): ClassSpec | undefined {
     : { shape: [], dtype: 'int32', classes: Math.ceil(classes) };
 }
 
-function targetOf(field: Field, dataset: Described): NonNullable<RecipeGiven['target']> {
+function targetOf(field: Field, dataset: ReadableDataset): NonNullable<RecipeArguments['target']> {
   const { name, storedName = name, names } = field;
   if (names === undefined) {
     let least = Infinity;
@@ -95,7 +95,7 @@ function targetOf(field: Field, dataset: Described): NonNullable<RecipeGiven['ta
   return { field: name, column: storedName, classCounts };
 }
 
-function specOf(field: Field, dataset: Described): DataSpec {
+function specOf(field: Field, dataset: ReadableDataset): DataSpec {
   const { shape, dtype, vocabulary, names } = field;
   if (dtype === 'uint8' && shape.length > 0)
     return { shape: shape.length === 2 ? [...shape, 1] : shape, range: [0, 1] };
@@ -112,7 +112,7 @@ function specOf(field: Field, dataset: Described): DataSpec {
 }
 
 /** Reads all values of a field, in portions that begin with a whole sample. */
-function* valuesOf(field: Field, { count, read }: Described): Generator<Numbers> {
+function* valuesOf(field: Field, { count, read }: ReadableDataset): Generator<Numbers> {
   for (const ids of idsInPortions(
     count,
     Math.max(1, Math.floor(portion / elementCount(field.shape))),
@@ -127,7 +127,7 @@ function* valuesOf(field: Field, { count, read }: Described): Generator<Numbers>
  * Mean and standard deviation of each element of a field, without missing values. Empty for large
  * samples, and for data on the disk.
  */
-function momentsOf(field: Field, dataset: Described): Pick<NumberSpec, 'mean' | 'deviation'> {
+function momentsOf(field: Field, dataset: ReadableDataset): Pick<NumberSpec, 'mean' | 'deviation'> {
   const elements = elementCount(field.shape);
   if (!dataset.isResident || elements > maximumStandardized) return {};
   const meansOf = (stat: (value: number, element: number) => number): Float64Array => {
@@ -153,7 +153,7 @@ function momentsOf(field: Field, dataset: Described): Pick<NumberSpec, 'mean' | 
 /**
  * The number of classes in a field: one more than the highest value. Undefined if a value is below 0.
  */
-function countClasses(field: Field, dataset: Described): number | undefined {
+function countClasses(field: Field, dataset: ReadableDataset): number | undefined {
   let highest = 0;
   for (const values of valuesOf(field, dataset))
     for (const value of values) {

@@ -81,8 +81,8 @@ export interface Source extends ListedFile {
 }
 
 /**
- * Is told of what happened to a source, as the end of a sentence about several: 'are longer than
- * 0.8 s, and are cut into pieces'. The log counts the sources of each.
+ * Callback for warnings about an input file. `predicate` ends a sentence about several files: 'are
+ * longer than 0.8 s, and are cut into pieces'. The log counts the files with each warning.
  */
 export type Remark = (predicate: string) => void;
 

@@ -3,7 +3,7 @@ import { isAscii } from 'node:buffer';
 import { encodingOf } from '@lockstep/shared';
 import { type DataFile, openDataFile, sha256Of } from '../common/data-file.ts';
 import { createLineEnds } from '../common/text-reader.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { startOfTable } from './records.ts';
 import { quoted, refuseTable, type Table } from './table.ts';
 import { markIn } from './table-numbers.ts';
@@ -24,7 +24,7 @@ const layoutCharacters = 2 ** 24;
 
 export async function readCsvTable(
   path: string,
-  understood?: Understanding,
+  understood?: DataDecisions,
   stored?: StoredLayout,
 ): Promise<Table> {
   const file = await openDataFile(path);

@@ -1,6 +1,6 @@
 /** Chooses the reader of a table by the name of its file. */
 import { isParquet, isWorkbook } from '../common/file-kinds.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { readCsvTable } from './csv-table.ts';
 import { readParquetTable } from './parquet-table.ts';
 import type { Table } from './table.ts';
@@ -14,7 +14,7 @@ import { readXlsxTable } from './xlsx-table.ts';
 export function readTable(
   paths: readonly string[],
   sheet?: string,
-  understood?: Understanding,
+  understood?: DataDecisions,
   layout?: StoredLayout,
 ): Promise<Table> {
   const path = paths[0]!;

@@ -3,7 +3,7 @@
  */
 import { shellWord, unixAdvice } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { formerMistakes } from '../former/tables.ts';
 import { openParquet, type ParquetValue } from './parquet.ts';
 import {
@@ -42,7 +42,7 @@ interface ValueReaders {
 /** Reads the records of a file, whose name decides the format. Throws `data-invalid`. */
 export function recordsOf(
   path: string,
-  understood?: Understanding,
+  understood?: DataDecisions,
   { parse = JSON.parse, parquetValue }: ValueReaders = {},
 ): AsyncGenerator<FileRecord> {
   if (isJsonLines(path)) return valuesOfLines(path, parse);
@@ -70,7 +70,7 @@ async function* rowsOfWorkbook(path: string): AsyncGenerator<FileRecord> {
 /** The first rows of a table in any format, by the names of their columns. */
 export async function firstRecords(
   path: string,
-  understood?: Understanding,
+  understood?: DataDecisions,
 ): Promise<Readonly<Record<string, unknown>>[]> {
   if (!isParquet(path) && !isWorkbook(path)) {
     const start = await startOfTable(path, understood);
@@ -157,7 +157,7 @@ function parsed(parse: Parse, json: string, subject: string, advice: string): un
 
 async function* rowsOf(
   path: string,
-  understood: Understanding | undefined,
+  understood: DataDecisions | undefined,
 ): AsyncGenerator<FileRecord> {
   const start = await startOfTable(path, understood);
   if (start === undefined) return;
@@ -193,7 +193,7 @@ export interface TableStart {
 /** Finds the columns of a table, and reads its first rows. Undefined if it has none. */
 export async function startOfTable(
   path: string,
-  understood?: Understanding,
+  understood?: DataDecisions,
 ): Promise<TableStart | undefined> {
   const start = await startOfText(path);
   const zero = start.indexOf('\0');

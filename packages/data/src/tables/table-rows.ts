@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { refuseData } from '../common/refuse-data.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { formerMistakes } from '../former/tables.ts';
 import { missingNumber } from './table-numbers.ts';
 
@@ -213,7 +213,7 @@ const saysSeparator = /^sep=(.)\n/i;
 export function layoutOf(
   path: string,
   start: string,
-  understood?: Understanding,
+  understood?: DataDecisions,
 ): TableLayout | undefined {
   const said = saysSeparator.exec(start)?.[1];
   const candidates = (said === undefined ? separators : [said]).map((separator) =>
@@ -246,7 +246,7 @@ export function layoutOf(
 export function headerOf(
   rows: readonly Row[],
   width: number,
-  understood?: Understanding,
+  understood?: DataDecisions,
 ): Omit<TableLayout, 'separator'> | undefined {
   const at = rows.findIndex(({ cells }) => filled(cells) === width);
   const first = rows[at];

@@ -5,13 +5,13 @@
 import { bytesOf, type ListedFile } from '../common/file-list.ts';
 import { hasRecords } from '../common/file-kinds.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { formerMistakes } from '../former/tables.ts';
 import { startOfTable } from './records.ts';
 import { filled, isNumeric } from './table-rows.ts';
 
 /** Whether a file is a table of mostly numbers, by its first rows. */
-export async function isTableInText(path: string, understood?: Understanding): Promise<boolean> {
+export async function isTableInText(path: string, understood?: DataDecisions): Promise<boolean> {
   if (hasRecords(path) || /\.(md|gz)$/i.test(path) || !isTextual(await startOfText(path)))
     return false;
   const table = await startOfTable(path);
@@ -43,7 +43,7 @@ const mostFiles = 64;
 /** The files of a folder that are such tables, if they outweigh its texts. */
 export async function tablesAmong(
   files: readonly ListedFile[],
-  understood?: Understanding,
+  understood?: DataDecisions,
 ): Promise<ListedFile[]> {
   if (files.length > mostFiles || formerMistakes(understood).missesTablesInText) return [];
   const [tables, texts]: [ListedFile[], ListedFile[]] = [[], []];

@@ -21,7 +21,7 @@ import {
   isParquet,
   isPlainText,
 } from '../common/file-kinds.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { keeps } from '../common/former-rules.ts';
 
 export interface TextFiles {
@@ -40,7 +40,7 @@ export interface Search extends Pick<DataRequest, 'table' | 'fields'> {
   /** `--folders`: whether folders with the names of splits are splits or classes. */
   readonly folders?: FolderMeaning | undefined;
   readonly wanted?: DataKind | undefined;
-  readonly understood?: Understanding | undefined;
+  readonly understood?: DataDecisions | undefined;
   readonly listings: Listings;
   /** Whether a file in a folder may be read, by its path. */
   readonly isVisible?: ((path: string) => boolean) | undefined;

@@ -6,7 +6,7 @@ import { nameFirst, shellWord } from '@lockstep/shared';
 import { firstRecords, recordsOf } from '../tables/records.ts';
 import { cellOf } from '../tables/table.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import type { Understanding } from '../common/understanding.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { isNumeric, sampledRows } from '../tables/table-rows.ts';
 import { hasRecords, isTextTable } from '../common/file-kinds.ts';
 import { readText } from '../common/text-reader.ts';
@@ -20,7 +20,7 @@ export interface TextSource {
   readonly paths: readonly string[];
   /** Name of the field or column that holds the text, in JSON objects and in tables. */
   readonly field: string;
-  readonly understood?: Understanding | undefined;
+  readonly understood?: DataDecisions | undefined;
 }
 
 /** Reads the texts of all files, each in pieces. Throws `data-invalid`. */

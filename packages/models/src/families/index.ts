@@ -7,7 +7,7 @@ import {
   type Recipe,
   recipeFor,
   type RecipeFunction,
-  type RecipeGiven as Given,
+  type RecipeArguments,
 } from '@lockstep/shared';
 import { autoencoders } from './autoencoder/index.ts';
 import { classifiers } from './classifier/index.ts';
@@ -73,7 +73,7 @@ export function builtIn(name: string): Recipe | RecipeFunction {
 }
 
 /** Makes a built-in recipe for the given data, or for MNIST. Throws `recipe-invalid`. */
-export function builtInRecipe(name: string, given?: Given): Recipe {
+export function builtInRecipe(name: string, given?: RecipeArguments): Recipe {
   const found = builtIn(name);
   return isRecipeFunction(found)
     ? recipeFor(found, given ?? givenMnist(found.settings), `Recipe '${name}'`)

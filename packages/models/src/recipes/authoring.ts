@@ -2,6 +2,7 @@
 export {
   augment,
   augmentationDice,
+  augmentationNoiseSize,
   causalAttention,
   defineRecipe,
   elementCount,

@@ -2,16 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import {
-  defineRecipe,
-  type RecipeGiven as Given,
-  type Settings,
-  settingsOf,
-} from '@lockstep/shared';
+import { defineRecipe, type RecipeArguments, type Settings, settingsOf } from '@lockstep/shared';
 import { loadRecipe } from './recipe-file.ts';
 
 const file = fileURLToPath(new URL('../../../../test/fixtures/any-pictures.mjs', import.meta.url));
-const photos = (settings: Settings): Given => ({
+const photos = (settings: Settings): RecipeArguments => ({
   data: {
     image: { shape: [8, 6, 3], range: [0, 1] },
     label: { shape: [], dtype: 'int32', classes: 2, names: ['cat', 'dog'] },
@@ -30,14 +25,14 @@ test('a recipe is called with what it is given, which its hash covers', async ()
     typeof value === 'object' && value !== null && !Array.isArray(value)
       ? Object.fromEntries(Object.entries(value).toReversed())
       : value,
-  ) as Given;
+  ) as RecipeArguments;
   assert.equal((await loadRecipe(file, () => turned)).hash, hash, 'in any order of names');
   assert.notEqual((await loadRecipe(file, () => photos({ width: 6 }))).hash, hash);
   assert.notEqual((await loadRecipe(file)).hash, hash, 'MNIST has other pictures');
 });
 
 test('a recipe that cannot use the data says what the data has', async () => {
-  const without = { data: {}, samples: 7, settings: { width: 5 } } as unknown as Given;
+  const without = { data: {}, samples: 7, settings: { width: 5 } } as unknown as RecipeArguments;
   await assert.rejects(
     loadRecipe(file, () => without),
     {

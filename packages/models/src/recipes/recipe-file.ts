@@ -21,7 +21,7 @@ import {
   type Needs,
   type Recipe,
   recipeFor,
-  type RecipeGiven as Given,
+  type RecipeArguments,
   type Settings,
 } from '@lockstep/shared';
 import * as authoring from './authoring.ts';
@@ -50,7 +50,7 @@ export interface LoadedRecipe {
    * Arguments of the recipe function: a description of the data, and settings. Undefined if the
    * recipe is not made by a function.
    */
-  readonly given?: Given;
+  readonly given?: RecipeArguments;
 }
 
 /**
@@ -78,7 +78,7 @@ export interface RecipeDefinition {
   /**
    * Calls a recipe function, by default for MNIST, and checks the recipe. Throws `recipe-invalid`.
    */
-  make(given?: Given): LoadedRecipe;
+  make(given?: RecipeArguments): LoadedRecipe;
 }
 
 /**
@@ -108,7 +108,7 @@ export async function loadRecipe(
  * Loads a built-in recipe by its name. The name may come from another machine, since this never
  * loads a file.
  */
-export function loadBuiltInRecipe(name: string, given?: Given): LoadedRecipe {
+export function loadBuiltInRecipe(name: string, given?: RecipeArguments): LoadedRecipe {
   const subject = `Recipe '${name}'`;
   const found = builtIn(name);
   if (!isRecipeFunction(found))

@@ -155,7 +155,7 @@ export async function writeFileAtomically(
   });
 }
 
-interface Writing {
+interface WriteOptions {
   /** Called when the operating system has the contents of all files. */
   readonly taken?: () => void;
   /** If it is aborted, the directory does not come into place. */
@@ -172,7 +172,7 @@ interface Writing {
 export async function writeDirectoryAtomically(
   path: string,
   files: ReadonlyMap<string, Uint8Array>,
-  { taken, signal, complete }: Writing = {},
+  { taken, signal, complete }: WriteOptions = {},
 ): Promise<void> {
   await throughTemporary(path, async (temporary) => {
     await removeAll(temporary);

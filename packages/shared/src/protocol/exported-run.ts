@@ -1,11 +1,11 @@
 /** The content of `export.json`: the coordinator writes it, the page beside it reads it. */
-import type { Given } from '../recipe/recipe.ts';
+import type { RecipeArguments } from '../recipe/recipe.ts';
 
 export interface ExportedRun {
   readonly runId: string;
   readonly recipe: string;
   /** The recipe's arguments, if it is a function of the data. */
-  readonly given?: Given;
+  readonly given?: RecipeArguments;
   /** Name of the recipe's module, a file beside this one. Absent if the recipe is built in. */
   readonly recipeFile?: string;
   /**

@@ -45,7 +45,7 @@ const styling = z
   })
   .readonly();
 
-/** A request to generate text: its prompt, length and sampling (see `Writing`). */
+/** A request to generate text: its prompt, length and sampling (see `TextGenerationRequest`). */
 const writing = z
   .object({
     prompt: z.array(count).min(1).max(maximumPrompt).readonly(),

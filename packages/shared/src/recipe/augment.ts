@@ -22,16 +22,19 @@ export interface Augmentation {
  * The number of uniform random numbers that `augment` takes for each image. Recipes declare an
  * input of this length.
  */
-export const augmentationDice = 7;
+export const augmentationNoiseSize = 7;
+
+/** The released name of `augmentationNoiseSize`. */
+export const augmentationDice = augmentationNoiseSize;
 
 /**
  * Changes images [n, height, width, channels] by uniform random numbers `dice`, [n,
- * augmentationDice]. `range` holds black and white.
+ * augmentationNoiseSize]. `range` holds black and white.
  *
  * @example
  * import { augment, type PhaseContext } from 'lockstep';
  *
- * // The recipe has the input dice: { shape: [augmentationDice], distribution: 'uniform' }.
+ * // The recipe has the input dice: { shape: [augmentationNoiseSize], distribution: 'uniform' }.
  * type Context = PhaseContext<'discriminator', 'real' | 'dice'>;
  * const realScores = ({ tf, networks, real, dice }: Context) =>
  *   networks.discriminator(augment(tf, real, dice, { flip: true, shift: 0.1, colour: 0.5 }));
@@ -118,7 +121,8 @@ export function withAugmentation(recipe: Recipe): Recipe {
   if (fields.length === 0) return recipe;
   const diceOf = (field: string): string => `augment ${field}`;
   const dice = fields.map(
-    ([name]) => [diceOf(name), { shape: [augmentationDice], distribution: 'uniform' }] as const,
+    ([name]) =>
+      [diceOf(name), { shape: [augmentationNoiseSize], distribution: 'uniform' }] as const,
   );
   const phaseOf = (phase: Phase): Phase => {
     const read = fields.filter(([name]) => phase.inputs.includes(name));

@@ -5,15 +5,18 @@
 import { sha256 } from '../numbers/sha256.ts';
 import { invalidRecipe } from './invalid-recipe.ts';
 import type { Needs } from './needs.ts';
-import type { Given, Recipe, RecipeFunction, Settings } from './recipe.ts';
+import type { RecipeArguments, Recipe, RecipeFunction, Settings } from './recipe.ts';
 
 /**
  * Returns what a recipe function gets: a description of the data, and the settings, from their
  * defaults and its needs.
  */
-export type Give = (settings: Settings, needs: Needs | undefined) => Given | Promise<Given>;
+export type Give = (
+  settings: Settings,
+  needs: Needs | undefined,
+) => RecipeArguments | Promise<RecipeArguments>;
 
-export function givenMnist(settings: Settings): Given {
+export function givenMnist(settings: Settings): RecipeArguments {
   return {
     data: {
       image: { shape: [28, 28, 1], range: [0, 1] },
@@ -73,7 +76,7 @@ function parseAs(usual: Settings[string], text: string): Settings[string] | unde
  */
 export function recipeFor(
   make: RecipeFunction,
-  given: Given,
+  given: RecipeArguments,
   subject: string,
   lineOf: (error: unknown) => string = () => '',
 ): Recipe {

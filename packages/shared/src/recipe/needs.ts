@@ -3,7 +3,7 @@
  * is called.
  */
 import type { GivenBase } from './base.ts';
-import type { Given, Settings } from './recipe.ts';
+import type { RecipeArguments, Settings } from './recipe.ts';
 
 /**
  * The third argument of `defineRecipe`. Where a need is a name, it is that of a setting, so that
@@ -90,9 +90,9 @@ export interface ShardShape {
 
 export interface MemoryNeed {
   /** The estimated peak of a worker's memory. */
-  readonly bytes: (given: Given, shard: ShardShape) => number;
+  readonly bytes: (given: RecipeArguments, shard: ShardShape) => number;
   /** What is trained, as a sentence for the log. */
-  readonly summary?: (given: Given) => string;
+  readonly summary?: (given: RecipeArguments) => string;
   /**
    * The setting for gradient checkpointing: 'true' or 'false', or 'auto', which becomes 'true' if
    * memory is short.
@@ -102,5 +102,7 @@ export interface MemoryNeed {
    * Changes that need less memory, the mildest first: the flags to advise, and what the recipe
    * would then be given.
    */
-  readonly savings?: (given: Given) => readonly (readonly [flags: string, given: Given])[];
+  readonly savings?: (
+    given: RecipeArguments,
+  ) => readonly (readonly [flags: string, given: RecipeArguments])[];
 }

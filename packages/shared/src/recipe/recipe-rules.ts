@@ -8,7 +8,7 @@ import { maximumBases } from './base.ts';
 import { mostWords } from './captions.ts';
 import { maximumStandardized, pictureInput, realName, sampleInput } from './data-inputs.ts';
 import { optimizer } from './optimizers.ts';
-import { type Given, type Recipe, stepName, textGenerator } from './recipe.ts';
+import { type RecipeArguments, type Recipe, stepName, textGenerator } from './recipe.ts';
 
 /** Names in a recipe, which become directories, metric labels and JSON keys. */
 const name = z
@@ -203,7 +203,7 @@ export const givenSchema = z
       })
       .exactOptional(),
   })
-  .transform((value) => value as unknown as Given);
+  .transform((value) => value as unknown as RecipeArguments);
 
 const fields = z.strictObject({
   name,

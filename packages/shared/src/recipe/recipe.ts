@@ -464,7 +464,7 @@ export function textGenerator({ generate }: Pick<Recipe, 'generate'>): TextSpec 
 }
 
 export { elementCount } from '../numbers/shape.ts';
-export { augment, type Augmentation, augmentationDice } from './augment.ts';
+export { augment, type Augmentation, augmentationDice, augmentationNoiseSize } from './augment.ts';
 export { causalAttention, registerLayers } from './causal-attention.ts';
 export { modulatedConv2d } from './modulated-conv2d.ts';
 
@@ -541,10 +541,10 @@ export interface NumberFormat {
 }
 
 /**
- * What a recipe function gets. It is stored with the run, so that workers and resumed runs make the
- * same recipe.
+ * The arguments of a recipe function: a description of the data, and settings. They are stored with
+ * the run, so that workers and resumed runs make the same recipe.
  */
-export interface Given<S extends Settings = Settings> {
+export interface RecipeArguments<S extends Settings = Settings> {
   readonly data: GivenData;
   readonly real: RealSpec;
   /** Number of samples in the training split. */
@@ -570,7 +570,7 @@ export interface Given<S extends Settings = Settings> {
 }
 
 export interface RecipeFunction<S extends Settings = Settings> {
-  (given: Given<S>): Recipe;
+  (given: RecipeArguments<S>): Recipe;
   /** Defaults of the recipe's settings. */
   readonly settings: S;
   readonly needs?: Needs;
@@ -612,7 +612,7 @@ export function defineRecipe<
   const D extends string = never,
   const C extends string = never,
   const B extends string = never,
->(recipe: Recipe<N, I, D, C, B> | ((given: Given) => Recipe)): Recipe & RecipeFunction;
+>(recipe: Recipe<N, I, D, C, B> | ((given: RecipeArguments) => Recipe)): Recipe & RecipeFunction;
 /**
  * Defines a recipe as a function of the data and of settings. `settings` holds their defaults,
  * which `--set width=128` changes. `needs` says how the data is to be prepared for it, such as
@@ -628,17 +628,17 @@ export function defineRecipe<
  * );
  */
 export function defineRecipe<S extends Settings>(
-  make: (given: Given<S>) => Recipe,
+  make: (given: RecipeArguments<S>) => Recipe,
   settings: S,
   needs?: Needs<NoInfer<S>>,
 ): RecipeFunction<S>;
 export function defineRecipe(
-  recipe: object | ((given: Given) => Recipe),
+  recipe: object | ((given: RecipeArguments) => Recipe),
   settings: Settings = {},
   needs?: Needs,
 ): object {
   return typeof recipe === 'function'
-    ? Object.assign((given: Given) => recipe(given), { settings }, needs && { needs })
+    ? Object.assign((given: RecipeArguments) => recipe(given), { settings }, needs && { needs })
     : recipe;
 }
 

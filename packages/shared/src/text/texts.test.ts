@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LockstepError } from '../program/errors.ts';
 import type { Recipe } from '../recipe/recipe.ts';
-import { textFormat, usualTexts } from './texts.ts';
+import { textFormat, defaultSamplingOptions } from './texts.ts';
 import { byteTokenizer, type Tokenizer } from './tokenizer.ts';
 
 const recipe = {
@@ -14,7 +14,7 @@ const bytes = (text: string): number[] => [...Buffer.from(text)];
 
 test('a worker gets the end of the prompt, and the text has all of it', () => {
   const { writing, texts } = textFormat(recipe, byteTokenizer, {
-    ...usualTexts,
+    ...defaultSamplingOptions,
     prompt: 'Once upon',
     length: 3,
   });
@@ -32,13 +32,16 @@ test('a worker gets the end of the prompt, and the text has all of it', () => {
 });
 
 test('without a prompt a text begins like a line, which it does not show', () => {
-  const { writing, texts } = textFormat(recipe, byteTokenizer, { ...usualTexts, length: 2 });
+  const { writing, texts } = textFormat(recipe, byteTokenizer, {
+    ...defaultSamplingOptions,
+    length: 2,
+  });
   assert.deepEqual(writing.prompt, bytes('\n'));
   assert.deepEqual(texts(Float32Array.from(bytes('abcd'))), ['ab', 'cd']);
 });
 
 test('what is no whole character is left out: a text is cut anywhere', () => {
-  const { textOf } = textFormat(recipe, byteTokenizer, { ...usualTexts, prompt: 'Hi' });
+  const { textOf } = textFormat(recipe, byteTokenizer, { ...defaultSamplingOptions, prompt: 'Hi' });
   const family = bytes(' 👨‍👩');
   for (const length of [2, 4, 5, 8, 10])
     assert.equal(textOf(family.slice(0, length)), length < 5 ? 'Hi ' : 'Hi 👨');
@@ -54,7 +57,7 @@ test('a space that a tokenizer leaves out at the beginning comes between prompt 
     decode: (tokens) => [...tokens].map((token) => words[token]).join(' '),
   };
   const { writing, texts } = textFormat(recipe, tokenizer, {
-    ...usualTexts,
+    ...defaultSamplingOptions,
     prompt: 'a',
     length: 2,
   });
@@ -68,13 +71,13 @@ test('without a prompt, a model with a tokenizer begins after the end of another
     endOfText: 7,
     decode: (tokens) => byteTokenizer.decode(tokens).replaceAll('\x07', '<end>'),
   };
-  const { writing, textOf } = textFormat(recipe, letters, usualTexts);
+  const { writing, textOf } = textFormat(recipe, letters, defaultSamplingOptions);
   assert.deepEqual([writing.prompt, writing.end, textOf([...bytes('ab'), 7, 8])], [[7], 7, 'ab']);
 });
 
 test('a prompt that the model has no tokens for is refused', () => {
   assert.throws(
-    () => textFormat(recipe, byteTokenizer, { ...usualTexts, prompt: 'ü' }),
+    () => textFormat(recipe, byteTokenizer, { ...defaultSamplingOptions, prompt: 'ü' }),
     (error) =>
       error instanceof LockstepError &&
       error.code === 'usage' &&

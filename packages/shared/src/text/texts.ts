@@ -10,7 +10,7 @@ import { byteTokenizer, type Tokenizer } from './tokenizer.ts';
 export const maximumPrompt = 2 ** 13;
 
 /** A request to a worker to generate text. */
-export interface Writing {
+export interface TextGenerationRequest {
   /** The tokens of the prompt, one at least. */
   readonly prompt: readonly number[];
   /** The most tokens to generate. */
@@ -47,8 +47,8 @@ export interface Writing {
 /** The prompt and the settings with which a user asks for generated text. */
 export interface TextRequest
   extends
-    Required<Pick<Writing, 'length' | 'temperature' | 'topK'>>,
-    Pick<Writing, 'topP' | 'minLength'> {
+    Required<Pick<TextGenerationRequest, 'length' | 'temperature' | 'topK'>>,
+    Pick<TextGenerationRequest, 'topP' | 'minLength'> {
   readonly prompt: string;
 }
 
@@ -56,7 +56,12 @@ export interface TextRequest
  * Default settings of generated text, for `coordinator sample` and the page beside an exported
  * model.
  */
-export const usualTexts: TextRequest = { prompt: '', length: 200, temperature: 0.8, topK: 40 };
+export const defaultSamplingOptions: TextRequest = {
+  prompt: '',
+  length: 200,
+  temperature: 0.8,
+  topK: 40,
+};
 
 /**
  * Matches incomplete characters: at the end, where a text is cut, and within it, if a model of
@@ -65,7 +70,7 @@ export const usualTexts: TextRequest = { prompt: '', length: 200, temperature: 0
 const incomplete = /\u200d?\ufffd*$|\ufffd/g;
 
 export interface TextFormat {
-  readonly writing: Writing;
+  readonly writing: TextGenerationRequest;
   /** Returns the prompt, followed by the text of the generated tokens. */
   textOf(tokens: readonly number[]): string;
   /** Converts the tokens of several texts, [count, length], as `textOf` does for one. */

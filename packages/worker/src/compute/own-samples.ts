@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import {
   dataInputsOf,
-  type Given,
+  type RecipeArguments,
   LockstepError,
   type Log,
   type Recipe,
@@ -39,7 +39,7 @@ export interface OwnData {
 export async function requestOfRun(path: string): Promise<Partial<DataRequest>> {
   try {
     const config = JSON.parse(await readFile(path, 'utf8')) as Partial<DataRequest> & {
-      readonly about: { readonly given?: Given; readonly data?: unknown };
+      readonly about: { readonly given?: RecipeArguments; readonly data?: unknown };
     };
     const { pictureSize, fields, holdOut, folders, include, exclude, about } = config;
     const format = mediumOf(about.given ?? {})?.format;

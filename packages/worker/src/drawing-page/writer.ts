@@ -1,5 +1,10 @@
 /** A trained model of tokens in a browser. */
-import { type ExportedRun, type Recipe, textGenerator, type Writing } from '@lockstep/shared';
+import {
+  type ExportedRun,
+  type Recipe,
+  textGenerator,
+  type TextGenerationRequest,
+} from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import { createGrowingTexts } from '../compute/generation/growing-texts.ts';
 import { logitsOf } from '../compute/generation/recipe-logits.ts';
@@ -9,7 +14,7 @@ import { withNetworks } from './model.ts';
 export interface Writer {
   readonly backend: string;
   /** Yields the tokens that `coordinator sample --seed set` generates first. */
-  readonly write: (set: number, writing: Writing) => AsyncGenerator<number>;
+  readonly write: (set: number, writing: TextGenerationRequest) => AsyncGenerator<number>;
 }
 
 export async function loadWriter(recipe: Recipe, run: ExportedRun): Promise<Writer> {
@@ -17,7 +22,7 @@ export async function loadWriter(recipe: Recipe, run: ExportedRun): Promise<Writ
     tf.tidy(() => void logitsOf(tf, recipe, networks, tf.zeros([1, 1], 'int32')));
     return networks;
   });
-  async function* write(set: number, writing: Writing): AsyncGenerator<number> {
+  async function* write(set: number, writing: TextGenerationRequest): AsyncGenerator<number> {
     const spec = textGenerator(recipe)!;
     const growing = createGrowingTexts(tf, recipe, () => networks);
     try {

@@ -6,7 +6,7 @@ import {
   type TextRequest,
   textFormat,
   type Tokenizer,
-  usualTexts,
+  defaultSamplingOptions,
 } from '@lockstep/shared';
 import { loadWriter } from './writer.ts';
 
@@ -66,10 +66,10 @@ export async function showWriting(
  */
 function createRequests(): () => TextRequest & { readonly set: number } {
   const field = (id: string): HTMLInputElement => byId(id) as HTMLInputElement;
-  field('temperature').valueAsNumber = usualTexts.temperature;
-  field('length').valueAsNumber = usualTexts.length;
+  field('temperature').valueAsNumber = defaultSamplingOptions.temperature;
+  field('length').valueAsNumber = defaultSamplingOptions.length;
   const read = () => ({
-    ...usualTexts,
+    ...defaultSamplingOptions,
     prompt: (byId('prompt') as HTMLTextAreaElement).value,
     temperature: numberIn(field('temperature')),
     length: numberIn(field('length')),

@@ -8,10 +8,10 @@ import { openListener } from '../mesh/listener.ts';
 import { createMesh, type Mesh } from '../mesh/mesh.ts';
 import { tensorsOf } from '../wire/inbound.ts';
 import { createSharing } from '../wire/sharing.ts';
-import { type Answers, flatsOf, type Question } from './messages.ts';
+import { type Answers, flatsOf, type TeamRequest } from './messages.ts';
 import { createReplicaAnswering } from './replica-answering.ts';
 
-type Asked<Kind extends Question['ask']> = Extract<Question, { ask: Kind }>;
+type RequestOfKind<Kind extends TeamRequest['ask']> = Extract<TeamRequest, { ask: Kind }>;
 
 /**
  * Creates the function that answers a worker's requests, one after the other. It rejects with a
@@ -19,7 +19,7 @@ type Asked<Kind extends Question['ask']> = Extract<Question, { ask: Kind }>;
  */
 export function createAnswering(
   load: typeof loadBackend = loadBackend,
-): (question: Question) => Promise<Answers[Question['ask']]> {
+): (question: TeamRequest) => Promise<Answers[TeamRequest['ask']]> {
   const sharing = createSharing();
   const { warn } = createLog({ level: 'warn' });
   // On this host alone, as for a coordinator that is no network's.
@@ -36,7 +36,7 @@ export function createAnswering(
     run,
     recipeFile,
     region,
-  }: Asked<'prepare'>): Promise<Answers['prepare']> {
+  }: RequestOfKind<'prepare'>): Promise<Answers['prepare']> {
     sharing.open(region);
     replicas.drop();
     settings = run;
@@ -59,7 +59,7 @@ export function createAnswering(
     task,
     cargo,
     ...packed
-  }: Asked<'compute'>): Promise<Answers['compute']> {
+  }: RequestOfKind<'compute'>): Promise<Answers['compute']> {
     const { setWeights, longestGradient, drawAhead } = compute!;
     if (task.task === 'gradient') replicas.drop();
     answers += 1;

@@ -1,14 +1,14 @@
 /** The program of each process of a team: answers its worker's requests over Node's IPC channel. */
 import { LockstepError, stackOf } from '@lockstep/shared';
 import { createAnswering } from './answering.ts';
-import type { Question, Reply } from './messages.ts';
+import type { TeamRequest, Reply } from './messages.ts';
 
 const answer = createAnswering();
 const say = (reply: Reply): void => void process.send!(reply);
 
 // The kernel closes the channel however the worker ends.
 process.once('disconnect', () => process.exit());
-process.on('message', (question: Question) => {
+process.on('message', (question: TeamRequest) => {
   answer(question).then(
     (found) => say({ answer: found }),
     (error: unknown) => {

@@ -18,11 +18,11 @@ import {
 import type { GradientAnswer } from '../compute/shard-gradients.ts';
 import type { Run } from '../core/events.ts';
 import {
-  type Cargo,
+  type PayloadLayout,
   flatsOf,
   type Loaded,
   type Prepared,
-  type Question,
+  type TeamRequest,
   type Task,
   type Tensors,
 } from './messages.ts';
@@ -73,7 +73,7 @@ export interface Inputs {
 
 export interface MemberOptions {
   readonly index: number;
-  readonly load: Extract<Question, { ask: 'load' }>;
+  readonly load: Extract<TeamRequest, { ask: 'load' }>;
   readonly recipeFile: string | undefined;
   readonly start: () => TeamProcess;
   readonly carriers: Carriers;
@@ -146,7 +146,7 @@ export function createMember(options: MemberOptions) {
       const life = current()!;
       return {
         peer: life.peer,
-        async ask<Kind extends Question['ask']>(question: Extract<Question, { ask: Kind }>) {
+        async ask<Kind extends TeamRequest['ask']>(question: Extract<TeamRequest, { ask: Kind }>) {
           const answer = await life.process
             .ask<Kind>(question)
             .catch((error: unknown) => endIfBroken(life, error));
@@ -266,7 +266,7 @@ function cargoOf(
   missing: readonly (readonly [string, Weights])[],
   holds: ReadonlyMap<string, number>,
   { averages, samples, number }: Inputs,
-): { readonly cargo: Cargo; readonly flats: readonly KeyedFlat[] } {
+): { readonly cargo: PayloadLayout; readonly flats: readonly KeyedFlat[] } {
   const states = missing.flatMap(
     ([network, { number: version, state, whole }]): [string, KeyedFlat][] => {
       if (whole !== undefined && (holds.get(network) ?? 0) < whole.since)

@@ -24,22 +24,25 @@ import type { GradientAnswer, GradientJob } from '../compute/shard-gradients.ts'
 import type { Run } from '../core/events.ts';
 
 /** A job as it is sent to a process: without its tensors. */
-type Asked<Job> = Omit<Job, 'samples' | 'averages' | 'shardDone'>;
+type JobSettings<Job> = Omit<Job, 'samples' | 'averages' | 'shardDone'>;
 export type Task =
-  | ({ readonly task: 'gradient' } & Asked<GradientJob>)
-  | ({ readonly task: 'evaluate' } & Asked<EvaluationJob>)
-  | ({ readonly task: 'generate' } & Asked<GenerateJob>)
-  | ({ readonly task: 'describe' } & Asked<DescribeJob>);
+  | ({ readonly task: 'gradient' } & JobSettings<GradientJob>)
+  | ({ readonly task: 'evaluate' } & JobSettings<EvaluationJob>)
+  | ({ readonly task: 'generate' } & JobSettings<GenerateJob>)
+  | ({ readonly task: 'describe' } & JobSettings<DescribeJob>);
 
 /** Which arrays are sent with a job, and in what order (`tensorsOf`). */
-export type Cargo = Pick<Work, 'sends' | 'versions' | 'states' | 'averages' | 'sampleBytes'>;
+export type PayloadLayout = Pick<
+  Work,
+  'sends' | 'versions' | 'states' | 'averages' | 'sampleBytes'
+>;
 
 export interface Tensors {
   readonly payload: Payload;
   readonly frames: readonly Uint8Array[];
 }
 
-export type Question =
+export type TeamRequest =
   | { readonly ask: 'load'; readonly backend: BackendChoice; readonly gpu: string | undefined }
   | {
       readonly ask: 'prepare';
@@ -47,7 +50,7 @@ export type Question =
       readonly recipeFile: string | undefined;
       readonly region: RegionOffer | undefined;
     }
-  | ({ readonly ask: 'compute'; readonly task: Task; readonly cargo: Cargo } & Tensors)
+  | ({ readonly ask: 'compute'; readonly task: Task; readonly cargo: PayloadLayout } & Tensors)
   | ReplicaQuestion;
 
 /** What the processes of a team are asked during a loan (`team-replica.ts`). */
@@ -62,7 +65,7 @@ export type ReplicaQuestion =
   | { readonly ask: 'resume'; readonly loan: LoanTerms }
   | ({
       readonly ask: 'round';
-      readonly job: Asked<GradientJob>;
+      readonly job: JobSettings<GradientJob>;
       readonly sampleBytes: number;
       readonly addsUp: boolean;
     } & Tensors)
@@ -114,7 +117,7 @@ export interface Answers {
 
 /** Answer of a process, or its error. `code` is undefined for a bug. */
 export type Reply =
-  | { readonly answer: Answers[Question['ask']] }
+  | { readonly answer: Answers[TeamRequest['ask']] }
   | { readonly failed: string; readonly code: ErrorCode | undefined };
 
 export function flatsOf(carrier: Carrier, { payload, frames }: Tensors): Float32Array[] {

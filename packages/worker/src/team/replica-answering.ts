@@ -16,7 +16,7 @@ import { tensorsOf } from '../wire/inbound.ts';
 import type { Sharing } from '../wire/sharing.ts';
 import { type Answers, flatsOf, type ReplicaQuestion, type Tensors } from './messages.ts';
 
-type Asked<Kind> = Extract<ReplicaQuestion, { ask: Kind }>;
+type RequestOfKind<Kind> = Extract<ReplicaQuestion, { ask: Kind }>;
 
 export interface ReplicaMeans {
   readonly sharing: Sharing;
@@ -38,7 +38,7 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
   }
 
   async function gradient(
-    { job, sampleBytes, addsUp, ...tensors }: Asked<'round'>,
+    { job, sampleBytes, addsUp, ...tensors }: RequestOfKind<'round'>,
     shardCount: number,
   ): Promise<Answers['round']> {
     const { samples } = tensorsOf(flatsOf(sharing.carrier(), tensors), { sends: [], sampleBytes })!;

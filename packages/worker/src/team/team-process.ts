@@ -6,7 +6,7 @@ import { fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LockstepError } from '@lockstep/shared';
-import type { Answers, Question, Reply } from './messages.ts';
+import type { Answers, TeamRequest, Reply } from './messages.ts';
 
 /** Error of a request to a process that ended before it answered. */
 export class ProcessEnded extends Error {}
@@ -16,8 +16,8 @@ export interface TeamProcess {
    * Sends a request. Answers come in the order of requests. Rejects with `ProcessEnded`, or with
    * the process's own LockstepError.
    */
-  ask<Kind extends Question['ask']>(
-    question: Extract<Question, { ask: Kind }>,
+  ask<Kind extends TeamRequest['ask']>(
+    question: Extract<TeamRequest, { ask: Kind }>,
   ): Promise<Answers[Kind]>;
   /**
    * Resolves when the process has ended, with the signal or exit code: 'SIGKILL', 'exit code 5'.
@@ -64,7 +64,7 @@ export function startTeamProcess(launcher: readonly string[]): TeamProcess {
     child.once('exit', (code, signal) => end(signal ?? `exit code ${code}`));
   });
   return {
-    async ask<Kind extends Question['ask']>(question: Extract<Question, { ask: Kind }>) {
+    async ask<Kind extends TeamRequest['ask']>(question: Extract<TeamRequest, { ask: Kind }>) {
       if (how !== undefined) throw new ProcessEnded(how);
       const replied = new Promise<Reply>((settle, fail) => asked.push({ settle, fail }));
       // A message that is lost is noticed when the process ends.

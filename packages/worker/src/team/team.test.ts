@@ -23,7 +23,7 @@ import { isLong } from '../../../../test/form.ts';
 import { type Compute, createCompute } from '../compute/compute.ts';
 import type { Run } from '../core/events.ts';
 import { createAnswering } from './answering.ts';
-import type { Answers, Question } from './messages.ts';
+import type { Answers, TeamRequest } from './messages.ts';
 import { openTeam } from './team.ts';
 import { ProcessEnded, type TeamProcess } from './team-process.ts';
 
@@ -51,14 +51,14 @@ const samplesOf = (shards: readonly number[]): Uint8Array =>
       .flatMap((shard) => [...pixels.subarray(shard * 2 * 784, (shard + 1) * 2 * 784)]),
   );
 
-type Answer = Answers[Question['ask']];
+type Answer = Answers[TeamRequest['ask']];
 
 /**
  * `meets`: what becomes of a question; undefined: `change` may change its answer. `index`: of the
  * process, in the order of their starts.
  */
 function play(
-  meets: (question: Question, index: number) => 'end' | 'hang' | LockstepError | undefined,
+  meets: (question: TeamRequest, index: number) => 'end' | 'hang' | LockstepError | undefined,
   change: (answer: NonNullable<Answer>, index: number) => Answer = (answer) => answer,
 ) {
   const said: string[] = [];
@@ -72,7 +72,7 @@ function play(
     let kill!: (how: string) => void;
     const ended = new Promise<string>((resolve) => (kill = resolve));
     return {
-      async ask<Kind extends Question['ask']>(question: Extract<Question, { ask: Kind }>) {
+      async ask<Kind extends TeamRequest['ask']>(question: Extract<TeamRequest, { ask: Kind }>) {
         const met = meets(question, index);
         if (met instanceof LockstepError) throw met;
         if (met === 'end') kill('SIGKILL');

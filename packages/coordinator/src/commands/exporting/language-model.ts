@@ -9,7 +9,7 @@ import {
   servedChatOf,
   type StoredTokenizer,
   systemPromptOf,
-  type Understanding,
+  type DataDecisions,
 } from '@lockstep/data';
 import {
   adapterOf,
@@ -166,7 +166,7 @@ async function fineTunedOf(run: TrainedRun, format: string, name: string): Promi
 
 async function tokenizerAndChatOf(
   stored: StoredTokenizer,
-  understood: Understanding | undefined,
+  understood: DataDecisions | undefined,
 ): Promise<Pick<FineTuned, 'tokenizer' | 'chat'>> {
   const [format, config] = [await chatFormatOf(stored), await readTokenizerConfig(stored)];
   const { added_tokens: added = [] } = JSON.parse(stored.json) as {

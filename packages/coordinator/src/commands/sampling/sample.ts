@@ -21,7 +21,7 @@ import {
   text,
   textFormat,
   textGenerator,
-  usualTexts,
+  defaultSamplingOptions,
   type ValuesOf,
   whole,
   writeFileAtomically,
@@ -64,13 +64,13 @@ const sampleTable = {
   },
   ...fromTable,
   temperature: {
-    default: usualTexts.temperature,
+    default: defaultSamplingOptions.temperature,
     describe:
       'For text and music: higher is more random; 0 always takes the likeliest token, as one answer in a chat does by default',
     check: real(0, 100),
   },
   topK: {
-    default: usualTexts.topK,
+    default: defaultSamplingOptions.topK,
     describe: 'For text and music: choose each token among this many of the likeliest',
     check: whole(1, 2 ** 31),
   },
@@ -81,7 +81,7 @@ const sampleTable = {
     check: real(0, 1),
   },
   length: {
-    default: usualTexts.length,
+    default: defaultSamplingOptions.length,
     describe: 'For text: most tokens to generate. For music: tokens to generate',
     check: whole(1, maximumWritten),
   },

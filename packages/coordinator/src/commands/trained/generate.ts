@@ -101,7 +101,7 @@ export async function generateWith(
   const logDirectory = await mkdtemp(join(tmpdir(), 'lockstep-draw-'));
   const generated = { values: new Float32Array(), backend: '' };
   const recorder: RunSink = {
-    tell(fact) {
+    emit(fact) {
       if (fact.do === 'save-grid') generated.values = fact.generated as Float32Array<ArrayBuffer>;
       if (fact.do !== 'record') return;
       const { entry } = fact;

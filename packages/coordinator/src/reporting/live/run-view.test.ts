@@ -169,7 +169,7 @@ test('damaged and overlong files do no harm', async (t) => {
 test('what a coordinator knows wins over its files, but for the end', async (t) => {
   const run = await writtenRun(t);
   const stats = createLiveStats({ unit: 'images', perSample: 1 });
-  const tell = (fact: object): void => stats.tell(fact as Fact);
+  const emit = (fact: object): void => stats.emit(fact as Fact);
   const about = { runId: 'gan-1', recipe: 'gan', seed: 7, steps: 100, workersWanted: 2 };
   const head = () => ({
     ...about,
@@ -192,10 +192,10 @@ test('what a coordinator knows wins over its files, but for the end', async (t) 
       reduce: 0.01,
       apply: 0.02,
     };
-    tell({ do: 'time-round', round: { phase: 'g' }, seconds });
+    emit({ do: 'time-round', round: { phase: 'g' }, seconds });
   }
   const rate = { imagesPerSecond: 99, remainingSeconds: 5 };
-  tell({ do: 'report-step', line: { step: 1, images: 50 }, images: 50, seconds: 0.5, rate });
+  emit({ do: 'report-step', line: { step: 1, images: 50 }, images: 50, seconds: 0.5, rate });
   const shown = await everything(view);
   assert.deepEqual(
     [shown.head.state, shown.head.step, shown.head.remainingSeconds, shown.head.rate],

@@ -24,18 +24,18 @@ const create = (options: { processMetrics: boolean } = { processMetrics: false }
     nowMs: () => clock.nowMs,
     ...options,
   });
-const tell = (metrics: Metrics, fact: object): void => metrics.tell(fact as Fact);
+const emit = (metrics: Metrics, fact: object): void => metrics.emit(fact as Fact);
 const join = (metrics: Metrics, worker: string, host = 'host'): void =>
-  tell(metrics, {
+  emit(metrics, {
     do: 'record',
     entry: { event: 'worker-joined', worker, host, backend: 'wasm', device: 'cpu', carrier: 'shm' },
   });
 const leave = (metrics: Metrics, worker: string): void =>
-  tell(metrics, { do: 'record', entry: { event: 'worker-left', worker, cause: 'timeout' } });
+  emit(metrics, { do: 'record', entry: { event: 'worker-left', worker, cause: 'timeout' } });
 const commit = (metrics: Metrics, round: object): void =>
-  tell(metrics, { do: 'time-round', round, seconds });
+  emit(metrics, { do: 'time-round', round, seconds });
 const completeStep = (metrics: Metrics, step: number): void =>
-  tell(metrics, {
+  emit(metrics, {
     do: 'report-step',
     line: { step },
     images: 128,
@@ -49,7 +49,7 @@ const changeState = (metrics: Metrics, computing: number, others: number): void 
     return [String(peer), { peer: String(peer), isReady: true, work }] as const;
   });
   const plan = { run: { shardCount: computing } };
-  tell(metrics, {
+  emit(metrics, {
     do: 'change-state',
     state: { stage: 'training', plan, workers: new Map(workers) },
   });
@@ -95,20 +95,20 @@ function use(metrics: Metrics): void {
   });
   const several = [network('generator', 3, undefined), network('encoder', 4)];
   commit(metrics, { metrics: {}, phase: 'encoder', networks: several, loss: 2.5 });
-  tell(metrics, { do: 'count-nonfinite', cursor: { phase: 1 } });
+  emit(metrics, { do: 'count-nonfinite', cursor: { phase: 1 } });
   completeStep(metrics, 501);
   changeState(metrics, 3, 1);
   join(metrics, 'a');
   metrics.workerAnswered('a', { answer: 0.25, compute: 0.2 });
   metrics.workerTook('a', { compute: 0.2, link: 0.05, waiting: 0.1 });
   metrics.workerStands('a', { lateSeconds: 0.04, cause: 'link' });
-  tell(metrics, { do: 'refuse', code: 'recipe-mismatch' });
+  emit(metrics, { do: 'refuse', code: 'recipe-mismatch' });
   leave(metrics, 'b');
-  tell(metrics, { do: 'count-reassigned', shards: 2 });
-  tell(metrics, { do: 'count-dropped', reason: 'other-round' });
+  emit(metrics, { do: 'count-reassigned', shards: 2 });
+  emit(metrics, { do: 'count-dropped', reason: 'other-round' });
   for (const bytes of [1000, 24])
-    tell(metrics, { do: 'move-bytes', carrier: 'inline', direction: 'sent', bytes });
-  tell(metrics, {
+    emit(metrics, { do: 'move-bytes', carrier: 'inline', direction: 'sent', bytes });
+  emit(metrics, {
     do: 'written-checkpoint',
     path: 'checkpoints/step-000501',
     seconds: 0.3,
@@ -269,7 +269,7 @@ test("a worker's series begin when it joins and end a minute after it has left, 
 test('a part of a round that was measured below zero adds nothing', async () => {
   const metrics = create();
   const round = { phase: 'generator', networks: [], loss: 0, metrics: {} };
-  tell(metrics, { do: 'time-round', round, seconds: { ...seconds, idle: -0.001 } });
+  emit(metrics, { do: 'time-round', round, seconds: { ...seconds, idle: -0.001 } });
   assert.equal(
     (await scrape(metrics)).get('lockstep_phase_time_seconds_total{phase="generator",part="idle"}'),
     '0',
@@ -300,7 +300,7 @@ test('worker names and recipe metrics are bounded, whatever workers send', async
   assert.equal(count('lockstep_worker_info{'), 256);
   assert.equal(count('lockstep_worker_late_seconds{'), 256);
   assert.equal(count('lockstep_recipe_metric{'), 32);
-  tell(metrics, { do: 'complete-evaluation', line: { evaluation: 'test', metrics: stats(40) } });
+  emit(metrics, { do: 'complete-evaluation', line: { evaluation: 'test', metrics: stats(40) } });
   const evaluated = [...(await scrape(metrics))].filter(([series]) =>
     series.startsWith('lockstep_evaluation_metric{'),
   );

@@ -93,10 +93,10 @@ export function createMetrics({
       instruments.workersWanted.set(plan.workersWanted);
       endsAs(undefined);
     },
-    tell(fact: Fact): void {
+    emit(fact: Fact): void {
       if (fact.do === 'change-state') ({ state } = fact);
       else if (fact.do === 'record') record(fact.entry);
-      else training.tell(fact);
+      else training.emit(fact);
     },
     ...workers,
   };

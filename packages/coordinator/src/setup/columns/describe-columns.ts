@@ -2,12 +2,12 @@
  * Turns the distributions of a table's columns into what a recipe is given. It sees no row, and so
  * can tell nothing that they do not.
  */
-import type { GivenColumn, NumberFormat, NumberSpec, RecipeGiven } from '@lockstep/shared';
+import type { GivenColumn, NumberFormat, NumberSpec, RecipeArguments } from '@lockstep/shared';
 import type { Field } from '@lockstep/data';
 import type { Distribution, Numbers } from './distributions.ts';
 import { areWholeIn, type Histogram, momentsOf, shifted } from './histogram.ts';
 
-export interface DescribedColumns extends Pick<RecipeGiven, 'target'> {
+export interface DescribedColumns extends Pick<RecipeArguments, 'target'> {
   readonly specs: Readonly<Record<string, NumberSpec>>;
   readonly columns: readonly GivenColumn[];
 }
@@ -33,7 +33,7 @@ export function describeColumns(
 ): DescribedColumns {
   const specs: Record<string, NumberSpec> = {};
   const columns: GivenColumn[] = [];
-  let target: RecipeGiven['target'];
+  let target: RecipeArguments['target'];
   for (const [
     { name: field, storedName: name = field, shape, isTarget, isDate, writing },
     distribution,

@@ -3,13 +3,19 @@
  * the new one.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { dataInputs, type DataSpec, elementCount, type Given, type Recipe } from '@lockstep/shared';
+import {
+  dataInputs,
+  type DataSpec,
+  elementCount,
+  type RecipeArguments,
+  type Recipe,
+} from '@lockstep/shared';
 import type { Axis } from './axes.ts';
 
 /** A recipe, and what it was made from. It is undefined if the function fails for that data. */
 interface Made {
   readonly recipe: Recipe | undefined;
-  readonly given: Given;
+  readonly given: RecipeArguments;
 }
 
 /** Lists the axes whose names have changed. */

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   type DataSpec,
-  type Given,
+  type RecipeArguments,
   type GivenColumn,
   nameFirst,
   type NumberSpec,
@@ -14,7 +14,7 @@ import {
 import type { ClassOrder } from '@lockstep/data';
 
 export interface InheritedData {
-  readonly given: Given;
+  readonly given: RecipeArguments;
   /** The fields whose classes are not in the data's own order. */
   readonly classOrder: ClassOrder;
   /** What was taken over, as parts of a sentence. */
@@ -32,7 +32,7 @@ const listed = (names: readonly string[]): string => nameFirst(names, 12);
  * The fields of numbers and classes. Data without labels has a `label` of one class, which stands
  * for nothing.
  */
-function numberFields({ data }: Given): Map<string, NumberSpec> {
+function numberFields({ data }: RecipeArguments): Map<string, NumberSpec> {
   const isReal = (entry: [string, DataSpec]): entry is [string, NumberSpec] => {
     const [name, spec] = entry;
     return (
@@ -42,7 +42,7 @@ function numberFields({ data }: Given): Map<string, NumberSpec> {
   return new Map(Object.entries(data).filter(isReal));
 }
 
-export function inheritData(earlier: Given, now: Given): InheritedData {
+export function inheritData(earlier: RecipeArguments, now: RecipeArguments): InheritedData {
   const [before, fields] = [numberFields(earlier), numberFields(now)];
   const specs: Record<string, NumberSpec> = {};
   const classOrder: Record<string, readonly string[]> = {};
@@ -81,7 +81,7 @@ export function inheritData(earlier: Given, now: Given): InheritedData {
   );
   const data = Object.fromEntries(
     order.map((field) => [field, specs[field] ?? now.data[field]!]),
-  ) as Given['data'];
+  ) as RecipeArguments['data'];
   const columns =
     now.columns && order.flatMap((field) => columnOf(field, earlier, now, specs[field]) ?? []);
   return {
@@ -140,8 +140,8 @@ function mergeClasses(
 }
 
 function changedColumns(
-  earlier: Given,
-  now: Given,
+  earlier: RecipeArguments,
+  now: RecipeArguments,
   before: readonly string[],
   fields: readonly string[],
 ): string[] {
@@ -164,7 +164,10 @@ function changedColumns(
 }
 
 /** The target, with the counts of its classes in their new order. */
-function targetOf({ data, target }: Given, order: ClassOrder): NonNullable<Given['target']> {
+function targetOf(
+  { data, target }: RecipeArguments,
+  order: ClassOrder,
+): NonNullable<RecipeArguments['target']> {
   const { field, classCounts } = target!;
   const [own = [], names] = [(data[field] as NumberSpec).names, order[field]];
   return classCounts === undefined || names === undefined
@@ -177,9 +180,9 @@ function targetOf({ data, target }: Given, order: ClassOrder): NonNullable<Given
  * data goes below it.
  */
 function withLeastOf(
-  { target: was }: Given,
-  target: NonNullable<Given['target']>,
-): NonNullable<Given['target']> {
+  { target: was }: RecipeArguments,
+  target: NonNullable<RecipeArguments['target']>,
+): NonNullable<RecipeArguments['target']> {
   const { least, ...others } = target;
   if (least === undefined || was?.field !== target.field) return target;
   return was.least === undefined
@@ -193,8 +196,8 @@ function withLeastOf(
  */
 function columnOf(
   field: string,
-  earlier: Given,
-  now: Given,
+  earlier: RecipeArguments,
+  now: RecipeArguments,
   inherited: NumberSpec | undefined,
 ): GivenColumn | undefined {
   const [was, is] = [earlier, now].map(({ columns }) =>

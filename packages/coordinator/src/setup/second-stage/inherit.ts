@@ -2,13 +2,13 @@
  * Gives a recipe function the terms of the stage before, and says what was inherited and what could
  * not be.
  */
-import type { Given, Settings } from '@lockstep/shared';
+import type { RecipeArguments, Settings } from '@lockstep/shared';
 import { type ClassOrder, classOrderTopic, type Decision } from '@lockstep/data';
 import { type EarlierStage, inheritedTopic } from './earlier-stage.ts';
 import { inheritData } from './inherit-data.ts';
 
 export interface Inherited {
-  readonly given: Given;
+  readonly given: RecipeArguments;
   readonly classOrder?: ClassOrder | undefined;
   readonly decisions: readonly Decision[];
 }
@@ -16,7 +16,7 @@ export interface Inherited {
 /** `settings`, `differing`: as `inheritSettings` has found them. */
 export function inherit(
   earlier: EarlierStage,
-  own: Given,
+  own: RecipeArguments,
   { settings, differing }: { readonly settings: Settings; readonly differing: readonly string[] },
 ): Inherited {
   const before = earlier.run?.about.given;

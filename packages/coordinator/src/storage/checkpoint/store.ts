@@ -20,7 +20,7 @@ import { checkpointNames, isUsable } from './read.ts';
 /**
  * How training and the writing of a checkpoint share the model's memory, from which it is written.
  */
-export interface Taking {
+export interface CheckpointWriteOptions {
   /**
    * Called when the model's memory has been read, at the end at the latest: training may change it
    * then.
@@ -46,7 +46,7 @@ export interface CheckpointStore {
    * Writes a checkpoint, and removes old ones. Resolves when it would survive power loss. Throws
    * `disk`; older ones are then untouched.
    */
-  write(checkpoint: Checkpoint, taking?: Taking): Promise<Written>;
+  write(checkpoint: Checkpoint, taking?: CheckpointWriteOptions): Promise<Written>;
 }
 
 /**
@@ -73,7 +73,7 @@ export async function openCheckpointStore(directory: string, keep = 3): Promise<
 
   async function writeAndPrune(
     checkpoint: Checkpoint,
-    taking: Taking | undefined,
+    taking: CheckpointWriteOptions | undefined,
   ): Promise<Written> {
     const name = checkpointName({
       step: checkpoint.cursor.step,
@@ -124,7 +124,7 @@ export async function removeNewer(path: string): Promise<string[]> {
 async function writeFiles(
   path: string,
   { flats, headerOf }: Encoded,
-  taking?: Taking,
+  taking?: CheckpointWriteOptions,
 ): Promise<number> {
   const flatBytes = [...flats.values()].reduce((sum, { byteLength }) => sum + byteLength, 0);
   const early: string[] = [];

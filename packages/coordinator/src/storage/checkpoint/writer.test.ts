@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import type { Checkpoint } from './header.ts';
-import type { Taking, Written } from './store.ts';
+import type { CheckpointWriteOptions, Written } from './store.ts';
 import { exampleCheckpoint } from './testing.ts';
 import { createCheckpointWriter } from './writer.ts';
 
-interface Write extends Taking {
+interface Write extends CheckpointWriteOptions {
   readonly checkpoint: Checkpoint;
   readonly done: (written: Written) => void;
   readonly fail: (error: unknown) => void;

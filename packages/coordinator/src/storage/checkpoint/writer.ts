@@ -4,12 +4,12 @@
  */
 import { LockstepError } from '@lockstep/shared';
 import type { Checkpoint } from './header.ts';
-import type { Taking, Written } from './store.ts';
+import type { CheckpointWriteOptions, Written } from './store.ts';
 
 export type CheckpointWriter = ReturnType<typeof createCheckpointWriter>;
 
 interface WriterOptions {
-  readonly write: (checkpoint: Checkpoint, taking: Taking) => Promise<Written>;
+  readonly write: (checkpoint: Checkpoint, taking: CheckpointWriteOptions) => Promise<Written>;
   readonly written: (result: Written, seconds: number) => void;
   /** `isLast`: of the run, so that `retry` writes it once more. */
   readonly failed: (error: unknown, isLast: boolean) => void;

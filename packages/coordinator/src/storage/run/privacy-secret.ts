@@ -18,7 +18,7 @@ import type { Options } from '../../options/option-table.ts';
 
 export const secretName = 'privacy-secret';
 
-type Asked = Pick<Options, 'epsilon' | 'privacySecret' | 'mirrorTo' | 'runDir'>;
+type SecretOptions = Pick<Options, 'epsilon' | 'privacySecret' | 'mirrorTo' | 'runDir'>;
 
 export interface Secret {
   /**
@@ -35,7 +35,7 @@ export interface Secret {
  * directory of a run that is resumed.
  */
 export async function openSecret(
-  { epsilon, privacySecret, mirrorTo, runDir }: Asked,
+  { epsilon, privacySecret, mirrorTo, runDir }: SecretOptions,
   resumes: string | undefined,
 ): Promise<Secret | undefined> {
   if (epsilon === undefined) return undefined;

@@ -31,7 +31,7 @@ export interface TrainerOptions {
   readonly recipe: Recipe;
   readonly batches: Batches;
   readonly heldOut?: Omit<HeldOut, 'close'> | undefined;
-  readonly described?: Described | undefined;
+  readonly described?: InputImages | undefined;
   readonly restored: Model | undefined;
   readonly createModel: (manifests: Manifests) => Chunked<Model>;
   /** The threads that share the work on long arrays. Default: the caller's alone. */
@@ -43,7 +43,7 @@ export interface TrainerOptions {
  * Pictures that a `generate` task is given: for a classifier to describe in `width` numbers each,
  * or one to start from.
  */
-export interface Described {
+export interface InputImages {
   /** The bytes of the pictures, filled up to whole float32. */
   readonly samples: Uint8Array;
   readonly width: number | undefined;

@@ -15,20 +15,20 @@ const lending = {
 } as const;
 
 /** Handles an event, and answers the effects that the runtime answers at once. */
-function tell(state: State, event: Event, nowMs = state.nowMs): Effect[] {
+function emit(state: State, event: Event, nowMs = state.nowMs): Effect[] {
   const effects = step(state, event, nowMs);
   if (effects.some((effect) => effect.do === 'feed'))
-    return [...effects, ...tell(state, { type: 'fed' })];
+    return [...effects, ...emit(state, { type: 'fed' })];
   if (effects.some((effect) => effect.do === 'commit'))
-    return [...effects, ...tell(state, { type: 'committed' })];
+    return [...effects, ...emit(state, { type: 'committed' })];
   const hasEnded = effects.some((effect) => effect.do === 'take-back' || effect.do === 'write-off');
-  return hasEnded ? [...effects, ...tell(state, { type: 'loan-ended' })] : effects;
+  return hasEnded ? [...effects, ...emit(state, { type: 'loan-ended' })] : effects;
 }
 
 function join(state: State, peers: readonly string[], backend = 'wasm', changes = {}): Effect[] {
   return peers.flatMap((peer) => [
-    ...tell(state, { ...hello(peer), backend } as Event),
-    ...tell(state, ready(state, peer, changes)),
+    ...emit(state, { ...hello(peer), backend } as Event),
+    ...emit(state, ready(state, peer, changes)),
   ]);
 }
 
@@ -61,7 +61,7 @@ function report(
     seconds,
     sentBytes: 0,
   };
-  return tell(
+  return emit(
     state,
     { type: 'report', from: peer, ...fence(state, peer, { round }), loan, ...stats },
     nowMs,
@@ -75,7 +75,7 @@ const train = (state: State, rounds: number, nowMs = state.nowMs): Effect[] =>
 
 function stop(state: State, peer: string, changes = {}): Effect[] {
   const { loan, round } = state.workers.get(peer)!.replica!;
-  return tell(state, {
+  return emit(state, {
     type: 'stopped',
     from: peer,
     ...fence(state, peer, { round }),
@@ -87,7 +87,7 @@ function stop(state: State, peer: string, changes = {}): Effect[] {
 }
 
 const giveBack = (state: State, peer: string): Effect[] =>
-  tell(state, result(state, peer, [0], {}, 'return'));
+  emit(state, result(state, peer, [0], {}, 'return'));
 const only = <Kind extends Effect['do']>(effects: Effect[], kind: Kind) =>
   effects.filter((effect): effect is Effect & { do: Kind } => effect.do === kind);
 const lentTo = (effects: Effect[]): string[] =>
@@ -126,7 +126,7 @@ describe('a loan', () => {
       [],
       'the checkpoint still reads the model',
     );
-    assert.equal(only(tell(state, { type: 'checkpoint-taken' }), 'take-back').length, 1);
+    assert.equal(only(emit(state, { type: 'checkpoint-taken' }), 'take-back').length, 1);
   });
 
   test('ends after a minute, and for a worker that joins, which alone is sent the model', () => {
@@ -142,7 +142,7 @@ describe('a loan', () => {
     const state = lent(['a', 'b', 'c']);
     train(state, 3);
     report(state, 'b');
-    assert.deepEqual(kinds(tell(state, { type: 'down', peer: 'c' })), [
+    assert.deepEqual(kinds(emit(state, { type: 'down', peer: 'c' })), [
       'worker-left',
       'recall',
       'recall',
@@ -160,8 +160,8 @@ describe('a loan', () => {
   test('is returned by another member if the first dies meanwhile, and written off if all do', () => {
     const state = lent(['a', 'b'], { checkpointEverySteps: 2 });
     train(state, 4);
-    assert.deepEqual(assignedIn(tell(state, { type: 'down', peer: 'a' })), { b: [0] });
-    assert.deepEqual(kinds(tell(state, { type: 'down', peer: 'b' })), [
+    assert.deepEqual(assignedIn(emit(state, { type: 'down', peer: 'a' })), { b: [0] });
+    assert.deepEqual(kinds(emit(state, { type: 'down', peer: 'b' })), [
       'worker-left',
       'loan-lost',
       'write-off',
@@ -213,7 +213,7 @@ describe('a loan', () => {
       stop(state, 'a', { cause: 'absent' });
       pauses.push(Math.max(0, state.starUntil.ms - state.nowMs));
       while (state.loan === undefined)
-        tell(state, result(state, 'a', [0, 1, 2, 3]), state.nowMs + 500);
+        emit(state, result(state, 'a', [0, 1, 2, 3]), state.nowMs + 500);
     }
     assert.deepEqual(pauses, [0, 1000, 2000, 4000]);
   });
@@ -227,7 +227,7 @@ describe('a loan', () => {
     ]);
     // The first is lent the model before the other has stopped.
     train(state, 1);
-    tell(state, {
+    emit(state, {
       type: 'stopped',
       from: 'b',
       ...fence(state, 'b', { round: 0 }),
@@ -244,12 +244,12 @@ describe('a loan', () => {
     const [state, frozen] = [lent(['a']), lent(['a'])];
     for (const each of [state, frozen]) {
       train(each, 3);
-      assert.deepEqual(kinds(tell(each, { type: 'stop', reason: 'asked' })), ['recall']);
+      assert.deepEqual(kinds(emit(each, { type: 'stop', reason: 'asked' })), ['recall']);
     }
     stop(state, 'a');
     assert.equal(only(giveBack(state, 'a'), 'checkpoint')[0]!.cursor.round, 3);
     assert.equal(
-      only(tell(frozen, { type: 'tick' }, nextDeadlineMs(frozen)), 'checkpoint')[0]!.cursor.round,
+      only(emit(frozen, { type: 'tick' }, nextDeadlineMs(frozen)), 'checkpoint')[0]!.cursor.round,
       0,
     );
     assert.deepEqual([state.stage, frozen.stage, frozen.nowMs], ['ended', 'ended', 5000]);
@@ -283,7 +283,7 @@ test('the default takes replicas on GPUs and for one quick worker, and says why'
     });
     join(state, peers, backend, ofReady);
     while (state.choice === undefined)
-      tell(state, { ...result(state, 'a', [0, 1, 2, 3]), computeSeconds } as Event);
+      emit(state, { ...result(state, 'a', [0, 1, 2, 3]), computeSeconds } as Event);
     assert.equal(state.loan !== undefined, state.choice.way === 'replicas');
     return `${state.choice.way}: ${state.choice.why}`;
   };

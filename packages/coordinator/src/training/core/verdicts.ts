@@ -22,7 +22,7 @@ export function noteJoin({ joinedAfterStep, checkpointStep }: State, name: strin
 }
 
 /** A worker that an audit has found wrong, and that is therefore refused. */
-export interface Wrong {
+export interface BannedWorker {
   readonly peer: PeerId;
   readonly reason: string;
 }
@@ -36,7 +36,7 @@ export function confirm(
   audit: Audit,
   { name }: Worker,
   hash: string,
-): Wrong[] | undefined {
+): BannedWorker[] | undefined {
   const { answers, shards } = audit;
   const before = [...answers.values()].flat();
   const isConfirmed = [...answers].some(
@@ -66,7 +66,7 @@ function judge(
   name: string,
   shards: readonly number[],
   hasCorrected: boolean,
-): Wrong[] {
+): BannedWorker[] {
   const { round } = state.cursor;
   const what = `Its answer to shards ${shards.join(', ')} of round ${round} was wrong: two other answers agree against it.`;
   const stays =

@@ -30,7 +30,7 @@ import {
   sentenceOf,
   type Split,
   type TableChoices,
-  type Understanding,
+  type DataDecisions,
   UnfitDataError,
 } from '@lockstep/data';
 import type { Plan } from '../core/plan.ts';
@@ -82,7 +82,7 @@ export function requestOf(
   options: Options,
   split: Split,
   recipe?: Recipe,
-  understood?: Understanding,
+  understood?: DataDecisions,
 ): DataRequest {
   const {
     data: path,
@@ -259,7 +259,7 @@ export async function readInThread(
   { request, recipe, seed, batchSize, recompute }: Reading,
   inputs: readonly (readonly DataInput[])[],
   slots: number,
-  hear: Hear,
+  hear: LogListener,
 ): Promise<{
   readonly thread: Thread;
   readonly memories: readonly Uint8Array[];
@@ -286,7 +286,10 @@ export async function readInThread(
  * Passes warnings and other sentences about the data on to people; of flaws, which may be many,
  * only the first.
  */
-function listener(say: Logger): { readonly flaw: () => string | undefined; readonly hear: Hear } {
+function listener(say: Logger): {
+  readonly flaw: () => string | undefined;
+  readonly hear: LogListener;
+} {
   let flaw: string | undefined;
   return {
     flaw: () => flaw,
@@ -328,9 +331,9 @@ type Thread = ReturnType<typeof startThread>;
  * Called with each sentence for people that the thread has about the data. `kind` is undefined for
  * what takes long.
  */
-export type Hear = (sentence: string, kind?: 'warning' | 'flaw') => void;
+export type LogListener = (sentence: string, kind?: 'warning' | 'flaw') => void;
 
-function startThread(workerData: ThreadData, hear: Hear) {
+function startThread(workerData: ThreadData, hear: LogListener) {
   // data-thread.ts in the sources, data-thread.js in dist.
   const thread = new Worker(
     new URL(`data-thread${extname(new URL(import.meta.url).pathname)}`, import.meta.url),

@@ -5,7 +5,7 @@
  */
 import {
   defineRecipe,
-  type Given,
+  type RecipeArguments,
   type Recipe,
   type LayersModel,
   type Scalar,
@@ -18,7 +18,7 @@ const features = 128;
 
 export const classifier = defineRecipe(recipeFor, {}, { classes: true });
 
-function recipeFor({ data: { image, label }, samples }: Given): Recipe {
+function recipeFor({ data: { image, label }, samples }: RecipeArguments): Recipe {
   const { classes } = label;
   // At least as many steps as on the 60,000 images of MNIST.
   const epochs = 5 * Math.max(1, 60_000 / samples);

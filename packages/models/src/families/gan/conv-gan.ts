@@ -15,7 +15,7 @@
 import {
   defineRecipe,
   elementCount,
-  type Given,
+  type RecipeArguments,
   type LayersModel,
   type Recipe,
   type Scalar,
@@ -48,7 +48,7 @@ export const convGan = defineRecipe(
   { settingsOnGpu: { width: 32, depth: 1 } },
 );
 
-function recipeFor({ real, samples, settings }: Given<Size>): Recipe {
+function recipeFor({ real, samples, settings }: RecipeArguments<Size>): Recipe {
   checkSize(settings);
   const shape = imageShape(real.shape);
   // At least as many steps as on the 60,000 images of MNIST.

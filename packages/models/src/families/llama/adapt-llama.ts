@@ -79,11 +79,11 @@ export interface AdaptedLlama {
  * recipe function gets as `base.config`.
  *
  * @example
- * import { adaptLlama, type Given, type Recipe } from 'lockstep';
+ * import { adaptLlama, type RecipeArguments, type Recipe } from 'lockstep';
  *
  * // A part of a recipe function. `coordinator recipe llama` prints a whole one, whose loss comes
  * // from `model.decoder`.
- * function networksOf({ base }: Given): Pick<Recipe, 'bases' | 'networks'> {
+ * function networksOf({ base }: RecipeArguments): Pick<Recipe, 'bases' | 'networks'> {
  *   const model = adaptLlama(base?.config, { rank: 16, modules: 'q_proj,v_proj' });
  *   return { bases: { base: model.base }, networks: { adapter: model.network } };
  * }

@@ -1,5 +1,5 @@
 /** What a recipe needs that trains an adapter on a model of the Llama family. */
-import type { Given, Needs, Settings } from '@lockstep/shared';
+import type { RecipeArguments, Needs, Settings } from '@lockstep/shared';
 import { adapterFor, bitsFor } from './adapt-llama.ts';
 import { type LlamaConfig, parseLlamaConfig } from './config.ts';
 import { trainedParameters, trainingBytes } from './memory.ts';
@@ -7,19 +7,20 @@ import { trainedParameters, trainingBytes } from './memory.ts';
 /** The most trained parameters: their gradient is one message frame. */
 const maximumTrained = 2 ** 28;
 
-const configOf = ({ base }: Pick<Given, 'base'>): LlamaConfig =>
+const configOf = ({ base }: Pick<RecipeArguments, 'base'>): LlamaConfig =>
   parseLlamaConfig(base?.config, 'The model of --init-from');
-const lengthOf = ({ data }: Given): number => data['tokens']?.shape[0] ?? 1;
-const predictionsOf = (given: Given): number => given.data['targets']?.shape[0] ?? lengthOf(given);
+const lengthOf = ({ data }: RecipeArguments): number => data['tokens']?.shape[0] ?? 1;
+const predictionsOf = (given: RecipeArguments): number =>
+  given.data['targets']?.shape[0] ?? lengthOf(given);
 
 /**
  * The needs of a recipe that uses `adaptLlama`: packed rows, and an estimate of its memory. They
  * read the settings `context` and `recompute`, and those of the adapter.
  *
  * @example
- * import { defineRecipe, type Given, llamaNeeds, type Recipe } from 'lockstep';
+ * import { defineRecipe, type RecipeArguments, llamaNeeds, type Recipe } from 'lockstep';
  *
- * declare function recipeFor(given: Given): Recipe;
+ * declare function recipeFor(given: RecipeArguments): Recipe;
  * export default defineRecipe(recipeFor, { rank: 8, context: 0, recompute: 'auto' }, llamaNeeds);
  */
 export const llamaNeeds: Pick<Needs, 'packedRows' | 'halfPrecision' | 'memory'> = {
@@ -58,7 +59,7 @@ export const llamaNeeds: Pick<Needs, 'packedRows' | 'halfPrecision' | 'memory'> 
 };
 
 /** LoRA and fewer bits, each also with shorter rows. */
-function savings(given: Given): [flags: string, given: Given][] {
+function savings(given: RecipeArguments): [flags: string, given: RecipeArguments][] {
   const { settings, base } = given;
   const lean =
     settings['lora'] === false || Number(settings['rank']) > 8
@@ -74,7 +75,7 @@ function savings(given: Given): [flags: string, given: Given][] {
     ...[1024, 512, 256, 128].filter((length) => length < lengthOf(given)),
   ];
   return lengths.flatMap((context) =>
-    changes.flatMap((change): [string, Given][] => {
+    changes.flatMap((change): [string, RecipeArguments][] => {
       const flags = Object.entries({ ...change, ...(context && { context }) }).map((each) =>
         each.join('='),
       );
@@ -91,7 +92,7 @@ function savings(given: Given): [flags: string, given: Given][] {
   );
 }
 
-function withRowsOf(length: number, given: Given): Given {
+function withRowsOf(length: number, given: RecipeArguments): RecipeArguments {
   const row = (size: number) => ({ shape: [size], dtype: 'int32' }) as const;
   return {
     ...given,

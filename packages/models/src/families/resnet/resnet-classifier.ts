@@ -6,7 +6,7 @@ import {
   type Apply,
   type Base,
   defineRecipe,
-  type Given,
+  type RecipeArguments,
   type Recipe,
   type Scalar,
   type Tensor,
@@ -48,7 +48,7 @@ function recipeFor({
   samples,
   base,
   settings,
-}: Given<typeof defaults>): Recipe {
+}: RecipeArguments<typeof defaults>): Recipe {
   const { classes } = label;
   // The last stage has these channels, and the two before it a half and a quarter of them.
   const features = 1.75 * Number(base?.config['num_features'] ?? 512);

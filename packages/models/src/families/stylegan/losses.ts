@@ -2,7 +2,7 @@
 import {
   type Apply,
   augment,
-  augmentationDice,
+  augmentationNoiseSize,
   type InputSpec,
   type PhaseContext,
   type PhaseResult,
@@ -51,7 +51,7 @@ export function inputsFor(shape: readonly number[]): Record<Inputs, InputSpec> {
     /** Decides whether an image is new, tinted, or a plain reconstruction. */
     role: { shape: [1], distribution: 'uniform' },
     tint: { shape: [shape[2]!, shape[2]!], distribution: 'uniform' },
-    dice: { shape: [augmentationDice], distribution: 'uniform' },
+    dice: { shape: [augmentationNoiseSize], distribution: 'uniform' },
   };
 }
 

@@ -12,7 +12,7 @@
  */
 import {
   defineRecipe,
-  type Given,
+  type RecipeArguments,
   type Recipe,
   type GenerateContext,
   type Tensor,
@@ -75,7 +75,7 @@ const optimizers = {
 
 export const stylegan = defineRecipe(recipeFor, defaults, { largestSide: 'largestSide' });
 
-function recipeFor({ data, samples, settings }: Given<typeof defaults>): Recipe {
+function recipeFor({ data, samples, settings }: RecipeArguments<typeof defaults>): Recipe {
   const { shape } = data.image;
   const { classes } = data.label;
   if (Math.max(shape[0]!, shape[1]!) > 256)

@@ -3,7 +3,7 @@
  * equal width. Its numbers must stay as they are.
  */
 import {
-  type Given,
+  type RecipeArguments,
   type Recipe,
   type GivenColumn,
   type NumberSpec,
@@ -32,7 +32,7 @@ interface Column extends GivenColumn {
   readonly offset: number;
 }
 
-export function formerTable({ data, samples, settings, columns: given }: Given): Recipe {
+export function formerTable({ data, samples, settings, columns: given }: RecipeArguments): Recipe {
   // Without a table, the labels are one.
   const found = given ?? [{ name: 'label', field: 'label', hasMissing: false }];
   const specOf = ({ field }: GivenColumn): NumberSpec => data[field] as NumberSpec;

@@ -6,7 +6,7 @@
 import {
   type DataSpec,
   defineRecipe,
-  type Given,
+  type RecipeArguments,
   type Recipe,
   elementCount,
   type LayersModel,
@@ -43,7 +43,7 @@ const defaults: Settings = {
 
 export const numbers = defineRecipe(recipeFor, defaults, { target: 'predict' });
 
-function recipeFor({ data, samples, settings, target: ofTable }: Given): Recipe {
+function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments): Recipe {
   const columns = Object.entries(data).filter(isColumn);
   const [name, target] = targetAmong(columns, String(settings['predict']));
   const others = columns.filter(([other]) => other !== name);

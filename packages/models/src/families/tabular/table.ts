@@ -6,7 +6,7 @@
  */
 import {
   defineRecipe,
-  type Given,
+  type RecipeArguments,
   type GivenColumn,
   type Recipe,
   type LayersModel,
@@ -65,7 +65,7 @@ interface Layout {
 
 export const table = defineRecipe(recipeFor, defaults, { columns: 'counts' });
 
-function recipeFor({ data, samples, settings, epsilon, columns: given }: Given): Recipe {
+function recipeFor({ data, samples, settings, epsilon, columns: given }: RecipeArguments): Recipe {
   // Without a table, the labels are one.
   const columns = given ?? [
     {
@@ -178,7 +178,11 @@ function degreeFor(columns: readonly GivenColumn[], affordable: number): number 
   return degree;
 }
 
-function layoutOf(columns: readonly GivenColumn[], data: Given['data'], degree: number): Layout {
+function layoutOf(
+  columns: readonly GivenColumn[],
+  data: RecipeArguments['data'],
+  degree: number,
+): Layout {
   // A column with one value has no feature, and a network needs some.
   const all = columns
     .map((column) => featuresOf(column, degree, (data[column.field] as NumberSpec).names))

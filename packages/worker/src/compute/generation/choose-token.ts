@@ -2,7 +2,7 @@
  * Chooses the next token from a model's logits and one random number. Plain arithmetic: the same
  * token in Node and in every browser.
  */
-import type { Writing } from '@lockstep/shared';
+import type { TextGenerationRequest } from '@lockstep/shared';
 
 /**
  * Draws the next token from its logits. `fraction`: a random number in [0, 1). Tokens as likely as
@@ -11,7 +11,11 @@ import type { Writing } from '@lockstep/shared';
  */
 export function chooseToken(
   logits: Float32Array,
-  { temperature, topK = logits.length, topP = 1 }: Pick<Writing, 'temperature' | 'topK' | 'topP'>,
+  {
+    temperature,
+    topK = logits.length,
+    topP = 1,
+  }: Pick<TextGenerationRequest, 'temperature' | 'topK' | 'topP'>,
   fraction: number,
 ): number {
   let likeliest = 0;

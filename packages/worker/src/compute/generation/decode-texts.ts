@@ -10,7 +10,7 @@ import {
   type Tensor,
   textGenerator,
   uniform,
-  type Writing,
+  type TextGenerationRequest,
 } from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
 import { inferencePass } from '../../networks/pass.ts';
@@ -128,7 +128,7 @@ interface Text {
 /** Yields the next token of each text, until all have ended. */
 async function* decode(
   context: ComputeContext,
-  writing: Writing,
+  writing: TextGenerationRequest,
   texts: readonly Text[],
   weights: WeightsByNetwork,
   steps: Steps,

@@ -1,13 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TextSpec, Writing } from '@lockstep/shared';
+import type { TextSpec, TextGenerationRequest } from '@lockstep/shared';
 import { writeTexts } from './write-texts.ts';
 
 /**
  * Writes one text with a model that counts up, and would rather end with 0 after a 7. Returns its
  * tokens, and what the model saw.
  */
-async function written(writing: Partial<Writing>, spec: Pick<TextSpec, 'context' | 'stride'>) {
+async function written(
+  writing: Partial<TextGenerationRequest>,
+  spec: Pick<TextSpec, 'context' | 'stride'>,
+) {
   const [tokens, seen]: [number[], string[]] = [[], []];
   const nextLogits = async (
     text: Int32Array,

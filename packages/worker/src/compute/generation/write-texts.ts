@@ -1,5 +1,11 @@
 /** Writes texts token by token, in the worker and in browsers. */
-import { sequence, streams, type TextSpec, uniform, type Writing } from '@lockstep/shared';
+import {
+  sequence,
+  streams,
+  type TextSpec,
+  uniform,
+  type TextGenerationRequest,
+} from '@lockstep/shared';
 import { chooseToken } from './choose-token.ts';
 
 /**
@@ -35,7 +41,7 @@ const shortest = 16;
  */
 export async function* writeTexts(
   { seed, set, start, count }: TextNumbers,
-  { prompt, length, end, minLength = 0, ...choosing }: Writing,
+  { prompt, length, end, minLength = 0, ...choosing }: TextGenerationRequest,
   { context, stride = 1 }: Pick<TextSpec, 'context' | 'stride'>,
   nextLogits: NextLogits,
 ): AsyncGenerator<readonly number[], void, undefined> {

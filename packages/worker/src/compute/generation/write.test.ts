@@ -5,7 +5,7 @@ import {
   LockstepError,
   type Recipe,
   type TextSpec,
-  type Writing,
+  type TextGenerationRequest,
 } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import { fileURLToPath } from 'node:url';
@@ -17,7 +17,7 @@ const { recipe } = await loadRecipe(
   fileURLToPath(new URL('../../../../../test/fixtures/tiny-text.mjs', import.meta.url)),
 );
 const spec = recipe.generate as TextSpec;
-const writing: Writing = { prompt: [10], length: 40, temperature: 1 };
+const writing: TextGenerationRequest = { prompt: [10], length: 40, temperature: 1 };
 
 async function ready(from: Recipe, seed = 7) {
   const compute = await createCompute({
