@@ -151,7 +151,7 @@ function momentsOf(field: Field, dataset: ReadableDataset): Pick<NumberSpec, 'me
 }
 
 /**
- * The number of classes in a field: one more than the highest value. Undefined if a value is below 0.
+ * The number of classes in a field: one more than the highest value. Undefined if one is below 0.
  */
 function countClasses(field: Field, dataset: ReadableDataset): number | undefined {
   let highest = 0;
