@@ -12,8 +12,7 @@ import { checkFields, openDataset } from '@lockstep/data';
 import { LockstepError } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { chooseRecipe } from '../../packages/coordinator/src/setup/choose-recipe.ts';
-import { trainingRequest } from '../../packages/coordinator/src/setup/prepare.ts';
+import { planModel } from '../../packages/coordinator/src/setup/plan-run.ts';
 import { idx, npy, said, writeFiles } from '../../packages/data/src/testing.ts';
 import { temporaryDirectory } from './harness.ts';
 import { cacheIn } from './here.ts';
@@ -27,10 +26,10 @@ async function opened(
   needsTestSplit = false,
 ): Promise<{ outcome: string; log: string }> {
   const options = resolveOptions(await parseCommandLine(args), undefined);
-  const chosen = await chooseRecipe(options, undefined, () => {}, 'cpu');
-  const { request } = await trainingRequest(chosen, undefined, () => {});
+  const { model, located } = await planModel(options, { devices: 'cpu', log: () => {} });
+  const { request } = located;
   const dataset = await openDataset(request);
-  checkFields(chosen.recipe, dataset);
+  checkFields(model.recipe, dataset);
   dataset.computeSha256();
   const heldOut = await openDataset({ ...request, split: 'test' }).catch((error: Error) =>
     needsTestSplit ? Promise.reject(error) : undefined,
@@ -39,7 +38,7 @@ async function opened(
     isTarget ? [name] : name === 'label' || name === 'caption' ? names.filter(Boolean) : [],
   );
   return {
-    outcome: [chosen.recipe.name, `${dataset.count}+${heldOut?.count ?? 0}`, ...learned].join(' '),
+    outcome: [model.recipe.name, `${dataset.count}+${heldOut?.count ?? 0}`, ...learned].join(' '),
     log: said(dataset),
   };
 }

@@ -12,8 +12,8 @@ import {
   type Base,
   resolveOptions,
 } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { configOf } from '../../packages/coordinator/src/setup/config-file.ts';
-import { prepare, release } from '../../packages/coordinator/src/setup/prepare.ts';
+import { buildConfigFile } from '../../packages/coordinator/src/setup/config-file.ts';
+import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { type Finished, temporaryDirectory } from './harness.ts';
 import { trainHere } from './here.ts';
@@ -21,12 +21,18 @@ import { trainHere } from './here.ts';
 /** Plans a new run. Returns its size, and its config.json. */
 async function plan(args: string[], devices: DeviceKind, base?: Base) {
   const options = resolveOptions(await parseCommandLine(args), base);
-  const prepared = await prepare(options, undefined, () => {}, { devices });
-  await release(prepared);
+  const prepared = await planRun(options, { devices, log: () => {} });
+  await prepared.close();
+  JSON.stringify(prepared.plan, (key, value: unknown) => {
+    const isPlain =
+      Object(value) !== value || Array.isArray(value) || value!.constructor === Object;
+    assert.ok(isPlain, `${key} of the plan is plain data`);
+    return value;
+  });
   const file = JSON.parse(
-    JSON.stringify(configOf(options, prepared, { runId: 'run', initialSha256: undefined })),
+    JSON.stringify(buildConfigFile(options, prepared, { runId: 'run', initialSha256: undefined })),
   ) as Base['file'];
-  const { recipe, batchSize } = prepared.run;
+  const { recipe, batchSize } = prepared.plan.run;
   return {
     size: { recipe: recipe.name, batchSize, ...recipe.given!.settings },
     config: { path: 'config.json', file },

@@ -4,7 +4,6 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
-import { release } from '../../packages/coordinator/src/setup/prepare.ts';
 import { type Finished, root, temporaryDirectory } from './harness.ts';
 import { trainHere } from './here.ts';
 
@@ -112,7 +111,7 @@ test('a rate that follows an evaluation falls at the same steps in a run that wa
     { runDir: directory, step: undefined, recipe: undefined },
     () => {},
   );
-  await release(used.prepared);
+  await used.prepared.close();
   assert.equal(used.checkpoint.cursor.step, 8, 'whoever uses the run evaluates nothing');
 
   await assert.rejects(trainHere(t, { args: [...recipe, ...steps(2)] }), {

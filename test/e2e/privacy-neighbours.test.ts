@@ -11,7 +11,8 @@ import { createSampleReader, openDataset, systemPromptOf } from '@lockstep/data'
 import { dataInputs, type RecipeArguments } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { prepare, type Prepared, release } from '../../packages/coordinator/src/setup/prepare.ts';
+import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
+import type { Prepared } from '../../packages/coordinator/src/setup/plan.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { temporaryDirectory } from './harness.ts';
@@ -26,13 +27,12 @@ async function folderOf(t: TestContext): Promise<string> {
 }
 
 async function prepared(args: readonly string[]): Promise<Prepared> {
-  const found = await prepare(
-    resolveOptions(await parseCommandLine(args), undefined),
-    undefined,
-    () => {},
-    { secret },
-  );
-  await release(found);
+  const found = await planRun(resolveOptions(await parseCommandLine(args), undefined), {
+    devices: 'cpu',
+    secret,
+    log: () => {},
+  });
+  await found.close();
   return found;
 }
 
@@ -59,7 +59,8 @@ interface Seen {
 
 /** What a run would publish, and each of its samples as the recipe gets it. */
 async function seen(args: readonly string[]): Promise<Seen> {
-  const { run, recipe, request, understood, totalSteps } = await prepared(args);
+  const { plan, recipe } = await prepared(args);
+  const { run, request, dataDecisions: understood, totalSteps } = plan;
   const given = JSON.parse(
     JSON.stringify(run.recipe.given, (key, value: unknown) => (noisy.has(key) ? 'noisy' : value)),
   ) as RecipeArguments;

@@ -9,7 +9,7 @@ import { test, type TestContext } from 'node:test';
 import { copyOf, recipeNames } from '@lockstep/models';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { chooseRecipe } from '../../packages/coordinator/src/setup/choose-recipe.ts';
+import { planModel } from '../../packages/coordinator/src/setup/plan-run.ts';
 import { longOnly } from '../form.ts';
 import { requireBuild } from '../native/tensorflow.ts';
 import { startRun } from './harness.ts';
@@ -22,13 +22,10 @@ async function setUp(t: TestContext) {
     await writeFile(join(folder, name), text);
     return join(folder, name);
   };
-  const choose = async (recipe: string, args: readonly string[]) =>
-    chooseRecipe(
-      resolveOptions(await parseCommandLine(['--recipe', recipe, ...args]), undefined),
-      undefined,
-      () => {},
-      'cpu',
-    );
+  const choose = async (recipe: string, args: readonly string[]) => {
+    const flags = resolveOptions(await parseCommandLine(['--recipe', recipe, ...args]), undefined);
+    return (await planModel(flags, { devices: 'cpu', log: () => {} })).model;
+  };
   return {
     argsOf,
     write,
@@ -49,8 +46,8 @@ test('a copy of each built-in recipe, under another name, is given what the orig
     const { copy, args } = await pairOf(name);
     const [original, copied] = [await choose(name, args), await choose(copy, args)];
     assert.deepEqual(
-      [copied.given, copied.options.pictureSize],
-      [original.given, original.options.pictureSize],
+      [copied.given, copied.description.resolvedFlags.pictureSize],
+      [original.given, original.description.resolvedFlags.pictureSize],
       name,
     );
     if (name.endsWith('classifier') && name !== 'resnet-classifier')

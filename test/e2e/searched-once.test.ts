@@ -12,7 +12,7 @@ import { PNG } from 'pngjs';
 import { type DataPlan, openDataset } from '@lockstep/data';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { prepare, release } from '../../packages/coordinator/src/setup/prepare.ts';
+import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { temporaryDirectory } from './harness.ts';
 import { cacheIn } from './here.ts';
@@ -87,13 +87,13 @@ for (const [kind, [files, ...flags]] of Object.entries(kinds))
       ]),
       undefined,
     );
-    const prepared = await prepare(options, undefined, () => {});
-    await release(prepared);
+    const prepared = await planRun(options, { devices: 'cpu', log: () => {} });
+    await prepared.close();
     assert.ok(listed.includes(''));
     assert.deepEqual(listed, [...new Set(listed)]);
 
     listed.length = 0;
-    const plan = JSON.parse(JSON.stringify(prepared.request)) as DataPlan;
+    const plan = JSON.parse(JSON.stringify(prepared.plan.request)) as DataPlan;
     const [training, heldOut] = [
       await openDataset(plan),
       await openDataset({ ...plan, split: 'test' }),

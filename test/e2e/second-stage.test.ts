@@ -68,7 +68,7 @@ const givenOf = async ({ directory }: Finished) =>
       { runDir: directory, step: undefined, recipe: undefined, ignoresData: true },
       () => {},
     )
-  ).prepared.run.recipe.given!;
+  ).prepared.plan.run.recipe.given!;
 
 type Cells = Readonly<Record<string, (row: number) => string | number>>;
 const csv = (columns: Cells, rows = 60): string =>

@@ -20,14 +20,16 @@ function linesOf(
   const log = createLog({ level: 'info', destination: { write: (line) => void (text += line) } });
   const prepared = {
     recipe: { name: 'digits' },
-    run: { batchSize: 64, shardCount: 4, seed: 1 },
     dataset: {
       count: 60_000,
       source: 'MNIST',
       fields: [{ name: 'image', shape: [28, 28], dtype: 'uint8' }],
     },
-    totalSteps: 937,
-    options: { set },
+    plan: {
+      run: { batchSize: 64, shardCount: 4, seed: 1 },
+      totalSteps: 937,
+      resolvedFlags: { set },
+    },
   } as unknown as Announcement['prepared'];
   const links = {
     endpoint: 'tcp://127.0.0.1:5555',

@@ -8,7 +8,7 @@ import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { leavesHost } from '../options/resolve-options.ts';
 import type { OpenRun } from '../setup/open-run.ts';
-import type { Prepared } from '../setup/prepare.ts';
+import type { Prepared } from '../setup/plan.ts';
 
 export interface Announcement {
   /** Address at which workers connect. */
@@ -37,7 +37,8 @@ export function announce({
   log,
 }: Announcement): void {
   const { bind, data, metricsPort, spawn, learningRate } = options;
-  const { recipe, run, dataset, totalSteps } = prepared;
+  const { recipe, dataset } = prepared;
+  const { run, totalSteps } = prepared.plan;
   const { checkpoint } = opened;
   const resuming =
     checkpoint === undefined ? '' : ` Resuming after step ${checkpoint.cursor.step}.`;
@@ -45,10 +46,12 @@ export function announce({
   const rate = learningRate === undefined ? '' : `, learning rate ${learningRate}`;
   // They may be the recipe's own for GPUs, which nobody has typed.
   const settings =
-    prepared.options.set === undefined ? '' : `, --set ${prepared.options.set.join(' ')}`;
+    prepared.plan.resolvedFlags.set === undefined
+      ? ''
+      : `, --set ${prepared.plan.resolvedFlags.set.join(' ')}`;
   log.info(`Recipe ${recipe.name}: ${length}${rate}${settings}, seed ${run.seed}.${resuming}`);
   if (data !== undefined)
-    log.info(`Data: ${describeData(dataset, prepared.recipeFile !== undefined)}`);
+    log.info(`Data: ${describeData(dataset, prepared.plan.recipeFile !== undefined)}`);
   if (checkpoint === undefined && run.privacy === undefined && hasFewImages(prepared))
     log.info(
       `With only ${dataset.count} images, --recipe ${usualRecipes.fewImages} is likely to give cleaner and larger ones, and sooner (docs/guides/images.md).`,
@@ -78,7 +81,7 @@ const fewImages = 1000;
  * Whether a run of the usual recipe for images has few, and no captions, which that for few images
  * does not read.
  */
-function hasFewImages({ recipe, recipeFile, dataset }: Prepared): boolean {
+function hasFewImages({ recipe, plan: { recipeFile }, dataset }: Prepared): boolean {
   return (
     recipeFile === undefined &&
     recipe.name === usualRecipes.images &&

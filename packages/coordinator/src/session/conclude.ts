@@ -13,7 +13,7 @@ import { countedIn } from '../reporting/counted.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { Best } from '../storage/run/best.ts';
-import type { Prepared } from '../setup/prepare.ts';
+import type { Prepared } from '../setup/plan.ts';
 import {
   areExported,
   type FinishedRun,
@@ -103,7 +103,11 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
   const { runtime, recorder, directory, log } = conclusion;
   const { plan } = runtime.state;
   // --patience may have ended it earlier than planned.
-  const prepared = { ...conclusion.prepared, totalSteps: plan.totalSteps };
+  const prepared = {
+    ...conclusion.prepared.plan,
+    recipe: conclusion.prepared.recipe,
+    totalSteps: plan.totalSteps,
+  };
   const { recipe } = prepared;
   const networks = [...runtime.model()!.values()].map((network) => ({
     ...network,

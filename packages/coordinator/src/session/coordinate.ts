@@ -10,11 +10,13 @@ import type { LogFile } from '../reporting/log-file.ts';
 import { openMirror } from '../storage/mirror/mirror.ts';
 import { type Best, createBest } from '../storage/run/best.ts';
 import { localPath } from '../setup/initial-weights/read.ts';
-import { aboutOf } from '../setup/config-file.ts';
+import { readRunMetadata } from '../setup/run-metadata.ts';
 import { readEvaluations } from '../storage/run/line-files.ts';
 import { openRun, type OpenRun } from '../setup/open-run.ts';
 import { type Origin, runsNear } from '../setup/origin.ts';
-import { checkEvaluated, prepare, type Prepared, release } from '../setup/prepare.ts';
+import { checkEvaluated } from '../setup/evaluations.ts';
+import { planRun } from '../setup/plan-run.ts';
+import type { Prepared, RunPlan } from '../setup/plan.ts';
 import { describePrivacy } from '../setup/privacy.ts';
 import { inheritOptions } from '../setup/second-stage/earlier-stage.ts';
 import { openSecret, type Secret } from '../storage/run/privacy-secret.ts';
@@ -63,25 +65,28 @@ export async function coordinate(asked: Coordination): Promise<Coordinated | und
   const coordination = { ...asked, resolved };
   if (origin.choice !== undefined) log.info(origin.choice);
   if (commandLine.resume && origin.resumes === undefined) log.warn(await describeMissing(resolved));
-  const about = origin.resumes === undefined ? undefined : aboutOf(origin.base!.file);
+  const about = origin.resumes === undefined ? undefined : readRunMetadata(origin.base!.file);
   const offer = createNativeOffer(resolved, origin.base?.file.about === undefined, coordination);
   await offer.atStart();
   const expected = await expectDevices(resolved, origin, log);
   const secret = await openSecret(resolved, origin.resumes);
-  const preparing = prepare(resolved, about, say, { devices: expected.kind, secret }).then(
-    (prepared) => (about === undefined ? withDownload(prepared, resolved, say) : prepared),
-  );
+  const preparing = planRun(resolved, {
+    devices: expected.kind,
+    stored: about,
+    secret,
+    log: say,
+  }).then((prepared) => (about === undefined ? withDownload(prepared, resolved, say) : prepared));
   // It may take minutes to read the data and to download a model.
   const prepared = await Promise.race([preparing, coordination.stop.then(() => undefined)]);
   if (prepared === undefined) {
-    void preparing.then(release).catch(() => {});
+    void preparing.then(({ close }) => close()).catch(() => {});
     return undefined;
   }
   try {
-    await offer.before(prepared);
+    await offer.before({ ...prepared.plan, dataset: prepared.dataset });
     return await trainIn(coordination, prepared, expected, secret);
   } finally {
-    await release(prepared);
+    await prepared.close();
   }
 }
 
@@ -98,7 +103,7 @@ async function withDownload(
     if (initFrom !== undefined) await localPath(initFrom, say);
     return prepared;
   } catch (error) {
-    await release(prepared);
+    await prepared.close();
     throw error;
   }
 }
@@ -138,7 +143,7 @@ async function trainIn(
     const mirror =
       resolved.mirrorTo === undefined
         ? undefined
-        : await openMirror(resolved.mirrorTo, run, log, prepared.run.bases);
+        : await openMirror(resolved.mirrorTo, run, log, prepared.plan.run.bases);
     const store = mirror?.follow(run.store) ?? run.store;
     const summary = await trainOrFinish(
       coordination,
@@ -150,7 +155,7 @@ async function trainIn(
       if (!(error instanceof OtherDevices)) throw error;
       log.info(error.message);
       // What there is to say of the data was said.
-      const other = await prepare(resolved, undefined, () => {}, { devices: error.kind, secret });
+      const other = await planRun(resolved, { devices: error.kind, secret, log: () => {} });
       try {
         await run.replan(other);
         const again = { ...coordination, resolved: { ...resolved, ...error.addresses } };
@@ -159,7 +164,7 @@ async function trainIn(
           isGuess: false,
         });
       } finally {
-        await release(other);
+        await other.close();
       }
     });
     await mirror?.finish();
@@ -183,37 +188,41 @@ async function trainOrFinish(
   const { checkpoint, directory } = run;
   const best = await openBest(resolved, wanted, run, log);
   const step = checkpoint?.cursor.step ?? 0;
-  const isEnough = step < wanted.totalSteps && best?.endedWith(step) === true;
-  const prepared = isEnough ? { ...wanted, totalSteps: step } : wanted;
+  const isEnough = step < wanted.plan.totalSteps && best?.endedWith(step) === true;
+  const prepared = isEnough ? { ...wanted, plan: { ...wanted.plan, totalSteps: step } } : wanted;
   if (isEnough)
     log.info(
-      `--patience ${resolved.patience} has ended this run before step ${wanted.totalSteps}: with a higher one it trains on.`,
+      `--patience ${resolved.patience} has ended this run before step ${wanted.plan.totalSteps}: with a higher one it trains on.`,
     );
   const isEvaluated = (prepared.heldOut?.counts.length ?? 0) <= directory.evaluated.length;
-  if (checkpoint !== undefined && step === prepared.totalSteps && isEvaluated) {
+  if (checkpoint !== undefined && step === prepared.plan.totalSteps && isEvaluated) {
     await run.begun();
     await directory.rewind();
-    return finishRun({ directory, best, prepared, log }, checkpoint);
+    return finishRun(
+      { directory, best, prepared: { ...prepared.plan, recipe: prepared.recipe }, log },
+      checkpoint,
+    );
   }
   if (prepared.key !== undefined) announcePrivacy(prepared, resolved, step, log);
   const known = {
     checkpoint: checkpoint?.backend,
-    config: origin.base && aboutOf(origin.base.file).backend,
+    config: origin.base && readRunMetadata(origin.base.file).backend,
   };
-  const { learningRate } = prepared.options;
+  const { learningRate } = prepared.plan.resolvedFlags;
   const options = {
     ...resolved,
     learningRate,
     backend: await chooseBackend(resolved, known, log.info),
   };
-  const devices = await devicesFor(options, prepared, run, expected, log);
+  const devices = await devicesFor(options, prepared.plan, run, expected, log);
   const notes = [
     sharingNote(options, devices),
-    workNote({ ...options, ...prepared.run, ...devices }, origin.resumes !== undefined),
-    ...unsuitableSchedules(prepared, learningRate),
+    workNote({ ...options, ...prepared.plan.run, ...devices }, origin.resumes !== undefined),
+    ...unsuitableSchedules({ ...prepared.plan, recipe: prepared.recipe }, learningRate),
   ];
   for (const note of notes) if (note !== undefined) log.warn(note);
-  const guessedDevices = expected.isGuess && prepared.dependsOnDevices ? expected.kind : undefined;
+  const guessedDevices =
+    expected.isGuess && prepared.plan.dependsOnDevices ? expected.kind : undefined;
   return runSession({
     options,
     prepared,
@@ -235,7 +244,7 @@ async function trainOrFinish(
  * secret is gone.
  */
 function announcePrivacy(prepared: Prepared, options: Options, step: number, log: Log): void {
-  if (prepared.key?.sampler === undefined && step < prepared.totalSteps)
+  if (prepared.key?.sampler === undefined && step < prepared.plan.totalSteps)
     throw new LockstepError(
       'resume-invalid',
       `The privacy secret of the run is gone${options.privacySecret === undefined ? '' : ` from ${options.privacySecret}`}, and another would spend the budget again. Give its location with --privacy-secret FILE.`,
@@ -247,7 +256,7 @@ function announcePrivacy(prepared: Prepared, options: Options, step: number, log
 
 async function openBest(
   { keepBest: metric, patience }: Options,
-  { recipe, totalSteps }: Prepared,
+  { recipe, plan: { totalSteps } }: Prepared,
   { directory, checkpoint, goneBack }: OpenRun,
   log: Log,
 ): Promise<Best | undefined> {
@@ -278,7 +287,7 @@ async function openBest(
  */
 async function devicesFor(
   options: Options,
-  { recipeFile, workerBytes, run: { shardCount: shards } }: Prepared,
+  { recipeFile, workerBytes, run: { shardCount: shards } }: RunPlan,
   { checkpoint, initialWeights }: OpenRun,
   { gpus }: ExpectedDevices,
   log: Log,

@@ -9,7 +9,7 @@ import type { CheckpointStore } from '../storage/checkpoint/store.ts';
 import { type CheckpointWriter, createCheckpointWriter } from '../storage/checkpoint/writer.ts';
 import { type GivenWeights, takeWeights } from '../setup/initial-weights/given-weights.ts';
 import type { Best } from '../storage/run/best.ts';
-import { manifestsOf } from '../setup/prepare.ts';
+import { checkpointManifests } from '../storage/checkpoint/header.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import { lowerRates } from '../training/arithmetic/lower-rates.ts';
 import { manifestKeyOf } from '../training/arithmetic/manifest-key.ts';
@@ -42,7 +42,8 @@ export function serve(options: ServeOptions) {
   const identity = { lockstepVersion: version, run: plan.run, datasetSha256: dataset.sha256 };
   const recorder = createRecorder({ ...options, checkpoints, resumed: checkpoint, identity });
   const modelOf = (manifests: Manifests) => modelAtStart(options, manifests);
-  const restored = checkpoint === undefined ? undefined : atOnce(modelOf(manifestsOf(checkpoint)));
+  const restored =
+    checkpoint === undefined ? undefined : atOnce(modelOf(checkpointManifests(checkpoint)));
   // Learning rates that follow from evaluations after the checkpoint's last step are not in it yet.
   if (restored !== undefined && checkpoint?.roundsIntoStep === 0)
     for (const line of options.directory.evaluated)
@@ -155,7 +156,7 @@ export async function startOf(
     // first.
     evaluation: firstEvaluation(plan, cursor, evaluated.length),
     gridDue: isGridDue(plan, cursor) && !(await hasGrid(cursor.step)),
-    manifestKey: manifestKeyOf(manifestsOf(checkpoint)),
+    manifestKey: manifestKeyOf(checkpointManifests(checkpoint)),
     fingerprint,
     skippedRounds,
     wrongWorkers,

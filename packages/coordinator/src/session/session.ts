@@ -48,7 +48,7 @@ import { stepName } from '../storage/checkpoint/name.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { Best } from '../storage/run/best.ts';
 import type { OpenRun } from '../setup/open-run.ts';
-import type { Prepared } from '../setup/prepare.ts';
+import type { Prepared } from '../setup/plan.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
@@ -271,7 +271,7 @@ async function startReporting(
     createNetworkAdvice(plan, hostname(), log),
     createCopyWarning({
       recipe,
-      request: prepared.request,
+      request: prepared.plan.request,
       samples: dataset.count,
       pictures: plan.gridSamples,
       log,
@@ -311,7 +311,8 @@ async function planOf(
   { options, prepared, run, devices, guessedDevices, isOneJob = false }: SessionOptions,
   endpoint: string,
 ) {
-  const { recipe, recipeFile, heldOut, evaluateEvery } = prepared;
+  const { recipe, heldOut } = prepared;
+  const { recipeFile, evaluateEvery } = prepared.plan;
   const { directory, checkpoint, runId } = run;
   const { checkpointEvery } = options;
   const tokens = shownTokens(recipe);
@@ -335,15 +336,15 @@ async function planOf(
       step: checkpoint?.cursor.step ?? 0,
       runId,
     }),
-    run: prepared.run,
+    run: prepared.plan.run,
     dataSha256: prepared.dataset.filesSha256,
-    phases: prepared.phases,
+    phases: prepared.plan.phases,
     networks: Object.keys(recipe.networks),
-    totalSteps: prepared.totalSteps,
+    totalSteps: prepared.plan.totalSteps,
     workersWanted: devices.workers,
     // An audit compares two workers' answers.
     minWorkers: Math.max(options.minWorkers, options.audit > 0 ? 2 : 1),
-    ...timeoutsOf(options, prepared.run),
+    ...timeoutsOf(options, prepared.plan.run),
     checkpointEverySteps: typeof checkpointEvery === 'number' ? checkpointEvery : 0,
     checkpointEveryMs:
       typeof checkpointEvery === 'number' ? undefined : durationMs(checkpointEvery),
@@ -388,7 +389,7 @@ async function startWorkers(
   const spawning = {
     ...options,
     endpoint: reachableLocally(endpoint),
-    recipeFile: prepared.recipeFile,
+    recipeFile: prepared.plan.recipeFile,
     key: keys?.spawned,
   };
   return startLocalWorkers({

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Manifest, Recipe, Schedule, StateParameter } from '@lockstep/shared';
-import type { Prepared } from '../setup/prepare.ts';
+import type { RunPlan } from '../setup/plan.ts';
 import { unsuitableSchedules, unsuitableShards, workNote } from './warnings.ts';
 
 const initializer = { kind: 'constant', value: 0 } as const;
@@ -48,7 +48,7 @@ test('a learning rate that is 0 before the run ends is warned of, whatever made 
     const recipe = {
       optimizers: { net: { kind: 'sgd', learningRate: 0.1, schedule } },
     } as unknown as Recipe;
-    return unsuitableSchedules({ recipe, run: run as Prepared['run'], totalSteps }, undefined);
+    return unsuitableSchedules({ recipe, run: run as RunPlan['run'], totalSteps }, undefined);
   };
   for (const schedule of [
     { kind: 'cosine', steps: 200 },
@@ -87,7 +87,7 @@ test('networks with the same problem of their learning rate share one warning', 
     optimizers: { a: warmingUp(20), b: warmingUp(30), c: warmingUp(20), d: warmingUp(2) },
   } as unknown as Recipe;
   assert.deepEqual(
-    unsuitableSchedules({ recipe, run: {} as Prepared['run'], totalSteps: 5 }, undefined),
+    unsuitableSchedules({ recipe, run: {} as RunPlan['run'], totalSteps: 5 }, undefined),
     [
       'The learning rate of a, c still rises when the run ends: its warm-up has 20 steps, and the run 5.',
       'The learning rate of b still rises when the run ends: its warm-up has 30 steps, and the run 5.',

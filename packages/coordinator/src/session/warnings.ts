@@ -8,7 +8,7 @@ import {
   usualShardSamples,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import type { Prepared } from '../setup/prepare.ts';
+import type { Prepared, RunPlan } from '../setup/plan.ts';
 import type { Devices } from './local-workers/plan-local-workers.ts';
 
 /**
@@ -16,7 +16,7 @@ import type { Devices } from './local-workers/plan-local-workers.ts';
  * run. Networks with the same problem share one.
  */
 export function unsuitableSchedules(
-  { recipe, run, totalSteps }: Pick<Prepared, 'recipe' | 'run' | 'totalSteps'>,
+  { recipe, run, totalSteps }: Pick<Prepared, 'recipe'> & Pick<RunPlan, 'run' | 'totalSteps'>,
   learningRate: number | undefined,
 ): string[] {
   const problemOf = ({

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { checkBatchMemory } from './prepare.ts';
+import { checkBatchMemory } from './batch.ts';
 
 test('a batch that memory cannot hold twice is refused, with the options that decide it', () => {
   const recipe = builtInRecipe('dcgan');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Recipe } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import { batchOf } from './batch.ts';
+import { chooseBatch } from './batch.ts';
 
 const recipe = { batchSize: 8, onGpu: { batchSize: 32, mostShards: 32 } } as Recipe;
 
@@ -12,7 +12,7 @@ function batchFor(
   devices: 'cpu' | 'gpu' = 'gpu',
   given = recipe,
 ) {
-  const { batchSize, shardCount } = batchOf(options as Options, given, devices, samples);
+  const { batchSize, shardCount } = chooseBatch(options as Options, given, devices, samples);
   return [batchSize, shardCount];
 }
 
@@ -38,7 +38,7 @@ test('the learning rate for GPUs grows with the square root of the batch, unless
     options: Partial<Options> = {},
     devices: 'cpu' | 'gpu' = 'gpu',
     given: Recipe = scaling,
-  ) => batchOf(options as Options, given, devices, samples).learningRate;
+  ) => chooseBatch(options as Options, given, devices, samples).learningRate;
   assert.deepEqual(
     [rateFor(100), rateFor(8192), rateFor(16_384), rateFor(1e9)],
     [1e-4, 1.41e-4, 2e-4, 2.83e-4],

@@ -2,8 +2,21 @@
  * The size of a run's batch, its number of shards and its learning rate: from the options, or else
  * the recipe's for the kind of device.
  */
-import { type DeviceKind, fewestUsualShards, type Recipe, usualShardCount } from '@lockstep/shared';
+import { constants } from 'node:buffer';
+import { batchBytes } from '@lockstep/data';
+import {
+  dataInputsOf,
+  type DeviceKind,
+  fewestUsualShards,
+  LockstepError,
+  type Recipe,
+  sizeText,
+  usualShardCount,
+} from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
+import { memoryBytes } from './resources.ts';
+
+export type BatchFlags = Pick<Options, 'batchSize' | 'shards' | 'learningRate'>;
 
 export interface Batch {
   readonly batchSize: number;
@@ -12,7 +25,7 @@ export interface Batch {
   readonly onGpu: Recipe['onGpu'];
   /** The most samples that a worker computes at a time. */
   readonly shardRows: number;
-  /** Replaces the rates of the recipe's optimizers. */
+  /** The rate that replaces those of the recipe's optimizers. */
   readonly learningRate: number | undefined;
 }
 
@@ -23,22 +36,29 @@ const fewestBatches = 128;
  * Whether a recipe's defaults for GPUs hold. They belong together, so `--batch-size` drops them
  * all.
  */
-export const takesGpuDefaults = ({ batchSize }: Options, devices: DeviceKind): boolean =>
-  devices === 'gpu' && batchSize === undefined;
+export const takesGpuDefaults = (
+  { batchSize }: Pick<BatchFlags, 'batchSize'>,
+  devices: DeviceKind,
+): boolean => devices === 'gpu' && batchSize === undefined;
 
-/** `samples`: of the data, once that is known. */
-export function batchOf(options: Options, recipe: Recipe, devices: DeviceKind, samples = 0): Batch {
-  const onGpu = takesGpuDefaults(options, devices) ? recipe.onGpu : undefined;
-  let batchSize = options.batchSize ?? onGpu?.batchSize ?? recipe.batchSize;
+/** Chooses the batch. `samples` is the size of the training split, once that is known. */
+export function chooseBatch(
+  flags: BatchFlags,
+  recipe: Recipe,
+  devices: DeviceKind,
+  samples = 0,
+): Batch {
+  const onGpu = takesGpuDefaults(flags, devices) ? recipe.onGpu : undefined;
+  let batchSize = flags.batchSize ?? onGpu?.batchSize ?? recipe.batchSize;
   let shardCount =
-    options.shards ??
+    flags.shards ??
     (onGpu === undefined
       ? usualShardCount(batchSize)
       : Math.min(batchSize, onGpu.shards ?? fewestUsualShards));
-  const mostShards = options.shards ?? onGpu?.mostShards ?? 0;
+  const mostShards = flags.shards ?? onGpu?.mostShards ?? 0;
   while (2 * shardCount <= mostShards && 2 * batchSize * fewestBatches <= samples)
     [batchSize, shardCount] = [2 * batchSize, 2 * shardCount];
-  const learningRate = options.learningRate ?? (onGpu && scaledRate(onGpu, batchSize));
+  const learningRate = flags.learningRate ?? (onGpu && scaledRate(onGpu, batchSize));
   return {
     batchSize,
     shardCount,
@@ -57,4 +77,26 @@ function scaledRate(
   batchSize: number,
 ): number | undefined {
   return learningRate && Number((learningRate * Math.sqrt(batchSize / usual)).toPrecision(3));
+}
+
+/** Throws `usage` if two batches do not fit into memory: one is read while another is sent. */
+export function checkBatchMemory(
+  recipe: Recipe,
+  batchSize: number,
+  { pictureSize }: Pick<Options, 'pictureSize'>,
+  available = memoryBytes(),
+): void {
+  const bytes = batchBytes(
+    recipe.phases.map((phase) => dataInputsOf(recipe, phase)),
+    batchSize,
+  );
+  if (2 * bytes <= available && bytes <= constants.MAX_LENGTH) return;
+  const smaller =
+    pictureSize === undefined
+      ? 'smaller samples'
+      : `smaller images than --picture-size ${pictureSize}`;
+  throw new LockstepError(
+    'usage',
+    `--batch-size ${batchSize} takes ${sizeText(bytes)} of samples at a time, and this machine has ${sizeText(available)} of memory: lower it, or use ${smaller}, in the recipe too.`,
+  );
 }

@@ -3,27 +3,17 @@
  * what the run was made with. Pure.
  */
 import { resolve } from 'node:path';
-import {
-  givenSchema,
-  type Privacy,
-  privacySchema,
-  type RecipeArguments,
-  rowNames,
-  type RunBases,
-  runBasesSchema,
-  version,
-} from '@lockstep/shared';
-import { fromStored, toStored, type DataDecisions } from '@lockstep/data';
-import { z } from 'zod';
+import { toStored } from '@lockstep/data';
+import { rowNames, version } from '@lockstep/shared';
 import { fixedOptions, type Options } from '../options/option-table.ts';
-import { type Base, type ConfigFile, fileOptions } from '../options/resolve-options.ts';
+import { type Base, fileOptions } from '../options/resolve-options.ts';
 import { absoluteSource } from './initial-weights/read.ts';
-import type { Prepared } from './prepare.ts';
-import type { KeyFacts } from './privacy.ts';
+import type { Prepared } from './plan.ts';
+import { readRunMetadata } from './run-metadata.ts';
 
 /**
- * What computes a run: results of other backends and devices have other last bits, and so another
- * fingerprint.
+ * The backend that computes a run. Results of other backends and devices have other last bits, and
+ * so another fingerprint.
  */
 export interface Numerics {
   readonly backend: string;
@@ -31,21 +21,20 @@ export interface Numerics {
 }
 
 /**
- * What config.json says about a run besides its options. The backend is unknown until the first
- * worker is ready.
+ * The metadata of a run that is no part of its plan. The backend is unknown until the first worker
+ * is ready.
  */
-interface Known extends Partial<Numerics> {
+interface RunIdentity extends Partial<Numerics> {
   readonly runId: string;
   readonly initialSha256: string | undefined;
 }
 
-export function configOf(
+export function buildConfigFile(
   options: Options,
-  prepared: Prepared,
-  { runId, initialSha256, backend, fingerprint }: Known,
+  { plan, recipe, dataset, tokenizer, key }: Prepared,
+  { runId, initialSha256, backend, fingerprint }: RunIdentity,
 ): object {
-  const { recipe, recipeFile, run, dataset, tokenizer, totalSteps } = prepared;
-  const { set, pictureSize, target, columns, precision, learningRate } = prepared.options;
+  const { recipeFile, run, totalSteps } = plan;
   const absolute = (path: string | undefined): string | undefined =>
     path === undefined ? undefined : resolve(path);
   // JSON leaves out what is undefined.
@@ -58,12 +47,7 @@ export function configOf(
     privacySecret: absolute(options.privacySecret),
     metricsToken: absolute(options.metricsToken),
     initFrom: options.initFrom && absoluteSource(options.initFrom),
-    set,
-    pictureSize,
-    target,
-    columns,
-    precision,
-    learningRate,
+    ...plan.resolvedFlags,
     batchSize: run.batchSize,
     shards: run.shardCount,
     steps: totalSteps,
@@ -77,9 +61,9 @@ export function configOf(
       given: run.recipe.given,
       bases: run.bases,
       privacy: run.privacy,
-      privacyKey: prepared.key?.facts,
+      privacyKey: key?.facts,
       rows: rowNames(recipe),
-      data: toStored(prepared.understood),
+      data: toStored(plan.dataDecisions),
       datasetSha256: dataset.sha256,
       fileMarks: dataset.fileMarks,
       initialSha256,
@@ -89,65 +73,16 @@ export function configOf(
   };
 }
 
-const facts = [
-  'runId',
-  'recipeHash',
-  'datasetSha256',
-  'initialSha256',
-  'backend',
-  'fingerprint',
-] as const;
-export interface About extends Partial<Readonly<Record<(typeof facts)[number], string>>> {
-  /**
-   * What a recipe that is a function of the data was called with: the data's fields, and settings.
-   */
-  readonly given?: RecipeArguments;
-  /** What the run understood of its data. */
-  readonly data?: DataDecisions;
-  /** The files of the run's frozen bases, and where they last were. */
-  readonly bases?: RunBases;
-  /** The `fileMarksOf` the run's data. */
-  readonly fileMarks?: readonly string[];
-  readonly privacy?: Privacy;
-  readonly privacyKey?: KeyFacts;
-}
-
-const keyFactsSchema = z.object({ salt: z.string(), check: z.string() });
-
-/** What a config.json says about the run that wrote it. Older and hand-written ones say less. */
-export function aboutOf({ about }: ConfigFile): About {
-  const values = (about ?? {}) as Readonly<Record<string, unknown>>;
-  const given = givenSchema.safeParse(values['given']);
-  const bases = runBasesSchema.safeParse(values['bases']);
-  const fileMarks = z.array(z.string()).safeParse(values['fileMarks']);
-  const [privacy, privacyKey] = [
-    privacySchema.safeParse(values['privacy']),
-    keyFactsSchema.safeParse(values['privacyKey']),
-  ];
-  return {
-    ...Object.fromEntries(
-      facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : [])),
-    ),
-    ...(given.success ? { given: given.data } : {}),
-    data: fromStored(values),
-    ...(bases.success ? { bases: bases.data } : {}),
-    ...(fileMarks.success ? { fileMarks: fileMarks.data } : {}),
-    ...(privacy.success && privacyKey.success
-      ? { privacy: privacy.data, privacyKey: privacyKey.data }
-      : {}),
-  };
-}
-
 /**
  * Warns of another recipe, data or start than the config file's run had. No errors, since such a
  * file is also a template.
  */
 export function changedSources(
   { path, file }: Base,
-  { run, dataset, formerRecipe }: Prepared,
+  { plan: { run, formerRecipe }, dataset }: Prepared,
   initialSha256?: string,
 ): string[] {
-  const about = aboutOf(file);
+  const about = readRunMetadata(file);
   const { recipeHash = run.recipe.hash, datasetSha256 = dataset.sha256 } = about;
   const changes = {
     recipe: ![run.recipe.hash, ...(formerRecipe.formerHashes ?? [])].includes(recipeHash),
@@ -174,7 +109,7 @@ export function changedNumerics(
   prepared: Prepared,
   now: Numerics & { readonly initialSha256?: string | undefined },
 ): string | undefined {
-  const { backend, fingerprint } = aboutOf(base.file);
+  const { backend, fingerprint } = readRunMetadata(base.file);
   if (fingerprint === undefined || fingerprint === now.fingerprint) return undefined;
   const original = fileOptions(base);
   const isRepeated = fixedOptions.every((name) => original[name] === options[name]);

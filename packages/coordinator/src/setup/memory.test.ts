@@ -57,14 +57,14 @@ test('what does not fit is refused with the smallest change that fits', () => {
 test('a GPU takes smaller shards before it recomputes, and a CPU after; the number of workers never changes the shards', () => {
   const choose = (
     gigabytes: number,
-    { isOnGpu = true, sharers = 1, wish = 'auto', keepsRows = false } = {},
+    { isOnGpu = true, sharers = 1, recomputeSetting = 'auto', keepsRows = false } = {},
   ) => {
-    const freedom = { budget: budgetOf(gigabytes, sharers), wish, keepsRows };
+    const constraints = { budget: budgetOf(gigabytes, sharers), recomputeSetting, keepsRows };
     const { rows, recomputes } = chooseFit(
       llamaNeeds.memory!,
       givenFor({ length: 512 }),
       { rows: 4, frozenBytes: 2, isOnGpu },
-      freedom,
+      constraints,
     );
     return `${rows}${recomputes ? ' recomputed' : ''}`;
   };
@@ -73,7 +73,7 @@ test('a GPU takes smaller shards before it recomputes, and a CPU after; the numb
     ['4', '2', '1', '2 recomputed', '1 recomputed', '1 recomputed'],
   );
   assert.deepEqual(
-    [choose(40, { keepsRows: true }), choose(40, { wish: 'true' })],
+    [choose(40, { keepsRows: true }), choose(40, { recomputeSetting: 'true' })],
     ['4 recomputed', '4 recomputed'],
   );
   assert.deepEqual(

@@ -18,9 +18,9 @@ import {
 import type { Options } from '../options/option-table.ts';
 import { memoryBytes } from './resources.ts';
 
-/**
- * What workers on other hosts are assumed to have for activations, before these are computed again.
- */
+export type MemoryFlags = Pick<Options, 'spawn' | 'backend' | 'workers' | 'shards'>;
+
+/** The memory that workers on other hosts are assumed to have for stored activations. */
 const usualActivationBytes = 4e9;
 
 /** How a run fits: what its recipe is given, and the most samples in a shard. */
@@ -37,20 +37,21 @@ export async function fitToMemory(
   need: MemoryNeed,
   asked: RecipeArguments,
   rows: number,
-  options: Options,
-  say: Logger,
+  options: MemoryFlags,
+  log: Logger,
 ): Promise<Fit> {
   const budget = await budgetFor(options);
-  const wish = need.recompute === undefined ? 'false' : String(asked.settings[need.recompute]);
-  if (!['auto', 'true', 'false'].includes(wish))
+  const recomputeSetting =
+    need.recompute === undefined ? 'false' : String(asked.settings[need.recompute]);
+  if (!['auto', 'true', 'false'].includes(recomputeSetting))
     throw new LockstepError(
       'usage',
-      `--set ${need.recompute} is auto, true or false, not ${wish}.`,
+      `--set ${need.recompute} is auto, true or false, not ${recomputeSetting}.`,
     );
-  const shard = shardOf(asked, rows, budget);
+  const shard = shardShape(asked, rows, budget);
   const { recomputes, ...fit } = chooseFit(need, asked, shard, {
     budget,
-    wish,
+    recomputeSetting,
     keepsRows: options.shards !== undefined,
   });
   const fitted = { ...shard, rows: fit.rows };
@@ -63,16 +64,16 @@ export async function fitToMemory(
   ];
   const memory = `${sizeText(need.bytes(fit.given, fitted))} of ${shard.isOnGpu === true ? "its GPU's " : ''}memory`;
   const how = savings.length === 0 ? '' : `, with ${savings.join(', and ')}`;
-  say(`${need.summary?.(fit.given) ?? ''} A worker will need about ${memory}${how}.`.trim());
+  log(`${need.summary?.(fit.given) ?? ''} A worker will need about ${memory}${how}.`.trim());
   if (budget === wasmBudget && options.backend === 'auto')
-    say(`This will be slow on wasm, and several times faster with ${budget.advice}.`, true);
+    log(`This will be slow on wasm, and several times faster with ${budget.advice}.`, true);
   return fit;
 }
 
-interface Freedom {
+interface FitConstraints {
   readonly budget: MemoryBudget | undefined;
   /** The setting for gradient checkpointing. */
-  readonly wish: string;
+  readonly recomputeSetting: string;
   readonly keepsRows: boolean;
 }
 
@@ -85,9 +86,9 @@ export function chooseFit(
   need: MemoryNeed,
   asked: RecipeArguments,
   shard: ShardShape,
-  freedom: Freedom,
+  constraints: FitConstraints,
 ): Fit & { readonly recomputes: boolean } {
-  const { budget, wish, keepsRows } = freedom;
+  const { budget, recomputeSetting, keepsRows } = constraints;
   const bytesOf = (rows: number, recomputes: boolean): number =>
     need.bytes(recomputing(need, asked, recomputes), { ...shard, rows });
   const fit = (rows: number, recomputes: boolean) => ({
@@ -95,7 +96,7 @@ export function chooseFit(
     rows,
     recomputes,
   });
-  const decided = wish === 'auto' ? undefined : wish === 'true';
+  const decided = recomputeSetting === 'auto' ? undefined : recomputeSetting === 'true';
   if (budget === undefined)
     return fit(
       shard.rows,
@@ -113,7 +114,7 @@ export function chooseFit(
 }
 
 /** A shard of so many rows. WebAssembly has no bfloat16. */
-export function shardOf(
+export function shardShape(
   { base }: RecipeArguments,
   rows: number,
   budget?: MemoryBudget,
@@ -165,7 +166,7 @@ async function budgetFor({
   spawn,
   backend,
   workers = 1,
-}: Options): Promise<MemoryBudget | undefined> {
+}: MemoryFlags): Promise<MemoryBudget | undefined> {
   if (!spawn || backend === 'webgpu') return undefined;
   const mayUseGpu = backend === 'auto' || runsOn(backend, 'nvidia-gpu');
   const [gpu] = mayUseGpu ? await visibleGpus(process.env).catch(() => []) : [];

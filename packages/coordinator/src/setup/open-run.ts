@@ -27,16 +27,12 @@ import { changedAxes } from './initial-weights/recipe-axes.ts';
 import { inheritedTopic, readEarlierRun } from './second-stage/earlier-stage.ts';
 import type { GivenWeights } from './initial-weights/given-weights.ts';
 import { absoluteSource, pinnedSource, readWeights } from './initial-weights/read.ts';
-import {
-  aboutOf,
-  changedNumerics,
-  changedSources,
-  configOf,
-  type Numerics,
-} from './config-file.ts';
+import { changedNumerics, changedSources, buildConfigFile, type Numerics } from './config-file.ts';
+import { readRunMetadata } from './run-metadata.ts';
 import { hadCheckpoint } from '../storage/run/line-files.ts';
 import type { Origin } from './origin.ts';
-import { checkCheckpoint, checkSources, type Prepared } from './prepare.ts';
+import { checkCheckpoint, checkSources } from './check-resume.ts';
+import type { Prepared } from './plan.ts';
 import {
   claimRunDirectory,
   createRunDirectory,
@@ -84,9 +80,9 @@ export async function openRun(
   };
   const opening = { resumes, base, step, options, prepared, log };
   if (resumes !== undefined) {
-    const about = aboutOf(base!.file);
+    const about = readRunMetadata(base!.file);
     checkSources(about, resumes, prepared);
-    if (about.recipeHash !== undefined && about.recipeHash === prepared.formerRecipe.ownHash)
+    if (about.recipeHash !== undefined && about.recipeHash === prepared.plan.formerRecipe.ownHash)
       log.warn(
         'This run began with a Lockstep that did not note the files that a recipe imports: if they have changed, its weights differ.',
       );
@@ -96,12 +92,12 @@ export async function openRun(
   if (base !== undefined) {
     // Another --init-from than the file's was chosen, so it needs no warning.
     const isChosen = asked.initFrom !== undefined && asked.initFrom !== base.file.initFrom;
-    const start = isChosen ? aboutOf(base.file).initialSha256 : initialWeights?.sha256;
+    const start = isChosen ? readRunMetadata(base.file).initialSha256 : initialWeights?.sha256;
     for (const sentence of changedSources(base, prepared, start)) log.warn(sentence);
   }
   const claimed =
     options.runDir === undefined
-      ? await claimRunDirectory(prepared.recipeFile ?? prepared.recipe.name, new Date())
+      ? await claimRunDirectory(prepared.plan.recipeFile ?? prepared.recipe.name, new Date())
       : undefined;
   const path = claimed?.path ?? resolve(options.runDir!);
   return openLocked(path, opening, initialWeights?.sha256, (firstMade) =>
@@ -151,16 +147,16 @@ async function openLocked(
       /** Gives a run that has not trained yet the defaults of another kind of device. */
       async replan(other: Prepared): Promise<void> {
         prepared = other;
-        await directory.writeConfig(configOf(options, prepared, { runId, initialSha256 }));
+        await directory.writeConfig(buildConfigFile(options, prepared, { runId, initialSha256 }));
       },
       /**
        * Records in config.json which backend computes the run. Call it once the first worker of a
        * run without a checkpoint is ready.
        */
       computesWith(numerics: Numerics): void {
-        const before = resumes === undefined ? undefined : aboutOf(base!.file);
+        const before = resumes === undefined ? undefined : readRunMetadata(base!.file);
         if (
-          prepared.run.privacy !== undefined &&
+          prepared.plan.run.privacy !== undefined &&
           (before?.fingerprint ?? numerics.fingerprint) !== numerics.fingerprint
         )
           throw new LockstepError(
@@ -173,7 +169,7 @@ async function openLocked(
             : changedNumerics(base, options, prepared, { ...numerics, initialSha256 });
         if (change !== undefined) log.warn(change);
         noting ??= directory
-          .writeConfig(configOf(options, prepared, { runId, initialSha256, ...numerics }))
+          .writeConfig(buildConfigFile(options, prepared, { runId, initialSha256, ...numerics }))
           .catch((error: Error) => {
             log.error(
               `The backend of this run could not be noted in config.json; training continues: ${error.message}`,
@@ -204,7 +200,10 @@ async function openNew(
   initialWeights: GivenWeights | undefined,
 ): Promise<Opened> {
   const runId = `${prepared.recipe.name}-${randomBytes(4).toString('hex')}`;
-  const config = configOf(options, prepared, { runId, initialSha256: initialWeights?.sha256 });
+  const config = buildConfigFile(options, prepared, {
+    runId,
+    initialSha256: initialWeights?.sha256,
+  });
   const directory = await createRunDirectory(path, config, {
     firstMade,
     ...directoryOptions(prepared, log),
@@ -216,7 +215,7 @@ async function openNew(
 async function openResumed(path: string, opening: Opening): Promise<Opened> {
   const { step, options, prepared, log } = opening;
   const { file, path: configPath } = opening.base!;
-  const { initialSha256, ...about } = aboutOf(file);
+  const { initialSha256, ...about } = readRunMetadata(file);
   const store = await openCheckpointStore(join(path, 'checkpoints'), options.keep);
   const { latest, skipped } =
     step === undefined
@@ -281,7 +280,7 @@ async function openResumed(path: string, opening: Opening): Promise<Opened> {
   };
   const noteOptions = () =>
     directory.writeConfig(
-      configOf(options, prepared, { ...(checkpoint ?? about), runId, initialSha256 }),
+      buildConfigFile(options, prepared, { ...(checkpoint ?? about), runId, initialSha256 }),
     );
   return {
     runId,
@@ -311,10 +310,13 @@ async function weightsOf({
   prepared,
   log,
 }: Opening): Promise<GivenWeights | undefined> {
-  if (initFrom === undefined || (await baseNamedBy({ ...prepared, initFrom })) !== undefined)
+  if (
+    initFrom === undefined ||
+    (await baseNamedBy({ ...prepared.plan, recipe: prepared.recipe, initFrom })) !== undefined
+  )
     return undefined;
   const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
-  const basePaths = Object.values(prepared.run.bases ?? {}).flatMap(({ files }) =>
+  const basePaths = Object.values(prepared.plan.run.bases ?? {}).flatMap(({ files }) =>
     files.map(({ path }) => path),
   );
   const weights = await readWeights(
@@ -333,7 +335,7 @@ async function weightsOf({
  */
 async function axesOf(
   initFrom: string,
-  { recipe, recipeFile, run, understood }: Prepared,
+  { recipe, plan: { recipeFile, run, dataDecisions } }: Prepared,
 ): Promise<Axis[]> {
   const [before, given] = [(await readEarlierRun(initFrom))?.about.given, run.recipe.given];
   if (before === undefined || given === undefined) return [];
@@ -350,7 +352,7 @@ async function axesOf(
   );
   const axes = changedAxes({ recipe: earlier?.recipe, given: before }, { recipe, given });
   // A stored run that inherited nothing begins as it did then.
-  return understood.decisions.some(({ topic }) => topic === inheritedTopic)
+  return dataDecisions.decisions.some(({ topic }) => topic === inheritedTopic)
     ? axes
     : axes.filter(({ kind }) => kind === 'condition');
 }

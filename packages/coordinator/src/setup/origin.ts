@@ -20,7 +20,7 @@ import { checkpointNames } from '../storage/checkpoint/read.ts';
 import { withOwnCopies } from './initial-weights/bases.ts';
 import { openBucket } from '../storage/mirror/bucket.ts';
 import { restoreRun } from '../storage/mirror/restore.ts';
-import { aboutOf } from './config-file.ts';
+import { readRunMetadata } from './run-metadata.ts';
 import { holdsRun, readRunConfig } from '../storage/run/run-directory.ts';
 
 export interface Origin {
@@ -88,7 +88,7 @@ function withOwnTokenizer(path: string, file: ConfigFile): Base {
 
 /** Has a run that was restored from its mirror use the bases that came with it. */
 async function withOwnBases(path: string, file: ConfigFile): Promise<ConfigFile> {
-  const { bases } = aboutOf(file);
+  const { bases } = readRunMetadata(file);
   return bases === undefined
     ? file
     : {

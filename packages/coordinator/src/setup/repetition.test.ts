@@ -4,12 +4,11 @@ import type { Options } from '../options/option-table.ts';
 import { type ConfigFile, resolveOptions } from '../options/resolve-options.ts';
 import { changedNumerics, changedSources } from './config-file.ts';
 import type { Base } from '../options/resolve-options.ts';
-import type { Prepared } from './prepare.ts';
+import type { Prepared } from './plan.ts';
 
 const prepared = {
-  run: { recipe: { name: 'gan', hash: 'r' } },
+  plan: { run: { recipe: { name: 'gan', hash: 'r' } }, formerRecipe: {} },
   dataset: { sha256: 'd' },
-  formerRecipe: {},
 } as Prepared;
 const baseOf = (file: ConfigFile): Base => ({ path: 'config.json', file });
 const optionsOf = (base: Base, typed: Partial<Options> = {}): Options =>

@@ -1,4 +1,4 @@
-/** What a run finds beside its recipe and its data: a tokenizer, and memory. */
+/** Finds the resources of a run beside its recipe and its data: a tokenizer, and memory. */
 import { totalmem } from 'node:os';
 import { readTokenizer, type StoredTokenizer } from '@lockstep/data';
 import { fetchTokenizer, isRemote } from '@lockstep/models';
@@ -8,14 +8,14 @@ import { tokenizerBeside } from './initial-weights/read.ts';
 
 /** The tokenizer of `--tokenizer`, or else the one that comes with the model of `--init-from`. */
 export async function findTokenizer(
-  { tokenizer, initFrom }: Options,
-  say: Logger,
+  { tokenizer, initFrom }: Pick<Options, 'tokenizer' | 'initFrom'>,
+  log: Logger,
 ): Promise<StoredTokenizer | undefined> {
   if (tokenizer !== undefined)
-    return readTokenizer(isRemote(tokenizer) ? await fetchTokenizer(tokenizer, say) : tokenizer);
-  const beside = initFrom === undefined ? undefined : await tokenizerBeside(initFrom, say);
+    return readTokenizer(isRemote(tokenizer) ? await fetchTokenizer(tokenizer, log) : tokenizer);
+  const beside = initFrom === undefined ? undefined : await tokenizerBeside(initFrom, log);
   if (beside === undefined) return undefined;
-  say(`Text becomes tokens by ${beside}, which came with the weights of --init-from.`);
+  log(`Text becomes tokens by ${beside}, which came with the weights of --init-from.`);
   return readTokenizer(beside);
 }
 

@@ -1,66 +1,54 @@
-/**
- * Has a recipe train the rows of the chat template's tokens, if its base has never trained them.
- */
-import { chatFormatOf } from '@lockstep/data';
-import { loadRecipe, untrainedTokens } from '@lockstep/models';
-import type { RunBases, Logger } from '@lockstep/shared';
-import type { ChosenRecipe } from './choose-recipe.ts';
-import type { About } from './config-file.ts';
-import { findBases } from './initial-weights/bases.ts';
-import { findTokenizer } from './resources.ts';
+/** Finds tokens of a chat template that a base has never trained, so that a recipe trains them. */
+import { chatFormatOf, type StoredTokenizer } from '@lockstep/data';
+import { untrainedTokens } from '@lockstep/models';
+import type { Logger, Needs, RecipeArguments, RunBases } from '@lockstep/shared';
+import { type BaseSources, findBases } from './initial-weights/bases.ts';
 
-/**
- * The recipe, for a new run with the setting of `needs.untrainedTokens` decided. For that it finds,
- * and may download, its `bases`.
- */
-export async function withTokenRows(
-  chosen: ChosenRecipe,
-  about: About | undefined,
-  say: Logger,
-): Promise<ChosenRecipe & { readonly bases?: RunBases | undefined }> {
-  const { recipe, file, given, needs, options } = chosen;
-  if (about !== undefined || needs.packedRows === undefined || given?.base === undefined)
-    return chosen;
-  const setting = needs.untrainedTokens;
-  const asked = setting === undefined ? 'none' : given.settings[setting];
+export interface TokenRows {
+  /** The recipe's arguments with the ids of these tokens. Absent if none are trained. */
+  readonly given?: RecipeArguments;
+  /** The bases, if they were found, and perhaps downloaded, for this. */
+  readonly bases?: RunBases | undefined;
+}
+
+/** Decides the setting that `needs.untrainedTokens` names. */
+export async function planTokenRows(
+  given: RecipeArguments | undefined,
+  { packedRows, untrainedTokens: setting }: Needs,
+  sources: BaseSources,
+  tokenizer: StoredTokenizer | undefined,
+  log: Logger,
+): Promise<TokenRows> {
+  if (packedRows === undefined || given?.base === undefined || tokenizer === undefined) return {};
+  const value = setting === undefined ? 'none' : given.settings[setting];
   const isChat = 'indices' in given.data;
-  if (!isChat || given.settings['lora'] === false || (asked !== 'auto' && asked !== 'none'))
-    return chosen;
-  const tokenizer = await findTokenizer(options, () => {});
-  if (tokenizer === undefined) return chosen;
-  const bases = await findBases(
-    { recipe, recipeFile: file, initFrom: options.initFrom },
-    undefined,
-    say,
-  );
+  if (!isChat || given.settings['lora'] === false || (value !== 'auto' && value !== 'none'))
+    return {};
+  const bases = await findBases(sources, undefined, log);
   const [base] = Object.values(bases ?? {});
-  if (base === undefined) return chosen;
+  if (base === undefined) return {};
   const format = await chatFormatOf(tokenizer);
   const ids = await untrainedTokens(
     given.base.config,
     base.files.map(({ path }) => path),
     format,
   );
-  if (ids.length === 0) return { ...chosen, bases };
+  if (ids.length === 0) return { bases };
   const problem = `The base has never trained tokens of its chat template: ${ids.map((id) => format.tokenizer.decode([id])).join(' ')}.`;
-  if (asked === 'none') {
+  if (value === 'none') {
     const advice =
       setting === undefined
         ? `give adaptLlama the option tokens: '${ids.join()}'`
         : `leave out --set ${setting}=none`;
-    say(
+    log(
       `${problem} The model may not learn to stop. Take the model whose name ends in -Instruct, or ${advice}.`,
       true,
     );
-    return { ...chosen, bases };
+    return { bases };
   }
-  say(
+  log(
     `${problem} Their rows are trained too, so that the model learns to stop (--set ${setting}=none).`,
   );
   const settings = { ...given.settings, [setting!]: ids.join() };
-  return {
-    ...chosen,
-    bases,
-    ...(await loadRecipe(file ?? recipe.name, () => ({ ...given, settings }))),
-  };
+  return { given: { ...given, settings }, bases };
 }

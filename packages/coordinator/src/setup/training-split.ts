@@ -18,7 +18,7 @@ import {
   openDataset,
 } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
-import { requestOf, tableChoicesOf } from '../training/data/open-data.ts';
+import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import { describeInherited, type EarlierRun, namesSet } from './second-stage/earlier-stage.ts';
 
 /**
@@ -27,24 +27,29 @@ import { describeInherited, type EarlierRun, namesSet } from './second-stage/ear
  */
 const usualLargestSide = { gpu: 64, cpu: 32 } as const;
 
-interface Wanted {
-  readonly options: Options;
+export type SplitFlags = DataFlags & Pick<Options, 'initFrom'>;
+
+/** The needs of a recipe function, with the flags and settings that it will get. */
+interface SplitRequest {
+  readonly flags: SplitFlags;
   readonly needs: Needs;
   readonly settings: Settings;
 }
 
+type FilledInFlags = Partial<Pick<Options, 'pictureSize' | 'target' | 'columns'>>;
+
 export interface TrainingSplit {
   readonly detector: Detector;
   /** Opens the data as a recipe gets it that predicts a column. Later calls return the same. */
-  open(options: Options): Promise<Dataset>;
+  open(flags: DataFlags): Promise<Dataset>;
   /**
    * Opens it for a recipe function, in the form that an earlier run gave to its data. Returns the
-   * options that were decided on the way.
+   * flags that the data or that run has filled in.
    */
   openFor(
-    wanted: Wanted,
+    request: SplitRequest,
     earlier: EarlierRun | undefined,
-  ): Promise<{ readonly dataset: Dataset; readonly options: Options }>;
+  ): Promise<{ readonly dataset: Dataset; readonly filledIn: FilledInFlags }>;
   unusable(): NonNullable<Dataset['unusable']>;
   close(): void;
 }
@@ -52,11 +57,11 @@ export interface TrainingSplit {
 export function createTrainingSplit(
   detector: Detector,
   devices: DeviceKind,
-  say: Logger,
+  log: Logger,
 ): TrainingSplit {
   let dataset: Dataset | undefined;
   const open = async (
-    options: Options,
+    options: DataFlags,
     hasTarget = true,
     sizes: Pick<DataRequest, 'largestPicture' | 'earlierImages' | 'medium'> = {},
   ): Promise<Dataset> => {
@@ -72,7 +77,7 @@ export function createTrainingSplit(
       ...sizes,
       largestPicture,
     };
-    return (dataset ??= await openDataset(await detector.plan(request), { say }));
+    return (dataset ??= await openDataset(await detector.plan(request), { say: log }));
   };
   const close = (): void => {
     dataset?.close();
@@ -81,23 +86,23 @@ export function createTrainingSplit(
   return {
     detector,
     open,
-    async openFor({ options: asked, needs, settings }, earlier) {
+    async openFor({ flags, needs, settings }, earlier) {
       const isResized =
-        typeof needs.largestSide === 'string' && namesSet(asked).includes(needs.largestSide);
+        typeof needs.largestSide === 'string' && namesSet(flags).includes(needs.largestSide);
       const before = isResized ? undefined : earlier;
-      const sized = { ...asked, pictureSize: asked.pictureSize ?? before?.options.pictureSize };
+      const sized = { ...flags, pictureSize: flags.pictureSize ?? before?.options.pictureSize };
       const sizes = {
-        largestPicture: largestSideOf(needs, settings),
+        largestPicture: readLargestSide(needs, settings),
         earlierImages: before?.about.given?.data.image,
-        medium: mediumFor(needs, settings, earlier),
+        medium: chooseMedium(needs, settings, earlier),
       };
       const first = await open(sized, Boolean(needs.target), sizes);
       const choices = before === undefined ? {} : tableOptionsAsIn(before, first, sized);
-      const options = { ...sized, ...choices, pictureSize: first.pictureSize ?? sized.pictureSize };
-      if (Object.keys(choices).length === 0) return { dataset: first, options };
-      say(describeInherited(options, choices));
+      const filledIn = { ...choices, pictureSize: first.pictureSize ?? sized.pictureSize };
+      if (Object.keys(choices).length === 0) return { dataset: first, filledIn };
+      log(describeInherited(flags, choices));
       close();
-      return { dataset: await open(options, Boolean(needs.target)), options };
+      return { dataset: await open({ ...flags, ...filledIn }, Boolean(needs.target)), filledIn };
     },
     unusable: () => dataset?.unusable ?? [],
     close,
@@ -111,7 +116,7 @@ export function createTrainingSplit(
 function tableOptionsAsIn(
   { about }: EarlierRun,
   table: Dataset,
-  options: Options,
+  options: DataFlags,
 ): { target?: string; columns?: string } {
   if (
     tableChoicesOf(options).target !== undefined &&
@@ -129,7 +134,7 @@ function tableOptionsAsIn(
  * The medium that a recipe needs. It keeps the format of an earlier run, unless a setting that
  * decides it has changed.
  */
-function mediumFor(
+function chooseMedium(
   { medium: kind }: Needs,
   settings: Settings,
   earlier: EarlierRun | undefined,
@@ -145,7 +150,7 @@ function mediumFor(
   return { kind, settings, format: isKept ? format : undefined };
 }
 
-function largestSideOf({ largestSide }: Needs, settings: Settings): number | undefined {
+function readLargestSide({ largestSide }: Needs, settings: Settings): number | undefined {
   if (typeof largestSide !== 'string') return largestSide;
   const side = settings[largestSide] as number;
   if (Number.isInteger(side) && side >= 8) return side;

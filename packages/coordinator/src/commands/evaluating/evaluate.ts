@@ -224,7 +224,7 @@ async function resnetFor(
       );
     const resnet = await readResNet(place, log);
     if (
-      Object.values(run.prepared.run.bases ?? {}).some(
+      Object.values(run.prepared.plan.run.bases ?? {}).some(
         ({ sha256 }) => sha256 === resnet.facts.sha256,
       )
     )
@@ -247,7 +247,8 @@ async function realPictures(
   most: number,
   needsTest: boolean,
 ): Promise<Real> {
-  const { recipe, dataset, request } = run.prepared;
+  const { recipe, dataset } = run.prepared;
+  const { request } = run.prepared.plan;
   const input = pictureInput(recipe)!;
   const field = fieldOf(input, dataset)!;
   const open = (split: 'train' | 'test'): Promise<Dataset> => openDataset({ ...request, split });

@@ -28,7 +28,8 @@ export async function exportClassifier(
   directory: string,
   run: TrainedRun,
 ): Promise<Pick<ExportedRun, 'classifies'>> {
-  const { recipe, run: settings } = run.prepared;
+  const { recipe } = run.prepared;
+  const { run: settings } = run.prepared.plan;
   const spec = dataInputs(recipe).find(({ name }) => name === recipe.describe?.input)?.spec;
   const isOfImages =
     spec !== undefined &&

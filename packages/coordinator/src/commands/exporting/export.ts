@@ -147,13 +147,13 @@ async function writeExport(
 ): Promise<{ readonly hasPage: boolean }> {
   for (const { directory: path, manifest, weights, state } of exported)
     await exportNetwork(path, manifest, weights, state);
-  const { recipeFile: source } = run.prepared;
+  const { recipeFile: source } = run.prepared.plan;
   const copied = [...pageFiles, ...(source === undefined ? [] : [lockstepModule])];
   if (source !== undefined) await writeRecipe(directory, source, run);
   const needsBases = Object.values<BaseSpec>(run.prepared.recipe.bases ?? {}).some(
     ({ onlyInTraining }) => onlyInTraining !== true,
   );
-  const bases = needsBases ? await exportBases(directory, run.prepared.run) : {};
+  const bases = needsBases ? await exportBases(directory, run.prepared.plan.run) : {};
   const classifier = await exportClassifier(directory, run);
   const description = {
     ...(await describe(run, exported)),
@@ -196,8 +196,8 @@ async function writeRecipe(
   { prepared }: TrainedRun,
 ): Promise<void> {
   const { texts, hash } = await recipeModules(source, recipeFile, `./${lockstepModule}`);
-  const { given } = prepared.run.recipe;
-  if ((given === undefined ? hash : hashWith(hash, given)) !== prepared.run.recipe.hash)
+  const { given } = prepared.plan.run.recipe;
+  if ((given === undefined ? hash : hashWith(hash, given)) !== prepared.plan.run.recipe.hash)
     throw new LockstepError(
       'recipe-invalid',
       `${source} has changed while the export was made: export again.`,
@@ -208,7 +208,7 @@ async function writeRecipe(
 async function describe(run: TrainedRun, exported: readonly Export[]): Promise<ExportedRun> {
   const { prepared, checkpoint } = run;
   const { recipe } = prepared;
-  const { given } = prepared.run.recipe;
+  const { given } = prepared.plan.run.recipe;
   const names = exported.map(({ directory }) => basename(directory));
   const fileOf = (name: string): string =>
     `model/${names.includes(`${name}-average`) ? `${name}-average` : name}/model.json`;
@@ -216,9 +216,9 @@ async function describe(run: TrainedRun, exported: readonly Export[]): Promise<E
     runId: checkpoint.runId,
     recipe: recipe.name,
     ...(given === undefined ? {} : { given }),
-    ...(prepared.recipeFile === undefined ? {} : { recipeFile }),
+    ...(prepared.plan.recipeFile === undefined ? {} : { recipeFile }),
     step: checkpoint.cursor.step,
-    seed: prepared.run.seed,
+    seed: prepared.plan.run.seed,
     weightsSha256: (await hashesOf(trainedNetworks(checkpoint))).weightsSha256,
     networks: Object.fromEntries(checkpoint.networks.map(({ name }) => [name, fileOf(name)])),
     ...picturesOf(run),

@@ -136,10 +136,10 @@ async function fineTunedOf(run: TrainedRun, format: string, name: string): Promi
     adapterNetworkOf(run) ??
     refuse(`has trained the recipe '${prepared.recipe.name}'. Leave out --format`);
   const [[base], [spec]] = [
-    Object.values(prepared.run.bases ?? {}),
+    Object.values(prepared.plan.run.bases ?? {}),
     Object.values<BaseSpec>(prepared.recipe.bases ?? {}),
   ];
-  const { config, quantizedBytes } = prepared.run.recipe.given?.base ?? {};
+  const { config, quantizedBytes } = prepared.plan.run.recipe.given?.base ?? {};
   const isQuantized = quantizedBytes !== undefined;
   if (base === undefined || config === undefined || prepared.tokenizer === undefined)
     return refuse(
@@ -155,11 +155,11 @@ async function fineTunedOf(run: TrainedRun, format: string, name: string): Promi
       isQuantized,
     },
     adapter: { manifest: network.manifest, weights: network.average ?? network.weights },
-    systemPrompt: systemPromptOf(prepared.understood),
+    systemPrompt: systemPromptOf(prepared.plan.dataDecisions),
     // What a private run publishes may not tell whether one of its chats had a call or a thought.
     ...(await tokenizerAndChatOf(
       prepared.tokenizer,
-      prepared.run.privacy === undefined ? prepared.understood : undefined,
+      prepared.plan.run.privacy === undefined ? prepared.plan.dataDecisions : undefined,
     )),
   };
 }

@@ -28,10 +28,11 @@ import { optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { encodeDrawings, previewOf } from '../../reporting/media.ts';
 import { kindOfThisMachine } from '../../session/expected-devices.ts';
-import { chooseRecipe, type ChosenRecipe } from '../../setup/choose-recipe.ts';
-import { type About, aboutOf } from '../../setup/config-file.ts';
+import { mergeDecisions } from '../../setup/data-decisions.ts';
+import { type RunMetadata, readRunMetadata } from '../../setup/run-metadata.ts';
 import { findOrigin } from '../../setup/origin.ts';
-import { trainingRequest, understandingOf } from '../../setup/prepare.ts';
+import { planModel } from '../../setup/plan-run.ts';
+import type { ConfiguredModel } from '../../setup/plan.ts';
 import { inheritOptions } from '../../setup/second-stage/earlier-stage.ts';
 import { gridOf, mediaOf, readSamples, sampleLines, type Samples } from './samples.ts';
 
@@ -98,36 +99,36 @@ export async function inspect(argv: readonly string[]): Promise<number> {
       'usage',
       `${String(typed.runDir)} holds no run: give the directory of one with --run-dir, or give --data.`,
     );
-  const about = origin.base && aboutOf(origin.base.file);
+  const about = origin.base && readRunMetadata(origin.base.file);
   const say = (sentence: string): void => print(sentence);
   const resolved = resolveOptions(commandLine, origin.base);
   const options = about === undefined ? await inheritOptions(resolved, say) : resolved;
-  const chosen = await chooseRecipe(options, about, say, await kindOfThisMachine());
-  const { request: wanted, tokenizer } = await trainingRequest(chosen, about, say);
-  const request = await chosen.detector.plan(wanted);
+  const context = { devices: await kindOfThisMachine(), stored: about, log: say };
+  const { model, located } = await planModel(options, context);
+  const { request, tokenizer } = located;
   const dataset = await openDataset(request, { say });
   try {
-    printRecipe(chosen, about);
+    printRecipe(model, about);
     print(`\n${dataset.source}`);
-    for (const decision of understandingOf(about?.data, [
+    for (const decision of mergeDecisions(about?.data, [
       ...(dataset.decisions ?? []),
-      ...(chosen.decisions ?? []),
+      ...model.description.decisions,
     ]).decisions)
       printDecision(decision);
     printFormerRules(about);
     for (const note of dataset.notes ?? []) print(note);
-    const inputs = dataInputs(chosen.recipe);
+    const inputs = dataInputs(model.recipe);
     print(
       `\n${await describeTestSplit(request)}\nThe training split has ${dataset.count.toLocaleString('en')} samples, with these fields:`,
     );
     for (const { name, shape, dtype } of dataset.fields)
       print(`    ${name}: ${[shape.join(' x '), dtype].join(' ').trim()}`);
-    checkFields(chosen.recipe, dataset);
+    checkFields(model.recipe, dataset);
     const samples = readSamples(dataset, inputs, count);
-    if (count > 0) print(`\nSamples, as the recipe ${chosen.recipe.name} reads them:`);
+    if (count > 0) print(`\nSamples, as the recipe ${model.recipe.name} reads them:`);
     for (const line of sampleLines(samples, dataset, tokenizer && (await tokenizerOf(tokenizer))))
       print(`    ${line}`);
-    if (out !== undefined) await writeSamples(samples, mediumOf(chosen.recipe), out);
+    if (out !== undefined) await writeSamples(samples, mediumOf(model.recipe), out);
   } finally {
     dataset.close();
   }
@@ -153,7 +154,10 @@ async function writeSamples(
   print(`To play them: ${path}`);
 }
 
-function printRecipe({ recipe, file, given }: ChosenRecipe, about: About | undefined): void {
+function printRecipe(
+  { recipe, file, given }: ConfiguredModel,
+  about: RunMetadata | undefined,
+): void {
   const settings = Object.entries(given?.settings ?? {}).map(([name, value]) => `${name}=${value}`);
   print(
     `\nRecipe: ${file ?? recipe.name}${settings.length === 0 ? '' : `, with ${settings.join(' ')}`}`,
@@ -162,7 +166,7 @@ function printRecipe({ recipe, file, given }: ChosenRecipe, about: About | undef
     print(`Privacy: epsilon ${about.privacy.epsilon}, delta ${about.privacy.delta}`);
 }
 
-function printFormerRules(about: About | undefined): void {
+function printFormerRules(about: RunMetadata | undefined): void {
   const rules = formerRulesOf(about?.data);
   if (rules.length > 0) print('The run keeps these rules of the release with which it began:');
   for (const rule of rules) print(`    ${rule}`);

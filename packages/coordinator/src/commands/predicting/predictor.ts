@@ -97,7 +97,8 @@ const batchNumbers = 2 ** 17;
 /** Reads a run, but not its data. Throws `usage` if its model predicts nothing. */
 export async function readTask(request: TrainedRunRequest, say: Logger): Promise<Task> {
   const run = await readTrainedRun({ ...request, ignoresData: true }, say);
-  const { recipe, understood, run: settings } = run.prepared;
+  const { recipe } = run.prepared;
+  const { dataDecisions: understood, run: settings } = run.prepared.plan;
   const { name, target, inputs: names, output } = predictionOf(recipe);
   const inputs = dataInputs(recipe).filter((input) => names.includes(input.name));
   const numbers = inputs.reduce(
@@ -175,7 +176,7 @@ export async function loadAnswering(
       samples.forEach((sample, row) => values.set(sample.values[index]!, row * length));
       return [name, tf.tensor(values, [samples.length, ...spec.shape])] as const;
     });
-    const before = useArithmetic(tf, run.prepared.run.arithmetic ?? 1);
+    const before = useArithmetic(tf, run.prepared.plan.run.arithmetic ?? 1);
     try {
       const found = tf.reshape(
         output({ tf, networks, ...Object.fromEntries(tensors) } as Parameters<typeof output>[0]),

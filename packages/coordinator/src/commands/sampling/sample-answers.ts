@@ -18,7 +18,7 @@ export interface AnswerRequest extends TextRequest {
 
 export async function answersOf(
   { path, prepared }: TrainedRun,
-  { count, system = systemPromptOf(prepared.understood), ...asked }: AnswerRequest,
+  { count, system = systemPromptOf(prepared.plan.dataDecisions), ...asked }: AnswerRequest,
 ): Promise<{ readonly request: GenerateRequest; readonly files: (tokens: Float32Array) => Files }> {
   const { writing, textOf, texts } = answerFormat(
     prepared.recipe,

@@ -23,7 +23,7 @@ import { chooseBackend } from '../../session/local-workers/backend-check.ts';
 import { findDevices, planLocalWorkers } from '../../session/local-workers/plan-local-workers.ts';
 import { type LocalWorkers, startLocalWorkers } from '../../session/local-workers/processes.ts';
 import { startOf } from '../../session/serve.ts';
-import { manifestsOf } from '../../setup/prepare.ts';
+import { checkpointManifests } from '../../storage/checkpoint/header.ts';
 import { createModel } from '../../training/arithmetic/model.ts';
 import type { Plan } from '../../training/core/plan.ts';
 import { Runtime, type RuntimeOptions } from '../../training/runtime.ts';
@@ -95,7 +95,7 @@ export async function generateWith(
     workers,
     backend,
     logLevel,
-    recipeFile: run.prepared.recipeFile,
+    recipeFile: run.prepared.plan.recipeFile,
   };
   const devices = await findDevices(spawning, process.env, log);
   const logDirectory = await mkdtemp(join(tmpdir(), 'lockstep-draw-'));
@@ -149,7 +149,8 @@ async function finishedRun(
   { options, prepared, checkpoint }: TrainedRun,
   { count, samples, onToken, ...request }: GenerateRequest,
 ): Promise<Omit<RuntimeOptions, 'transport' | 'recorder'>> {
-  const { recipe, run, phases } = prepared;
+  const { recipe } = prepared;
+  const { run, phases } = prepared.plan;
   const plan: Plan = {
     runId: checkpoint.runId,
     term: 1,
@@ -171,7 +172,7 @@ async function finishedRun(
     gridSamples: count,
   };
   const model = atOnce(
-    createModel(recipe, manifestsOf(checkpoint), run.seed, undefined, checkpoint.networks),
+    createModel(recipe, checkpointManifests(checkpoint), run.seed, undefined, checkpoint.networks),
   );
   // A checkpoint may lie inside a step. No round follows it here.
   const cursor = { ...checkpoint.cursor, step: plan.totalSteps, phase: 0, repetition: 0 };

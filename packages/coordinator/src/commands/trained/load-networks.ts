@@ -20,7 +20,13 @@ export interface LoadedNetworks {
 /** Takes averaged weights where a network has them. Throws `recipe-invalid` and `init-invalid`. */
 export async function loadNetworks(
   tf: Tf,
-  { prepared: { recipe, run }, checkpoint }: TrainedRun,
+  {
+    prepared: {
+      recipe,
+      plan: { run },
+    },
+    checkpoint,
+  }: TrainedRun,
 ): Promise<LoadedNetworks> {
   const exported = new Map(
     exportsOf({ modelPath: '' }, trainedNetworks(checkpoint)).map((each) => [

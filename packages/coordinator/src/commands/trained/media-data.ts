@@ -18,7 +18,7 @@ export async function withSplit<T>(
   split: Split,
   work: (dataset: Dataset) => T,
 ): Promise<T> {
-  const dataset = await openDataset({ ...prepared.request, split });
+  const dataset = await openDataset({ ...prepared.plan.request, split });
   try {
     return work(dataset);
   } finally {

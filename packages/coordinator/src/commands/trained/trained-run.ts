@@ -7,9 +7,11 @@ import { betterStep } from '../../storage/run/better-step.ts';
 import { openFields, type Opening } from '../../training/data/open-data.ts';
 import type { Options } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
-import { aboutOf } from '../../setup/config-file.ts';
+import { readRunMetadata } from '../../setup/run-metadata.ts';
 import { findOrigin, runsNear } from '../../setup/origin.ts';
-import { checkCheckpoint, prepare, type Prepared } from '../../setup/prepare.ts';
+import { checkCheckpoint } from '../../setup/check-resume.ts';
+import { planRun } from '../../setup/plan-run.ts';
+import type { Prepared } from '../../setup/plan.ts';
 
 export interface TrainedRun {
   /** The run directory. */
@@ -70,12 +72,13 @@ export async function readTrainedRun(
     ? undefined
     : ({ request }: Opening) =>
         openFields(ignoresData ? undefined : request, checkpoint.datasetSha256);
-  const prepared = await prepare(
-    { ...options, evaluateEvery: undefined },
-    aboutOf(origin.base!.file),
-    say,
-    { open },
-  );
+  const context = {
+    devices: 'cpu',
+    stored: readRunMetadata(origin.base!.file),
+    open,
+    log: say,
+  } as const;
+  const prepared = await planRun({ ...options, evaluateEvery: undefined }, context);
   await prepared.dataset.close();
   checkCheckpoint(checkpoint, from, prepared);
   return { path, options, prepared, checkpoint };

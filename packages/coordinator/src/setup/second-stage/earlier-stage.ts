@@ -18,7 +18,7 @@ import { usualRecipes } from '@lockstep/models';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { type ConfigFile, fileOptions } from '../../options/resolve-options.ts';
 import { readRunConfig } from '../../storage/run/run-directory.ts';
-import { type About, aboutOf } from '../config-file.ts';
+import { type RunMetadata, readRunMetadata } from '../run-metadata.ts';
 import { adapterAt, partsOf, runAt } from '../initial-weights/read.ts';
 
 /**
@@ -29,7 +29,7 @@ export const inheritedTopic = 'inherited';
 
 export interface EarlierRun {
   readonly options: Options;
-  readonly about: About;
+  readonly about: RunMetadata;
 }
 
 export interface EarlierStage {
@@ -52,10 +52,12 @@ export async function readEarlierRun(
   const path = resolve(directory ?? '', 'config.json');
   if (directory === undefined || !(await exists(path))) return undefined;
   const file = (await readRunConfig(directory)) as ConfigFile;
-  return { options: fileOptions({ path, file }), about: aboutOf(file) };
+  return { options: fileOptions({ path, file }), about: readRunMetadata(file) };
 }
 
-export async function readEarlierStage({ initFrom }: Options): Promise<EarlierStage | undefined> {
+export async function readEarlierStage({
+  initFrom,
+}: Pick<Options, 'initFrom'>): Promise<EarlierStage | undefined> {
   const run = await readEarlierRun(initFrom);
   if (run === undefined) {
     const adapter = initFrom === undefined ? undefined : await adapterAt(partsOf(initFrom).place);
@@ -74,7 +76,8 @@ export async function readEarlierStage({ initFrom }: Options): Promise<EarlierSt
   };
 }
 
-export const namesSet = ({ set = [] }: Options): string[] => set.map((each) => each.split('=')[0]!);
+export const namesSet = ({ set = [] }: Pick<Options, 'set'>): string[] =>
+  set.map((each) => each.split('=')[0]!);
 
 /**
  * Options that say what the files of the data mean. Those that choose among samples, such as
@@ -134,7 +137,7 @@ export async function inheritOptions(options: Options, say: Logger): Promise<Opt
 }
 
 export function describeInherited(
-  { initFrom }: Options,
+  { initFrom }: Pick<Options, 'initFrom'>,
   inherited: Readonly<Record<string, string>>,
 ): string {
   const flags = Object.entries(inherited).map(
@@ -150,7 +153,7 @@ export function describeInherited(
  */
 export function inheritSettings(
   earlier: EarlierStage,
-  options: Options,
+  options: Pick<Options, 'recipe' | 'set'>,
   defaults: Settings,
   needs: Needs,
 ): { readonly settings: Settings; readonly differing: readonly string[] } {

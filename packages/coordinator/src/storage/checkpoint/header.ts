@@ -11,6 +11,7 @@ import {
   privacySchema,
   sha256,
   wireFormats,
+  type Manifests,
 } from '@lockstep/shared';
 import { z } from 'zod';
 import type { SavedNetwork } from '../../training/arithmetic/model.ts';
@@ -164,4 +165,8 @@ export interface CheckpointNetwork extends SavedNetwork {
 export interface Checkpoint extends Readonly<Omit<Header, 'formatVersion' | 'files' | 'networks'>> {
   /** The networks with their weights and optimizers, in the recipe's order. */
   readonly networks: readonly CheckpointNetwork[];
+}
+
+export function checkpointManifests(checkpoint: Checkpoint): Manifests {
+  return Object.fromEntries(checkpoint.networks.map(({ name, manifest }) => [name, manifest]));
 }

@@ -74,12 +74,20 @@ export type Opening = Omit<Reading, 'batchSize'> & {
   readonly batchSizeFor: (samples: number) => number;
 };
 
+/** The flags that say how a table is read. */
+export type TableFlags = Pick<Options, 'target' | 'set' | 'columns' | 'sheet' | 'decimal'>;
+
+/** The flags that say which data is read, and how. */
+export type DataFlags = TableFlags &
+  Pick<Options, 'data' | 'include' | 'exclude' | 'folders' | 'splits' | 'holdOut' | 'labels'> &
+  Pick<Options, 'captions' | 'fields' | 'pictureSize' | 'tokenizer' | 'epsilon'>;
+
 /**
  * What to open for a run with these options. `understood`: what a stored run understood of its
  * data.
  */
 export function requestOf(
-  options: Options,
+  options: DataFlags,
   split: Split,
   recipe?: Recipe,
   understood?: DataDecisions,
@@ -126,7 +134,7 @@ export function requestOf(
  * in what it understood.
  */
 export function tableChoicesOf(
-  { target, set = [], columns, sheet, decimal }: Options,
+  { target, set = [], columns, sheet, decimal }: TableFlags,
   hasTarget = false,
 ): TableChoices {
   const predict =

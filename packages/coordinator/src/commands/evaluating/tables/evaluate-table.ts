@@ -31,12 +31,13 @@ export async function evaluateRows(
   { seed, count, target: wanted }: Asked,
 ): Promise<void> {
   const { prepared, checkpoint } = run;
-  const { recipe, request, understood, dataset } = prepared;
+  const { recipe, dataset } = prepared;
+  const { request, dataDecisions: understood } = prepared.plan;
   const generated = recipe.columns!;
   const target = targetAmong(generated, wanted);
   const fields = generated.map(
     ({ name }) =>
-      prepared.run.recipe.given?.columns?.find((each) => each.name === name)?.field ?? name,
+      prepared.plan.run.recipe.given?.columns?.find((each) => each.name === name)?.field ?? name,
   );
   const open = (split: 'train' | 'test'): Promise<Dataset> =>
     openDataset({ ...request, understood, split });
@@ -58,7 +59,7 @@ export async function evaluateRows(
   const columns = generated.map((column, index) => comparedColumn(column, training[index]!));
   const found = tableScores({ columns, training, test, synthetic, target });
 
-  const notice = prepared.run.privacy && notPrivate;
+  const notice = prepared.plan.run.privacy && notPrivate;
   const { runId, cursor } = checkpoint;
   const about = {
     notice,

@@ -34,7 +34,7 @@ import { programsFor } from './programs.ts';
 
 export async function exportForOnnx(directory: string, run: TrainedRun, log: Log): Promise<void> {
   const tf = await loadTensorFlow({ backend: 'wasm' });
-  useArithmetic(tf, run.prepared.run.arithmetic ?? 1);
+  useArithmetic(tf, run.prepared.plan.run.arithmetic ?? 1);
   const loaded = await loadNetworks(tf, run);
   try {
     const functions = functionsOf(tf, run, loaded);

@@ -78,7 +78,8 @@ const fieldName = (name: string): string => (name === realName ? 'image' : name)
 const countOf = (inputs: Tensors): number => Object.values(inputs)[0]!.shape[0];
 
 function predictor({ tf, run, call }: Source): ExportedFunction {
-  const { recipe, understood, run: settings } = run.prepared;
+  const { recipe } = run.prepared;
+  const { dataDecisions: understood, run: settings } = run.prepared.plan;
   const { name, target, inputs: read, output } = predictionOf(recipe);
   const fields = dataInputs(recipe).filter((field) => read.includes(field.name));
   const origins = fields.map((field) => originOfInput(field, { ...run.options, understood }));
@@ -107,7 +108,8 @@ function predictor({ tf, run, call }: Source): ExportedFunction {
 }
 
 function sampler({ tf, run, call }: Source): ExportedFunction {
-  const { recipe, run: settings } = run.prepared;
+  const { recipe } = run.prepared;
+  const { run: settings } = run.prepared.plan;
   const { conditionedOn: condition } = recipe;
   const inputs: Record<string, Input> = Object.fromEntries(
     Object.entries(recipe.inputs).map(([name, spec], index) => [

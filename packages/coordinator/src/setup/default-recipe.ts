@@ -12,19 +12,19 @@ import {
 import { isLlamaFamily, isRemote, usualRecipes } from '@lockstep/models';
 import { type Dataset, describeData } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
-import { requestOf, tableChoicesOf } from '../training/data/open-data.ts';
+import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import { partsOf, readWeights } from './initial-weights/read.ts';
 import type { TrainingSplit } from './training-split.ts';
 
-export async function usualRecipe(
-  options: Options,
+export async function chooseDefaultRecipe(
+  options: DataFlags & Pick<Options, 'initFrom'>,
   base: GivenBase | undefined,
   split: TrainingSplit,
-  say: Logger,
+  log: Logger,
 ): Promise<string> {
   const { initFrom, data } = options;
   const chosen = (name: string, why: string): string => {
-    say(`${why}: training the recipe ${name} (--recipe takes another).`);
+    log(`${why}: training the recipe ${name} (--recipe takes another).`);
     return name;
   };
   if (isLlamaFamily(base?.config))

@@ -12,25 +12,25 @@ import {
   type Settings,
 } from '@lockstep/shared';
 import { type Dataset, type Field, givenData } from '@lockstep/data';
-import type { Options } from '../options/option-table.ts';
-import { noiseMultiplierFor } from '../training/privacy/accountant.ts';
-import { deriveKey } from '../training/privacy/secure-random.ts';
-import { type DescribedColumns, describeColumns } from './columns/describe-columns.ts';
-import { exactDistributions, noisyDistributions, type Wanted } from './columns/distributions.ts';
-import { damageOf, sentenceOn } from './columns/noise-damage.ts';
-import { deltaOf } from './privacy.ts';
-import type { Secret } from '../storage/run/privacy-secret.ts';
+import type { Options } from '../../options/option-table.ts';
+import { noiseMultiplierFor } from '../../training/privacy/accountant.ts';
+import { deriveKey } from '../../training/privacy/secure-random.ts';
+import { type DescribedColumns, describeColumns } from './describe-columns.ts';
+import { exactDistributions, noisyDistributions, type Wanted } from './distributions.ts';
+import { damageOf, sentenceOn } from './noise-damage.ts';
+import { chooseDelta } from '../privacy.ts';
+import type { Secret } from '../../storage/run/privacy-secret.ts';
 
-type Described = Omit<RecipeArguments, 'settings'>;
+type DataArguments = Omit<RecipeArguments, 'settings'>;
 
-interface Describing extends Pick<Options, 'epsilon' | 'delta'> {
+interface DescribeOptions extends Pick<Options, 'epsilon' | 'delta'> {
   readonly needs: Needs;
   /** The recipe's settings, of which `bins` counts. */
   readonly settings: Settings;
   /** The test split, whose captions grids show. */
   readonly heldOut: Dataset | undefined;
   readonly secret: Secret | undefined;
-  readonly say: Logger;
+  readonly log: Logger;
 }
 
 const usualBins = 32;
@@ -39,9 +39,9 @@ const maximumCharacters = 58_000;
 
 export function describeForRecipe(
   dataset: Dataset,
-  how: Describing,
-): { readonly given: Described; readonly statisticsNoise?: number } {
-  const { epsilon, needs, settings, heldOut, say } = how;
+  options: DescribeOptions,
+): { readonly given: DataArguments; readonly statisticsNoise?: number } {
+  const { epsilon, needs, settings, heldOut, log } = options;
   const generates = Boolean(needs.columns);
   const hasCounts = needs.columns === 'counts';
   const all = columnFields(dataset);
@@ -54,16 +54,16 @@ export function describeForRecipe(
     ? all.filter(({ shape, isDate }) => shape.length > 0 && !(isDate && hasCounts))
     : [];
   if (several.length > 0)
-    say(`The recipe does not generate ${namesOf(several)}: each holds several numbers.`, true);
+    log(`The recipe does not generate ${namesOf(several)}: each holds several numbers.`, true);
   const wanted = {
     fields: all,
     bins: hasCounts ? binsThatFit(all, bins) : usualBins,
     isDayEnough: hasCounts,
   };
-  if (epsilon !== undefined) return describePrivately(dataset, wanted, { ...how, epsilon });
+  if (epsilon !== undefined) return describePrivately(dataset, wanted, { ...options, epsilon });
 
   const exact = givenData(dataset, heldOut);
-  const describe = (most: number): Described => {
+  const describe = (most: number): DataArguments => {
     const { specs, columns } = describeColumns(
       exactDistributions(dataset, { ...wanted, bins: most }),
       hasCounts,
@@ -112,16 +112,16 @@ function statisticsShare(rowsPerColumn: number, epsilon: number, generates: bool
 function describePrivately(
   dataset: Dataset,
   wanted: Wanted,
-  how: Describing & { readonly epsilon: number },
+  options: DescribeOptions & { readonly epsilon: number },
 ) {
-  const { epsilon, needs, secret, say } = how;
+  const { epsilon, needs, secret, log } = options;
   // The exact description never gets to see a column.
   const others = givenData({
     ...dataset,
     fields: dataset.fields.filter((field) => !wanted.fields.includes(field)),
   });
   const { samples } = others;
-  const delta = deltaOf(how, samples);
+  const delta = chooseDelta(options, samples);
   const share = statisticsShare(samples / wanted.fields.length, epsilon, Boolean(needs.columns));
   const statisticsNoise =
     noiseMultiplierFor({
@@ -162,14 +162,14 @@ function describePrivately(
       `The ${samples} rows of ${dataset.source} are too few to learn from privately. ${worst} Give more rows or a higher --epsilon, or leave columns out: --columns NAME=ignore.`,
     );
   }
-  say(
+  log(
     'The types, categories and distributions of the columns have noise, which epsilon counts. Rare categories count as missing.',
   );
-  for (const sentence of sentences) say(sentence, true);
+  for (const sentence of sentences) log(sentence, true);
   for (const field of wanted.fields.filter(
     ({ writing }) => writing?.digits !== undefined && wanted.isDayEnough,
   ))
-    say(
+    log(
       `The column '${namesOf([field])}' loses its leading zeros. To keep them, give it as NAME=category in --columns.`,
       true,
     );

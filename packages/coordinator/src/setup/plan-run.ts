@@ -1,0 +1,115 @@
+/**
+ * Plans a run in stages. Each stage is a file in `stages/` that takes its own flags and the results
+ * of earlier stages. None imports another, or changes an earlier result.
+ */
+import { createDetector, type Detector } from '@lockstep/data';
+import { LockstepError } from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
+import { mergeDecisions } from './data-decisions.ts';
+import { checkEvaluationFlags } from './evaluations.ts';
+import { findBases } from './initial-weights/bases.ts';
+import { shardShape } from './memory.ts';
+import type {
+  ConfiguredModel,
+  LocatedData,
+  NumericsPlan,
+  PlanContext,
+  Prepared,
+  RunPlan,
+  Schedule,
+  TrainingData,
+} from './plan.ts';
+import { configureModel } from './stages/configure-model.ts';
+import { describeData } from './stages/describe-data.ts';
+import { locateData } from './stages/locate-data.ts';
+import { openPlan } from './stages/open-plan.ts';
+import { openTrainingData } from './stages/open-training-data.ts';
+import { planNumerics } from './stages/plan-numerics.ts';
+import { planPrivacy } from './stages/plan-privacy.ts';
+import { planSchedule } from './stages/plan-schedule.ts';
+import { readModel } from './stages/read-model.ts';
+import { resolveInitFrom } from './stages/resolve-init-from.ts';
+import { selectRecipe } from './stages/select-recipe.ts';
+import { createTrainingSplit, type TrainingSplit } from './training-split.ts';
+
+/** Plans a run, and opens its data. If it throws, nothing stays open. */
+export async function planRun(flags: Options, context: PlanContext): Promise<Prepared> {
+  const { model, located } = await planModel(flags, context);
+  const { recipe, file: recipeFile } = model;
+  checkEvaluationFlags(recipe, flags, context.stored === undefined);
+  const data = await openTrainingData(flags, model, located, context);
+  try {
+    const schedule = planSchedule(flags, model, data);
+    const numerics = planNumerics(flags, model, data, schedule, context);
+    const privacy = await planPrivacy(flags, model, data, schedule, context);
+    // The bases come last, since they may take long to download.
+    const sources = { recipe, recipeFile, initFrom: flags.initFrom };
+    const bases = await findBases(sources, model.bases, context.log);
+    const run = { ...numerics.run, ...(bases && { bases }), ...(privacy && { privacy }) };
+    const plan = assemblePlan(model, data, schedule, { ...numerics, run }, context);
+    return await openPlan(flags, plan, recipe, data, context);
+  } catch (error) {
+    await data.dataset.close();
+    throw error;
+  }
+}
+
+/** The first half of `planRun`: makes the recipe, and finds the files of its data. */
+export async function planModel(
+  flags: Options,
+  context: PlanContext,
+): Promise<{ readonly model: ConfiguredModel; readonly located: LocatedData }> {
+  const detector = createDetector(context.log);
+  const model = await (context.stored === undefined
+    ? planNewModel(flags, detector, context)
+    : readModel(flags, context.stored));
+  return { model, located: await locateData(flags, model, detector, context) };
+}
+
+async function planNewModel(
+  flags: Options,
+  detector: Detector,
+  context: PlanContext,
+): Promise<ConfiguredModel> {
+  const source = await resolveInitFrom(flags, context);
+  // The first stage that needs the training split opens it.
+  const split = createTrainingSplit(detector, context.devices, context.log);
+  try {
+    const selected = await selectRecipe(flags, source, split, context);
+    const description = await describeData(flags, source, selected, split, context);
+    return await configureModel(flags, source, selected, description, context);
+  } catch (error) {
+    throw blameUnusableColumn(error, flags, split);
+  } finally {
+    split.close();
+  }
+}
+
+/** Replaces an error with its likely cause, if `--set` names a column that could not be read. */
+function blameUnusableColumn(error: unknown, { set = [] }: Options, split: TrainingSplit): unknown {
+  const column = split.unusable().find(({ name }) => set.some((each) => each.endsWith(`=${name}`)));
+  return column === undefined
+    ? error
+    : new LockstepError('data-invalid', column.reason, { cause: error });
+}
+
+function assemblePlan(
+  { file, given, needs, ownHash, formerHashes, description }: ConfiguredModel,
+  { request, dataset, batch }: TrainingData,
+  schedule: Schedule,
+  { run, precision, dependsOnDevices }: NumericsPlan,
+  { stored }: PlanContext,
+): RunPlan {
+  const decisions = [...(dataset.decisions ?? []), ...description.decisions];
+  return {
+    ...schedule,
+    run,
+    recipeFile: file,
+    formerRecipe: { ownHash, formerHashes },
+    resolvedFlags: { ...description.resolvedFlags, precision, learningRate: batch.learningRate },
+    request,
+    dataDecisions: mergeDecisions(stored?.data, decisions),
+    workerBytes: given && needs.memory?.bytes(given, shardShape(given, batch.shardRows)),
+    dependsOnDevices,
+  };
+}

@@ -1,0 +1,151 @@
+/** The plan of a run, and the results of the stages that lead to it (`plan-run.ts`). Types only. */
+import type {
+  ClassOrder,
+  DataDecisions,
+  DataRequest,
+  Decision,
+  StoredTokenizer,
+} from '@lockstep/data';
+import type { LoadedRecipe, RecipeDefinition } from '@lockstep/models';
+import type {
+  DeviceKind,
+  GivenBase,
+  Logger,
+  Needs,
+  Precision,
+  Recipe,
+  RecipeArguments,
+  RunBases,
+  RunSettings,
+} from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
+import type { Secret } from '../storage/run/privacy-secret.ts';
+import type { PlannedPhase } from '../training/core/plan.ts';
+import type { HeldOut } from '../training/data/held-out.ts';
+import type { OpenData, openData } from '../training/data/open-data.ts';
+import type { PoissonSampler } from '../training/privacy/mechanism.ts';
+import type { Batch } from './batch.ts';
+import type { KeyFacts, RunMetadata } from './run-metadata.ts';
+import type { EarlierStage } from './second-stage/earlier-stage.ts';
+
+/** The circumstances under which a run is planned. */
+export interface PlanContext {
+  readonly devices: DeviceKind;
+  /** The metadata of a run that is resumed, or whose model is used. Undefined for a new run. */
+  readonly stored?: RunMetadata | undefined;
+  /** The secret of a private run that is to be trained. */
+  readonly secret?: Secret | undefined;
+  /** A replacement for `openData`, for commands that read no samples. */
+  readonly open?: typeof openData | undefined;
+  readonly log: Logger;
+}
+
+/** The model or run that `--init-from` names. */
+export interface InitSource {
+  /** The config.json of a pretrained model. */
+  readonly base: GivenBase | undefined;
+  readonly earlier: EarlierStage | undefined;
+}
+
+export interface SelectedRecipe {
+  readonly definition: RecipeDefinition;
+  readonly needs: Needs;
+  /** `--set`, after the recipe's own settings for GPUs. */
+  readonly set: Options['set'];
+}
+
+/** The values of the flags that a recipe, the data or an earlier run may fill in. */
+export type ResolvedDataFlags = Pick<Options, 'set' | 'pictureSize' | 'target' | 'columns'>;
+
+export interface DataDescription {
+  /** The arguments for the recipe. Undefined if it is not a function. */
+  readonly given?: RecipeArguments | undefined;
+  readonly resolvedFlags: ResolvedDataFlags;
+  /** Decisions that no later opening of the data makes again. */
+  readonly decisions: readonly Decision[];
+  readonly classOrder?: ClassOrder | undefined;
+  /** The noise multiplier of the statistics that a private run has computed of its table. */
+  readonly statisticsNoise?: number | undefined;
+  /** The tokenizer, if it was needed to describe the data. */
+  readonly tokenizer?: StoredTokenizer | undefined;
+}
+
+export interface ConfiguredModel extends LoadedRecipe {
+  readonly needs: Needs;
+  /** The description of the data for which the recipe was made. */
+  readonly description: DataDescription;
+  /** The number of shards, if the usual ones are too large for a worker's memory. */
+  readonly shards?: number | undefined;
+  /** The files of the frozen bases, if they are known already. */
+  readonly bases?: RunBases | undefined;
+}
+
+export interface LocatedData {
+  /** The request that opens the training split, and with another `split` the test split. */
+  readonly request: DataRequest;
+  readonly tokenizer: StoredTokenizer | undefined;
+}
+
+export interface TrainingData extends LocatedData {
+  readonly dataset: OpenData;
+  readonly batch: Batch;
+  openHeldOut(evaluations: NonNullable<Recipe['evaluations']>): Promise<HeldOut>;
+}
+
+export interface Schedule {
+  readonly phases: readonly PlannedPhase[];
+  readonly totalSteps: number;
+  /** Whether the recipe's evaluations are computed. */
+  readonly evaluates: boolean;
+  /** The steps between evaluations. With 0, there is one at the end. */
+  readonly evaluateEvery: number;
+  /** The steps that learning-rate schedules span, if they depend on the length of the run. */
+  readonly scheduleSteps: number | undefined;
+}
+
+export interface NumericsPlan extends Pick<RunPlan, 'run' | 'dependsOnDevices'> {
+  /** The value of `--precision`. A private run computes in float32 all the same. */
+  readonly precision: Precision;
+}
+
+/** Everything that is decided before the first step. It is plain JSON, and holds no secret. */
+export interface RunPlan extends Schedule {
+  /** The settings that workers get. */
+  readonly run: RunSettings;
+  /** The absolute path of the recipe's file. Undefined for a built-in recipe. */
+  readonly recipeFile: string | undefined;
+  /** The hashes that earlier versions stored for this recipe. */
+  readonly formerRecipe: {
+    readonly ownHash: string | undefined;
+    readonly formerHashes: readonly string[] | undefined;
+  };
+  /** The values that config.json stores in place of those that were typed. */
+  readonly resolvedFlags: ResolvedDataFlags & Pick<Options, 'precision' | 'learningRate'>;
+  readonly request: DataRequest;
+  readonly dataDecisions: DataDecisions;
+  /** The memory that a worker needs, if the recipe estimates it. */
+  readonly workerBytes: number | undefined;
+  /** Whether the plan would differ on the other kind of device. */
+  readonly dependsOnDevices: boolean;
+}
+
+/** The key of a private run, which decides its batches and their noise. */
+export interface PrivacyKey {
+  readonly facts: KeyFacts | undefined;
+  /** Undefined if the secret is gone. */
+  readonly sampler: PoissonSampler | undefined;
+}
+
+/** A plan, with the objects and open files that carry it out. */
+export interface Prepared {
+  readonly plan: RunPlan;
+  readonly recipe: Recipe;
+  readonly dataset: OpenData;
+  /** The samples of evaluations. Undefined for a run without any. */
+  readonly heldOut: HeldOut | undefined;
+  readonly tokenizer: StoredTokenizer | undefined;
+  /** The tokenizer's settings and chat template, for a run that fine-tunes a language model. */
+  readonly tokenizerConfig: string | undefined;
+  readonly key: PrivacyKey | undefined;
+  close(): Promise<void>;
+}

@@ -1,0 +1,71 @@
+/** `about` in config.json: what a run was made with, beside its options. Pure. */
+import { type DataDecisions, fromStored } from '@lockstep/data';
+import {
+  givenSchema,
+  type Privacy,
+  privacySchema,
+  type RecipeArguments,
+  type RunBases,
+  runBasesSchema,
+} from '@lockstep/shared';
+import { z } from 'zod';
+import type { ConfigFile } from '../options/resolve-options.ts';
+
+/** How the key of a run follows from its secret. Neither field tells anything of the secret. */
+export interface KeyFacts {
+  /**
+   * A hash of the run's settings: runs that share a secret and differ in anything have independent
+   * batches and noise.
+   */
+  readonly salt: string;
+  /** Tells whether a resumed run has the secret and the options that it began with. */
+  readonly check: string;
+}
+
+const facts = [
+  'runId',
+  'recipeHash',
+  'datasetSha256',
+  'initialSha256',
+  'backend',
+  'fingerprint',
+] as const;
+
+export interface RunMetadata extends Partial<Readonly<Record<(typeof facts)[number], string>>> {
+  /** The arguments of the recipe, if that is a function. */
+  readonly given?: RecipeArguments;
+  /** The decisions on how the data is read. */
+  readonly data?: DataDecisions;
+  /** The files of the run's frozen bases, and where they last were. */
+  readonly bases?: RunBases;
+  /** The `fileMarksOf` the run's data. */
+  readonly fileMarks?: readonly string[];
+  readonly privacy?: Privacy;
+  readonly privacyKey?: KeyFacts;
+}
+
+const keyFactsSchema = z.object({ salt: z.string(), check: z.string() });
+
+/** Reads the metadata in a config.json. Older and hand-written files have fewer fields. */
+export function readRunMetadata({ about }: ConfigFile): RunMetadata {
+  const values = (about ?? {}) as Readonly<Record<string, unknown>>;
+  const given = givenSchema.safeParse(values['given']);
+  const bases = runBasesSchema.safeParse(values['bases']);
+  const fileMarks = z.array(z.string()).safeParse(values['fileMarks']);
+  const [privacy, privacyKey] = [
+    privacySchema.safeParse(values['privacy']),
+    keyFactsSchema.safeParse(values['privacyKey']),
+  ];
+  return {
+    ...Object.fromEntries(
+      facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : [])),
+    ),
+    ...(given.success ? { given: given.data } : {}),
+    data: fromStored(values),
+    ...(bases.success ? { bases: bases.data } : {}),
+    ...(fileMarks.success ? { fileMarks: fileMarks.data } : {}),
+    ...(privacy.success && privacyKey.success
+      ? { privacy: privacy.data, privacyKey: privacyKey.data }
+      : {}),
+  };
+}

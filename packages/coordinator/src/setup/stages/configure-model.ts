@@ -1,0 +1,101 @@
+/**
+ * Makes the recipe. A trial recipe says which batch and bases it has. These may change its
+ * arguments: so that it fits into memory, and trains the tokens that its base has never seen.
+ */
+import {
+  checkBaseConfig,
+  type LoadedRecipe,
+  type RecipeDefinition,
+  usualRecipes,
+} from '@lockstep/models';
+import {
+  type GivenBase,
+  LockstepError,
+  type MemoryNeed,
+  type Needs,
+  type RecipeArguments,
+} from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
+import { type BatchFlags, chooseBatch } from '../batch.ts';
+import { partsOf } from '../initial-weights/read.ts';
+import { fitToMemory, type MemoryFlags } from '../memory.ts';
+import type {
+  ConfiguredModel,
+  DataDescription,
+  InitSource,
+  PlanContext,
+  ResolvedDataFlags,
+  SelectedRecipe,
+} from '../plan.ts';
+import { planTokenRows } from '../token-rows.ts';
+
+type Flags = BatchFlags & MemoryFlags & Pick<Options, 'initFrom' | 'epsilon'>;
+
+export async function configureModel(
+  flags: Flags,
+  { base }: InitSource,
+  { definition, needs }: SelectedRecipe,
+  description: DataDescription,
+  context: PlanContext,
+): Promise<ConfiguredModel> {
+  const trial = makeTrial(definition, description.given, base, flags.initFrom);
+  checkFlagsApply(description.resolvedFlags, trial, needs);
+  const fit = needs.memory && (await fitShards(flags, needs.memory, trial, context));
+  const sources = { recipe: trial.recipe, recipeFile: trial.file, initFrom: flags.initFrom };
+  const fitted = fit?.given ?? trial.given;
+  const rows = await planTokenRows(fitted, needs, sources, description.tokenizer, context.log);
+  const given = rows.given ?? fitted;
+  const loaded = given === trial.given ? trial : definition.make(given);
+  return { ...loaded, needs, description, shards: fit?.shards, bases: rows.bases };
+}
+
+/**
+ * Makes a recipe with the base that `--init-from` names among its arguments. Only a recipe with
+ * `bases` keeps that argument, in its hash too.
+ */
+function makeTrial(
+  definition: RecipeDefinition,
+  given: RecipeArguments | undefined,
+  base: GivenBase | undefined,
+  initFrom: string | undefined,
+): LoadedRecipe {
+  if (given === undefined || base === undefined) return definition.make(given);
+  const loaded = definition.make({ ...given, base });
+  const { named } = partsOf(initFrom!);
+  const { bases } = loaded.recipe;
+  if (bases === undefined || (named !== undefined && !Object.hasOwn(bases, named)))
+    return definition.make(given);
+  checkBaseConfig(initFrom!, base);
+  return loaded;
+}
+
+function checkFlagsApply(
+  { set, target }: ResolvedDataFlags,
+  { recipe, given }: LoadedRecipe,
+  needs: Needs,
+): void {
+  if (given === undefined && set !== undefined)
+    throw new LockstepError(
+      'usage',
+      `--set changes settings of a recipe, and '${recipe.name}' has none: change its file instead.`,
+    );
+  if (target !== undefined && !needs.target)
+    throw new LockstepError(
+      'usage',
+      `--target is for recipes that predict a column, and '${recipe.name}' does not. Drop it, or give --recipe ${usualRecipes.table}.`,
+    );
+}
+
+/** Turns on gradient checkpointing, or makes shards smaller, if a worker's memory requires it. */
+async function fitShards(
+  flags: Flags,
+  memory: MemoryNeed,
+  trial: LoadedRecipe,
+  { devices, log }: PlanContext,
+): Promise<{ readonly given: RecipeArguments; readonly shards: number | undefined }> {
+  const { batchSize, shardRows } = chooseBatch(flags, trial.recipe, devices);
+  // A private run computes one sample at a time.
+  const defaultRows = flags.epsilon === undefined ? shardRows : 1;
+  const { given, rows } = await fitToMemory(memory, trial.given!, defaultRows, flags, log);
+  return { given, shards: rows < defaultRows ? Math.ceil(batchSize / rows) : undefined };
+}

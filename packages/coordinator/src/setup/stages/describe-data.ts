@@ -1,0 +1,188 @@
+/** Describes the data to a recipe function, as its needs ask, in the terms of any earlier run. */
+import {
+  classesOfRows,
+  type Dataset,
+  type Detector,
+  formatTopic,
+  givenData,
+  isCaption,
+  openDataset,
+} from '@lockstep/data';
+import {
+  elementCount,
+  type GivenBase,
+  LockstepError,
+  type Needs,
+  type RecipeArguments,
+  type RowLengths,
+  type Settings,
+  settingsOf,
+  shellWord,
+} from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
+import { requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
+import { describeForRecipe } from '../columns/describe-for-recipe.ts';
+import type {
+  DataDescription,
+  InitSource,
+  PlanContext,
+  ResolvedDataFlags,
+  SelectedRecipe,
+} from '../plan.ts';
+import { findTokenizer } from '../resources.ts';
+import { inheritSettings } from '../second-stage/earlier-stage.ts';
+import { inherit } from '../second-stage/inherit.ts';
+import type { SplitFlags, TrainingSplit } from '../training-split.ts';
+
+type Flags = SplitFlags & Pick<Options, 'recipe' | 'delta'>;
+
+interface DescriptionRequest {
+  readonly flags: Flags;
+  readonly needs: Needs;
+  readonly settings: Settings;
+}
+
+/** A description before anything is inherited. */
+type OwnDescription = DataDescription & { readonly given: RecipeArguments };
+
+export async function describeData(
+  typed: Flags,
+  source: InitSource,
+  { definition: { settings: defaults }, needs, set }: SelectedRecipe,
+  split: TrainingSplit,
+  context: PlanContext,
+): Promise<DataDescription> {
+  const flags = { ...typed, set };
+  if (defaults === undefined) return { resolvedFlags: pickResolved(flags), decisions: [] };
+  const { earlier, base } = source;
+  const taken = earlier && inheritSettings(earlier, flags, defaults, needs);
+  const settings = { ...settingsOf(defaults, set ?? [], 'the recipe'), ...taken?.settings };
+  const target = chooseTarget(flags, needs, settings, defaults);
+  const request = { flags: { ...flags, target }, needs, settings };
+  const own = await (needs.packedRows === undefined
+    ? describeSamples(request, source, split, context)
+    : describePackedRows(request, base, split.detector, context));
+  if (earlier === undefined) return own;
+  const inherited = inherit(earlier, own.given, taken!);
+  return { ...own, ...inherited, decisions: [...own.decisions, ...inherited.decisions] };
+}
+
+function pickResolved({ set, pictureSize, target, columns }: Flags): ResolvedDataFlags {
+  return { set, pictureSize, target, columns };
+}
+
+/** Returns `--target`, for which a recipe may have a setting of its own. */
+function chooseTarget(
+  flags: Flags,
+  { target }: Needs,
+  settings: Settings,
+  defaults: Settings,
+): string | undefined {
+  const isSet = typeof target === 'string' && settings[target] !== defaults[target];
+  return isSet && tableChoicesOf(flags).target === undefined
+    ? String(settings[target])
+    : flags.target;
+}
+
+/** Describes images, arrays, a table, media or text. */
+async function describeSamples(
+  request: DescriptionRequest,
+  { earlier }: InitSource,
+  split: TrainingSplit,
+  { secret, log }: PlanContext,
+): Promise<OwnDescription> {
+  const { needs, settings } = request;
+  const { dataset, filledIn } = await split.openFor(request, earlier?.run);
+  const flags = { ...request.flags, ...filledIn };
+  const heldOut = dataset.fields.some(isCaption)
+    ? await openTestSplit(flags, split.detector)
+    : undefined;
+  try {
+    const { epsilon, delta } = flags;
+    const options = { epsilon, delta, needs, settings, heldOut, secret, log };
+    const { given: described, statisticsNoise } = describeForRecipe(dataset, options);
+    const label = needs.classes === true ? classesOfRows(dataset) : undefined;
+    const given =
+      label === undefined ? described : { ...described, data: { ...described.data, label } };
+    if (needs.classes === true && given.data.label.classes === 1) refuseOneClass(dataset);
+    const target = given.target?.field ?? flags.target;
+    const targetSetting = typeof needs.target === 'string' &&
+      target !== undefined && { [needs.target]: target };
+    return {
+      given: { ...given, settings: { ...withFieldNames(settings, dataset), ...targetSetting } },
+      resolvedFlags: pickResolved(flags),
+      // From now on the recipe has the format of media, so no later opening says how it was chosen.
+      decisions: (dataset.decisions ?? []).filter(({ topic }) => topic === formatTopic),
+      statisticsNoise,
+    };
+  } finally {
+    heldOut?.close();
+  }
+}
+
+/** Describes chats or texts that are packed into rows for the pretrained model `base`. */
+async function describePackedRows(
+  { flags, needs, settings }: DescriptionRequest,
+  base: GivenBase | undefined,
+  detector: Detector,
+  { log }: PlanContext,
+): Promise<OwnDescription> {
+  const example = '--init-from hf:HuggingFaceTB/SmolLM2-135M-Instruct --data chats.jsonl';
+  if (base === undefined || flags.data === undefined)
+    throw new LockstepError(
+      'usage',
+      `Fine-tuning needs a pretrained model with its config.json, and data: ${example}.`,
+    );
+  let packing: RowLengths;
+  try {
+    packing = needs.packedRows!({ base, settings });
+  } catch (error) {
+    throw error instanceof LockstepError
+      ? error
+      : new LockstepError('usage', `--set ${(error as Error).message}.`, { cause: error });
+  }
+  const tokenizer = await findTokenizer(flags, log);
+  const request = { ...requestOf({ ...flags, tokenizer: tokenizer?.path }, 'train'), packing };
+  const dataset = await openDataset(await detector.plan(request), { say: log });
+  try {
+    const given = { ...givenData(dataset), settings, base };
+    return { given, resolvedFlags: pickResolved(flags), decisions: [], tokenizer };
+  } finally {
+    dataset.close();
+  }
+}
+
+/** Refuses a classifier with one class, whose every answer would be right. */
+function refuseOneClass({ source, fields, decisions = [] }: Dataset): never {
+  const unused = decisions.find(({ topic }) => topic === 'unused')?.summary;
+  const image = fields.find(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) > 1);
+  const label = fields.find(({ name, shape }) => name !== 'label' && elementCount(shape) === 1);
+  const inFields =
+    image &&
+    label &&
+    `If ${label.name} holds them, give --fields ${shellWord(`image=${image.name},label=${label.name}`)}.`;
+  throw new LockstepError(
+    'data-invalid',
+    `A classifier needs two classes or more, and ${source} has fewer. ${unused ?? inFields ?? 'Put the samples of each class into a folder, or say where the labels are with --labels or --fields label=NAME.'}`,
+  );
+}
+
+/**
+ * Settings may name a column as the table does: 'petal length (cm)' is the field petal_length_cm.
+ */
+function withFieldNames(settings: Settings, { fields }: Dataset): Settings {
+  const named = (value: Settings[string]): Settings[string] =>
+    fields.find(({ storedName }) => storedName === value)?.name ?? value;
+  return Object.fromEntries(
+    Object.entries(settings).map(([setting, value]) => [setting, named(value)]),
+  );
+}
+
+async function openTestSplit(flags: Flags, detector: Detector): Promise<Dataset | undefined> {
+  return openDataset(await detector.plan(requestOf({ ...flags, pictureSize: '8' }, 'test'))).catch(
+    (error: unknown) => {
+      if (error instanceof LockstepError && error.code === 'data-invalid') return undefined;
+      throw error;
+    },
+  );
+}

@@ -1,0 +1,74 @@
+/** Makes what a plan needs beside the training split: the key of a private run, held-out data. */
+import { readTokenizerConfig } from '@lockstep/data';
+import { LockstepError, type Recipe, sha256, withScheduleSteps } from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
+import type { Secret } from '../../storage/run/privacy-secret.ts';
+import type { OpenData } from '../../training/data/open-data.ts';
+import { createPoissonSampler } from '../../training/privacy/mechanism.ts';
+import { deriveKey } from '../../training/privacy/secure-random.ts';
+import type { PlanContext, Prepared, PrivacyKey, RunPlan, TrainingData } from '../plan.ts';
+import type { KeyFacts } from '../run-metadata.ts';
+
+export async function openPlan(
+  { initFrom }: Pick<Options, 'initFrom'>,
+  plan: RunPlan,
+  recipe: Recipe,
+  { dataset, tokenizer, openHeldOut }: TrainingData,
+  { secret, stored }: PlanContext,
+): Promise<Prepared> {
+  const { scheduleSteps, evaluates } = plan;
+  const key = secret && derivePrivacyKey(secret, stored?.privacyKey, initFrom, plan, dataset);
+  const tokenizerConfig =
+    tokenizer &&
+    dataset.chats &&
+    JSON.stringify(await readTokenizerConfig(tokenizer), undefined, 2);
+  const scheduled = scheduleSteps === undefined ? recipe : withScheduleSteps(recipe, scheduleSteps);
+  const heldOut = evaluates ? await openHeldOut(recipe.evaluations!) : undefined;
+  const close = async (): Promise<void> => {
+    await Promise.all([dataset.close(), heldOut?.close()]);
+  };
+  return { plan, recipe: scheduled, dataset, heldOut, tokenizer, tokenizerConfig, key, close };
+}
+
+/** Throws `resume-invalid` if the secret or the settings differ from those behind `stored`. */
+function derivePrivacyKey(
+  secret: Secret,
+  stored: KeyFacts | undefined,
+  initFrom: string | undefined,
+  { run, resolvedFlags: { learningRate } }: RunPlan,
+  dataset: OpenData,
+): PrivacyKey {
+  const { recipe, bases = {}, privacy, seed, batchSize, shardCount, ...others } = run;
+  const sources = [
+    recipe.hash,
+    dataset.sha256,
+    initFrom,
+    Object.values(bases).map((base) => base.sha256),
+  ];
+  const salt = stored?.salt ?? sha256(JSON.stringify([sources, others]));
+  if (secret.bytes === undefined) return { facts: stored, sampler: undefined };
+  const { epsilon, delta, maxGradNorm, noiseMultiplier, samples } = privacy!;
+  const numbers = [
+    seed,
+    batchSize,
+    shardCount,
+    learningRate,
+    others.scheduleSteps,
+    epsilon,
+    delta,
+    maxGradNorm,
+    noiseMultiplier,
+    samples,
+  ];
+  const key = deriveKey(secret.bytes, salt, numbers);
+  const check = deriveKey(key, 'check').toString('hex', 0, 8);
+  if (stored !== undefined && stored.check !== check)
+    throw new LockstepError(
+      'resume-invalid',
+      'The privacy secret, or an option in config.json, is not the one that the run began with. Repeating its steps in another way would spend the budget again. Restore both; --privacy-secret FILE says where the secret is.',
+    );
+  return {
+    facts: { salt, check },
+    sampler: createPoissonSampler(key, batchSize, privacy!, dataset.count),
+  };
+}

@@ -1,0 +1,85 @@
+/** Opens the training split, and chooses the batch, which may grow with the number of samples. */
+import { sentenceOf, UnfitDataError } from '@lockstep/data';
+import { copyAdvice } from '@lockstep/models';
+import { largestBatch, LockstepError, type Logger } from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
+import { checkBatch } from '../../options/resolve-options.ts';
+import { openHeldOut } from '../../training/data/held-out.ts';
+import { openData } from '../../training/data/open-data.ts';
+import { type Batch, type BatchFlags, checkBatchMemory, chooseBatch } from '../batch.ts';
+import type { ConfiguredModel, LocatedData, PlanContext, TrainingData } from '../plan.ts';
+
+type Flags = BatchFlags & Pick<Options, 'data' | 'seed' | 'verifyData' | 'epsilon'>;
+
+export async function openTrainingData(
+  flags: Flags,
+  { recipe, file, description, shards = flags.shards }: ConfiguredModel,
+  located: LocatedData,
+  { devices, stored, open = openData, log }: PlanContext,
+): Promise<TrainingData> {
+  const checkedBatch = (samples?: number): Batch => {
+    const chosen = chooseBatch({ ...flags, shards }, recipe, devices, samples);
+    checkBatch(chosen.batchSize, chosen.shardCount);
+    checkBatchMemory(recipe, chosen.batchSize, description.resolvedFlags);
+    return chosen;
+  };
+  // The batches of a private run vary in size.
+  const mostSamples = ({ batchSize }: Batch): number =>
+    flags.epsilon === undefined ? batchSize : largestBatch(batchSize);
+  const rethrow = (error: unknown): never => {
+    const isForBuiltIn = file === undefined && error instanceof UnfitDataError;
+    throw isForBuiltIn ? withAdvice(error, recipe.name, stored && flags.data) : error;
+  };
+  const { request } = located;
+  const reading = {
+    request,
+    recipe,
+    seed: flags.seed,
+    recompute: flags.verifyData,
+    say: withoutRepeats(log),
+  };
+  // A batch that is wrong for any data is refused before the data is read, which may take long.
+  let batch = checkedBatch();
+  const batchSizeFor = (samples: number): number => mostSamples((batch = checkedBatch(samples)));
+  const dataset = await open({ ...reading, batchSizeFor }).catch(rethrow);
+  for (const decision of description.decisions)
+    if (decision.isObvious !== true) log(sentenceOf(decision), decision.isWarning);
+  return {
+    ...located,
+    dataset,
+    batch,
+    openHeldOut: (evaluations) =>
+      openHeldOut(evaluations, { ...reading, batchSize: mostSamples(batch) }).catch(rethrow),
+  };
+}
+
+/**
+ * Says what to do about data that a built-in recipe cannot read. `resumed`: the data's path, if the
+ * recipe was made for what it was before.
+ */
+function withAdvice(
+  error: UnfitDataError,
+  recipe: string,
+  resumed: string | undefined,
+): LockstepError {
+  if (resumed === undefined)
+    return new LockstepError(error.code, `${error.message} ${copyAdvice(recipe)}`, {
+      cause: error,
+    });
+  return new LockstepError(
+    'resume-invalid',
+    `The run began with other data than ${resumed}. Restore it, or give its location with --data. To go on with this data, start a new run from the weights of this one: --init-from and its directory.`,
+    { cause: error },
+  );
+}
+
+/**
+ * Drops repeated sentences: evaluations may read the training data as well, and report the same.
+ */
+function withoutRepeats(log: Logger): Logger {
+  const said = new Set<string>();
+  return (sentence, isWarning) => {
+    if (!said.has(sentence)) log(sentence, isWarning);
+    said.add(sentence);
+  };
+}

@@ -1,0 +1,64 @@
+/** Collects the settings that decide a run's numbers, and chooses the precision. Pure. */
+import { type DeviceKind, formerPrecision, type Needs, type Precision } from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
+import { takesGpuDefaults } from '../batch.ts';
+import { findPlateauNetwork } from '../evaluations.ts';
+import type {
+  ConfiguredModel,
+  NumericsPlan,
+  PlanContext,
+  Schedule,
+  TrainingData,
+} from '../plan.ts';
+
+type Flags = Pick<Options, 'seed' | 'execution' | 'onNonfinite' | 'wire' | 'arithmetic'> &
+  Pick<Options, 'precision' | 'epsilon' | 'batchSize' | 'pictureSize'>;
+
+export function planNumerics(
+  flags: Flags,
+  model: ConfiguredModel,
+  { batch: { batchSize, shardCount } }: TrainingData,
+  { scheduleSteps, evaluateEvery }: Schedule,
+  { devices }: PlanContext,
+): NumericsPlan {
+  const { seed, execution, onNonfinite, wire, arithmetic } = flags;
+  const { recipe, hash, given, needs } = model;
+  const precision = choosePrecision(flags, needs, devices);
+  // TF32 would round the norms by which a private run clips its gradients.
+  const computedIn = flags.epsilon === undefined ? precision : 'float32';
+  // A setting is left out if it has the value of the runs before there was a choice. The order of
+  // the settings is part of the salt of a private run's key.
+  const run: NumericsPlan['run'] = {
+    recipe: { name: recipe.name, hash, ...(given && { given }) },
+    batchSize,
+    shardCount,
+    seed,
+    execution,
+    ...(onNonfinite !== 'stop' && { onNonfinite }),
+    ...(wire !== 'float32' && { wire }),
+    ...(arithmetic !== 1 && { arithmetic }),
+    ...(computedIn !== formerPrecision && { precision: computedIn }),
+    ...(scheduleSteps !== undefined && { scheduleSteps }),
+    ...(findPlateauNetwork(recipe) !== undefined && evaluateEvery !== 0 && { evaluateEvery }),
+  };
+  return { run, precision, dependsOnDevices: dependsOnDevices(flags, model) };
+}
+
+function choosePrecision(
+  { precision, execution, epsilon }: Flags,
+  { halfPrecision }: Needs,
+  devices: DeviceKind,
+): Precision {
+  const takesHalf =
+    halfPrecision === true && devices === 'gpu' && execution !== 'eager' && epsilon === undefined;
+  return precision ?? (takesHalf ? 'half' : 'tf32');
+}
+
+/** Whether the batch, the settings, the size of images or the precision differ on GPUs and CPUs. */
+function dependsOnDevices(flags: Flags, { recipe, needs, description }: ConfiguredModel): boolean {
+  return (
+    (takesGpuDefaults(flags, 'gpu') && (recipe.onGpu ?? needs.settingsOnGpu) !== undefined) ||
+    description.resolvedFlags.pictureSize !== flags.pictureSize ||
+    choosePrecision(flags, needs, 'gpu') !== choosePrecision(flags, needs, 'cpu')
+  );
+}

@@ -1,0 +1,158 @@
+/** Plans a private run (`--epsilon`): refuses what cannot be private, and chooses the noise. */
+import { join, resolve } from 'node:path';
+import { LockstepError, type Privacy, type Recipe } from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
+import type { ConfigFile } from '../../options/resolve-options.ts';
+import { readRunConfig } from '../../storage/run/run-directory.ts';
+import type { OpenData } from '../../training/data/open-data.ts';
+import { createAccountant, noiseMultiplierFor } from '../../training/privacy/accountant.ts';
+import { privateRounds } from '../../training/privacy/spent.ts';
+import { partsOf } from '../initial-weights/read.ts';
+import type { ConfiguredModel, PlanContext, Schedule, TrainingData } from '../plan.ts';
+import { chooseDelta } from '../privacy.ts';
+import { readRunMetadata, type RunMetadata } from '../run-metadata.ts';
+
+type Flags = Pick<Options, 'epsilon' | 'delta' | 'maxGradNorm' | 'initFrom' | 'data'>;
+
+interface PlannedTraining extends Schedule {
+  readonly recipe: Recipe;
+  readonly dataset: OpenData;
+  readonly batchSize: number;
+}
+
+/** Returns undefined for a run without privacy. */
+export async function planPrivacy(
+  flags: Flags,
+  { recipe, description }: ConfiguredModel,
+  { dataset, batch: { batchSize } }: TrainingData,
+  schedule: Schedule,
+  { stored }: PlanContext,
+): Promise<Privacy | undefined> {
+  const training = { ...schedule, recipe, dataset, batchSize };
+  return stored === undefined
+    ? chooseNoise(flags, training, description.statisticsNoise)
+    : readStoredPrivacy(flags, stored, training);
+}
+
+function refuse(sentence: string): never {
+  throw new LockstepError('usage', sentence);
+}
+
+/** Chooses the least noise that keeps the budget of a new run. Throws `usage`. */
+async function chooseNoise(
+  flags: Flags,
+  training: PlannedTraining,
+  statisticsNoise: number | undefined,
+): Promise<Privacy | undefined> {
+  const { batchSize, phases, totalSteps, dataset } = training;
+  const { epsilon, maxGradNorm = 1 } = flags;
+  if (epsilon === undefined) return undefined;
+  checkRecipe(training);
+  await checkInitialWeights(flags, training);
+  const samples = dataset.expectedCount ?? dataset.count;
+  if (batchSize > samples)
+    refuse(
+      `--epsilon needs a batch of at most the ${samples} samples of the data, not of ${batchSize}. Lower --batch-size.`,
+    );
+  const budget = {
+    epsilon,
+    delta: chooseDelta(flags, samples),
+    samples,
+    ...(statisticsNoise && { statisticsNoise }),
+  };
+  const noiseMultiplier =
+    noiseMultiplierFor({ ...budget, batchSize, rounds: totalSteps * privateRounds(phases) }) ??
+    refuse(
+      `No noise is enough for --epsilon ${epsilon} in ${totalSteps} steps. Raise --epsilon, or lower --steps or --epochs.`,
+    );
+  return { ...budget, maxGradNorm, noiseMultiplier };
+}
+
+function checkRecipe({ recipe, phases }: PlannedTraining): void {
+  const cannot = (why: string): never =>
+    refuse(`The recipe '${recipe.name}' cannot be trained with --epsilon: ${why}.`);
+  if (privateRounds(phases) === 0) cannot('none of its phases reads data');
+  const reduced = Object.entries(recipe.optimizers).find(
+    ([, { reduceOnPlateau }]) => reduceOnPlateau !== undefined,
+  );
+  if (reduced !== undefined)
+    cannot(
+      `the learning rate of '${reduced[0]}' follows evaluations, which have no noise. Take reduceOnPlateau out`,
+    );
+}
+
+/** The most runs through which `--init-from` is followed back. */
+const longestAncestry = 32;
+
+/**
+ * Refuses weights that have seen the same data, in their own run or in one that it began from: they
+ * have spent privacy that the new budget does not count.
+ */
+async function checkInitialWeights(
+  { initFrom, data }: Flags,
+  { dataset }: PlannedTraining,
+): Promise<void> {
+  let source: unknown = initFrom;
+  for (
+    let generation = 0;
+    typeof source === 'string' && generation < longestAncestry;
+    generation += 1
+  ) {
+    const config = await findRunConfig(partsOf(source).place);
+    if (config === undefined) return;
+    const about = readRunMetadata(config);
+    const hasSameFiles =
+      about.fileMarks?.some((mark) => dataset.fileMarks?.includes(mark)) === true;
+    // Data at the same place may have grown, and still holds the earlier samples. Without a place,
+    // both are MNIST.
+    const isSamePlace = config.data === (data && resolve(data));
+    if (hasSameFiles || isSamePlace || about.datasetSha256 === dataset.sha256) {
+      const isOnlyPlace =
+        data !== undefined && !hasSameFiles && about.datasetSha256 !== dataset.sha256;
+      const remark = isOnlyPlace
+        ? ` If ${data} now holds none of the earlier samples, give it another name.`
+        : '';
+      const spent =
+        about.privacy === undefined
+          ? 'without privacy'
+          : `with epsilon ${about.privacy.epsilon}, which the new run would add to`;
+      const subject = generation === 0 ? initFrom : `${initFrom} goes back to ${source}, which`;
+      const advice = `Start from weights of other data, or drop --init-from.${remark}`;
+      refuse(`--init-from ${subject} was trained on the same data, ${spent}. ${advice}`);
+    }
+    source = config.initFrom;
+  }
+}
+
+/** Reads the config.json of the run that `place` is, or is a checkpoint or a model of. */
+async function findRunConfig(place: string): Promise<ConfigFile | undefined> {
+  for (const up of ['', '..', '../..', '../../..']) {
+    const config: ConfigFile = (await readRunConfig(join(place, up)).catch(() => undefined)) ?? {};
+    if (readRunMetadata(config).datasetSha256 !== undefined) return config;
+  }
+  return undefined;
+}
+
+/** Returns the stored settings. Throws `resume-invalid` if the run would exceed its budget. */
+function readStoredPrivacy(
+  { epsilon }: Flags,
+  { privacy }: RunMetadata,
+  { batchSize, phases, totalSteps }: PlannedTraining,
+): Privacy | undefined {
+  if (privacy?.epsilon !== epsilon)
+    throw new LockstepError(
+      'resume-invalid',
+      "The run's config.json has another epsilon than the run began with. Restore the file.",
+    );
+  if (privacy === undefined) return undefined;
+  const spent = createAccountant({
+    ...privacy,
+    batchSize,
+    rounds: totalSteps * privateRounds(phases),
+  })();
+  if (spent <= privacy.epsilon) return privacy;
+  throw new LockstepError(
+    'resume-invalid',
+    `${totalSteps} steps would spend epsilon ${spent.toFixed(3)}, and the budget of the run is ${privacy.epsilon}: its noise was chosen for the length that it began with. Drop --steps and --epochs.`,
+  );
+}
