@@ -37,6 +37,6 @@ export async function betterStep(
   const best = createBest(options, await readEvaluations(directory)).found();
   if (best === undefined || best.step === taken) return undefined;
   const path = join(directory, 'checkpoints', stepName(best.step));
-  const sentence = `CheckpointWriteOptions step ${taken}, the newest. Step ${best.step} is the best (--keep-best), with ${best.metric} ${Number(best.value.toPrecision(5))}:`;
+  const sentence = `Taking step ${taken}, the newest. Step ${best.step} is the best (--keep-best), with ${best.metric} ${Number(best.value.toPrecision(5))}:`;
   return (await exists(path)) ? { step: best.step, path, sentence } : undefined;
 }
