@@ -17,7 +17,7 @@ export function checkEvaluated({ recipe, plan: { run } }: Prepared): void {
   if (reduced === undefined || run.evaluateEvery !== undefined) return;
   throw new LockstepError(
     'usage',
-    `The learning rate of ${reduced} follows an evaluation (reduceOnPlateau): log how often there is one with --evaluate-every STEPS.`,
+    `The learning rate of ${reduced} follows an evaluation (reduceOnPlateau): say how often there is one with --evaluate-every STEPS.`,
   );
 }
 

@@ -131,5 +131,5 @@ export function sentenceOn({ field, what, factor }: Damage, rows: number, epsilo
   const about = (number: number): number => Number(number.toPrecision(2));
   // Noise falls more slowly than epsilon rises, and above 10 that protects little.
   const higher = about(epsilon * factor * Math.sqrt(factor));
-  return `${sentence} RunMetadata ${about(rows * factor)} rows would do${higher <= 10 ? `, or --epsilon ${higher}` : ''}.`;
+  return `${sentence} About ${about(rows * factor)} rows would do${higher <= 10 ? `, or --epsilon ${higher}` : ''}.`;
 }
