@@ -28,6 +28,7 @@ const sourceFiles = [
   'product',
   'patches',
   'quantize',
+  'more-optimizers',
 ].map((name) => `packages/shared/assembly/${name}.ts`);
 const targetFile = 'packages/shared/src/numbers/kernels/kernels.wasm.ts';
 // No runtime: the kernels allocate nothing, and the code that instantiates them provides the

@@ -75,7 +75,7 @@ KERNEL(squares) {
 }
 
 /** In the order of `updateKernels` in gpu.ts. */
-enum Rule { adam, rmsprop, rmspropWithMomentum, descend, descendWithMomentum };
+enum Rule { adam, rmsprop, rmspropWithMomentum, descend, descendWithMomentum, descendWithNesterov, adamax, adadelta };
 
 /**
  * flat: weights, gradient, two slots, and the average or null. number: the constants of the rule `kind`, as its WebAssembly kernel takes them;
@@ -97,6 +97,16 @@ KERNEL(update) {
   } else if (call.kind == rmspropWithMomentum) {
     const float v = *first = *first * k[1] + g * g * k[2];
     weight = before - (*second = *second * k[4] + g * k[5] / sqrtf(v + k[3]));
+  } else if (call.kind == adamax) {
+    const float m = *first = *first * k[1] + g * k[3], u = *second = fmaxf(*second * k[2], fabsf(g));
+    weight = k[5] * (m / (u + k[4])) + before;
+  } else if (call.kind == adadelta) {
+    const float d = sqrtf(*second + k[3]) / sqrtf(*first + k[3]) * g;
+    *first = *first * k[1] + g * g * k[2];
+    *second = *second * k[1] + d * d * k[2];
+    weight = d * k[4] + before;
+  } else if (call.kind == descendWithNesterov) {
+    weight = k[2] * (g + (*first = k[1] * *first + g) * k[1]) + before;
   } else if (call.kind == descend) weight = k[1] * g + before;
   else weight = k[2] * (*first = k[1] * *first + g) + before;
   call.flat[0][i] = weight;

@@ -110,6 +110,8 @@ function valueOf(
     'neg.f32': `-${a}`,
     'sqrt.rn.f64': `Math.sqrt(${a})`,
     'neg.f64': `-${a}`,
+    'abs.f32': `Math.abs(${a})`,
+    'max.f32': `Math.max(${a}, ${b})`,
     'abs.f64': `Math.abs(${a})`,
     'cvt.rzi.s32.f64': `${a} | 0`,
     'setp.ltu.f64': `!(${a} >= ${b})`,

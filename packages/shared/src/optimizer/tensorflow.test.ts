@@ -67,6 +67,13 @@ const cases: [name: string, spec: OptimizerSpec, peer: () => tf.Optimizer][] = [
     { kind: 'rmsprop', learningRate: 1e-3, decay: 0.99, momentum: 0.9, epsilon: 1e-4 },
     () => tf.train.rmsprop(1e-3, 0.99, 0.9, 1e-4),
   ],
+  ['adamax', { kind: 'adamax', learningRate: 2e-3 }, () => tf.train.adamax(2e-3)],
+  ['adadelta', { kind: 'adadelta', learningRate: 1 }, () => tf.train.adadelta(1)],
+  [
+    'sgd, Nesterov',
+    { kind: 'sgd', learningRate: 0.01, momentum: 0.9, nesterov: true },
+    () => tf.train.momentum(0.01, 0.9, true),
+  ],
   ['sgd', { kind: 'sgd', learningRate: 0.01 }, () => tf.train.sgd(0.01)],
   [
     'sgd, momentum',
@@ -98,3 +105,9 @@ for (const [name, spec, peer] of cases) {
     assert.deepEqual(new Uint32Array(ours.buffer), new Uint32Array(theirs.buffer));
   });
 }
+
+test('adagrad: that of TF.js but for rounding', () => {
+  const theirs = trainWithTensorFlow(tf.train.adagrad(0.01));
+  for (const [index, value] of train({ kind: 'adagrad', learningRate: 0.01 }).entries())
+    assert.ok(Math.abs(value - theirs[index]!) < 1e-5, `${value}, TF.js ${theirs[index]}`);
+});

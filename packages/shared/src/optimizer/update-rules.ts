@@ -17,6 +17,9 @@ type Create<Spec> = (spec: Spec, weights: Float32Array) => Optimizer;
 const updateRules: { readonly [Kind in OptimizerKind]: Create<SpecOf<Kind>> } = {
   adam,
   adamw,
+  adamax,
+  adagrad,
+  adadelta,
   rmsprop,
   sgd,
 };
@@ -103,6 +106,77 @@ function adamWith(
 }
 
 /**
+ * Adamax (Kingma & Ba 2015, algorithm 2) as TF.js 4.22 has it, with its order of operations and
+ * Adam's constants and defaults.
+ *
+ *     at the start           accBeta1 = b1, m = u = 0
+ *     once an update         lr = f(f(rate) / f(1 - accBeta1))
+ *     for each element       g = f(g * scale), which is g with scale 1
+ *                            m = f(f(m * b1) + f(g * c1))
+ *                            u = max(f(u * b2), |g|)
+ *                            w = f(f(-lr * f(m / f(u + e))) + w)
+ *     once an update         accBeta1 = f(accBeta1 * b1)
+ *
+ * State: slots `m`, `u`; scalar `accBeta1`.
+ */
+function adamax(spec: SpecOf<'adamax'>, weights: Float32Array): Optimizer {
+  const { beta1 = 0.9, beta2 = 0.999, epsilon = 1e-7 } = spec;
+  const [b1, b2, c1, e] = [f(beta1), f(beta2), f(1 - beta1), f(epsilon)];
+  const scalars = { accBeta1: b1 };
+  return optimizerFrom(spec, stateFor(weights, ['m', 'u']), scalars, {
+    step: (scale, rate) => ({
+      kernel: 'adamax',
+      constants: [scale, b1, b2, c1, e, -f(f(rate) / f(1 - scalars.accBeta1))],
+    }),
+    complete() {
+      scalars.accBeta1 = f(scalars.accBeta1 * b1);
+    },
+  });
+}
+
+/**
+ * Adagrad (Duchi, Hazan & Singer, "Adaptive subgradient methods for online learning and stochastic
+ * optimization", JMLR 2011) with TF.js's defaults. It is RMSProp whose squared gradients are summed
+ * rather than averaged, so it takes that kernel with d = c = 1. TF.js multiplies by the rate after
+ * the division, which gives other last bits.
+ *
+ * State: slot `v`, which starts at `initialAccumulatorValue`; no scalars.
+ */
+function adagrad(spec: SpecOf<'adagrad'>, weights: Float32Array): Optimizer {
+  const { initialAccumulatorValue = 0.1, epsilon = 1e-7 } = spec;
+  const resident = stateFor(weights, ['v']);
+  resident.flats['v']!.fill(initialAccumulatorValue);
+  const step: Rule['step'] = (scale, rate) => ({
+    kernel: 'rmsprop',
+    constants: [scale, 1, 1, f(epsilon), f(rate)],
+  });
+  return optimizerFrom(spec, resident, {}, { step });
+}
+
+/**
+ * Adadelta (Zeiler, "ADADELTA: an adaptive learning rate method", 2012) as TF.js 4.22 has it, with
+ * its order of operations. Unlike the paper, it divides by the average before this gradient.
+ *
+ *     r = f(rho)  c = f(1 - rho)  e = f(epsilon)
+ *     once an update         lr = f(rate)
+ *     for each element       g = f(g * scale), which is g with scale 1
+ *                            d = f(f(f(sqrt(f(u + e))) / f(sqrt(f(v + e)))) * g)
+ *                            v = f(f(v * r) + f(f(g * g) * c))
+ *                            u = f(f(u * r) + f(f(d * d) * c))
+ *                            w = f(f(d * -lr) + w)
+ *
+ * State: slots `v`, `u`; no scalars.
+ */
+function adadelta(spec: SpecOf<'adadelta'>, weights: Float32Array): Optimizer {
+  const { rho = 0.95, epsilon = 1e-7 } = spec;
+  const step: Rule['step'] = (scale, rate) => ({
+    kernel: 'adadelta',
+    constants: [scale, f(rho), f(1 - rho), f(epsilon), -f(rate)],
+  });
+  return optimizerFrom(spec, stateFor(weights, ['v', 'u']), {}, { step });
+}
+
+/**
  * RMSProp (Tieleman & Hinton, "Neural networks for machine learning", lecture 6.5, 2012) as TF.js
  * 4.22 has it: epsilon inside the square root, the rate inside the velocity, defaults decay 0.9,
  * momentum 0, epsilon 1e-7.
@@ -143,16 +217,18 @@ function rmsprop(spec: SpecOf<'rmsprop'>, weights: Float32Array): Optimizer {
  *     for each element       g = f(g * scale), which is g with scale 1
  *     without momentum       w = f(f(-lr * g) + w)
  *     with momentum          velocity = f(f(mu * velocity) + g);  w = f(f(-lr * velocity) + w)
+ *     with Nesterov's        the same velocity;  w = f(f(-lr * f(g + f(velocity * mu))) + w)
  *
  * State: slot `velocity` with momentum, nothing without; no scalars.
  */
 function sgd(spec: SpecOf<'sgd'>, weights: Float32Array): Optimizer {
-  const { momentum = 0 } = spec;
+  const { momentum = 0, nesterov = false } = spec;
+  const kernel = nesterov ? 'descendWithNesterov' : 'descendWithMomentum';
   const mu = f(momentum);
   const resident = stateFor(weights, mu === 0 ? [] : ['velocity']);
   const step: Rule['step'] = (scale, rate) =>
     mu === 0
       ? { kernel: 'descend', constants: [scale, -f(rate)] }
-      : { kernel: 'descendWithMomentum', constants: [scale, mu, -f(rate)] };
+      : { kernel, constants: [scale, mu, -f(rate)] };
   return optimizerFrom(spec, resident, {}, { step });
 }

@@ -57,11 +57,13 @@ export const formerPrecision: Precision = 'float32';
  * update it. Large normal noise
  *    has the bits of a CPU. With TensorFlow, the largest matrices of a base are multiplied in slices.
  *    XLA compiles a phase in one piece, recomputes what a recipe does, and leaves products to cuBLAS.
+ * 7: The losses that layers declare with `addLoss` are part of a phase's loss. TensorFlow on a CPU
+ *    runs very large graphs, such as those of long recurrences, without optimizing them.
  *
  * A run keeps the version it began with. One that names none began with 1, before there was a
  * choice.
  */
-export const newestArithmetic = 6;
+export const newestArithmetic = 7;
 /**
  * The first arithmetic in which a GPU adds its shards itself, and has the kernels that CPUs have.
  */

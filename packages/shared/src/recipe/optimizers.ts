@@ -142,12 +142,37 @@ export const optimizer = z
       /** Keeps the divisor of an update above 0. Default 1e-7. */
       epsilon: positive.optional(),
     }),
+    /** Adamax, as in TensorFlow.js (Kingma & Ba 2015, algorithm 2). */
+    z.strictObject({ kind: z.literal('adamax'), ...adam }),
+    /** Adagrad, as in TensorFlow.js (Duchi et al. 2011). */
+    z.strictObject({
+      kind: z.literal('adagrad'),
+      ...common,
+      /** The value that each sum of squared gradients starts from. Default 0.1. */
+      initialAccumulatorValue: float32(
+        'at least 0',
+        (value) => value >= 0 && value < Infinity,
+      ).optional(),
+      /** Keeps the divisor of an update above 0. Default 1e-7. */
+      epsilon: positive.optional(),
+    }),
+    /** Adadelta, as in TensorFlow.js (Zeiler 2012). */
+    z.strictObject({
+      kind: z.literal('adadelta'),
+      ...common,
+      /** Decay rate of the moving averages of squared gradients and updates. Default 0.95. */
+      rho: fraction.optional(),
+      /** Added to both moving averages before their roots are taken. Default 1e-7. */
+      epsilon: positive.optional(),
+    }),
     /** Gradient descent: velocity = momentum * velocity + gradient. */
     z.strictObject({
       kind: z.literal('sgd'),
       ...common,
       /** The share of the velocity that is kept at each update. Default 0. */
       momentum: fraction.optional(),
+      /** Whether the update looks one step ahead (Nesterov's momentum). Default false. */
+      nesterov: z.boolean().optional(),
     }),
   ])
   .refine(({ clipNorm, clipValue }) => clipNorm === undefined || clipValue === undefined, {

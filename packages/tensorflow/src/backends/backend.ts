@@ -147,6 +147,11 @@ export interface Backend {
    */
   replay?: ((eager: TensorFunction) => Replayed) | undefined;
   /**
+   * Makes a whole evaluation one graph for each set of input shapes; the bits stay. Present where
+   * that costs too much for `replay`, whose shapes may change with every call: TensorFlow on a CPU.
+   */
+  compileEvaluation?: ((eager: TensorFunction) => Replayed) | undefined;
+  /**
    * This backend with phases compiled by XLA (`--execution xla`). Absent if it has no XLA. Throws
    * `backend-unavailable`.
    */

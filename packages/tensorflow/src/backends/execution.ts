@@ -27,7 +27,13 @@ export function backendFor(
     return refuse(backend, '--precision bf16', 'hasBfloat16');
   const precise = backend.withPrecision?.(precision) ?? backend;
   if (execution === 'eager')
-    return { ...precise, compile: (eager) => eager, replay: undefined, accelerator: undefined };
+    return {
+      ...precise,
+      compile: (eager) => eager,
+      replay: undefined,
+      compileEvaluation: undefined,
+      accelerator: undefined,
+    };
   if (execution === 'graph') return precise;
   return precise.withXla?.(arithmetic) ?? refuse(backend, '--execution xla', 'hasXla');
 }

@@ -94,3 +94,46 @@ test('a loss of TF.js whose second derivative would be wrong is refused within a
     /use tf\.logSoftmax/,
   );
 });
+
+test('a dilated convolution has the gradients of a plain one whose filter has holes', () => {
+  setGradients(tf, newestArithmetic);
+  type Images = ReturnType<typeof tf.tensor4d>;
+  const counting = (shape: number[]): Tensor =>
+    tf.reshape(
+      tf.mod(
+        tf.range(
+          0,
+          shape.reduce((a, b) => a * b),
+        ),
+        7,
+      ),
+      shape,
+    );
+  const withHoles = (filter: Tensor, [down, across]: [number, number]): Tensor => {
+    const spread = tf.pad(tf.reshape(filter, [2, 1, 3, 1, 4]), [[0, 0], [0, down - 1], [0, 0], [0, across - 1], [0, 0]]); // prettier-ignore
+    return tf.slice(tf.reshape(spread, [2 * down, 3 * across, 2, 2]), 0, [
+      down + 1,
+      2 * across + 1,
+    ]);
+  };
+  const gradientsOf = (convolve: (x: Images, filter: Images) => Tensor) =>
+    tf.tidy(() => {
+      const weighted = (x: Tensor, filter: Tensor): Tensor => {
+        const result = convolve(x as Images, filter as Images);
+        return tf.sum(tf.mul(result, counting(result.shape)));
+      };
+      return tf
+        .grads(weighted)([counting([2, 7, 8, 2]), counting([2, 3, 2, 2])])
+        .map((each) => each.arraySync());
+    });
+  for (const pad of ['same', 'valid'] as const)
+    for (const rates of [
+      [1, 2],
+      [3, 2],
+      [2, 3],
+    ] as [number, number][])
+      assert.deepEqual(
+        gradientsOf((x, filter) => tf.conv2d(x, filter, 1, pad, 'NHWC', rates)),
+        gradientsOf((x, filter) => tf.conv2d(x, withHoles(filter, rates) as Images, 1, pad)),
+      );
+});

@@ -1,5 +1,6 @@
 /** Gradients of TF.js that are faster, with other last bits, or right where TF.js's are not. */
 import type { Tensor, Tf } from '@lockstep/shared';
+import { dilatedGradient } from './dilated-gradient.ts';
 
 type Gradient = ReturnType<Tf['getGradient']>;
 type GradientOf = (tf: Tf, stock: Gradient) => Gradient['gradFunc'];
@@ -124,6 +125,7 @@ const castGradient: GradientOf = (tf, former) => (dy, saved, attributes) =>
  * before it.
  */
 const gradients: readonly (readonly [string, number, GradientOf])[] = [
+  ['Conv2D', 1, dilatedGradient],
   ['Tile', 2, tileGradient],
   ['ResizeNearestNeighbor', 2, resizeGradient],
   ['ResizeNearestNeighbor', 5, centredResizeGradient('resizeNearestNeighbor')],

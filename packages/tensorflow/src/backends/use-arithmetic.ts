@@ -12,7 +12,7 @@ const current = new WeakMap<Tf, number>();
  * first is TF.js as it comes.
  */
 export function useArithmetic(tf: Tf, arithmetic: number): number {
-  const before = current.get(tf) ?? 1;
+  const before = arithmeticOf(tf);
   current.set(tf, arithmetic);
   setGradients(tf, arithmetic);
   setArithmetic(tf, arithmetic);
@@ -20,3 +20,6 @@ export function useArithmetic(tf: Tf, arithmetic: number): number {
   setCorrections(tf, arithmetic);
   return before;
 }
+
+/** The arithmetic that `useArithmetic` has set last. */
+export const arithmeticOf = (tf: Tf): number => current.get(tf) ?? 1;

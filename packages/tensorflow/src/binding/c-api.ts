@@ -90,6 +90,7 @@ const prototypes = [
   'void TF_DeleteGraph(void *)',
   'void *TF_GraphOperationByName(void *, str)',
   'void *TF_NewSessionOptions()',
+  'void TF_SetConfig(void *, void *, size_t, void *)',
   'void TF_DeleteSessionOptions(void *)',
   'void *TF_LoadSessionFromSavedModel(void *, void *, str, str *, int, void *, void *, void *)',
   'void TF_SessionRun(void *, void *, void *, void *, int, void *, void *, int, void *, int, void *, void *)',

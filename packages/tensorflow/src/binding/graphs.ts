@@ -11,7 +11,8 @@ import type { Runtime } from './runtime.ts';
 import { type Description, handleOf, type Tensors } from './tensors.ts';
 
 export interface Sessions {
-  readonly loadSavedModel: (directory: string, tags: string) => number;
+  /** `config`: an encoded ConfigProto for the session. */
+  readonly loadSavedModel: (directory: string, tags: string, config?: Uint8Array) => number;
   readonly runSavedModel: (
     id: number,
     inputIds: readonly number[],
@@ -68,8 +69,9 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
   };
 
   return {
-    loadSavedModel(directory, tags) {
+    loadSavedModel(directory, tags, config) {
       const [options, graph, list] = [c.TF_NewSessionOptions(), c.TF_NewGraph(), tags.split(',')];
+      if (config !== undefined) c.TF_SetConfig(options, config, config.length, status);
       const session = guarded(() =>
         c.TF_LoadSessionFromSavedModel(
           options,

@@ -298,7 +298,11 @@ function createEvaluate({
           start,
           count,
         });
-        const stats = await evaluator.evaluation(evaluation, weights)(count, {
+        const stats = await evaluator.evaluation(
+          evaluation,
+          weights,
+          true,
+        )(count, {
           ...declared,
           ...dataRows(fieldsOf(shard)),
         });

@@ -29,9 +29,14 @@ export function createEvaluator(
   const inference = createInference(backend, networks);
   const tensors = createInputTensors(tf, recipe);
   const means =
-    (key: string, weights: WeightsByNetwork, call: Parameters<typeof inference.run>[3]): MeansOf =>
+    (
+      key: string,
+      weights: WeightsByNetwork,
+      call: Parameters<typeof inference.run>[3],
+      isRepeated = false,
+    ): MeansOf =>
     async (count, rows) => {
-      const found = await inference.run(key, weights, () => tensors(rows, count), call);
+      const found = await inference.run(key, weights, () => tensors(rows, count), call, isRepeated);
       return statsOf(Object.keys(found), Object.values(found));
     };
   /**
@@ -92,11 +97,14 @@ export function createEvaluator(
       const { samples } = await inference.run(`edit ${count} ${strength}`, weights, inputs, call);
       return samples!;
     },
-    /** Returns the function that computes an evaluation's metrics. */
-    evaluation(index: number, weights: WeightsByNetwork): MeansOf {
+    /** Returns the function that computes an evaluation's metrics. `isRepeated`: of a split. */
+    evaluation(index: number, weights: WeightsByNetwork, isRepeated = false): MeansOf {
       const { inputs } = recipe.evaluations![index]!;
-      const meansOf = means(`evaluation ${index}`, weights, (networks, inputs) =>
-        callMetrics(model, index, networks, inputs),
+      const meansOf = means(
+        `evaluation ${index}`,
+        weights,
+        (networks, inputs) => callMetrics(model, index, networks, inputs),
+        isRepeated,
       );
       return async (count, rows) => {
         const stats = await meansOf(count, rows);

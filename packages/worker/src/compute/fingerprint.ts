@@ -13,6 +13,7 @@ import { createHash } from 'node:crypto';
 import { formatsOf, type Recipe, type Tf, type WireFormat } from '@lockstep/shared';
 import {
   conditionRows,
+  dataInputs,
   gridColumns,
   gridPictures,
   initialFlat,
@@ -33,7 +34,7 @@ import { normalsFromDevice } from './device-sums.ts';
 import { createLogits } from './generation/generate.ts';
 import type { Stats, Rows } from './tensors.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
-import { drawingInputs, fixedRows, seed } from './fixed-rows.ts';
+import { drawingInputs, fixedRows, fixedSamples, seed, unitSamples } from './fixed-rows.ts';
 import type { DrawNoise } from './phase-pass.ts';
 import { vocabularyOf } from './generation/recipe-logits.ts';
 import { areMeansOfShards, type MeansOf } from './shard-means.ts';
@@ -63,6 +64,22 @@ export async function computeFingerprint(
   context: ComputeContext,
   warn?: (sentence: string) => void,
 ): Promise<string> {
+  try {
+    return await fingerprintOf(context, fixedSamples, warn);
+  } catch (error) {
+    const isRefused = error instanceof LockstepError && error.code === 'recipe-invalid';
+    const hasFloats = dataInputs(context.recipe).some(({ dtype }) => dtype === 'float32');
+    if (!isRefused || !hasFloats) throw error;
+    // The made-up numbers may be to blame: an embedding refuses negative ones.
+    return fingerprintOf(context, unitSamples, warn);
+  }
+}
+
+async function fingerprintOf(
+  context: ComputeContext,
+  samplesOf: typeof fixedSamples,
+  warn?: (sentence: string) => void,
+): Promise<string> {
   const { recipe, run, networks, backend } = context;
   const sizes = shardSizes(run.batchSize, run.shardCount);
   const weights = fixedWeights(networks);
@@ -78,11 +95,11 @@ export async function computeFingerprint(
     // With a pretrained language model, each pass takes seconds: only those that decide the bits of
     // a step are made.
     const isThorough = textGenerator(recipe)?.decode === undefined;
-    if (isThorough) await tryFunctions(context, weights, all, sizes[0]!);
+    if (isThorough) await tryFunctions(context, weights, all, sizes[0]!, samplesOf);
     for (const { what, inputs, meansOf, digestOf, isPrivate = false } of all) {
       // Private phases have one shape for any number of samples.
       for (const size of isPrivate ? [isThorough ? 8 : 1] : new Set(sizes)) {
-        const rows = fixedRows(recipe, inputs, size);
+        const rows = fixedRows(recipe, inputs, size, samplesOf);
         hash.update(await twice(context, what, () => digestOf(size, rows)));
       }
       if (
@@ -147,6 +164,7 @@ async function tryFunctions(
   weights: WeightsByNetwork,
   all: readonly Measured[],
   shardSize: number,
+  samplesOf: typeof fixedSamples,
 ): Promise<void> {
   const { recipe, evaluator, backend } = context;
   const tried = all.map(({ what, inputs, meansOf: call }) => ({
@@ -165,7 +183,9 @@ async function tryFunctions(
   coversGrid(context)
     ? [...tried, generate]
     : tried) {
-    const [few, many] = counts.map((count) => () => call(count, fixedRows(recipe, inputs, count)));
+    const [few, many] = counts.map(
+      (count) => () => call(count, fixedRows(recipe, inputs, count, samplesOf)),
+    );
     // A function may need as many rows as it gets in the run.
     await few!().catch(() => refusing(backend, `Recipe '${recipe.name}', ${what}`, many!));
   }

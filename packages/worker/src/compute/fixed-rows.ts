@@ -68,3 +68,14 @@ export function fixedSamples({ spec, index, dtype }: DataInput, count: number): 
       : inputRows({ shape: spec.shape, distribution: 'normal' }, seed, stream, 0, 0, count);
   return new Uint8Array(numbers.buffer, numbers.byteOffset, numbers.byteLength);
 }
+
+/**
+ * Like `fixedSamples`, with numbers from 0 to below 1 in place of normal ones. They are valid as
+ * indices, for a recipe that reads word ids or classes from a float32 field.
+ */
+export function unitSamples(input: DataInput, count: number): Uint8Array {
+  if (input.dtype !== 'float32') return fixedSamples(input, count);
+  const spec = { shape: input.spec.shape, distribution: 'uniform' } as const;
+  const numbers = inputRows(spec, seed, dataStream + input.index, 0, 0, count);
+  return new Uint8Array(numbers.buffer, numbers.byteOffset, numbers.byteLength);
+}

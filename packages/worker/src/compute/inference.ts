@@ -1,6 +1,7 @@
 /**
  * Runs the functions of a recipe that train nothing: evaluations and sampling. On a GPU each is one
- * graph. On wasm, the recordings of its networks are replayed from the second call on.
+ * graph. On wasm, the recordings of its networks are replayed from the second call on. TensorFlow
+ * on a CPU runs evaluations as graphs.
  */
 import type { Apply, Tensor } from '@lockstep/shared';
 import type { Accelerator, Backend, PhaseInputs, Replayed } from '@lockstep/tensorflow';
@@ -14,6 +15,9 @@ type Call = (networks: Record<string, Apply>, inputs: Tensors) => Tensors;
 
 export function createInference(backend: Backend, networks: Networks) {
   const { tf, accelerator } = backend;
+  // The operations of a frozen base are large: recording them would cost more than it saves.
+  const hasBase = Object.values(networks).some(({ frozen }) => frozen !== undefined);
+  const compileEvaluation = hasBase ? undefined : backend.compileEvaluation;
   const all = Object.entries(networks).map(
     ([name, network]) => [name, inferenceOf(backend, network)] as const,
   );
@@ -42,20 +46,22 @@ export function createInference(backend: Backend, networks: Networks) {
   return {
     /**
      * Calls a function with the networks, and reads its results. Calls with the same `key` must
-     * compute the same from their tensors.
+     * compute the same from their tensors. `isRepeated`: whether many such calls follow.
      */
     async run(
       key: string,
       weights: WeightsByNetwork,
       inputsOf: () => Tensors,
       call: Call,
+      isRepeated = false,
     ): Promise<Record<string, Float32Array>> {
+      const compile = accelerator?.compile ?? (isRepeated ? compileEvaluation : undefined);
       const results = tf.tidy(() => {
         const inputs = inputsOf();
         const found =
-          accelerator === undefined
+          compile === undefined
             ? call(withWeights(weights), inputs)
-            : inGraph(accelerator.compile, key, call, { weights, inputs });
+            : inGraph(compile, key, call, { weights, inputs });
         // Clones, since one of them may be a parameter, which is still needed.
         return Object.fromEntries(
           Object.entries(found).map(([name, each]) => [name, each.clone()]),

@@ -2,7 +2,7 @@
  * Refuses networks with state or hidden randomness, since a worker must be a pure function of
  * weights, samples and declared noise, with names that are shared or made by TF.js, and with
  * options that training would silently ignore. The fingerprint finds a user's own layer class that
- * draws random numbers.
+ * draws other random numbers than those of `seeded-random.ts`.
  */
 import { type LayersModel, LockstepError, maximumParameters } from '@lockstep/shared';
 import { isBatchNormalization } from './batch-normalization.ts';
@@ -59,10 +59,6 @@ function checkLayer(layer: Layer, refuseLayer: Refuse): void {
     refuseLayer(
       "draws random numbers of its own: remove it, or declare noise in the recipe's inputs and feed it to the network",
     );
-  if (hasInnerDropout(layer))
-    refuseLayer(
-      'draws random numbers at every step of its recurrence: build it without dropout and recurrentDropout, and put a dropout layer before it',
-    );
   if (layer.stateful) refuseLayer('keeps state between batches: build it without stateful: true');
   // The layers of a nested model are checked themselves. Moving averages of batch normalization are
   // kept as state.
@@ -93,17 +89,6 @@ function ownUntrained(layer: Layer): number {
     cell?: Layer;
   };
   return own.length + (cell === undefined ? 0 : ownUntrained(cell));
-}
-
-/**
- * Whether a recurrent layer applies dropout at each step, by its options `dropout` and
- * `recurrentDropout`.
- */
-function hasInnerDropout(layer: Layer): boolean {
-  const config = layer.getConfig();
-  return [config['dropout'], config['recurrentDropout']].some(
-    (rate) => typeof rate === 'number' && rate > 0,
-  );
 }
 
 /**

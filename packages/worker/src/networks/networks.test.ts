@@ -194,13 +194,6 @@ class Counting extends tf.layers.Layer {
 }
 
 const refused: Record<string, { build: (library: Tf) => unknown; says: RegExp }> = {
-  'dropout inside a recurrent layer': {
-    build: () =>
-      tf.sequential({
-        layers: [layers.simpleRNN({ units: 2, name: 'loop', dropout: 0.5, inputShape: [3, 1] })],
-      }),
-    says: /layer 'loop' \(SimpleRNN\) draws random numbers at every step .* a dropout layer before it/,
-  },
   state: {
     build: () =>
       tf.sequential({

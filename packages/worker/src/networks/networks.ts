@@ -35,10 +35,14 @@ import { applyModel, checkInputs } from './network-inputs.ts';
 import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rules.ts';
 import { feedNoise } from './noise-layers.ts';
 import { type Pass, plainPass } from './pass.ts';
+import { mayCallRandom, withNoiseOf, withSeededRandom } from './seeded-random.ts';
 import { divided, kernelsOf, vectorOf } from './spectral-normalization.ts';
 import { watchPositions } from './kv-cache.ts';
 import { exportedFields, topologyOf } from './topology.ts';
 import { forgetSettings, notingSettings, settingsOf } from './weight-settings.ts';
+
+/** The first arithmetic in which the losses that layers declare with `addLoss` count. */
+const layerLossArithmetic = 7;
 
 /** Tensors of one network: its parameters in manifest order, then its state, if it has any. */
 export type Weights = readonly Tensor[];
@@ -64,8 +68,8 @@ export interface Network {
   /** Throws unless a recipe gives the network a tensor for each of its inputs, and nothing else. */
   checkInputs(inputs: readonly unknown[]): void;
   /**
-   * Sum of the regularization losses of all layers for these weights; undefined if no layer has a
-   * regularizer.
+   * Sum of the losses of all layers for these weights, from their regularizers and from `addLoss`;
+   * undefined if no layer has one.
    */
   penalty(weights: Weights): Tensor | undefined;
   dispose(): void;
@@ -121,7 +125,7 @@ async function buildNetwork(
     if (arithmetic > 2) composeGelu(tf, layer);
   }
   // For every layer: `some` would stop at the first.
-  const drawsNoise = layers.filter((layer) => feedNoise(tf, layer, () => current)).length > 0;
+  const hasNoiseLayers = layers.filter((layer) => feedNoise(tf, layer, () => current)).length > 0;
   const trained = model.trainable ? layersOf(model, (layer) => layer.trainable) : [];
   const moved = layers
     .filter(isBatchNormalization)
@@ -131,6 +135,7 @@ async function buildNetwork(
   const frozen = (model.weights as unknown as LayerVariable[]).filter(
     (each) => !variables.includes(each) && !averages.includes(each),
   );
+  const all = [...variables, ...averages, ...frozen];
   const layout = readLayout(variables, where);
   const kernels =
     recipe.spectralNormalization?.includes(name) === true ? kernelsOf(layout, where) : [];
@@ -148,7 +153,7 @@ async function buildNetwork(
   };
   return {
     manifest,
-    drawsNoise,
+    drawsNoise: hasNoiseLayers || mayCallRandom(tf, model),
     state: [...averages, ...kernels],
     split: (flat) => splitFlat(tf, manifest, flat),
     splitState: (flat, start = 0) =>
@@ -158,8 +163,9 @@ async function buildNetwork(
       const call = (...inputs: Tensor[]): Tensor | Tensor[] => {
         checkInputs(tf, model, name, inputs);
         current = pass;
-        const run = (): Tensor | Tensor[] => applyModel(model, name, inputs, pass);
-        return withTensors([...variables, ...averages, ...frozen], used, run);
+        const run = (): Tensor | Tensor[] =>
+          withNoiseOf(tf, pass, () => applyModel(model, name, inputs, pass));
+        return withTensors(all, used, run);
       };
       return withNamedWeights(call, manifest, weights);
     },
@@ -168,6 +174,10 @@ async function buildNetwork(
       const penalties = regularizers.flatMap(
         (regularizer, index) => regularizer?.apply(weights[index]!) ?? [],
       );
+      if (arithmetic >= layerLossArithmetic)
+        penalties.push(
+          ...withTensors(all, weights.slice(0, all.length), () => model.calculateLosses()),
+        );
       return penalties.length === 0
         ? undefined
         : penalties.reduce((sum, penalty) => tf.add(sum, penalty));
@@ -226,7 +236,7 @@ async function callBuilder(
 ): Promise<LayersModel> {
   let model: unknown;
   try {
-    model = await recipe.networks[name]!(tf);
+    model = await recipe.networks[name]!(withSeededRandom(tf));
   } catch (error) {
     if (error instanceof LockstepError) throw error;
     const reason = error instanceof Error ? error.message : String(error);

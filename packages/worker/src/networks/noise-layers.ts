@@ -46,7 +46,7 @@ export function feedNoise(tf: Tf, layer: Layer, currentPass: () => Pass): boolea
   const noisy = Object.hasOwn(noisyLayers, layer.getClassName())
     ? noisyLayers[layer.getClassName()]
     : undefined;
-  if (noisy === undefined) return false;
+  if (noisy === undefined) return feedCells(tf, layer, currentPass);
   const config = {
     ...layer.getConfig(),
     noiseShape: (layer as { noiseShape?: Config['noiseShape'] }).noiseShape,
@@ -57,6 +57,52 @@ export function feedNoise(tf: Tf, layer: Layer, currentPass: () => Pass): boolea
       const { training, noise } = currentPass();
       return (training ? noisy(tf, config, input, noise) : undefined) ?? input;
     });
+  return true;
+}
+
+/** A recurrent layer, its cell, or a layer that holds some of them. */
+interface Recurrent {
+  readonly cell?: Recurrent;
+  readonly cells?: readonly Recurrent[];
+  readonly forwardLayer?: Recurrent;
+  readonly backwardLayer?: Recurrent;
+  readonly dropout?: number;
+  readonly recurrentDropout?: number;
+  dropoutFunc?: (ones: Tensor, rate: number) => Tensor;
+  dropoutMask?: Tensor | Tensor[] | null;
+  recurrentDropoutMask?: Tensor | Tensor[] | null;
+}
+
+function cellsIn({ cell, cells = [], forwardLayer, backwardLayer }: Recurrent): Recurrent[] {
+  return [cell, ...cells, forwardLayer, backwardLayer].flatMap((inner) =>
+    inner === undefined ? [] : [inner, ...cellsIn(inner)],
+  );
+}
+
+/**
+ * Makes the cells of a recurrent layer take the masks of `dropout` and `recurrentDropout` from the
+ * current pass. A mask lasts for all time steps of one call (Gal & Ghahramani 2016). Returns false
+ * if the layer has no such cell.
+ */
+function feedCells(tf: Tf, layer: Layer, currentPass: () => Pass): boolean {
+  const cells = cellsIn(layer as Recurrent).filter(
+    (cell) => isFraction(cell.dropout ?? 0) || isFraction(cell.recurrentDropout ?? 0),
+  );
+  if (cells.length === 0) return false;
+  for (const cell of cells)
+    cell.dropoutFunc = (ones, rate) => dropout(tf, rate, ones, currentPass().noise, undefined)!;
+  const call = layer.call.bind(layer);
+  layer.call = (inputs, kwargs) => {
+    try {
+      return call(inputs, kwargs);
+    } finally {
+      // Cells keep their masks, and those of `tf.layers.rnn` would use them in the next call too.
+      for (const cell of cells) {
+        tf.dispose([cell.dropoutMask ?? [], cell.recurrentDropoutMask ?? []]);
+        [cell.dropoutMask, cell.recurrentDropoutMask] = [null, null];
+      }
+    }
+  };
   return true;
 }
 
@@ -72,7 +118,7 @@ function kept(
   return tf.floor(tf.add(noise('uniform', shape), 1 - rate));
 }
 
-function dropout(
+export function dropout(
   tf: Tf,
   rate: number,
   input: Tensor,

@@ -34,7 +34,14 @@ export type Update = (
  */
 export type UpdateKernel = keyof Pick<
   Kernels,
-  'adam' | 'rmsprop' | 'rmspropWithMomentum' | 'descend' | 'descendWithMomentum'
+  | 'adam'
+  | 'rmsprop'
+  | 'rmspropWithMomentum'
+  | 'descend'
+  | 'descendWithMomentum'
+  | 'descendWithNesterov'
+  | 'adamax'
+  | 'adadelta'
 >;
 
 export function kernelCall(

@@ -57,6 +57,9 @@ const updateKernels: readonly UpdateTask['kernel'][] = [
   'rmspropWithMomentum',
   'descend',
   'descendWithMomentum',
+  'descendWithNesterov',
+  'adamax',
+  'adadelta',
 ];
 /** Most elements that a block of threads copies into a tensor. */
 const pieceLength = 8192;

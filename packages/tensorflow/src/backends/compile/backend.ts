@@ -5,9 +5,10 @@
 import { newestArithmetic, type Precision, type Tf, xlaArithmetic } from '@lockstep/shared';
 import { bindingOf, readInto } from '../../binding/binding.ts';
 import type { NativeAccelerator } from '../accelerator/accelerator.ts';
-import type { Backend, PhaseFunction } from '../backend.ts';
+import type { Backend, PhaseFunction, Replayed, TensorFunction } from '../backend.ts';
 import { widenedLate } from '../frozen.ts';
-import { compileRecorded } from '../recording/compile.ts';
+import { compileFunction, compileRecorded } from '../recording/compile.ts';
+import { arithmeticOf } from '../use-arithmetic.ts';
 import { type MixedPrecision, withMixedPrecision } from './mixed-precision.ts';
 import { openSession } from './session.ts';
 import { nodeBackendOf } from './tfjs-node.ts';
@@ -54,6 +55,7 @@ export function tfjsNodeBackend(
         warning: `${device} has no tensor cores for bfloat16, so --precision bf16 is slow on it. Use --precision half.`,
       }),
       compile: (eager) => compilePhase(tf, eager, { xla, arithmetic, mixed, accelerator }),
+      compileEvaluation: isOnCpu ? (eager) => compileUnoptimized(tf, eager) : undefined,
       withXla(ofRun) {
         requireXla(tf);
         return computing(precision, true, ofRun);
@@ -113,8 +115,30 @@ export function compilePhase(
       // compiled and launched on its own.
       const isOptimized =
         options.xla !== true || (options.arithmetic ?? newestArithmetic) < xlaArithmetic;
-      return options.accelerator?.openPhase(graph, isOptimized) ?? openSession(backend, graph);
+      const isTooLarge =
+        graph.nodes.length > mostOptimizedNodes && arithmeticOf(tf) >= largeGraphArithmetic;
+      return (
+        options.accelerator?.openPhase(graph, isOptimized) ??
+        openSession(backend, graph, !isTooLarge)
+      );
     },
+  });
+}
+
+/**
+ * Largest graph that TensorFlow optimizes on a CPU, from `largeGraphArithmetic` on. For an LSTM of
+ * some hundred time steps, optimizing takes as long as hundreds of training steps.
+ */
+const mostOptimizedNodes = 10_000;
+const largeGraphArithmetic = 7;
+
+/** Makes a function one graph of the same operations, so that its results keep their bits. */
+function compileUnoptimized(tf: Tf, eager: TensorFunction): Replayed {
+  const backend = nodeBackendOf(tf);
+  return compileFunction(tf, eager, {
+    ...recordableOps(backend),
+    open: (recording) => openSession(backend, graphOf(recording), false),
+    isOptional: true,
   });
 }
 

@@ -16,11 +16,17 @@ import type { Graph } from './trace.ts';
 const written = new Set<string>();
 
 /**
+ * An encoded ConfigProto with which TensorFlow runs a graph as it is given:
+ * graph_options { optimizer_options { opt_level: L0 } rewrite_options { disable_meta_optimizer } }
+ */
+const unoptimized = Buffer.from('52121a0b18ffffffffffffffffff015203980101', 'hex');
+
+/**
  * Loads a graph to be run on the CPU. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
  * the graph.
  */
-export function openSession(backend: NodeBackend, graph: Graph): Session {
-  const loaded = loadGraph(backend, graph.nodes);
+export function openSession(backend: NodeBackend, graph: Graph, isOptimized = true): Session {
+  const loaded = loadGraph(backend, graph.nodes, isOptimized);
   const used = usedInputs(graph);
   const names = used.map(({ name }) => name);
   return {
@@ -55,7 +61,11 @@ export interface LoadedGraph {
  * Gives TensorFlow a graph to compile. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
  * it.
  */
-export function loadGraph(backend: NodeBackend, nodes: readonly GraphNode[]): LoadedGraph {
+export function loadGraph(
+  backend: NodeBackend,
+  nodes: readonly GraphNode[],
+  isOptimized = true,
+): LoadedGraph {
   const { binding } = backend;
   const bytes = encodeSavedModel(nodes);
   const hash = sha256(bytes);
@@ -64,7 +74,7 @@ export function loadGraph(backend: NodeBackend, nodes: readonly GraphNode[]): Lo
   written.add(hash);
   let model: number;
   try {
-    model = binding.loadSavedModel(directory, graphTag);
+    model = binding.loadSavedModel(directory, graphTag, isOptimized ? undefined : unoptimized);
   } catch (cause) {
     const reason = (cause instanceof Error ? cause.message : String(cause))
       .replace(/^Failed to load SavedModel: /, '')

@@ -44,7 +44,7 @@ export interface Addon {
     inputIds: readonly number[],
     outputCount: number,
   ): OutputDescription[];
-  loadSavedModel(directory: string, tags: string): number;
+  loadSavedModel(directory: string, tags: string, config?: Uint8Array): number;
   deleteSavedModel(id: number): void;
   /** Runs a graph that `loadSavedModel` has loaded. Names are comma-separated `node:output`. */
   runSavedModel(

@@ -30,6 +30,9 @@ const optimizers: readonly OptimizerSpec[] = [
   { kind: 'rmsprop', learningRate: 1e-3, momentum: 0.9 },
   { kind: 'sgd', learningRate: 0.1 },
   { kind: 'sgd', learningRate: 0.1, momentum: 0.9 },
+  { kind: 'sgd', learningRate: 0.1, momentum: 0.9, nesterov: true },
+  { kind: 'adamax', learningRate: 1e-3 },
+  { kind: 'adadelta', learningRate: 1 },
 ];
 
 /** More than a block of a norm, and no whole number of any kernel's blocks. */
