@@ -39,10 +39,13 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
           0,
         );
       const [real, imaginary] = transform(masses.slice(), new Float64Array(points));
-      const logSizes = real.map(
-        (x, index) => Math.log(x * x + imaginary[index]! * imaginary[index]!) / 2,
-      );
-      const angles = real.map((x, index) => Math.atan2(imaginary[index]!, x));
+      const [logSizes, angles] = [new Float64Array(points), new Float64Array(points)];
+      for (let index = 0; index < points; index += 1) {
+        const x = real[index]!;
+        const y = imaginary[index]!;
+        logSizes[index] = Math.log(x * x + y * y) / 2;
+        angles[index] = Math.atan2(y, x);
+      }
       return {
         infinite,
         logSizes,
@@ -58,13 +61,19 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
           (sum, part, index) => (times[index] === 0 ? sum : sum + times[index]! * of(part)),
           0,
         );
+      const [logSizes, angles] = [new Float64Array(points), new Float64Array(points)];
+      for (const [at, part] of parts.entries()) {
+        if (times[at] === 0) continue;
+        addMultiple(logSizes, times[at]!, part.logSizes);
+        addMultiple(angles, times[at]!, part.angles);
+      }
       const [real, imaginary] = [new Float64Array(points), new Float64Array(points)];
       for (let index = 0; index < points; index += 1) {
-        const size = Math.exp(total(({ logSizes }) => logSizes[index]!)) / points;
+        const size = Math.exp(logSizes[index]!) / points;
         if (size < 1e-30) continue;
         // The conjugate, of which the transform is the inverse one.
-        const angle = -total(({ angles }) => angles[index]!);
-        [real[index], imaginary[index]] = [size * Math.cos(angle), size * Math.sin(angle)];
+        real[index] = size * Math.cos(-angles[index]!);
+        imaginary[index] = size * Math.sin(-angles[index]!);
       }
       // Sums beyond the grid come out as small ones. Chernoff's bound of their probability counts
       // as infinite loss, as does rounding.
@@ -78,6 +87,10 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
     });
     return Math.max(...epsilons);
   };
+}
+
+function addMultiple(sums: Float64Array, factor: number, values: Float64Array): void {
+  for (let index = 0; index < points; index += 1) sums[index]! += factor * values[index]!;
 }
 
 /** Solves delta = E[max(0, 1 - e^(epsilon - loss))]. */
@@ -165,18 +178,19 @@ function transform(real: Float64Array, imaginary: Float64Array): [Float64Array, 
     let bit = points >> 1;
     for (; reversed & bit; bit >>= 1) reversed ^= bit;
     reversed ^= bit;
-    if (index < reversed)
-      for (const part of [real, imaginary])
-        [part[index], part[reversed]] = [part[reversed]!, part[index]!];
+    if (index < reversed) {
+      swap(real, index, reversed);
+      swap(imaginary, index, reversed);
+    }
   }
+  const [cosines, sines] = (twiddles ??= twiddleFactors());
   for (let half = 1; half < points; half *= 2)
-    for (let offset = 0; offset < half; offset += 1) {
-      const [cos, sin] = [
-        Math.cos((Math.PI * offset) / half),
-        -Math.sin((Math.PI * offset) / half),
-      ];
-      for (let even = offset; even < points; even += 2 * half) {
+    for (let block = 0; block < points; block += 2 * half)
+      for (let offset = 0; offset < half; offset += 1) {
+        const even = block + offset;
         const odd = even + half;
+        const cos = cosines[half + offset]!;
+        const sin = sines[half + offset]!;
         const x = cos * real[odd]! - sin * imaginary[odd]!;
         const y = cos * imaginary[odd]! + sin * real[odd]!;
         real[odd] = real[even]! - x;
@@ -184,6 +198,24 @@ function transform(real: Float64Array, imaginary: Float64Array): [Float64Array, 
         real[even]! += x;
         imaginary[even]! += y;
       }
-    }
   return [real, imaginary];
+}
+
+function swap(values: Float64Array, one: number, other: number): void {
+  const value = values[one]!;
+  values[one] = values[other]!;
+  values[other] = value;
+}
+
+let twiddles: ReturnType<typeof twiddleFactors> | undefined;
+
+/** Computes e^(-i pi offset / half) for each stage of the transform, at the index half + offset. */
+function twiddleFactors(): [cosines: Float64Array, sines: Float64Array] {
+  const [cosines, sines] = [new Float64Array(points), new Float64Array(points)];
+  for (let half = 1; half < points; half *= 2)
+    for (let offset = 0; offset < half; offset += 1) {
+      cosines[half + offset] = Math.cos((Math.PI * offset) / half);
+      sines[half + offset] = -Math.sin((Math.PI * offset) / half);
+    }
+  return [cosines, sines];
 }
