@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, readlinkSync, symlinkSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
@@ -155,22 +155,26 @@ describe('what is locked', () => {
 });
 
 describe('a stranger who connects', { skip: !system.isLinux && 'needs Linux' }, () => {
-  /**
-   * The abstract address of the lock on a directory, found by asking every lock on this machine.
-   */
-  async function addressOfLock(directory: string): Promise<string> {
-    for (const [name] of readFileSync('/proc/net/unix', 'utf8').matchAll(
-      /@lockstep-[0-9a-f]{64}-+(?=\n)/g,
-    )) {
-      assert.equal(
-        name.length,
-        108,
-        'all of an address: shorter ones differ between versions of Node',
-      );
-      const address = `\0${name.slice(1)}`;
-      if ((await textFrom(address)).includes(`"what":"run directory ${directory}"`)) return address;
-    }
-    throw new Error('no lock found');
+  /** Finds the abstract address of the one lock that a process holds, among its sockets. */
+  function addressOfLock(pid: number): string {
+    const descriptors = `/proc/${pid}/fd`;
+    const open = readdirSync(descriptors).flatMap((name) => {
+      try {
+        return [readlinkSync(join(descriptors, name))];
+      } catch {
+        // It was closed after the listing.
+        return [];
+      }
+    });
+    const names = [
+      ...readFileSync('/proc/net/unix', 'utf8').matchAll(/ (\d+) @(lockstep-[0-9a-f]{64}-+)$/gm),
+    ].flatMap(([, inode, name]) => (open.includes(`socket:[${inode}]`) ? [`\0${name}`] : []));
+    assert.deepEqual(
+      [...new Set(names)].map((name) => name.length),
+      [108],
+      'all of an address: shorter ones differ between versions of Node',
+    );
+    return names[0]!;
   }
 
   async function textFrom(address: string): Promise<string> {
@@ -188,7 +192,7 @@ describe('a stranger who connects', { skip: !system.isLinux && 'needs Linux' }, 
       t,
       `await acquireLock('run-directory', ${JSON.stringify(directory)})`,
     );
-    const address = await addressOfLock(directory);
+    const address = addressOfLock(child.pid);
     const strangers = Array.from({ length: 49 }, () => connect(address));
     for (const [index, stranger] of strangers.entries()) {
       stranger.on('error', () => {});
@@ -210,7 +214,7 @@ describe('a stranger who connects', { skip: !system.isLinux && 'needs Linux' }, 
   test('who has taken the name and answers nonsense counts as a holder', async (t) => {
     const directory = scratchDirectory(t);
     const lock = await acquireLock('run-directory', directory);
-    const address = await addressOfLock(directory);
+    const address = addressOfLock(process.pid);
     await lock.release();
     for (const nonsense of ['', '\n', '{"pid":"1"}\n', 'x'.repeat(100_000)]) {
       const squatter = createServer((connection) => connection.on('error', () => {}).end(nonsense));
