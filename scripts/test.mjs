@@ -67,8 +67,8 @@ mkdirSync(cache, { recursive: true });
 const own = mkdtempSync(join(cache, 'tests-'));
 /** Of files that train in their own process. */
 const longestGroup = 6;
-/** A file that is not among the slow ones is assumed to take this long. */
-const usualFileSeconds = 20;
+/** A file that is not among the slow ones is assumed to take this long. Unit tests are quick. */
+const usualSeconds = (file) => (file.startsWith('packages/') ? 1 : 20);
 /** Most start a coordinator and a worker or two, and wait a good part of their time. */
 const filesAtATime = Math.max(4, Math.floor(availableParallelism() / 2));
 const reporters = ['spec', './scripts/test-times.mjs'].flatMap((reporter) => [
@@ -157,7 +157,7 @@ function processes(files) {
       return {
         name,
         members,
-        seconds: members.reduce((sum, file) => sum + (slowFiles[file] ?? usualFileSeconds), 0),
+        seconds: members.reduce((sum, file) => sum + (slowFiles[file] ?? usualSeconds(file)), 0),
       };
     });
   });
@@ -173,13 +173,19 @@ function processes(files) {
 
 /**
  * The unit tests of a package share a process, and so do the files of a folder of test/ that
- * compute in their own process. A file is alone if it has hooks that would run before or between
- * the tests of others, starts wasm, which frees their tensors, or counts all tensors.
+ * compute in their own process. Hooks at the top of a file run for all tests of a process: so a
+ * file with `before` is alone, and those with `beforeEach` have a second process. Those that load
+ * wasm have a third, unless they need it unloaded or use another backend too.
  */
 function groupOf(file, source) {
-  if (/^(?:before|beforeEach|afterEach)\(|loadWasm|\.memory\(\)/m.test(source)) return file;
   const [, unit, folder] = /^(packages\/[^/]+)\/|^(test\/(?:e2e|numerics))\//.exec(file) ?? [];
-  return unit ?? (/from '\.\/(?:here|setup)\.ts'/.test(source) ? folder : undefined) ?? file;
+  const group = unit ?? (/from '\.\/(?:here|setup)\.ts'/.test(source) ? folder : undefined);
+  if (group === undefined || /^before\(/m.test(source)) return file;
+  if (source.includes('loadWasm'))
+    return /setBackend|referenceTf|testing\.ts'/.test(source) ? file : `${group}/wasm`;
+  // Another file's leftovers would change the number of tensors.
+  if (source.includes('.memory()')) return file;
+  return /^(?:before|after)Each\(/m.test(source) ? `${group}/hooks` : group;
 }
 
 /**

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { elementCount, LockstepError } from '@lockstep/shared';
 import fc from 'fast-check';
@@ -16,10 +16,7 @@ import {
 } from '../common/data-file.ts';
 import { readIdxHeader } from './idx.ts';
 
-let directory: string;
-before(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'lockstep-idx-'));
-});
+const directory = await mkdtemp(join(tmpdir(), 'lockstep-idx-'));
 after(() => rm(directory, { recursive: true, force: true }));
 
 /** An IDX file whose header may be wrong. */

@@ -3,16 +3,13 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, test } from 'node:test';
 import { PNG } from 'pngjs';
 import { openDataset } from '../loading/open-dataset.ts';
 import { partOf, sizeChosen, sizeInRecipe } from './picture-size.ts';
 import { writeFiles } from '../testing.ts';
 
-let directory: string;
-before(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'lockstep-sizes-'));
-});
+const directory = await mkdtemp(join(tmpdir(), 'lockstep-sizes-'));
 after(() => rm(directory, { recursive: true }));
 
 /** Red on the left, green in the middle, blue on the right: thirds of the width. */

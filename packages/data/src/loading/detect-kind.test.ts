@@ -3,16 +3,13 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, test } from 'node:test';
 import { PNG } from 'pngjs';
 import { describeData } from './detect-kind.ts';
 import { openDataset } from './open-dataset.ts';
 import { idx, npy, refused, writeFiles } from '../testing.ts';
 
-let directory: string;
-before(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'lockstep-described-'));
-});
+const directory = await mkdtemp(join(tmpdir(), 'lockstep-described-'));
 after(() => rm(directory, { recursive: true }));
 
 const png = PNG.sync.write(new PNG({ width: 4, height: 4 }));

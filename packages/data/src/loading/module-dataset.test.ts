@@ -2,14 +2,11 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import { openDataset } from './open-dataset.ts';
 
-let directory: string;
-before(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'lockstep-module-'));
-});
+const directory = await mkdtemp(join(tmpdir(), 'lockstep-module-'));
 after(() => rm(directory, { recursive: true, force: true }));
 
 const fields = "fields: { x: { shape: [2], dtype: 'float32' } }";

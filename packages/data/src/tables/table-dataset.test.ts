@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { type Recipe, sha256 } from '@lockstep/shared';
 import { fromStored, newestReading } from '../common/former-rules.ts';
@@ -16,10 +16,7 @@ import { describeData } from '../loading/detect-kind.ts';
 import { openDataset } from '../loading/open-dataset.ts';
 import { refused, valuesOf, writeFiles } from '../testing.ts';
 
-let directory: string;
-before(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'lockstep-tables-'));
-});
+const directory = await mkdtemp(join(tmpdir(), 'lockstep-tables-'));
 after(() => rm(directory, { recursive: true }));
 
 let folders = 0;

@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, test } from 'node:test';
 import { describeData } from '../loading/detect-kind.ts';
 import { openDataset } from '../loading/open-dataset.ts';
 import {
@@ -20,10 +20,7 @@ import {
   writeFiles,
 } from '../testing.ts';
 
-let directory: string;
-before(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'lockstep-forms-'));
-});
+const directory = await mkdtemp(join(tmpdir(), 'lockstep-forms-'));
 after(() => rm(directory, { recursive: true }));
 
 let folders = 0;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, describe, it } from 'node:test';
 import { LockstepError } from '../program/errors.ts';
 import { chooseGpu, DriverError, gpuEnvironment, visibleGpus } from './gpus.ts';
 
@@ -27,10 +27,7 @@ const olderMig = answer(
   '  MIG 1g.5gb Device 1: (UUID: MIG-GPU-dddd3333-0000/13/0)',
 );
 
-let folder: string;
-before(async () => {
-  folder = await mkdtemp(path.join(tmpdir(), 'lockstep-gpus-'));
-});
+const folder = await mkdtemp(path.join(tmpdir(), 'lockstep-gpus-'));
 after(() => rm(folder, { recursive: true }));
 
 /** An environment whose PATH holds nothing but this nvidia-smi: builtins of sh only. */

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { describe, test } from 'node:test';
+import { bundledProgram } from '../../../../test/bundled-program.ts';
 
 const module = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href);
 
@@ -25,10 +26,11 @@ describe('standard output of a program', () => {
     });
     process.stderr.write('ready ');
   `;
-  const flags = ['--import', 'tsx', '--input-type=module', '--eval', program];
 
   test('closed by its reader does not end the process', async () => {
-    const child = spawn(process.execPath, flags, { stdio: ['pipe', 'pipe', 'pipe'] });
+    const child = spawn(process.execPath, await bundledProgram(program), {
+      stdio: ['pipe', 'pipe', 'pipe'],
+    });
     let errors = '';
     child.stderr.on('data', (data: Buffer) => (errors += data.toString()));
     await once(child.stderr, 'data');
@@ -44,7 +46,9 @@ describe('standard output of a program', () => {
     { skip: existsSync('/dev/full') ? false : 'no /dev/full here' },
     async () => {
       const full = openSync('/dev/full', 'w');
-      const child = spawn(process.execPath, flags, { stdio: ['pipe', full, 'pipe'] });
+      const child = spawn(process.execPath, await bundledProgram(program), {
+        stdio: ['pipe', full, 'pipe'],
+      });
       closeSync(full);
       let errors = '';
       child.stderr!.on('data', (data: Buffer) => (errors += data.toString()));

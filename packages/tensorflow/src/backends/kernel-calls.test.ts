@@ -3,19 +3,15 @@
  * nothing is left behind.
  */
 import assert from 'node:assert/strict';
-import { before, test } from 'node:test';
-import type { Tensor, Tf } from '@lockstep/shared';
+import { test } from 'node:test';
+import type { Tensor } from '@lockstep/shared';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
-import type { Backend, PhaseFunction, PhaseInputs } from './backend.ts';
+import type { PhaseFunction, PhaseInputs } from './backend.ts';
 import { heapBytes, normal } from './testing/evaluate.ts';
 import { loadWasm } from './wasm.ts';
 
-let backend: Backend;
-let tf: Tf;
-before(async () => {
-  backend = await loadWasm();
-  ({ tf } = backend);
-});
+const backend = await loadWasm();
+const { tf } = backend;
 
 type Loss = (weights: readonly Tensor[], inputs: PhaseInputs['inputs']) => Tensor;
 

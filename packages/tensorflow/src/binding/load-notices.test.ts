@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
 import { describe, test } from 'node:test';
 import { system } from '@lockstep/shared';
+import { bundledProgram } from '../../../../test/bundled-program.ts';
 
 const notices = [
   'WARNING: All log messages before absl::InitializeLog() is called are written to STDERR\n',
@@ -11,7 +12,7 @@ const warning =
   'W0000 00:00:1798564212.869700    7500 port.cc:149]   a warning with \\n, * and $HOME\n';
 
 /** Runs a process whose load writes this text to standard error, and then runs the code `end`. */
-function load(text: string, end: string, level = '2'): SpawnSyncReturns<string> {
+async function load(text: string, end: string, level = '2'): Promise<SpawnSyncReturns<string>> {
   const program = `
     import { writeSync } from 'node:fs';
     import { withoutLoadNotices } from ${JSON.stringify(new URL('./load-notices.ts', import.meta.url).href)};
@@ -19,26 +20,25 @@ function load(text: string, end: string, level = '2'): SpawnSyncReturns<string> 
       withoutLoadNotices(() => { writeSync(2, ${JSON.stringify(text)}); ${end} });
     } catch {}
     writeSync(2, 'later\\n');`;
-  const args = ['--conditions=source', '--import', 'tsx', '--input-type=module', '--eval', program];
-  return spawnSync(process.execPath, args, {
+  return spawnSync(process.execPath, await bundledProgram(program), {
     encoding: 'utf8',
     env: { ...process.env, TF_CPP_MIN_LOG_LEVEL: level },
   });
 }
 
 describe('while TensorFlow loads', { skip: !system.isLinux && 'needs Linux' }, () => {
-  test('its notices are hidden, and other lines appear in order, also if the load throws', () => {
-    assert.equal(load(notices + warning, 'throw new Error();').stderr, `${warning}later\n`);
+  test('its notices are hidden, and other lines appear in order, also if the load throws', async () => {
+    assert.equal((await load(notices + warning, 'throw new Error();')).stderr, `${warning}later\n`);
   });
 
-  test('the last words of a process that dies appear', () => {
+  test('the last words of a process that dies appear', async () => {
     assert.equal(
-      load(`${notices}F0000 no AVX`, "process.kill(process.pid, 'SIGKILL');").stderr,
+      (await load(`${notices}F0000 no AVX`, "process.kill(process.pid, 'SIGKILL');")).stderr,
       'F0000 no AVX\n',
     );
   });
 
-  test('TF_CPP_MIN_LOG_LEVEL=0 shows the notices', () => {
-    assert.equal(load(notices, '', '0').stderr, `${notices}later\n`);
+  test('TF_CPP_MIN_LOG_LEVEL=0 shows the notices', async () => {
+    assert.equal((await load(notices, '', '0')).stderr, `${notices}later\n`);
   });
 });

@@ -1,16 +1,13 @@
 import assert from 'node:assert/strict';
-import { before, describe, it } from 'node:test';
-import type { Tensor, Tf } from '@lockstep/shared';
+import { describe, it } from 'node:test';
+import type { Tensor } from '@lockstep/shared';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
 import fc from 'fast-check';
 import { heapBytes, normal, relativeDifference } from '../backends/testing/evaluate.ts';
 import { loadWasm } from '../backends/wasm.ts';
 import { batchPlan } from './batch-plan.ts';
 
-let tf: Tf;
-before(async () => {
-  ({ tf } = await loadWasm());
-});
+const { tf } = await loadWasm();
 
 const backend = () => tf.backend() as unknown as BackendWasm;
 

@@ -1,15 +1,11 @@
 import assert from 'node:assert/strict';
-import { before, describe, it } from 'node:test';
-import type { Tf } from '@lockstep/shared';
+import { describe, it } from 'node:test';
 import type { Rank } from '@tensorflow/tfjs';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
 import { normal, relativeDifference } from '../backends/testing/evaluate.ts';
 import { loadWasm } from '../backends/wasm.ts';
 
-let tf: Tf;
-before(async () => {
-  ({ tf } = await loadWasm());
-});
+const { tf } = await loadWasm();
 
 /** Longer than the 48 at which TF.js's own kernel adds the bias again. */
 const shared = 100;

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import type { BackendFinding } from '../../session/local-workers/backend-check.ts';
 import { examineBackends } from './backends.ts';
 import { describeFinding } from './finding.ts';
@@ -14,10 +14,7 @@ import { examineGpus } from './gpus.ts';
 import { examineMachine } from './machine.ts';
 import type { NativeBuild } from './native-builds.ts';
 
-let folder: string;
-before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'lockstep-doctor-'));
-});
+const folder = await mkdtemp(join(tmpdir(), 'lockstep-doctor-'));
 after(() => rm(folder, { recursive: true }));
 
 interface Card {

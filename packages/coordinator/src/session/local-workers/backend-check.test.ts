@@ -3,13 +3,10 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { whyNot } from './backend-check.ts';
 
-let folder: string;
-before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'lockstep-cuda-'));
-});
+const folder = await mkdtemp(join(tmpdir(), 'lockstep-cuda-'));
 after(() => rm(folder, { recursive: true }));
 
 async function withFault(code: string): Promise<NodeJS.ProcessEnv> {

@@ -2,14 +2,11 @@ import assert from 'node:assert/strict';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { type Log, LockstepError } from '@lockstep/shared';
 import { gpusForWorkers, gpusOfOneModel } from './gpus.ts';
 
-let folder: string;
-before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'lockstep-gpus-'));
-});
+const folder = await mkdtemp(join(tmpdir(), 'lockstep-gpus-'));
 after(() => rm(folder, { recursive: true }));
 
 /**

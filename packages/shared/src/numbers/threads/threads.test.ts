@@ -40,7 +40,7 @@ test('sums and copies that are cut anywhere, each part done by this thread or by
 
 test('other threads take part in what is long, and in nothing once they are closed', async () => {
   const threads = createThreads({ count: () => 3, warn: assert.fail });
-  const flat = Float32Array.from({ length: 2 ** 22 + 5 }, (_, index) => index);
+  const flat = new Float32Array(2 ** 22 + 5).map((_, index) => index);
   const copy = async (): Promise<number> => {
     const target = new Float32Array(flat.length);
     let own = 0;
@@ -59,9 +59,9 @@ test('other threads take part in what is long, and in nothing once they are clos
 });
 
 test('a process ends as it would without threads, at any moment of their lives', async () => {
+  // The built package, whose threads start several times as fast as those of the sources.
   const program = `
-    const { createThreads } = await import(${JSON.stringify(new URL('threads.ts', import.meta.url).href)});
-    const { inTurns } = await import(${JSON.stringify(new URL('../chunked.ts', import.meta.url).href)});
+    import { createThreads, inTurns } from ${JSON.stringify(new URL('../../../dist/bundle/index.js', import.meta.url).href)};
     const threads = createThreads({ count: () => 3, warn: console.error });
     const flats = [new Float32Array(2 ** 21), new Float32Array(2 ** 21)];
     let jobs = Number(process.argv[1]);
@@ -72,19 +72,10 @@ test('a process ends as it would without threads, at any moment of their lives',
     if (process.argv[2] === 'throw') throw new Error('on purpose');
   `;
   const end = async (jobs: number, how: string): Promise<unknown> => {
-    const args = [
-      ...process.execArgv.filter((arg) => !arg.startsWith('--test')),
-      '--import',
-      'tsx',
-      '--input-type=module',
-      '--eval',
-      program,
-      String(jobs),
-      how,
-    ];
+    const args = ['--input-type=module', '--eval', program, String(jobs), how];
     return (await once(spawn(process.execPath, args, { stdio: 'ignore' }), 'exit'))[0];
   };
-  for (const jobs of [0, 300]) {
+  for (const jobs of [0, 150]) {
     assert.deepEqual(
       await Promise.all(['exit', 'throw', 'end'].map((how) => end(jobs, how))),
       [7, 1, 0],

@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
+import { bundledProgram } from '../../../../../test/bundled-program.ts';
 import type { ClientTransport } from './transport.ts';
 import { connect, listen } from './zmq.ts';
 
@@ -22,8 +22,7 @@ test(
   'a server with keys whose address is lost while it drops its clients does not keep its process running',
   { skip: process.platform === 'win32' && 'needs ipc://' },
   async (t) => {
-    const sourceOf = (file: string): string =>
-      JSON.stringify(fileURLToPath(new URL(file, import.meta.url)));
+    const sourceOf = (file: string): string => JSON.stringify(new URL(file, import.meta.url).href);
     const program = `
     import { mkdtempSync, rmSync } from 'node:fs';
     import { createKeyPair } from ${sourceOf('./curve.ts')};
@@ -34,15 +33,7 @@ test(
     await server.dropAll().catch(({ code }) => console.log(code));
     await server.close(0);
   `;
-    const flags = [
-      '--conditions=source',
-      '--import',
-      'tsx',
-      '--input-type=module',
-      '--eval',
-      program,
-    ];
-    const child = spawn(process.execPath, flags, {
+    const child = spawn(process.execPath, await bundledProgram(program), {
       stdio: ['ignore', 'pipe', 'inherit'],
       timeout: 60_000,
     });

@@ -6,9 +6,8 @@ import { blockLength } from '../workspace.ts';
 /** The bits of each number, with every NaN equal: IEEE 754 leaves its payload open. */
 export function bitsOf(flat: Float32Array): Uint32Array {
   const bits = new Uint32Array(flat.slice().buffer);
-  flat.forEach((value, index) => {
-    if (Number.isNaN(value)) bits[index] = 0x7fc00000;
-  });
+  for (let index = 0; index < flat.length; index += 1)
+    if (Number.isNaN(flat[index])) bits[index] = 0x7fc00000;
   return bits;
 }
 
@@ -65,10 +64,9 @@ export function flatsOf(
   offset: number,
 ): Float32Array[] {
   return Array.from({ length: count }, (_, which) => {
-    const array = Float32Array.from(
-      { length: offset + length + 3 },
-      (__, index) => values[(index * (2 * which + 1) + which) % values.length]!,
-    );
+    const array = new Float32Array(offset + length + 3);
+    for (let index = 0; index < array.length; index += 1)
+      array[index] = values[(index * (2 * which + 1) + which) % values.length]!;
     return array.subarray(offset, offset + length);
   });
 }
