@@ -1,6 +1,6 @@
 /**
- * The live page in a real browser, on a real run: draws, goes on, comes back, and can be used by
- * everybody.
+ * The live page in a real browser: with a token, while a run waits or fails, after its end, and for
+ * everybody. page-of-a-run.test.ts has a run that trains.
  */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
@@ -11,7 +11,6 @@ import { runaway } from '../e2e/exit-codes.ts';
 import {
   endless,
   eventually,
-  needsSignals,
   pauseVariable,
   start,
   startRun,
@@ -21,57 +20,14 @@ import {
   tinyRecipe,
   within,
 } from '../e2e/harness.ts';
+import { trainHere } from '../e2e/here.ts';
 import { startProxy } from '../e2e/proxy.ts';
-import { spawnTwo } from '../e2e/scenarios.ts';
+import { spawnOne } from '../e2e/scenarios.ts';
 import { longOnly } from '../form.ts';
 import { focused, isSideways, noChromium, openPage, startBrowser, violations } from './browser.ts';
+import { hasPicture, isDrawn, length, patience, shows, until } from './live-page.ts';
 
-const length = [
-  '--shards',
-  '2',
-  '--batch-size',
-  '16',
-  '--grid-every',
-  '2',
-  '--checkpoint-every',
-  '4',
-];
-const goesOn = [...length, ...spawnTwo, ...endless];
-/** Longest wait for something to appear in the browser. */
-const patience = { timeout: 60_000 };
-
-const stepOf = async (page: Page): Promise<number> =>
-  Number(
-    (await page.locator('#figures dd').first().textContent())!.split(' ')[0]!.replaceAll(',', ''),
-  );
-const shows = (page: Page, text: string): Promise<void> =>
-  page.locator('#state', { hasText: text }).waitFor(patience);
-// Programs for the browser are text: its names are not known to these types.
-const isDrawn = (page: Page): Promise<boolean> =>
-  page.evaluate<boolean>(`(() => {
-    const canvas = document.querySelector('.chart canvas');
-    // Read from a copy: of a canvas that is read often, Chromium warns.
-    const copy = new OffscreenCanvas(canvas.width, canvas.height).getContext('2d', { willReadFrequently: true });
-    copy.drawImage(canvas, 0, 0);
-    const { data } = copy.getImageData(0, 0, canvas.width, canvas.height);
-    // Lines are blue or orange, in both themes; everything else on the canvas is grey.
-    for (let at = 0; at < data.length; at += 4) if (data[at + 3] > 200 && Math.abs(data[at + 2] - data[at]) > 80) return true;
-    return false;
-  })()`);
 const stepShown = (address: string | null): number => Number(/step-(\d+)/.exec(address!)![1]);
-const hasPicture = (page: Page): Promise<boolean> =>
-  page.evaluate<boolean>(`document.querySelector('#pictures img')?.naturalWidth > 0`);
-
-async function until(page: Page, what: string, isTrue: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + patience.timeout;
-  while (!(await isTrue())) {
-    assert.ok(
-      performance.now() < deadline,
-      `waited in vain for ${what}; the page says: ${await page.locator('#state').textContent()}`,
-    );
-    await page.waitForTimeout(50);
-  }
-}
 
 describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }, () => {
   let browser: Browser;
@@ -81,7 +37,9 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
   test('with a token: the printed link shows the page once, and the browser that used it keeps seeing it', async (t) => {
     const file = join(await temporaryDirectory(t), 'metrics.token');
     await writeFile(file, 'a-token-of-some-length\n', { mode: 0o600 });
-    const run = await startRun(t, { args: [...goesOn, '--metrics-token', file] });
+    const run = await startRun(t, {
+      args: [...length, ...spawnOne, ...endless, '--metrics-token', file],
+    });
     const url = await run.metricsUrl();
     const link = await eventually(
       run,
@@ -98,55 +56,6 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     assert.equal(await page.evaluate('document.cookie'), '');
     const { page: other } = await openPage(t, browser, link);
     assert.match((await other.textContent('body'))!, /a token is needed/);
-  });
-
-  test('draws a run, goes on with it, and survives a restart of its coordinator', async (t) => {
-    const directory = await temporaryDirectory(t).then((place) => `${place}/run`);
-    const run = await startRun(t, { args: goesOn, directory });
-    const url = await run.metricsUrl();
-    assert.ok(run.output().includes(`Live page at ${url}/\n`), run.output());
-    const { page, errors } = await openPage(t, browser, url);
-    await shows(page, 'Training');
-    await page.locator('.chart canvas').first().waitFor(patience);
-    await until(page, 'a curve', () => isDrawn(page));
-    const before = await stepOf(page);
-    await until(page, 'later steps', async () => (await stepOf(page)) > before + 10);
-    await until(page, 'pictures', () => hasPicture(page));
-    for (const [id, pattern] of [
-      ['phases', /discriminator.* ms/],
-      ['workers', /local-0.* ms.* %.*/],
-      ['events', /joined/],
-    ] as const)
-      await until(page, id, async () =>
-        pattern.test((await page.locator(`#${id}`).textContent()) ?? ''),
-      );
-    assert.deepEqual(errors, []);
-
-    run.child.kill('SIGKILL');
-    await within(run, 'its death', run.exited);
-    await shows(page, 'Connection lost, retrying');
-    // Without checkpoints, whose events would push those of the first life off the page.
-    const again = ['--resume', '--run-dir', directory, ...spawnTwo, '--checkpoint-every', '0'];
-    const resumed = start(t, 'coordinator', [...again, '--metrics-port', new URL(url).port]);
-    await shows(page, 'Training');
-    await until(page, 'the history of both lives', async () =>
-      /term 2[^]*term 1/.test((await page.locator('#events').textContent()) ?? ''),
-    );
-    const first = await stepOf(page);
-    assert.ok(first >= 4, `begins again at step ${first}`);
-    await until(page, 'later steps', async () => (await stepOf(page)) > first + 5);
-    // Nobody answered meanwhile, which browsers tell the console.
-    assert.deepEqual(
-      errors.filter(
-        (error) =>
-          !/^Failed to load resource: net::ERR_|ERR_INCOMPLETE_CHUNKED_ENCODING/.test(error),
-      ),
-      [],
-    );
-
-    resumed.child.kill('SIGTERM');
-    await within(resumed, 'its end', resumed.exited);
-    if (!needsSignals) await shows(page, 'Stopped: stopped by SIGTERM');
   });
 
   test('says whom a run waits for, and why it failed', async (t) => {
@@ -168,7 +77,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
 
   test('has the last pictures when the coordinator is gone, even if nobody looked at it meanwhile', async (t) => {
     const run = await startRun(t, {
-      args: [...length, ...spawnTwo, '--steps', '60'],
+      args: [...length, ...spawnOne, '--steps', '60'],
       environment: { [pauseVariable]: '20' },
     });
     const { page } = await openPage(t, browser, await run.metricsUrl());
@@ -230,9 +139,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
   );
 
   test('of finished runs is served by watch', async (t) => {
-    const directory = `${await temporaryDirectory(t)}/run`;
-    const run = await startRun(t, { args: [...length, ...spawnTwo, '--steps', '40'], directory });
-    await run.completed();
+    const { directory } = await trainHere(t, { args: [...length, '--steps', '40'] });
     for (const [runs, count] of [
       [[directory], 1],
       [[directory, directory], 2],

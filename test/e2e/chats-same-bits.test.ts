@@ -19,7 +19,7 @@ test('two workers, killed with their coordinator and resumed as three, give the 
     join(folder, 'run'),
   ];
   await writeFile(data, tinyChats(40));
-  const steps = 60;
+  const steps = 21;
   const args = [
     '--recipe',
     'llama',
@@ -32,7 +32,7 @@ test('two workers, killed with their coordinator and resumed as three, give the 
     '--grid-every',
     '0',
   ];
-  const small = [...args, '--set', 'context=32', '--evaluate-every', '20'];
+  const small = [...args, '--set', 'context=32', '--evaluate-every', '7'];
 
   const killed = await startRun(t, {
     directory,

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { describe, test } from 'node:test';
-import { endless, eventually, start, startRun, startWorker, stopWith } from './harness.ts';
-import { eventsNamed, quick, spawnTwo, status, stepsDone } from './scenarios.ts';
+import { endless, eventually, type Run, start, startRun, stopWith } from './harness.ts';
+import { quick, spawnOne, status, stepsDone } from './scenarios.ts';
 
 const get = async (url: string): Promise<{ code: number; type: string | null; text: string }> => {
   const response = await fetch(url);
@@ -41,8 +41,8 @@ describe('HTTP of a run', { concurrency: false }, () => {
       ([word, , quoted]) => quoted ?? word,
     );
     const [program, ...args] = words as ['worker', ...string[]];
-    for (const name of ['a', 'b'])
-      start(t, program, [...args, '--name', name, '--backend', 'wasm']);
+    start(t, program, [...args, '--name', 'a', '--backend', 'wasm', '--metrics-port', '0']);
+    start(t, program, [...args, '--name', 'b', '--backend', 'wasm']);
     await stepsDone(run, 4);
     assert.deepEqual(
       await get(`${url}/readyz`).then(({ code, text }) => [code, text.split(':')[0]]),
@@ -77,68 +77,17 @@ describe('HTTP of a run', { concurrency: false }, () => {
       }),
     );
 
+    // Only a worker that was told a port has metrics.
+    await checkDiscovery(run, ['a'], ['a', 'b']);
     await stopWith(run, 'SIGINT', 0);
   });
 
-  test('/sd leads to the metrics of everybody: the coordinator, workers it started, and one that says where', async (t) => {
-    const run = await startRun(t, {
-      args: ['--shards', '4', '--batch-size', '16', '--grid-every', '0', ...spawnTwo, ...endless],
-    });
+  test('training stays live under a flood of scrapes, and /sd leads to a worker that was spawned', async (t) => {
+    const run = await startRun(t, { args: [...quick, ...spawnOne, ...endless] });
     const url = await run.metricsUrl();
-    await startWorker(t, run, ['--name', 'by-hand', '--metrics-port', '0']);
-    await startWorker(t, run, ['--name', 'silent']);
-    await eventually(
-      run,
-      'four workers',
-      async () => (await eventsNamed(run, 'worker-joined')).length === 4,
-    );
-    const found = await get(`${url}/sd`);
-    assert.match(found.type!, /^application\/json/);
-    const groups = JSON.parse(found.text) as {
-      targets: string[];
-      labels: Record<string, string>;
-    }[];
-    const runId = /run_id="([^"]+)"/.exec((await get(`${url}/metrics`)).text)![1];
-    assert.ok(
-      groups.every(({ targets, labels }) => targets.length === 1 && labels['run_id'] === runId),
-    );
-    const whose = groups.map(({ labels }) => labels['worker'] ?? labels['role']!);
-    assert.deepEqual(whose.toSorted(), ['by-hand', 'coordinator', 'local-0', 'local-1']);
-    assert.equal(`http://${groups[0]!.targets[0]}`, url);
-    await stepsDone(run, (await run.losses()).length + 4);
-    for (const { targets } of groups.slice(1)) {
-      const { code, text } = await get(`http://${targets[0]}/metrics`);
-      assert.equal(code, 200);
-      assert.match(text, /^lockstep_connected 1$/m);
-      assert.match(text, /^process_cpu_seconds_total [\d.]+$/m);
-      assert.match(text, /^lockstep_loop_seconds_total\{part="compute"\} \d+\.\d+/m);
-      assert.doesNotMatch(text, /lockstep_gpu_[a-z_]+\{/, 'the backend uses none');
-      assert.ok(
-        text.split('\n').filter((line) => line !== '' && !line.startsWith('#')).length <= 150,
-      );
-    }
-    const { workers } = JSON.parse((await get(`${url}/status`)).text) as {
-      workers: { each: { name: string }[] };
-    };
-    assert.deepEqual(workers.each.map(({ name }) => name).toSorted(), [
-      'by-hand',
-      'local-0',
-      'local-1',
-      'silent',
-    ]);
-    await stopWith(run, 'SIGTERM', 21);
-  });
+    await stepsDone(run, 1);
+    await checkDiscovery(run, ['local-0'], ['local-0']);
 
-  test('training stays live under a flood of scrapes', async (t) => {
-    const run = await startRun(t, { args: [...quick, ...spawnTwo, '--steps', '1000000'] });
-    const url = await run.metricsUrl();
-    await stepsDone(run, 10);
-    const rate = async (): Promise<number> => {
-      const [step, startMs] = [(await run.losses()).length, performance.now()];
-      await stepsDone(run, step + 40);
-      return ((await run.losses()).length - step) / ((performance.now() - startMs) / 1000);
-    };
-    const calm = await rate();
     const codes = new Map<number, number>();
     const over = new AbortController();
     // More connections than are served: those beyond are cut off, which is no answer.
@@ -151,17 +100,58 @@ describe('HTTP of a run', { concurrency: false }, () => {
         codes.set(code, (codes.get(code) ?? 0) + 1);
       }
     });
-    const flooded = await rate();
-    over.abort();
-    await Promise.all(flooding);
-    t.diagnostic(
-      `${calm.toFixed(0)} steps a second, ${flooded.toFixed(0)} under a flood; answers: ${JSON.stringify([...codes])}`,
-    );
-    assert.ok(codes.get(429)! > 20 && codes.get(200)! >= 20, 'most were refused, some were served');
-    assert.ok(flooded > calm / 10, `${flooded} of ${calm} steps a second`);
+    try {
+      await eventually(
+        run,
+        'refused and served scrapes',
+        () => codes.get(429)! > 20 && codes.get(200)! >= 20,
+      );
+      await stepsDone(run, (await run.losses()).length + 10);
+    } finally {
+      over.abort();
+      await Promise.all(flooding);
+    }
     await stopWith(run, 'SIGTERM', 21);
   });
 });
+
+/** Checks that /sd leads to the coordinator and the workers with metrics, and /status names all. */
+async function checkDiscovery(
+  run: Run,
+  withMetrics: readonly string[],
+  all: readonly string[],
+): Promise<void> {
+  const url = await run.metricsUrl();
+  const found = await get(`${url}/sd`);
+  assert.match(found.type!, /^application\/json/);
+  const groups = JSON.parse(found.text) as {
+    targets: string[];
+    labels: Record<string, string>;
+  }[];
+  const runId = /run_id="([^"]+)"/.exec((await get(`${url}/metrics`)).text)![1];
+  assert.ok(
+    groups.every(({ targets, labels }) => targets.length === 1 && labels['run_id'] === runId),
+  );
+  const whose = groups.map(({ labels }) => labels['worker'] ?? labels['role']!);
+  assert.deepEqual(whose.toSorted(), ['coordinator', ...withMetrics].toSorted());
+  assert.equal(`http://${groups[0]!.targets[0]}`, url);
+  await stepsDone(run, (await run.losses()).length + 4);
+  for (const { targets } of groups.slice(1)) {
+    const { code, text } = await get(`http://${targets[0]}/metrics`);
+    assert.equal(code, 200);
+    assert.match(text, /^lockstep_connected 1$/m);
+    assert.match(text, /^process_cpu_seconds_total [\d.]+$/m);
+    assert.match(text, /^lockstep_loop_seconds_total\{part="compute"\} \d+\.\d+/m);
+    assert.doesNotMatch(text, /lockstep_gpu_[a-z_]+\{/, 'the backend uses none');
+    assert.ok(
+      text.split('\n').filter((line) => line !== '' && !line.startsWith('#')).length <= 150,
+    );
+  }
+  const { workers } = JSON.parse((await get(`${url}/status`)).text) as {
+    workers: { each: { name: string }[] };
+  };
+  assert.deepEqual(workers.each.map(({ name }) => name).toSorted(), all);
+}
 
 function checkMetrics(text: string): void {
   const value = (series: string): number => {

@@ -28,6 +28,7 @@ import { freeze } from './processes.ts';
  */
 export const steps = 60;
 export const quick = ['--shards', '2', '--batch-size', '16', '--grid-every', '0'];
+export const spawnOne = ['--workers', '1', '--spawn', '--backend', 'wasm'];
 export const spawnTwo = ['--workers', '2', '--spawn', '--backend', 'wasm'];
 
 /**

@@ -22,10 +22,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/coordinator/src/session/local-workers/plan-local-workers.ts',
     find: 'recipe: recipeFile,',
     replace: 'recipe: undefined,',
-    shownBy: e2e(
-      'same-bits',
-      'with ${workers} workers ${title}, as with 1; each had shards committed',
-    ),
+    shownBy: e2e('same-bits', 'when the run is stopped and resumed with another number of workers'),
   },
   {
     name: 'a worker that is stopped outlives its coordinator',
@@ -115,10 +112,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'scripts/build.mjs',
     find: ", thread: 'numbers/threads/thread'",
     replace: '',
-    shownBy: e2e(
-      'same-bits',
-      'when a worker is killed with -9 in the middle, and its shards are reassigned',
-    ),
+    shownBy: e2e('same-bits', 'when a worker joins half-way, and the first is killed with -9'),
   },
   {
     name: 'the manual is not packed',

@@ -1,11 +1,12 @@
 /**
  * Bugs that are planted in the simulated programs are found: by the world that is known for each,
- * or by another one.
+ * or by another one. Without a bug, the worlds keep their rules.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plantedBugs } from '../simulation/planted-bugs.ts';
 import { huntPlantedBugs } from '../simulation/planted.ts';
+import { simulate } from '../simulation/simulate.ts';
 
 const worlds = 400;
 /**
@@ -18,4 +19,14 @@ test('the simulator finds the bugs that are planted in the programs', async () =
   const lines: string[] = [];
   const found = await huntPlantedBugs({ bugs, worlds, say: (line) => lines.push(line) });
   assert.equal(found, bugs.length, lines.join('\n'));
+});
+
+test('the hunt finds a bug that is planted, and none where nothing is', async () => {
+  const bug = plantedBugs.find(({ name }) => name.startsWith('weights are sent'))!;
+  const nothing = { ...bug, replace: bug.find };
+  assert.equal(await huntPlantedBugs({ bugs: [bug, nothing], worlds: 3, say: () => {} }), 1);
+});
+
+test('worlds 41 to 100 keep their rules, as the first 40 do in npm test', async () => {
+  for (let seed = 41; seed <= 100; seed += 1) await simulate(seed);
 });

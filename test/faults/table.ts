@@ -95,12 +95,7 @@ export const faults: readonly Fault[] = [
         inMesh: { shows: [lost('b'), lost('a')] },
       },
     },
-    tests: [
-      e2e(
-        'same-bits',
-        'when a worker is killed with -9 in the middle, and its shards are reassigned',
-      ),
-    ],
+    tests: [e2e('same-bits', 'when a worker joins half-way, and the first is killed with -9')],
   },
   {
     id: 3,
@@ -737,7 +732,7 @@ export const faults: readonly Fault[] = [
         ],
       },
     },
-    tests: [e2e('same-bits', 'when a worker joins half-way, and shares the work from then on')],
+    tests: [e2e('same-bits', 'when a worker joins half-way, and the first is killed with -9')],
   },
   {
     id: 44,

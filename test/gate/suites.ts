@@ -59,10 +59,10 @@ export const npmTest: Suite = {
     'test/simulation/',
     ...e2e('same-bits chats-same-bits http'),
     'test/monitoring/dashboards.test.ts',
-    'test/browser/page.test.ts',
+    'test/browser/page-of-a-run.test.ts',
   ],
   covers: 'always',
-  needs: ['chromium', 'ffmpeg', 'prometheus', 'zsh'],
+  needs: ['chromium', 'prometheus', 'zsh'],
 };
 
 export const suites: readonly Suite[] = [
@@ -70,7 +70,11 @@ export const suites: readonly Suite[] = [
   {
     name: 'reference-hashes',
     seconds: 30,
-    tests: [...e2e('reference-runs old-run'), 'test/native/old-run.test.ts'],
+    tests: [
+      ...e2e('reference-runs old-run'),
+      'test/native/old-run.test.ts',
+      'test/house/public-surface.test.ts',
+    ],
     covers: 'always',
     needs: ['native', 'nodes'],
   },
@@ -78,6 +82,7 @@ export const suites: readonly Suite[] = [
     name: 'main-job',
     seconds: 195,
     tests: [
+      ...e2e('five-packages'),
       'test/gpu/stand-in/machines.test.ts',
       'test/monitoring/real.test.ts',
       'test/native/main-job.test.ts',
@@ -114,6 +119,7 @@ export const suites: readonly Suite[] = [
         'colour data-advice data-fields data-formats large-inputs media own-data tables tables-as-they-are text understood-data',
       ),
       'packages/coordinator/src/training/data/open-data.test.ts',
+      'packages/data/src/media/video/film.test.ts',
     ],
     covers: ['packages/data/', ...sources('coordinator', 'training/data commands/predicting')],
     needs: ['ffmpeg'],
@@ -151,7 +157,7 @@ export const suites: readonly Suite[] = [
   {
     name: 'numerics',
     seconds: 105,
-    tests: ['test/numerics/', 'test/layers/'],
+    tests: ['test/numerics/', 'test/layers/', 'packages/worker/src/compute/built-in-means.test.ts'],
     covers: [
       'packages/models/',
       'packages/tensorflow/',
@@ -167,8 +173,10 @@ export const suites: readonly Suite[] = [
     tests: ['test/faults/', 'test/fuzz/'],
     covers: [
       'test/simulation/',
-      ...sources('coordinator', 'training/core storage'),
-      ...sources('worker', 'core'),
+      ...sources('coordinator', 'training/arithmetic training/core training/wire storage'),
+      'packages/coordinator/src/training/runtime.ts',
+      ...sources('worker', 'compute/replica core mesh wire'),
+      'packages/worker/src/runtime.ts',
       ...sources('shared', 'protocol'),
     ],
     needs: ['fault_tools'],
@@ -275,7 +283,10 @@ export const suites: readonly Suite[] = [
   {
     name: 'privacy',
     seconds: 135,
-    tests: e2e('privacy privacy-audit privacy-neighbours'),
+    tests: [
+      ...e2e('privacy privacy-audit privacy-neighbours'),
+      'packages/coordinator/src/training/privacy/accountant.test.ts',
+    ],
     covers: [...sources('coordinator', 'training/privacy'), ...sources('data', 'tables')],
     needs: [],
   },
@@ -332,5 +343,5 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/e2e/one-package.test.ts': 115,
   'test/onnx/programs.test.ts': 110,
   'test/e2e/bad-input.test.ts': 100,
-  'test/browser/page.test.ts': 75,
+  'test/e2e/same-bits.test.ts': 45,
 };

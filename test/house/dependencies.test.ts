@@ -3,11 +3,10 @@
  * (scripts/prepare.mjs).
  */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { root, start, startRun, temporaryDirectory, tinyRecipe } from '../e2e/harness.ts';
-import { standIn, withoutCuda } from '../gpu/stand-in/stand-in.ts';
+import { root } from '../e2e/harness.ts';
 
 type Manifest = Readonly<Record<string, Readonly<Record<string, unknown>> | string | undefined>>;
 const read = (folder: string): Manifest =>
@@ -34,73 +33,4 @@ test('the package of all needs what its parts need, and has their version', () =
       if (name.startsWith('@lockstep/')) assert.equal(version, whole['version'], name);
   }
   for (const part of parts) assert.equal(part['version'], whole['version']);
-});
-
-interface ScriptCoverage {
-  readonly url: string;
-  readonly functions: readonly {
-    readonly functionName: string;
-    readonly ranges: readonly { readonly count: number }[];
-  }[];
-}
-
-/**
- * Reads what NODE_V8_COVERAGE wrote, and returns a function that counts the calls of a function in
- * a package's files.
- */
-function readCalls(directory: string): (place: string, name: string) => number {
-  const scripts = readdirSync(directory).flatMap(
-    (file) =>
-      (JSON.parse(readFileSync(join(directory, file), 'utf8')) as { result: ScriptCoverage[] })
-        .result,
-  );
-  return (place, name) =>
-    scripts
-      .filter(({ url }) => url.includes(`/node_modules/${place}`))
-      .flatMap(({ functions }) => functions.filter(({ functionName }) => functionName === name))
-      .reduce((sum, { ranges }) => sum + ranges[0]!.count, 0);
-}
-
-test('an ordinary run calls the five packages that Lockstep was made for', async (t) => {
-  const directory = await temporaryDirectory(t);
-  const [ofCoordinator, ofWorker] = [join(directory, 'coordinator'), join(directory, 'worker')];
-  const steps = 3;
-  const run = await startRun(t, {
-    args: ['--steps', String(steps)],
-    patienceMs: 600_000,
-    environment: { NODE_V8_COVERAGE: ofCoordinator },
-  });
-  const machine = withoutCuda === false ? await standIn(await temporaryDirectory(t), {}) : {};
-  const device = withoutCuda === false ? ['--gpu', '0'] : ['--backend', 'wasm'];
-  const flags = [...device, '--recipe', tinyRecipe, '--connect', await run.endpoint()];
-  const worker = start(t, 'worker', flags, { ...machine, NODE_V8_COVERAGE: ofWorker });
-  await run.completed();
-  assert.equal((await worker.exited).code, 0);
-  const calls = { coordinator: readCalls(ofCoordinator), worker: readCalls(ofWorker) };
-  const check = (program: keyof typeof calls, place: string, name: string, least: number): void =>
-    assert.ok(
-      calls[program](place, name) >= least,
-      `the ${program} calls ${name} of ${place} ${calls[program](place, name)} times`,
-    );
-
-  await t.test('yargs reads both command lines', () => {
-    for (const program of ['coordinator', 'worker'] as const)
-      check(program, 'yargs/', 'unknownArguments', 1);
-  });
-  await t.test('zeromq connects the programs', () => {
-    check('coordinator', 'zeromq/', 'Router', 1);
-    check('worker', 'zeromq/', 'Dealer', 1);
-  });
-  await t.test('msgpackr decodes the messages of each step', () => {
-    for (const program of ['coordinator', 'worker'] as const)
-      check(program, 'msgpackr/', 'unpack', steps);
-  });
-  await t.test("prom-client's counters, gauges and histograms measure each step", () => {
-    check('coordinator', 'prom-client/lib/counter.js', 'incWithoutExemplar', steps);
-    check('coordinator', 'prom-client/lib/gauge.js', 'set', steps);
-    check('coordinator', 'prom-client/lib/histogram.js', 'observeWithoutExemplar', steps);
-  });
-  await t.test('@tensorflow/tfjs-node-gpu computes on the GPU', { skip: withoutCuda }, () => {
-    check('worker', '@tensorflow/tfjs-node-gpu/', 'NodeJSKernelBackend.executeSingleOutput', 1);
-  });
 });

@@ -47,19 +47,24 @@ function has(place: string, present: Iterable<string>, wanted: readonly string[]
   );
 }
 
+const programs: Readonly<Record<string, string>> = {
+  ...bins,
+  'lockstep-native': join(root, 'packages/worker/bin/lockstep-native.js'),
+};
+const printed = new Map<string, Promise<{ stdout: string }>>();
+
+/** Returns what a command line prints. Each is run once. */
+async function outputOf(line: string): Promise<string> {
+  const [program, ...args] = line.split(' ');
+  if (!printed.has(line))
+    printed.set(line, promisify(execFile)(process.execPath, [programs[program!]!, ...args]));
+  return (await printed.get(line)!).stdout;
+}
+
 test('programs have their flags', async () => {
-  const native = join(root, 'packages/worker/bin/lockstep-native.js');
-  const programs: Readonly<Record<string, string>> = { ...bins, 'lockstep-native': native };
   const checks = Object.entries(released.flags).map(async ([line, flags]) => {
-    const [program, ...command] = line.split(' ');
-    const all = program === 'lockstep-native' ? [] : ['all'];
-    const { stdout } = await promisify(execFile)(process.execPath, [
-      programs[program!]!,
-      ...command,
-      '--help',
-      ...all,
-    ]);
-    has(line, stdout.match(/--[a-z-]+/g)!, flags);
+    const help = await outputOf(`${line} --help${line === 'lockstep-native' ? '' : ' all'}`);
+    has(line, help.match(/--[a-z-]+/g)!, flags);
   });
   await Promise.all(checks);
   has('config.json', [...optionNames, 'about'], released.runDirectory['config.json']);
@@ -71,25 +76,19 @@ test('programs have their flags', async () => {
 });
 
 test('--help all lists every option, and --help a few', async () => {
-  const tables = { coordinator: { ...sourceTable, ...optionTable }, worker: workerTable };
+  const tables = { 'coordinator train': { ...sourceTable, ...optionTable }, worker: workerTable };
   for (const [program, table] of Object.entries(tables)) {
-    const flagsIn = async (...words: readonly string[]): Promise<Set<string>> => {
-      const { stdout } = await promisify(execFile)(process.execPath, [
-        bins[program as keyof typeof bins],
-        '--help',
-        ...words,
-      ]);
-      return new Set([...stdout.matchAll(/^ {2}(--[a-z-]+)/gm)].map((match) => match[1]!));
-    };
+    const flagsIn = async (line: string): Promise<Set<string>> =>
+      new Set((await outputOf(line)).match(/(?<=^ {2})--[a-z-]+/gm));
     const visible = Object.entries<OptionSpec>(table).flatMap(([name, { isHidden }]) =>
       isHidden === true ? [] : [flagOf(name)],
     );
     assert.deepEqual(
-      [...(await flagsIn('all'))].toSorted(),
+      [...(await flagsIn(`${program} --help all`))].toSorted(),
       [...visible, '--help', '--version'].toSorted(),
       program,
     );
-    assert.ok((await flagsIn()).size <= 18, program);
+    assert.ok((await flagsIn(`${program} --help`)).size <= 18, program);
   }
 });
 

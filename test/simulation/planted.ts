@@ -85,16 +85,7 @@ async function whatFails(
 }
 
 function simulateSome(program: string, from: number, count: number): Promise<Found | undefined> {
-  const args = [
-    '--enable-source-maps',
-    program,
-    '--worlds',
-    String(count),
-    '--from',
-    String(from),
-    '--share',
-    '0/1',
-  ];
+  const args = [program, '--worlds', String(count), '--from', String(from), '--share', '0/1'];
   return new Promise((resolve, reject) => {
     execFile(process.execPath, args, { timeout: limitMs }, (error, _, stderr) => {
       if (error === null) return resolve(undefined);

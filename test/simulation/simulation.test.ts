@@ -1,6 +1,6 @@
 /**
- * A short form of `npm run test:sim`: some hundred worlds of whole programs, none of which may
- * break its rules (I1, I2, I4, I6, I7, I8).
+ * A short form of `npm run test:sim`: worlds of whole programs, none of which may break its rules
+ * (I1, I2, I4, I6, I7, I8). test/faults/simulated-bugs.test.ts has more.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -8,11 +8,10 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { plantedBugs } from './planted-bugs.ts';
-import { huntPlantedBugs } from './planted.ts';
 import { simulate, WorldFailure } from './simulate.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
-const worlds = 100;
+const worlds = 40;
 
 test(`${worlds} worlds keep their rules`, async () => {
   for (let seed = 1; seed <= worlds; seed += 1) await simulate(seed);
@@ -40,10 +39,4 @@ test('at least twenty planted bugs each still have their place in the sources', 
     assert.equal(source.split(find).length, 2, `${name}: ${file} must have exactly once: ${find}`);
     assert.notEqual(find, replace);
   }
-});
-
-test('the hunt finds a bug that is planted, and none where nothing is', async () => {
-  const bug = plantedBugs.find(({ name }) => name.startsWith('weights are sent'))!;
-  const nothing = { ...bug, replace: bug.find };
-  assert.equal(await huntPlantedBugs({ bugs: [bug, nothing], worlds: 3, say: () => {} }), 1);
 });

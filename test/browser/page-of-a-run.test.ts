@@ -1,0 +1,71 @@
+/** The live page in a real browser, on a real run. page.test.ts has its other states. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  afterwards,
+  endless,
+  eventually,
+  needsSignals,
+  start,
+  startRun,
+  temporaryDirectory,
+  within,
+} from '../e2e/harness.ts';
+import { spawnOne, spawnTwo } from '../e2e/scenarios.ts';
+import { noChromium, openPage, startBrowser } from './browser.ts';
+import { hasPicture, isDrawn, length, patience, shows, stepOf, until } from './live-page.ts';
+
+test(
+  'the live page draws a run, goes on with it, and survives a restart of its coordinator',
+  { skip: noChromium },
+  async (t) => {
+    const browser = await startBrowser();
+    afterwards(t, () => browser.close());
+    const directory = await temporaryDirectory(t).then((place) => `${place}/run`);
+    const run = await startRun(t, { args: [...length, ...spawnTwo, ...endless], directory });
+    const url = await run.metricsUrl();
+    await eventually(run, 'its link', () => run.output().includes(`Live page at ${url}/\n`));
+    const { page, errors } = await openPage(t, browser, url);
+    await shows(page, 'Training');
+    await page.locator('.chart canvas').first().waitFor(patience);
+    await until(page, 'a curve', () => isDrawn(page));
+    const before = await stepOf(page);
+    await until(page, 'later steps', async () => (await stepOf(page)) > before + 10);
+    await until(page, 'pictures', () => hasPicture(page));
+    for (const [id, pattern] of [
+      ['phases', /discriminator.* ms/],
+      ['workers', /local-0.* ms.* %.*/],
+      ['events', /joined/],
+    ] as const)
+      await until(page, id, async () =>
+        pattern.test((await page.locator(`#${id}`).textContent()) ?? ''),
+      );
+    assert.deepEqual(errors, []);
+
+    run.child.kill('SIGKILL');
+    await within(run, 'its death', run.exited);
+    await shows(page, 'Connection lost, retrying');
+    // Without checkpoints, whose events would push those of the first life off the page.
+    const again = ['--resume', '--run-dir', directory, ...spawnOne, '--checkpoint-every', '0'];
+    const resumed = start(t, 'coordinator', [...again, '--metrics-port', new URL(url).port]);
+    await shows(page, 'Training');
+    await until(page, 'the history of both lives', async () =>
+      /term 2[^]*term 1/.test((await page.locator('#events').textContent()) ?? ''),
+    );
+    const first = await stepOf(page);
+    assert.ok(first >= 4, `begins again at step ${first}`);
+    await until(page, 'later steps', async () => (await stepOf(page)) > first + 5);
+    // Nobody answered meanwhile, which browsers tell the console.
+    assert.deepEqual(
+      errors.filter(
+        (error) =>
+          !/^Failed to load resource: net::ERR_|ERR_INCOMPLETE_CHUNKED_ENCODING/.test(error),
+      ),
+      [],
+    );
+
+    resumed.child.kill('SIGTERM');
+    await within(resumed, 'its end', resumed.exited);
+    if (!needsSignals) await shows(page, 'Stopped: stopped by SIGTERM');
+  },
+);
