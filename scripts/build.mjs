@@ -18,7 +18,7 @@ const compiler = join(
   'bin',
   'tsc',
 );
-const packages = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'].map(
+const packages = ['shared', 'data', 'models', 'tensorflow', 'outputs', 'coordinator', 'worker'].map(
   (name) => `packages/${name}`,
 );
 // Types are checked by `npm run check`: here that would take two thirds of the time.
@@ -46,6 +46,7 @@ const programs = {
     'lockstep-native': 'installer/main',
     'train-one-step': 'installer/train-one-step',
   },
+  outputs: { index: 'index' },
   coordinator: { index: 'index', main: 'main', 'data-thread': 'training/data/data-thread' },
   worker: {
     main: 'main',
@@ -118,7 +119,7 @@ copyFileSync(
   join(outdir, 'uplot-LICENSE.txt'),
 );
 
-// What `coordinator export` puts beside a model. Of `shared`, `models` and `data` it uses what is
+// What `coordinator export` puts beside a model. Of the other packages it uses what is
 // pure; the rest, and their packages, fall away.
 const [drawing, drawingOut] = folders('worker', 'drawing-page');
 const entryPoints = [
@@ -128,16 +129,17 @@ const entryPoints = [
 ];
 const external = [
   'node:*',
-  ...['shared', 'models', 'data']
+  ...['shared', 'models', 'data', 'outputs']
     .flatMap((name) => Object.keys(require(`@lockstep/${name}/package.json`).dependencies))
     .filter((name) => !/tfjs|tokenizers|@lockstep/.test(name)),
 ];
-// A medium loads its decoders when they are needed, which is never in a browser.
+// Decoders and scores are loaded when they are needed, which is never in a browser.
+const lazyPackages = ['data', 'outputs'].map((name) => join(root, 'packages', name));
 const withoutReaders = {
   name: 'without-readers',
   setup: ({ onResolve }) =>
     onResolve({ filter: /^\./ }, ({ kind, importer }) =>
-      kind === 'dynamic-import' && importer.startsWith(join(root, 'packages/data'))
+      kind === 'dynamic-import' && lazyPackages.some((folder) => importer.startsWith(folder))
         ? { external: true }
         : undefined,
     ),

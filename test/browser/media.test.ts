@@ -8,10 +8,16 @@ import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { describeData } from '@lockstep/data';
 import { media } from '../../packages/data/src/media/kinds.ts';
+import { mediaOutputs } from '../../packages/outputs/src/media-outputs.ts';
 import { eventually, start } from '../e2e/harness.ts';
 import { trainHere } from '../e2e/here.ts';
 import { writeRecipeData } from '../e2e/recipe-data.ts';
 import { noChromium, openPage, serve, startBrowser, violations } from './browser.ts';
+
+const allMedia = media.map((medium) => ({
+  ...medium,
+  ...mediaOutputs.find(({ kind }) => kind === medium.kind)!,
+}));
 
 const patience = { timeout: 180_000 };
 
@@ -42,7 +48,7 @@ describe('media in a browser', { skip: noChromium, concurrency: false, timeout: 
   before(async () => void (browser = await startBrowser()));
   after(() => browser?.close());
 
-  for (const { kind, usualRecipe, previewEnding, nouns } of media)
+  for (const { kind, usualRecipe, previewEnding, nouns } of allMedia)
     test(kind, async (t) => {
       const args = [
         '--recipe',

@@ -6,8 +6,9 @@ import { describe, test, type TestContext } from 'node:test';
 import { describeData, mediumOf, openDataset, type Sample } from '@lockstep/data';
 import { openRecipe } from '@lockstep/models';
 import { elementCount, LockstepError, sequence, uniform } from '@lockstep/shared';
-import { someSamples } from '../../packages/coordinator/src/commands/trained/media-data.ts';
+import { readSpacedSamples } from '../../packages/outputs/src/media/splits.ts';
 import { media } from '../../packages/data/src/media/kinds.ts';
+import { withOutput } from '../../packages/outputs/src/media-outputs.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { writeRecipeData } from '../e2e/recipe-data.ts';
 
@@ -37,7 +38,8 @@ for (const medium of media)
         format,
         reopen,
         own,
-        real: someSamples(dataset, own, 64),
+        output: withOutput(own).output,
+        real: readSpacedSamples(dataset, own, 64),
       };
     }
 
@@ -50,19 +52,21 @@ for (const medium of media)
     });
 
     test('a sample that is written and read again looks more like itself than like another', async (t) => {
-      const { folder, format, reopen, own, real } = await setUp(t);
-      const drawn = (sample: Sample): Uint8Array => medium.draw(sample, format).levels;
+      const { folder, format, reopen, own, output, real } = await setUp(t);
+      const drawn = (sample: Sample): Uint8Array => output.draw(sample, format).levels;
       const [first] = real.samples;
-      const { ending, bytes } = await medium.encode(first!, format);
+      const { ending, bytes } = await output.encode(first!, format);
       await writeFiles(folder, { [`again/one.${ending}`]: bytes });
-      const again = drawn(someSamples(await reopen(join(folder, 'again')), own, 1).samples[0]!);
+      const again = drawn(
+        readSpacedSamples(await reopen(join(folder, 'again')), own, 1).samples[0]!,
+      );
       const [lost, ...toOthers] = real.samples.map((sample) => distance(again, drawn(sample)));
       const mean = toOthers.reduce((sum, each) => sum + each) / toOthers.length;
       assert.ok(lost! < mean, `it is ${lost} from itself, and ${mean} from the others`);
     });
 
     test('whatever an untrained model generates is written, drawn and measured', async (t) => {
-      const { field, format, real } = await setUp(t);
+      const { field, format, output, real } = await setUp(t);
       const bits = sequence(1, 0, 0, 0);
       const any = (): number =>
         field.vocabulary === undefined
@@ -75,20 +79,20 @@ for (const medium of media)
         Array<number>(length).fill(0),
       ];
       for (const sample of samples) {
-        assert.ok((await medium.encode(sample, format)).bytes.length > 0);
-        const { shape, levels } = medium.draw(sample, format);
+        assert.ok((await output.encode(sample, format)).bytes.length > 0);
+        const { shape, levels } = output.draw(sample, format);
         assert.deepEqual(
           [shape, levels.length],
-          [medium.draw(real.samples[0]!, format).shape, elementCount(shape)],
+          [output.draw(real.samples[0]!, format).shape, elementCount(shape)],
         );
       }
-      assert.equal((await medium.preview(samples, format, 2)).ending, medium.previewEnding);
-      const [reader, references] = [await medium.loadReader(), { training: real, heldOut: real }];
+      assert.equal((await output.preview(samples, format, 2)).ending, output.previewEnding);
+      const [scores, references] = [await output.loadScores(), { training: real, heldOut: real }];
       const valuesOf = (set: typeof real): number[] =>
-        reader.measure(set, references, format).map(({ value }) => value);
+        scores.measure(set, references, format).map(({ value }) => value);
       assert.notDeepEqual(valuesOf({ samples, labels: [0, 0, 0] }), valuesOf(real));
       assert.notDeepEqual(
-        valuesOf(reader.baseline(references, format)),
+        valuesOf(scores.baseline(references, format)),
         valuesOf(real),
         'a measure tells the baseline from real samples',
       );

@@ -8,9 +8,15 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { describeData } from '@lockstep/data';
 import { media } from '../../packages/data/src/media/kinds.ts';
+import { mediaOutputs } from '../../packages/outputs/src/media-outputs.ts';
 import { eventually, start, startRun, within } from './harness.ts';
 import { trainHere } from './here.ts';
 import { writeRecipeData } from './recipe-data.ts';
+
+const allMedia = media.map((medium) => ({
+  ...medium,
+  ...mediaOutputs.find(({ kind }) => kind === medium.kind)!,
+}));
 
 const shape = '--schedule-steps 100 --batch-size 3 --shards 3 --grid-every 0'.split(' ');
 
@@ -20,7 +26,7 @@ async function command(t: TestContext, args: readonly string[], code = 0): Promi
   return program.output();
 }
 
-for (const { kind, usualRecipe, previewEnding, nouns } of media)
+for (const { kind, usualRecipe, previewEnding, nouns } of allMedia)
   test(kind, async (t) => {
     const { folder, argsFor } = await writeRecipeData(t);
     const [args, directory] = [[...argsFor(usualRecipe), ...shape], join(folder, 'run')];

@@ -17,7 +17,15 @@ import { copyOf } from '../../packages/models/src/recipes/built-in-copy.ts';
 import { startRun, root, type Summary } from './harness.ts';
 import { lockedVersions } from './locked-versions.ts';
 
-const names = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'] as const;
+const names = [
+  'shared',
+  'data',
+  'models',
+  'tensorflow',
+  'outputs',
+  'coordinator',
+  'worker',
+] as const;
 const length = ['--steps', '4', '--grid-every', '0'];
 const workers = ['--workers', '2', '--spawn', '--backend', 'wasm'];
 const anyPorts = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];

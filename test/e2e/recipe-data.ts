@@ -12,7 +12,7 @@ import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { temporaryDirectory } from './harness.ts';
-import { video } from '../../packages/data/src/media/video/video.ts';
+import { video } from '../../packages/outputs/src/video/index.ts';
 import { format as clip, scene, times } from '../../packages/data/src/media/video/testing.ts';
 import { cacheIn } from './here.ts';
 

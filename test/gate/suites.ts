@@ -121,7 +121,11 @@ export const suites: readonly Suite[] = [
       'packages/coordinator/src/training/data/open-data.test.ts',
       'packages/data/src/media/video/film.test.ts',
     ],
-    covers: ['packages/data/', ...sources('coordinator', 'training/data commands/predicting')],
+    covers: [
+      'packages/data/',
+      ...sources('outputs', 'media music sound table video'),
+      ...sources('coordinator', 'training/data commands/predicting'),
+    ],
     needs: ['ffmpeg'],
   },
   {
@@ -151,7 +155,7 @@ export const suites: readonly Suite[] = [
     tests: e2e(
       'chosen-run export sample sample-numbers sample-text state-export tensorboard trace',
     ),
-    covers: sources('coordinator', 'commands reporting'),
+    covers: ['packages/outputs/', ...sources('coordinator', 'commands reporting')],
     needs: [],
   },
   {
@@ -190,6 +194,7 @@ export const suites: readonly Suite[] = [
     covers: [
       ...sources('models', 'bases export families/llama formats hub'),
       ...sources('data', 'chats text'),
+      ...sources('outputs', 'text'),
       ...sources('shared', 'text'),
     ],
     needs: [],
@@ -235,6 +240,7 @@ export const suites: readonly Suite[] = [
     tests: ['test/conformance/', 'test/webgpu/'],
     covers: [
       'packages/data/',
+      'packages/outputs/',
       'packages/shared/',
       ...sources('tensorflow', 'backends wasm-kernels'),
       ...sources('shared', 'protocol/carrier protocol/transport'),
@@ -251,7 +257,7 @@ export const suites: readonly Suite[] = [
       'scripts/build.mjs',
       'scripts/prepare.mjs',
       'docs/start/',
-      ...['coordinator', 'data', 'models', 'shared', 'tensorflow', 'worker'].map(
+      ...['coordinator', 'data', 'models', 'outputs', 'shared', 'tensorflow', 'worker'].map(
         (name) => `packages/${name}/package.json`,
       ),
     ],
@@ -276,6 +282,7 @@ export const suites: readonly Suite[] = [
     covers: [
       ...sources('coordinator', 'reporting/live reporting/page'),
       ...sources('worker', 'drawing-page'),
+      ...sources('outputs', 'media music sound video'),
       ...sources('shared', 'pages'),
     ],
     needs: ['chromium', 'ffmpeg'],
@@ -313,6 +320,7 @@ export const suites: readonly Suite[] = [
       'scripts/systems.sh',
       ...sources('shared', 'disk'),
       ...sources('data', 'media'),
+      ...sources('outputs', 'music sound video'),
     ],
     needs: ['native', 'systems'],
   },

@@ -14,8 +14,8 @@ const read = (folder: string): Manifest =>
 
 test('the package of all needs what its parts need, and has their version', () => {
   const whole = read('.');
-  const parts = ['shared', 'data', 'models', 'tensorflow', 'coordinator', 'worker'].map((name) =>
-    read(`packages/${name}`),
+  const parts = ['shared', 'data', 'models', 'tensorflow', 'outputs', 'coordinator', 'worker'].map(
+    (name) => read(`packages/${name}`),
   );
   for (const kind of [
     'dependencies',

@@ -26,6 +26,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'core',
     'options',
   ],
+  outputs: ['image', 'text', 'table', 'music', 'sound', 'video', 'media', 'scores', 'common'],
   tensorflow: ['installer', 'onnx', 'backends', 'binding', 'store', 'wasm-kernels'],
   models: ['export', 'recipes', 'bases', 'hub', 'formats', 'families', 'layers'],
   data: [

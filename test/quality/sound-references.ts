@@ -5,9 +5,12 @@
  */
 import { join } from 'node:path';
 import { listFiles } from '../../packages/data/src/common/file-list.ts';
-import type { Sample, Samples } from '../../packages/data/src/media/medium.ts';
+import type { Sample } from '../../packages/data/src/media/medium.ts';
 import { sound } from '../../packages/data/src/media/sound/sound.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
+import type { Samples } from '../../packages/outputs/src/media/media-output.ts';
+import { sound as output } from '../../packages/outputs/src/sound/index.ts';
+import { baseline } from '../../packages/outputs/src/sound/scores.ts';
 
 const [data, out] = process.argv.slice(2) as [string, string];
 const [reader, { files }] = [await sound.loadReader(), await listFiles(data)];
@@ -30,7 +33,7 @@ async function read(split: string): Promise<Samples> {
 async function write(name: string, { samples, labels }: Samples, every: number): Promise<void> {
   for (let index = 0; index < samples.length; index += every)
     await writeFiles(join(out, name), {
-      [`${classes[labels[index]!]}/${index}.wav`]: (await sound.encode(samples[index]!, format))
+      [`${classes[labels[index]!]}/${index}.wav`]: (await output.encode(samples[index]!, format))
         .bytes,
     });
 }
@@ -38,4 +41,4 @@ async function write(name: string, { samples, labels }: Samples, every: number):
 const references = { training: await read('train'), heldOut: await read('test') };
 await write('resynthesized-test', references.heldOut, 1);
 await write('resynthesized-train', references.training, 5);
-await write('baseline', reader.baseline(references, format), 3);
+await write('baseline', baseline(references, format), 3);

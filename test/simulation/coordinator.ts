@@ -2,6 +2,7 @@
  * A simulated coordinator process, from start to end: the real runtime, recorder and checkpoint
  * writer on a simulated disk, network and clock.
  */
+import type { Previewer } from '@lockstep/outputs';
 import { createCarriers, LockstepError, type Log, type RunSettings } from '@lockstep/shared';
 import { createResidentBatches } from '../../packages/coordinator/src/training/data/batches.ts';
 import { createResidentHeldOut } from '../../packages/coordinator/src/training/data/held-out.ts';
@@ -103,6 +104,7 @@ async function run(options: CoordinatorOptions): Promise<End> {
       recipe,
       learningRate: undefined,
       dataset: datasetInfo,
+      previewer,
       batches,
       heldOut,
       checkpoint,
@@ -133,6 +135,14 @@ async function run(options: CoordinatorOptions): Promise<End> {
     await transport.close(0);
   }
 }
+
+/** The simulated disk notes only the steps of previews, so they need no content. */
+const previewer: Previewer = {
+  title: 'Images',
+  format: 'png',
+  request: { count: 1 },
+  render: async () => ({ bytes: new Uint8Array() }),
+};
 
 function planOf(
   { evaluateEverySteps: everySteps, isMesh, ...settings }: Settings,

@@ -151,12 +151,11 @@ export async function openDirectory(
     handedOver: () => 0,
     flush: drain,
     writeConfig: done,
-    writeGrid: (step) =>
+    writePreview: (step) =>
       access(`grid of step ${step}`, () => {
         disk.grids.add(step);
         return `/run/grids/${step}`;
       }),
-    writeTexts: () => Promise.reject(new Error('the simulated recipe writes no text')),
     writeSummary: done,
     close: done,
     remove: done,

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { mediumNamed, openDataset } from '@lockstep/data';
+import { withOutput } from '@lockstep/outputs';
 
 const fixtures = fileURLToPath(new URL('../fixtures', import.meta.url));
 const folders = {
@@ -25,7 +26,7 @@ for (const [kind, { path, include }] of Object.entries(folders)) {
     shape.reduce((product, size) => product * size),
   );
   dataset.read(name, Uint32Array.of(0), new Uint8Array(sample.buffer));
-  const { bytes } = await mediumNamed(kind).encode(sample, format);
+  const { bytes } = await withOutput({ medium: mediumNamed(kind) }).output.encode(sample, format);
   console.log(
     kind,
     dataset.count,

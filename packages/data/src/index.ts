@@ -53,17 +53,36 @@ export { createDetector, type DataPlan, type Detector } from './loading/detector
 export { type InputOrigin, originOfInput } from './loading/input-origin.ts';
 export { dateFeatures, featuresOfDate } from './tables/table-dates.ts';
 export { formatTopic } from './media/media-dataset.ts';
-export {
-  type MediaFile,
-  type References,
-  type Sample,
-  type Samples,
-  type Start,
-  UnusableSource,
-} from './media/medium.ts';
+export { type Drawing, type Sample, type Start, UnusableSource } from './media/medium.ts';
 export {
   generatedMedium,
   mediumNamed,
   mediumOf,
   type RecipeMedium,
 } from './media/recipe-medium.ts';
+export { readColumns } from './common/read-columns.ts';
+
+// The formats of media and their codecs, with which the package `outputs` writes samples.
+export { grouped } from './common/file-list.ts';
+export { counted } from './common/wording.ts';
+export { encodeWav } from './media/wav.ts';
+export { isOf, type MusicFormat } from './media/music/format.ts';
+export {
+  atUsualTempo,
+  endOf,
+  isPitched,
+  type Note,
+  type Piece,
+  usualBpm,
+} from './media/music/piece.ts';
+export { pieceOfTokens } from './media/music/tokens.ts';
+export { writeMidi } from './media/music/write-midi.ts';
+export {
+  lengthOf as waveformLength,
+  rangeDecibels,
+  type SoundFormat,
+} from './media/sound/format.ts';
+export { waveformOf } from './media/sound/spectrogram.ts';
+export { evenlySpaced } from './media/video/evenly-spaced.ts';
+export { framesOf, type VideoFormat } from './media/video/format.ts';
+export { writeGif } from './media/video/write-gif.ts';

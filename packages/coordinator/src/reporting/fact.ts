@@ -1,4 +1,5 @@
 /** Everything that happens in a run, as one stream of facts for all reporters. */
+import type { Previewer } from '@lockstep/outputs';
 import type { LossLine } from '../storage/run/line-files.ts';
 import type { Committed } from '../training/arithmetic/round.ts';
 import type { TrainingFact } from '../training/observers.ts';
@@ -39,8 +40,12 @@ export type Fact =
       readonly bytes: number;
       readonly seconds: number;
     }
-  | { readonly do: 'show-grid'; readonly step: number; readonly png: Buffer }
-  | { readonly do: 'show-texts'; readonly step: number; readonly texts: string };
+  | {
+      readonly do: 'show-preview';
+      readonly step: number;
+      readonly format: Previewer['format'];
+      readonly bytes: Uint8Array;
+    };
 
 /**
  * Reports what happens in a run, such as to the log or the live page. It never throws, and the run

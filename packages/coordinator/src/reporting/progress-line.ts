@@ -1,5 +1,5 @@
 /** The text of the progress line, and when the log gets one. */
-import type { Counted } from './counted.ts';
+import type { ThroughputUnit } from '@lockstep/outputs';
 import type { Rate } from './fact.ts';
 import type { Point } from './throughput.ts';
 
@@ -10,7 +10,7 @@ export interface ProgressView extends Rate {
   readonly epoch: number;
   readonly epochs: number;
   /** The unit of the speed; default images. */
-  readonly counted?: Counted;
+  readonly counted?: ThroughputUnit;
   /** The last loss of each phase. */
   readonly losses: Readonly<Record<string, number>>;
   /** The learning rate of each network that has a schedule. */
@@ -29,7 +29,7 @@ const rates = {
   images: { long: 'images/s', short: 'img/s' },
   tokens: { long: 'tokens/s', short: 'tok/s' },
   samples: { long: 'samples/s', short: 'smp/s' },
-} as const satisfies Record<Counted['unit'], object>;
+} as const satisfies Record<ThroughputUnit['unit'], object>;
 
 /** Forms of the progress line, the widest first. The third shows everything within 80 columns. */
 const styles = [

@@ -1,11 +1,11 @@
 /** The progress line, and the log's sentences about workers that the run waits for. */
+import { throughputUnit } from '@lockstep/outputs';
 import { type Clock, type Log, nameFirst, type Recipe, type Timer } from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data';
 import { imagesPerStep } from '../training/core/cursor.ts';
 import { describe, preparingWorkers } from '../training/core/describe.ts';
 import type { Plan } from '../training/core/plan.ts';
 import { readyWorkers, type State } from '../training/core/state.ts';
-import { countedIn } from './counted.ts';
 import { type RunSink, sinkOf } from './fact.ts';
 import type { ProgressView } from './progress-line.ts';
 import type { Progress } from './progress.ts';
@@ -56,7 +56,7 @@ export function createProgressSink(
       steps: plan.totalSteps,
       epoch: epochs(step),
       epochs: epochs(plan.totalSteps),
-      counted: countedIn(recipe),
+      counted: throughputUnit(recipe),
       ...throughput.estimate(plan.totalSteps),
       ...stats,
       workersLive: readyWorkers(state!).length,

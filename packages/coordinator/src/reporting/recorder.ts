@@ -2,7 +2,8 @@
  * Turns the facts of training into metrics of rounds and steps, writes them to the run's files, and
  * passes them on to every reporter.
  */
-import type { Clock } from '@lockstep/shared';
+import type { DatasetInfo } from '@lockstep/data';
+import type { Clock, Recipe } from '@lockstep/shared';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { CheckpointWriter } from '../storage/checkpoint/writer.ts';
 import type { Numerics } from '../setup/config-file.ts';
@@ -16,13 +17,15 @@ import { createLogSink } from './log-sink.ts';
 import type { Metrics } from './metrics/metrics.ts';
 import { createProgressSink } from './progress-sink.ts';
 import type { Progress } from './progress.ts';
-import { createSampleWriter, type SampleWriterOptions } from './sample-writer.ts';
+import { createPreviewWriter, type PreviewWriterOptions } from './preview-writer.ts';
 import { createStepStats, type PartialRecord } from './step-stats.ts';
 import { createThroughput } from './throughput.ts';
 import { createWorkerTimes } from './worker-times.ts';
 
-export interface RecorderOptions extends SampleWriterOptions {
+export interface RecorderOptions extends PreviewWriterOptions {
   readonly plan: Plan;
+  readonly recipe: Recipe;
+  readonly dataset: DatasetInfo;
   readonly checkpoints: CheckpointWriter;
   readonly metrics: Metrics;
   readonly progress: Progress;
@@ -56,7 +59,7 @@ export function createRecorder(options: RecorderOptions) {
   const emit = (fact: Fact): void => {
     for (const sink of sinks) sink.emit(fact);
   };
-  const samples = createSampleWriter(options, emit);
+  const previews = createPreviewWriter(options, emit);
   let reportedStep = 0;
   const own = sinkOf({
     begin({ task, cursor }) {
@@ -91,7 +94,7 @@ export function createRecorder(options: RecorderOptions) {
         rate: throughput.estimate(plan.totalSteps),
       });
     },
-    'save-grid': ({ step, generated }) => samples.write(step, generated as Float32Array),
+    'save-grid': ({ step, generated }) => previews.write(step, generated as Float32Array),
     'write-checkpoint': (fact) => writeCheckpoint(fact, options, stats.record(), roster.backend()),
     'report-step': ({ line }) => directory.appendLoss(line),
     'complete-evaluation': ({ line }) => directory.appendEvaluation(line),
@@ -115,10 +118,10 @@ export function createRecorder(options: RecorderOptions) {
       shardsCommitted: roster.shardsCommitted(state),
     }),
     /**
-     * Resolves when every grid of pictures is written, or has failed, and every reporter is closed.
+     * Resolves when every preview is written, or has failed, and every reporter is closed.
      */
     async settled(): Promise<void> {
-      await samples.settled();
+      await previews.settled();
       await Promise.all(sinks.map(async (sink) => sink.close?.()));
     },
   };

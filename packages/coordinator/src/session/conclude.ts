@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { throughputUnit } from '@lockstep/outputs';
 import {
   commandFor,
   LockstepError,
@@ -9,7 +10,6 @@ import {
 } from '@lockstep/shared';
 import { hasTestSplit } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
-import { countedIn } from '../reporting/counted.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { Best } from '../storage/run/best.ts';
@@ -114,7 +114,7 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
     average: network.optimizer.average,
   }));
   const { seconds, imagesPerSecond, backend, shardsCommitted } = recorder.totals(runtime.state);
-  const { unit, perSample } = countedIn(recipe);
+  const { unit, perSample } = throughputUnit(recipe);
   const rate = imagesPerSecond * perSample;
   const measured = {
     runId: plan.runId,

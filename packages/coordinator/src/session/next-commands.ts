@@ -1,7 +1,7 @@
 /** What to type after a run: the commands that use its model. */
-import { generatedMedium } from '@lockstep/data';
 import { adapterOf } from '@lockstep/models';
-import { commandFor, type Manifest, type Recipe, shellWord, textGenerator } from '@lockstep/shared';
+import { findOutputKind } from '@lockstep/outputs';
+import { commandFor, type Manifest, type Recipe, shellWord } from '@lockstep/shared';
 
 /** One sentence for each command. `path`: the run directory. */
 export function nextCommands(
@@ -11,10 +11,12 @@ export function nextCommands(
 ): string[] {
   const command = (name: string, rest: string): string =>
     `${commandFor('coordinator')} ${name} --run-dir ${shellWord(path)}${rest}`;
-  const isPrompted = textGenerator(recipe) !== undefined && generatedMedium(recipe) === undefined;
+  const kind = findOutputKind(recipe);
   const lines: string[] = [];
-  if (recipe.generate !== undefined)
-    lines.push(`Generate with it: ${command('sample', isPrompted ? ' --prompt "Hello"' : '')}`);
+  if (kind !== undefined)
+    lines.push(
+      `Generate with it: ${command('sample', kind.exampleFlags === undefined ? '' : ` ${kind.exampleFlags}`)}`,
+    );
   if (recipe.predict !== undefined)
     lines.push(`Its answers for new rows: ${command('predict', ' --data NEW.csv')}`);
   else if (recipe.describe !== undefined)

@@ -4,6 +4,7 @@
  */
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { findOutputKind } from '@lockstep/outputs';
 import {
   commandFor,
   createCarriers,
@@ -11,13 +12,11 @@ import {
   durationMs,
   exists,
   findLauncher,
-  gridPictures,
   isLoopback,
   listen,
   type ListenOptions,
   listenWithKeys,
   makeDirectory,
-  pictureGenerator,
   shellWord,
   type Stop,
   systemClock,
@@ -29,7 +28,7 @@ import {
 import { type Options, usualGrids } from '../options/option-table.ts';
 import { announce } from '../reporting/announce.ts';
 import type { Console } from '../reporting/console.ts';
-import { createCopyWarning } from '../reporting/copy-warning.ts';
+import { describeRun } from '../reporting/describe-run.ts';
 import { createGpuAdvice } from '../reporting/gpu-advice.ts';
 import { createLastScrape } from '../reporting/http/last-scrape.ts';
 import { createRoutes } from '../reporting/http/routes.ts';
@@ -40,15 +39,13 @@ import { createNetworkAdvice } from '../reporting/network-advice.ts';
 import { statusOf } from '../reporting/status.ts';
 import { targetsOf } from '../reporting/targets.ts';
 import { createTensorBoardWriter } from '../reporting/tensorboard/writer.ts';
-import { shownTokens } from '../reporting/media.ts';
-import { shownFormat } from '../reporting/texts.ts';
 import { createTrace } from '../reporting/trace/trace.ts';
 import { createTrainingSteps, type TrainingStep } from '../reporting/training-steps.ts';
-import { stepName } from '../storage/checkpoint/name.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { Best } from '../storage/run/best.ts';
 import type { OpenRun } from '../setup/open-run.ts';
 import type { Prepared } from '../setup/plan.ts';
+import { previewPath } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
@@ -112,7 +109,7 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
       async () => keys?.close(),
     );
     const { endpoint } = transport;
-    const { plan, start, textFormat } = await planOf(session, endpoint);
+    const { plan, start, previewer } = await planOf(session, endpoint);
     reporting = await startReporting(session, plan, start.cursor.step, () => served, ends);
     const { http, metrics, progress, sinks } = reporting;
     const { recipe, dataset, heldOut } = prepared;
@@ -143,7 +140,7 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
       batches,
       best,
       transport,
-      textFormat,
+      previewer,
       metrics,
       progress,
       sinks,
@@ -269,13 +266,6 @@ async function startReporting(
     live.stats,
     createGpuAdvice(plan.run, log),
     createNetworkAdvice(plan, hostname(), log),
-    createCopyWarning({
-      recipe,
-      request: prepared.plan.request,
-      samples: dataset.count,
-      pictures: plan.gridSamples,
-      log,
-    }),
     ...(options.tensorboard ? [createTensorBoardWriter(tensorboard)] : []),
     ...(onStep === undefined
       ? []
@@ -308,20 +298,18 @@ async function bind(
  * worker may see it before.
  */
 async function planOf(
-  { options, prepared, run, devices, guessedDevices, isOneJob = false }: SessionOptions,
+  { options, prepared, run, devices, guessedDevices, isOneJob = false, log }: SessionOptions,
   endpoint: string,
 ) {
   const { recipe, heldOut } = prepared;
   const { recipeFile, evaluateEvery } = prepared.plan;
   const { directory, checkpoint, runId } = run;
   const { checkpointEvery } = options;
-  const tokens = shownTokens(recipe);
-  const format =
-    tokens === undefined
-      ? await shownFormat(recipe, prepared.dataset.chats, directory.path)
-      : undefined;
-  const written = tokens ?? format;
-  const pictures = pictureGenerator(recipe) === undefined ? 0 : gridPictures(recipe);
+  const previewer = await findOutputKind(recipe)?.createPreviewer(
+    describeRun(prepared, directory.path),
+    log,
+  );
+  const { count = 0, writing } = previewer?.request ?? {};
   const evaluations = heldOut?.counts.map((samples, index) => ({
     name: recipe.evaluations![index]!.name,
     samples,
@@ -349,9 +337,8 @@ async function planOf(
     checkpointEveryMs:
       typeof checkpointEvery === 'number' ? undefined : durationMs(checkpointEvery),
     ...(options.gridEvery === undefined ? usualGrids : { gridEverySteps: options.gridEvery }),
-    ...(written === undefined
-      ? { gridSamples: pictures }
-      : { gridSamples: written.count, writing: written.writing }),
+    gridSamples: count,
+    ...(writing && { writing }),
     ...(evaluations === undefined ? {} : { evaluate: { everySteps: evaluateEvery, evaluations } }),
     lending: {
       topology: options.topology,
@@ -367,14 +354,9 @@ async function planOf(
       : `${commandFor('worker')} --connect ${reachable}${flags}`,
     isOneJob,
   };
-  const hasGrid = (step: number): Promise<boolean> =>
-    exists(
-      join(
-        directory.path,
-        format === undefined ? `grids/${stepName(step)}.png` : `texts/${stepName(step)}.txt`,
-      ),
-    );
-  return { plan, start: await startOf(plan, checkpoint, hasGrid, directory), textFormat: format };
+  const hasPreview = async (step: number): Promise<boolean> =>
+    previewer !== undefined && exists(join(directory.path, previewPath(step, previewer.format)));
+  return { plan, start: await startOf(plan, checkpoint, hasPreview, directory), previewer };
 }
 
 async function startWorkers(

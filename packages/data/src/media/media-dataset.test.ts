@@ -22,19 +22,14 @@ process.env['XDG_CACHE_HOME'] = join(root, 'cache');
 after(() => rm(root, { recursive: true }));
 
 let decoded = 0;
-const unused = (): never => assert.fail('not for reading');
 /** A file of beads is cut into strings of `length` bytes. */
 const beads: Medium<{ kind: 'beads'; length: number }> = {
   kind: 'beads',
   nouns: { source: 'necklace', sample: 'string' },
   usualRecipe: 'threader',
   settings: { length: 2 },
-  previewEnding: 'gif',
   reads: (name) => name.endsWith('.beads'),
   fieldOf: ({ length }) => ({ name: 'string', shape: [1, length, 1], dtype: 'uint8' }),
-  encode: unused,
-  draw: unused,
-  preview: unused,
   loadReader: async () => ({
     version: 1,
     chooseFormat: async (_, { length }) => ({
@@ -50,8 +45,6 @@ const beads: Medium<{ kind: 'beads'; length: number }> = {
         yield bytes.subarray(at, at + length);
     },
     toField: (record, _, out, random) => out.set(random === 1 ? record.toReversed() : record),
-    measure: unused,
-    baseline: unused,
   }),
 };
 (media as Medium[]).push(beads);

@@ -1,7 +1,6 @@
 /**
- * What a kind of media is to the rest of Lockstep: music, sound, video. Each is a folder beside
- * this file, and a line in `kinds.ts`. Training, `sample`, `inspect`, `evaluate`, the live page and
- * the exported page know no more of it than this.
+ * The interface by which music, sound and video are read. Each medium is a folder beside this file,
+ * and a line in `kinds.ts`. `MediaOutput` in the package `outputs` writes and scores its samples.
  */
 import type { MediumFormat, Settings, TextRequest } from '@lockstep/shared';
 import type { Field } from '../common/dataset.ts';
@@ -12,12 +11,6 @@ import type { ListedFile } from '../common/file-list.ts';
  * 255, which a model's samples may exceed and need not round.
  */
 export type Sample = ArrayLike<number>;
-
-export interface MediaFile {
-  /** Without the dot: `wav`. */
-  readonly ending: string;
-  readonly bytes: Uint8Array;
-}
 
 /** `levels`: [height, width, channels], from 0 to 255. */
 export interface Drawing {
@@ -58,17 +51,6 @@ export interface Medium<Format extends MediumFormat = MediumFormat> {
   tokensOf?(
     format: Format,
   ): { readonly prompt: readonly number[]; readonly end?: number } & Omit<TextRequest, 'prompt'>;
-  /** A sample as a file for other programs. */
-  encode(sample: Sample, format: Format): Promise<MediaFile>;
-  /** A sample as an image. All of one format have the same shape. */
-  draw(sample: Sample, format: Format): Drawing;
-  /**
-   * What `preview` writes: a `wav` with one sample after the other, or a `gif` with `columns` of
-   * them side by side.
-   */
-  readonly previewEnding: 'wav' | 'gif';
-  /** Several samples as one file that browsers play. */
-  preview(samples: readonly Sample[], format: Format, columns: number): Promise<MediaFile>;
   loadReader(): Promise<MediumReader<Format>>;
 }
 
@@ -133,47 +115,9 @@ export interface MediumReader<Format extends MediumFormat = MediumFormat> {
     format: Format,
     remark: Remark,
   ): Promise<Start>;
-  /**
-   * Measures a set of samples. `evaluate` shows those of the model beside those of held-out data
-   * and of the `baseline`.
-   */
-  measure(set: Samples, references: References, format: Format): readonly Measure[];
-  /**
-   * Samples that are made of real ones without learning, such as shuffled notes. `name` says how.
-   */
-  baseline(references: References, format: Format): Samples & { readonly name: string };
-  /**
-   * Says which generated samples copy the training data, if any do. `training` yields each of its
-   * samples once.
-   */
-  warnOfCopies?(
-    samples: readonly Sample[],
-    training: Iterable<Sample>,
-    format: Format,
-  ): string | undefined;
 }
 
 export interface Start {
   readonly sample: Sample;
   readonly mask?: Uint8Array;
-}
-
-/** `labels`: the class of each sample, which is 0 for data without classes. */
-export interface Samples {
-  readonly samples: readonly Sample[];
-  readonly labels: readonly number[];
-}
-
-/** At most some thousand samples of each split, at equal distances. */
-export interface References {
-  readonly training: Samples;
-  readonly heldOut: Samples;
-}
-
-export interface Measure {
-  readonly name: string;
-  readonly value: number;
-  readonly unit: string;
-  /** How it is computed, and which values are good. */
-  readonly method: string;
 }

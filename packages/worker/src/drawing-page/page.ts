@@ -3,6 +3,7 @@
  * space, writes texts (`writing.ts`), or plays (`playing.ts`).
  */
 import { generatedMedium } from '@lockstep/data';
+import { withOutput } from '@lockstep/outputs';
 import { builtInRecipe } from '@lockstep/models';
 import {
   captionOf,
@@ -43,7 +44,7 @@ async function start(): Promise<void> {
   const media = generatedMedium(recipe);
   if (media !== undefined) {
     byId('about').textContent =
-      `Generated here, by TensorFlow.js on ${await showPlaying(recipe, run, media)}.`;
+      `Generated here, by TensorFlow.js on ${await showPlaying(recipe, run, withOutput(media))}.`;
     return showModels(run);
   }
   if (texts !== undefined) {

@@ -1,5 +1,6 @@
 /** The part of the exported page that generates music, sound or video, and plays it. */
-import type { RecipeMedium, Sample } from '@lockstep/data';
+import type { Sample } from '@lockstep/data';
+import { playableTypes, type RecipeMedia } from '@lockstep/outputs';
 import { conditionOf, type ExportedRun, type Recipe, textGenerator } from '@lockstep/shared';
 import { latentOf } from './latent.ts';
 import { classesOf, loadModel } from './model.ts';
@@ -23,7 +24,7 @@ interface Generator {
 export async function showPlaying(
   recipe: Recipe,
   run: ExportedRun,
-  media: RecipeMedium,
+  media: RecipeMedia,
 ): Promise<string> {
   const generator = await (textGenerator(recipe) === undefined ? ofLevels : ofTokens)(
     recipe,
@@ -76,7 +77,7 @@ export async function showPlaying(
   return generator.backend;
 }
 
-async function ofLevels(recipe: Recipe, run: ExportedRun, media: RecipeMedium): Promise<Generator> {
+async function ofLevels(recipe: Recipe, run: ExportedRun, media: RecipeMedia): Promise<Generator> {
   const latent = latentOf(recipe, run.seed);
   const { backend, draw } = await loadModel(recipe, run, latent);
   return {
@@ -86,7 +87,7 @@ async function ofLevels(recipe: Recipe, run: ExportedRun, media: RecipeMedium): 
   };
 }
 
-async function ofTokens(recipe: Recipe, run: ExportedRun, media: RecipeMedium): Promise<Generator> {
+async function ofTokens(recipe: Recipe, run: ExportedRun, media: RecipeMedia): Promise<Generator> {
   const { backend, write } = await loadWriter(recipe, run);
   const usual = media.medium.tokensOf!(media.format);
   // Somebody waits for it.
@@ -107,28 +108,26 @@ let addresses: readonly string[] = [];
 
 async function present(
   sample: Sample,
-  { medium, format }: RecipeMedium,
+  { output, format }: RecipeMedia,
   name: string,
   plays: boolean,
 ): Promise<void> {
   const [file, preview] = [
-    await medium.encode(sample, format),
-    await medium.preview([sample], format, 1),
+    await output.encode(sample, format),
+    await output.preview([sample], format, 1),
   ];
-  const isSound = medium.previewEnding === 'wav';
+  const previewType = playableTypes[output.previewEnding];
+  const isSound = previewType.startsWith('audio/');
   const addressOf = (bytes: Uint8Array, type = ''): string =>
     URL.createObjectURL(new Blob([bytes as Uint8Array<ArrayBuffer>], { type }));
   for (const address of addresses) URL.revokeObjectURL(address);
-  addresses = [
-    addressOf(file.bytes),
-    addressOf(preview.bytes, isSound ? 'audio/wav' : 'image/gif'),
-  ];
+  addresses = [addressOf(file.bytes), addressOf(preview.bytes, previewType)];
   Object.assign(byId('media-file'), {
     href: addresses[0],
     download: `${name}.${file.ending}`,
     textContent: `Save ${name}.${file.ending}`,
   });
-  const { shape, levels } = medium.draw(sample, format);
+  const { shape, levels } = output.draw(sample, format);
   showPicture(byId('media-drawing') as HTMLCanvasElement, levels, { shape, range: [0, 255] });
   const player = Object.assign(byId(isSound ? 'media-sound' : 'media-animation'), {
     src: addresses[1],

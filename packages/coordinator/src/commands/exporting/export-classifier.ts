@@ -1,6 +1,7 @@
 /** What the exported page needs to classify images. */
 import { join } from 'node:path';
 import { readBaseWeights } from '@lockstep/models';
+import { classNames } from '@lockstep/outputs';
 import {
   type BaseSpec,
   dataInputs,
@@ -9,7 +10,6 @@ import {
   makeDirectory,
   writeFileAtomically,
 } from '@lockstep/shared';
-import { classNames } from '../evaluating/classifier-scores.ts';
 import type { TrainedRun } from '../trained/trained-run.ts';
 
 type Classifies = NonNullable<ExportedRun['classifies']>;
@@ -58,6 +58,12 @@ export async function exportClassifier(
   }
   const isCropped = run.options.pictureSize?.includes('x') !== true;
   return {
-    classifies: { shape: spec.shape, range: spec.range, isCropped, names: classNames(run), bases },
+    classifies: {
+      shape: spec.shape,
+      range: spec.range,
+      isCropped,
+      names: classNames(recipe),
+      bases,
+    },
   };
 }

@@ -4,6 +4,7 @@
  */
 import { copyFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
+import { imageLayout } from '@lockstep/outputs';
 import {
   type BaseSpec,
   choice,
@@ -29,7 +30,7 @@ import { dtypes, recipeModules } from '@lockstep/models';
 import { workerFile } from '../../session/local-workers/worker-package.ts';
 import { exportNetwork, filesOf } from '../../storage/run/model-export.ts';
 import { type Export, exportsOf, hashesOf, trainedNetworks } from '../../storage/run/results.ts';
-import { samplingTable, layoutOf } from '../trained/with-trained.ts';
+import { samplingTable } from '../trained/with-trained.ts';
 import { readTrainedRun, type TrainedRun, trainedRunTable } from '../trained/trained-run.ts';
 import { checkLoads } from '../trained/load-model.ts';
 import { exportBases } from './export-bases.ts';
@@ -228,6 +229,6 @@ async function describe(run: TrainedRun, exported: readonly Export[]): Promise<E
 function picturesOf(run: TrainedRun): Pick<ExportedRun, 'pictures'> {
   const { recipe } = run.prepared;
   if (pictureGenerator(recipe) === undefined || pictureInput(recipe) === undefined) return {};
-  const { shape, range } = layoutOf(run, 1);
+  const { shape, range } = imageLayout(run.prepared, 1);
   return { pictures: { shape, range } };
 }

@@ -2,6 +2,7 @@
  * `coordinator inspect`: shows the plan of a run, stored or not yet begun, and some samples as the
  * model would get them.
  */
+import { encodeDrawings, encodePlayable, type RecipeMedia, withOutput } from '@lockstep/outputs';
 import {
   checkGiven,
   dataInputs,
@@ -20,13 +21,11 @@ import {
   formerRulesOf,
   mediumOf,
   openDataset,
-  type RecipeMedium,
   sentenceOf,
   tokenizerOf,
 } from '@lockstep/data';
 import { optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
-import { encodeDrawings, previewOf } from '../../reporting/media.ts';
 import { kindOfThisMachine } from '../../session/expected-devices.ts';
 import { mergeDecisions } from '../../setup/data-decisions.ts';
 import { type RunMetadata, readRunMetadata } from '../../setup/run-metadata.ts';
@@ -128,7 +127,8 @@ export async function inspect(argv: readonly string[]): Promise<number> {
     if (count > 0) print(`\nSamples, as the recipe ${model.recipe.name} reads them:`);
     for (const line of sampleLines(samples, dataset, tokenizer && (await tokenizerOf(tokenizer))))
       print(`    ${line}`);
-    if (out !== undefined) await writeSamples(samples, mediumOf(model.recipe), out);
+    const medium = mediumOf(model.recipe);
+    if (out !== undefined) await writeSamples(samples, medium && withOutput(medium), out);
   } finally {
     dataset.close();
   }
@@ -139,7 +139,7 @@ export async function inspect(argv: readonly string[]): Promise<number> {
 
 async function writeSamples(
   samples: Samples,
-  media: RecipeMedium | undefined,
+  media: RecipeMedia | undefined,
   out: string,
 ): Promise<void> {
   await writeFileAtomically(
@@ -148,7 +148,7 @@ async function writeSamples(
   );
   print(`\nTheir images: ${out}`);
   if (media === undefined) return;
-  const { ending, bytes } = await previewOf(media, mediaOf(samples, media));
+  const { ending, bytes } = await encodePlayable(media, mediaOf(samples, media));
   const path = `${out.replace(/\.png$/i, '')}.${ending}`;
   await writeFileAtomically(path, bytes);
   print(`To play them: ${path}`);

@@ -1,4 +1,5 @@
 /** Some samples of a data set as a recipe reads them, in words and as a grid. */
+import { encodeGrid, pictureShape } from '@lockstep/outputs';
 import { byteTokenizer, type DataInput, LockstepError, type Tokenizer } from '@lockstep/shared';
 import {
   createSampleReader,
@@ -10,7 +11,6 @@ import {
   type RecipeMedium,
   type Sample,
 } from '@lockstep/data';
-import { encodeGrid, pictureShape } from '../../reporting/grid.ts';
 
 interface Column {
   readonly input: DataInput;

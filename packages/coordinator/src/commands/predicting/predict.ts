@@ -1,6 +1,7 @@
 /** `coordinator predict`: the answers of a trained model for new rows or images, as CSV. */
 import { realpath } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { csvLine } from '@lockstep/outputs';
 import {
   createLog,
   filePath,
@@ -16,7 +17,6 @@ import type { NewSample, NewSamples } from '@lockstep/data';
 import { loadTensorFlow } from '@lockstep/tensorflow';
 import { samplingTable } from '../trained/with-trained.ts';
 import { trainedRunTable } from '../trained/trained-run.ts';
-import { csvLine } from '../../reporting/csv-lines.ts';
 import {
   type Answering,
   loadAnswering,

@@ -1,10 +1,11 @@
 /**
- * Generates images, texts or rows with a trained model on a local worker, as the last grid of a run
- * that is otherwise finished.
+ * Generates samples with a trained model on a local worker, as the last preview of a run that is
+ * otherwise finished.
  */
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { GenerateRequest, GenerateResult } from '@lockstep/outputs';
 import {
   atOnce,
   createCarriers,
@@ -29,42 +30,12 @@ import type { Plan } from '../../training/core/plan.ts';
 import { Runtime, type RuntimeOptions } from '../../training/runtime.ts';
 import type { TrainedRun } from './trained-run.ts';
 
-/**
- * What a model generates. `pictureSet` chooses its random inputs: 0 gives the samples of the run's
- * grids.
- */
-export interface GenerateRequest extends Pick<
-  Plan,
-  'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'
-> {
-  readonly count: number;
-  /**
-   * Pictures for a classifier to describe instead, with the recipe's `describe`: [count, ...shape]
-   * of its input.
-   */
-  readonly samples?: Uint8Array;
-  /** With it, `samples` are an image and its mask for the recipe's `edit`. */
-  readonly strength?: number;
-  /** Hears the tokens of the first text as they come, with `writing.streams`. */
-  readonly onToken?: RuntimeOptions['onToken'];
-}
-
 export interface GenerateSettings {
   readonly backend: Options['backend'];
   readonly log: Log;
   readonly logLevel: LogLevel;
   /** Resolves when a person or a scheduler asks the command to stop, with the reason. */
   readonly stop: Promise<string>;
-}
-
-export interface Generated {
-  /**
-   * Pictures [count, ...shape], tokens of texts [count, length], or a classifier's output for
-   * `samples` [count, features + classes].
-   */
-  readonly values: Float32Array;
-  /** The backend that computed them, such as `wasm`. On another one, the last bits may differ. */
-  readonly backend: string;
 }
 
 const workers = 1;
@@ -77,12 +48,12 @@ const joinTimeoutMs = 600_000;
 const workerTimeoutMs = 3_600_000;
 const workerGraceMs = 800;
 
-/** Makes pictures or texts with the model of a run. Throws `stopped` after `stop`. */
+/** Generates samples with the model of a run. Throws `stopped` after `stop`. */
 export async function generateWith(
   run: TrainedRun,
   request: GenerateRequest,
   settings: GenerateSettings,
-): Promise<Generated> {
+): Promise<GenerateResult> {
   const { log, logLevel, stop } = settings;
   const known = { checkpoint: undefined, config: run.checkpoint.backend };
   const backend = await chooseBackend(
@@ -147,7 +118,7 @@ export async function generateWith(
 /** Options for the runtime of training: all steps of the run are done, and a grid is due. */
 async function finishedRun(
   { options, prepared, checkpoint }: TrainedRun,
-  { count, samples, onToken, ...request }: GenerateRequest,
+  { count, sampleSeed, samples, onToken, ...request }: GenerateRequest,
 ): Promise<Omit<RuntimeOptions, 'transport' | 'recorder'>> {
   const { recipe } = prepared;
   const { run, phases } = prepared.plan;
@@ -169,6 +140,7 @@ async function finishedRun(
     auditRate: 0,
     workerCommand: undefined,
     ...request,
+    pictureSet: sampleSeed,
     gridSamples: count,
   };
   const model = atOnce(

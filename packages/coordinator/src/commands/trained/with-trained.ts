@@ -1,30 +1,32 @@
-/** Options of the commands that generate with a trained run, and their work with it. */
+/** The common part of `sample` and `evaluate`: their flags, and the model for a kind of output. */
 import { join, resolve } from 'node:path';
 import {
+  type CommandContext,
+  findOutputKind,
+  type OutputKind,
+  outputKinds,
+  type TrainedModel,
+} from '@lockstep/outputs';
+import {
   backendChoices,
+  checkGiven,
   choice,
-  commandFor,
   createLog,
-  elementCount,
+  defaultsOf,
   errorTable,
   filePath,
-  gridPictures,
-  LockstepError,
-  type Log,
   logLevels,
   type OptionTable,
-  pictureGenerator,
-  pictureInput,
-  type Recipe,
+  parseCommandLine,
+  type ProgramUsage,
   stopSignals,
-  textGenerator,
   type ValuesOf,
   whole,
 } from '@lockstep/shared';
-import { fieldOf } from '@lockstep/data';
-import { pictureShape } from '../../reporting/grid.ts';
+import { describeRun } from '../../reporting/describe-run.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
-import { generateWith, type Generated, type GenerateRequest } from './generate.ts';
+import { hashesOf, trainedNetworks } from '../../storage/run/results.ts';
+import { generateWith } from './generate.ts';
 import {
   readTrainedRun,
   type TrainedRun,
@@ -53,51 +55,86 @@ export const samplingTable = {
   logLevel: { default: 'info', describe: 'Least important lines to log', check: choice(logLevels) },
 } as const satisfies OptionTable;
 
-export interface Trained {
-  readonly run: TrainedRun;
-  readonly log: Log;
-  /** Generates with the model of `run`, or describes images with that of `other`, a classifier. */
-  readonly generate: (request: GenerateRequest, other?: TrainedRun) => Promise<Generated>;
-  /**
-   * Returns the directory for the command's files: --to, or a new one in this folder of the run.
-   */
+interface CommandFlags<Table extends OptionTable> {
+  /** The command's own options, with their defaults. */
+  readonly options: ValuesOf<Table>;
+  /** The typed flags that are for the kind of output to interpret, or to refuse. */
+  readonly flags: Readonly<Record<string, unknown>>;
+}
+
+/** Reads a command line that has the command's own options, and those of all kinds of output. */
+export async function readCommandFlags<Table extends OptionTable>(
+  command: keyof OutputKind['flags'],
+  argv: readonly string[],
+  own: Table,
+  usage: ProgramUsage,
+): Promise<CommandFlags<Table>> {
+  const table: OptionTable = Object.assign(
+    {},
+    own,
+    ...outputKinds.map(({ flags }) => flags[command]),
+  );
+  const typed = checkGiven(table, await parseCommandLine(argv, table, usage));
+  const isForKind = (name: string): boolean =>
+    name === 'count' || name === 'seed' || !(name in own);
+  return {
+    options: { ...defaultsOf(own), ...typed },
+    flags: Object.fromEntries(Object.entries(typed).filter(([name]) => isForKind(name))),
+  };
+}
+
+interface CommandOptions extends ValuesOf<typeof samplingTable>, TrainedRunRequest {
+  /** Whether the command may print samples, so that its log must keep off standard output. */
+  readonly mayPrint?: boolean;
+}
+
+interface CommandTask {
+  /** Undefined for a recipe that generates nothing. */
+  readonly kind: OutputKind | undefined;
+  readonly context: CommandContext;
+  /** Returns the directory for the files: --to, or a new one in this folder of the run. */
   readonly directoryIn: (folder: string, suffix?: string) => string;
 }
 
 /**
  * Reads a trained run and does `work` with its model. Resolves with the exit code when that is
- * done, or a signal asks the program to stop. `outputFor` says where log lines go; its recipe is
- * undefined until the run is read.
+ * done, or when a signal asks the program to stop.
  */
 export async function withTrained(
-  options: ValuesOf<typeof samplingTable> & TrainedRunRequest,
-  work: (trained: Trained) => Promise<void>,
-  outputFor: (recipe: Recipe | undefined) => NodeJS.WriteStream = () => process.stdout,
+  options: CommandOptions,
+  work: (task: CommandTask) => Promise<void>,
 ): Promise<number> {
-  const { seed, backend, logLevel, to } = options;
-  let output = outputFor(undefined);
+  const { seed, backend, logLevel, to, mayPrint = false } = options;
+  let output: NodeJS.WriteStream = mayPrint ? process.stderr : process.stdout;
   const log = createLog({
     level: logLevel,
     destination: { write: (line) => output.write(line), isTTY: output.isTTY },
   });
   const signalled = stopSignals(log);
   const stop = signalled.then(({ reason }) => reason);
-  const run = await readTrainedRun(options, (sentence) => log.info(sentence));
-  output = outputFor(run.prepared.recipe);
   let generating: Promise<unknown> = Promise.resolve();
-  const working = work({
-    run,
+  const openModel = async (request: TrainedRunRequest): Promise<TrainedModel> => {
+    const run = await readTrainedRun(request, (sentence) => log.info(sentence));
+    return asModel(
+      run,
+      (each) => (generating = generateWith(run, each, { backend, log, logLevel, stop })),
+    );
+  };
+  const model = await openModel(options);
+  const kind = findOutputKind(model.recipe);
+  if (kind?.printsSamples !== true) output = process.stdout;
+  const context: CommandContext = {
+    model,
+    seed,
     log,
-    generate: (request, other = run) => {
-      const generated = generateWith(other, request, { backend, log, logLevel, stop });
-      generating = generated;
-      return generated;
-    },
-    directoryIn(folder, suffix) {
-      const name = `${stepName(run.checkpoint.cursor.step)}-seed-${seed}${suffix === undefined ? '' : `-${suffix}`}`;
-      return resolve(to ?? join(run.path, folder, name));
-    },
-  });
+    print: (text) => void process.stdout.write(text),
+    openModel: (runDir) => openModel({ runDir, step: undefined, recipe: undefined }),
+  };
+  const directoryIn = (folder: string, suffix?: string): string => {
+    const name = `${stepName(model.step)}-seed-${seed}${suffix === undefined ? '' : `-${suffix}`}`;
+    return resolve(to ?? join(model.path, folder, name));
+  };
+  const working = work({ kind, context, directoryIn });
   if (await Promise.race([working.then(() => true), stop.then(() => false)])) return 0;
   // Generation ends with an error, after its worker has ended and its files are removed.
   await generating.catch(() => {});
@@ -105,44 +142,17 @@ export async function withTrained(
   return code === undefined ? 0 : errorTable[code].exitCode;
 }
 
-export type Layout = ReturnType<typeof layoutOf>;
-
-/**
- * Size and value range of the pictures that a run draws. Throws `usage` for a recipe that draws no
- * pictures.
- */
-export function layoutOf({ prepared: { recipe, dataset } }: TrainedRun, count: number) {
-  const input = pictureInput(recipe);
-  if (pictureGenerator(recipe) === undefined || input === undefined) {
-    const why =
-      recipe.generate === undefined
-        ? 'has no generate'
-        : textGenerator(recipe) === undefined
-          ? 'generates numbers'
-          : 'generates text';
-    const advice =
-      recipe.generate === undefined && recipe.evaluations !== undefined
-        ? `To measure it on held-out data, train it with --evaluate-every epoch, and with --hold-out 0.1 if the data has no test split.${(recipe.predict ?? recipe.describe) ? ` '${commandFor('coordinator')} predict --data PATH' answers for new samples.` : ''}`
-        : 'Give --run-dir a run that does.';
-    throw new LockstepError(
-      'usage',
-      `The recipe '${recipe.name}' generates no images: it ${why}. ${advice}`,
-    );
-  }
-  const { shape, range } = input.spec;
-  const field = fieldOf(input, dataset);
-  const isSame = field !== undefined && elementCount(field.shape) === elementCount(shape);
+function asModel(
+  { path, prepared, checkpoint }: TrainedRun,
+  generate: TrainedModel['generate'],
+): TrainedModel {
   return {
-    count,
-    shape: pictureShape(shape, isSame ? field.shape : squareOf(shape)),
-    /** Values that black and white pixels have in the recipe. */
-    range,
-    gridCount: gridPictures(recipe),
+    ...describeRun(prepared, path),
+    runId: checkpoint.runId,
+    step: checkpoint.cursor.step,
+    settings: prepared.plan.run,
+    dataDecisions: prepared.plan.dataDecisions,
+    hashWeights: () => hashesOf(trainedNetworks(checkpoint)),
+    generate,
   };
-}
-
-/** Guesses height and width of flat pictures, such as [784], whose data is gone: a square. */
-function squareOf(shape: readonly number[]): readonly number[] {
-  const side = Math.sqrt(elementCount(shape));
-  return shape.length === 1 && Number.isInteger(side) ? [side, side] : shape;
 }

@@ -2,9 +2,9 @@
  * The live page of the run that this process coordinates: adds metrics that no file holds to those
  * from the run's files.
  */
+import { type ThroughputUnit, throughputUnit } from '@lockstep/outputs';
 import type { Log, Recipe } from '@lockstep/shared';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
-import { type Counted, countedIn } from '../counted.ts';
 import { type Rate, sinkOf } from '../fact.ts';
 import type { Status, WorkerStatus } from '../status.ts';
 import { causeWords, runningMean, type WorkerTimes } from '../worker-times.ts';
@@ -23,7 +23,7 @@ export interface LivePageOptions {
 }
 
 export function createLivePage({ directory, recipe, status, workerTimes, log }: LivePageOptions) {
-  const stats = createLiveStats(countedIn(recipe));
+  const stats = createLiveStats(throughputUnit(recipe));
   const head = (): Partial<Head> => {
     const { runId, recipe, state, reason, step, steps, workers } = status();
     return {
@@ -71,7 +71,7 @@ function workerRow({
 }
 
 /** Measures where the time of a round goes, and how fast the run is. */
-export function createLiveStats({ unit, perSample }: Counted) {
+export function createLiveStats({ unit, perSample }: ThroughputUnit) {
   const speed = createCurveStore();
   const phases = new Map<string, PhaseTimes>();
   let latest: Rate = {};

@@ -49,8 +49,9 @@ export interface Head {
   readonly recipe: string;
   /** Name of the class in each row of a grid of pictures, for a model that draws classes. */
   readonly rows?: readonly string[] | undefined;
-  /** For music, sound and video: the ending of the file that is played, beside each grid. */
-  readonly preview?: 'wav' | 'gif' | undefined;
+  /** The ending of the file to play beside each grid, if there is one, and its MIME type. */
+  readonly preview?: string | undefined;
+  readonly previewType?: string | undefined;
   readonly seed?: number | undefined;
   readonly state: RunState;
   readonly reason: string;

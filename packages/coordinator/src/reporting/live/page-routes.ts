@@ -2,6 +2,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
+import { playableTypes } from '@lockstep/outputs';
 import { sha256 } from '@lockstep/shared';
 import { type Answer, plain, type Routes } from '../http/routes.ts';
 import type { LiveFeed } from './live-feed.ts';
@@ -58,14 +59,15 @@ async function asset(name: string, type: string): Promise<Answer> {
 
 const mediaTypes: Readonly<Record<string, string>> = {
   png: 'image/png',
-  gif: 'image/gif',
-  wav: 'audio/wav',
+  ...playableTypes,
   txt: 'text/plain; charset=utf-8',
 };
 
+const gridEndings = ['png', ...Object.keys(playableTypes)];
+
 const kinds = {
   pictures: {
-    path: /^\/grids\/(\d{1,4})\/(step-\d{6,15}\.(png|gif|wav))$/,
+    path: new RegExp(String.raw`^/grids/(\d{1,4})/(step-\d{6,15}\.(${gridEndings.join('|')}))$`),
     example: '/grids/0/step-000250.png',
     folders: gridFolders,
   },

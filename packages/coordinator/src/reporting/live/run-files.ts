@@ -2,6 +2,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
+import { playableTypes } from '@lockstep/outputs';
 import { objectIn } from '@lockstep/shared';
 import { createCurveStore } from './curve-store.ts';
 import { eventRow } from './event-text.ts';
@@ -67,7 +68,7 @@ export function openRunFiles(path: string) {
         ...found,
         ...(await settingsIn(path)),
         ...(await activityIn(path)),
-        ...(await previewIn(path)),
+        ...(await findPlayable(path)),
       };
       return {
         head,
@@ -175,12 +176,12 @@ async function activityIn(path: string): Promise<Pick<Head, 'state' | 'reason'>>
   };
 }
 
-async function previewIn(path: string): Promise<Pick<Head, 'preview'>> {
+async function findPlayable(path: string): Promise<Pick<Head, 'preview' | 'previewType'>> {
   const names = await readdir(join(path, 'grids')).catch(() => []);
-  const preview = (['wav', 'gif'] as const).find((ending) =>
+  const found = Object.entries(playableTypes).find(([ending]) =>
     names.some((name) => name.endsWith(`.${ending}`)),
   );
-  return preview === undefined ? {} : { preview };
+  return found === undefined ? {} : { preview: found[0], previewType: found[1] };
 }
 
 /**

@@ -70,11 +70,16 @@ const writes = ({ head, texts, grids }: Run): boolean =>
   texts.length > 0 || (head.rate?.unit === 'tokens' && grids.length === 0);
 const stepsOf = (run: Run): readonly number[] => (writes(run) ? run.texts : run.grids);
 
+/** Returns the ending of the file beside each grid, if its MIME type is of this class. */
+function playableEnding({ head }: Run, type: 'image' | 'audio'): string | undefined {
+  return head.previewType?.startsWith(`${type}/`) === true ? head.preview : undefined;
+}
+
 function addressOf(
   index: number,
   run: Run,
   step: number,
-  ending = run.head.preview === 'gif' ? 'gif' : 'png',
+  ending = playableEnding(run, 'image') ?? 'png',
 ): string {
   const [folder, type] = writes(run) ? ['texts', 'txt'] : ['grids', ending];
   return `${folder}/${index}/step-${String(step).padStart(6, '0')}.${type}?${encodeURIComponent(run.head.runId)}`;
@@ -106,10 +111,8 @@ function showRun(
   );
   if (isText) void showText(text, address);
   else if (picture.getAttribute('src') !== address) picture.src = address;
-  showSound(
-    figure.querySelector('audio')!,
-    run.head.preview === 'wav' ? addressOf(index, run, newest, 'wav') : undefined,
-  );
+  const sound = playableEnding(run, 'audio');
+  showSound(figure.querySelector('audio')!, sound && addressOf(index, run, newest, sound));
   picture.alt = `${run.head.preview === undefined ? 'Images' : 'Samples'} that ${run.head.name} generates after step ${newest}`;
   setText(
     figure.querySelector('figcaption')!,

@@ -54,8 +54,14 @@ export function createTensorBoardWriter({
       },
       'complete-evaluation': ({ line: { step, evaluation, metrics } }) =>
         write(step, scalarsOf(metrics, `${evaluation}/`)),
-      'show-grid': ({ step, png }) => write(step, [{ tag: 'grid', image: imageOf(png) }]),
-      'show-texts': ({ step, texts }) => write(step, [textOf('texts', texts)]),
+      'show-preview'({ step, format, bytes }) {
+        const content = Buffer.from(bytes);
+        write(step, [
+          format === 'png'
+            ? { tag: 'grid', image: imageOf(content) }
+            : textOf('texts', content.toString()),
+        ]);
+      },
     }),
     close: file.close,
   };

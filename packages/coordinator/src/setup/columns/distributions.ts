@@ -3,7 +3,7 @@
  * run says of a column comes from here.
  */
 import { elementCount } from '@lockstep/shared';
-import { type Dataset, type Field, fieldBytes, numbersIn } from '@lockstep/data';
+import { type Dataset, type Field, readColumns } from '@lockstep/data';
 import {
   Budget,
   commonValues,
@@ -49,25 +49,12 @@ export interface Wanted {
   readonly isDayEnough: boolean;
 }
 
-/** The values of a field in all rows, for each of its elements. */
-export function valuesOf(table: Table, field: Field): (Float32Array | Int32Array)[] {
-  const bytes = new Uint8Array(table.count * fieldBytes(field));
-  table.read(field.name, Uint32Array.from({ length: table.count }, (_, id) => id), bytes); // prettier-ignore
-  const [values, width] = [
-    numbersIn(field.dtype, bytes) as Float32Array | Int32Array,
-    elementCount(field.shape),
-  ];
-  return Array.from({ length: width }, (_, element) =>
-    values.filter((_each, index) => index % width === element),
-  );
-}
-
 const widthOf = ({ isDate, shape }: Field, { isDayEnough }: Wanted): number =>
   isDate && isDayEnough ? 1 : elementCount(shape);
 
 export function exactDistributions(table: Table, wanted: Wanted): Map<Field, Distribution> {
   const of = (field: Field): Distribution => {
-    const values = valuesOf(table, field);
+    const values = readColumns(table, field);
     if (field.names === undefined) return exactNumbers(values as Float32Array[], field, wanted);
     const categories = field.names.map((name) => ({ name, count: 0 }));
     for (const value of values[0]!) if (value >= 0) categories[value]!.count += 1;
@@ -122,7 +109,7 @@ export function noisyDistributions(
         : weights.category;
   for (const [index, own] of budget.divide(1, fields.map(weightOf)).entries()) {
     const field = fields[index]!;
-    const values = valuesOf(table, field);
+    const values = readColumns(table, field);
     thresholds.set(field, own.peek(1).threshold);
     if (field.names === undefined) {
       const found = noisyNumbers(values as Float32Array[], field, rows, wanted, own);

@@ -187,7 +187,7 @@ test('a column that noise has ruined is named, with a number of rows that does m
     return damage && sentenceOn(damage, rows, 3);
   };
   const [, rows] =
-    /'illness' has lost the categories of 10 % of its rows\. RunMetadata (\d+) rows would do/.exec(
+    /'illness' has lost the categories of 10 % of its rows\. About (\d+) rows would do/.exec(
       sentenceAt(200)!,
     )!;
   assert.equal(sentenceAt(Number(rows)), undefined);

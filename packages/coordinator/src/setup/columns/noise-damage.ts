@@ -2,9 +2,9 @@
  * Says which columns noise has ruined, and what would help. It compares with the real rows, so its
  * sentences are for the log alone.
  */
-import type { Field } from '@lockstep/data';
+import { readColumns, type Field } from '@lockstep/data';
 import { shellWord } from '@lockstep/shared';
-import { type Categories, type NoisyDistributions, type Table, valuesOf } from './distributions.ts';
+import { type Categories, type NoisyDistributions, type Table } from './distributions.ts';
 import { type Histogram, totalOf } from './histogram.ts';
 
 export interface Damage {
@@ -35,7 +35,7 @@ export function damageOf(
   { distributions, thresholds, undecided }: NoisyDistributions,
 ): Damage | undefined {
   const [values, threshold, found] = [
-    valuesOf(table, field)[0]!,
+    readColumns(table, field)[0]!,
     thresholds.get(field)!,
     distributions.get(field),
   ];

@@ -31,7 +31,7 @@ describe('a new run directory', () => {
     run.appendLoss({ step: 1, images: 128, loss: { generator: 0.5 } });
     run.appendEvent({ event: 'worker-joined', worker: 'w1', host: 'h', pid: 7 });
     assert.equal(
-      await run.writeGrid(500, Buffer.from('png')),
+      await run.writePreview(500, 'png', Buffer.from('png')),
       join(path, 'grids', 'step-000500.png'),
     );
     await run.close();

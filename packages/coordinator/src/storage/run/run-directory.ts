@@ -35,6 +35,14 @@ import {
 import { secretName } from './privacy-secret.ts';
 import type { Summary } from './summary.ts';
 
+const previewFolders = { png: 'grids', txt: 'texts' } as const;
+type PreviewFormat = keyof typeof previewFolders;
+
+/** Returns the path, within the run directory, of a step's preview or of the file beside it. */
+export function previewPath(step: number, format: PreviewFormat, ending: string = format): string {
+  return `${previewFolders[format]}/${stepName(step)}.${ending}`;
+}
+
 export interface RunDirectory {
   readonly path: string;
   readonly checkpointsPath: string;
@@ -75,17 +83,13 @@ export interface RunDirectory {
    */
   flush(): Promise<void>;
   writeConfig(config: object): Promise<void>;
-  /**
-   * Writes the samples of a step, `grids/step-000500.png`, and before it a file `beside`: their
-   * numbers, or a preview. Resolves with the picture's path.
-   */
-  writeGrid(
+  /** Writes the preview of a step, after the file beside it. Resolves with its path. */
+  writePreview(
     step: number,
-    png: Uint8Array,
+    format: PreviewFormat,
+    bytes: Uint8Array,
     beside?: { readonly ending: string; readonly bytes: Uint8Array },
   ): Promise<string>;
-  /** Writes the texts that a step's model generates, and resolves with their path. */
-  writeTexts(step: number, texts: string): Promise<string>;
   writeSummary(summary: Summary): Promise<void>;
   close(): Promise<void>;
   /**
@@ -277,24 +281,18 @@ async function openRunDirectory(
 }
 
 /** Makes the functions that write grids and texts. `written` is called after each file. */
-function shownFiles(
-  path: string,
-  written: () => void,
-): Pick<RunDirectory, 'writeGrid' | 'writeTexts'> {
-  const write = async (name: string, content: Uint8Array | string): Promise<string> => {
+function shownFiles(path: string, written: () => void): Pick<RunDirectory, 'writePreview'> {
+  const write = async (name: string, content: Uint8Array): Promise<string> => {
     await writeFileAtomically(join(path, name), content);
     written();
     return join(path, name);
   };
   return {
-    async writeGrid(step, png, beside) {
-      if (beside !== undefined)
-        await write(`grids/${stepName(step)}.${beside.ending}`, beside.bytes);
-      return write(`grids/${stepName(step)}.png`, png);
-    },
-    async writeTexts(step, texts) {
-      await makeDirectory(join(path, 'texts'));
-      return write(`texts/${stepName(step)}.txt`, texts);
+    async writePreview(step, format, bytes, beside) {
+      // The folder for images is made with the run directory.
+      if (format === 'txt') await makeDirectory(join(path, previewFolders.txt));
+      if (beside !== undefined) await write(previewPath(step, format, beside.ending), beside.bytes);
+      return write(previewPath(step, format), bytes);
     },
   };
 }

@@ -1,14 +1,6 @@
 /** Music: MIDI files as tokens. */
 import type { Medium } from '../medium.ts';
-import { encodeWav } from '../wav.ts';
 import { marks, type MusicFormat, vocabularyOf } from './format.ts';
-import { pianoRoll } from './piano-roll.ts';
-import { sampleRate, synthesize } from './synthesizer.ts';
-import { pieceOfTokens } from './tokens.ts';
-import { writeMidi } from './write-midi.ts';
-
-/** The pieces of a preview share this time, with a pause after each. */
-const [previewSeconds, pauseSeconds] = [120, 0.5];
 
 export const music: Medium<MusicFormat> = {
   kind: 'music',
@@ -32,24 +24,5 @@ export const music: Medium<MusicFormat> = {
     topK: vocabularyOf(format),
     topP: 0.98,
   }),
-  encode: async (sample, format) => ({
-    ending: 'mid',
-    bytes: writeMidi(pieceOfTokens(sample, format), format.stepsPerBeat),
-  }),
-  draw: (sample, format) => pianoRoll(pieceOfTokens(sample, format)),
-  previewEnding: 'wav',
-  async preview(samples, format) {
-    const sounds = samples.map((sample) =>
-      synthesize(pieceOfTokens(sample, format), previewSeconds / samples.length),
-    );
-    const pause = pauseSeconds * sampleRate;
-    const all = new Float32Array(sounds.reduce((sum, { length }) => sum + length + pause, 0));
-    let start = 0;
-    for (const sound of sounds) {
-      all.set(sound, start);
-      start += sound.length + pause;
-    }
-    return { ending: 'wav', bytes: encodeWav(all, sampleRate) };
-  },
   loadReader: async () => (await import('./reader.ts')).musicReader,
 };

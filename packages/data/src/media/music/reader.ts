@@ -4,9 +4,7 @@ import { LockstepError } from '@lockstep/shared';
 import { readingFrom } from '../../common/refuse-data.ts';
 import { type MediumReader, type Remark, type Source, UnusableSource } from '../medium.ts';
 import { chooseFormat } from './choose-format.ts';
-import { warnOfCopies } from './copies.ts';
 import { isOf, type MusicFormat } from './format.ts';
-import { baseline, measure } from './measures.ts';
 import type { Piece } from './piece.ts';
 import { readMidi } from './read-midi.ts';
 import { tokensOfPiece } from './tokens.ts';
@@ -60,7 +58,4 @@ export const musicReader: MediumReader<MusicFormat> = {
       );
     return { sample: tokensAt(from, format, remark).slice(0, -1) };
   },
-  measure,
-  baseline,
-  warnOfCopies,
 };

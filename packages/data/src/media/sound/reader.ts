@@ -1,9 +1,8 @@
-/** The part of the medium that reads files and measures samples. */
+/** The part of the medium that reads files. */
 import type { MediumReader } from '../medium.ts';
 import { chooseFormat } from './choose-format.ts';
 import { decodeSound } from './decoders/decode.ts';
 import type { SoundFormat } from './format.ts';
-import { baseline, measure, warnOfCopies } from './measures.ts';
 import { piecesOf } from './pieces.ts';
 import { spectrogramOf } from './spectrogram.ts';
 
@@ -14,7 +13,4 @@ export const soundReader: MediumReader<SoundFormat> = {
     for await (const piece of piecesOf(decodeSound(source, remark), format, remark))
       yield spectrogramOf(piece, format);
   },
-  measure,
-  baseline,
-  warnOfCopies,
 };

@@ -4,16 +4,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { sequence, sha256, uniform } from '@lockstep/shared';
+import { sha256 } from '@lockstep/shared';
 import { listedFile } from '../../common/file-list.ts';
-import type { Samples, Source } from '../medium.ts';
+import type { Source } from '../medium.ts';
 import { encodeWav } from '../wav.ts';
 import { lengthOf, rangeDecibels, soundFormat } from './format.ts';
 import { createFourier } from './fourier.ts';
 import { soundReader as reader } from './reader.ts';
 import { sound } from './sound.ts';
 import { spectrogramOf, waveformOf } from './spectrogram.ts';
-import { all, amplitudeOf, tone } from './testing.ts';
+import { all, amplitudeOf, noise, tone } from './testing.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockstep-sounds-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -22,11 +22,6 @@ const format = soundFormat(8000, 0.25);
 function source(name: string, bytes: Uint8Array | string): Source {
   writeFileSync(join(folder, name), bytes);
   return listedFile(name, join(folder, name));
-}
-
-function noise(length: number, seed = 1): Float32Array {
-  const next = sequence(seed, 0, 0, 0);
-  return Float32Array.from({ length }, () => uniform(next) - 0.5);
 }
 
 test('the Fourier transform is that of its definition', () => {
@@ -87,7 +82,7 @@ test('records and written files have the same bits on every system', async () =>
     new URL('../../../../../test/fixtures/data/sounds/tones.mp3', import.meta.url),
   );
   const [record] = await all(reader.records(listedFile('tones.mp3', path), format, assert.fail));
-  const hashes = [record!, (await sound.encode(record!, format)).bytes].map((bytes) =>
+  const hashes = [record!, encodeWav(waveformOf(record!, format), format.rate)].map((bytes) =>
     sha256(bytes).slice(0, 16),
   );
   assert.deepEqual([reader.version, ...hashes], [1, 'ad58b25d3e615c39', '9acd47220001b063']);
@@ -116,61 +111,4 @@ test('rate and length are those of most recordings, unless they are set', async 
     message: /rate=44: this setting is from 8000 to 48000/,
   });
   await assert.rejects(chosen([short], { seconds: -1 }), { code: 'usage' });
-});
-
-/** Low and high tones of random pitches, which fade at random speeds. */
-function tones(count: number, seed: number): Samples {
-  const [dice, labels] = [
-    noise(2 * count, seed),
-    Array.from({ length: count }, (_, index) => index % 2),
-  ];
-  const samples = labels.map((label, index) => {
-    const hiss = noise(2000, 1000 * seed + index);
-    const waveform = tone((600 + 2000 * label) * (1 + 0.3 * dice[2 * index]!), 0.25, 8000);
-    return spectrogramOf(
-      waveform.map(
-        (value, at) =>
-          (value + 0.1 * hiss[at]!) * Math.exp((-at * (0.7 + dice[2 * index + 1]!)) / 300),
-      ),
-      format,
-    );
-  });
-  return { samples, labels };
-}
-
-test('the measures tell new sounds from copies, from one sound, from the wrong class and from the baseline', () => {
-  const references = { training: tones(70, 1), heldOut: tones(40, 2) };
-  const { training, heldOut } = references;
-  const measured = (set: Samples) =>
-    Object.fromEntries(
-      reader.measure(set, references, format).map(({ name, value }) => [name, value]),
-    );
-  const real = measured(heldOut);
-  assert.ok(
-    real['right class'] === 100 &&
-      Math.abs(real['variety']! - 1) < 0.2 &&
-      real['distance to training']! > 1,
-    JSON.stringify(real),
-  );
-  assert.equal(measured(training)['distance to training'], 0);
-  assert.ok(
-    measured({ ...heldOut, samples: heldOut.labels.map((label) => heldOut.samples[label]!) })[
-      'variety'
-    ]! < 1e-6,
-  );
-  assert.equal(
-    measured({ ...heldOut, labels: heldOut.labels.map((label) => 1 - label) })['right class'],
-    0,
-  );
-  assert.ok(measured(reader.baseline(references, format))['change']! > 1.5 * real['change']!);
-
-  assert.equal(reader.warnOfCopies!(heldOut.samples, training.samples, format), undefined);
-  const copies = training.samples
-    .slice(-6)
-    .map((sample) => Float32Array.from(sample, (level, at) => level + (at % 3) - 1));
-  const twice = [...training.samples, ...training.samples];
-  assert.match(
-    reader.warnOfCopies!([...heldOut.samples.slice(0, 4), ...copies], twice, format)!,
-    /^6 of the 10 sounds are nearly the same/,
-  );
 });

@@ -1,11 +1,16 @@
 /** Sounds for tests. */
-import { portableCosSin } from '@lockstep/shared';
+import { portableCosSin, sequence, uniform } from '@lockstep/shared';
 
 export function tone(hertz: number, seconds: number, rate: number, amplitude = 0.5): Float32Array {
   return Float32Array.from(
     { length: Math.round(seconds * rate) },
     (_, at) => amplitude * portableCosSin((2 * Math.PI * hertz * at) / rate)[1],
   );
+}
+
+export function noise(length: number, seed = 1): Float32Array {
+  const next = sequence(seed, 0, 0, 0);
+  return Float32Array.from({ length }, () => uniform(next) - 0.5);
 }
 
 /** The root mean square of the difference between two sounds, as far as both go. */

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { GifReader, GifWriter } from 'omggif';
+import { video } from '../../../../outputs/src/video/index.ts';
 import { isAnimated } from '../../images/pictures.ts';
 import { UnusableSource } from '../medium.ts';
 import { paste } from './animation.ts';
-import { video } from './video.ts';
 import { fixture, format, meanError, read, scene, times } from './testing.ts';
 import { writeGif } from './write-gif.ts';
 
@@ -140,22 +140,4 @@ test('a sample with thousands of colours, and levels beyond black and white, is 
   const sample = times(8 * 24 * 16).flatMap((at) => [11.3 * (at % 24) - 4, at / 12, 128]);
   const { clips } = await read(saved((await video.encode(sample, format)).bytes));
   assert.ok(meanError(clips[0]!, new Uint8Array(Uint8ClampedArray.from(sample))) < 3);
-});
-
-test('a preview plays clips side by side, and a drawing has the frames in a row', async () => {
-  const gif = new GifReader(
-    (await video.preview([scene(times(8)), scene(times(8, 1)), scene(times(8, 2))], format, 2))
-      .bytes,
-  );
-  assert.deepEqual([gif.width, gif.height, gif.numFrames()], [49, 33, 8]);
-  const rgba = new Uint8Array(4 * 49 * 33);
-  gif.decodeAndBlitFrameRGBA(3, rgba);
-  const firstRed = (left: number, y: number): number =>
-    times(24, left).findIndex((x) => rgba[4 * (49 * y + x) + 1] === 0);
-  assert.deepEqual([firstRed(0, 4), firstRed(25, 4), firstRed(0, 21)], [6, 8, 10]);
-  const { shape, levels } = video.draw(scene(times(8)), format);
-  assert.deepEqual(
-    [shape, levels.indexOf(0, 3 * (4 * 192 + 72))],
-    [[16, 192, 3], 3 * (4 * 192 + 72 + 6) + 1],
-  );
 });

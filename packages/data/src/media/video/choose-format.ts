@@ -2,10 +2,10 @@
 import { LockstepError, type Settings } from '@lockstep/shared';
 import { scaleInto } from '../../images/resize.ts';
 import { type Source, UnusableSource } from '../medium.ts';
+import { evenlySpaced } from './evenly-spaced.ts';
 import { type Footage, hasColour, median, stepOf } from './footage.ts';
 import type { Extent, VideoFormat } from './format.ts';
 import { footageOf } from './open-footage.ts';
-import { someOf } from './sources.ts';
 import { hasTravellingSubject } from './subject.ts';
 
 /** How many sources are looked at, and the side to which their frames are scaled for that. */
@@ -30,7 +30,7 @@ export async function chooseFormat(
   const { frames, side, fps, cell, follow } = checked(settings);
   const seen: Seen[] = [];
   let problem: string | undefined;
-  for (const source of someOf(sources, mostSources)) {
+  for (const source of evenlySpaced(sources, mostSources)) {
     try {
       for await (const footage of footageOf(source, cell, () => {})) {
         if (footage.length < 2) continue;

@@ -8,6 +8,7 @@ import { after, test } from 'node:test';
 import { refused } from '../../testing.ts';
 import { UnusableSource } from '../medium.ts';
 import { outputOf } from './ffmpeg.ts';
+import { video as output } from '../../../../outputs/src/video/index.ts';
 import { video } from './video.ts';
 import { reader } from './reader.ts';
 import {
@@ -97,7 +98,7 @@ test('a cut film is refused, and so is a playlist with the name of a film', { sk
 
 test('ffprobe and ffmpeg read a written sample', { skip }, async () => {
   const path = join(folder, 'sample.gif');
-  writeFileSync(path, (await video.encode(scene(times(8)), format)).bytes);
+  writeFileSync(path, (await output.encode(scene(times(8)), format)).bytes);
   const args = [
     '-v',
     'error',

@@ -231,39 +231,3 @@ test('a still mask marks a hole in every frame, and an animated one marks frames
   await assert.rejects(startOf(from, plain(24)), /marks all of the clip/);
   await assert.rejects(startOf(from, plain(16)), /their proportions differ/);
 });
-
-test('each measure fails for its own flaw', () => {
-  const real = { samples: times(4).map((first) => scene(times(8, first))), labels: [0, 0, 0, 0] };
-  const references = { training: real, heldOut: real };
-  const measured = (samples: readonly ArrayLike<number>[]): Record<string, number> =>
-    Object.fromEntries(
-      reader
-        .measure({ ...real, samples }, references, format)
-        .map(({ name, value }) => [name, value]),
-    );
-  const good = measured(real.samples);
-  // 16 of 384 pixels change in two of three colours.
-  assert.ok(Math.abs(good['motion']! - (255 * 16 * 2) / (384 * 3)) < 1e-9);
-  assert.deepEqual([good['familiar motion'], good['nearest frame']], [100, 0]);
-  assert.equal(measured(times(4).map((time) => scene(times(8, time, 0))))['motion'], 0);
-  assert.ok(
-    measured(real.samples.map(() => scene([0, 7, 2, 9, 4, 0, 6, 1])))['familiar motion']! < 50,
-  );
-  const grainy = measured(
-    real.samples.map((clip) => Array.from(clip, (level, at) => level + ((at * at) % 61) - 30)),
-  );
-  assert.ok(grainy['detail']! > 1.2 * good['detail']! && grainy['nearest frame']! > 5);
-  assert.equal(measured(real.samples.map(() => scene(times(8, 0, 0))))['variety'], 0);
-  assert.ok(
-    measured(reader.baseline(references, format).samples)['motion']! > 1.2 * good['motion']!,
-  );
-});
-
-test('a clip that is nearly one of the training data is called a copy', () => {
-  const [copy, other] = [scene(times(8)).map((level) => Math.max(3, level)), scene(times(8, 1))];
-  assert.match(
-    reader.warnOfCopies!([copy, other], [scene(times(8))], format)!,
-    /^1 of 2 clips is nearly a copy/,
-  );
-  assert.equal(reader.warnOfCopies!([other], [scene(times(8))], format), undefined);
-});

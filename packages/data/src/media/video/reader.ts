@@ -3,7 +3,6 @@ import type { MediumReader, Remark, Source } from '../medium.ts';
 import { chooseFormat } from './choose-format.ts';
 import { type Footage, hasColour, scaled, stepOf } from './footage.ts';
 import type { VideoFormat } from './format.ts';
-import { baseline, measure, warnOfCopies } from './measures.ts';
 import { footageOf } from './open-footage.ts';
 import { sourcesAmong } from './sources.ts';
 import { startFrom } from './start-from.ts';
@@ -14,9 +13,6 @@ export const reader: MediumReader<VideoFormat> = {
   chooseFormat,
   records,
   startFrom,
-  measure,
-  baseline,
-  warnOfCopies,
 };
 
 async function* records(

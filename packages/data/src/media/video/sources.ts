@@ -6,6 +6,7 @@ import { isAnyPicture } from '../../common/file-kinds.ts';
 import { readStart } from '../../images/headers.ts';
 import { isAnimated } from '../../images/pictures.ts';
 import { type Source, UnusableSource } from '../medium.ts';
+import { evenlySpaced } from './evenly-spaced.ts';
 import { isFilm, mayBeAnimated } from './names.ts';
 import { readStill } from './open-footage.ts';
 import { cellOf } from './sheet.ts';
@@ -15,15 +16,6 @@ import { cellOf } from './sheet.ts';
  * decoded to tell sheets from frames.
  */
 const [mostStarts, mostDecoded] = [32, 4];
-
-/** Up to `count` items at equal distances. */
-export const someOf = <Item>(items: readonly Item[], count: number): readonly Item[] =>
-  items.length <= count
-    ? items
-    : Array.from(
-        { length: count },
-        (_, index) => items[Math.floor(((index + 0.5) * items.length) / count)]!,
-      );
 
 /** Films and animations; if the recipe asks for video, also sprite sheets and frames. */
 export async function sourcesAmong(
@@ -53,7 +45,7 @@ export async function sourcesAmong(
 }
 
 function areMostlyAnimated(files: readonly ListedFile[]): boolean {
-  const some = someOf(files, mostStarts);
+  const some = evenlySpaced(files, mostStarts);
   return 2 * some.filter(hasFrames).length > some.length;
 }
 
@@ -68,7 +60,7 @@ function hasFrames({ path }: ListedFile): boolean {
 }
 
 async function areSheets(stills: readonly ListedFile[]): Promise<boolean> {
-  for (const { path } of someOf(stills, mostDecoded)) {
+  for (const { path } of evenlySpaced(stills, mostDecoded)) {
     const picture = await readStill(path).catch((error: unknown) => {
       if (!(error instanceof UnusableSource)) throw error;
     });

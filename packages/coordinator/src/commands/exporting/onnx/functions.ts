@@ -3,6 +3,7 @@
  * becomes a model of its own.
  */
 import { originOfInput } from '@lockstep/data';
+import { imageLayout } from '@lockstep/outputs';
 import {
   conditionOf,
   dataInputs,
@@ -21,7 +22,6 @@ import { tracedSizes } from '@lockstep/tensorflow';
 import { predictionOf } from '../../predicting/predictor.ts';
 import type { LoadedNetworks } from '../../trained/load-networks.ts';
 import type { TrainedRun } from '../../trained/trained-run.ts';
-import { layoutOf } from '../../trained/with-trained.ts';
 import { conditionInput, dataInput, type Input, noiseInput, plainInput } from './inputs.ts';
 import {
   classOutputs,
@@ -126,7 +126,7 @@ function sampler({ tf, run, call }: Source): ExportedFunction {
     return [
       pictureInput(recipe) === undefined
         ? plainOutput(name, spec.shape)
-        : imageOutput(fieldName(name), layoutOf(run, 1)),
+        : imageOutput(fieldName(name), imageLayout(run.prepared, 1)),
     ];
   };
   return {

@@ -2,12 +2,10 @@
  * The outputs of an exported model, in the user's own names and units. Each is made of the
  * function's one result twice: by `convert` in the graph, and by `write` as Lockstep does it.
  */
+import { dateFormats, type ImageLayout, toPixelByte } from '@lockstep/outputs';
 import type { NumberSpec, Recipe } from '@lockstep/shared';
 import type { Graph, ModelOutput, Port, Value } from '@lockstep/tensorflow';
-import { level } from '../../../reporting/grid.ts';
-import { dateFormats } from '../../../reporting/numbers.ts';
 import { answerOf } from '../../predicting/predictor.ts';
-import type { Layout } from '../../trained/with-trained.ts';
 import type { Elements } from './inputs.ts';
 
 export interface Output extends ModelOutput {
@@ -78,7 +76,7 @@ export function classOutputs(name: string, target: NumberSpec): Output[] {
   return [likeliest, { ...plainOutput('probabilities', [classes!], description), names }];
 }
 
-export function imageOutput(name: string, { shape, range: [black, white] }: Layout): Output {
+export function imageOutput(name: string, { shape, range: [black, white] }: ImageLayout): Output {
   const [height, width, channels] = [shape[0], shape[1], shape[2] ?? 1];
   return outputOf(
     { name, type: 'uint8', shape: ['batch', height, width, channels], description: 'pixels' },
@@ -87,7 +85,7 @@ export function imageOutput(name: string, { shape, range: [black, white] }: Layo
       const bytes = graph.op('Floor', [graph.op('Add', [graph.op('Clip', [levels, 0, 255]), 0.5])]);
       return graph.reshape(graph.cast(bytes, 'uint8'), [-1, height, width, channels]);
     },
-    (result) => result.map((value) => level((value - black) / (white - black))),
+    (result) => result.map((value) => toPixelByte((value - black) / (white - black))),
   );
 }
 

@@ -1,0 +1,139 @@
+/**
+ * Encodes images as one PNG: a grid on grey, with enlarged pixels. One build of zlib gives
+ * equal bytes for equal pictures.
+ */
+import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+import { elementCount } from '@lockstep/shared';
+import { PNG } from 'pngjs';
+
+/** Shape of a picture: height, width, and 3 for colours. */
+export type PictureShape = readonly [number, number] | readonly [number, number, 3];
+
+export interface GridOptions {
+  readonly count: number;
+  readonly shape: PictureShape;
+  /** The pixel values of black and of white. Values outside are clamped, and NaN is black. */
+  readonly range: readonly [number, number];
+  readonly columns: number;
+  /** How many times each side of a picture is enlarged. Default 2. */
+  readonly scale?: number;
+  /** Width of the grey around each picture, in pixels. Default 2. */
+  readonly gutter?: number;
+}
+
+const groundLevel = 96;
+/** PNG's colour type for each number of channels. */
+const colorTypes = { 1: 0, 3: 2 } as const;
+const encoding = {
+  inputHasAlpha: false,
+  bitDepth: 8,
+  filterType: 0,
+  deflateLevel: 9,
+  deflateStrategy: 0,
+} as const;
+/**
+ * Size up to which a grid of pictures is drawn and compressed at once, which takes about ten
+ * milliseconds.
+ */
+const smallBytes = 2 ** 19;
+
+/**
+ * Returns the shape in which samples are drawn. If the recipe's is flat, such as [784], it is that
+ * of the data, or else one row.
+ */
+export function pictureShape(real: readonly number[], data: readonly number[]): PictureShape {
+  return (
+    asColourShape(real) ??
+    asColourShape(data) ??
+    asGreyShape(data) ??
+    asGreyShape(real) ?? [1, elementCount(real)]
+  );
+}
+
+function asColourShape(shape: readonly number[]): PictureShape | undefined {
+  const [height, width, channels] = shape;
+  return shape.length === 3 && channels === 3 ? [height!, width!, 3] : undefined;
+}
+
+function asGreyShape(shape: readonly number[]): PictureShape | undefined {
+  const [height, width, channels = 1] = shape;
+  return (shape.length === 2 || shape.length === 3) && channels === 1
+    ? [height!, width!]
+    : undefined;
+}
+
+/**
+ * Encodes pictures, [count, ...shape]. Large grids are drawn in pieces and compressed on another
+ * thread, to free the event loop.
+ */
+export async function encodeGrid(pictures: Float32Array, options: GridOptions): Promise<Buffer> {
+  const { count, shape, columns, scale = 2, gutter = 2 } = options;
+  const [height, width, channels = 1] = shape;
+  const values = height * width * channels;
+  if (pictures.length !== count * values || count < 1 || columns < 1) {
+    throw new Error(`${pictures.length} values are not ${count} images of ${shape.join(' x ')}`);
+  }
+  const rows = Math.ceil(count / columns);
+  const colorType = colorTypes[channels];
+  const settings = { ...encoding, colorType, inputColorType: colorType };
+  const image = new PNG({
+    ...settings,
+    width: columns * (width * scale + gutter) + gutter,
+    height: rows * (height * scale + gutter) + gutter,
+  });
+  // pngjs allocates four bytes per pixel; this input has one per channel.
+  image.data = Buffer.alloc(image.width * image.height * channels, groundLevel);
+  let drawnBytes = 0;
+  for (let picture = 0; picture < count; picture += 1) {
+    const top = gutter + Math.floor(picture / columns) * (height * scale + gutter);
+    const left = gutter + (picture % columns) * (width * scale + gutter);
+    const target = image.data.subarray((top * image.width + left) * channels);
+    draw(
+      pictures.subarray(picture * values, (picture + 1) * values),
+      { ...options, scale },
+      target,
+      image.width,
+    );
+    drawnBytes += values * scale * scale;
+    if (drawnBytes <= smallBytes) continue;
+    drawnBytes = 0;
+    await setImmediate();
+  }
+  if (image.data.length <= smallBytes) return PNG.sync.write(image, settings);
+  const parts: Buffer[] = [];
+  image.on('data', (part: Buffer) => parts.push(part));
+  await once(image.pack(), 'end');
+  return Buffer.concat(parts);
+}
+
+/**
+ * Draws one picture into the pixels of a grid. `target` begins with the picture's first pixel, and
+ * its rows are `stride` pixels apart.
+ */
+function draw(
+  picture: Float32Array,
+  { shape, range, scale }: GridOptions & { scale: number },
+  target: Uint8Array,
+  stride: number,
+): void {
+  const [height, width, channels = 1] = shape;
+  const [black, white] = range;
+  for (let y = 0; y < height * scale; y += 1) {
+    for (let x = 0; x < width * scale; x += 1) {
+      for (let channel = 0; channel < channels; channel += 1) {
+        const value =
+          picture[(Math.floor(y / scale) * width + Math.floor(x / scale)) * channels + channel]!;
+        target[(y * stride + x) * channels + channel] = toPixelByte(
+          (value - black) / (white - black),
+        );
+      }
+    }
+  }
+}
+
+/** Converts a brightness from 0 (black) to 1 (white) to a byte. */
+export function toPixelByte(fraction: number): number {
+  if (!(fraction > 0)) return 0;
+  return fraction < 1 ? Math.round(fraction * 255) : 255;
+}

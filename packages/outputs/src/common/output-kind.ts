@@ -1,0 +1,148 @@
+/**
+ * The interface of a kind of output, such as images or text. The coordinator knows no more of any
+ * kind than this. It has workers generate numbers, and a kind turns those into files and scores.
+ */
+import type { ChatFacts, DataDecisions, DataRequest, DatasetInfo } from '@lockstep/data';
+import type {
+  Log,
+  OptionTable,
+  Recipe,
+  RunSettings,
+  Styling,
+  TextGenerationRequest,
+  ValuesOf,
+  Wanted,
+} from '@lockstep/shared';
+import type { ReportPage } from './report.ts';
+
+export interface OutputKind<
+  SampleTable extends OptionTable = OptionTable,
+  EvaluateTable extends OptionTable = OptionTable,
+> {
+  /** The name in messages, as in "it generates text". */
+  readonly name: string;
+  /** The flags that the kind adds to commands. Kinds that share a flag share its definition. */
+  readonly flags: { readonly sample: SampleTable; readonly evaluate: EvaluateTable };
+  /** Whether `sample` prints samples. Its log then goes to standard error. */
+  readonly printsSamples?: boolean;
+  /** The flags in the `sample` command that is suggested after a run. */
+  readonly exampleFlags?: string;
+  /** Whether a recipe generates this kind. */
+  matches(recipe: Recipe): boolean;
+  createPreviewer(run: RunDescription, log: Log): Promise<Previewer>;
+  /** Plans `coordinator sample`. Throws `usage` for flags that do not apply, another kind's too. */
+  planSamples(context: CommandContext, flags: TypedFlags<SampleTable>): Promise<SamplingPlan>;
+  /** Computes the scores of `coordinator evaluate`. Throws `usage` as `planSamples` does. */
+  evaluate?(context: CommandContext, flags: TypedFlags<EvaluateTable>): Promise<Evaluation>;
+}
+
+/** The flags that were typed, without defaults. `count` and `seed` belong to every kind. */
+export type TypedFlags<Table extends OptionTable> = Partial<ValuesOf<Table>> & {
+  readonly count?: number | undefined;
+  readonly seed?: number | undefined;
+};
+
+export interface RunDescription {
+  /** The run directory. */
+  readonly path: string;
+  readonly recipe: Recipe;
+  /** The training split. It has no fields if a trained run's data is gone. */
+  readonly dataset: DatasetInfo & { readonly chats?: ChatFacts | undefined };
+  /** The request that opens the training split, and with another `split` the test split. */
+  readonly dataRequest: DataRequest;
+}
+
+/** A run at one of its checkpoints. */
+export interface TrainedModel extends RunDescription {
+  readonly runId: string;
+  readonly step: number;
+  readonly settings: RunSettings;
+  readonly dataDecisions: DataDecisions;
+  /** Computes the SHA-256 of each network's weights, and of any state and average. */
+  hashWeights(): Promise<{ readonly weightsSha256: Readonly<Record<string, string>> }>;
+  generate(request: GenerateRequest): Promise<GenerateResult>;
+}
+
+export interface CommandContext {
+  readonly model: TrainedModel;
+  /** `--seed`, or its default. */
+  readonly seed: number;
+  readonly log: Log;
+  /** Writes to standard output, for a kind with `printsSamples`. */
+  print(text: string): void;
+  /** Reads another run, such as a classifier that scores this one. */
+  openModel(runDirectory: string): Promise<TrainedModel>;
+}
+
+/** A request to a worker. It calls the recipe's `generate`, unless `samples` are given. */
+export interface GenerateRequest {
+  readonly count: number;
+  /** The seed of the random inputs. 0, the default, gives the samples of the run's previews. */
+  readonly sampleSeed?: number;
+  /** The class or caption of all samples. By default each row of a grid has its own. */
+  readonly pictureClass?: Wanted | undefined;
+  /** Whether each row of a grid goes from one random input to another. */
+  readonly interpolates?: true;
+  readonly styling?: Styling | undefined;
+  /** The prompt and the sampling settings, for a recipe that generates tokens. */
+  readonly writing?: TextGenerationRequest | undefined;
+  /** Images [count, ...shape] for the recipe's `describe`. */
+  readonly samples?: Uint8Array;
+  /** If this is given, `samples` are an image and its mask for the recipe's `edit`. */
+  readonly strength?: number;
+  /** Callback for each token of the first text as it arrives, with `writing.streams`. */
+  readonly onToken?: (token: number, index: number) => void;
+}
+
+export interface GenerateResult {
+  /** Samples [count, ...shape], tokens [count, length], or [count, features + classes]. */
+  readonly values: Float32Array;
+  /** The backend that computed them, such as `wasm`. On another one, the last bits may differ. */
+  readonly backend: string;
+}
+
+/** Files are made one at a time, since there may be 50,000. */
+export type OutputFiles = AsyncIterable<readonly [name: string, content: string | Uint8Array]>;
+
+export interface SamplingPlan {
+  /** The plural by which the log calls the samples. */
+  readonly noun: string;
+  readonly request: GenerateRequest;
+  /** The end of the directory's name, such as the class that was asked for. */
+  readonly suffix?: string | undefined;
+  files(values: Float32Array): OutputFiles;
+}
+
+/** A previewer renders the samples that a run generates every so many steps. */
+export interface Previewer {
+  /** The word with which the log announces a preview: 'Images'. */
+  readonly title: string;
+  /** The format of a preview. The live page and TensorBoard show both. */
+  readonly format: 'png' | 'txt';
+  readonly request: Pick<GenerateRequest, 'count' | 'writing'>;
+  render(values: Float32Array): Promise<Preview>;
+  /** Logs a warning if samples copy the training data. It never rejects. */
+  checkCopies?(step: number, values: Float32Array): Promise<void>;
+}
+
+export interface Preview {
+  readonly bytes: Uint8Array;
+  /**
+   * A second file beside a PNG. The live page plays it if `playableTypes` has its ending. `remark`
+   * mentions it in the log.
+   */
+  readonly attachment?: {
+    readonly ending: string;
+    readonly bytes: Uint8Array;
+    readonly remark: string;
+  };
+}
+
+export interface Evaluation {
+  /** The content of evaluation.json. */
+  readonly results: object;
+  /** The content of report.html. Its `notice` is logged as a warning too. */
+  readonly page: ReportPage;
+  /** The lines for the log. */
+  readonly summary: readonly string[];
+}

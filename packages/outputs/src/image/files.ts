@@ -1,0 +1,41 @@
+/** The files that `coordinator sample` writes of images. */
+import { gridColumns } from '@lockstep/shared';
+import { padIndex } from '../common/file-names.ts';
+import { encodeGrid } from '../common/grid.ts';
+import type { OutputFiles } from '../common/output-kind.ts';
+import type { ImageLayout } from './layout.ts';
+
+/** Yields a PNG of each image as the model made it, a grid of all, and their values for NumPy. */
+export async function* imageFiles(
+  pictures: Float32Array,
+  { count, shape, range, gridCount }: ImageLayout,
+): OutputFiles {
+  const length = pictures.length / count;
+  for (let index = 0; index < count; index += 1) {
+    const picture = pictures.subarray(index * length, (index + 1) * length);
+    yield [
+      `${padIndex(index, count)}.png`,
+      await encodeGrid(picture, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 }),
+    ];
+  }
+  // The grid is as wide as the run's previews, if the images fit into one.
+  const columns = count <= gridCount ? gridColumns : Math.ceil(Math.sqrt(count));
+  yield ['all.png', await encodeGrid(pictures, { count, shape, range, columns })];
+  yield ['samples.npy', encodeNpy(pictures, [count, ...shape])];
+}
+
+/**
+ * Encodes float32 values in version 1.0 of NumPy's format:
+ * numpy.org/doc/stable/reference/generated/numpy.lib.format.html.
+ */
+function encodeNpy(values: Float32Array, shape: readonly number[]): Buffer {
+  const description = `{'descr': '<f4', 'fortran_order': False, 'shape': (${shape.join(', ')}), }`;
+  // Values begin at a multiple of 64 bytes.
+  const length = Math.ceil((10 + description.length + 1) / 64) * 64 - 10;
+  const head = Buffer.alloc(10 + length, ' ');
+  head.write('\x93NUMPY\x01\x00', 'latin1');
+  head.writeUInt16LE(length, 8);
+  head.write(description, 10, 'latin1');
+  head.write('\n', head.length - 1, 'latin1');
+  return Buffer.concat([head, Buffer.from(values.buffer, values.byteOffset, values.byteLength)]);
+}

@@ -1,0 +1,29 @@
+import { resnetBase } from '@lockstep/models';
+import { filePath, type OptionTable, text, whole } from '@lockstep/shared';
+import { classFlag, editingFlags, promptFlag } from '../common/flags.ts';
+import { styleFlags } from './styles.ts';
+
+export const sampleFlags = { ...classFlag, ...promptFlag, ...styleFlags, ...editingFlags } as const;
+
+export const defaultFeatures = resnetBase().from!;
+
+export const evaluateFlags = {
+  test: {
+    default: 10_000,
+    describe: 'Most images of the test split to compare with',
+    check: whole(1, 1_000_000),
+  },
+  features: {
+    defaultDescription: `${defaultFeatures}, or none with --classifier`,
+    describe:
+      'Pretrained ResNet for FID, KID, precision and recall: hf:OWNER/NAME, a folder, or none',
+    placeholder: 'PLACE',
+    check: text,
+  },
+  classifier: {
+    defaultDescription: 'no such scores',
+    describe:
+      'Run directory of a classifier, for FID-like scores in its features (--recipe classifier trains one for MNIST)',
+    check: filePath,
+  },
+} as const satisfies OptionTable;

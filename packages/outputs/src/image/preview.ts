@@ -1,0 +1,23 @@
+import { fieldOf } from '@lockstep/data';
+import { gridColumns, gridPictures, type Log, pictureInput } from '@lockstep/shared';
+import { encodeGrid, pictureShape } from '../common/grid.ts';
+import type { Previewer, RunDescription } from '../common/output-kind.ts';
+import { createCopyCheck } from '../scores/copy-check.ts';
+
+/** Previews images as a grid, with a row for each class or caption. */
+export function createImagePreviewer(run: RunDescription, log: Log): Previewer {
+  const input = pictureInput(run.recipe)!;
+  const count = gridPictures(run.recipe);
+  const shape = pictureShape(
+    input.spec.shape,
+    fieldOf(input, run.dataset)?.shape ?? input.spec.shape,
+  );
+  const grid = { count, shape, range: input.spec.range, columns: gridColumns };
+  return {
+    title: 'Images',
+    format: 'png',
+    request: { count },
+    render: async (values) => ({ bytes: await encodeGrid(values, grid) }),
+    checkCopies: createCopyCheck(run, count, log),
+  };
+}

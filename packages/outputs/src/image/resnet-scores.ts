@@ -1,0 +1,162 @@
+/**
+ * Scores in the features of a pretrained ResNet, which this process computes for images of the
+ * model and of the training data.
+ */
+import { setImmediate } from 'node:timers/promises';
+import {
+  describeBase,
+  plainBase,
+  readBaseWeights,
+  resnetBase,
+  resnetFeatures,
+} from '@lockstep/models';
+import { type BackendChoice, type Base, type Log, type Tensor4D, type Tf } from '@lockstep/shared';
+import { loadTensorFlow } from '@lockstep/tensorflow';
+import type { PictureShape } from '../common/grid.ts';
+import type { Score } from '../common/report.ts';
+import { type Rows, asRows } from '../scores/distances.ts';
+import { wideFrechetDistance } from '../scores/frechet.ts';
+import { kernelDistance } from '../scores/kernel-distance.ts';
+import { precisionRecall } from '../scores/neighbours.ts';
+import { toBytes, sources } from './classifier-scores.ts';
+import { type ImageSets, firstRows } from './pixel-scores.ts';
+
+export interface ResNet {
+  readonly facts: { readonly source: string; readonly sha256: string };
+  readonly weights: Parameters<typeof plainBase>[1];
+}
+
+/**
+ * The most images of the model, and of the data, whose features are computed. Each takes a core
+ * some 20 ms.
+ */
+export const mostFeatureImages = 1000;
+/**
+ * The fewest training images: each half of them needs a covariance, and each image a third nearest
+ * neighbour.
+ */
+export const fewestFeatureImages = 4;
+/**
+ * All images are resized to a square of this side, so that scores of models with different sizes
+ * can be compared.
+ */
+const side = 128;
+const batchSize = 20;
+
+/**
+ * Finds or downloads a ResNet. Throws `init-invalid` if it is none, or the error of the download.
+ */
+export async function readResNet(place: string, log: Log): Promise<ResNet> {
+  const base = await describeBase(place, (sentence) => log.info(sentence));
+  return {
+    facts: { source: base.source ?? place, sha256: base.sha256 },
+    weights: await readBaseWeights(place, base, resnetBase()),
+  };
+}
+
+/**
+ * Computes FID, KID, precision and recall against the training images, as is usual: test splits are
+ * too small for them.
+ */
+export async function resnetScores(
+  { facts, weights }: ResNet,
+  compared: ImageSets,
+  backend: BackendChoice,
+  log: Log,
+): Promise<Score[]> {
+  const [samples, training] = [
+    firstRows(compared.samples, mostFeatureImages),
+    evenlySpaced(compared.training, mostFeatureImages),
+  ];
+  log.info(
+    `Features of ${samples.count} images and ${training.count} of training, by ${facts.source}.`,
+  );
+  const tf = await loadTensorFlow({ backend });
+  const resnet = plainBase(tf, weights);
+  const generated = await computeFeatures(tf, resnet, samples, compared.shape);
+  const real = await computeFeatures(tf, resnet, training, compared.shape);
+  resnet.dispose();
+  const half = (first: number): Rows =>
+    rowsAt(real, Math.floor(real.count / 2), (index) => 2 * index + first);
+  const [even, odd] = [half(0), half(1)];
+  const { precision, recall } = await precisionRecall(generated, real);
+  const on = `${generated.count} images and ${real.count} of training, at ${side} x ${side} pixels, in the ${real.width} features of ${facts.source}`;
+  const ofHalves = (distance: number): string =>
+    `Lower is better; two halves of the training images have ${distance.toPrecision(4)}.`;
+  return [
+    {
+      name: 'FID (ResNet)',
+      value: wideFrechetDistance(generated, real),
+      unit: '',
+      method: `Frechet distance between Gaussians fitted to ${on}. ${ofHalves(wideFrechetDistance(even, odd))} It grows with fewer images. Papers use Inception's features, and have other values.`,
+      source: sources.frechet,
+    },
+    {
+      name: 'KID (ResNet)',
+      value: await kernelDistance(generated, real),
+      unit: '',
+      method: `Squared maximum mean discrepancy with a cubic kernel, of the same features. ${ofHalves(await kernelDistance(even, odd))} The number of images does not bias it.`,
+      source: 'Binkowski et al. 2018, Demystifying MMD GANs',
+    },
+    {
+      name: 'Precision (ResNet)',
+      value: precision,
+      unit: 'share',
+      method:
+        "Share of the images within the third nearest neighbour's distance of a training image, in the same features. 1 is best.",
+      source: sources.precision,
+    },
+    {
+      name: 'Recall (ResNet)',
+      value: recall,
+      unit: 'share',
+      method: 'Share of the training images that lie as near to an image of the model. 1 is best.',
+      source: sources.precision,
+    },
+  ];
+}
+
+/** Averages the last stage's feature maps. Pixels are rounded to bytes first, as in a file. */
+async function computeFeatures(
+  tf: Tf,
+  resnet: Base,
+  { values, count, width }: Rows,
+  [rows, columns]: PictureShape,
+): Promise<Rows> {
+  const parts: Float32Array[] = [];
+  for (let start = 0; start < count; start += batchSize) {
+    // Lets the event loop handle signals.
+    await setImmediate();
+    const pixels = Float32Array.from(
+      toBytes(values.subarray(start * width, (start + batchSize) * width)),
+    );
+    const features = tf.tidy(() => {
+      const images = tf.tensor(pixels, [
+        pixels.length / width,
+        rows,
+        columns,
+        width / (rows * columns),
+      ]) as Tensor4D;
+      const resized = tf.image.resizeBilinear(images, [side, side], false, true);
+      return tf.mean(resnetFeatures(tf, resnet, resized, { range: [0, 255] }).at(-1)!, [1, 2]);
+    });
+    parts.push(Float32Array.from(await features.data()));
+    features.dispose();
+  }
+  const all = Float32Array.from(parts.flatMap((part) => [...part]));
+  return asRows(all, all.length / count);
+}
+
+/** Takes at most `most` rows from all over a table, since data is often sorted by class. */
+function evenlySpaced(rows: Rows, most: number): Rows {
+  return rows.count <= most
+    ? rows
+    : rowsAt(rows, most, (index) => Math.floor((index * rows.count) / most));
+}
+
+function rowsAt({ values, width }: Rows, count: number, rowOf: (index: number) => number): Rows {
+  const taken = new Float32Array(count * width);
+  for (let index = 0; index < count; index += 1)
+    taken.set(values.subarray(rowOf(index) * width, (rowOf(index) + 1) * width), index * width);
+  return asRows(taken, width);
+}

@@ -1,0 +1,102 @@
+/**
+ * The flags of `coordinator sample` for a recipe with `styles`: truncation, a table of mixed
+ * styles, and a path as an animation.
+ */
+import {
+  type Arrangement,
+  blendsOf,
+  flagOf,
+  LockstepError,
+  maximumSources,
+  type OptionTable,
+  real,
+  type Recipe,
+  splitRows,
+  type Styling,
+  whole,
+} from '@lockstep/shared';
+import { encodeGrid } from '../common/grid.ts';
+import type { OutputFiles, TypedFlags } from '../common/output-kind.ts';
+import { encodeAnimation } from './animation.ts';
+import { imageFiles } from './files.ts';
+import type { ImageLayout } from './layout.ts';
+
+export const styleFlags = {
+  truncation: {
+    defaultDescription: '1',
+    describe:
+      'For stylegan: below 1, images are more typical and less varied; 0 gives the mean image',
+    check: real(-2, 2),
+  },
+  mix: {
+    describe:
+      'For stylegan: write mix.png, with the shapes of this many images (rows) in the colours of as many others (columns)',
+    check: whole(1, maximumSources),
+  },
+  path: {
+    describe: 'For stylegan: write path.png, an animation that loops through this many images',
+    check: whole(2, maximumSources),
+  },
+} as const satisfies OptionTable;
+
+export interface StylePlan {
+  readonly styling: Styling;
+  /** The number of images, if the flags decide it. */
+  readonly count: number | undefined;
+  /** The part of the directory's name that records these flags. */
+  readonly suffix: string;
+  readonly files: (pictures: Float32Array, layout: ImageLayout) => OutputFiles;
+}
+
+/** Returns undefined if none of these flags was typed. Throws `usage`. */
+export function planStyles(
+  recipe: Recipe,
+  flags: TypedFlags<typeof styleFlags>,
+): StylePlan | undefined {
+  const given = (Object.keys(styleFlags) as (keyof typeof styleFlags)[]).filter(
+    (name) => flags[name] !== undefined,
+  );
+  if (given.length === 0) return undefined;
+  if (recipe.styles === undefined)
+    throw new LockstepError(
+      'usage',
+      `${flagOf(given[0]!)} is for recipes with styles, such as stylegan, and '${recipe.name}' has none. Drop it.`,
+    );
+  const { truncation = 1 } = flags;
+  const suffix = given.map((name) => `${name}-${flags[name]}`).join('-');
+  const [kind, other] = (['mix', 'path', 'count'] as const).filter(
+    (name) => flags[name] !== undefined,
+  );
+  if (kind === undefined || kind === 'count')
+    return { styling: { truncation }, count: undefined, suffix, files: imageFiles };
+  if (other !== undefined)
+    throw new LockstepError(
+      'usage',
+      `--${kind} and --${other} both say which images to generate: drop one of them.`,
+    );
+  const arrangement: Arrangement = { kind, sources: flags[kind]! };
+  return {
+    styling: { truncation, arrangement },
+    count: blendsOf(arrangement).length,
+    suffix,
+    files: kind === 'mix' ? mixFiles : pathFiles,
+  };
+}
+
+async function* mixFiles(pictures: Float32Array, layout: ImageLayout): OutputFiles {
+  const { count, shape, range } = layout;
+  // The corner of the table is white.
+  pictures.fill(range[1], 0, pictures.length / count);
+  yield ['mix.png', await encodeGrid(pictures, { count, shape, range, columns: Math.sqrt(count) })];
+}
+
+async function* pathFiles(pictures: Float32Array, layout: ImageLayout): OutputFiles {
+  const { count, shape, range } = layout;
+  const frames: Buffer[] = [];
+  for (const frame of splitRows(pictures, count))
+    frames.push(
+      await encodeGrid(frame, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 }),
+    );
+  yield ['path.png', encodeAnimation(frames)];
+  yield* imageFiles(pictures, layout);
+}

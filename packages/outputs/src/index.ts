@@ -1,0 +1,25 @@
+/** The exports for the coordinator, and for the page beside an exported model. */
+export type {
+  CommandContext,
+  GenerateRequest,
+  GenerateResult,
+  OutputKind,
+  Previewer,
+  RunDescription,
+  TrainedModel,
+} from './common/output-kind.ts';
+export { findOutputKind, outputKinds } from './kinds.ts';
+export { playableTypes } from './common/playable-types.ts';
+export { refuseCommand } from './common/refuse-command.ts';
+export { renderReport } from './common/report.ts';
+export { type ThroughputUnit, throughputUnit } from './common/throughput-unit.ts';
+
+// `inspect`, `predict` and `export` show data and answers in the formats of samples.
+export { encodeGrid, pictureShape, toPixelByte } from './common/grid.ts';
+export { classNames } from './image/class-names.ts';
+export { type ImageLayout, imageLayout } from './image/layout.ts';
+export { withOutput } from './media-outputs.ts';
+export type { RecipeMedia } from './media/media-output.ts';
+export { encodeDrawings, encodePlayable } from './media/preview.ts';
+export { csvLine } from './table/csv-lines.ts';
+export { dateFormats } from './table/csv.ts';

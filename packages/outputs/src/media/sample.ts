@@ -1,0 +1,179 @@
+/** `coordinator sample` for music, sound and video. */
+import { type Sample, type Start, UnusableSource } from '@lockstep/data';
+import {
+  gridPictures,
+  LockstepError,
+  type Log,
+  maximumPrompt,
+  type Recipe,
+  textGenerator,
+} from '@lockstep/shared';
+import { readCondition } from '../common/condition.ts';
+import { joinSuffix, padIndex, slugify, slugifyStem } from '../common/file-names.ts';
+import { classFlag, decodingFlags, editingFlags, refuseOtherFlags } from '../common/flags.ts';
+import type {
+  CommandContext,
+  GenerateRequest,
+  OutputFiles,
+  SamplingPlan,
+  TypedFlags,
+} from '../common/output-kind.ts';
+import type { RecipeMedia } from './media-output.ts';
+import { encodeDrawings, encodePlayable } from './preview.ts';
+import { findCopies } from './splits.ts';
+
+export const sampleFlags = { ...classFlag, ...editingFlags, ...decodingFlags } as const;
+
+type Flags = TypedFlags<typeof sampleFlags>;
+
+const defaultSequences = 4;
+const mostInGrid = 256;
+
+export async function planMedia(
+  { model, log }: CommandContext,
+  media: RecipeMedia,
+  flags: Flags,
+): Promise<SamplingPlan> {
+  const { recipe } = model;
+  const noun = `${media.medium.nouns.sample}s`;
+  const explain = (): string => `is not for the ${noun} that the recipe '${recipe.name}' makes`;
+  refuseOtherFlags(flags, await listAcceptedFlags(recipe, media), explain);
+  const start = await readStart(media, flags, log);
+  const { request, prompt } =
+    textGenerator(recipe) === undefined
+      ? levelsRequest(recipe, flags, start, log)
+      : tokensRequest(recipe, media, flags, start);
+  async function* files(values: Float32Array): OutputFiles {
+    const samples = media.samplesIn(values, request.count, prompt);
+    yield* mediaFiles(samples, media);
+    // The file of --from may be training data, so only what was generated after it is checked.
+    if (start !== undefined && prompt === undefined) return;
+    const generated = start === undefined ? samples : media.samplesIn(values, request.count);
+    const warning = await findCopies(generated, media, model).catch(explainUnchecked);
+    if (warning !== undefined) log.warn(warning);
+  }
+  const { from, mask, class: className } = flags;
+  const suffix = joinSuffix(
+    className && slugify(className),
+    from && `from-${slugifyStem(from)}`,
+    mask && `mask-${slugifyStem(mask)}`,
+  );
+  return { noun, request, suffix, files };
+}
+
+async function listAcceptedFlags(recipe: Recipe, { medium }: RecipeMedia): Promise<string[]> {
+  const canStart = (await medium.loadReader()).startFrom !== undefined;
+  if (textGenerator(recipe) !== undefined)
+    return [...Object.keys(decodingFlags), ...(canStart ? ['from'] : [])];
+  return ['class', ...(canStart && recipe.edit !== undefined ? Object.keys(editingFlags) : [])];
+}
+
+/** Yields a file and a drawing of each sample, and then the same for several together. */
+async function* mediaFiles(samples: readonly Sample[], media: RecipeMedia): OutputFiles {
+  for (const [index, sample] of samples.entries()) {
+    const { ending, bytes } = await media.output.encode(sample, media.format);
+    yield [`${padIndex(index, samples.length)}.${ending}`, bytes];
+    yield [`${padIndex(index, samples.length)}.png`, await encodeDrawings(media, [sample])];
+  }
+  const { ending, bytes } = await encodePlayable(media, samples);
+  yield [`all.${ending}`, bytes];
+  yield ['all.png', await encodeDrawings(media, samples.slice(0, mostInGrid))];
+}
+
+function explainUnchecked(error: unknown): string {
+  if (!(error instanceof LockstepError)) throw error;
+  return `The samples are not checked for copies of the training data. ${error.message}`;
+}
+
+async function readStart(
+  { medium, format }: RecipeMedia,
+  { from, mask, strength }: Flags,
+  log: Log,
+): Promise<Start | undefined> {
+  if (from === undefined && (mask ?? strength) === undefined) return undefined;
+  if (from === undefined)
+    throw new LockstepError(
+      'usage',
+      `--${mask === undefined ? 'strength' : 'mask'} needs a ${medium.nouns.sample} to start from: add --from FILE.`,
+    );
+  const remarks = new Set<string>();
+  try {
+    const start = await (
+      await medium.loadReader()
+    ).startFrom!({ from, mask }, format, (predicate) => remarks.add(predicate));
+    for (const predicate of remarks)
+      log.info(`${from} is read as those ${medium.nouns.source}s that ${predicate}.`);
+    return start;
+  } catch (cause) {
+    if (!(cause instanceof UnusableSource)) throw cause;
+    throw new LockstepError(
+      'data-invalid',
+      `${from} cannot be used: ${cause.message}. Give --from another file.`,
+      { cause },
+    );
+  }
+}
+
+interface MediaRequest {
+  readonly request: GenerateRequest;
+  /** All tokens before the generated ones. The model sees the last of them. */
+  readonly prompt?: readonly number[];
+}
+
+function tokensRequest(
+  recipe: Recipe,
+  { medium, format }: RecipeMedia,
+  flags: Flags,
+  start: Start | undefined,
+): MediaRequest {
+  const defaults = medium.tokensOf!(format);
+  const {
+    count = defaultSequences,
+    temperature = defaults.temperature,
+    topK = defaults.topK,
+    topP = defaults.topP,
+    length = defaults.length,
+  } = flags;
+  const prompt = start === undefined ? defaults.prompt : Array.from(start.sample);
+  const seen = prompt.slice(-Math.min(textGenerator(recipe)!.context, maximumPrompt));
+  // With --length, the model may not end the sample earlier.
+  const minLength = flags.length ?? defaults.minLength ?? 0;
+  return {
+    request: {
+      count,
+      writing: {
+        ...defaults,
+        prompt: seen,
+        temperature,
+        topK,
+        length,
+        minLength,
+        ...(topP !== undefined && { topP }),
+      },
+    },
+    prompt,
+  };
+}
+
+function levelsRequest(
+  recipe: Recipe,
+  flags: Flags,
+  start: Start | undefined,
+  log: Log,
+): MediaRequest {
+  const pictureClass = readCondition(recipe, { class: flags.class }, log);
+  // Without --class or --from, there are as many samples as in the run's previews.
+  const {
+    count = start === undefined && pictureClass === undefined ? gridPictures(recipe) : 8,
+    strength = 1,
+  } = flags;
+  if (start === undefined) return { request: { count, pictureClass } };
+  return {
+    request: {
+      count,
+      pictureClass,
+      strength,
+      samples: Uint8Array.from([...Array.from(start.sample), ...start.mask!], Math.round),
+    },
+  };
+}

@@ -1,0 +1,32 @@
+/** Music: written as MIDI, drawn as a piano roll, and played by a synthesizer. */
+import { encodeWav, type MusicFormat, pieceOfTokens, writeMidi } from '@lockstep/data';
+import type { MediaOutput } from '../media/media-output.ts';
+import { pianoRoll } from './piano-roll.ts';
+import { sampleRate, synthesize } from './synthesizer.ts';
+
+/** The pieces of a preview share this time, with a pause after each. */
+const [previewSeconds, pauseSeconds] = [120, 0.5];
+
+export const music: MediaOutput<MusicFormat> = {
+  kind: 'music',
+  encode: async (sample, format) => ({
+    ending: 'mid',
+    bytes: writeMidi(pieceOfTokens(sample, format), format.stepsPerBeat),
+  }),
+  draw: (sample, format) => pianoRoll(pieceOfTokens(sample, format)),
+  previewEnding: 'wav',
+  async preview(samples, format) {
+    const sounds = samples.map((sample) =>
+      synthesize(pieceOfTokens(sample, format), previewSeconds / samples.length),
+    );
+    const pause = pauseSeconds * sampleRate;
+    const all = new Float32Array(sounds.reduce((sum, { length }) => sum + length + pause, 0));
+    let start = 0;
+    for (const sound of sounds) {
+      all.set(sound, start);
+      start += sound.length + pause;
+    }
+    return { ending: 'wav', bytes: encodeWav(all, sampleRate) };
+  },
+  loadScores: () => import('./scores.ts'),
+};

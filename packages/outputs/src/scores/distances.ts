@@ -1,0 +1,66 @@
+/**
+ * Distances between rows of numbers, in float64 and in a fixed order: a score has the same value on
+ * every machine.
+ */
+import { setImmediate } from 'node:timers/promises';
+import { createDistanceBlocks } from '@lockstep/shared';
+
+/** A table of `count` rows of `width` numbers, one row after the other. */
+export interface Rows {
+  readonly values: Float32Array;
+  readonly count: number;
+  readonly width: number;
+}
+
+export function asRows(values: Float32Array, width: number): Rows {
+  return { values, count: values.length / width, width };
+}
+
+/** Number of rows to compare at a time: blocks of both tables fit into the processor's cache. */
+const blockRows = 32;
+
+/**
+ * Calls `visit` for each row of `from`, in order, with its squared Euclidean distances to all rows
+ * of `to`, in an array that is reused.
+ */
+export async function eachSquaredDistances(
+  from: Rows,
+  to: Rows,
+  visit: (index: number, distances: Float64Array) => void,
+): Promise<void> {
+  const blocks = createDistanceBlocks(from.width, blockRows);
+  const distances = Array.from(
+    { length: Math.min(blockRows, from.count) },
+    () => new Float64Array(to.count),
+  );
+  for (let first = 0; first < from.count; first += blockRows) {
+    // Lets the event loop handle signals and messages.
+    await setImmediate();
+    const rows = blockOf(from, first);
+    for (let column = 0; column < to.count; column += blockRows) {
+      const found = blocks.between(rows, blockOf(to, column));
+      const columns = Math.min(blockRows, to.count - column);
+      for (const [row, all] of distances.entries())
+        all.set(found.subarray(row * blockRows, row * blockRows + columns), column);
+    }
+    for (let row = first; row < Math.min(first + blockRows, from.count); row += 1)
+      visit(row, distances[row - first]!);
+  }
+}
+
+/**
+ * The `wanted` smallest values in order, or all if there are fewer. Much faster than sorting all.
+ */
+export function smallest(values: Float64Array, wanted: number): Float64Array {
+  const least = values.slice(0, wanted).sort();
+  for (const value of values.subarray(wanted)) {
+    if (value >= least.at(-1)!) continue;
+    least[least.length - 1] = value;
+    least.sort();
+  }
+  return least;
+}
+
+function blockOf({ values, width }: Rows, first: number): Float32Array {
+  return values.subarray(first * width, (first + blockRows) * width);
+}

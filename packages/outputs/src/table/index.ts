@@ -1,0 +1,46 @@
+/** Rows of numbers, and synthetic tables. They are written as CSV, and drawn as a plot. */
+import { gridPictures, type OptionTable, pictureGenerator, pictureInput } from '@lockstep/shared';
+import { checkSampleFlags } from '../common/flags.ts';
+import type { OutputKind } from '../common/output-kind.ts';
+import { encodeRows } from './csv.ts';
+import { evaluateFlags } from './flags.ts';
+import { encodePlot } from './plot.ts';
+
+const noun = 'rows of numbers';
+
+export const table: OutputKind<OptionTable, typeof evaluateFlags> = {
+  name: 'numbers',
+  flags: { sample: {}, evaluate: evaluateFlags },
+  matches: (recipe) =>
+    pictureGenerator(recipe) !== undefined &&
+    (recipe.columns !== undefined || pictureInput(recipe) === undefined),
+  async createPreviewer({ recipe }) {
+    const count = gridPictures(recipe);
+    return {
+      title: 'Plot',
+      format: 'png',
+      request: { count },
+      render: async (values) => ({
+        bytes: await encodePlot(values, count),
+        attachment: {
+          ending: 'csv',
+          bytes: encodeRows(values, recipe),
+          remark: 'its numbers beside it',
+        },
+      }),
+    };
+  },
+  async planSamples({ model: { recipe } }, flags) {
+    checkSampleFlags(flags, [], recipe, noun);
+    const { count = 1000 } = flags;
+    return {
+      noun,
+      request: { count },
+      async *files(values) {
+        yield ['all.png', await encodePlot(values, count)];
+        yield ['samples.csv', encodeRows(values, recipe)];
+      },
+    };
+  },
+  evaluate: async (context, flags) => (await import('./evaluate.ts')).evaluateTable(context, flags),
+};
