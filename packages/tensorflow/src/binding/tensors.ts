@@ -115,7 +115,7 @@ export function createTensors(runtime: Runtime): Tensors {
       return { id: hold({ handle, borrowed }), shape, dtype };
     },
     get,
-    read: (id) => read(runtime, get(id).handle),
+    read: (id) => (runtime.gpu === undefined ? read : readCopy)(runtime, get(id).handle),
     remove(id) {
       c.TFE_DeleteTensorHandle(get(id).handle);
       tensors.delete(id);
@@ -210,6 +210,20 @@ function read(runtime: Runtime, handle: Pointer): ArrayBufferView | Uint8Array[]
     return new TypedArray(copyOf(c.TF_TensorData(tensor), c.TF_TensorByteSize(tensor)));
   } finally {
     c.TF_DeleteTensor(tensor);
+  }
+}
+
+/**
+ * Reads a copy on the host. A handle on a GPU would keep the values of its first reading, although
+ * Lockstep's kernels overwrite weights and inputs in place.
+ */
+function readCopy(runtime: Runtime, handle: Pointer): ArrayBufferView | Uint8Array[] {
+  const { c, status, checked, context } = runtime;
+  const copy = checked(c.TFE_TensorHandleCopyToDevice(handle, context, '/device:CPU:0', status));
+  try {
+    return read(runtime, copy);
+  } finally {
+    c.TFE_DeleteTensorHandle(copy);
   }
 }
 
