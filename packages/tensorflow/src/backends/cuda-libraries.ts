@@ -9,9 +9,10 @@
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
+import { loadAliases } from '../binding/library-alias.ts';
 import { loadLibrary } from '../binding/load-library.ts';
-import { cudaFiles } from '../store/cuda-files.ts';
-import { nativeCommand } from '../store/installation.ts';
+import { cudaFiles, cudnnWheel } from '../store/cuda-files.ts';
+import { nativeCommand, readRecord } from '../store/installation.ts';
 import { addXlaFlags } from './compile/xla.ts';
 import { driverFault } from './cuda-driver.ts';
 
@@ -42,5 +43,22 @@ export function useCudaLibraries(build: string): boolean {
       refuse(`${file} does not load (${(error as Error).message})`);
     }
   }
+  reserveCudnnNames(build, files);
   return true;
+}
+
+/**
+ * cuDNN looks for a part as libcudnn_ops.so.9.28.0 and as libcudnn_ops.so.9.28, before it takes the
+ * loaded libcudnn_ops.so.9. The wheel has neither name, so another cuDNN on the system would win.
+ */
+function reserveCudnnNames(build: string, files: readonly string[]): void {
+  const version = readRecord(build)?.wheels?.find(({ name }) => name === cudnnWheel)?.version;
+  if (version === undefined) return;
+  const [, minor, patch] = version.split('.');
+  const parts = files.map((file) => basename(file)).filter((name) => name.startsWith('libcudnn_'));
+  loadAliases(
+    parts.flatMap((library) =>
+      [`${library}.${minor}`, `${library}.${minor}.${patch}`].map((alias) => ({ alias, library })),
+    ),
+  );
 }

@@ -1,6 +1,8 @@
 /** The files of NVIDIA's wheels that TensorFlow needs on a GPU. */
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+
+export const cudnnWheel = 'nvidia-cudnn-cu12';
 
 /** What TensorFlow opens, and cuDNN after it: each below those that it needs. */
 const libraries = [
@@ -29,7 +31,17 @@ const compilers = ['cuda_nvcc/bin/ptxas', 'cuda_nvcc/nvvm/libdevice/libdevice.10
  * which comes without CUDA.
  */
 export function cudaFiles(build: string): string[] {
-  return existsSync(join(build, 'nvidia'))
-    ? [...libraries, ...compilers].map((file) => join(build, 'nvidia', file))
+  const nvidia = join(build, 'nvidia');
+  if (!existsSync(nvidia)) return [];
+  // Each version of cuDNN has further parts of its own, which it opens by name.
+  const folder = join(nvidia, 'cudnn/lib');
+  const parts = existsSync(folder)
+    ? readdirSync(folder).filter((name) => name.endsWith('.so.9'))
     : [];
+  const files = [
+    ...libraries,
+    ...parts.toSorted().map((name) => `cudnn/lib/${name}`),
+    ...compilers,
+  ];
+  return [...new Set(files)].map((file) => join(nvidia, file));
 }

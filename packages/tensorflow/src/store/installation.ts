@@ -51,11 +51,11 @@ export function isNativeInstalled(kind: NativeKind = 'tensorflow'): boolean {
   );
 }
 
-/** The build.json of a folder of the store; undefined if there is none that can be read. */
+/** The build.json of a folder of the store, given by name or by path. Undefined if unreadable. */
 export function readRecord(name: string): TensorFlowRecord | undefined {
   try {
     const record = JSON.parse(
-      readFileSync(join(storeDirectory(), name, 'build.json'), 'utf8'),
+      readFileSync(resolve(storeDirectory(), name, 'build.json'), 'utf8'),
     ) as TensorFlowRecord;
     return Array.isArray(record.files) ? record : undefined;
   } catch {
