@@ -184,6 +184,7 @@ export {
   chooseGpu,
   describeGpus,
   DriverError,
+  freestGpu,
   gpuEnvironment,
   installedGpus,
   noGpuEnvironment,

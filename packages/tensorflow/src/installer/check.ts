@@ -4,7 +4,7 @@
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { system } from '@lockstep/shared';
+import { freestGpu, gpuEnvironment, noGpuEnvironment, system } from '@lockstep/shared';
 import type { Installation, NativeKind } from '../store/installation.ts';
 import { Failure } from './failure.ts';
 import type { Needs } from './gpu-needs.ts';
@@ -38,29 +38,44 @@ export async function tryInstallation(
       ? undefined
       : setInterval(() => say(`Still compiling after ${(passed += 1)} min`), 60_000);
   const minutes = compiled === undefined ? usualMinutes : compilingMinutes;
-  const outcome = await run(process.execPath, [child, kind, directory, ...libraries], {
-    timeoutMs: minutes * 60_000,
-    env: { ...process.env, ...environment, TF_CPP_MIN_LOG_LEVEL: '2', NODE_OPTIONS: '' },
-  });
+  const train = (gpus: NodeJS.ProcessEnv): Promise<Outcome> =>
+    run(process.execPath, [child, kind, directory, ...libraries], {
+      timeoutMs: minutes * 60_000,
+      env: { ...process.env, ...environment, ...gpus, TF_CPP_MIN_LOG_LEVEL: '2', NODE_OPTIONS: '' },
+    });
+  // TensorFlow opens every GPU that it sees, and aborts if one of them has no memory left.
+  const gpu = kind === 'cuda' ? await freestGpu({ ...process.env, ...environment }) : undefined;
+  const outcome = await train(gpu === undefined ? {} : gpuEnvironment(gpu));
   clearInterval(timer);
-  if (!outcome.ok) throw new Failure(sentenceOn(outcome, minutes));
-  return JSON.parse(outcome.output.trim().split('\n').at(-1)!) as Trial;
+  if (outcome.ok) return trialOf(outcome);
+  // Other jobs may fill even that GPU, which is no reason to discard gigabytes of downloads.
+  const onCpu = gpu === undefined || outcome.timedOut ? outcome : await train(noGpuEnvironment);
+  if (!onCpu.ok) throw new Failure(sentenceOn(onCpu, minutes));
+  const failure = outcome.signal ?? reasonOf(outcome);
+  const problem = `on GPU ${gpu!.index} it ended with ${failure}; nvidia-smi shows whether other processes fill it`;
+  return { ...trialOf(onCpu), problem };
 }
 
-function sentenceOn({ timedOut, signal, status, errors }: Outcome, minutes: number): string {
+const trialOf = ({ output }: Outcome): Trial =>
+  JSON.parse(output.trim().split('\n').at(-1)!) as Trial;
+
+function reasonOf({ errors, status }: Outcome): string {
+  const lines = errors.trim().split('\n');
+  const line = lines.find((each) => /^\w*Error: /.test(each)) ?? lines.at(-1)!;
+  return line.replace(/^\w*Error: /, '').trim() || `exit code ${status}`;
+}
+
+function sentenceOn(outcome: Outcome, minutes: number): string {
+  const { timedOut, signal, status } = outcome;
   if (timedOut)
     return `This TensorFlow did not train one step within ${minutes} minutes; it was not installed.`;
   if (signal === 'SIGILL' || status === STATUS_ILLEGAL_INSTRUCTION)
     return "This processor lacks instructions that TensorFlow's wheel needs (AVX); build TensorFlow for it and use --libtensorflow DIR.";
   if (signal !== null)
     return `This TensorFlow ended with ${signal} while training one step; it was not installed.`;
-  const lines = errors.trim().split('\n');
-  const reason = (lines.find((line) => /^\w*Error: /.test(line)) ?? lines.at(-1)!)
-    .replace(/^\w*Error: /, '')
-    .trim();
   const guess =
     system.api === 'win32'
       ? ' (Smart App Control or a virus scanner may have refused its DLLs, which are not signed)'
       : '';
-  return `This TensorFlow could not train one step, so it was not installed: ${reason || `exit code ${status}`}${guess}`;
+  return `This TensorFlow could not train one step, so it was not installed: ${reasonOf(outcome)}${guess}`;
 }
