@@ -215,9 +215,13 @@ async function trainOrFinish(
     backend: await chooseBackend(resolved, known, log.info),
   };
   const devices = await devicesFor(options, prepared.plan, run, expected, log);
+  const isDefaultBatch = options.batchSize === undefined && options.shards === undefined;
   const notes = [
     sharingNote(options, devices),
-    workNote({ ...options, ...prepared.plan.run, ...devices }, origin.resumes !== undefined),
+    workNote(
+      { ...options, ...prepared.plan.run, ...devices, isDefaultBatch },
+      origin.resumes !== undefined,
+    ),
     ...unsuitableSchedules({ ...prepared.plan, recipe: prepared.recipe }, learningRate),
   ];
   for (const note of notes) if (note !== undefined) log.warn(note);

@@ -77,6 +77,8 @@ interface Sharing
     Pick<Options, 'spawn' | 'backend' | 'shards'> {
   readonly workers: number;
   readonly gpus: Devices['gpus'];
+  /** Whether the batch and its shards are the recipe's, which suit how it learns. */
+  readonly isDefaultBatch?: boolean;
   /** With a pretrained base, one sample can keep a GPU busy. */
   readonly bases?: RunSettings['bases'] | undefined;
 }
@@ -96,7 +98,7 @@ export function workNote(sharing: Sharing, isResumed: boolean): string | undefin
   const idle = workers - shardCount;
   const samples = Math.floor(batchSize / shardCount);
   const isSmall = gpus.length > 0 && samples < fewestGpuSamples && sharing.bases === undefined;
-  if (idle <= 0 && !isSmall) return undefined;
+  if (idle <= 0 && (!isSmall || sharing.isDefaultBatch === true)) return undefined;
   const problem =
     idle > 0
       ? `${idle} of ${workers} workers will have nothing to do, since a batch of ${batchSize} has ${shardCount} shards.`

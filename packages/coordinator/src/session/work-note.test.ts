@@ -7,7 +7,13 @@ const gpu = { index: 0, uuid: 'GPU-0', name: 'L4' };
 const note = (
   workers: number,
   batchSize: number,
-  { shards = undefined as number | undefined, gpus = 0, spawn = true, resumed = false } = {},
+  {
+    shards = undefined as number | undefined,
+    gpus = 0,
+    spawn = true,
+    resumed = false,
+    isDefaultBatch = false,
+  } = {},
 ) =>
   workNote(
     {
@@ -16,6 +22,7 @@ const note = (
       shards,
       shardCount: shards ?? usualShardCount(batchSize),
       spawn,
+      isDefaultBatch,
       backend: 'auto',
       gpus: Array.from({ length: gpus }, () => gpu),
     },
@@ -46,6 +53,12 @@ test('shards too small for a GPU: fewer, or a larger batch', () => {
     /^Shards of 16 samples are too small to keep a GPU busy\. --shards 1 would/,
   );
   assert.match(note(4, 64, { gpus: 4 })!, / --batch-size 256 would/);
+});
+
+test("a recipe's own batch gives no warning, unless workers would be idle", () => {
+  assert.equal(note(1, 64, { gpus: 1, isDefaultBatch: true }), undefined);
+  assert.equal(note(4, 64, { gpus: 4, isDefaultBatch: true }), undefined);
+  assert.match(note(8, 64, { gpus: 8, isDefaultBatch: true })!, /^4 of 8 workers /);
 });
 
 test('a resumed run keeps its shards: fewer workers do', () => {
