@@ -162,7 +162,7 @@ test("a GPU draws the noise of a CPU, over many of its logarithms' and sines' ar
   if (!requireBuild(t)) return;
   const gpu = (await gpuBackend()).accelerator!.openGpu!(assert.fail);
   const [length, count] = [1001, isLong ? 20_000 : 100];
-  const [flat, found] = [gpu.allocate(length * count), gpu.staging()(length * count)];
+  const [flat, found] = [gpu.allocate(length * count), gpu.staging('noise')(length * count)];
   gpu.drawRows(flat, 'normal', length, coordinatesOf(5, 6, 7, 8));
   gpu.download(found, flat);
   gpu.wait();

@@ -7,7 +7,7 @@
  */
 import assert from 'node:assert/strict';
 import { loadKoffi } from '@lockstep/shared';
-import type { GpuMeans } from '../../../packages/tensorflow/src/backends/accelerator/gpu.ts';
+import type { GpuDependencies } from '../../../packages/tensorflow/src/backends/accelerator/gpu.ts';
 import { compilePtx, type Kernel } from './ptx.ts';
 
 interface Stream {
@@ -28,7 +28,7 @@ function runUpTo(stream: Stream, count = stream.done + stream.queue.length): voi
   for (; stream.done < count; stream.done += 1) stream.queue.shift()!();
 }
 
-export function emulatedGpu(ptx?: string): GpuMeans & { readonly pinned: ReadonlySet<bigint> } {
+export function emulatedGpu(ptx?: string): GpuDependencies & { readonly pinned: ReadonlySet<bigint> } {
   const { address, view } = loadKoffi()!;
   const bytesAt = (at: number | bigint, bytes: number): Uint8Array =>
     new Uint8Array(view(BigInt(at), bytes));

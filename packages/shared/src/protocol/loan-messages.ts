@@ -140,8 +140,9 @@ export const report = z.object({
 export type RoundReport = z.infer<typeof report>;
 
 /**
- * Why a member has stopped. `not-finite`: the round's loss or gradient. `absent`: others sent
- * nothing usable in time. `damaged`: tensors from the coordinator were, or are no longer there.
+ * Why a member has stopped. `recalled`: it was told to, or has had to move its replica.
+ * `not-finite`: the round's loss or gradient. `absent`: others sent nothing usable in time.
+ * `damaged`: tensors from the coordinator were, or are no longer there.
  * `no-replica`: it cannot go on with the last loan's, and needs the model.
  */
 export const stopCauses = ['recalled', 'not-finite', 'absent', 'damaged', 'no-replica'] as const;

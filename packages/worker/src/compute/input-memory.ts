@@ -25,7 +25,11 @@ export function createInputMemory(tf: Tf) {
       const flat = gpu!.allocate(elementCount(shape));
       const tensor = tf.keep(tf.reshape(flat.tensor, [...shape]));
       flat.tensor.dispose();
-      memories.set(name, { tensor, flat: gpu!.flatOf(tensor), staging: gpu!.staging() });
+      memories.set(name, {
+        tensor,
+        flat: gpu!.flatOf(tensor),
+        staging: gpu!.staging(`input ${name}`),
+      });
     }
     return memories.get(name)!;
   }

@@ -50,19 +50,46 @@ interface Prepared {
    * The model of the last loan, as it is before `round`. It is kept for the next loan, until a
    * round is computed in a star.
    */
-  replica?: { readonly model: Replica; round: number } | undefined;
+  replica?: KeptReplica | undefined;
+}
+
+interface KeptReplica {
+  model: Replica;
+  round: number;
+  /** Creates the same replica anew, from the arrays that it has saved. */
+  readonly recreate: (flats: readonly Float32Array[]) => Promise<Replica>;
+}
+
+/** Moves a replica to the host if `error` says that its GPU is full, and says whether it did. */
+async function makeRoom(replica: KeptReplica | undefined, error: unknown): Promise<boolean> {
+  const flats = await replica?.model.evict?.(error);
+  if (flats !== undefined) replica!.model = await replica!.recreate(flats);
+  return flats !== undefined;
+}
+
+/** Runs `work`, and once more if it lacked memory that the replica has then given up. */
+function withRoom<T>(replica: KeptReplica | undefined, work: () => Promise<T>): Promise<T> {
+  return work().catch(async (error: unknown) => {
+    if (await makeRoom(replica, error)) return work();
+    throw error;
+  });
 }
 
 async function trainInLoan(
   loan: ActiveLoan,
   order: LoanOrder,
   prepared: Prepared,
-  { log, ...tools }: Omit<LoanTools, 'run'> & Pick<JobsOptions, 'log'>,
+  { log, ...tools }: Omit<LoanTools, 'run' | 'makeRoom'> & Pick<JobsOptions, 'log'>,
 ): Promise<Stopped> {
   const { flats: _, ...terms } = order;
-  let replica = await replicaFor(order, prepared, tools.clock, log);
-  if (replica !== undefined && !(await replica.model.resume(terms))) replica = undefined;
-  const stopped = await loan.train(replica?.model, { ...tools, run: prepared.run });
+  const kept = await replicaFor(order, prepared, tools.clock, log);
+  const hasResumed = kept !== undefined && (await withRoom(kept, () => kept.model.resume(terms)));
+  const replica = hasResumed ? kept : undefined;
+  const stopped = await loan.train(replica?.model, {
+    ...tools,
+    run: prepared.run,
+    makeRoom: (error) => makeRoom(replica, error),
+  });
   if (replica !== undefined) replica.round = stopped.round;
   return stopped;
 }
@@ -167,14 +194,12 @@ async function replicaFor(
   for (const { name } of order.networks) frozenFrom.set(name, originOf(order));
   if (order.flats.length === 0) return prepared.replica;
   dropReplica(prepared);
-  const model = await createReplica(
-    compute,
-    run,
-    { ...order, flats: order.flats, warn: log.warn },
-    clock,
-  );
+  const { flats: _, ...terms } = order;
+  const recreate: KeptReplica['recreate'] = (flats) =>
+    createReplica(compute, run, { ...terms, flats, warn: log.warn }, clock);
+  const model = await recreate(order.flats);
   order.flats.forEach(free);
-  return (prepared.replica = { model, round: order.round });
+  return (prepared.replica = { model, round: order.round, recreate });
 }
 
 /**
@@ -225,11 +250,10 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
   const loadedMs = clock.nowMs();
   observer.spent('load', (loadedMs - startMs) / 1000);
   const shardsMs: number[] = [];
-  const found = await computed(
-    tools,
-    order,
-    timed ? () => void shardsMs.push(clock.nowMs()) : undefined,
-  );
+  const found = await withRoom(tools.replica, () => {
+    shardsMs.length = 0;
+    return computed(tools, order, timed ? () => void shardsMs.push(clock.nowMs()) : undefined);
+  });
   const computedMs = clock.nowMs();
   observer.spent('compute', (computedMs - loadedMs) / 1000);
   const computeSeconds = (computedMs - startMs) / 1000;

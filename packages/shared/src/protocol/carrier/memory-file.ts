@@ -82,10 +82,14 @@ export function* growMemoryFile(descriptor: number, end: number): Chunked<void> 
   }
 }
 
-const buffers = new WeakSet<ArrayBufferLike>();
+/** The mappings of files in memory, and what this process may do with each. */
+const accessOfBuffers = new WeakMap<ArrayBufferLike, 'read' | 'write'>();
 
-/** Whether an array lies in a file in memory. */
-export const isSharedMemory = (view: ArrayBufferView): boolean => buffers.has(view.buffer);
+/** Whether an array lies in a file in memory; with `write`, in one that this process may change. */
+export function isSharedMemory(view: ArrayBufferView, access: 'read' | 'write' = 'read'): boolean {
+  const granted = accessOfBuffers.get(view.buffer);
+  return granted === 'write' || granted === access;
+}
 
 /** Unmaps a file's memory when no view of it is left. */
 const mapped = new FinalizationRegistry<{ address: bigint; bytes: number }>(({ address, bytes }) =>
@@ -107,7 +111,7 @@ export function viewMemoryFile(descriptor: number, access: 'read' | 'write'): Vi
     const address = calls.map(descriptor, bytes, access === 'write');
     if (address === undefined) return;
     memory = calls.view(address, bytes);
-    buffers.add(memory);
+    accessOfBuffers.set(memory, access);
     mapped.register(memory, { address, bytes });
   };
   return (offset, length) => {

@@ -10,7 +10,7 @@ import { widenedLate } from '../frozen.ts';
 import { compileFunction, type Session } from '../recording/compile.ts';
 import { createCombine } from './combine.ts';
 import { openFunctions } from './functions.ts';
-import { type Gpu, type GpuMeans, openGpu } from './gpu.ts';
+import { type Gpu, type GpuDependencies, openGpu } from './gpu.ts';
 import { createSums } from './sums.ts';
 import { createTransfers, type Staging } from './transfers.ts';
 
@@ -25,12 +25,12 @@ export interface NativeAccelerator extends Accelerator {
 
 /**
  * Returns undefined if the addon cannot run graphs with their tensors on the device
- * (`functions.ts`). Without `means`, it runs no kernels of our own.
+ * (`functions.ts`). Without `dependencies`, it runs no kernels of our own.
  */
 export function openAccelerator(
   tf: Tf,
   staging: Staging,
-  means?: GpuMeans,
+  dependencies?: GpuDependencies,
 ): NativeAccelerator | undefined {
   const backend = nodeBackendOf(tf);
   const functions = openFunctions(tf);
@@ -54,7 +54,7 @@ export function openAccelerator(
     download,
     lookUp,
     combine: createCombine(tf, functions, transfers),
-    openGpu: means && ((warn) => (gpu ??= openGpu(tf, means, copied, warn))),
+    openGpu: dependencies && ((warn) => (gpu ??= openGpu(tf, dependencies, copied, warn))),
     ...createSums(functions),
     copied,
     openPhase: open,

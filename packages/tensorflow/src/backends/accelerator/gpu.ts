@@ -42,10 +42,8 @@ export interface DeviceUpdate extends Omit<UpdateTask, 'do' | 'flats'> {
   readonly keepsChange: boolean;
 }
 
-/**
- * What tests replace to run the kernels without a GPU. `staging` makes a source of pinned memory.
- */
-export interface GpuMeans {
+/** `staging` makes a source of pinned memory. Tests plant faults in `driver` and `ptx`. */
+export interface GpuDependencies {
   readonly driver: Driver;
   readonly staging: () => Staging;
   readonly ptx?: string;
@@ -79,7 +77,7 @@ export type Gpu = ReturnType<typeof openGpu>;
  */
 export function openGpu(
   tf: Tf,
-  { driver, staging, ptx = kernelsPtx }: GpuMeans,
+  { driver, staging, ptx = kernelsPtx }: GpuDependencies,
   copied: CopiedBytes,
   warn: (sentence: string) => void,
 ) {
@@ -104,11 +102,19 @@ export function openGpu(
     const tensor = tf.keep(tf.fill(Array.of(Math.max(1, length)), 0));
     return { ...flatOf(tensor), length, tensor };
   };
-  const means = { streams, launch, flatOf, allocate };
+  const stagings = new Map<string, Staging>();
+  const tools = { streams, launch, flatOf, allocate };
   return {
     flatOf,
     allocate,
-    staging,
+    /**
+     * The pinned memory for one purpose. It lasts as long as the process, so the next replica and
+     * the next run use it again.
+     */
+    staging(purpose: string): Staging {
+      if (!stagings.has(purpose)) stagings.set(purpose, staging());
+      return stagings.get(purpose)!;
+    },
     upload: (to: DeviceFlat, from: ArrayBufferView): void => streams.upload(to.address, from),
     download: (into: Float32Array, from: DeviceFlat): void => streams.download(into, from.address),
     downloaded: streams.downloaded,
@@ -129,7 +135,7 @@ export function openGpu(
     multiply: (flat: DeviceFlat, factor: number): void =>
       launch('multiply', [flat], flat.length, { factor }),
     /** `squaredNormInBlocks` of each flat. Waits for them. */
-    squaredNorms: createSquaredNorms(means, staging()),
+    squaredNorms: createSquaredNorms(tools, staging()),
     update({
       weights,
       gradient,
@@ -158,7 +164,7 @@ export function openGpu(
      * Prepares to overwrite tensors, one after the other, with the elements of a flat, in one
      * launch.
      */
-    scatterTo: (tensors: readonly Tensor[]): Scatter => prepareScatter(means, tensors),
+    scatterTo: (tensors: readonly Tensor[]): Scatter => prepareScatter(tools, tensors),
     /** As `drawRows`. */
     drawRows(
       rows: DeviceFlat,
@@ -177,7 +183,7 @@ export function openGpu(
 
 type Allocated = DeviceFlat & { readonly tensor: Tensor };
 
-interface Means {
+interface KernelTools {
   readonly streams: Streams;
   readonly launch: ReturnType<typeof createLaunch>;
   readonly flatOf: (tensor: Tensor) => DeviceFlat;
@@ -215,7 +221,7 @@ function createLaunch(streams: Streams) {
 
 /** The GPU sums eight lanes of each block, in float64, and the host sums those. */
 function createSquaredNorms(
-  { streams, launch, allocate }: Means,
+  { streams, launch, allocate }: KernelTools,
   staging: Staging,
 ): (flats: readonly DeviceFlat[]) => number[] {
   let lanes: Allocated | undefined;
@@ -223,8 +229,9 @@ function createSquaredNorms(
     const counts = flats.map(({ length }) => 8 * Math.ceil(length / normBlockLength));
     const total = counts.reduce((sum, count) => sum + count, 0);
     if (lanes === undefined || lanes.length < 2 * total) {
+      const larger = allocate(2 * total);
       lanes?.tensor.dispose();
-      lanes = allocate(2 * total);
+      lanes = larger;
     }
     let end = 0;
     for (const [index, flat] of flats.entries())
@@ -253,7 +260,7 @@ interface Scatter {
 }
 
 function prepareScatter(
-  { streams, launch, flatOf, allocate }: Means,
+  { streams, launch, flatOf, allocate }: KernelTools,
   tensors: readonly Tensor[],
 ): Scatter {
   const pieces: bigint[] = [];

@@ -150,7 +150,8 @@ function createPins(driver: Driver, warn: (sentence: string) => void) {
   let hasWarned = false;
   return {
     pin(view: ArrayBufferView): void {
-      if (!isSharedMemory(view)) return;
+      // The driver refuses read-only memory. That is the lent model, which is uploaded only once.
+      if (!isSharedMemory(view, 'write')) return;
       const known = pins.get(address(view));
       if (known !== undefined && known.view.byteLength >= view.byteLength)
         return void (known.isUsed = true);

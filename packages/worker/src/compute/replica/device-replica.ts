@@ -49,7 +49,7 @@ export function createDeviceReplica(
   const { networks, scratch, findTensors, publish, dispose } = guarded(() =>
     uploadModel(context, gpu, lent),
   );
-  const returned = gpu.staging();
+  const returned = gpu.staging('returned model');
   return {
     async resume(loan) {
       guarded(() => {
@@ -158,6 +158,11 @@ function uploadModel(
       );
     }
     findTensors();
+    // Takes the memory for an update's most norms now: an update must not fail once it has begun.
+    const flats = [...networks.values()].flatMap(({ weights, state }) =>
+      state === undefined ? [weights, weights] : [weights, weights, state.values],
+    );
+    gpu.squaredNorms(flats);
   } catch (error) {
     dispose();
     throw error;

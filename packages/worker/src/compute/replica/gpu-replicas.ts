@@ -24,6 +24,8 @@ export function gpuReplicas(
   if (openGpu === undefined || isConstrained || run.privacy !== undefined)
     return { isNormInBlocks: true };
   let gpu: Gpu | undefined;
+  /** Once a replica did not fit, none is tried again: TensorFlow takes seconds to give up. */
+  let isFull = false;
   return {
     isNormInBlocks: true,
     async checkReplica(warn) {
@@ -45,15 +47,29 @@ export function gpuReplicas(
       }
     },
     async createReplica(lent, { isNormInBlocks, warn }) {
-      try {
-        return isNormInBlocks && gpu && createDeviceReplica(context, gpu, gradient, lent);
-      } catch (error) {
+      if (!isNormInBlocks || gpu === undefined || isFull) return undefined;
+      const noticeFullMemory = (error: unknown): boolean => {
         const known = error instanceof LockstepError ? error : gpuFailure(error, backend);
-        if (known?.code !== 'gpu-unavailable') throw error;
+        if (known?.code !== 'gpu-unavailable') return false;
         warn(
           "The GPU's memory does not hold the optimizer beside the model, so the host updates the weights, which is slower.",
         );
-        return undefined;
+        return (isFull = true);
+      };
+      try {
+        const replica = createDeviceReplica(context, gpu, gradient, lent);
+        return {
+          ...replica,
+          async evict(error) {
+            if (!noticeFullMemory(error)) return undefined;
+            const flats = await replica.save();
+            replica.dispose();
+            return flats;
+          },
+        };
+      } catch (error) {
+        if (noticeFullMemory(error)) return undefined;
+        throw error;
       }
     },
   };

@@ -27,6 +27,10 @@ export interface LoanTools {
   readonly clock: Clock;
   readonly observer: Observer;
   readonly tell: (event: Event) => void;
+  /**
+   * Moves the replica to the host if an error says that its GPU is full, and says whether it did.
+   */
+  readonly makeRoom: (error: unknown) => Promise<boolean>;
 }
 
 /** Thrown where the loan cannot go on. */
@@ -102,8 +106,10 @@ export function createLoan(order: LoanOrder, clock: Clock) {
       } as const;
       if (replica === undefined)
         return { ...stopped, cause: order.flats === undefined ? 'damaged' : 'no-replica' };
-      return trainUntilEnded(replica, tools).catch((error: unknown): Stopped => {
+      return trainUntilEnded(replica, tools).catch(async (error: unknown): Promise<Stopped> => {
         if (error instanceof LoanEnded) return { ...stopped, round, cause: error.why };
+        // The coordinator recalls the others, and the next loan repeats this round.
+        if (await tools.makeRoom(error)) return { ...stopped, round, cause: 'recalled' };
         if (!(error instanceof MissingSlices)) throw error;
         if (replica.isLost?.() === true)
           return { ...stopped, round, cause: 'no-replica', hasReplica: false };

@@ -71,5 +71,10 @@ export interface Replica {
   save(): Promise<Float32Array[]>;
   /** Whether it is gone: the processes of a team that held it have all ended. */
   isLost?(): boolean;
+  /**
+   * If `error` says that the GPU's memory is full, frees this replica's part of it and returns the
+   * arrays of `save`. Otherwise it changes nothing. Absent for a replica on the host.
+   */
+  evict?(error: unknown): Promise<Float32Array[] | undefined>;
   dispose(): void;
 }
