@@ -28,6 +28,7 @@ const own = [
   'test/gpu',
   'test/bench',
   'test/numerics',
+  'test/e2e/recipe-files.ts',
 ];
 /** Packages in the archive that run TypeScript. */
 const tools = ['tsx', 'esbuild', '@esbuild'].map((name) => join('node_modules', name));

@@ -9,9 +9,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { builtInRecipe } from '@lockstep/models';
-import { textGenerator, visibleGpus } from '@lockstep/shared';
+import { visibleGpus } from '@lockstep/shared';
 import { bins, temporaryDirectory, train, type Trained } from '../bench/coordinator.ts';
-import { flagsOf, kill, lastLines, root, run, start } from '../bench/processes.ts';
+import { flagsOf, kill, lastLines, run, start } from '../bench/processes.ts';
+import { writeRecipeFiles } from '../e2e/recipe-files.ts';
 import { relativeDistance } from '../numerics/setup.ts';
 import type { Result } from './report.ts';
 
@@ -40,8 +41,6 @@ export type Check = (subject: Subject, timeoutMs: number) => Promise<Found[]>;
  * another order differs by 1e-6, a wrong kernel by a tenth and more.
  */
 const tolerance = 1e-3;
-/** A folder of text, for recipes that read any. The build puts it there. */
-const manual = join(root, 'packages/shared/docs');
 
 /**
  * How long the next of several programs may take: half of what is left, so that one that hangs
@@ -55,7 +54,12 @@ export function sharing(timeoutMs: number): () => number {
 /**
  * Checks a backend's gradients: their bits repeat, and their values agree with another backend's.
  */
-export const checkGradients: Check = async ({ backend, reference, recipes, sizes }, timeoutMs) => {
+export const checkGradients: Check = async (
+  { backend, reference, sizes, ...subject },
+  timeoutMs,
+) => {
+  // A recipe on a pretrained base needs files, which `checkRecipes` has.
+  const recipes = subject.recipes.filter((name) => builtInRecipe(name).bases === undefined);
   const nextMs = sharing(timeoutMs);
   const [own, other] = [await temporaryDirectory(), await temporaryDirectory()];
   const program = fileURLToPath(new URL('gradients.ts', import.meta.url));
@@ -183,27 +187,36 @@ async function trainSharing(
   }
 }
 
+/** Checks that each recipe trains, on a little data of its kind and a tiny base if it needs one. */
 export const checkRecipes: Check = async ({ backend, recipes, sizes }, timeoutMs) => {
   const nextMs = sharing(timeoutMs);
+  const directory = await temporaryDirectory();
+  const { argsFor } = await writeRecipeFiles(directory.path);
   const results: Found[] = [];
   for (const recipe of recipes) {
-    const data = textGenerator(builtInRecipe(recipe)) === undefined ? {} : { data: manual };
     const flags = flagsOf({
       recipe,
       workers: 1,
       'batch-size': sizes.batchSize,
       steps: sizes.steps,
-      ...data,
     });
     const subject = `training ${recipe}`;
-    const trained = train(['--spawn', '--backend', backend, ...flags], nextMs());
+    const trained = train(
+      ['--spawn', '--backend', backend, ...flags, ...argsFor(recipe)],
+      nextMs(),
+    );
     results.push(
       await trained.then(
-        (): Found => ({ subject, state: 'holds', found: `Trained ${sizes.steps} steps.` }),
+        ({ troubles }): Found => ({
+          subject,
+          state: troubles.length === 0 ? 'holds' : 'FAILS',
+          found: [`Trained ${sizes.steps} steps.`, ...troubles].join(' '),
+        }),
         (error: unknown): Found => ({ subject, state: 'FAILS', found: reasonOf(error) }),
       ),
     );
   }
+  await directory.remove();
   return results;
 };
 

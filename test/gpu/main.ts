@@ -16,7 +16,7 @@ import {
 import { bins } from '../bench/coordinator.ts';
 import { describeMachine, machineLine } from '../bench/machine.ts';
 import { run } from '../bench/processes.ts';
-import { largeRecipes } from '../numerics/setup.ts';
+import { gpt2s } from '../e2e/recipe-files.ts';
 import { writeArchive } from './archive.ts';
 import { type Check, checkGradients, checkRecipes, checkWorkers, reasonOf } from './checks.ts';
 import { markdownOf, type Result } from './report.ts';
@@ -47,7 +47,7 @@ const help = `npm run test:gpu -- [options]
 
   --report FILE     where the report goes [gpu-report.md]
   --backends NAMES  to test, with commas [cuda,webgpu, as far as they work]
-  --recipes NAMES   to test, with commas [all that are built in, but for the largest]
+  --recipes NAMES   to test, with commas [all that are built in, but for the GPT-2s]
   --checks NAMES    ${checks.map(({ name }) => name).join(', ')} [all]
   --minutes N       for all of it, at most [20]
   --python PATH     an interpreter with PyTorch, whose speed is measured too [python3]
@@ -62,7 +62,7 @@ function parse(args: string[]) {
   const options = {
     report: textOption('gpu-report.md'),
     backends: { type: 'string' },
-    recipes: textOption(recipeNames.filter((name) => !largeRecipes.includes(name)).join()),
+    recipes: textOption(recipeNames.filter((name) => !gpt2s.includes(name)).join()),
     checks: textOption(checks.map(({ name }) => name).join()),
     minutes: textOption('20'),
     python: textOption('python3'),
