@@ -45,6 +45,8 @@ export const budgetSeconds = 1200;
 export const setupSeconds = 235;
 
 const e2e = (names: string): string[] => names.split(' ').map((name) => `test/e2e/${name}.test.ts`);
+const standIn = (names: string): string[] =>
+  names.split(' ').map((name) => `test/gpu/stand-in/${name}.test.ts`);
 /** Returns the folders with these names in a package's sources. */
 const sources = (name: string, folders: string): string[] =>
   folders.split(' ').map((folder) => `packages/${name}/src/${folder}/`);
@@ -80,10 +82,10 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'main-job',
-    seconds: 195,
+    seconds: 250,
     tests: [
       ...e2e('five-packages'),
-      'test/gpu/stand-in/machines.test.ts',
+      ...standIn('machines main-job'),
       'test/monitoring/real.test.ts',
       'test/native/main-job.test.ts',
     ],
@@ -212,13 +214,25 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'stand-in',
-    seconds: 120,
+    seconds: 180,
     tests: ['test/gpu/'],
     covers: [
-      'packages/tensorflow/cuda/',
-      ...sources('tensorflow', 'backends binding'),
+      'examples/gpus.ipynb',
+      ...sources('tensorflow', 'backends binding installer store'),
       ...sources('shared', 'machine'),
       'packages/models/',
+    ],
+    needs: ['cuda', 'native'],
+  },
+  {
+    name: 'cuda-numbers',
+    seconds: 85,
+    tests: standIn('conformance kernels llama replicas'),
+    covers: [
+      'packages/tensorflow/cuda/',
+      'test/gpu/stand-in/',
+      ...sources('tensorflow', 'backends binding'),
+      ...sources('worker', 'compute mesh'),
     ],
     needs: ['cuda', 'native'],
   },
@@ -347,7 +361,10 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/onnx/recipes.test.ts': 160,
   'test/systems/life.test.ts': 150,
   'test/faults/simulated-bugs.test.ts': 140,
-  'test/native/replicas.test.ts': 120,
+  'test/gpu/stand-in/replicas.test.ts': 200,
+  'test/gpu/stand-in/main-job.test.ts': 250,
+  'test/gpu/stand-in/conformance.test.ts': 120,
+  'test/gpu/gpu.test.ts': 260,
   'test/e2e/one-package.test.ts': 115,
   'test/onnx/programs.test.ts': 110,
   'test/e2e/bad-input.test.ts': 100,

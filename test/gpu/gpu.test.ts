@@ -1,6 +1,6 @@
 /**
- * `npm run test:gpu` itself, on its shortest work: on the CPU, beside a backend that cannot work;
- * in the long form on WebGPU.
+ * `npm run test:gpu` itself, with its smallest sizes: on the stand-in, on the CPU beside a backend
+ * that cannot work, and in the long form on WebGPU.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -14,8 +14,11 @@ import { temporaryDirectory } from '../e2e/harness.ts';
 import { longOnly } from '../form.ts';
 import { webgpu } from '../webgpu/adapter.ts';
 import { writeArchive } from './archive.ts';
+import { standIn, withoutCuda } from './stand-in/stand-in.ts';
 
 const program = fileURLToPath(new URL('main.ts', import.meta.url));
+/** The second has state: moving averages. */
+const twoRecipes = ['--recipes', 'gan,dcgan'];
 
 async function testGpu(
   t: TestContext,
@@ -31,9 +34,6 @@ async function testGpu(
     '--quick',
     '--minutes',
     '100',
-    '--recipes',
-    // The second has state: moving averages.
-    'gan,dcgan',
     '--report',
     file,
     ...args,
@@ -54,7 +54,7 @@ test('a report begins with what doctor found, and a backend that fails does not 
   };
   const { code, report } = await testGpu(
     t,
-    ['--backends', 'cuda,wasm', '--checks', 'gradients,recipes'],
+    [...twoRecipes, '--backends', 'cuda,wasm', '--checks', 'gradients,recipes'],
     none,
   );
   assert.equal(code, 1, report);
@@ -105,6 +105,34 @@ test(
 
 test('gradients on WebGPU repeat and agree with the CPU', { skip: longOnly }, async (t) => {
   if ((await webgpu(t)) === undefined) return;
-  const { code, report } = await testGpu(t, ['--backends', 'webgpu', '--checks', 'gradients']);
+  const { code, report } = await testGpu(t, [
+    ...twoRecipes,
+    '--backends',
+    'webgpu',
+    '--checks',
+    'gradients',
+  ]);
   assert.equal(code, 0, report);
 });
+
+/**
+ * A training takes the stand-in ten seconds, so the short form trains only the recipes with data or
+ * bases of a special kind. Speed is measured on GPUs that only count.
+ */
+const onStandIn = [
+  { flags: '--checks gradients', computes: true },
+  { flags: '--checks recipes --recipes music,sound,video,resnet-classifier,dpo', computes: true },
+  { flags: '--checks workers,recipes', computes: true, skip: longOnly },
+  { flags: '--checks speed', computes: false, skip: longOnly },
+];
+
+for (const { flags, computes, skip = false } of onStandIn)
+  test(`${flags} holds on the stand-in`, { skip: withoutCuda || skip }, async (t) => {
+    const directory = await temporaryDirectory(t);
+    const machine = await standIn(directory, { gpus: 4, computes });
+    const args = ['--backends', 'cuda', ...flags.split(' ')];
+    const environment = { ...machine, XDG_CACHE_HOME: join(directory, 'cache') };
+    const { code, report } = await testGpu(t, args, environment);
+    assert.equal(code, 0, report);
+    assert.ok(report.match(/^\| cuda \| /gm)!.length >= 5, report);
+  });

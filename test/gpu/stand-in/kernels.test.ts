@@ -1,7 +1,8 @@
 /**
- * Lockstep's own kernels, before NVIDIA's compilers. test/native/replicas.test.ts has their
+ * Lockstep's own kernels, before NVIDIA's compilers. replicas.ts has their
  * numbers.
  */
+import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,8 +10,8 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { kernelsPtx } from '../../../packages/tensorflow/src/backends/accelerator/kernels.ptx.ts';
 import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
-import { root, temporaryDirectory } from '../../e2e/harness.ts';
-import { withoutCuda } from './stand-in.ts';
+import { launch, root, temporaryDirectory } from '../../e2e/harness.ts';
+import { standIn, withoutCuda } from './stand-in.ts';
 
 /** Rejects, with what the program printed, unless it ends with 0. */
 const succeeds = (command: string, ...args: string[]) =>
@@ -42,3 +43,32 @@ test(
       );
   },
 );
+
+/** Returns JavaScript that launches one thread of a kernel with these instructions. */
+const launching = (instructions: string): string => `
+  const [context, module, kernel] = [[null], [null], [null]];
+  call('cuDevicePrimaryCtxRetain(_Out_ void **, int)', context, 0);
+  call('cuCtxSetCurrent(void *)', context[0]);
+  call('cuModuleLoadData(_Out_ void **, str)', module, '.entry odd() { .reg .b64 r; ${instructions} }');
+  call('cuModuleGetFunction(_Out_ void **, void *, str)', kernel, module[0], 'odd');
+  call('cuLaunchKernel(void *, int, int, int, int, int, int, int, void *, void *)', kernel[0], 1, 1, 1, 1, 1, 1, 0, null, null);
+  call('cuCtxSynchronize()');`;
+
+for (const [script, sentence] of [
+  ["call('cuMemcpyPeerAsync()')", /does not know the function cuMemcpyPeerAsync/],
+  [launching('szext.wrap.u32 r, 1, 2;'), /does not know .*szext\.wrap\.u32 in odd/],
+  [launching('ld.global.L1::evict_last.u32 r, [r];'), /does not know the modifier L1::evict_last/],
+  [launching('st.global.u32 [4096], 1;'), /odd uses memory that is neither the GPU's nor pinned/],
+] as const)
+  test(
+    `the stand-in that computes ends a process: ${sentence}`,
+    { skip: withoutCuda },
+    async (t) => {
+      const machine = await standIn(await temporaryDirectory(t), { computes: true });
+      const driver = `const driver = require('koffi').load('libcuda.so.1');
+      const call = (prototype, ...given) => driver.func('int ' + prototype)(...given);`;
+      const program = launch(t, [process.execPath, '--eval', driver + script], machine);
+      assert.notEqual((await program.exited).code, 0);
+      assert.match(program.output(), sentence);
+    },
+  );

@@ -2,58 +2,20 @@
 
 #include <fcntl.h>
 #include <sys/mman.h>
-#include <time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
-#include <cstring>
 #include <map>
-#include <mutex>
-#include <string>
+#include <sstream>
+#include <vector>
 
 namespace {
 
-const char *setting(const char *name) {
-  const char *value = getenv(name);
-  if (value != nullptr) return value;
-  fprintf(stderr, "The stand-in for NVIDIA's driver needs %s: start the program with npm run stand-in.\n", name);
-  abort();
-}
-
-/** Never destroyed: TensorFlow's threads outlive the destructors of a process. */
-struct Memory {
-  std::mutex lock;
-  std::map<const char *, size_t> onDevice, pinned;
-  size_t usedBytes = 0;
-  std::map<const void *, int32_t> uploadedNumbers;
-} &memory = *new Memory;
-
-/** Addresses that cost nothing until they are written. */
-char *reserve(size_t bytes) {
-  return static_cast<char *>(mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0));
-}
-
-size_t release(std::map<const char *, size_t> &blocks, void *address) {
-  auto block = blocks.extract(static_cast<char *>(address));
-  if (block.empty()) return 0;
-  munmap(address, block.mapped());
-  return block.mapped();
-}
-
-bool isPinned(const void *address) {
-  auto next = memory.pinned.upper_bound(static_cast<const char *>(address));
-  return next != memory.pinned.begin() && address < std::prev(next)->first + std::prev(next)->second;
-}
-
-int64_t threadNanoseconds() {
-  timespec time;
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-  return time.tv_sec * 1'000'000'000 + time.tv_nsec;
-}
-
 std::atomic<int64_t> *mapCounters() {
-  const std::string path = std::string(setting("STAND_IN_DIRECTORY")) + "/" + std::to_string(getpid()) + ".counters";
+  const std::string name = std::to_string(getpid()) + ".counters";
+  const std::string path = std::string(setting("STAND_IN_DIRECTORY")) + "/" + name;
   const size_t bytes = counterCount * sizeof(int64_t);
   const int file = open(path.c_str(), O_RDWR | O_CREAT | O_TRUNC, 0600);
   if (file < 0 || ftruncate(file, bytes) != 0) perror(path.c_str()), abort();
@@ -62,6 +24,30 @@ std::atomic<int64_t> *mapCounters() {
   return static_cast<std::atomic<int64_t> *>(counters);
 }
 
+std::vector<std::string> splitAtCommas(const char *text) {
+  std::vector<std::string> entries;
+  std::istringstream stream(text == nullptr ? "" : text);
+  for (std::string entry; getline(stream, entry, ',');) entries.push_back(entry);
+  return entries;
+}
+
+/** The indices of the visible GPUs. As in CUDA, the list ends at an entry that names none. */
+std::vector<int> visibleGpus() {
+  const std::vector<std::string> uuids = splitAtCommas(setting("STAND_IN_UUIDS"));
+  const char *visible = getenv("CUDA_VISIBLE_DEVICES");
+  std::vector<int> indices;
+  for (const std::string &entry : visible == nullptr ? uuids : splitAtCommas(visible)) {
+    size_t index = 0;
+    while (index < uuids.size() && entry != uuids[index] && entry != std::to_string(index)) index++;
+    if (index == uuids.size()) break;
+    indices.push_back(index);
+  }
+  return indices;
+}
+
+/** A context is the address of its GPU's element. */
+char contexts[64];
+
 }  // namespace
 
 std::atomic<int64_t> &counter(Counter which) {
@@ -69,13 +55,19 @@ std::atomic<int64_t> &counter(Counter which) {
   return counters[which];
 }
 
-int gpuCount() {
-  // Workers name one GPU by its UUID, or hide all.
-  const char *visible = getenv("CUDA_VISIBLE_DEVICES");
-  if (visible == nullptr) return 1;
-  return strstr(setting("STAND_IN_UUIDS"), visible) != nullptr && *visible != '\0' ? 1 : 0;
+const char *setting(const char *name) {
+  if (const char *value = getenv(name)) return value;
+  stopProcess(std::string(name) + " is not set: start the program with npm run stand-in");
 }
 
+void stopProcess(const std::string &sentence) {
+  fprintf(stderr, "The stand-in for NVIDIA's driver ends this process. %s.\n", sentence.c_str());
+  abort();
+}
+
+void unsupported(const std::string &what) { stopProcess("It does not know " + what); }
+
+int gpuCount() { return visibleGpus().size(); }
 int computeCapability() { return atoi(setting("STAND_IN_CAPABILITY")); }
 int driverVersion() { return atoi(setting("STAND_IN_CUDA")); }
 size_t memoryBytes() { return size_t(atoi(setting("STAND_IN_MEBIBYTES"))) << 20; }
@@ -111,8 +103,20 @@ int deviceAttribute(int which) {
   return found == attributes.end() ? 0 : found->second;
 }
 
-Handle primaryContext() { return &memory; }
+int retainContext(Handle *context, int device) {
+  const int index = visibleGpus().at(device);
+  counter(openedGpus) |= int64_t(1) << index;
+  const std::vector<std::string> busy = splitAtCommas(getenv("STAND_IN_BUSY_GPUS"));
+  if (std::count(busy.begin(), busy.end(), std::to_string(index)) > 0) return outOfMemory;
+  *context = &contexts[device];
+  return success;
+}
+
 thread_local Handle currentContext;
+
+int currentDevice() {
+  return currentContext == nullptr ? 0 : static_cast<char *>(currentContext) - contexts;
+}
 
 int newHandle(Handle *handle) {
   *handle = calloc(1, 64);
@@ -120,44 +124,13 @@ int newHandle(Handle *handle) {
 }
 
 int health() { return counter(isBroken) == 0 ? success : uncorrectableMemory; }
+bool canLoadModules() { return computeCapability() < 90 || driverVersion() >= 12050; }
 
-int allocateOnDevice(void **address, size_t bytes) {
-  std::lock_guard held(memory.lock);
-  if (memory.usedBytes + bytes > memoryBytes()) return outOfMemory;
-  memory.usedBytes += bytes;
-  if (int64_t(memory.usedBytes) > counter(peakDeviceBytes)) counter(peakDeviceBytes) = memory.usedBytes;
-  memory.onDevice[static_cast<char *>(*address = reserve(bytes))] = bytes;
-  return success;
-}
+thread_local bool isCapturing;
 
-int freeOnDevice(void *address) {
-  std::lock_guard held(memory.lock);
-  memory.usedBytes -= release(memory.onDevice, address);
-  return success;
-}
-
-int allocatePinned(void **address, size_t bytes) {
-  std::lock_guard held(memory.lock);
-  memory.pinned[static_cast<char *>(*address = reserve(bytes))] = bytes;
-  return success;
-}
-
-int freePinned(void *address) {
-  std::lock_guard held(memory.lock);
-  release(memory.pinned, address);
-  return success;
-}
-
-int registerPinned(void *address, size_t bytes) {
-  std::lock_guard held(memory.lock);
-  if (isPinned(address) || isPinned(static_cast<char *>(address) + bytes - 1)) return alreadyRegistered;
-  memory.pinned[static_cast<char *>(address)] = bytes;
-  return success;
-}
-
-int unregisterPinned(void *address) {
-  std::lock_guard held(memory.lock);
-  return memory.pinned.erase(static_cast<char *>(address)) == 1 ? success : notRegistered;
+int launch() {
+  if (!isCapturing) counter(launches) += 1;
+  return health();
 }
 
 int product(int type) {
@@ -165,39 +138,6 @@ int product(int type) {
   counter(products) += 1;
   if (type == float16 || type == bfloat16) counter(products16) += 1;
   return launch();
-}
-
-thread_local bool isCapturing;
-
-int launch() {
-  if (isCapturing) return health();
-  counter(launches) += 1;
-  std::lock_guard held(memory.lock);
-  memory.uploadedNumbers.clear();
-  return health();
-}
-
-int upload(void *device, const void *host, size_t bytes) {
-  counter(uploads) += 1;
-  counter(uploadedBytes) += bytes;
-  std::lock_guard held(memory.lock);
-  if (!isPinned(host)) counter(pageableBytes) += bytes;
-  if (bytes == sizeof(int32_t)) memcpy(&memory.uploadedNumbers[device], host, bytes);
-  return health();
-}
-
-int download(void *host, const void *device, size_t bytes) {
-  counter(downloads) += 1;
-  counter(downloadedBytes) += bytes;
-  // A GPU writes this memory without the processor.
-  const int64_t before = threadNanoseconds();
-  memset(host, bytes == sizeof(bool), bytes);
-  counter(ownNanoseconds) += threadNanoseconds() - before;
-  std::lock_guard held(memory.lock);
-  if (!isPinned(host)) counter(pageableBytes) += bytes;
-  const auto number = memory.uploadedNumbers.find(device);
-  if (bytes == sizeof(int32_t) && number != memory.uploadedNumbers.end()) memcpy(host, &number->second, bytes);
-  return health();
 }
 
 int synchronize() {

@@ -1,62 +1,129 @@
 /**
  * The machine that the stand-in plays, and what a process has asked of it.
  *
- * stand-in.ts describes the machine in environment variables. Each process that initializes the driver maps a file of counters, which tests
- * read, and through which they break its GPU.
+ * stand-in.ts describes the machine in environment variables. Each process that initializes the
+ * driver maps a file of counters, which tests read, and through which they break its GPU.
+ *
+ * The files of this folder answer questions and manage memory. The work of a GPU is either counted
+ * (counting.cc) or computed (computing/).
  */
 #pragma once
 
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 using Handle = void *;
 
 /** Results of the driver's functions (cuda.h); CUDA's runtime has the same numbers. */
-enum Result { success = 0, outOfMemory = 2, oldDriver = 35, noDevice = 100, uncorrectableMemory = 214, newerPtx = 222, alreadyRegistered = 712, notRegistered = 713 };
+enum Result {
+  success = 0,
+  invalidValue = 1,
+  outOfMemory = 2,
+  oldDriver = 35,
+  noDevice = 100,
+  invalidContext = 201,
+  uncorrectableMemory = 214,
+  newerPtx = 222,
+  notFound = 500,
+  notReady = 600,
+  alreadyRegistered = 712,
+  notRegistered = 713,
+};
+
+/** The size of a grid or a block. */
+struct Size {
+  unsigned x, y, z;
+};
+
+/** The beginning of a cudaFuncAttributes. */
+struct KernelAttributes {
+  size_t sharedBytes, constantBytes, localBytes;
+  int threads, registers, ptxVersion, binaryVersion;
+};
+
+struct Range {
+  uintptr_t start;
+  size_t bytes;
+  bool contains(uintptr_t address) const { return address - start < bytes; }
+};
 
 /** In the order of `counterNames` in stand-in.ts. */
-enum Counter { launches, uploads, uploadedBytes, pageableBytes, downloads, downloadedBytes, waits, ownNanoseconds, products, products16, peakDeviceBytes, isBroken, counterCount };
+enum Counter {
+  launches,
+  uploads,
+  uploadedBytes,
+  pageableBytes,
+  downloads,
+  downloadedBytes,
+  waits,
+  ownNanoseconds,
+  products,
+  products16,
+  peakDeviceBytes,
+  pinnedBytes,
+  openedGpus,
+  isBroken,
+  counterCount
+};
 
 std::atomic<int64_t> &counter(Counter which);
 
+/** Returns an environment variable that stand-in.ts sets. */
+const char *setting(const char *name);
+[[noreturn]] void stopProcess(const std::string &sentence);
+/** Ends the process for something that the stand-in cannot do: going on would give wrong numbers. */
+[[noreturn]] void unsupported(const std::string &what);
+
+/** The number of GPUs that CUDA_VISIBLE_DEVICES leaves to this process. */
 int gpuCount();
 /** 86 for compute capability 8.6. */
 int computeCapability();
 /** The newest CUDA that the driver supports: 12090 for 12.9. */
 int driverVersion();
 size_t memoryBytes();
+size_t freeBytes();
 const char *gpuName();
 /** A value of cuDeviceGetAttribute: an A100's, but for the compute capability. */
 int deviceAttribute(int which);
 
-/** The one context of a process, which sees one GPU. */
-Handle primaryContext();
+/** Returns the context of a visible GPU. Fails if other processes have filled its memory. */
+int retainContext(Handle *context, int device);
 extern thread_local Handle currentContext;
+int currentDevice();
 
 /** Gives the caller something to hold, for a stream, an event, a module or a descriptor. */
 int newHandle(Handle *handle);
 /** Fails once a test has broken the GPU. */
 int health();
+/** From Hopper on, TensorFlow's element-wise kernels need a driver for CUDA 12.5. */
+bool canLoadModules();
 
 int allocateOnDevice(void **address, size_t bytes);
 int freeOnDevice(void *address);
+/** Returns addresses of the GPU that do not count as its used memory. */
+void *reserveUncounted(size_t bytes);
 int allocatePinned(void **address, size_t bytes);
 int freePinned(void *address);
 /** Pins memory that the process has already. */
-int registerPinned(void *address, size_t bytes);
+int registerPinned(void *address, size_t bytes, unsigned flags = 0);
 int unregisterPinned(void *address);
+/** These return the allocation that holds an address, or an empty range. */
+Range deviceRange(const void *address);
+Range pinnedRange(const void *address);
+Range rangeForKernels(uintptr_t address);
 
-/** Counts a kernel, a copy within the GPU, or a call of cuBLAS or cuDNN. Nothing is computed. */
+/** Counts a kernel, a copy within the GPU, or a call of cuBLAS or cuDNN. */
 int launch();
 /** Counts a product of cuBLAS, whose factors have this cudaDataType. */
 int product(int type);
-/** Whether this thread's launches go into a CUDA graph. They are not counted then: the graph is launched as one. */
+/** Whether this thread's launches go into a CUDA graph, which counts as one launch. */
 extern thread_local bool isCapturing;
+/** These count a copy, or refuse it if it is not within one allocation on each side. */
 int upload(void *device, const void *host, size_t bytes);
-/**
- * Writes zeros, with two exceptions. A single bool is true: CropAndResize asks whether its indices were valid. A single number that was
- * uploaded since the last launch comes back: Range reads its limits.
- */
 int download(void *host, const void *device, size_t bytes);
 int synchronize();
+
+/** Answers cudnnBackendGetAttribute: every convolution has one engine, without a workspace. */
+int describeOnlyEngine(int which, int type, int64_t room, int64_t *count, int64_t *values);

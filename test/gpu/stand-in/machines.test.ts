@@ -12,7 +12,7 @@ import { storeDirectory } from '../../../packages/tensorflow/src/store/store-dir
 import { eventually, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
 import { workerPid } from '../../e2e/processes.ts';
 import { eventsNamed } from '../../e2e/scenarios.ts';
-import { isLong } from '../../form.ts';
+import { isLong, longOnly } from '../../form.ts';
 import { skipWithoutPrometheus, startPrometheus } from '../../monitoring/prometheus.ts';
 import { breakGpu, type Machine, standIn, withoutCuda } from './stand-in.ts';
 
@@ -60,7 +60,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
   ] as const)
     test(
       `four workers train the GAN on four GPUs (${way}), Prometheus shows it, and the run outlives a GPU that fails`,
-      { skip: skipWithoutPrometheus },
+      { skip: skipWithoutPrometheus || (topology === 'mesh' && longOnly) },
       async (t) => {
         const { directory, environment } = await machine(t, { gpus: 4 });
         // The coordinator has no GPU, and plans for CPUs until its first worker joins.

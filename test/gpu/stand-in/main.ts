@@ -1,6 +1,7 @@
 /**
- * `npm run stand-in -- [--gpus N] [--compute-capability 8.0] [--memory-mebibytes 40960] [--driver
- * 575.57] -- COMMAND...`: runs a command on GPUs that are not there.
+ * `npm run stand-in -- [--computes] [--seed N] [--gpus N] [--compute-capability 8.0]
+ * [--memory-mebibytes 40960] [--driver 575.57] -- COMMAND...`: runs a command on GPUs that are not
+ * there.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -14,6 +15,8 @@ async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
+      computes: { type: 'boolean', default: false },
+      seed: { type: 'string', default: String(oneA100.seed) },
       gpus: { type: 'string', default: String(oneA100.gpus) },
       'compute-capability': { type: 'string', default: oneA100.computeCapability },
       'memory-mebibytes': { type: 'string', default: String(oneA100.memoryMebibytes) },
@@ -34,13 +37,13 @@ async function main(): Promise<number> {
       gpus: Number(values.gpus),
       computeCapability: values['compute-capability'],
       driver: values.driver,
+      memoryMebibytes: Number(values['memory-mebibytes']),
+      computes: values.computes,
+      seed: Number(values.seed),
     };
     const env = {
       ...process.env,
-      ...(await standIn(directory, {
-        ...machine,
-        memoryMebibytes: Number(values['memory-mebibytes']),
-      })),
+      ...(await standIn(directory, machine)),
     };
     const { status, error } = spawnSync(command, args, { env, stdio: 'inherit' });
     if (error !== undefined)

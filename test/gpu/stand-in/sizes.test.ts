@@ -9,7 +9,7 @@ import { test, type TestContext } from 'node:test';
 import { start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
 import { longOnly } from '../../form.ts';
 import { rtx4090, shapes, t4, writeEmptyLlama, writeLongChats } from './language-models.ts';
-import { countsOf, type Machine, standIn, withoutCuda } from './stand-in.ts';
+import { countsIn, type Machine, standIn, withoutCuda } from './stand-in.ts';
 
 /** TensorFlow's usual allocator doubles what it holds. This one asks the driver for each tensor. */
 const eachTensor = { TF_GPU_ALLOCATOR: 'cuda_malloc' };
@@ -46,9 +46,7 @@ async function train(
 ) {
   const run = await startRun(t, { args: [...args, ...flags], environment, patienceMs: 1_500_000 });
   await run.completed();
-  const all = (await readdir(folder))
-    .filter((name) => name.endsWith('.counters'))
-    .map((name) => countsOf(folder, parseInt(name)));
+  const all = await countsIn(folder);
   const counts = all.toSorted((one, other) => other.launches - one.launches)[0]!;
   const estimate = 1e9 * Number(/will need about ([\d.]+) GB/.exec(run.output())![1]);
   t.diagnostic(

@@ -3,27 +3,14 @@
  * runtime, cuBLAS and cuDNN, and a script for nvidia-smi. On them TensorFlow's real CUDA build runs
  * all of its host code: loader, placer, checks of determinism, compilers and copies.
  *
- * Kernels are counted, not run, and every result is zero: this shows errors, launches and bytes,
- * and nothing about numbers.
+ * By default kernels are counted, not run, and every result is zero: that shows errors, launches
+ * and bytes, and what a step costs the host. With `computes` the CPU runs them (computing/).
  */
-import { execFile } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
-import {
-  mkdir,
-  mkdtemp,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  symlink,
-  writeFile,
-} from 'node:fs/promises';
+import { readdir, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { isOlder } from '@lockstep/shared';
-import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
+import { buildStandIn, replacedLibraries, tensorflowForCuda } from './build.ts';
 
 export interface Machine {
   readonly gpus: number;
@@ -31,6 +18,12 @@ export interface Machine {
   readonly computeCapability: string;
   readonly driver: string;
   readonly memoryMebibytes: number;
+  /** The indices of the GPUs whose memory other processes have filled. */
+  readonly busyGpus: readonly number[];
+  /** Whether kernels give true numbers. */
+  readonly computes: boolean;
+  /** Decides which work of a GPU that computes runs late, and which early. */
+  readonly seed: number;
 }
 
 export const oneA100: Machine = {
@@ -39,12 +32,17 @@ export const oneA100: Machine = {
   computeCapability: '8.0',
   driver: '575.57.08',
   memoryMebibytes: 40_960,
+  busyGpus: [],
+  computes: false,
+  seed: Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1),
 };
 
 /**
  * What a process has asked of its GPU. `ownNanoseconds`: processor time of the stand-in, for copies
  * that a GPU makes by itself. `products`: those of cuBLAS, and `products16` those among them with
- * factors of 16 bits. `peakDeviceBytes`: the most memory that it had at a time.
+ * factors of 16 bits. `peakDeviceBytes`: the most memory that it had at a time. `pinnedBytes`:
+ * the host's memory that is pinned now. `openedGpus`: a bit for each GPU that it asked for a
+ * context.
  */
 const counterNames = [
   'launches',
@@ -58,6 +56,8 @@ const counterNames = [
   'products',
   'products16',
   'peakDeviceBytes',
+  'pinnedBytes',
+  'openedGpus',
 ] as const;
 export type Counts = Readonly<Record<(typeof counterNames)[number], number>>;
 
@@ -71,20 +71,28 @@ const cudaOfDrivers = [
 ] as const;
 
 /**
- * The libraries that the stand-in replaces, beside the driver. They are preloaded, since workers
- * take their own before any of the system.
+ * A stand-in that computes needs each module's PTX, so XLA must assemble one module at a time with
+ * ptxas. It has no CUDA graphs.
  */
-const replaced = ['libcudart.so.12', 'libcublas.so.12', 'libcublasLt.so.12', 'libcudnn.so.9'];
+const xlaFlags = [
+  '--xla_gpu_force_compilation_parallelism=1',
+  '--xla_gpu_enable_libnvjitlink=false',
+  '--xla_gpu_enable_libnvptxcompiler=false',
+  '--xla_gpu_enable_command_buffer=',
+];
 
-const sources = fileURLToPath(new URL('.', import.meta.url));
-const tensorflow = join(storeDirectory(), 'cuda/tensorflow/libtensorflow_framework.so.2');
+const computingVariables = (): Record<string, string> => ({
+  XLA_FLAGS: [process.env['XLA_FLAGS'] ?? [], xlaFlags].flat().join(' '),
+  // TensorFlow would search megabytes around each convolution for stray writes of cuDNN's.
+  TF_DISABLE_RZ_CHECK: '1',
+});
 
 /**
  * Why tests on the stand-in are skipped, for their `skip` option; false where they run, or must
  * (CI).
  */
 export const withoutCuda =
-  existsSync(tensorflow) || process.env['LOCKSTEP_REQUIRE_CUDA'] === '1'
+  existsSync(tensorflowForCuda) || process.env['LOCKSTEP_REQUIRE_CUDA'] === '1'
     ? false
     : 'no TensorFlow for CUDA: npm run native -- --cuda';
 
@@ -97,7 +105,7 @@ export async function standIn(
   differences: Partial<Machine> = {},
 ): Promise<Record<string, string>> {
   const machine = { ...oneA100, ...differences };
-  const { gpus, name, computeCapability, driver, memoryMebibytes } = machine;
+  const { gpus, name, computeCapability, driver, memoryMebibytes, computes } = machine;
   const uuids = Array.from(
     { length: gpus },
     (_, index) => `GPU-00000000-0000-0000-0000-${String(index).padStart(12, '0')}`,
@@ -107,19 +115,22 @@ export async function standIn(
     [first, process.env[variable] ?? []].flat().join(delimiter);
   return {
     PATH: before(directory, 'PATH'),
-    LD_LIBRARY_PATH: before(await builtLibraries(), 'LD_LIBRARY_PATH'),
-    LD_PRELOAD: replaced.join(' '),
+    LD_LIBRARY_PATH: before(await buildStandIn(computes), 'LD_LIBRARY_PATH'),
+    LD_PRELOAD: replacedLibraries.join(' '),
     STAND_IN_DIRECTORY: directory,
     STAND_IN_UUIDS: uuids.join(),
     STAND_IN_NAME: name,
     STAND_IN_CAPABILITY: computeCapability.replace('.', ''),
     STAND_IN_CUDA: String(cudaOfDrivers.find(([first]) => !isOlder(driver, first))![1]),
     STAND_IN_MEBIBYTES: String(memoryMebibytes),
+    STAND_IN_BUSY_GPUS: machine.busyGpus.join(),
+    STAND_IN_SEED: String(machine.seed),
+    ...(computes ? computingVariables() : {}),
   };
 }
 
 function nvidiaSmi(
-  { name, computeCapability, driver, memoryMebibytes }: Machine,
+  { name, computeCapability, driver, memoryMebibytes, busyGpus }: Machine,
   uuids: readonly string[],
 ): string {
   const print = (lineOf: (uuid: string, index: number) => string): string =>
@@ -128,6 +139,7 @@ function nvidiaSmi(
 case $1 in
   -L) ${print((uuid, index) => `GPU ${index}: ${name} (UUID: ${uuid})`)} ;;
   --query-gpu=uuid,name,driver_version*) ${print((uuid) => `${uuid}, ${name}, ${driver}, ${memoryMebibytes}, Disabled, ${computeCapability}`)} ;;
+  --query-gpu=uuid,memory.free) ${print((uuid, index) => `${uuid}, ${busyGpus.includes(index) ? 9 : memoryMebibytes}`)} ;;
 esac
 `;
 }
@@ -138,6 +150,12 @@ export function countsOf(directory: string, pid: number): Counts {
   return Object.fromEntries(
     counterNames.map((name, index) => [name, Number(bytes.readBigInt64LE(8 * index))]),
   ) as Counts;
+}
+
+/** The counts of every process that has used the stand-in of this directory. */
+export async function countsIn(directory: string): Promise<Counts[]> {
+  const files = (await readdir(directory)).filter((name) => name.endsWith('.counters'));
+  return files.map((name) => countsOf(directory, parseInt(name)));
 }
 
 export function countsBetween(before: Counts, after: Counts, divisor = 1): Counts {
@@ -153,54 +171,4 @@ export function breakGpu(directory: string, pid: number): void {
   const file = openSync(join(directory, `${pid}.counters`), 'r+');
   writeSync(file, Uint8Array.of(1), 0, 1, 8 * counterNames.length);
   closeSync(file);
-}
-
-async function run(command: string, ...args: string[]): Promise<string> {
-  return (await promisify(execFile)(command, args, { timeout: 300_000, maxBuffer: 2 ** 28 }))
-    .stdout;
-}
-
-/**
- * Compiles the stand-in, once for each version of its sources. Returns the folder in which it has
- * the names of NVIDIA's libraries.
- */
-async function builtLibraries(): Promise<string> {
-  const files = (await readdir(sources)).toSorted().map((name) => join(sources, name));
-  const hash = createHash('sha256');
-  for (const file of files) hash.update(await readFile(file));
-  const cache = join(sources, '../../../node_modules/.cache');
-  const built = join(cache, `stand-in-${hash.digest('hex').slice(0, 16)}`);
-  if (existsSync(built)) return built;
-  await mkdir(cache, { recursive: true });
-  const building = await mkdtemp(`${built}-`);
-  // Every other function of NVIDIA's that TensorFlow knows succeeds, and does nothing.
-  const known = new Set(
-    (await run('nm', '--dynamic', '--defined-only', tensorflow)).match(
-      /(?<= )(cu[A-Z]|cuda[A-Z]|__cuda|cublas|cudnn|nvml)\w*/g,
-    ),
-  );
-  const others = join(building, 'others.s');
-  const functions = [...known].map((name) => `.weak ${name}\n.type ${name}, @function\n${name}:\n`);
-  await writeFile(
-    others,
-    `.section .note.GNU-stack, "", @progbits\n.text\n${functions.join('')}xorl %eax, %eax\nret\n`,
-  );
-  const own = files.filter((file) => file.endsWith('.cc'));
-  await run(
-    'c++',
-    '-std=c++17',
-    '-O1',
-    '-fPIC',
-    '-shared',
-    '-Wl,-Bsymbolic',
-    ...own,
-    others,
-    '-o',
-    join(building, 'libcuda.so.1'),
-  );
-  for (const name of ['libnvidia-ml.so.1', ...replaced])
-    await symlink('libcuda.so.1', join(building, name));
-  // Another test may have been faster.
-  await rename(building, built).catch(() => rm(building, { recursive: true }));
-  return built;
 }

@@ -1,0 +1,22 @@
+/**
+ * Streams that are as late as CUDA allows. Work is queued, and runs only when somebody waits for
+ * it, on the thread that waits. So whoever reads a result without waiting gets old numbers.
+ *
+ * The opposite mistake, to overwrite what queued work has yet to read, shows if the writer runs
+ * early. So now and then a stream runs at once. STAND_IN_SEED decides when.
+ */
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "../machine.h"
+
+/** A null pointer is the default stream. */
+struct Stream;
+
+void enqueue(Stream *stream, std::function<void()> work);
+void finishStream(Stream *stream);
+void finishAllStreams();
+/** Returns a seeded random number below `bound`. Only queued work may call it. */
+uint32_t drawBelow(uint32_t bound);

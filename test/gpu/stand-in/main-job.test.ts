@@ -1,0 +1,66 @@
+/** `coordinator --workers 4` and `worker --gpu 0` to 3, on the stand-in that computes. */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { usualRecipes } from '@lockstep/models';
+import { eventually, type Run, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
+import { eventsNamed } from '../../e2e/scenarios.ts';
+import { requireBuild } from '../../native/tensorflow.ts';
+import { assertCloseLosses } from './numbers.ts';
+import { countsOf, standIn, withoutCuda } from './stand-in.ts';
+
+/** TensorFlow's CUDA build takes seconds to load, and four workers share the cores with others. */
+const patienceMs = 600_000;
+const stepCount = 12;
+const args = [
+  ...`--recipe ${usualRecipes.mnist} --set width=4 --batch-size 16 --shards 4`.split(' '),
+  ...`--steps ${stepCount} --grid-every 0 --join-timeout 600 --worker-timeout 600`.split(' '),
+];
+
+/** Trains with a worker on each of `gpus` GPUs. Of several, the last is killed after two steps. */
+async function trainOnGpus(t: TestContext, gpus: number, topology: string): Promise<Run> {
+  const directory = await temporaryDirectory(t);
+  const machine = await standIn(directory, { gpus: 4, computes: true });
+  const own = ['--workers', String(gpus), '--topology', topology];
+  const run = await startRun(t, { args: [...args, ...own], patienceMs });
+  const connect = ['--connect', await run.endpoint(), '--reconnect-timeout', '600'];
+  const workers = Array.from({ length: gpus }, (_, gpu) =>
+    start(t, 'worker', ['--gpu', String(gpu), ...connect], machine),
+  );
+  if (gpus > 1) {
+    // Replicas report their losses only when they return the model, but the status has each step.
+    const status = new URL('/status', await run.metricsUrl());
+    const step = async () => ((await (await fetch(status)).json()) as { step?: number }).step ?? 0;
+    await eventually(run, 'two steps', async () => (await step()) >= 2, patienceMs);
+    workers.at(-1)!.child.kill('SIGKILL');
+  }
+  await run.completed();
+  assert.equal((await eventsNamed(run, 'worker-left')).length > 0, gpus > 1, run.output());
+  assert.deepEqual(await eventsNamed(run, 'replica-fault'), []);
+  const ways = (await eventsNamed(run, 'topology')).map(({ way }) => way);
+  assert.deepEqual(ways, [topology === 'mesh' ? 'replicas' : 'star']);
+  for (const [gpu, worker] of workers.entries()) {
+    const { openedGpus, launches } = countsOf(directory, worker.child.pid!);
+    assert.ok(openedGpus === 2 ** gpu && launches > 500, `GPU ${gpu}: ${openedGpus}, ${launches}`);
+    assert.doesNotMatch(worker.output(), /WARN/);
+  }
+  return run;
+}
+
+test(
+  'the default GAN has the losses of the CPU, and equal bits for one GPU and four, in a star and as replicas, through a kill',
+  { skip: withoutCuda },
+  async (t) => {
+    if (!requireBuild(t)) return;
+    const cpu = ['--spawn', '--workers', '1', '--backend', 'tensorflow'];
+    const onCpu = await startRun(t, { args: [...args, ...cpu], patienceMs });
+    const alone = await trainOnGpus(t, 1, 'star');
+    await onCpu.completed();
+    const difference = assertCloseLosses(await alone.losses(), await onCpu.losses(), 1e-4);
+    t.diagnostic(`losses and gradient norms are within ${difference} of the CPU's`);
+    for (const topology of ['star', 'mesh']) {
+      const four = await trainOnGpus(t, 4, topology);
+      assert.deepEqual((await four.summary()).weightsSha256, (await alone.summary()).weightsSha256);
+      assert.deepEqual(await four.losses(), await alone.losses());
+    }
+  },
+);

@@ -1,0 +1,317 @@
+/**
+ * Replicas on `cuda`, with workers in this process: Lockstep's kernels, streams, copies and
+ * registered shared memory. replicas.test.ts runs this file on the stand-in that computes.
+ */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { builtInRecipe } from '@lockstep/models';
+import {
+  coordinatesOf,
+  dataInputsOf,
+  inputRows,
+  newestArithmetic,
+  sampleBlocks,
+  sampleBytes,
+} from '@lockstep/shared';
+import {
+  type NativeAccelerator,
+  openAccelerator,
+} from '../../../packages/tensorflow/src/backends/accelerator/accelerator.ts';
+import type { GpuDependencies } from '../../../packages/tensorflow/src/backends/accelerator/gpu.ts';
+import { kernelsPtx } from '../../../packages/tensorflow/src/backends/accelerator/kernels.ptx.ts';
+import { tfjsNodeBackend } from '../../../packages/tensorflow/src/backends/compile/backend.ts';
+import {
+  type Driver,
+  nvidiaDriver,
+  pinnedStaging,
+} from '../../../packages/tensorflow/src/backends/cuda-driver.ts';
+import { backendFor } from '../../../packages/tensorflow/src/backends/execution.ts';
+import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts';
+import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
+import { fixedSamples } from '../../../packages/worker/src/compute/fixed-rows.ts';
+import { findDisagreement } from '../../../packages/worker/src/compute/replica/check-gpu.ts';
+import { trainHere } from '../../e2e/here.ts';
+import { assertLent, everyUpdateRun, resultOf } from '../../e2e/replicas.ts';
+import { eventsNamed } from '../../e2e/scenarios.ts';
+import { isLong } from '../../form.ts';
+import { replicaOf } from '../replica.ts';
+import { countsOf } from './stand-in.ts';
+
+const { tf } = (await loadBackend('cuda', undefined)).backend;
+
+/** A worker's accelerator lasts as long as its process, and keeps registered memory mapped. */
+const accelerators: NativeAccelerator[] = [];
+
+interface Faults extends Partial<GpuDependencies> {
+  readonly wrap?: (accelerator: NativeAccelerator) => NativeAccelerator;
+}
+
+/** A backend with streams of its own, as each worker has. */
+async function gpuBackend({ wrap = (accelerator) => accelerator, ...faults }: Faults = {}) {
+  const dependencies = { driver: nvidiaDriver, staging: pinnedStaging, ...faults };
+  const accelerator = wrap(openAccelerator(tf, pinnedStaging(), dependencies)!);
+  accelerators.push(accelerator);
+  return tfjsNodeBackend('cuda', 'the stand-in', tf, { accelerator });
+}
+
+async function train(t: TestContext, args: readonly string[], faults?: Faults) {
+  return trainHere(t, {
+    args: [...(await everyUpdateRun(t, 7)), ...args],
+    backendOf: () => gpuBackend(faults),
+  });
+}
+
+/** The driver, with one of its functions replaced by what `change` makes of it. */
+function driverWith(
+  name: string,
+  change: (real: ReturnType<Driver>) => ReturnType<Driver>,
+): Driver {
+  return (prototype) =>
+    prototype.startsWith(`${name}(`) ? change(nvidiaDriver(prototype)) : nvidiaDriver(prototype);
+}
+
+/** CUDA_ERROR_INVALID_VALUE. */
+const invalidValue = 1;
+const stars = new Map<string, ReturnType<typeof resultOf>>();
+
+/** The result of one worker in a star, which every other run must have. */
+function starResult(t: TestContext, wire = 'float32'): ReturnType<typeof resultOf> {
+  const args = ['--wire', wire, '--workers', '1', '--topology', 'star'];
+  if (!stars.has(wire)) stars.set(wire, train(t, args).then(resultOf));
+  return stars.get(wire)!;
+}
+
+for (const [wire, workerCounts] of [
+  ['float32', [1, 2, 3]],
+  ['bf16-both', [2]],
+  ['fp8-int8', [3]],
+] as const)
+  test(`--wire ${wire}: ${workerCounts.join(', ')} replicas on GPUs give the weights, losses and evaluations of a star`, async (t) => {
+    for (const workers of workerCounts) {
+      const results: number[] = [];
+      const driver = driverWith('cuMemHostRegister_v2', (register) => (...given) => {
+        results.push(register(...given));
+        return results.at(-1)!;
+      });
+      const run = await train(t, ['--wire', wire, '--workers', String(workers)], { driver });
+      assert.deepEqual(await resultOf(run), await starResult(t, wire));
+      await assertLent(run);
+      assert.match(run.output(), /weights and optimizer stay on the GPU/);
+      // Only the memory of exchanges is registered, and the driver refuses none of it.
+      if (workers === 1) assert.deepEqual(results, []);
+      else assert.ok(results.includes(0) && !results.includes(invalidValue), results.join());
+    }
+  });
+
+test('so they do when their slices travel in messages', async (t) => {
+  const run = await train(t, ['--workers', '2', '--carrier', 'inline']);
+  assert.deepEqual(await resultOf(run), await starResult(t));
+});
+
+for (const wait of ['cuStreamWaitEvent', 'cuStreamSynchronize'])
+  test(`without ${wait}, the check of a GPU finds wrong numbers`, async () => {
+    const { accelerator } = await gpuBackend({ driver: driverWith(wait, () => () => 0) });
+    assert.match(findDisagreement(accelerator!.openGpu!(assert.fail)) ?? 'nothing', / instead of /);
+  });
+
+/** Where a GPU's memory can run out once it holds a replica. */
+type Place = 'the first round' | 'a later round' | 'an exchange' | 'an evaluation';
+
+/** Makes one allocation of one worker fail at that place, with TensorFlow's words. */
+function runOutOfMemory(place: Place) {
+  let [loanCount, updateCount, hasFailed] = [0, 0, false];
+  const failing =
+    <Arguments extends unknown[], Result>(
+      work: (...given: Arguments) => Result,
+      here: () => Place | false,
+    ) =>
+    (...given: Arguments): Result => {
+      if (hasFailed || loanCount === 0 || here() !== place) return work(...given);
+      hasFailed = true;
+      throw new Error('OOM when allocating tensor with shape[9] on /device:GPU:0');
+    };
+  const wrap: Faults['wrap'] = (accelerator) => {
+    let isInRound = false;
+    return {
+      ...accelerator,
+      openPhase(...given) {
+        const session = accelerator.openPhase(...given);
+        const here = () => {
+          isInRound = true;
+          return updateCount === 0 ? 'the first round' : updateCount > 3 && 'a later round';
+        };
+        return { ...session, run: failing(session.run, here) };
+      },
+      compile(eager) {
+        const compiled = accelerator.compile(eager);
+        return {
+          ...compiled,
+          run: failing(compiled.run, () => updateCount > 0 && 'an evaluation'),
+        };
+      },
+      openGpu(warn) {
+        const gpu = accelerator.openGpu!(warn);
+        return {
+          ...gpu,
+          allocate: failing(gpu.allocate, () => isInRound && 'an exchange'),
+          // A replica calls this at the start of each loan.
+          unpinUnused() {
+            [loanCount, isInRound] = [loanCount + 1, false];
+            gpu.unpinUnused();
+          },
+          update(update) {
+            if (loanCount > 0) updateCount += 1;
+            gpu.update(update);
+          },
+        };
+      },
+    };
+  };
+  return { wrap, hasFailed: () => hasFailed };
+}
+
+for (const [place, workers] of [
+  ['the first round', 1],
+  ['a later round', 2],
+  ['an exchange', 2],
+  ['an evaluation', 1],
+] as const)
+  test(`a replica that lacks memory in ${place} moves to the host, and keeps its bits`, async (t) => {
+    const { wrap, hasFailed } = runOutOfMemory(place);
+    const run = await train(t, ['--workers', String(workers)], { wrap });
+    assert.deepEqual(await resultOf(run), await starResult(t));
+    await assertLent(run);
+    assert.ok(hasFailed());
+  });
+
+test('a tensor that a kernel has overwritten is read anew', async () => {
+  const gpu = (await gpuBackend()).accelerator!.openGpu!(assert.fail);
+  const flat = gpu.allocate(2);
+  for (const values of [Float32Array.of(1, 2), Float32Array.of(3, 4)]) {
+    gpu.upload(flat, values);
+    gpu.wait();
+    assert.deepEqual(flat.tensor.dataSync(), values);
+  }
+});
+
+test('neither pinned memory nor tensors grow from one run and its replica to the next', async () => {
+  const recipe = builtInRecipe('gan');
+  const run = { seed: 5, batchSize: 2, shardCount: 1, arithmetic: newestArithmetic };
+  const backend = backendFor({ ...run, execution: 'graph' }, await gpuBackend());
+  const samples = new Uint8Array(2 * 784);
+  const held = new Set<string>();
+  for (let life = 0; life < 3; life += 1) {
+    const compute = await createCompute({ backend, recipe, run });
+    const replica = await replicaOf(compute, recipe);
+    (await replica.gradient({ phase: 0, round: 0, shards: [0], samples })).close(false);
+    await replica.save();
+    replica.dispose();
+    compute.dispose();
+    const { pinnedBytes } = countsOf(process.env['STAND_IN_DIRECTORY']!, process.pid);
+    held.add(`${pinnedBytes} bytes, ${tf.memory().numTensors} tensors`);
+  }
+  assert.equal(held.size, 1, [...held].join('; '));
+});
+
+for (const [name, way] of [
+  ['dcgan', { wire: 'bf16' }],
+  ['gpt', {}],
+  ['gan', { precision: 'bf16' }],
+] as const)
+  test(`${name}: a replica's one graph for all its shards has the bits of a call for each, round after round`, async () => {
+    const recipe = builtInRecipe(name);
+    const run = {
+      seed: 5,
+      batchSize: 3,
+      shardCount: 3,
+      arithmetic: newestArithmetic,
+      execution: 'graph' as const,
+      ...way,
+    };
+    const backend = backendFor(run, await gpuBackend());
+    const compute = await createCompute({ backend, recipe, run });
+    const replica = await replicaOf(compute, recipe);
+    const blocks = sampleBlocks(dataInputsOf(recipe, recipe.phases[0]!), run.batchSize);
+    const tensorCounts = new Set<number>();
+    for (const round of [0, 2, 4]) {
+      const samples = new Uint8Array(sampleBytes(blocks));
+      samples.set(fixedSamples(blocks[0]!.input, run.batchSize + round).subarray(-samples.length));
+      const job = { phase: 0, round, shards: [0, 1, 2], samples };
+      const { sums, outcomes, close } = await replica.gradient(job);
+      const total = sums!.read(
+        0,
+        { start: 0, end: sums!.length },
+        () => new Float32Array(sums!.length),
+      );
+      close(false);
+      const apart = await compute.gradient(job);
+      assert.deepEqual(outcomes, apart.outcomes);
+      assert.equal(
+        total.findIndex((sum, index) => !Object.is(sum, apart.flats[0]![index])),
+        -1,
+      );
+      tensorCounts.add(compute.tensorCount());
+    }
+    assert.equal(tensorCounts.size, 1, 'no tensor leaks');
+    replica.dispose();
+    compute.dispose();
+  });
+
+/** The PTX with the first `find` of a kernel replaced. */
+function changed(kernel: string, find: string, replace: string): string {
+  const at = kernelsPtx.indexOf(find, kernelsPtx.indexOf(`.entry ${kernel}(`));
+  assert.ok(at > 0, `${kernel} has ${find}`);
+  return kernelsPtx.slice(0, at) + replace + kernelsPtx.slice(at + find.length);
+}
+
+test('a GPU that computes any kernel otherwise is noticed before training', async () => {
+  const disagreement = async (ptx: string) =>
+    findDisagreement((await gpuBackend({ ptx })).accelerator!.openGpu!(assert.fail));
+  assert.equal(await disagreement(kernelsPtx), undefined);
+  for (const [kernel, find, replace] of [
+    ['add', 'add.rn.f32', 'sub.rn.f32'],
+    ['multiply', 'mul.rn.f64', 'add.rn.f64'],
+    ['roundToBfloat16', '32767', '32768'],
+    ['roundToBytes', 'max.u32', 'min.u32'],
+    ['squares', 'mul.rn.f64', 'mul.rn.f32'],
+    ['update', 'sqrt.rn.f32', 'mov.f32'],
+    ['moveState', 'mul.rn.f32', 'div.rn.f32'],
+    ['scatter', 'ld.global.f32', 'ld.global.u16'],
+    ['noise', 'mul.hi.u32', 'mul.lo.s32'],
+    ['noise', 'sqrt.rn.f64', 'mov.f64'],
+  ] as const)
+    assert.match(
+      (await disagreement(changed(kernel, find, replace))) ?? 'nothing',
+      / instead of /,
+      kernel,
+    );
+});
+
+test("a GPU draws the noise of a CPU, over many of its logarithms' and sines' arguments", async () => {
+  const gpu = (await gpuBackend()).accelerator!.openGpu!(assert.fail);
+  const [length, count] = [1001, isLong ? 20_000 : 100];
+  const [flat, found] = [gpu.allocate(length * count), gpu.staging('noise')(length * count)];
+  gpu.drawRows(flat, 'normal', length, coordinatesOf(5, 6, 7, 8));
+  gpu.download(found, flat);
+  gpu.wait();
+  const expected = inputRows({ shape: [length], distribution: 'normal' }, 5, 6, 7, 8, count);
+  assert.equal(
+    expected.findIndex((number, index) => !Object.is(number, found[index])),
+    -1,
+  );
+});
+
+test('a GPU that was noticed trains in a star, with a warning, to the same weights', async (t) => {
+  const faulty = await train(t, ['--workers', '1'], {
+    ptx: changed('update', 'sqrt.rn.f32', 'mov.f32'),
+  });
+  assert.match(
+    faulty.output(),
+    /warn.*Worker local-0: Its GPU does not compute as the coordinator does: an update by \w+ gives/i,
+  );
+  assert.deepEqual(
+    (await eventsNamed(faulty, 'topology')).map(({ way }) => way),
+    ['star'],
+  );
+  assert.deepEqual(await resultOf(faulty), await starResult(t));
+});
