@@ -8,6 +8,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { runProgram } from '@lockstep/shared';
 import { hasBlock, replaceBlock } from './document.ts';
+import { fit } from './fit.ts';
 import { gpu, gpuLlama } from './gpu.ts';
 import { kernels } from './kernels.ts';
 import { large } from './large.ts';
@@ -33,6 +34,7 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
   },
   strong: { about: 'images/s of both with one global batch of 512', run: strong },
   privacy: { about: 'images/s of DP-SGD (--epsilon) in Lockstep and in Opacus', run: privacy },
+  fit: { about: "samples/s of a script with Lockstep's fit and with model.fit", run: fit },
   profile: {
     about: 'where a step of training goes: computing, waiting, messages, updates',
     run: profile,
@@ -88,7 +90,7 @@ ${Object.entries(benchmarks)
   --compute-ms N     how long a phase takes the workers of observation [2]
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
-                     large [star,checkpoints,mesh], or models of gpu
+                     large [star,checkpoints,mesh], or models of gpu and fit
   --recipe NAME      what training, strong and profile train: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
                      pictures-64 or stylegan; for training also llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,

@@ -113,6 +113,25 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
       '4',
     );
 
+    // A script for `model.fit`, which has TensorFlow.js as a dependency of its own.
+    await run(project, 'npx', [
+      ...pnpm,
+      'add',
+      '--prefer-offline',
+      '--no-optional',
+      '--ignore-scripts',
+      '@tensorflow/tfjs@4.22.0',
+    ]);
+    const script = await readFile(join(root, 'test/fixtures/fit-script.cjs'), 'utf8');
+    await writeFile(
+      join(project, 'script.cjs'),
+      script.replace('@lockstep/coordinator', 'lockstep'),
+    );
+    assert.match(
+      await run(project, process.execPath, ['script.cjs', '{ "workers": 1 }']),
+      /^hash \w{64}$/m,
+    );
+
     // An exported page has copies of the recipe's files, and finds them.
     await run(project, 'npx', [
       '--no',

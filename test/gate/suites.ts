@@ -141,6 +141,17 @@ export const suites: readonly Suite[] = [
     needs: ['native'],
   },
   {
+    name: 'fit',
+    seconds: 40,
+    tests: ['test/fit/'],
+    covers: [
+      ...sources('coordinator', 'fit training'),
+      ...sources('models', 'recipes'),
+      ...sources('worker', 'networks'),
+    ],
+    needs: [],
+  },
+  {
     name: 'network',
     seconds: 175,
     tests: e2e('damaged-link keys mesh other-host proxy slow-link team wire'),

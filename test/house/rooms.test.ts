@@ -14,7 +14,16 @@ const packages = fileURLToPath(new URL('../../packages', import.meta.url));
 
 /** Rooms of each package, from the top floor down; ARCHITECTURE.md says what is in each. */
 const rooms: Readonly<Record<string, readonly string[]>> = {
-  coordinator: ['commands', 'session', 'reporting', 'setup', 'storage', 'training', 'options'],
+  coordinator: [
+    'fit',
+    'commands',
+    'session',
+    'reporting',
+    'setup',
+    'storage',
+    'training',
+    'options',
+  ],
   worker: [
     'drawing-page',
     'team',

@@ -67,5 +67,7 @@ export type { TrainingStep } from './reporting/training-steps.ts';
 export type { EvaluationLine } from './training/arithmetic/evaluation.ts';
 export type { Training, TrainingResult, TrainOptions } from './train.ts';
 export { train } from './train.ts';
+export { fit, type FitArgs, fitDataset, type FitDatasetArgs, trainOnBatch } from './fit/fit.ts';
+export type { FitOptions } from './fit/options.ts';
 export { loadModel } from './commands/trained/load-model.ts';
 export { loadPredictor, type Prediction, type Predictor } from './commands/predicting/predictor.ts';

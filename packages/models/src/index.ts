@@ -83,3 +83,13 @@ export { obtainBases } from './bases/obtain-bases.ts';
 export type { Architecture } from './families/family.ts';
 export { portableLog } from '@lockstep/shared';
 export { untrainedTokens } from './bases/untrained-tokens.ts';
+export { type CompiledModel, lossAndMetrics, type ScriptModel } from './recipes/compiled-model.ts';
+export {
+  allLayers,
+  isOwnClass,
+  type Layer,
+  layerSettings,
+  type Weight,
+  weightsInOrder,
+} from './recipes/layer-settings.ts';
+export { maximumRecipeBytes } from './recipes/recipe-modules.ts';

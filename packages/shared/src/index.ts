@@ -106,6 +106,7 @@ export {
 export {
   applyGradients,
   type ApplyOptions,
+  multiplyFlat,
   type TrainedNetwork,
   type UpdatedNetwork,
 } from './optimizer/apply-gradients.ts';

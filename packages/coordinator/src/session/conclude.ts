@@ -62,7 +62,7 @@ export async function conclude(conclusion: Conclusion): Promise<Summary | undefi
   });
   if (checkpointError === undefined) await persistently(directory.flush, log.warn);
   const resumeHint =
-    step === 0
+    step === 0 || runtime.state.plan.isDriven === true
       ? ''
       : ` Resume with: ${commandFor('coordinator')} --resume --run-dir ${shellWord(directory.path)}`;
   const resumable = (error: unknown): unknown =>

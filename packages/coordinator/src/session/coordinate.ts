@@ -38,7 +38,7 @@ import { unsuitableSchedules, workNote } from './warnings.ts';
 
 export interface Coordination extends Pick<
   SessionOptions,
-  'log' | 'startProgress' | 'stop' | 'isOneJob' | 'onStep'
+  'log' | 'startProgress' | 'stop' | 'isOneJob' | 'onStep' | 'driver'
 > {
   readonly commandLine: CommandLine;
   readonly origin: Origin;
@@ -58,7 +58,7 @@ export interface Coordinated {
  * began.
  */
 export async function coordinate(asked: Coordination): Promise<Coordinated | undefined> {
-  const { commandLine, origin, log } = asked;
+  const { commandLine, origin, log, driver } = asked;
   const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
   const resolved =
     origin.resumes === undefined ? await inheritOptions(asked.resolved, say) : asked.resolved;
@@ -74,6 +74,7 @@ export async function coordinate(asked: Coordination): Promise<Coordinated | und
     devices: expected.kind,
     stored: about,
     secret,
+    open: driver && (async () => driver.data),
     log: say,
   }).then((prepared) => (about === undefined ? withDownload(prepared, resolved, say) : prepared));
   // It may take minutes to read the data and to download a model.
@@ -84,7 +85,8 @@ export async function coordinate(asked: Coordination): Promise<Coordinated | und
   }
   try {
     await offer.before({ ...prepared.plan, dataset: prepared.dataset });
-    return await trainIn(coordination, prepared, expected, secret);
+    const heldOut = driver?.heldOut ?? prepared.heldOut;
+    return await trainIn(coordination, { ...prepared, heldOut }, expected, secret);
   } finally {
     await prepared.close();
   }
@@ -179,7 +181,7 @@ async function trainIn(
 }
 
 async function trainOrFinish(
-  { origin, resolved, log, startProgress, stop, isOneJob, onStep }: Coordination,
+  { origin, resolved, log, startProgress, stop, isOneJob, onStep, driver }: Coordination,
   wanted: Prepared,
   run: OpenRun,
   access: Access,
@@ -240,6 +242,7 @@ async function trainOrFinish(
     stop,
     isOneJob,
     onStep,
+    driver,
   });
 }
 

@@ -48,7 +48,8 @@ import type { Prepared } from '../setup/plan.ts';
 import { previewPath } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import type { Plan } from '../training/core/plan.ts';
-import type { State } from '../training/core/state.ts';
+import type { Start, State } from '../training/core/state.ts';
+import type { Driver } from '../training/driver.ts';
 import { epsilonAfter } from '../training/privacy/spent.ts';
 import type { Runtime } from '../training/runtime.ts';
 import { conclude } from './conclude.ts';
@@ -81,6 +82,7 @@ export interface SessionOptions extends Console {
   readonly isOneJob?: Plan['isOneJob'] | undefined;
   readonly guessedDevices: Plan['guessedDevices'];
   readonly onStep?: ((step: TrainingStep) => void) | undefined;
+  readonly driver?: Driver | undefined;
 }
 
 const workerGraceMs = 800;
@@ -130,6 +132,7 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
       run,
       log,
     });
+    session.driver?.announce(http.link());
     await run.begun();
     const parts = {
       plan,
@@ -149,6 +152,7 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
     served = serve({
       ...run,
       ...parts,
+      driver: session.driver,
       carriers: createCarriers(options.carrier),
       // All cores: local workers wait while the weights are updated.
       threads: createThreads({ count: () => options.threads ?? threadsBeside(0), warn: log.warn }),
@@ -298,7 +302,16 @@ async function bind(
  * worker may see it before.
  */
 async function planOf(
-  { options, prepared, run, devices, guessedDevices, isOneJob = false, log }: SessionOptions,
+  {
+    options,
+    prepared,
+    run,
+    devices,
+    guessedDevices,
+    isOneJob = false,
+    driver,
+    log,
+  }: SessionOptions,
   endpoint: string,
 ) {
   const { recipe, heldOut } = prepared;
@@ -356,7 +369,22 @@ async function planOf(
   };
   const hasPreview = async (step: number): Promise<boolean> =>
     previewer !== undefined && exists(join(directory.path, previewPath(step, previewer.format)));
-  return { plan, start: await startOf(plan, checkpoint, hasPreview, directory), previewer };
+  const start = await startOf(plan, checkpoint, hasPreview, directory);
+  return { ...(driver === undefined ? { plan, start } : drivenBy(driver, plan, start)), previewer };
+}
+
+/** The plan and the start of a run that a program drives. Its workers end with it. */
+function drivenBy(driver: Driver, planned: Plan, start: Start): { plan: Plan; start: Start } {
+  const plan = {
+    ...planned,
+    isDriven: true,
+    isOneJob: true,
+    get totalSteps() {
+      return driver.expectedSteps();
+    },
+  };
+  const cursor = { ...start.cursor, round: driver.firstRound };
+  return { plan, start: { ...start, cursor } };
 }
 
 async function startWorkers(

@@ -32,6 +32,7 @@ import { advance } from './core/cursor.ts';
 import type { Do, Effect, Event } from './core/events.ts';
 import { type Start, State } from './core/state.ts';
 import { nextDeadlineMs, step } from './core/step.ts';
+import type { Driver } from './driver.ts';
 import type { EvaluationJudge, TimedPart, Trace, TrainingObserver } from './observers.ts';
 import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { createFetches, type Fetches } from './wire/fetches.ts';
@@ -41,6 +42,7 @@ import { load, workMessage } from './wire/outbound.ts';
 
 export interface RuntimeOptions extends TrainerOptions {
   readonly start: Start;
+  readonly driver?: Driver | undefined;
   readonly transport: ServerTransport;
   readonly carriers: Carriers;
   readonly threads?: OwnThreads | undefined;
@@ -318,6 +320,11 @@ export class Runtime {
           networks: savedModel(trainer.model()!),
         });
         break;
+      case 'rest':
+        this.options.driver!.rest(trainer.model()!, (order) =>
+          this.emit({ type: 'order', ...order }),
+        );
+        break;
       case 'give-up-checkpoint':
         giveUpCheckpoint?.();
         break;
@@ -335,13 +342,14 @@ export class Runtime {
     const round = yield* this.trainer.commit(effect);
     if ('reason' in round) return { type: 'diverged', reason: round.reason, stats: round };
     this.options.recorder.emit({ do: 'apply-round', round });
+    this.options.driver?.trained(effect.cursor.step, round);
     return { type: 'committed' };
   }
 
   private tally(effect: Do<'tally'>): Event {
-    const { recorder, recipe, plan, best } = this.options;
+    const { recorder, recipe, plan, best, driver } = this.options;
     const line = this.trainer.tally(effect);
-    if (line === undefined) return { type: 'tallied' };
+    if (line === undefined || driver?.evaluated(line) === false) return { type: 'tallied' };
     recorder.emit({ do: 'complete-evaluation', line });
     const { sentences, refusal } = lowerRates(this.trainer.model()!, recipe, plan.run, line);
     for (const reason of sentences)
@@ -417,17 +425,16 @@ export class Runtime {
   }
 
   private commitLent({ cursor, reports }: Do<'commit-lent'>): void {
-    const { plan, recorder } = this.options;
+    const { plan, recorder, driver } = this.options;
     // Members that all had nothing to do waited for their samples.
     this.spent('data', 1000 * Math.min(...reports.map(({ seconds }) => seconds.idle)));
     recorder.emit({
       do: 'exchange-bytes',
       bytes: Math.max(...reports.map(({ sentBytes }) => sentBytes)),
     });
-    recorder.emit({
-      do: 'apply-round',
-      round: committedOf(plan.phases[cursor.phase]!.name, reports),
-    });
+    const round = committedOf(plan.phases[cursor.phase]!.name, reports);
+    recorder.emit({ do: 'apply-round', round });
+    driver?.trained(cursor.step, round);
   }
 
   private sendFramed({ frames, sharedBytes }: Framed, to: PeerId): void {

@@ -20,3 +20,5 @@ export {
 export { adaptLlama } from '../families/llama/adapt-llama.ts';
 export { llamaNeeds } from '../families/llama/needs.ts';
 export { resnetBase, resnetFeatures } from '../families/resnet/resnet.ts';
+// For the recipes that `fit` writes, and for no other.
+export { compiledModelRecipe } from './compiled-model.ts';

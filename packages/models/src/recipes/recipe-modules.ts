@@ -40,7 +40,7 @@ interface RecipeModules {
  * The most bytes that all files of a recipe have together. A wrong path, such as that of a data
  * file, is refused before it is parsed.
  */
-const maximumBytes = 1024 * 1024;
+export const maximumRecipeBytes = 1024 * 1024;
 const bundleIt =
   'bundle what the recipe needs of the package into a file beside it (esbuild --bundle --format=esm).';
 const extensions = ['.ts', '.mts', '.mjs', '.js', '.cjs'];
@@ -59,7 +59,7 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
   const folder = dirname(entry);
   const modules = new Map<string, RecipeModule>();
   const packages = new PackageResolver();
-  let bytesLeft = maximumBytes;
+  let bytesLeft = maximumRecipeBytes;
 
   async function read(
     file: string,
@@ -77,7 +77,7 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
     bytesLeft -= bytes.length;
     if (bytesLeft < 0)
       throw invalidRecipe(
-        `${subject} has ${bytes.length} bytes; a recipe has at most ${maximumBytes}${importers.length > 0 ? ', all files together' : ''}.`,
+        `${subject} has ${bytes.length} bytes; a recipe has at most ${maximumRecipeBytes}${importers.length > 0 ? ', all files together' : ''}.`,
       );
     const code = await readRecipeSource(decodeText(bytes), extname(file), subject);
     if (isOfPackage) checkPackageFile(code, subject);

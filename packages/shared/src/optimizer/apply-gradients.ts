@@ -86,7 +86,7 @@ export function* applyGradients<Network extends TrainedNetwork>(
   const updates: { network: Network; own: Float32Array; gradientNorm: number }[] = [];
   for (const network of networks) {
     const own = gradient.subarray(start, (start += network.manifest.length));
-    if (factor !== 1) yield* multiply(own, factor);
+    if (factor !== 1) yield* multiplyFlat(own, factor);
     updates.push({
       network,
       own,
@@ -132,7 +132,7 @@ export function* applyGradients<Network extends TrainedNetwork>(
 }
 
 /** Multiplies in float64, and rounds once. */
-function* multiply(flat: Float32Array, factor: number): Chunked<void> {
+export function* multiplyFlat(flat: Float32Array, factor: number): Chunked<void> {
   yield* inParts(flat.length, (start, end) => {
     for (let index = start; index < end; index += 1) flat[index]! *= factor;
   });

@@ -28,6 +28,8 @@ export interface Optimizer {
   /** The learning rate after so many completed steps; absent where it never changes. */
   readonly rateAt?: (step: number) => number;
   readonly plateau?: Plateau;
+  /** Replaces the learning rate in `spec`, from the next update on. */
+  setLearningRate(rate: number): void;
   /**
    * Begins an update of `weights`, in place, along `gradient`, which stays as it is. Nothing
    * changes before `part` is called.
@@ -100,12 +102,13 @@ export function optimizerFrom(
   scalars: Record<string, number>,
   rule: Rule,
 ): Optimizer {
-  const { kind, learningRate, schedule, reduceOnPlateau, clipValue: limit } = spec;
+  const { kind, schedule, reduceOnPlateau, clipValue: limit } = spec;
+  const settings = { ...spec };
   const { flats: slots } = resident;
   const addresses = Object.values(resident.addresses);
   const plateau = reduceOnPlateau && createPlateau(reduceOnPlateau, scalars);
   const rateAt = (step: number): number =>
-    learningRate *
+    settings.learningRate *
     (schedule === undefined ? 1 : scheduleFactor(schedule, step)) *
     (plateau?.factor() ?? 1);
   const complete = (): void => {
@@ -114,7 +117,8 @@ export function optimizerFrom(
   };
   return {
     kind,
-    spec,
+    spec: settings,
+    setLearningRate: (rate) => void (settings.learningRate = rate),
     complete,
     ...(schedule === undefined && plateau === undefined ? {} : { rateAt }),
     ...(plateau === undefined ? {} : { plateau }),

@@ -83,6 +83,8 @@ export const work = z.object({
    */
   phase: count,
   shards: listOf(count, maximumShards),
+  /** The number of samples in the batch of a `gradient`, if it is not the run's batch size. */
+  batchSize: whole.max(2 ** 21).exactOptional(),
   /** How many pictures to draw, texts to write or samples to describe, for `generate`. */
   pictures: count.max(maximumPictures),
   /** The samples of the data's split that the shards are cut from, for `evaluate`. */

@@ -288,6 +288,8 @@ function createEvaluate({
     const fieldsOf = cutSamples(dataInputsOf(recipe, spec), sizes, job.sampled ?? shards, samples);
     const dataRows = createDataRows();
     return held.run(`evaluation '${spec.name}'`, averages, async (weights) => {
+      // A graph is not worth making for the two samples with which `fit` checks a model.
+      const evaluate = evaluator.evaluation(evaluation, weights, rows.count > 2);
       const outcomes: ShardOutcome[] = [];
       for (const shard of shards) {
         const [start, count] = [rows.start + starts[shard]!, sizes[shard]!];
@@ -298,11 +300,7 @@ function createEvaluate({
           start,
           count,
         });
-        const stats = await evaluator.evaluation(
-          evaluation,
-          weights,
-          true,
-        )(count, {
+        const stats = await evaluate(count, {
           ...declared,
           ...dataRows(fieldsOf(shard)),
         });

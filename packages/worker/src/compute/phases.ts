@@ -61,7 +61,7 @@ export function createPhases(
       close: compiled.close,
     };
   };
-  /** A compiled function for each phase and shard size. A run has at most two shard sizes. */
+  /** A compiled function for each phase and shard size. A batch size has at most two of those. */
   const phases = new Map<string, ReturnType<typeof compile>>();
 
   /**

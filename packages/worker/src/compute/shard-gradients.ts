@@ -37,7 +37,8 @@ export interface ShardsJob {
   readonly shardDone?: (() => void) | undefined;
 }
 
-export type GradientJob = ShardsJob & Pick<Work, 'phase' | 'round' | 'samplePosition' | 'poisson'>;
+export type GradientJob = ShardsJob &
+  Pick<Work, 'phase' | 'round' | 'samplePosition' | 'batchSize' | 'poisson'>;
 
 /**
  * Offers memory for one of an answer's sums, by its index: where the sum is needed next, which
@@ -97,16 +98,20 @@ export function createGradient(
     const { phase, round, sampled, samples, shardDone, poisson, ...job } = given;
     if ((poisson !== undefined) !== (clipping?.covers(phase) === true))
       throw new Error(`the batch of round ${round} is not as private as the run`);
-    const batchSize = poisson?.samples ?? run.batchSize;
+    const batchSize = poisson?.samples ?? job.batchSize ?? run.batchSize;
     const sizes = shardSizes(batchSize, run.shardCount);
     const random =
-      poisson === undefined
+      poisson === undefined && job.batchSize === undefined
         ? inputs
-        : createDeclaredInputs(recipe, {
-            seed: poisson.seed,
-            batchSize,
-            shardCount: run.shardCount,
-          });
+        : createDeclaredInputs(
+            recipe,
+            {
+              seed: poisson?.seed ?? run.seed,
+              batchSize,
+              shardCount: run.shardCount,
+            },
+            poisson === undefined ? device?.noise : undefined,
+          );
     const shards = ascending(job.shards);
     const spec = recipe.phases[phase]!;
     const fieldsOf = cutSamples(dataInputsOf(recipe, spec), sizes, sampled ?? shards, samples);

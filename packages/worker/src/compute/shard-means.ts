@@ -12,7 +12,7 @@ import {
   stepName,
 } from '@lockstep/shared';
 import type { Stats, Rows } from './tensors.ts';
-import { fixedRows, fixedSamples } from './fixed-rows.ts';
+import { fixedRows, fixedSamples, unitSamples } from './fixed-rows.ts';
 
 /**
  * Computes the loss and metrics of a phase, or the metrics of an evaluation, over `count` samples.
@@ -74,10 +74,14 @@ export async function countNothing(
 ): Promise<boolean> {
   const lengths = dataInputsOf(recipe, { inputs }).map(({ spec }) => elementCount(spec.shape));
   const half = Math.ceil(enoughElements / 2 / Math.min(enoughElements, ...lengths));
-  const others = fixedRows(unscaled(recipe), inputs, 2 * half, (input) =>
-    halfPadded(input, half, false),
-  );
-  const { metrics } = await meansOf(2 * half, others);
+  const measure = async (samplesOf: typeof fixedSamples) => {
+    const rows = fixedRows(unscaled(recipe), inputs, 2 * half, (input) =>
+      halfPadded(input, half, false, samplesOf),
+    );
+    return { others: rows, ...(await meansOf(2 * half, rows)) };
+  };
+  // An embedding refuses negative numbers.
+  const { others, metrics } = await measure(fixedSamples).catch(() => measure(unitSamples));
   const together = await meansOf(2 * half + count, joined(others, rows));
   return Object.entries(metrics).every(
     ([name, value]) =>
@@ -101,8 +105,13 @@ function unscaled(recipe: Recipe): Recipe {
  * Makes `count` samples, then as many zeros, as in padding. The first has the last class, or -1
  * where there are no classes.
  */
-function halfPadded(input: DataInput, count: number, hasMark = true): Uint8Array {
-  const samples = fixedSamples(input, 2 * count);
+function halfPadded(
+  input: DataInput,
+  count: number,
+  hasMark = true,
+  samplesOf = fixedSamples,
+): Uint8Array {
+  const samples = samplesOf(input, 2 * count);
   samples.fill(0, samples.length / 2);
   if (input.dtype === 'int32' && hasMark) {
     const classes = 'classes' in input.spec ? input.spec.classes : undefined;

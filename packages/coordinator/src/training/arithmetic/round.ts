@@ -9,6 +9,7 @@ import {
   batchStats,
   createTreeSum,
   type FlatPool,
+  multiplyFlat,
   oneThread,
   type Chunked,
   type Recipe,
@@ -76,7 +77,7 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
   const poisson = batch?.poisson;
   if (options.run.privacy !== undefined && batch !== undefined && poisson === undefined)
     throw new Error('a private run has no sampler');
-  const sizes = shardSizes(poisson?.ids.length ?? batchSize, shardCount);
+  const sizes = shardSizes(poisson?.ids.length ?? batch?.size ?? batchSize, shardCount);
   const sum = createTreeSum(shardCount, pool, roundedPart(wire, manifests), threads);
   const outcomes: ShardOutcome[] = Array.from({ length: shardCount });
   let reduceMs = 0;
@@ -87,6 +88,8 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
      * statistics.
      */
     length,
+    /** The number of samples in the batch, if it is not the usual one. */
+    batchSize: batch?.size,
     /** What workers are told of the batch of a private run. */
     poisson: poisson && { samples: poisson.ids.length, seed: poisson.seed },
     /**
@@ -122,6 +125,8 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
       const startMs = nowMs();
       const { factor, ...stats } = batchStats(outcomes, sizes);
       const gradient = sum.total()!;
+      // Workers have divided gradients and batch statistics by the run's batch size.
+      if (batch?.size !== undefined) yield* multiplyFlat(gradient, batchSize / batch.size);
       if (poisson !== undefined) yield* poisson.privatize(gradient.subarray(0, trainedLength));
       const beforeChange = (network: Network): Chunked<void> =>
         prepareToChange(network, isBeingSent, threads);
@@ -161,7 +166,7 @@ export function gatherShards(
   memory: Uint8Array,
 ): Uint8Array {
   if (batch === undefined || shards.length === 0) return memory.subarray(0, 0);
-  const samples = batch.poisson?.ids.length ?? run.batchSize;
+  const samples = batch.poisson?.ids.length ?? batch.size ?? run.batchSize;
   const [sizes, starts] = [
     shardSizes(samples, run.shardCount),
     shardStarts(samples, run.shardCount),

@@ -98,6 +98,7 @@ export function createTrainer(options: TrainerOptions) {
       );
     },
     sampleMemory,
+    batchSize: () => round?.batchSize,
     poisson: () => round?.poisson,
     /** The samples that a WORK carries. */
     samplesOf({ task, shards, hasData }: Do<'assign'>): Uint8Array {

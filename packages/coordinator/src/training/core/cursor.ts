@@ -95,6 +95,11 @@ export function firstEvaluation(
   return batchAt(plan, done, 0);
 }
 
+/** The first batch of the first evaluation. */
+export function firstBatchOf(plan: Evaluated): EvaluationBatch | undefined {
+  return batchAt(plan, 0, 0);
+}
+
 export function nextEvaluation(
   plan: Evaluated,
   batch: EvaluationBatch,

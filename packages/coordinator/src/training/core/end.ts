@@ -12,13 +12,13 @@ interface End extends Pick<Do<'finish'>, 'outcome' | 'reason'> {
 
 /**
  * Has a checkpoint of the model written. Before the first worker is ready there is nothing to
- * write.
+ * write, and the program that drives a run keeps the model itself.
  */
 export function checkpoint(state: State, isLast = true): void {
   const { cursor, fingerprint, skippedRounds } = state;
   state.checkpointStep = cursor.step;
   const versions = { ...state.versions };
-  if (fingerprint !== undefined)
+  if (fingerprint !== undefined && state.plan.isDriven !== true)
     state.effects.push({ do: 'checkpoint', cursor, versions, fingerprint, isLast, skippedRounds });
 }
 

@@ -57,6 +57,14 @@ export interface Verdict {
   readonly refusal?: Failure;
 }
 
+/** What a program wants next of the run that it drives: steps, or an evaluation. */
+export interface Order {
+  readonly steps: number;
+  readonly evaluatedSamples: number;
+  /** What the program has changed while the run rested. `weights`: perhaps the optimizer too. */
+  readonly changed: 'nothing' | 'optimizer' | 'weights';
+}
+
 export type Event =
   | Hello
   /** READY of a worker. `manifestKey`: a text that is equal for equal manifests. */
@@ -113,6 +121,8 @@ export type Event =
    * No local worker will be started again; `code` and `reason` are those of the last one's error.
    */
   | { readonly type: 'spawn-gave-up'; readonly code: ErrorCode; readonly reason: string }
+  /** Answers `rest`, after any time. */
+  | ({ readonly type: 'order' } & Order)
   | { readonly type: 'tick' };
 
 export type Effect =
@@ -261,6 +271,8 @@ export type Effect =
       readonly step: number;
       readonly isLast: boolean;
     }
+  /** Hand the model to the program that drives the run, until its next `order`. */
+  | { readonly do: 'rest' }
   | { readonly do: 'save-grid'; readonly step: number; readonly generated: Payload }
   /**
    * Write a checkpoint of the model. `versions`: commits of each network. `isLast`: nothing will be

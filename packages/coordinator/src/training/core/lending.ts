@@ -42,6 +42,8 @@ export function mayLend(state: State): boolean {
   // Steps are computed again from where a loan began, and the best step's checkpoint must have the
   // weights of that step.
   if (!isStepBoundary(cursor) || state.bestDue) return false;
+  // For a single step of a driven run, a loan moves more than a star. A short batch is such a step.
+  if (state.restStep === cursor.step + 1) return false;
   const choice = choose(state, plan.lending);
   if (choice === undefined) return false;
   if (choice.way !== state.choice?.way || choice.why !== state.choice.why) {

@@ -128,6 +128,7 @@ function isLastStep(state: State, { fed, sinceMs, members }: Loan): boolean {
   const { plan, nowMs } = state;
   const after: Cursor = { ...fed, step: fed.step + 1 };
   if (
+    after.step === state.restStep ||
     isDue(plan, after, plan.checkpointEverySteps) ||
     isGridDue(plan, after) ||
     firstEvaluation(plan, after) !== undefined

@@ -83,6 +83,8 @@ export interface Plan extends Pick<
    * for the next coordinator.
    */
   readonly isOneJob?: boolean;
+  /** Whether a program drives the run (`orders.ts`). Then `totalSteps` is only an estimate. */
+  readonly isDriven?: boolean;
 }
 
 /**

@@ -151,6 +151,10 @@ export class State {
    */
   regatherDeadlineMs: number | undefined;
 
+  /** The step at which a driven run has carried out its order; undefined in other runs. */
+  restStep: number | undefined;
+  isResting = false;
+
   cursor: Cursor;
   /** How often each network's weights have been updated. */
   readonly versions: Record<string, number>;
@@ -238,7 +242,8 @@ export class State {
   effects: Effect[] = [];
 
   constructor(plan: Plan, start: Start, nowMs: number) {
-    this.plan = plan;
+    this.plan = plan.isDriven === true ? { ...plan, totalSteps: Infinity } : plan;
+    this.restStep = plan.isDriven === true ? start.cursor.step : undefined;
     this.joinDeadlineMs = nowMs + plan.joinTimeoutMs;
     this.isResumed = start.fingerprint !== undefined;
     this.cursor = start.cursor;

@@ -26,6 +26,7 @@ import {
 } from './membership.ts';
 import { takeNeed } from './needs.ts';
 import { repeatOrSkip } from './nonfinite.ts';
+import { restIfDone, takeOrder } from './orders.ts';
 import { nextLateMs } from './pace.ts';
 import { commitOrWait, commitRound, completeBoundary, continueEvaluation } from './rounds.ts';
 import { isIdle, readyWorkers, type State, type Worker } from './state.ts';
@@ -96,6 +97,8 @@ function handle(state: State, event: Event): void {
     case 'spawn-gave-up':
       state.spawnGaveUp = { code: event.code, reason: event.reason };
       return;
+    case 'order':
+      return takeOrder(state, event);
     case 'tick':
       return expire(state);
   }
@@ -169,7 +172,7 @@ function proceed(state: State): void {
   const ready = readyWorkers(state).length;
   if (isWaiting(state)) startIfComplete(state, ready);
   else if (ready < state.plan.minWorkers) waitForWorkers(state);
-  if (state.stage !== 'training') return;
+  if (state.stage !== 'training' || restIfDone(state)) return;
   if (state.task === undefined && mayLend(state)) {
     beginLoan(state);
     return proceed(state);

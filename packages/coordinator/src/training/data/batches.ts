@@ -15,6 +15,11 @@ export interface Rows {
 
 export interface Batch {
   /**
+   * Its number of samples, if that is not the run's batch size: at least one for each shard. Only a
+   * driven run has such a batch, as an order of its own.
+   */
+  readonly size?: number | undefined;
+  /**
    * Returns what the phase reads of the samples in these ranges: copied to the start of `memory`,
    * or as a view of the batch.
    */

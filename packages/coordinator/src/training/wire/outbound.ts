@@ -24,7 +24,10 @@ import { weightFormat } from '../core/versions.ts';
  * The tensors of a WORK, in its order: weights, states, averages, samples. The other fields are
  * those of the message.
  */
-interface Load extends Pick<Draft<Work>, 'states' | 'averages' | 'sampleBytes' | 'poisson'> {
+interface Load extends Pick<
+  Draft<Work>,
+  'states' | 'averages' | 'sampleBytes' | 'batchSize' | 'poisson'
+> {
   readonly flats: readonly KeyedFlat[];
 }
 
@@ -72,6 +75,7 @@ export function* load(
     states: namesOf(states),
     averages: namesOf(averages),
     sampleBytes: samples.length,
+    batchSize: trainer.batchSize(),
     poisson: trainer.poisson(),
   };
 }

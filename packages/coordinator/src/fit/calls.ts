@@ -1,0 +1,93 @@
+/** What surrounds every call of a script: its checks, and the life of its workers afterwards. */
+import { type LayersModel, LockstepError, type Tf } from '@lockstep/shared';
+import { type Journal, openJournal } from './journal.ts';
+import { type Call, ModelTrainer } from './model-trainer.ts';
+import { checkOptions, type FitOptions } from './options.ts';
+import { compiledOf, internalsOf, tensorFlowOf } from './script-tf.ts';
+
+export interface Context {
+  readonly tf: Tf;
+  /** The model that the script has given. `call.model` is the compiled one within it. */
+  readonly given: LayersModel;
+  readonly call: Call;
+  readonly trainer: ModelTrainer;
+  /** Undefined without a run directory. */
+  readonly journal: Journal | undefined;
+}
+
+const known = new WeakMap<LayersModel, { readonly tf: Tf; readonly trainer: ModelTrainer }>();
+/** The trainers that may have workers, the one that was used last at the end. */
+const active = new Set<ModelTrainer>();
+const busy = new Set<ModelTrainer>();
+const journals = new Set<Journal>();
+let idleTimer: NodeJS.Timeout | undefined;
+
+/** Most models that keep idle workers: enough for a GAN, and a bound for a search over models. */
+const mostKept = 3;
+/**
+ * Workers end when the script has made no call for so many ticks, and then the script can end. A
+ * script that computes between two calls delays the ticks, and so keeps its workers.
+ */
+const [idleTicks, tickMs] = [10, 100];
+
+function closeWhenIdle(ticks = idleTicks): void {
+  if (ticks > 0) return void (idleTimer = setTimeout(closeWhenIdle, tickMs, ticks - 1));
+  for (const trainer of active) void trainer.close();
+  for (const journal of journals) journal.saveLater();
+  active.clear();
+  journals.clear();
+}
+
+export async function inCall<Result>(
+  given: LayersModel,
+  options: FitOptions,
+  run: (context: Context) => Promise<Result>,
+): Promise<Result> {
+  checkOptions(options);
+  options.signal?.throwIfAborted();
+  const tf = known.get(given)?.tf ?? tensorFlowOf(given);
+  const model = compiledOf(tf, given);
+  if (internalsOf(model).isTraining)
+    throw new LockstepError(
+      'usage',
+      'This model is being trained already: await the other call first.',
+    );
+  if (!known.has(given))
+    known.set(given, { tf, trainer: new ModelTrainer(tf, model.optimizer.iterations) });
+  const { trainer } = known.get(given)!;
+  const abort = (): void => void trainer.close(options.signal!.reason);
+  internalsOf(model).isTraining = true;
+  options.signal?.addEventListener('abort', abort);
+  clearTimeout(idleTimer);
+  busy.add(trainer);
+  active.delete(trainer);
+  active.add(trainer);
+  let journal: Journal | undefined;
+  try {
+    for (const old of [...active].slice(0, -mostKept).filter((each) => !busy.has(each))) {
+      active.delete(old);
+      await old.close();
+    }
+    journal = options.runDir === undefined ? undefined : await openJournal(options.runDir);
+    if (journal !== undefined) journals.add(journal);
+    const call = {
+      model,
+      options,
+      batchSize: 0,
+      samples: 1,
+      lastStep: trainer.steps + 1,
+      announce: () => {},
+    };
+    return await run({ tf, given, call, trainer, journal });
+  } catch (error) {
+    journal?.fail();
+    await trainer.close();
+    throw error;
+  } finally {
+    await journal?.release();
+    options.signal?.removeEventListener('abort', abort);
+    internalsOf(model).isTraining = false;
+    busy.delete(trainer);
+    if (busy.size === 0) closeWhenIdle();
+  }
+}

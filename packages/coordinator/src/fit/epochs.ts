@@ -1,0 +1,209 @@
+/** The loop of `model.fit` and `model.fitDataset`, with workers that compute the batches. */
+import type { LayersModel } from '@lockstep/shared';
+import { type CallbackArgs, type Callbacks, createCallbacks, type Logs } from './callbacks.ts';
+import type { Context } from './calls.ts';
+import type { Results } from './driven-run.ts';
+import { type EpochData, inGroups } from './epoch-data.ts';
+import type { EpochRecord, JournalCall, Weighted } from './journal.ts';
+import { warnOnce } from './notices.ts';
+import { createProgressBar, type ProgressBar } from './progress-bar.ts';
+import type { Rows } from './rows.ts';
+import { internalsOf } from './script-tf.ts';
+import { watchWeights, type WeightWatch } from './weight-watch.ts';
+
+export type History = LayersModel['history'];
+
+export interface EpochArgs extends CallbackArgs {
+  readonly epochs?: number | undefined;
+  readonly initialEpoch?: number | undefined;
+  readonly verbose?: number | undefined;
+  readonly shuffle?: boolean | undefined;
+}
+
+function meansOf(parts: readonly Weighted[]): Results {
+  const samples = parts.reduce((sum, [, count]) => sum + count, 0);
+  const totalOf = (index: number): number =>
+    parts.reduce((sum, [results, count]) => sum + results[index]! * count, 0);
+  return (parts[0]?.[0] ?? []).map((_, index) => totalOf(index) / samples);
+}
+
+export async function runEpochs(
+  context: Context,
+  data: EpochData,
+  args: EpochArgs,
+): Promise<History> {
+  const watch = watchWeights(context.call.model);
+  const loop = new EpochLoop(context, data, args, watch);
+  try {
+    return await loop.run();
+  } finally {
+    loop.bar.erase();
+    watch.close();
+  }
+}
+
+class EpochLoop {
+  readonly bar: ProgressBar;
+  private readonly context: Context;
+  private readonly data: EpochData;
+  private readonly watch: WeightWatch;
+  private readonly names: readonly string[];
+  private readonly params;
+  private readonly callbacks: Callbacks;
+  private readonly journal: JournalCall | undefined;
+  /** Whether reading a batch uses the model, which must then have had all batches before it. */
+  private dataUsesModel = false;
+
+  constructor(context: Context, data: EpochData, args: EpochArgs, watch: WeightWatch) {
+    const { tf, call } = context;
+    [this.context, this.data, this.watch] = [context, data, watch];
+    this.names = internalsOf(call.model).getDedupedMetricsNames();
+    const doValidation = data.validation !== undefined;
+    const metrics = [
+      ...this.names,
+      ...(doValidation ? this.names.map((name) => `val_${name}`) : []),
+    ];
+    const [epochs, initialEpoch, verbose] = [
+      args.epochs ?? 1,
+      args.initialEpoch ?? 0,
+      args.verbose ?? 1,
+    ];
+    this.params = { ...data.params, epochs, initialEpoch, verbose, doValidation, metrics };
+    this.callbacks = createCallbacks(tf, call.model, args, this.params, watch);
+    this.bar = createProgressBar(verbose, epochs, data.batchCount ?? data.params.steps);
+    this.journal = context.journal?.begin(
+      context,
+      [data.params, doValidation, args.shuffle],
+      data.rows,
+    );
+    call.announce = this.bar.say;
+  }
+
+  async run(): Promise<History> {
+    const { tf, call, trainer } = this.context;
+    const { callbacks, journal, data } = this;
+    const { epochs, initialEpoch } = this.params;
+    const history = (call.model.history = new tf.History());
+    history.setParams(this.params as never);
+    await history.onTrainBegin();
+    await callbacks.call('onTrainBegin', [{}]);
+    call.model.stopTraining = false;
+    for (let epoch = initialEpoch; epoch < epochs && !call.model.stopTraining; epoch += 1) {
+      call.lastStep =
+        trainer.steps + (epochs - epoch) * (data.batchCount ?? data.params.steps ?? 1);
+      const recorded = await journal?.recordedEpoch(epoch);
+      const skipped = recorded && journal!.usingWeights;
+      await callbacks.call('onEpochBegin', [epoch, {}], skipped);
+      this.bar.beginEpoch(epoch);
+      const record = recorded === undefined ? await this.train() : await this.replay(recorded);
+      const logs = {
+        ...this.named(meansOf(record.validation), 'val_'),
+        ...this.named(meansOf(record.batches)),
+      };
+      if (recorded === undefined) this.bar.endEpoch(logs);
+      await callbacks.call('onEpochEnd', [epoch, logs], skipped);
+      await history.onEpochEnd(epoch, logs);
+      await journal?.completeEpoch(epoch, record, callbacks.usingWeights);
+    }
+    const wasEnded = await journal?.isEndRecorded();
+    if (wasEnded === true) await journal!.restoreWeights();
+    await callbacks.call('onTrainEnd', [{}], wasEnded === true ? journal!.usingWeights : undefined);
+    await journal?.completeCall(callbacks.usingWeights);
+    return history;
+  }
+
+  private named(results: Results, prefix = ''): Logs {
+    return Object.fromEntries(results.map((value, index) => [prefix + this.names[index]!, value]));
+  }
+
+  /** Goes through an epoch that was trained before the script was started again. */
+  private async replay(record: EpochRecord): Promise<EpochRecord> {
+    const { usingWeights } = this.journal!;
+    await this.data.skip(record.batches.length);
+    this.context.trainer.steps += record.batches.length;
+    for (const [batch, [results, size]] of this.callbacks.needsBatches
+      ? record.batches.entries()
+      : []) {
+      await this.callbacks.call('onBatchBegin', [batch, { batch, size }], usingWeights);
+      await this.callbacks.call(
+        'onBatchEnd',
+        [batch, { batch, size, ...this.named(results) }],
+        usingWeights,
+      );
+    }
+    return record;
+  }
+
+  private async train(): Promise<EpochRecord> {
+    const { call, trainer } = this.context;
+    const { callbacks, data, bar } = this;
+    const batches: Weighted[] = [];
+    let validation: Weighted[] | undefined;
+    for await (const group of this.groups()) {
+      const [batch, size] = [batches.length, group[0]!.ids.length];
+      call.samples = data.params.samples ?? size * (data.batchCount ?? data.params.steps ?? 1);
+      if (callbacks.needsBatches) await callbacks.call('onBatchBegin', [batch, { batch, size }]);
+      const all = await trainer.train(call, group, (results) => bar.advance(this.named(results)));
+      for (const [index, results] of all.entries())
+        batches.push([results, group[index]!.ids.length]);
+      // `model.fit` validates before the last batch's callback, and `model.fitDataset` after it.
+      if (data.rows !== undefined && batches.length === data.batchCount)
+        validation = await this.validate();
+      if (callbacks.needsBatches) {
+        bar.erase();
+        await callbacks.call('onBatchEnd', [batch, { batch, size, ...this.named(all[0]!) }]);
+      }
+      if (call.model.stopTraining) break;
+    }
+    const isComplete =
+      data.batchCount === undefined ? !call.model.stopTraining : batches.length === data.batchCount;
+    return {
+      batches,
+      validation: validation ?? (isComplete && batches.length > 0 ? await this.validate() : []),
+    };
+  }
+
+  /** Yields an epoch's batches. While a group of a dataset is trained, the next one is read. */
+  private async *groups(): AsyncIterable<Rows[]> {
+    const { call, trainer } = this.context;
+    const { watch } = this;
+    const isDataset = this.data.rows === undefined;
+    const isStepwise = (): boolean =>
+      this.callbacks.needsBatches || this.dataUsesModel || call.model.stopTraining;
+    // A dataset's first batch goes alone: it shows whether reading uses the model.
+    let isFirst = isDataset;
+    const groups = inGroups(this.data.batches(trainer.steps), () => isFirst || isStepwise());
+    const read = async (): Promise<Rows[] | undefined> => {
+      const before = watch.uses();
+      const { value } = await groups.next();
+      if (isDataset && watch.uses() > before) {
+        if (!isFirst && !isStepwise())
+          warnOnce(
+            'The model was used while batches of the dataset were read ahead, so it had earlier weights than in model.fitDataset. From now on, one batch is read at a time.',
+          );
+        this.dataUsesModel = true;
+      }
+      isFirst = false;
+      return value;
+    };
+    for (let group = await read(); group !== undefined;) {
+      const ahead = isDataset && !isStepwise() ? read() : undefined;
+      // If training fails, nobody awaits it.
+      ahead?.catch(() => {});
+      yield group;
+      group = await (ahead ?? read());
+    }
+  }
+
+  private async validate(): Promise<Weighted[]> {
+    const { call, trainer } = this.context;
+    const parts: Weighted[] = [];
+    if (this.data.validation !== undefined && call.model.outputs.length > 1)
+      warnOnce(
+        'With several outputs, model.fit reports the results of validation under wrong names. These have the right ones.',
+      );
+    for await (const group of inGroups(this.data.validation?.() ?? [], () => false))
+      parts.push(...(await trainer.evaluate(call, group)));
+    return parts;
+  }
+}

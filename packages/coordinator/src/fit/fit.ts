@@ -1,0 +1,130 @@
+/** `model.fit`, `model.fitDataset` and `model.trainOnBatch` of TensorFlow.js, on many workers. */
+import type {
+  data,
+  History,
+  LayersModel,
+  ModelFitArgs,
+  ModelFitDatasetArgs,
+  TensorContainer,
+} from '@tensorflow/tfjs';
+import { LockstepError } from '@lockstep/shared';
+import { optionTable } from '../options/option-table.ts';
+import { inCall } from './calls.ts';
+import {
+  checkCount,
+  type Dataset,
+  datasetEpochs,
+  inBatches,
+  readDataset,
+  readValidation,
+  tensorEpochs,
+} from './epoch-data.ts';
+import { runEpochs } from './epochs.ts';
+import type { FitOptions } from './options.ts';
+import { readTensors, type Rows, sliceRows, withoutClassWeights } from './rows.ts';
+
+interface LockstepArgs {
+  /** Options of `train`, such as `{ workers: 2, runDir: 'runs/mine' }`. */
+  readonly lockstep?: FitOptions;
+}
+
+export interface FitArgs extends ModelFitArgs, LockstepArgs {}
+export interface FitDatasetArgs<T> extends ModelFitDatasetArgs<T>, LockstepArgs {}
+
+type Tensors = Parameters<LayersModel['fit']>[0];
+
+/** TensorFlow.js's default for training and for validation. */
+const usualBatchSize = 32;
+
+/**
+ * Trains a compiled model as `model.fit(x, y, args)` does, on a worker for each GPU or core.
+ * Afterwards the model and its optimizer hold the result.
+ *
+ * @example
+ * import { fit } from 'lockstep';
+ *
+ * const history = await fit(model, x, y, { epochs: 5, validationSplit: 0.1 });
+ */
+export function fit(
+  model: LayersModel,
+  x: Tensors,
+  y: Tensors,
+  args: FitArgs = {},
+): Promise<History> {
+  return inCall(model, args.lockstep ?? {}, async (context) => {
+    const { tf, call } = context;
+    const [batchSize, split] = [args.batchSize ?? usualBatchSize, args.validationSplit ?? 0];
+    checkCount('batchSize', batchSize);
+    let rows = await readTensors(tf, call.model, [x, y], args);
+    let held: Rows | undefined;
+    if ((args.validationData?.length ?? 0) > 0)
+      held = await readValidation(tf, call.model, args.validationData!);
+    else if (split > 0 && split < 1) {
+      const first = Math.floor(rows.ids.length * (1 - split));
+      if (first === 0)
+        throw new LockstepError('usage', `validationSplit ${split} leaves no samples to train on.`);
+      held = { ...sliceRows(rows, first), fields: withoutClassWeights(rows.fields) };
+      rows = sliceRows(rows, 0, first);
+    }
+    const seed =
+      (args.shuffle ?? true) ? (call.options.seed ?? optionTable.seed.default) : undefined;
+    return runEpochs(context, tensorEpochs(rows, held, batchSize, seed), args);
+  });
+}
+
+/** Trains a compiled model as `model.fitDataset(dataset, args)` does, on many workers. */
+export function fitDataset<T extends TensorContainer>(
+  model: LayersModel,
+  dataset: data.Dataset<T>,
+  args: FitDatasetArgs<T>,
+): Promise<History> {
+  return inCall(model, args?.lockstep ?? {}, async (context) => {
+    const { tf, call } = context;
+    const [batchCount, validationBatches] = [
+      args?.batchesPerEpoch ?? undefined,
+      args?.validationBatches ?? undefined,
+    ];
+    checkCount('epochs', args?.epochs);
+    checkCount('batchesPerEpoch', batchCount ?? 1);
+    checkCount('validationBatches', validationBatches ?? 1);
+    if ((args as FitArgs).validationSplit)
+      throw new LockstepError('usage', 'fitDataset has no validationSplit: use validationData.');
+    const given = args.validationData ?? undefined;
+    const held = Array.isArray(given) ? await readValidation(tf, call.model, given) : undefined;
+    const validation =
+      held === undefined
+        ? given &&
+          (() => readDataset(tf, call.model, (given as Dataset).iterator(), validationBatches))
+        : () => inBatches(held, args.validationBatchSize ?? usualBatchSize);
+    const reading = { batchCount, validation, classWeight: args.classWeight };
+    return runEpochs(context, await datasetEpochs(tf, call.model, dataset, reading), args);
+  });
+}
+
+/**
+ * Makes one update as `model.trainOnBatch(x, y)` does, on many workers, which stay for the next
+ * call. Resolves with the loss, or with a list of it and the metrics.
+ */
+export function trainOnBatch(
+  model: LayersModel,
+  x: Tensors,
+  y: Tensors,
+  args: LockstepArgs = {},
+): Promise<number | number[]> {
+  return inCall(model, args.lockstep ?? {}, async (context) => {
+    const { tf, call, trainer } = context;
+    const rows = await readTensors(tf, call.model, [x, y]);
+    const size = rows.ids.length;
+    call.batchSize = call.samples = trainer.largestBatch = Math.max(trainer.largestBatch, size);
+    // The journal has it as an epoch of one batch.
+    const journal = context.journal?.begin(context, 'trainOnBatch', undefined);
+    const recorded = await journal?.recordedEpoch(0);
+    const results = recorded?.batches[0]![0] ?? (await trainer.train(call, [rows]))[0]!;
+    if (recorded !== undefined) {
+      trainer.steps += 1;
+      await journal!.restoreWeights();
+    }
+    await journal?.completeEpoch(0, { batches: [[results, size]], validation: [] }, new Set());
+    return results.length === 1 ? results[0]! : [...results];
+  });
+}

@@ -1,0 +1,98 @@
+/**
+ * The files from which a script goes on. `fit.json` is replaced last and at once, and names what
+ * belongs together: so many bytes of `fit.jsonl`, and a file for each model.
+ */
+import { readdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import {
+  ignoring,
+  LockstepError,
+  objectIn,
+  onDisk,
+  sha256,
+  withFile,
+  writeAt,
+  writeFileAtomically,
+} from '@lockstep/shared';
+import type { ModelFacts } from './model-file.ts';
+
+export interface SavedModel extends ModelFacts {
+  readonly sha256: string;
+}
+
+interface Index {
+  readonly format: 1;
+  readonly entryBytes: number;
+  readonly models: readonly SavedModel[];
+}
+
+const modelName = (hash: string): string => `model-${hash.slice(0, 16)}.bin`;
+
+export type JournalFiles<Entry> = Awaited<ReturnType<typeof openJournalFiles<Entry>>>;
+
+export async function openJournalFiles<Entry>(directory: string) {
+  const [indexPath, entriesPath] = [join(directory, 'fit.json'), join(directory, 'fit.jsonl')];
+  const read = (path: string): Promise<Buffer | undefined> =>
+    onDisk(path, () => ignoring(readFile(path), 'ENOENT'));
+  const damaged = (path: string): never => {
+    throw new LockstepError(
+      'resume-invalid',
+      `${path} is damaged or missing, so the script cannot go on. Restore it, or give another lockstep.runDir.`,
+    );
+  };
+  const stored = await read(indexPath);
+  let index = (stored === undefined
+    ? { format: 1, entryBytes: 0, models: [] }
+    : objectIn(stored.toString())) as unknown as Index;
+  if (index?.format !== 1) damaged(indexPath);
+  const lines = ((await read(entriesPath)) ?? Buffer.alloc(0)).subarray(0, index.entryBytes);
+  if (lines.length < index.entryBytes) damaged(entriesPath);
+  return {
+    /** The entries that were there when the files were opened. */
+    entries: lines
+      .toString()
+      .split('\n')
+      .slice(0, -1)
+      .map((line) => (objectIn(line) ?? damaged(entriesPath)) as Entry),
+    async readModel(
+      position: number,
+    ): Promise<(ModelFacts & { readonly bytes: Uint8Array }) | undefined> {
+      const saved = index.models[position];
+      if (saved === undefined) return undefined;
+      const path = join(directory, modelName(saved.sha256));
+      const bytes = await read(path);
+      return bytes !== undefined && sha256(bytes) === saved.sha256
+        ? { ...saved, bytes }
+        : damaged(path);
+    },
+    /** Adds entries, and replaces the models with those that are given. */
+    save: (
+      entries: readonly Entry[],
+      models: readonly ((ModelFacts & { readonly bytes: Uint8Array }) | undefined)[],
+    ): Promise<void> =>
+      onDisk(directory, async () => {
+        const saved: SavedModel[] = [];
+        for (const [position, model] of models.entries()) {
+          const before = index.models[position];
+          const { bytes, ...facts } = model ?? {};
+          saved.push(
+            bytes === undefined ? before! : { ...(facts as ModelFacts), sha256: sha256(bytes) },
+          );
+          if (bytes !== undefined && saved[position]!.sha256 !== before?.sha256)
+            await writeFileAtomically(join(directory, modelName(saved[position]!.sha256)), bytes);
+        }
+        const added = Buffer.from(entries.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
+        await withFile(entriesPath, index.entryBytes === 0 ? 'w' : 'r+', async (file) => {
+          await writeAt(file, added, index.entryBytes);
+          await file.sync();
+        });
+        const next = { ...index, entryBytes: index.entryBytes + added.length, models: saved };
+        await writeFileAtomically(indexPath, `${JSON.stringify(next)}\n`);
+        index = next;
+        const kept = new Set(saved.map((each) => modelName(each.sha256)));
+        for (const name of await readdir(directory))
+          if (/^model-[0-9a-f]{16}\.bin$/.test(name) && !kept.has(name))
+            await rm(join(directory, name));
+      }),
+  };
+}

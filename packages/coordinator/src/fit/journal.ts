@@ -1,0 +1,247 @@
+/**
+ * Lets a script that is started again go on. The journal has an entry for each epoch, for each end
+ * of a call and for each `trainOnBatch`, in the script's order, and the models as they were after
+ * the last. The new process runs the script from its start, but gets recorded results in place of
+ * training, and the saved models where the entries end.
+ */
+import { createHash } from 'node:crypto';
+import { resolve } from 'node:path';
+import { type LayersModel, LockstepError, makeDirectory, sha256, type Tf } from '@lockstep/shared';
+import { acquireLock } from '../storage/disk/lock.ts';
+import type { Results } from './driven-run.ts';
+import { type JournalFiles, openJournalFiles } from './journal-files.ts';
+import { isDisposed, restoreModel, saveModel } from './model-file.ts';
+import { describeModel } from './model-recipe.ts';
+import type { Call } from './model-trainer.ts';
+import { warnOnce } from './notices.ts';
+import type { Rows } from './rows.ts';
+import { learningRateOf, setLearningRate } from './script-optimizer.ts';
+
+/** Means, and the number of samples that they are of. */
+export type Weighted = readonly [Results, number];
+
+export interface EpochRecord {
+  readonly batches: readonly Weighted[];
+  readonly validation: readonly Weighted[];
+}
+
+interface Entry {
+  /** Hashes of what the call trains and how, and of its tensors. */
+  readonly setup: string;
+  readonly data: string | undefined;
+  /** The position of the model among those of the script. */
+  readonly model: number;
+  /** The epoch with its results. Absent at the end of a call. */
+  readonly epoch?: EpochRecord & { readonly number: number };
+  /** What the callbacks have left behind, and the positions of those that used the weights. */
+  readonly learningRate: number;
+  readonly stopsTraining: boolean;
+  readonly usingWeights: readonly number[];
+}
+
+interface Script {
+  readonly tf: Tf;
+  readonly given: LayersModel;
+  readonly call: Call;
+}
+
+/** After a checkpoint, training goes on this many times as long as it took, before the next. */
+const trainingPerSaving = 20;
+
+function hashOfRows({ fields }: Rows): string {
+  const hash = createHash('sha256');
+  for (const { values } of fields) hash.update(values);
+  return hash.digest('hex').slice(0, 16);
+}
+
+function hashOfSetup({ tf, call: { model, options } }: Script, args: unknown): string {
+  const { seed, shards, precision, wire } = options;
+  const connections = (model.getConfig()['layers'] as { inboundNodes: unknown }[]).map(
+    (each) => each.inboundNodes,
+  );
+  const parts = [describeModel(tf, model), connections, learningRateOf(model.optimizer), args];
+  return sha256(JSON.stringify([...parts, seed, shards, precision, wire])).slice(0, 16);
+}
+
+const journals = new Map<string, Journal>();
+
+/** Opens the journal of a run directory for one call, which must `release` it. */
+export async function openJournal(runDir: string): Promise<Journal> {
+  const directory = resolve(runDir);
+  await journals.get(directory)?.saving;
+  const lock = await acquireLock('run-directory', directory);
+  try {
+    await makeDirectory(directory);
+    if (!journals.has(directory))
+      journals.set(directory, new Journal(directory, await openJournalFiles(directory)));
+    return Object.assign(journals.get(directory)!, { release: lock.release });
+  } catch (error) {
+    await lock.release();
+    throw error;
+  }
+}
+
+export type JournalCall = ReturnType<Journal['begin']>;
+
+export class Journal {
+  release: () => Promise<void> = async () => {};
+  saving: Promise<void> | undefined;
+  private readonly directory: string;
+  private readonly files: JournalFiles<Entry>;
+  private readonly models: Pick<Script, 'tf' | 'given'>[] = [];
+  /** The number of stored entries that the script has gone through. */
+  private replayed = 0;
+  /** The positions of the models that `restoreWeights` has been called for. */
+  private readonly withWeights = new Set<number>();
+  private unsaved: Entry[] = [];
+  private saveDueMs = 0;
+  private hasFailed = false;
+
+  constructor(directory: string, files: JournalFiles<Entry>) {
+    [this.directory, this.files] = [directory, files];
+    const steps = files.entries.reduce((sum, { epoch }) => sum + (epoch?.batches.length ?? 0), 0);
+    if (steps > 0)
+      warnOnce(
+        `Going on after step ${steps}, from ${directory}. Up to there, results are the recorded ones, callbacks that use the weights are left out, and other code sees the weights of that step. To start anew, remove the directory.`,
+      );
+  }
+
+  /** Begins a call. `args`: what decides its results beside model and options. */
+  begin(script: Script, args: unknown, rows: Rows | undefined) {
+    const { tf, given, call } = script;
+    if (this.hasFailed)
+      warnOnce(`Since a call has failed, nothing more is saved in ${this.directory}.`);
+    if (!this.models.some((each) => each.given === given)) this.models.push({ tf, given });
+    const model = this.models.findIndex((each) => each.given === given);
+    const identity = { setup: hashOfSetup(script, args), data: rows && hashOfRows(rows), model };
+    const usingWeights = new Set<number>();
+    for (let at = this.replayed; this.files.entries[at]?.setup === identity.setup; at += 1) {
+      const entry = this.files.entries[at]!;
+      for (const position of entry.usingWeights) usingWeights.add(position);
+      if (
+        entry.epoch === undefined ||
+        entry.epoch.number >= (this.files.entries[at + 1]?.epoch?.number ?? Infinity)
+      )
+        break;
+    }
+
+    const complete = async (epoch: Entry['epoch'], using: ReadonlySet<number>): Promise<void> => {
+      const recorded = this.files.entries[this.replayed];
+      const { optimizer, stopTraining } = call.model;
+      if (recorded === undefined) {
+        const left = {
+          learningRate: learningRateOf(optimizer),
+          stopsTraining: stopTraining ?? false,
+          usingWeights: [...using],
+        };
+        this.unsaved.push({ ...identity, ...(epoch && { epoch }), ...left });
+        return;
+      }
+      setLearningRate(optimizer, recorded.learningRate);
+      call.model.stopTraining = recorded.stopsTraining;
+      await this.pass();
+    };
+
+    return {
+      /** The positions of the callbacks that used the weights when this call was recorded. */
+      usingWeights,
+      /** The results of an epoch if it is recorded. Throws if the script has become another. */
+      recordedEpoch: (number: number): Promise<EpochRecord | undefined> =>
+        this.next(identity, number).then((entry) => entry?.epoch),
+      isEndRecorded: async (): Promise<boolean> =>
+        (await this.next(identity, undefined)) !== undefined,
+      /** Gives the model its newest weights, for the code that follows a recorded call. */
+      restoreWeights: async (): Promise<void> => {
+        if (!this.withWeights.has(model)) await this.restore(model, false);
+        this.withWeights.add(model);
+      },
+      completeEpoch: async (
+        number: number,
+        record: EpochRecord,
+        using: ReadonlySet<number>,
+      ): Promise<void> => {
+        await complete({ ...record, number }, using);
+        if (performance.now() >= this.saveDueMs) await this.save();
+      },
+      completeCall: async (using: ReadonlySet<number>): Promise<void> => {
+        await complete(undefined, using);
+        await this.save();
+      },
+    };
+  }
+
+  /** Writes what is not saved yet, while the script does something else. */
+  saveLater(): void {
+    this.saving = this.save().catch((error: Error) =>
+      warnOnce(`The last steps were not saved: ${error.message}`),
+    );
+  }
+
+  /** Ends the saving: after a failed call, the models are not those of the last entry. */
+  fail(): void {
+    this.hasFailed = true;
+  }
+
+  /** The next stored entry, which must be this epoch of this call, or its end. */
+  private async next(
+    wanted: Pick<Entry, 'setup' | 'data' | 'model'>,
+    epoch: number | undefined,
+  ): Promise<Entry | undefined> {
+    const { entries } = this.files;
+    const entry = entries[this.replayed];
+    if (entry === undefined) return undefined;
+    const isSameCall = entry.setup === wanted.setup && entry.model === wanted.model;
+    // The script asks for more epochs than the call had when it ended.
+    if (isSameCall && entry.epoch === undefined && epoch !== undefined) {
+      const following = entries[this.replayed + 1];
+      if (
+        following === undefined ||
+        (following.setup === wanted.setup && following.epoch?.number === epoch)
+      ) {
+        await this.pass();
+        return this.next(wanted, epoch);
+      }
+    }
+    if (!isSameCall || entry.epoch?.number !== epoch)
+      throw new LockstepError(
+        'resume-invalid',
+        `${this.directory} holds the training of a script with another model, other arguments or other calls. Restore the script, or give another lockstep.runDir.`,
+      );
+    if (entry.data !== wanted.data)
+      warnOnce(
+        `The samples are not those that ${this.directory} was trained on, or have another order. Training goes on with these.`,
+      );
+    return entry;
+  }
+
+  /** Goes past a stored entry. After the last, all models are as they were saved. */
+  private async pass(): Promise<void> {
+    this.replayed += 1;
+    if (this.replayed < this.files.entries.length) return;
+    for (const position of this.models.keys()) await this.restore(position, true);
+  }
+
+  private async restore(position: number, withOptimizer: boolean): Promise<void> {
+    const { tf, given } = this.models[position]!;
+    const saved = isDisposed(given) ? undefined : await this.files.readModel(position);
+    if (
+      saved !== undefined &&
+      !restoreModel(tf, given, saved.bytes, withOptimizer ? saved : undefined)
+    )
+      throw new LockstepError(
+        'resume-invalid',
+        `${this.directory} holds a model with other weights or another optimizer. Restore the script, or give another lockstep.runDir.`,
+      );
+  }
+
+  private async save(): Promise<void> {
+    if (this.unsaved.length === 0 || this.hasFailed) return;
+    const startMs = performance.now();
+    const entries = this.unsaved.splice(0);
+    const models = this.models.map(({ tf, given }) =>
+      isDisposed(given) ? undefined : saveModel(tf, given),
+    );
+    await this.files.save(entries, models);
+    this.saveDueMs = performance.now() + trainingPerSaving * (performance.now() - startMs);
+  }
+}

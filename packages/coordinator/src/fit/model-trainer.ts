@@ -1,0 +1,227 @@
+/**
+ * Trains one model of a script on batches. It starts workers when they are needed, and keeps them
+ * for the next call. No result depends on whether they were kept.
+ */
+import { lossAndMetrics } from '@lockstep/models';
+import { type LayersModel, LockstepError, sha256, type Tf } from '@lockstep/shared';
+import { chooseSharding, type Sharding } from './differences.ts';
+import { type DrivenRun, type Results, startDrivenRun } from './driven-run.ts';
+import { createMirror, type Mirror } from './mirror.ts';
+import {
+  describeModel,
+  type Description,
+  firstChange,
+  metricNames,
+  recipeText,
+} from './model-recipe.ts';
+import { warnOnce } from './notices.ts';
+import type { FitOptions } from './options.ts';
+import {
+  type Field,
+  type Rows,
+  sliceRows,
+  specsOf,
+  tensorsOf,
+  withoutClassWeights,
+} from './rows.ts';
+import { refuse } from './script-tf.ts';
+import { unwatched } from './weight-watch.ts';
+
+/** One call of `fit`, `fitDataset` or `trainOnBatch`. */
+export interface Call {
+  readonly model: LayersModel;
+  readonly options: FitOptions;
+  /** The model at the call's first batch, and that batch's fields. */
+  first?: { description: Description; readonly fields: readonly Field[] };
+  /** The size of the largest batch so far. */
+  batchSize: number;
+  /** Estimates for progress reports: the samples in an epoch, and the step at the call's end. */
+  samples: number;
+  lastStep: number;
+  announce: (sentence: string) => void;
+}
+
+interface Workers {
+  /** Equal for calls that these workers can serve, if the model's description is equal too. */
+  readonly key: string;
+  description: Description;
+  readonly run: DrivenRun;
+  readonly sharding: Sharding;
+  readonly mirror: Mirror;
+}
+
+/** Relative difference of two losses from which models differ: more than a GPU's TF32 explains. */
+const lossTolerance = 0.01;
+
+/** Splits batches into orders: those of the usual size go together, and may end with another. */
+function inOrders(batches: readonly Rows[], batchSize: number, mayEndWithOther: boolean): Rows[][] {
+  const orders: Rows[][] = [];
+  const isUsual = (rows: Rows | undefined): boolean => rows?.ids.length === batchSize;
+  for (const [index, rows] of batches.entries())
+    if (isUsual(batches[index - 1]) && (isUsual(rows) || mayEndWithOther))
+      orders.at(-1)!.push(rows);
+    else orders.push([rows]);
+  return orders;
+}
+
+function checkFields(wanted: readonly Field[], { fields }: Rows): void {
+  const text = ({ dtype, shape }: Field): string => `${dtype} [${['n', ...shape].join(', ')}]`;
+  const index =
+    fields === wanted ? -1 : fields.findIndex((field, at) => text(field) !== text(wanted[at]!));
+  if (index !== -1)
+    throw new LockstepError(
+      'data-invalid',
+      `All batches of a call need the same types and shapes, validation included: one has ${text(fields[index]!)} where the first had ${text(wanted[index]!)}. Pad sequences to one length, and cast tensors to one type.`,
+    );
+}
+
+export class ModelTrainer {
+  /** The steps that the model has had. They key shuffling and noise. */
+  steps: number;
+  /** The largest batch that `trainOnBatch` has had. */
+  largestBatch = 0;
+  private readonly tf: Tf;
+  private workers: Workers | undefined;
+  private starting: DrivenRun | undefined;
+  private call: Call | undefined;
+  /** Hashes of the recipes for which workers have computed the script's loss. */
+  private readonly verified = new Set<string>();
+
+  constructor(tf: Tf, steps: number) {
+    this.tf = tf;
+    this.steps = steps;
+  }
+
+  /** Trains on batches, and leaves the result in the script's model. Returns that of each batch. */
+  async train(
+    call: Call,
+    batches: readonly Rows[],
+    onStep: (results: Results) => void = () => {},
+  ): Promise<Results[]> {
+    const { run, mirror } = await this.prepare(call, batches, true);
+    const all: Results[][] = [];
+    for (const order of inOrders(batches, call.batchSize, false)) {
+      all.push(await run.train(order, mirror.push(call.model), onStep));
+      mirror.pull(call.model, order.length);
+      this.steps += order.length;
+    }
+    return all.flat();
+  }
+
+  /** Evaluates batches, after a call's first `train`. Returns means, each with its samples. */
+  async evaluate(call: Call, batches: readonly Rows[]): Promise<[Results, number][]> {
+    const { run, mirror, sharding } = await this.prepare(call, batches, false);
+    if (!sharding.isMean && batches.some(({ ids }) => ids.length > call.batchSize))
+      warnOnce(
+        `Validation runs in batches of at most ${call.batchSize} samples, so what is no mean over samples differs from model.fit's.`,
+      );
+    const all: [Results, number][] = [];
+    for (const order of inOrders(batches, call.batchSize, true)) {
+      const samples = order.reduce((sum, { ids }) => sum + ids.length, 0);
+      all.push([await run.evaluate(order, mirror.push(call.model), true), samples]);
+    }
+    return all;
+  }
+
+  /** Ends the workers. A call that is under way rejects with `reason`. */
+  async close(reason?: unknown): Promise<void> {
+    const run = this.starting ?? this.workers?.run;
+    this.workers = undefined;
+    await run?.close(reason);
+  }
+
+  /** Returns workers that have the script's model as it is now, and take these batches. */
+  private async prepare(call: Call, batches: readonly Rows[], trains: boolean): Promise<Workers> {
+    this.call = call;
+    const description = describeModel(this.tf, call.model);
+    const first = (call.first ??= { description, fields: batches[0]!.fields });
+    const change = firstChange(first.description, description);
+    if (change !== undefined)
+      refuse(
+        `${change} has changed during training, and workers still have what it was. Change it between two calls, such as those of a loop with epochs: 1.`,
+      );
+    for (const rows of batches) {
+      checkFields(first.fields, rows);
+      if (trains) call.batchSize = Math.max(call.batchSize, rows.ids.length);
+    }
+    const key = JSON.stringify([specsOf(first.fields), call.batchSize, call.options]);
+    const kept = this.workers;
+    if (
+      kept?.key === key &&
+      kept.run.isAlive() &&
+      firstChange(kept.description, description) === undefined
+    )
+      return kept;
+    await this.close();
+    const started = await this.start(call, batches[0]!);
+    // The script's layers have been called since, and may have filled caches.
+    first.description = describeModel(this.tf, call.model);
+    return (this.workers = { ...started, key, description: first.description });
+  }
+
+  private async start(call: Call, rows: Rows): Promise<Omit<Workers, 'key' | 'description'>> {
+    const { tf } = this;
+    const { model, options, batchSize, samples } = call;
+    const { fields } = call.first!;
+    options.signal?.throwIfAborted();
+    const recipe = recipeText(tf, model, { batchSize, data: specsOf(fields) });
+    const sharding = unwatched(() => chooseSharding(tf, model, fields, batchSize, options.shards));
+    const firstRound = this.steps;
+    const { signal: _, ...lasting } = options;
+    const run = (this.starting = startDrivenRun({
+      recipe,
+      fields,
+      batchSize,
+      sharding,
+      samples,
+      options: lasting,
+      metricNames: metricNames(model),
+      firstRound,
+      expectedSteps: () => Math.max(this.call!.lastStep, this.steps) - firstRound,
+      announce: (sentence) => this.call!.announce(sentence),
+    }));
+    try {
+      const mirror = createMirror(tf, model, await run.ready);
+      if (!this.verified.has(sha256(recipe))) {
+        const probe = {
+          ...sliceRows(rows, 0, sharding.isMean ? 2 : batchSize),
+          fields: withoutClassWeights(rows.fields),
+        };
+        const theirs = run.evaluate([probe], mirror.push(model), false);
+        await compareLosses(tf, model, probe, theirs);
+        this.verified.add(sha256(recipe));
+      }
+      return { run, sharding, mirror };
+    } catch (error) {
+      await run.close();
+      throw error;
+    } finally {
+      this.starting = undefined;
+    }
+  }
+}
+
+/** Refuses a model whose loss for a few samples is another in the script than on the workers. */
+async function compareLosses(
+  tf: Tf,
+  model: LayersModel,
+  rows: Rows,
+  evaluation: Promise<Results>,
+): Promise<void> {
+  const compute = (): number =>
+    tf.tidy(() => {
+      const batch = tensorsOf(tf, rows);
+      const outputs = model.predictOnBatch(model.inputs.map((_, index) => batch[`x${index}`]!));
+      return lossAndMetrics(tf, model, [outputs].flat(), batch)[0].dataSync()[0]!;
+    });
+  const [[theirs], ours] = await Promise.all([
+    evaluation,
+    Promise.resolve().then(() => unwatched(compute)),
+  ]);
+  const isClose = Math.abs(theirs! - ours) <= lossTolerance * Math.abs(ours) + 1e-5;
+  // A model that draws noise outside of training differs from itself, and cannot be compared.
+  if (!isClose && Number.isFinite(ours) && unwatched(compute) === ours)
+    refuse(
+      `Workers compute the loss ${theirs} for the first samples, and the script's model ${ours}, so they have another model. Does a layer or a loss depend on something that is neither in getConfig() nor in a variable?`,
+    );
+}

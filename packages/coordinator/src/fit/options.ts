@@ -1,0 +1,22 @@
+import { LockstepError } from '@lockstep/shared';
+import type { TrainOptions } from '../session/run-in-program.ts';
+
+/** The options of `train` that suit `fit`. The script itself decides what the others would. */
+const names = [
+  'workers', 'minWorkers', 'spawn', 'shards', 'seed', 'backend', 'execution', 'precision', 'wire',
+  'arithmetic', 'allowMixedNumerics', 'audit', 'carrier', 'topology', 'threads', 'joinTimeout',
+  'workerTimeout', 'bind', 'keys', 'encrypt', 'insecure', 'metricsPort', 'metricsHost',
+  'metricsUrl', 'metricsToken', 'runDir', 'tensorboard', 'trace', 'logLevel', 'log', 'signal',
+] as const satisfies readonly (keyof TrainOptions)[]; // prettier-ignore
+
+/** How Lockstep trains a script's model: options of `train`, such as `workers` and `runDir`. */
+export type FitOptions = Pick<TrainOptions, (typeof names)[number]>;
+
+export function checkOptions(options: FitOptions): void {
+  const other = Object.keys(options).find((name) => !(names as readonly string[]).includes(name));
+  if (other !== undefined)
+    throw new LockstepError(
+      'usage',
+      `lockstep.${other} is not an option here. The options are ${names.join(', ')}.`,
+    );
+}

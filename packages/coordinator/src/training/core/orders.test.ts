@@ -1,0 +1,53 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Effect, Order } from './events.ts';
+import type { State } from './state.ts';
+import { step } from './step.ts';
+import { create, join, kinds, result } from './testing.ts';
+
+function driven(): State {
+  const state = create({
+    isDriven: true,
+    phases: [{ name: 'fit', updates: ['generator'], repeat: 1, readsData: true }],
+    totalSteps: 1,
+    workersWanted: 1,
+    checkpointEverySteps: 0,
+    gridSamples: 0,
+    evaluate: { everySteps: 0, evaluations: [{ name: 'validation', samples: 8 }] },
+  });
+  assert.equal(kinds(join(state, 'a')).at(-1), 'rest');
+  return state;
+}
+
+const order = (state: State, wanted: Partial<Order>): Effect[] =>
+  step(state, { type: 'order', steps: 0, evaluatedSamples: 0, changed: 'nothing', ...wanted }, 0);
+
+function completeStep(state: State): Effect[] {
+  step(state, result(state, 'a', [0, 1, 2, 3]), 0);
+  return step(state, { type: 'committed' }, 0);
+}
+
+test('a driven run rests once after the steps of an order, whatever its planned length', () => {
+  const state = driven();
+  assert.deepEqual(step(state, { type: 'tick' }, 0), []);
+  order(state, { steps: 2 });
+  assert.deepEqual(kinds(completeStep(state)), ['complete-step', 'begin', 'assign']);
+  assert.deepEqual(kinds(completeStep(state)), ['complete-step', 'rest']);
+  assert.deepEqual(kinds(step(state, { type: 'stop', reason: 'done' }, 0)), ['bye', 'finish']);
+});
+
+test('workers get the weights again, the frozen ones too, only if the program has changed them', () => {
+  const state = driven();
+  const evaluate = (changed: Order['changed']) => {
+    const assign = order(state, { evaluatedSamples: 3, changed }).find(
+      (each) => each.do === 'assign',
+    )!;
+    step(state, result(state, 'a', [0, 1, 2], {}, 'evaluate'), 0);
+    assert.deepEqual(kinds(step(state, { type: 'tallied' }, 0)), ['rest']);
+    return assign.sends.filter((name) => !assign.held.includes(name));
+  };
+  evaluate('nothing');
+  assert.deepEqual(evaluate('nothing'), []);
+  assert.deepEqual(evaluate('optimizer'), []);
+  assert.deepEqual(evaluate('weights'), ['generator', 'discriminator']);
+});

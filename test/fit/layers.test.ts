@@ -1,0 +1,34 @@
+/** Workers rebuild every layer of TensorFlow.js from what `fit` sends, or refuse it by name. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { compileFunction } from 'node:vm';
+import type { LayersModel, SymbolicTensor } from '@tensorflow/tfjs';
+import type { Recipe } from '@lockstep/shared';
+import { recipeText } from '../../packages/coordinator/src/fit/model-recipe.ts';
+import * as authoring from '../../packages/models/src/recipes/authoring.ts';
+import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
+import { type LayerCase, layerCases } from '../layers/cases.ts';
+import { tf } from './models.ts';
+
+function modelOf({ shape, apply }: LayerCase): LayersModel {
+  const inputs = tf.input({ shape: [...shape] });
+  const outputs = tf.layers.dense({ units: 2 }).apply(apply(tf, inputs)) as SymbolicTensor;
+  return tf.model({ inputs, outputs });
+}
+
+async function rebuild(model: LayersModel): Promise<void> {
+  model.compile({ optimizer: 'sgd', loss: 'meanSquaredError' });
+  const module = { exports: {} as Recipe };
+  compileFunction(recipeText(tf, model, { batchSize: 4, data: {} }), ['module', 'require'])(
+    module,
+    () => authoring,
+  );
+  await buildNetworks(tf, module.exports);
+}
+
+test('the settings of every layer arrive', async () => {
+  const refused: Record<string, string> = {};
+  for (const [name, layer] of Object.entries(layerCases))
+    await rebuild(modelOf(layer)).catch((error: Error) => (refused[name] = error.message));
+  assert.deepEqual(Object.keys(refused), ['randomWidth'], JSON.stringify(refused));
+});

@@ -1,0 +1,124 @@
+/** What `fit` cannot train as `model.fit` would is refused, in the terms of the script. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { LayersModel, Tensor } from '@tensorflow/tfjs';
+import { fit, type FitArgs } from '@lockstep/coordinator';
+import { dense, lockstep, normal, quiet, tf, weightsOf } from './models.ts';
+
+const [x, y] = [normal([16, 3], 1), normal([16, 1], 2)];
+const sgd = () => tf.train.sgd(0.1);
+
+function withLayers(...layers: unknown[]): LayersModel {
+  const model = tf.sequential({
+    layers: [tf.layers.dense({ inputShape: [3], units: 1 }), ...(layers as never[])],
+  });
+  model.compile({ optimizer: 'sgd', loss: 'meanSquaredError' });
+  return model;
+}
+
+/** A layer whose setting matters in training only, and is missing in its configuration. */
+class Forgetful extends tf.layers.Layer {
+  static className = 'Forgetful';
+  private readonly factor: number;
+  constructor(config: { factor?: number; name?: string }) {
+    super(config);
+    this.factor = config.factor ?? 1;
+  }
+  override call(inputs: Tensor | Tensor[], { training }: { training?: boolean }): Tensor {
+    return tf.mul([inputs].flat()[0]!, training === true ? this.factor : 1);
+  }
+}
+
+const hidden = new WeakMap<object, number>();
+const refused: Record<string, [model: () => LayersModel, says: RegExp, args?: FitArgs]> = {
+  'a model that is not compiled': [() => tf.sequential(), /^Compile the model/],
+  'an option that the script decides': [
+    () => dense(sgd),
+    /^lockstep\.epochs is not an option/,
+    { lockstep: { epochs: 2 } as never },
+  ],
+  'centered RMSProp': [
+    () => dense(() => tf.train.rmsprop(0.1, 0.9, 0, 1e-7, true)),
+    /^Workers do not have this RMSProp/,
+  ],
+  'an optimizer with a replaced method': [
+    () => dense(() => Object.assign(sgd(), { applyGradients() {} })),
+    /^Workers do not have this SGD/,
+  ],
+  'an object of a class in a loss': [
+    () =>
+      dense(sgd, {
+        loss: (target: Tensor, output: Tensor) =>
+          tf.mul(tf.sub(target, output), hidden.get(x) ?? 1),
+      }),
+    /^The variable '(hidden|x)', which 'loss' uses, is an object of the class WeakMap/,
+  ],
+  'a weight of the model in a loss': [
+    () => {
+      const model = dense(sgd);
+      const [kernel] = model.getWeights();
+      model.compile({
+        optimizer: 'sgd',
+        loss: (_: Tensor, output: Tensor) => tf.add(output, tf.sum(kernel!)),
+      });
+      return model;
+    },
+    /'kernel', which 'loss' uses, is a weight of the model/,
+  ],
+  'a layer in two nested models': [
+    () => {
+      const shared = tf.layers.dense({ inputShape: [1], units: 1 });
+      const nested = () => {
+        const inputs = tf.input({ shape: [1] });
+        return tf.model({ inputs, outputs: shared.apply(inputs) as typeof inputs });
+      };
+      return withLayers(nested(), nested());
+    },
+    /is in two nested models/,
+  ],
+  'a setting that getConfig leaves out': [
+    () => withLayers(new Forgetful({ factor: 2, name: 'mine' })),
+    /^Workers cannot rebuild the layer 'mine': its 'factor' is 2 in the script, and 1 when/,
+  ],
+  'a loss that only the script has': [
+    () => {
+      const model = dense(sgd);
+      (model as unknown as { model: LayersModel }).model.lossFunctions[0] =
+        tf.metrics.meanAbsoluteError;
+      return model;
+    },
+    /^Workers compute the loss [\d.]+ for the first samples, and the script's model/,
+  ],
+  'a loss that is not finite': [
+    () => dense(() => tf.train.sgd(1e30)),
+    /^The loss or its gradient is not finite/,
+    { batchSize: 4 },
+  ],
+};
+
+for (const [name, [build, message, args]] of Object.entries(refused))
+  test(`fit refuses ${name}, and leaves the model as it was`, async () => {
+    const model = build();
+    const before = weightsOf(model);
+    await assert.rejects(fit(model, x, y, { ...quiet, lockstep, ...args }), { message });
+    assert.deepEqual(weightsOf(model), before);
+  });
+
+test('a layer that a callback changes is refused, and a signal ends training', async () => {
+  const model = dense(sgd);
+  const callbacks = { onEpochEnd: () => void (model.layers[0]!.trainable = false) };
+  await assert.rejects(fit(model, x, y, { ...quiet, epochs: 2, callbacks, lockstep }), {
+    message: /^The set of trainable weights has changed during training/,
+  });
+  assert.equal(model.optimizer.iterations, 1);
+
+  const stop = new AbortController();
+  const training = fit(model, x, y, {
+    ...quiet,
+    epochs: 1e6,
+    callbacks: { onEpochEnd: () => stop.abort(new Error('enough')) },
+    lockstep: { ...lockstep, signal: stop.signal },
+  });
+  await assert.rejects(training, { message: 'enough' });
+  assert.equal(model.optimizer.iterations, 2);
+});
