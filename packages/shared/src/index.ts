@@ -346,8 +346,8 @@ export type {
   Schedule,
 } from './recipe/optimizers.ts';
 export { checkRecipe, givenSchema, maximumFields, maximumNetworks } from './recipe/recipe-rules.ts';
-/** The released name of `RecipeArguments`. */
-export type { RecipeArguments as Given } from './recipe/recipe.ts';
+/** The released names of `RecipeArguments`. */
+export type { RecipeArguments as Given, RecipeArguments as RecipeGiven } from './recipe/recipe.ts';
 export type { Give } from './recipe/given.ts';
 export type { MemoryNeed, Needs, RowLengths, ShardShape } from './recipe/needs.ts';
 export { checkNeeds } from './recipe/check-needs.ts';
