@@ -13,8 +13,8 @@ export const passageNotes = 32;
 const fewestMoves = 8;
 
 /**
- * A character for each move from one note to the next: its wait and its interval. Drums are left
- * out, since all songs share their patterns.
+ * Encodes as a character each move from one note to the next: its wait and its interval. Drums are
+ * left out, since all songs share their patterns.
  */
 function movesOf(sample: Sample, format: MusicFormat): string {
   const notes = pieceOfTokens(sample, format).notes.filter(isPitched);
@@ -31,8 +31,8 @@ function* passagesOf(moves: string): Generator<readonly [start: number, passage:
 }
 
 /**
- * For each sample, the lengths of its copied stretches, in notes. Memory grows with the samples
- * alone.
+ * Returns for each sample the lengths of its copied stretches, in notes. Memory grows with the
+ * samples alone.
  */
 export function copiedNotes(
   samples: readonly Sample[],

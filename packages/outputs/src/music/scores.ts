@@ -117,7 +117,7 @@ const notesInKey = (notes: readonly Note[]): number =>
     ),
   );
 
-/** The lengths of all notes, up to the start of the last one, where a window is cut. */
+/** Sums the lengths of all notes, up to the start of the last one, where a window is cut. */
 const soundingBeats = (notes: readonly Note[]): number =>
   sum(notes.map(({ start, length }) => Math.min(length, notes.at(-1)!.start - start)));
 

@@ -2,9 +2,9 @@
 import type { Rows } from './distances.ts';
 
 /**
- * exp of the mean divergence of a sample's class probabilities from those of all samples, up to the
- * number of classes: Salimans et al. 2016, "Improved Techniques for Training GANs", in splits as
- * there. It is the Inception score of papers only with Inception's classes.
+ * Computes exp of the mean divergence of a sample's class probabilities from those of all samples,
+ * up to the number of classes: Salimans et al. 2016, "Improved Techniques for Training GANs", in
+ * splits as there. It is the Inception score of papers only with Inception's classes.
  */
 export function inceptionScore(
   probabilities: Rows,
@@ -24,8 +24,8 @@ export function inceptionScore(
 }
 
 /**
- * The share of samples for which each class is the likeliest, or the first of several equally
- * likely ones.
+ * Returns the share of samples for which each class is the likeliest, or the first of several
+ * equally likely ones.
  */
 export function classShares({ values, count, width }: Rows): number[] {
   const shares = Array.from({ length: width }, () => 0);

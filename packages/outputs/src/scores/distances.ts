@@ -49,7 +49,8 @@ export async function eachSquaredDistances(
 }
 
 /**
- * The `wanted` smallest values in order, or all if there are fewer. Much faster than sorting all.
+ * Returns the `wanted` smallest values in order, or all if there are fewer. This is much faster
+ * than sorting all.
  */
 export function smallest(values: Float64Array, wanted: number): Float64Array {
   const least = values.slice(0, wanted).sort();

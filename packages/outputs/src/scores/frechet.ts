@@ -14,8 +14,8 @@ interface Centred {
 }
 
 /**
- * Frechet distance between two sets of at least two rows each: |m1 - m2|^2 + tr(C1 + C2 - 2 (C1
- * C2)^1/2).
+ * Computes the Frechet distance between two sets of at least two rows each: |m1 - m2|^2 + tr(C1 +
+ * C2 - 2 (C1 C2)^1/2).
  */
 export function frechetDistance(a: Rows, b: Rows): number {
   const [first, second] = [centre(a), centre(b)];
@@ -24,9 +24,9 @@ export function frechetDistance(a: Rows, b: Rows): number {
 }
 
 /**
- * The same distance, but for its last digits, and much faster where a set has fewer rows than
- * columns. With the centred rows X and Y, the trace of the root is the sum of the singular values
- * of X Y^T, which is then smaller than the covariances.
+ * Computes the Frechet distance with other last digits, and much faster where a set has fewer rows
+ * than columns. With the centred rows X and Y, the trace of the root is the sum of the singular
+ * values of X Y^T, which is then smaller than the covariances.
  */
 export function wideFrechetDistance(a: Rows, b: Rows): number {
   if (Math.min(a.count, b.count) >= a.width) return frechetDistance(a, b);
@@ -58,8 +58,8 @@ function centre({ values, count, width }: Rows): Centred {
 }
 
 /**
- * tr((A B)^1/2) of two covariances: the sum of the roots of the eigenvalues of A^1/2 B A^1/2, which
- * is symmetric and has those of A B.
+ * Computes tr((A B)^1/2) of two covariances: the sum of the roots of the eigenvalues of A^1/2 B
+ * A^1/2, which is symmetric and has those of A B.
  */
 function traceOfRoot(a: Matrix, b: Matrix): number {
   const { realEigenvalues, eigenvectorMatrix } = new EigenvalueDecomposition(a, {
@@ -72,7 +72,7 @@ function traceOfRoot(a: Matrix, b: Matrix): number {
   return sumOfRoots(Matrix.add(product, product.transpose()).mul(0.5));
 }
 
-/** The sum of the roots of a symmetric matrix's eigenvalues. */
+/** Sums the roots of a symmetric matrix's eigenvalues. */
 function sumOfRoots(symmetric: Matrix): number {
   return new EigenvalueDecomposition(symmetric, { assumeSymmetric: true }).realEigenvalues.reduce(
     (sum, value) => sum + rootOf(value),
@@ -81,7 +81,8 @@ function sumOfRoots(symmetric: Matrix): number {
 }
 
 /**
- * Square root of an eigenvalue, which rounding makes slightly negative if a feature is constant.
+ * Returns the square root of an eigenvalue, which rounding makes slightly negative if a feature is
+ * constant.
  */
 function rootOf(value: number): number {
   return Math.sqrt(Math.max(0, value));

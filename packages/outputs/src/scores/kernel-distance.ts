@@ -5,16 +5,16 @@
 import { eachSquaredDistances, type Rows } from './distances.ts';
 
 /**
- * The unbiased estimate of the squared maximum mean discrepancy, with the kernel (x . y / width +
- * 1)^3, between two sets of at least two rows each. Unlike the Frechet distance it does not grow
- * for fewer rows, and it may be slightly negative.
+ * Computes the unbiased estimate of the squared maximum mean discrepancy, with the kernel (x . y /
+ * width + 1)^3, between two sets of at least two rows each. Unlike the Frechet distance it does not
+ * grow for fewer rows, and it may be slightly negative.
  */
 export async function kernelDistance(a: Rows, b: Rows): Promise<number> {
   return (await meanKernel(a)) + (await meanKernel(b)) - 2 * (await meanKernel(a, b));
 }
 
 /**
- * The mean of the kernel over all pairs of a row and one of `others`, or else over the pairs of two
+ * Averages the kernel over all pairs of a row and one of `others`, or else over the pairs of two
  * different rows.
  */
 async function meanKernel(rows: Rows, others?: Rows): Promise<number> {

@@ -37,9 +37,9 @@ export async function nearest(
 }
 
 /**
- * Share of samples that are closer to `training` than to `test`; equal distances count half. It is
- * about one half for a model that has not memorised. Both need equally many rows, or the larger one
- * is nearer by chance.
+ * Computes the share of samples that are closer to `training` than to `test`; equal distances count
+ * half. It is about one half for a model that has not memorised. Both need equally many rows, or
+ * the larger one is nearer by chance.
  */
 export async function shareCloserToTraining(
   samples: Rows,
@@ -66,8 +66,8 @@ async function shareWithin(rows: Rows, manifold: Rows): Promise<number> {
 }
 
 /**
- * Squared distance of each row to its third nearest neighbour: the fourth smallest, since each row
- * is at distance 0 from itself.
+ * Computes the squared distance of each row to its third nearest neighbour: the fourth smallest,
+ * since each row is at distance 0 from itself.
  */
 async function squaredRadii(rows: Rows): Promise<Float64Array> {
   const radii = new Float64Array(rows.count);

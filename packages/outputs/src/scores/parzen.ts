@@ -18,8 +18,8 @@ export const parzenSigmas: readonly number[] = Array.from(
 );
 
 /**
- * Mean log-likelihood of the test split's rows, in nats, with the width `sigma` that was chosen
- * among those of `validation`.
+ * Computes the mean log-likelihood of the test split's rows, in nats, with the width `sigma` that
+ * was chosen among those of `validation`.
  */
 export async function parzenScore(
   samples: Rows,
@@ -43,7 +43,7 @@ export async function parzenScore(
   };
 }
 
-/** The log-likelihood of each row of `data`, in nats, for each width of the Gaussian. */
+/** Computes the log-likelihood of each row of `data`, in nats, for each width of the Gaussian. */
 export async function logLikelihoods(
   samples: Rows,
   data: Rows,

@@ -17,8 +17,8 @@ const k2 = 0.03;
 const weights = gaussian();
 
 /**
- * Structural similarity of two pictures with values in [0, 1]: the mean over all positions of the
- * window. 1 for equal pictures.
+ * Computes the structural similarity of two images with values in [0, 1]: the mean over all
+ * positions of the window. It is 1 for equal images.
  */
 export function ssim(a: Float32Array, b: Float32Array, height: number, width: number): number {
   const products = (x: Float32Array, y: Float32Array): Float64Array =>
@@ -46,9 +46,9 @@ export function ssim(a: Float32Array, b: Float32Array, height: number, width: nu
 }
 
 /**
- * Mean similarity of the first sample with the second, the third with the fourth, and so on: low if
- * a model's samples are varied. Odena et al. 2017, "Conditional Image Synthesis with Auxiliary
- * Classifier GANs", with one scale instead of several.
+ * Averages the similarity of the first sample with the second, the third with the fourth, and so
+ * on: low if a model's samples are varied. Odena et al. 2017, "Conditional Image Synthesis with
+ * Auxiliary Classifier GANs", with one scale instead of several.
  */
 export function meanPairwiseSsim(
   { values, count, width: size }: Rows,
@@ -65,8 +65,8 @@ export function meanPairwiseSsim(
 }
 
 /**
- * Weighted means of a picture's pixels in the window's range of each row. The result is transposed,
- * so that a second call blurs columns.
+ * Computes weighted means of an image's pixels in the window's range of each row. The result is
+ * transposed, so that a second call blurs columns.
  */
 function blurRows(
   values: Float32Array | Float64Array,

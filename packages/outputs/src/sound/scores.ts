@@ -88,7 +88,8 @@ function byClass({ samples, labels }: Samples): Map<number, Sample[]> {
 }
 
 /**
- * The standard deviation of levels among some samples, as a root mean square over the spectrogram.
+ * Computes the standard deviation of levels among some samples, as a root mean square over the
+ * spectrogram.
  */
 function spreadOf(samples: readonly Sample[]): number {
   const means = new Float64Array(samples[0]!.length);
@@ -100,7 +101,10 @@ function spreadOf(samples: readonly Sample[]): number {
   return Math.sqrt(sum / (samples.length - 1) / means.length);
 }
 
-/** Undefined unless some class has two samples in the set, and two different ones in training. */
+/**
+ * Returns undefined unless some class has two samples in the set, and two different ones in
+ * training.
+ */
 function varietyOf(set: Samples, training: Samples): number | undefined {
   const real = byClass(training);
   const classes = [...byClass(set)].filter(

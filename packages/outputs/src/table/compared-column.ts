@@ -10,7 +10,7 @@ export type Values = Float32Array;
 
 export interface ComparedColumn {
   readonly name: string;
-  /** What each cell holds. The last is the missing value. */
+  /** The label of each cell. The last cell is for missing values. */
   readonly labels: readonly string[];
   cellsOf(values: Values): Int32Array;
   /** Places values on a scale on which a difference of 1 or more means as different as can be. */
@@ -21,7 +21,7 @@ export interface ComparedColumn {
 const [mostValues, quantiles] = [20, 10];
 const missingPlace = -2;
 
-/** The number of the `sorted` values that are below `value`. */
+/** Counts the `sorted` values that are below `value`. */
 function rankIn(sorted: ArrayLike<number>, value: number): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {

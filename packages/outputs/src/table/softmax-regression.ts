@@ -12,7 +12,7 @@ export type Classifier = (rows: CellRows, row: number) => Float64Array;
 
 const [epochs, learningRate] = [8, 0.1];
 
-/** `sizes`: the number of cells of each input. */
+/** Trains a classifier. `sizes` has the number of cells of each input. */
 export function trainSoftmax(
   training: CellRows,
   sizes: readonly number[],

@@ -56,7 +56,7 @@ const cellsOf = (columns: readonly ComparedColumn[], table: Table): Int32Array[]
 const rowsWhere = (table: Table, keeps: (row: number) => boolean): Table =>
   table.map((values) => values.filter((_, row) => keeps(row)));
 
-/** At most `most` rows, spread evenly over the table. */
+/** Takes at most `most` rows, spread evenly over the table. */
 function thinned(table: Table, most: number): Table {
   const every = Math.ceil(table[0]!.length / most);
   return rowsWhere(table, (row) => row % every === 0);
@@ -189,8 +189,8 @@ function modelScores({ columns, training, test, synthetic, target }: ComparedTab
 }
 
 /**
- * About the most differences of two values that a search for nearest rows computes, and the most
- * rows for which it searches.
+ * The limits of a search for nearest rows: about how many differences of two values it computes,
+ * and for how many rows it searches.
  */
 const [mostDifferences, mostAsked] = [2e8, 1000];
 

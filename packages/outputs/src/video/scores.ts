@@ -19,7 +19,7 @@ const copyWithin = 0.01;
 const mean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length);
 
-/** The sum of squared differences. It stops counting at `limit`. */
+/** Sums squared differences. It stops counting at `limit`. */
 function squaredDistance(one: Sample, other: Sample, limit = Infinity): number {
   let sum = 0;
   for (let at = 0; at < one.length && sum < limit; at += 1)
