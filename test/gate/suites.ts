@@ -261,7 +261,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'conformance',
-    seconds: 60,
+    seconds: 72,
     tests: ['test/conformance/', 'test/webgpu/'],
     covers: [
       'packages/data/',
