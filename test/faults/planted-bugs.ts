@@ -1,7 +1,7 @@
 /**
- * Mistakes in what only real processes reach: signals, sockets, files, memory that is shared, what
- * is installed. `npm run test:faults -- --planted` makes them one at a time in a copy of the
- * project, and the test that is named must fail. Those of the programs' logic are in
+ * Mistakes that no simulated world reaches: in signals, sockets, files, shared memory, what is
+ * installed, data and exports. `npm run test:faults -- --planted` makes them one at a time in a
+ * copy of the project, and the test that is named must fail. Those of the programs' logic are in
  * test/simulation/planted-bugs.ts.
  */
 import type { PlantedBug } from '../simulation/planted-bugs.ts';
@@ -13,6 +13,11 @@ export interface PlantedProcessBug extends PlantedBug {
 
 const e2e = (file: string, name: string): TestReference => ({
   file: `test/e2e/${file}.test.ts`,
+  name,
+});
+
+const unit = (file: string, name: string): TestReference => ({
+  file: `packages/${file}.test.ts`,
   name,
 });
 
@@ -172,5 +177,77 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     find: '(gpus.length || usualWorkers)',
     replace: '(gpus.length / 2 || usualWorkers)',
     shownBy: e2e('gpus', 'eight GPUs: --spawn alone starts a worker for each'),
+  },
+  {
+    name: 'a column whose numbers can be read both ways ignores the decimal commas of the others',
+    file: 'packages/data/src/tables/decimal-marks.ts',
+    find: "decimal: hasComma ? ',' : '.'",
+    replace: "decimal: '.'",
+    shownBy: unit('data/src/tables/infer-schema', 'numbers that can be read both ways'),
+  },
+  {
+    name: 'images are cropped at their corner',
+    file: 'packages/data/src/images/resize.ts',
+    find: 'first: offset + first,',
+    replace: 'first: Math.min(offset, 0) + first,',
+    shownBy: unit('data/src/images/picture-size', 'pictures of several sizes are cropped'),
+  },
+  {
+    name: 'a chat that is cut has one prediction too many',
+    file: 'packages/data/src/chats/packing.ts',
+    find: 'counted < predictions;',
+    replace: 'counted <= predictions;',
+    shownBy: unit('data/src/chats/chats', 'every target of a packed row follows'),
+  },
+  {
+    name: 'a download goes on from its shortest partial file',
+    file: 'packages/models/src/hub/partial-file.ts',
+    find: 'other.bytes - one.bytes',
+    replace: 'one.bytes - other.bytes',
+    shownBy: unit(
+      'models/src/hub/hugging-face',
+      'goes on from the longest of several abandoned files',
+    ),
+  },
+  {
+    name: 'exports round ties down, not to even',
+    file: 'packages/models/src/export/dtypes.ts',
+    find: ' - 1 + ((bits >>> count) & 1))',
+    replace: ' - 1)',
+    shownBy: unit('models/src/export/dtypes', 'and ties to the even one'),
+  },
+  {
+    name: '--top-k leaves out its last token',
+    file: 'packages/worker/src/compute/generation/choose-token.ts',
+    find: 'logits[token]! >= least',
+    replace: 'logits[token]! > least',
+    shownBy: unit(
+      'worker/src/compute/generation/choose-token',
+      'top-p chooses among the fewest tokens',
+    ),
+  },
+  {
+    name: 'a better evaluation does not renew the patience',
+    file: 'packages/shared/src/optimizer/plateau.ts',
+    find: 'plateauHasBest: 1, plateauWorse: 0 }',
+    replace: 'plateauHasBest: 1 }',
+    shownBy: unit('shared/src/optimizer/plateau', 'a better one begins the count anew'),
+  },
+  {
+    name: 'a file is restored with a gap in it',
+    file: 'packages/coordinator/src/storage/mirror/restore.ts',
+    find: 'start === size',
+    replace: 'start >= size',
+    shownBy: unit(
+      'coordinator/src/storage/mirror/mirror',
+      'a file comes back up to its first missing piece',
+    ),
+  },
+  {
+    name: 'shards of an evaluation count alike, whatever their size',
+    file: 'packages/coordinator/src/training/arithmetic/evaluation.ts',
+    find: 'weight = size }',
+    replace: 'weight = Math.sign(size) }',
+    shownBy: unit('coordinator/src/training/arithmetic/evaluation', 'the mean over any split'),
   },
 ];

@@ -331,3 +331,13 @@ test('numbers in a column of dates are days as Excel counts them', async () => {
   );
   assert.match(said(serial), /updated \(a number\); Order Date as Excel counts days \(a date\)/);
 });
+
+test('numbers that can be read both ways have the decimal mark of the other columns', async () => {
+  for (const [other, expected] of [
+    ['0,5', [1234, 2345]],
+    ['0.5', [1.234, 2.345].map(Math.fround)],
+  ] as const) {
+    const folder = await folderWith({ 'a.csv': `a;b\n1.234;${other}\n2.345;7\n` });
+    assert.deepEqual(valuesOf(await openAt(folder)), expected, other);
+  }
+});

@@ -277,6 +277,16 @@ describe('a download', () => {
     );
   });
 
+  test('goes on from the longest of several abandoned files, and removes the others', async (t) => {
+    const { blob } = await setUp(t);
+    write(dirname(blob), {});
+    for (const bytes of [100, 500, 300])
+      writeFileSync(`${blob}.lockstep-host-0-${bytes}.incomplete`, weights.subarray(0, bytes));
+    const partial = (await claimPartial(blob, () => assert.fail()))!;
+    assert.equal(readFileSync(partial).length, 500);
+    assert.equal(readdirSync(dirname(blob)).length, 1);
+  });
+
   test('takes over from a process that is dead or silent, and starts again if what that left is damaged', async (t) => {
     const { hub, blob, folder, downloads } = await setUp(t);
     const deadPid = spawnSync(process.execPath, ['--version']).pid;

@@ -6,13 +6,13 @@ const line = (metrics: Record<string, number>, evaluation = 'test') => ({ evalua
 
 test('after so many evaluations that are no better the factor falls, down to its least, and a better one begins the count anew', () => {
   const plateau = createPlateau({ metric: 'loss', patience: 2, factor: 0.5, to: 0.2 }, {});
-  const factors = [3, 2, 2, NaN, 1, 1, 4, 5, 6, 7, 8].map((loss) => {
+  const factors = [3, 3, 2, 2, NaN, 1, 1, 4, 5, 6, 7, 8].map((loss) => {
     plateau.changed();
     plateau.take(line({ loss }));
     return plateau.factor();
   });
   const least = Math.fround(0.2);
-  assert.deepEqual(factors, [1, 1, 1, 0.5, 0.5, 0.5, 0.25, 0.25, least, least, least]);
+  assert.deepEqual(factors, [1, 1, 1, 1, 0.5, 0.5, 0.5, 0.25, 0.25, least, least, least]);
 });
 
 test('of the evaluations of a step the first that has the metric counts, also where the state was saved between them', () => {

@@ -204,3 +204,13 @@ test('a base that is not from the hub is copied once, before the first checkpoin
   await createMirror(restored, bucket, silent, found).finish();
   assert.equal(bucket.requests.filter((request) => request.includes('bases/')).length, 1);
 });
+
+test('a file comes back up to its first missing piece, and without pieces that were joined', async (t) => {
+  const bucket = memoryBucket();
+  const pieces = { '': 'abcd', '.from-2': 'cd', '.from-4': 'ef', '.from-8': 'ij' };
+  for (const [ending, text] of Object.entries(pieces))
+    bucket.objects.set(`losses.jsonl${ending}`, text);
+  const directory = join(scratchDirectory(t), 'run');
+  await restoreRun(directory, bucket);
+  assert.equal(await readFile(join(directory, 'losses.jsonl'), 'utf8'), 'abcdef');
+});

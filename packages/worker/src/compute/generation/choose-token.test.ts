@@ -60,6 +60,7 @@ test('top-p chooses among the fewest tokens that have this share, in their propo
   assert.deepEqual(counts(0.79), [0, 50, 0, 30]);
   assert.deepEqual(counts(0.81), [13, 42, 0, 25]);
   assert.deepEqual(counts(0), [0, 80, 0, 0]);
+  assert.deepEqual(counts(1, 2), [0, 50, 0, 30]);
   // As in transformers, the share is of what top-k has left.
   assert.deepEqual(counts(0.6, 2), [0, 80, 0, 0]);
 });
