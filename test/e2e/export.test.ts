@@ -13,10 +13,7 @@ import { trainHere } from './here.ts';
 import { pythonPrograms } from './python.ts';
 import { recipeFile } from './scenarios.ts';
 import { mountSmallDisk } from './small-disk.ts';
-
-const training = '--steps 4 --batch-size 16 --keep 9 --checkpoint-every 2 --grid-every 0'.split(
-  ' ',
-);
+import { trainedRun, training } from './trained-run.ts';
 
 async function exported(
   t: TestContext,
@@ -29,7 +26,7 @@ async function exported(
 
 describe('coordinator export', { concurrency: 1 }, () => {
   test('writes the models of a step and the page, and refuses what it cannot', async (t) => {
-    const run = await trainHere(t, { args: training });
+    const run = await trainedRun(t);
     const place = await temporaryDirectory(t);
     const to = join(place, 'new', 'export');
     const done = await exported(t, '--run-dir', run.directory, '--to', to);
@@ -94,7 +91,7 @@ describe('coordinator export', { concurrency: 1 }, () => {
   test('leaves nothing on a disk that fills up half-way, and succeeds there once it has room', async (t) => {
     const disk = await mountSmallDisk(t, 8);
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
-    const run = await trainHere(t, { args: training });
+    const run = await trainedRun(t);
     const [filler, to] = [join(disk, 'filler'), join(disk, 'export')];
     // Room for the networks, but not for the page.
     await writeFile(filler, Buffer.alloc(7.5 * 2 ** 20));
@@ -114,7 +111,7 @@ describe('coordinator export', { concurrency: 1 }, () => {
   test('Python reads the weights by name, with the program of the manual', async (t) => {
     const programs = await pythonPrograms(t, 'numpy');
     if (programs === undefined) return;
-    const run = await trainHere(t, { args: training });
+    const run = await trainedRun(t);
     const program = /```python\n(.*?)```/s.exec(
       await readFile(join(root, 'docs/guides/using-a-model.md'), 'utf8'),
     )![1]!;

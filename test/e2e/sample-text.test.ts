@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { root, start } from './harness.ts';
 import { trainHere } from './here.ts';
+import { trainedRun } from './trained-run.ts';
 
 const training = '--steps 30 --grid-every 15'.split(' ');
 const recipe = [
@@ -64,8 +65,7 @@ test('a model of text writes as it trains, and afterwards: the same seed the sam
 });
 
 test('what is for text is refused for pictures', async (t) => {
-  const run = await trainHere(t, { args: '--steps 1 --batch-size 16'.split(' ') });
-  await run.completed();
+  const run = await trainedRun(t);
   const refused = start(t, 'coordinator', ['sample', '--run-dir', run.directory, '--top-k', '3']);
   assert.deepEqual(await refused.exited, { code: 2, signal: null });
   assert.match(

@@ -8,11 +8,9 @@ import { writeTinyResNet } from '../../packages/models/src/families/resnet/testi
 import { type Exit, eventually, refusal, root, start, temporaryDirectory } from './harness.ts';
 import { cacheIn, trainHere } from './here.ts';
 import { writePictures } from './scenarios.ts';
+import { trainedRun, training } from './trained-run.ts';
 
 const ended: Exit = { code: 0, signal: null };
-const training = '--steps 4 --batch-size 16 --keep 9 --checkpoint-every 2 --grid-every 0'.split(
-  ' ',
-);
 
 /** The values in a NumPy `.npy` file, without its header. */
 async function valuesOf(path: string): Promise<Buffer> {
@@ -23,8 +21,7 @@ async function valuesOf(path: string): Promise<Buffer> {
 
 describe('what a trained model draws', { concurrency: 1 }, () => {
   test('the same seed gives the same pictures, set 0 those of the grid, and more pictures begin with the same ones', async (t) => {
-    const run = await trainHere(t, { args: training });
-    await run.completed();
+    const run = await trainedRun(t);
     const drawn = async (name: string, ...args: string[]): Promise<string> => {
       const to = join(run.directory, name);
       const program = start(t, 'coordinator', [
@@ -67,8 +64,8 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
   });
 
   test('a classifier of another run gives scores in its features, and is named by its weights', async (t) => {
-    const run = await trainHere(t, { args: training });
-    const { steps } = await run.completed();
+    const run = await trainedRun(t);
+    const { steps } = await run.summary();
     const judge = await trainHere(t, { args: [...training, '--recipe', 'classifier'] });
     const { weightsSha256 } = await judge.completed();
     const args = ['--count', '64', '--test', '50', '--classifier', judge.directory];
@@ -262,8 +259,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
       /The recipe 'tiny-classifier' generates no images: it has no generate\./,
     );
 
-    const drawing = await trainHere(t, { args: training });
-    await drawing.completed();
+    const drawing = await trainedRun(t);
     const slow = start(t, 'coordinator', [
       'evaluate',
       '--run-dir',
