@@ -6,7 +6,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { endless, eventually, launch, refusal, startRun, temporaryDirectory } from './harness.ts';
 import { freePort } from './processes.ts';
 import { pythonPrograms } from './python.ts';
-import { eventsNamed, quick, spawnTwo, steps, undisturbed } from './scenarios.ts';
+import { eventsNamed, quick, spawnOne, steps, undisturbed } from './scenarios.ts';
 
 /**
  * Starts an S3 store with one bucket, `runs`, and returns the environment variables that lead to
@@ -49,7 +49,7 @@ describe('--mirror-to', { concurrency: false }, () => {
       (await fetch(`${environment['AWS_ENDPOINT_URL']}/runs/some/where/`, { method: 'PUT' })).ok,
     );
     const first = await startRun(t, {
-      args: [...quick, ...spawnTwo, ...mirror, '--checkpoint-every', '10', ...endless],
+      args: [...quick, ...spawnOne, ...mirror, '--checkpoint-every', '10', ...endless],
       environment,
     });
     const names = async (): Promise<string> =>

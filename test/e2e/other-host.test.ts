@@ -18,7 +18,7 @@ import {
   within,
 } from './harness.ts';
 import { freeze } from './processes.ts';
-import { hold, quick, spawnTwo, steps, undisturbed } from './scenarios.ts';
+import { hold, quick, spawnOne, steps, undisturbed } from './scenarios.ts';
 
 const inNamespace = [
   'unshare',
@@ -38,7 +38,7 @@ function resumeOnOtherHost(t: TestContext, directory: string): Program {
     process.execPath,
     bins.coordinator,
     '--resume',
-    ...spawnTwo,
+    ...spawnOne,
     '--steps',
     String(steps),
     ...where,

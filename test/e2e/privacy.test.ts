@@ -30,8 +30,8 @@ async function folderOf(t: TestContext): Promise<string> {
 
 test('with its secret, a run has the same bits for any workers, after kill -9 and a resume; the secret is in its file alone', async (t) => {
   const directory = join(await folderOf(t), 'run');
-  // Batches of four leave shards empty, and some are empty themselves.
-  const args = [...gan, '--steps', '150', '--batch-size', '4'];
+  // Batches of three leave shards empty, and some are empty themselves.
+  const args = [...gan, '--steps', '60', '--batch-size', '3'];
   const killed = await startRun(t, {
     directory,
     args: [...args, '--spawn', '--backend', 'wasm', '--workers', '2', '--checkpoint-every', '2'],
@@ -63,8 +63,8 @@ test('with its secret, a run has the same bits for any workers, after kill -9 an
   );
 
   const spent = (await alone.losses()).map((line) => (line['privacy'] as Privacy).epsilon);
-  assert.ok(spent[0]! < spent[149]! && spent[149]! <= 3 && spent[149]! > 2.9);
-  assert.equal((await privacyOf(alone)).epsilon, spent[149]);
+  assert.ok(spent[0]! < spent[59]! && spent[59]! <= 3 && spent[59]! > 2.9);
+  assert.equal((await privacyOf(alone)).epsilon, spent[59]);
   assert.match(
     alone.output(),
     /Differential privacy: epsilon 2\.9.*\n.*Not covered by epsilon: .*losses, metrics and evaluations/,

@@ -29,9 +29,10 @@ export async function pythonPrograms(t: TestContext, name: string): Promise<stri
   if (existsSync(join(programs, 'python'))) return programs;
   try {
     await run('python3', ['-m', 'venv', environment]);
+    // Tests import few of the modules, and compiling them all takes most of pip's time.
     await run(
       join(programs, 'python'),
-      ['-m', 'pip', 'install', '--quiet', '--requirement', requirements],
+      ['-m', 'pip', 'install', '--quiet', '--no-compile', '--requirement', requirements],
       { timeout: 300_000 },
     );
     return programs;

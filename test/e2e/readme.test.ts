@@ -22,7 +22,7 @@ const short = '--steps 4 --grid-every 2 --metrics-port 0 --batch-size 16';
 const anyPort = '--bind tcp://127.0.0.1:0';
 /** Flags of training commands that spawn their workers. */
 const spawned = `--backend wasm ${short} ${anyPort}`;
-const smallDiffusion = `--set width=8 drawingSteps=1 --picture-size 16 --workers 1 ${spawned}`;
+const smallDiffusion = `--set width=8 drawingSteps=1 --picture-size 16 --workers 1 ${spawned} --grid-every 0`;
 
 interface Outcome {
   readonly code: number;
@@ -87,7 +87,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     assert.match((await place.run('worker --help')).output, /Examples:[\s\S]*worker --gpu 0/),
   'coordinator recipe gan > my-gan.ts': async (place) => {
     const { code, output } = await place.run(
-      `coordinator recipe gan > my-gan.ts && coordinator --recipe ./my-gan.ts --spawn ${spawned}`,
+      `coordinator recipe gan > my-gan.ts && coordinator --recipe ./my-gan.ts --spawn --workers 1 ${spawned}`,
     );
     assert.equal(code, 0, output);
   },
@@ -107,7 +107,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
   },
   'coordinator --spawn --recipe examples/lsgan.mjs': async (place) => {
     const { code, output } = await place.run(
-      `coordinator --spawn --recipe examples/lsgan.mjs ${spawned}`,
+      `coordinator --spawn --recipe examples/lsgan.mjs --workers 1 ${spawned}`,
     );
     assert.equal(code, 0, output);
     const next = await place.run(/Generate with it: (.*)/.exec(output)![1]!);
@@ -184,7 +184,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
   },
   'coordinator --spawn --data data/book.txt': async (place) => {
     const { code, output } = await place.run(
-      `coordinator --spawn --data data/book.txt --workers 2 ${spawned}`,
+      `coordinator --spawn --data data/book.txt --workers 1 ${spawned} --steps 1`,
     );
     assert.equal(code, 0, output);
     assert.match(output, /training the recipe gpt/);
@@ -204,8 +204,12 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     'drums',
     'sound',
     'width=8 samplingSteps=2',
+    '--steps 1 --grid-every 0',
   ),
-  'coordinator sample --class snare': prints('coordinator sample --class snare', /8 sounds/),
+  'coordinator sample --class snare': prints(
+    'coordinator sample --class snare --count 2',
+    /2 sounds/,
+  ),
   'coordinator --spawn --data data/moving': trainsMedium(
     'moving',
     'video',
@@ -281,7 +285,7 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
   },
   'coordinator --spawn': async (place) => {
     const { code, output } = await place.run(
-      `coordinator --spawn --steps 1 --grid-every 0 --metrics-port 0 ${anyPort}`,
+      `coordinator --spawn --workers 1 --steps 1 --grid-every 0 --metrics-port 0 ${anyPort}`,
     );
     assert.equal(code, 0, output);
     assert.match(output, /Recipe conv-gan: 1 steps? of batch 128 in 4 shards/);

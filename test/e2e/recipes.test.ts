@@ -67,7 +67,7 @@ for (const [name, args, workerArgs, length = short] of [
   ['digits', ['--recipe', 'digits', '--batch-size', '16'], ['--recipe', 'digits']],
   ['aae', ['--recipe', 'aae', '--batch-size', '16'], ['--recipe', 'aae']],
   ['vae', ['--recipe', 'vae', '--batch-size', '32'], ['--recipe', 'vae']],
-  ['conditional', ['--recipe', file], ['--recipe', file], long],
+  ['conditional', ['--recipe', file], ['--recipe', file], isLong ? long : short],
   ['wgan-gp', ['--recipe', 'wgan-gp', '--batch-size', '8'], ['--recipe', 'wgan-gp'], shortest],
   [
     'conditional-gan',
@@ -76,13 +76,13 @@ for (const [name, args, workerArgs, length = short] of [
   ],
   ['classifier', ['--recipe', 'classifier', '--batch-size', '6'], ['--recipe', 'classifier']],
   ['layers', ['--recipe', layers], ['--recipe', layers], long],
-  ['frozen layers', ['--recipe', frozen], ['--recipe', frozen], long],
+  ['frozen layers', ['--recipe', frozen], ['--recipe', frozen], isLong ? long : short],
   ['dcgan', ['--recipe', 'dcgan', '--batch-size', '8'], ['--recipe', 'dcgan'], shortest],
   ['dense-gan', ['--recipe', 'dense-gan', '--batch-size', '16'], ['--recipe', 'dense-gan']],
   ['conv-gan', ['--recipe', 'conv-gan', '--batch-size', '8'], ['--recipe', 'conv-gan']],
   ['diffusion', ['--recipe', diffusion, '--batch-size', '8'], ['--recipe', diffusion], shortest],
   ['flow', ['--recipe', 'flow', '--batch-size', '8'], ['--recipe', 'flow'], shortest],
-  ['gpt', ['--recipe', gpt, '--data', text], ['--recipe', gpt], long],
+  ['gpt', ['--recipe', gpt, '--data', text], ['--recipe', gpt], isLong ? long : short],
 ] as const) {
   describe(name, { concurrency: false }, () => {
     let reference: Promise<Made> | undefined;

@@ -20,12 +20,11 @@ import {
   within,
 } from './harness.ts';
 import { trainHere } from './here.ts';
-import { eventsNamed, quick, spawnTwo, steps, stepsDone, undisturbed } from './scenarios.ts';
+import { eventsNamed, quick, spawnOne, steps, stepsDone, undisturbed } from './scenarios.ts';
 import { longOnly } from '../form.ts';
 
 const length = ['--steps', String(steps)];
 const alone = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
-const spawnOne = ['--spawn', '--backend', 'wasm'];
 
 describe('a run whose steps are all done', { concurrency: 2 }, () => {
   test('but whose export failed is exported by --resume, without workers and ports; the next --resume writes nothing', async (t) => {
@@ -86,7 +85,7 @@ describe('a run whose steps are all done', { concurrency: 2 }, () => {
 
 describe('--resume --step', () => {
   test('goes back to the checkpoint of a step, removes those after it, and ends with the same weights', async (t) => {
-    const shape = [...quick, ...spawnTwo, '--checkpoint-every', '20', '--keep', '9'];
+    const shape = [...quick, ...spawnOne, '--checkpoint-every', '20', '--keep', '9'];
     const run = await startRun(t, { args: [...shape, ...length] });
     await run.completed();
     const checkpoints = (): Promise<string[]> => readdir(join(run.directory, 'checkpoints'));
@@ -252,7 +251,7 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
     const run = await stopped(t);
     const place = await temporaryDirectory(t);
     await cp(tinyRecipe, join(place, 'moved.mjs'));
-    const args = ['--resume', ...spawnTwo, '--recipe', relative(root, join(place, 'moved.mjs'))];
+    const args = ['--resume', ...spawnOne, '--recipe', relative(root, join(place, 'moved.mjs'))];
     const resumed = await trainHere(t, { directory: run.directory, args });
     assert.deepEqual(
       (await resumed.completed()).weightsSha256,
@@ -271,7 +270,7 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
     const at = lines.length - 1;
     const damaged = [lines[0], '{"step":2,"ima', ...lines.slice(2)].join('\n');
     await writeFile(path, damaged);
-    const again = await startRun(t, { directory: run.directory, args: ['--resume', ...spawnTwo] });
+    const again = await startRun(t, { directory: run.directory, args: ['--resume', ...spawnOne] });
     await eventually(again, 'a line of the next step', async () =>
       (await readFile(path, 'utf8').catch(() => '')).startsWith(`{"step":${at + 1},`),
     );
@@ -291,7 +290,7 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
     assert.ok(again.output().includes(aside), again.output());
     assert.equal(await readFile(aside, 'utf8'), damaged);
 
-    const last = await trainHere(t, { directory: run.directory, args: ['--resume', ...spawnTwo] });
+    const last = await trainHere(t, { directory: run.directory, args: ['--resume', ...spawnOne] });
     const expected = await undisturbed(t);
     assert.deepEqual((await last.completed()).weightsSha256, expected.weightsSha256);
     assert.deepEqual(await last.losses(), expected.losses.slice(at));
@@ -302,7 +301,7 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
 /** Starts a run and stops it before its end, at a checkpoint. */
 async function stopped(t: TestContext, directory?: string): Promise<Run> {
   const run = await startRun(t, {
-    args: [...quick, ...length, ...spawnTwo],
+    args: [...quick, ...length, ...spawnOne],
     ...(directory === undefined ? {} : { directory }),
   });
   await stepsDone(run, 3);

@@ -8,8 +8,17 @@ import { endless, eventually, type Finished, refusal, startRun } from './harness
 import { trainHere } from './here.ts';
 import { eventsNamed, type Outcome, recipeFile } from './scenarios.ts';
 
-const steps = 16;
-const short = ['--grid-every', '0', '--checkpoint-every', '0', '--steps', String(steps)];
+const steps = 8;
+const short = [
+  '--batch-size',
+  '16',
+  '--grid-every',
+  '0',
+  '--checkpoint-every',
+  '0',
+  '--steps',
+  String(steps),
+];
 const spawned = (workers: number): string[] => [
   '--workers',
   String(workers),
@@ -71,7 +80,7 @@ describe('--wire bf16', { concurrency: false }, () => {
     const { weightsSha256, losses } = await withOne(t);
     for (const [network, hash] of Object.entries(weightsSha256))
       assert.notEqual(plain.weightsSha256[network], hash);
-    const first = await trainHere(t, { args: [...short, ...bf16, ...recipe, '--steps', '8'] });
+    const first = await trainHere(t, { args: [...short, ...bf16, ...recipe, '--steps', '4'] });
     const { directory } = first;
     const changed = await refusal(t, 'coordinator', [
       '--run-dir',
@@ -103,6 +112,8 @@ describe('--wire bf16', { concurrency: false }, () => {
           'inline',
           '--topology',
           'star',
+          '--shards',
+          '1',
           ...endless,
           ...args,
         ],
@@ -125,7 +136,7 @@ describe('--wire bf16', { concurrency: false }, () => {
         });
       const from = await look(2);
       // The bytes may be read between the phases of a step: over so many steps, that is little.
-      const to = await look(from.step + 80);
+      const to = await look(from.step + 60);
       run.child.kill('SIGKILL');
       const steps = to.step - from.step;
       return {

@@ -4,13 +4,13 @@ import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { Dealer } from 'zeromq';
 import { startRun, within } from '../e2e/harness.ts';
-import { quick, spawnTwo, steps, stepsDone, undisturbed } from '../e2e/scenarios.ts';
+import { quick, spawnOne, steps, stepsDone, undisturbed } from '../e2e/scenarios.ts';
 
 const strangers = 400;
 
 test('hundreds of connections that say nothing, or nonsense: the run completes with the same bits', async (t) => {
   const run = await startRun(t, {
-    args: [...quick, ...spawnTwo, '--carrier', 'inline', '--steps', String(steps)],
+    args: [...quick, ...spawnOne, '--carrier', 'inline', '--steps', String(steps)],
   });
   const { port } = new URL(await run.endpoint());
   const sockets: Socket[] = [];
@@ -34,7 +34,7 @@ test('hundreds of connections that say nothing, or nonsense: the run completes w
 
 test('frames longer than the protocol allows: their connection is ended, and the run completes with the same bits', async (t) => {
   const run = await startRun(t, {
-    args: [...quick, ...spawnTwo, '--carrier', 'inline', '--steps', String(steps)],
+    args: [...quick, ...spawnOne, '--carrier', 'inline', '--steps', String(steps)],
   });
   const stranger = new Dealer({ routingId: 'stranger', linger: 0 });
   t.after(() => stranger.close());

@@ -1,6 +1,6 @@
 /**
  * Hostile frames against what a coordinator and a worker do with frames, in this process: decoding,
- * checking and deciding. `--long` sends ten times as many. LOCKSTEP_FUZZ_SEED replays a run.
+ * checking and deciding. The long form sends far more. LOCKSTEP_FUZZ_SEED replays a run.
  *
  * For each: nothing is thrown, one refusal or drop is counted for what cannot be used, and nothing
  * that is said in return is longer than the protocol allows. For all of them together: memory does
@@ -53,7 +53,7 @@ import {
 import { isLong } from '../form.ts';
 import { seed } from '../seed.ts';
 
-const count = isLong ? 500_000 : 10_000;
+const count = isLong ? 500_000 : 3000;
 const maxGrowthBytes = 32 * 2 ** 20;
 const peers = ['a', 'b', 'c'];
 

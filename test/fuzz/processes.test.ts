@@ -17,7 +17,7 @@ import {
 } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import { endless, type Run, start, startRun, tinyRecipe, within } from '../e2e/harness.ts';
-import { quick, spawnTwo, stepsDone } from '../e2e/scenarios.ts';
+import { assertUndisturbedSteps, quick, spawnTwo, stepsDone } from '../e2e/scenarios.ts';
 import { chance, hostile } from './hostile-frames.ts';
 import { helloOf, toCoordinator, toWorker } from './messages.ts';
 import { isLong } from '../form.ts';
@@ -75,8 +75,9 @@ const residentBytes = async (run: Run): Promise<number> => {
 
 describe('hostile frames and real processes', { concurrency: false }, () => {
   test('a run that is sent nonsense from all sides trains on, with the same bits', async (t) => {
-    const args = [...quick, ...spawnTwo, '--carrier', 'inline'];
-    const run = await startRun(t, { args: [...args, ...endless] });
+    const run = await startRun(t, {
+      args: [...quick, ...spawnTwo, '--carrier', 'inline', ...endless],
+    });
     await stepsDone(run, 2);
     const before = await residentBytes(run);
     const endpoint = await run.endpoint();
@@ -89,9 +90,7 @@ describe('hostile frames and real processes', { concurrency: false }, () => {
     await stepsDone(run, Math.max(done + 5, steps));
     assert.ok((await residentBytes(run)) - before < 256 * 2 ** 20);
     assert.equal(run.child.exitCode, null);
-    const undisturbed = await startRun(t, { args: [...args, '--steps', String(steps)] });
-    await undisturbed.completed();
-    assert.deepEqual((await run.losses()).slice(0, steps), await undisturbed.losses());
+    await assertUndisturbedSteps(t, run);
   });
 
   test('a worker that is told nonsense goes on, or ends with a sentence and an exit code of the table', async (t) => {

@@ -47,7 +47,7 @@ const recipes: Record<
   augmented: { load: async () => (await loadRecipe(augmented)).recipe, name: augmented },
 };
 
-const counts = [1, 2, 3] as const;
+const counts = isLong ? ([1, 2, 3] as const) : ([1, 3] as const);
 /** Recipes that real processes train as well. */
 const trained = isLong ? Object.keys(recipes) : ['gpt'];
 

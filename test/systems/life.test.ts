@@ -138,7 +138,9 @@ for (const [name, system] of Object.entries(systems)) {
     { skip: system.skip },
     async (t) => {
       const { cwd, coordinator } = await projectOn(t, system);
-      const output = await outputOf(await coordinator(['doctor'], { LOCKSTEP_NATIVE_DIR: cwd }));
+      // Without a GPU in software, on which doctor would train for half a minute.
+      const variables = { LOCKSTEP_NATIVE_DIR: cwd, VK_DRIVER_FILES: cwd };
+      const output = await outputOf(await coordinator(['doctor'], variables));
       assert.match(output, /^This machine can train with wasm/m);
       assert.doesNotMatch(output, /lockstep-native --cuda|apt-get/);
     },

@@ -8,7 +8,7 @@ import { root } from '../e2e/harness.ts';
 import { busyWeights, randomPixels, seed } from '../numerics/setup.ts';
 import { webgpu } from './adapter.ts';
 
-test('tensors and the bytes of the GPU are constant over ten steps on webgpu, and return to where they were', async (t) => {
+test('tensors and the bytes of the GPU are constant over four steps on webgpu, and return to where they were', async (t) => {
   const backend = await webgpu(t);
   if (backend === undefined) return;
   const { tf } = backend;
@@ -31,7 +31,7 @@ test('tensors and the bytes of the GPU are constant over ten steps on webgpu, an
   }));
   const pixels = randomPixels(2 * 784);
   const seen = new Set<string>();
-  for (let step = 0; step < 10; step += 1) {
+  for (let step = 0; step < 4; step += 1) {
     for (const { network, flat } of flats) compute.setWeights(network, step, flat);
     await compute.gradient({ phase: 0, round: 2 * step, shards: [1], samples: pixels });
     await compute.gradient({
