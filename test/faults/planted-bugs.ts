@@ -250,4 +250,21 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: 'weight = Math.sign(size) }',
     shownBy: unit('coordinator/src/training/arithmetic/evaluation', 'the mean over any split'),
   },
+  {
+    name: 'a worker confirms its own answer',
+    file: 'packages/coordinator/src/training/core/verdicts.ts',
+    find: 'other !== name && hashes.includes(hash)',
+    replace: 'hashes.includes(hash)',
+    shownBy: unit('coordinator/src/training/core/audit', 'nobody confirms itself'),
+  },
+  {
+    name: 'a coordinator that starts again has forgotten which workers an audit found wrong',
+    file: 'packages/coordinator/src/training/core/state.ts',
+    find: 'this.wrong = new Set(start.wrongWorkers);',
+    replace: 'this.wrong = new Set();',
+    shownBy: unit(
+      'coordinator/src/training/core/audit',
+      'a worker that was found wrong in an earlier life',
+    ),
+  },
 ];

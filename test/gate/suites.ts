@@ -53,7 +53,7 @@ const sources = (name: string, folders: string): string[] =>
 
 export const npmTest: Suite = {
   name: 'npm-test',
-  seconds: 215,
+  seconds: 120,
   tests: [
     'packages/',
     'test/gate/',
@@ -71,7 +71,7 @@ export const suites: readonly Suite[] = [
   npmTest,
   {
     name: 'reference-hashes',
-    seconds: 30,
+    seconds: 35,
     tests: [
       ...e2e('reference-runs old-run'),
       'test/native/old-run.test.ts',
@@ -82,7 +82,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'main-job',
-    seconds: 250,
+    seconds: 255,
     tests: [
       ...e2e('five-packages'),
       ...standIn('machines main-job'),
@@ -94,14 +94,14 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'readme',
-    seconds: 135,
+    seconds: 115,
     tests: e2e('readme'),
     covers: ['README.md', 'docs/reference/cli.md', 'examples/'],
     needs: [],
   },
   {
     name: 'lifecycle',
-    seconds: 215,
+    seconds: 200,
     tests: e2e(
       'audit chaos dead-output exit-codes faults gpus leftovers lifecycle mirror resume stragglers',
     ),
@@ -153,7 +153,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'network',
-    seconds: 175,
+    seconds: 140,
     tests: e2e('damaged-link keys mesh other-host proxy slow-link team wire'),
     covers: [
       ...sources('shared', 'protocol protocol/transport'),
@@ -164,7 +164,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'commands',
-    seconds: 75,
+    seconds: 70,
     tests: e2e(
       'chosen-run export sample sample-numbers sample-text state-export tensorboard trace',
     ),
@@ -173,7 +173,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'numerics',
-    seconds: 105,
+    seconds: 110,
     tests: ['test/numerics/', 'test/layers/', 'packages/worker/src/compute/built-in-means.test.ts'],
     covers: [
       'packages/models/',
@@ -186,7 +186,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'faults',
-    seconds: 135,
+    seconds: 125,
     tests: ['test/faults/', 'test/fuzz/'],
     covers: [
       'test/simulation/',
@@ -249,7 +249,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'recipes',
-    seconds: 125,
+    seconds: 120,
     tests: ['test/e2e/'],
     covers: [
       'packages/coordinator/',
@@ -261,7 +261,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'conformance',
-    seconds: 72,
+    seconds: 67,
     tests: ['test/conformance/', 'test/webgpu/'],
     covers: [
       'packages/data/',
@@ -302,7 +302,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'browser',
-    seconds: 80,
+    seconds: 90,
     tests: ['test/browser/'],
     covers: [
       ...sources('coordinator', 'reporting/live reporting/page'),
@@ -314,7 +314,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'privacy',
-    seconds: 135,
+    seconds: 100,
     tests: [
       ...e2e('privacy privacy-audit privacy-neighbours'),
       'packages/coordinator/src/training/privacy/accountant.test.ts',
@@ -338,7 +338,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'systems',
-    seconds: 100,
+    seconds: 95,
     tests: ['test/systems/'],
     covers: [
       'packages/shared/src/program/system.ts',
@@ -364,7 +364,7 @@ export const suites: readonly Suite[] = [
  */
 export const slowFiles: Readonly<Record<string, number>> = {
   'test/native/main-job.test.ts': 450,
-  'test/e2e/readme.test.ts': 530,
+  'test/e2e/readme.test.ts': 420,
   'test/gpu/stand-in/recipes.test.ts': 255,
   'test/e2e/packages.test.ts': 185,
   'test/browser/drawing-page.test.ts': 165,

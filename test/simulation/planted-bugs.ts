@@ -11,8 +11,8 @@ export interface PlantedBug {
   readonly replace: string;
   /**
    * A simulated world that notices the bug, tried first. After a change to the programs it may be
-   * another one; the hunt then tells which. Absent where none of the first 500 does: unit tests of
-   * the core find these bugs.
+   * another one; the hunt then tells which. A bug that hardly any world notices belongs in
+   * test/faults/planted-bugs.ts.
    */
   readonly world?: number;
 }
@@ -142,12 +142,6 @@ export const plantedBugs: readonly PlantedBug[] = [
     world: 799,
   },
   {
-    name: 'a worker confirms its own answer',
-    file: `${core}/verdicts.ts`,
-    find: 'other !== name && hashes.includes(hash)',
-    replace: 'hashes.includes(hash)',
-  },
-  {
     name: 'an answer that waits to be checked is forgotten',
     file: `${core}/audit.ts`,
     find: 'audit !== undefined && audit.answers.size > 0;',
@@ -223,12 +217,6 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'if (sum.value() !== checksums[index]) {',
     replace: 'if (flat === undefined) {',
     world: 19,
-  },
-  {
-    name: 'a coordinator that starts again has forgotten which workers an audit found wrong',
-    file: `${core}/state.ts`,
-    find: 'this.wrong = new Set(start.wrongWorkers);',
-    replace: 'this.wrong = new Set();',
   },
   {
     name: 'the worker whose HELLO is read last is taken for the newer one of its name',
