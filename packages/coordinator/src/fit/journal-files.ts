@@ -10,6 +10,7 @@ import {
   objectIn,
   onDisk,
   sha256,
+  valueIn,
   withFile,
   writeAt,
   writeFileAtomically,
@@ -25,6 +26,9 @@ interface Index {
   readonly entryBytes: number;
   readonly models: readonly SavedModel[];
 }
+
+/** JSON has null for a metric that is not finite. */
+const withNaN = (_key: string, value: unknown): unknown => value ?? NaN;
 
 const modelName = (hash: string): string => `model-${hash.slice(0, 16)}.bin`;
 
@@ -53,7 +57,7 @@ export async function openJournalFiles<Entry>(directory: string) {
       .toString()
       .split('\n')
       .slice(0, -1)
-      .map((line) => (objectIn(line) ?? damaged(entriesPath)) as Entry),
+      .map((line) => (valueIn(line, withNaN) ?? damaged(entriesPath)) as Entry),
     async readModel(
       position: number,
     ): Promise<(ModelFacts & { readonly bytes: Uint8Array }) | undefined> {

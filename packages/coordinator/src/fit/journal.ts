@@ -6,6 +6,7 @@
  */
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
+import { weightsInOrder } from '@lockstep/models';
 import { type LayersModel, LockstepError, makeDirectory, sha256, type Tf } from '@lockstep/shared';
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { Results } from './driven-run.ts';
@@ -94,6 +95,8 @@ export class Journal {
   /** The positions of the models that `restoreWeights` has been called for. */
   private readonly withWeights = new Set<number>();
   private unsaved: Entry[] = [];
+  /** What the weights of all models were at the last entry. */
+  private lastData: readonly object[] = [];
   private saveDueMs = 0;
   private hasFailed = false;
 
@@ -135,6 +138,7 @@ export class Journal {
           usingWeights: [...using],
         };
         this.unsaved.push({ ...identity, ...(epoch && { epoch }), ...left });
+        this.lastData = this.dataOfWeights();
         return;
       }
       setLearningRate(optimizer, recorded.learningRate);
@@ -172,6 +176,8 @@ export class Journal {
 
   /** Writes what is not saved yet, while the script does something else. */
   saveLater(): void {
+    // A restarted script would repeat a change that it has made since the last entry.
+    if (this.dataOfWeights().some((data, index) => data !== this.lastData[index])) return;
     this.saving = this.save().catch((error: Error) =>
       warnOnce(`The last steps were not saved: ${error.message}`),
     );
@@ -180,6 +186,10 @@ export class Journal {
   /** Ends the saving: after a failed call, the models are not those of the last entry. */
   fail(): void {
     this.hasFailed = true;
+  }
+
+  private dataOfWeights(): object[] {
+    return this.models.flatMap(({ given }) => weightsInOrder(given).map(({ val }) => val.dataId));
   }
 
   /** The next stored entry, which must be this epoch of this call, or its end. */

@@ -83,6 +83,7 @@ export class ModelTrainer {
   private readonly tf: Tf;
   private workers: Workers | undefined;
   private starting: DrivenRun | undefined;
+  private closing: Promise<void> | undefined;
   private call: Call | undefined;
   /** Hashes of the recipes for which workers have computed the script's loss. */
   private readonly verified = new Set<string>();
@@ -127,7 +128,8 @@ export class ModelTrainer {
   async close(reason?: unknown): Promise<void> {
     const run = this.starting ?? this.workers?.run;
     this.workers = undefined;
-    await run?.close(reason);
+    // New workers may need the ports of those that are still ending.
+    await (this.closing = run?.close(reason) ?? this.closing);
   }
 
   /** Returns workers that have the script's model as it is now, and take these batches. */

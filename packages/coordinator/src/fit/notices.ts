@@ -17,6 +17,7 @@ export function inScriptTerms(sentence: string): string {
     .replace(/The recipe's (phase|evaluation) '\w+'/g, 'The model')
     .replace(/ (in|at) \S*recipe\.cjs(:\d+)*| \(\S*recipe\.cjs[^)]*\)/g, '')
     .replace(/[:;] declare (them|randomness) in the recipe's inputs/g, '')
+    .replace(/(--[a-z-]+ \d+) (?=--)/g, '$1 with ')
     .replace(/--batch-size/g, 'batchSize')
     .replace(/--([a-z][a-z-]*)/g, (_, flag: string) => `lockstep.${camelCase(flag)}`)
     .replace('docs/reference/recipes.md', 'docs/guides/fit.md');

@@ -16,7 +16,7 @@ export function createProgressBar(
   stream: ProgressStream = process.stdout,
 ) {
   const hasBar = verbose === 1 && isInteractive(stream, process.env);
-  let [title, done, startMs, drawnMs, isDrawn] = ['', 0, 0, 0, false];
+  let [title, done, startMs, firstMs, drawnMs, isDrawn] = ['', 0, 0, 0, 0, false];
   const listed = (logs: Logs): string =>
     Object.entries(logs)
       .map(([name, value]) => `${name}=${value.toPrecision(3)}`)
@@ -38,10 +38,14 @@ export function createProgressBar(
     advance(logs: Logs): void {
       const nowMs = performance.now();
       done += 1;
-      if (!hasBar || nowMs - drawnMs < drawEveryMs) return;
+      // The first batch may have waited for workers to start.
+      if (done === 1) firstMs = nowMs;
+      if (!hasBar || done === 1 || nowMs - drawnMs < drawEveryMs) return;
       const share = Math.min(1, done / (batches ?? Infinity));
       const bar = '='.repeat(Math.round(share * barWidth)).padEnd(barWidth);
-      const left = formatDuration(((nowMs - startMs) / 1000) * (1 / share - 1));
+      const left = formatDuration(
+        ((nowMs - firstMs) / 1000 / (done - 1)) * ((batches ?? done) - done),
+      );
       const position =
         batches === null ? `batch ${done}` : `[${bar}] ${done}/${batches}, ${left} left`;
       erase();

@@ -9,9 +9,10 @@ export function describe(state: State): string {
   const { stage, evaluation, plan, cursor } = state;
   if (stage === 'ended') return 'The run has ended.';
   if (stage !== 'training') return waitingFor(state);
+  const ofAll = plan.isDriven === true ? '' : ` of ${plan.totalSteps}`;
   const what =
     evaluation === undefined
-      ? `step ${cursor.step + 1} of ${plan.totalSteps}, phase ${plan.phases[cursor.phase]?.name ?? ''}`
+      ? `step ${cursor.step + 1}${ofAll}, phase ${plan.phases[cursor.phase]?.name ?? ''}`
       : `evaluation ${plan.evaluate!.evaluations[evaluation.evaluation]!.name} after step ${cursor.step}`;
   const late = awaitedWorkers(state);
   if (state.task?.kind === 'return' && late.length > 0)
