@@ -240,7 +240,7 @@ describe('coordinator options', () => {
         await arithmeticOf({ about: {}, arithmetic: 2 }),
         await arithmeticOf({}),
       ],
-      [1, 2, 6],
+      [1, 2, 7],
     );
   });
 
