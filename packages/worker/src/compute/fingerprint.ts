@@ -27,6 +27,7 @@ import {
 } from '@lockstep/shared';
 import { whereIn } from '@lockstep/models';
 import { type Backend, explainRefusal, gpuFailure } from '@lockstep/tensorflow';
+import { drawsInInference } from '../networks/seeded-random.ts';
 import type { ComputeContext } from './compute.ts';
 import { checkedSums } from './check-sums.ts';
 import type { Device } from './device.ts';
@@ -97,6 +98,7 @@ async function fingerprintOf(
     const isThorough = textGenerator(recipe)?.decode === undefined;
     if (isThorough) await tryFunctions(context, weights, all, sizes[0]!, samplesOf);
     for (const { what, inputs, meansOf, digestOf, isPrivate = false } of all) {
+      const drawsBefore = drawsInInference();
       // Private phases have one shape for any number of samples.
       for (const size of isPrivate ? [isThorough ? 8 : 1] : new Set(sizes)) {
         const rows = fixedRows(recipe, inputs, size, samplesOf);
@@ -108,7 +110,8 @@ async function fingerprintOf(
         !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf))
       ) {
         if (isPrivate) throw new LockstepError('recipe-invalid', mixingOf(recipe, what));
-        dependent.push(what);
+        // A layer that samples gives the halves of a batch other noise than the whole.
+        if (drawsInInference() === drawsBefore) dependent.push(what);
       }
     }
     if (pictureGenerator(recipe) !== undefined)

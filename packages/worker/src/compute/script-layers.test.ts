@@ -111,7 +111,9 @@ for (const [name, layers] of Object.entries(noisy))
     const [first] = (await answerOf(whole)).flats;
     assert.notDeepEqual((await answerOf(whole, 1)).flats[0], first);
     assert.deepEqual((await answerOf(whole)).flats[0], first);
-    const [cut] = (await answerOf(await computeOf(layers, 2), 0, [0, 1])).flats;
+    const halves = await computeOf(layers, 2);
+    const [cut] = (await answerOf(halves, 0, [0, 1])).flats;
+    await halves.fingerprint((warning) => assert.fail(warning));
     for (const [index, value] of cut!.entries()) assert.ok(Math.abs(value - first![index]!) < 1e-5);
     const tensors = whole.tensorCount();
     // It also evaluates twice, and throws if the results differ.

@@ -10,6 +10,7 @@ import { type Pass, plainPass } from './pass.ts';
 
 /** The noise of the network that is being called; undefined between calls. */
 let noise: Pass['noise'] | undefined;
+let fixedDraws = 0;
 const seeded = new WeakMap<Tf, Tf>();
 
 /** Returns `tf` with seeded random functions. A call that has its own seed stays TF.js's. */
@@ -39,6 +40,9 @@ function randomFunctions(tf: Tf) {
   };
 }
 
+/** How often layers have drawn numbers outside of training. */
+export const drawsInInference = (): number => fixedDraws;
+
 /**
  * Runs a network whose layers may call the seeded functions. Outside of training, every call of the
  * network gets the same numbers, so that its result depends on its inputs alone.
@@ -46,6 +50,7 @@ function randomFunctions(tf: Tf) {
 export function withNoiseOf<Result>(tf: Tf, pass: Pass, run: () => Result): Result {
   let seed = 0;
   const fixed: Pass['noise'] = (distribution, shape) => {
+    fixedDraws += 1;
     const draw = distribution === 'normal' ? tf.randomNormal : tf.randomUniform;
     return draw([...shape], 0, 1, 'float32', (seed += 1));
   };
